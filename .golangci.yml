@@ -436,6 +436,25 @@ linters:
             - github.com/ichor-project/ichor/workflows/
 
         # Level 4: the commands. worker wires everything, so it needs no rule of its own.
+        ops:
+          list-mode: lax
+          files: ["${config-path}/internal/ops/**", "!$test"]
+          allow:
+            - github.com/ichor-project/ichor/internal/cloud$
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/codec$
+            - github.com/ichor-project/ichor/internal/connect$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/installation$
+            - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/secrets/store$
+            - github.com/ichor-project/ichor/workflows/api$
+          deny:
+            - {pkg: github.com/ichor-project/ichor, desc: "operations talk to workflows and the store"}
+            - {pkg: github.com/spf13, desc: "flags belong to starter"}
+            - {pkg: golang.org/x/term, desc: "the terminal belongs to starter"}
+            - {pkg: os/user, desc: "the author of a request is its Caller"}
         starter:
           list-mode: lax
           files: ["${config-path}/starter/**", "!$test"]

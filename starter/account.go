@@ -9,68 +9,12 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/google/uuid"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/internal/ops"
 )
-
-// accountCheckTimeout limits the check of an account.
-const accountCheckTimeout = time.Minute
-
-// accountCheck is a worker's answer about an account.
-type accountCheck struct {
-	api.CheckAccountResult
-	// Behind is how far the worker's clock is behind this one, negative when it is ahead. A difference
-	// that may be the time of the call does not count.
-	Behind time.Duration
-	// id is the workflow that was asked, also if it has not answered.
-	id string
-}
-
-// askAccount lets a worker check the account of a spec, or, without a name, return its time.
-// Unavailable says that the account was not checked, and why.
-func (q *taskQueue) askAccount(ctx context.Context, t client.Client, name string, spec cluster.Spec) (accountCheck, error) {
-	return runAccountCheck(ctx, t, q.name(), api.CheckAccountInput{Name: name, Spec: spec})
-}
-
-// runAccountCheck runs the workflow CheckAccount and waits for its result.
-func runAccountCheck(ctx context.Context, t client.Client, taskQueue string, in api.CheckAccountInput) (accountCheck, error) {
-	name := in.Name
-	const op = "ask the account"
-	var out accountCheck
-	if why := noWorkers(ctx, t, taskQueue); why != "" {
-		return out, fault.New(fault.Unavailable, op, "%s", why)
-	}
-	ctx, cancel := context.WithTimeout(ctx, accountCheckTimeout)
-	defer cancel()
-	id, what := "cluster/"+name+"/check-", name+": check the account"
-	if name == "" {
-		id, what = "clock/", "read the worker's clock"
-	}
-	sent := time.Now()
-	out.id = id + uuid.NewString()
-	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: out.id, TaskQueue: taskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
-	}, api.TypeCheckAccount, in)
-	if err != nil {
-		return out, connect.CLI.Fault(op, err)
-	}
-	err = outcome(ctx, run, &out.CheckAccountResult)
-	if ctx.Err() != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		return out, fault.New(fault.Unavailable, op, "no worker answered within %s; workers of an older version cannot check accounts, so upgrade ichor-worker",
-			accountCheckTimeout)
-	}
-	if err != nil {
-		return out, runFailure(err)
-	}
-	out.Behind = behind(sent, out.At, time.Now())
-	return out, nil
-}
 
 // planDialTimeout is how long a plan waits for Temporal. It does not need the answer.
 const planDialTimeout = 3 * time.Second
@@ -115,25 +59,14 @@ func (p *planAnswer) askAccount(ctx context.Context, a *app, l loaded, via planT
 		return
 	}
 	a.cfg.local.warnOfUnsaved(a.err, p.wanted.Spec)
-	answer, err := a.queue.askAccount(ctx, t, p.Cluster, p.wanted.Spec)
+	answer, err := a.queue.AskAccount(ctx, t, p.Cluster, p.wanted.Spec)
 	p.addAccount(p.wanted.Spec, answer.CheckAccountResult, err)
 }
 
 // refused reports whether the cloud refused the credentials, as opposed to an account that was not checked.
 func refused(err error) bool {
-	var ended *runError
+	var ended *ops.RunError
 	return errors.As(err, &ended) && slices.Contains([]fault.Kind{fault.Unauthorized, fault.NotFound, fault.Invalid}, ended.Kind)
-}
-
-// behind returns how far another clock is behind this one. Its time at was read between sent and received.
-func behind(sent, at, received time.Time) time.Duration {
-	switch {
-	case at.Before(sent):
-		return sent.Sub(at)
-	case at.After(received):
-		return received.Sub(at)
-	}
-	return 0
 }
 
 // printLacks lists what the account lacks, beginning with what provisioning needs.
@@ -179,7 +112,7 @@ func missingError(lacks []cloud.AccountProblem) error {
 	if n == 0 {
 		return nil
 	}
-	return &runError{
+	return &ops.RunError{
 		Kind:    fault.Invalid,
 		Message: fmt.Sprintf("the cluster cannot be created: %s missing", count(n, "requirement")+map[bool]string{true: " is", false: " are"}[n == 1]),
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -175,6 +176,6 @@ func addonsError(name string, failed []string) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return &runError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", count(len(failed), "addon"), name,
+	return &ops.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", count(len(failed), "addon"), name,
 		someNames(failed), remedy.ContinueApply(remedy.File))}
 }

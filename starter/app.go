@@ -3,6 +3,8 @@ package starter
 import (
 	"io"
 	"os"
+
+	"github.com/ichor-project/ichor/internal/ops"
 )
 
 // app is one run of the command line. Its methods are the bodies of commands, which combine its parts.
@@ -12,7 +14,7 @@ type app struct {
 	cfg      config
 	systems  Systems
 	temporal *connection
-	queue    *taskQueue
+	queue    *ops.TaskQueue
 	runs     *runControl
 	store    storeAccess
 }
@@ -22,8 +24,10 @@ func newApp(s Systems, in io.Reader, out, errOut io.Writer) *app {
 	a.console = &console{in: in, getenv: os.Getenv, format: &a.cfg.Output}
 	a.out, a.err = cleanWriter{out, a.isJSON}, cleanWriter{errOut, a.isJSON}
 	a.temporal = &connection{cfg: &a.cfg, ui: a.console, dialOptions: s.Temporal}
-	a.queue = &taskQueue{cfg: &a.cfg}
-	a.runs = &runControl{ui: a.console, temporal: a.temporal, queue: a.queue}
 	a.store = storeAccess{cfg: &a.cfg, ui: a.console, temporal: a.temporal}
+	own := &installed{storeAccess: a.store}
+	service := ops.New(own)
+	a.queue = service.TaskQueue()
+	a.runs = &runControl{ui: a.console, temporal: a.temporal, queue: a.queue, installed: own, service: service}
 	return a
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -97,7 +98,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	a.store.tellOwner(ctx, in.Cluster, afterChange)
+	a.store.tellOwner(ctx, in.Cluster, ops.AfterChange)
 	if rec.Phase != cluster.PhaseReady {
 		if err := a.refuseChange(ctx, st, &l); err != nil {
 			return err
@@ -131,7 +132,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 
 // apply starts what the workers have for a spec. Without any worker it starts ApplyCluster, which waits for one.
 func (u *upgradeFlags) apply(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, in api.UpgradeInput) error {
-	older, err := a.queue.workersLack(ctx, t, api.TypeApplyCluster)
+	older, err := a.queue.WorkersLack(ctx, t, api.TypeApplyCluster)
 	switch {
 	case err != nil:
 		return err
@@ -148,7 +149,7 @@ func (u *upgradeFlags) applyByOlder(ctx context.Context, a *app, t client.Client
 	case rec.Phase != cluster.PhaseReady:
 		return a.create(ctx, t, st, *l, u.detach)
 	case u.restore:
-		return &runError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
+		return &ops.RunError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
 	}
 	return u.start(ctx, a, t, st, rec, l, in)
 }
@@ -172,7 +173,7 @@ func (u *upgradeFlags) takeOver(
 	switch {
 	case err != nil:
 	case p.Running != nil:
-		err = a.runs.locked(ctx, t, p.Cluster, p.Running.RunID)
+		err = a.queue.Locked(ctx, t, p.Cluster, p.Running.RunID)
 	case p.refusal() == nil && !p.exceeds(confirmed):
 		u.yes = true
 	case isReviewed:
@@ -198,7 +199,7 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 	case !p.changesReadyCluster():
 		return p, nil
 	case p.Running != nil && p.Supersedes == "":
-		return p, a.runs.locked(ctx, t, p.Cluster, p.Running.RunID)
+		return p, a.queue.Locked(ctx, t, p.Cluster, p.Running.RunID)
 	}
 	if err = p.compareCluster(ctx, a, t); err == nil && len(p.Rendered) > 0 {
 		_, _ = p.planByWorker(ctx, a, t, l, plan.StrategyOverride{}) // for its dry run; without one the plan says that it has rendered

@@ -3,7 +3,6 @@ package starter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -11,8 +10,8 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -41,7 +40,7 @@ func (u *upgradeFlags) applyCluster(
 		return err
 	}
 	name := in.Metadata.Name
-	run, err := a.runs.start(ctx, t, name, api.TypeApplyCluster, summary(in.Cluster), details(in.Cluster), []temporal.SearchAttributeUpdate{
+	run, err := a.queue.Start(ctx, t, name, api.TypeApplyCluster, summary(in.Cluster), details(in.Cluster), []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(in.Spec.Cloud.Provider),
 	}, in)
 	if err != nil {
@@ -50,7 +49,7 @@ func (u *upgradeFlags) applyCluster(
 	if u.detach {
 		return a.started(name, run.GetRunID())
 	}
-	err = a.followApply(ctx, t, name, run)
+	err = a.followApply(ctx, a.runs.over(t), name, run.GetRunID())
 	if err == nil && !a.isJSON() {
 		printChangedConfigs(a.out, u.configs)
 	}
@@ -60,20 +59,14 @@ func (u *upgradeFlags) applyCluster(
 	return err
 }
 
-// followApply shows a run of ApplyCluster until it ends. If a change was refused, all reasons are listed.
-func (a *app) followApply(ctx context.Context, t client.Client, name string, run client.WorkflowRun) error {
+// followApply shows a run of ApplyCluster until it ends.
+func (a *app) followApply(ctx context.Context, via ops.Follower, name, runID string) error {
 	var r api.ApplyResult
-	err := a.runs.follow(ctx, t, name, api.TypeApplyCluster, run, &r)
-	if err == nil {
-		return cmp.Or(a.printApplied(name, r), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons), unmetError(name, r),
-			terminatingError(r.UpgradeResult))
+	if err := a.runs.followChange(ctx, via, ops.Run{Cluster: name, Type: api.TypeApplyCluster, RunID: runID}, &r); err != nil {
+		return err
 	}
-	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
-		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil { // it changed a cluster
-			printSeveralProblems(a.err, s.Plan.Refusals)
-		}
-	}
-	return err
+	return cmp.Or(a.printApplied(name, r), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons), unmetError(name, r),
+		terminatingError(r.UpgradeResult))
 }
 
 // printApplied prints the result of ApplyCluster, and what its comparison has found.
@@ -84,9 +77,9 @@ func (a *app) printApplied(name string, r api.ApplyResult) (err error) {
 	case r.Created:
 		err = a.provisioned(name, api.ProvisionResult{Cluster: r.Cluster, Endpoint: r.Endpoint, Nodes: r.Machines, Message: r.Message}, r.Warnings)
 	default:
-		err = upgradeCommands{a}.upgraded(r.UpgradeResult)
+		err = printUpgraded(a, r.UpgradeResult)
 	}
-	return cmp.Or(err, drift{Differences: r.Differences, Unknown: r.Unknown}.printDifferences(a.out))
+	return cmp.Or(err, printDriftFound(a.out, ops.Drift{Differences: r.Differences, Unknown: r.Unknown}))
 }
 
 // unmetError is the error of a run after which the cluster was not seen to be as its spec says.
@@ -94,45 +87,8 @@ func unmetError(name string, r api.ApplyResult) error {
 	if r.IsMet() {
 		return nil
 	}
-	return failRun("", "the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: %s",
+	return ops.FailRun("", "the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: %s",
 		name, foundText(len(plan.Unmet(r.Differences)), len(r.Unknown)), remedy.Drift(name))
-}
-
-// unmetProblems returns what the comparison at the end of a completed run of ApplyCluster has found missing. It needs no worker.
-func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]problem, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	var r api.ApplyResult
-	if err := t.GetWorkflow(ctx, cluster.LifecycleID(name), runID).Get(ctx, &r); err != nil {
-		return nil, connect.CLI.Fault("ask what the last apply has left", err)
-	}
-	var out []problem
-	for _, d := range plan.Unmet(r.Differences) {
-		out = append(out, problem{"after the last apply: " + d.String(), plan.CurrentAdvice(d.Remedy)})
-	}
-	for _, u := range r.Unknown {
-		out = append(out, problem{"not verified after the last apply: " + u, "compare again: " + remedy.Drift(name)})
-	}
-	if more := len(out) - mostNamed; more > 0 {
-		out = append(out[:mostNamed], problem{fmt.Sprintf("after the last apply: %d more", more), "list all: " + remedy.Drift(name)})
-	}
-	return out, nil
-}
-
-// originOf returns where the spec of a run of ApplyCluster comes from; nil if that is not known.
-func (conn *connection) originOf(ctx context.Context, t client.Client, name, runID string) *api.SpecOrigin {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	d, err := t.DescribeWorkflow(ctx, cluster.LifecycleID(name), runID)
-	if err != nil {
-		return nil
-	}
-	p := d.Memo.GetFields()[api.MemoOrigin]
-	var out api.SpecOrigin
-	if p == nil || conn.payloads.FromPayload(p, &out) != nil {
-		return nil
-	}
-	return &out
 }
 
 // originText says where a spec comes from, as far as that is known.

@@ -14,36 +14,37 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // idleSpec returns the spec of a run that another file may supersede: a change by a file that people have started, and that is blocked
 // or only waits. It is nil for any other run, and without an answer.
-func (conn *connection) idleSpec(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
-	if run.runsAs() != api.TypeRollingUpgrade {
+func (conn *connection) idleSpec(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *cluster.Spec {
+	if run.RunsAs() != api.TypeRollingUpgrade {
 		return nil
 	}
 	spec := conn.specByHand(ctx, t, name, run)
 	if spec == nil {
 		return nil
 	}
-	p, err := progressOf(ctx, t, name, run.RunID)
+	p, err := ops.ProgressOf(ctx, t, name, run.RunID)
 	if err != nil || p.Kind == api.TypeProvisionCluster || p.Replacing != "" { // the cancellation of a creation may delete the cluster
 		return nil
 	}
 	if p.Blocked != "" {
 		return spec
 	}
-	if s, err := upgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits()) {
+	if s, err := ops.UpgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits()) {
 		return spec
 	}
 	return nil
 }
 
 // specByHand returns the spec in the input of a change; nil if it has none, belongs to a source, or cannot be read.
-func (conn *connection) specByHand(ctx context.Context, t client.Client, name string, run *lifecycle) *cluster.Spec {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+func (conn *connection) specByHand(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *cluster.Spec {
+	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 	defer cancel()
 	events := t.GetWorkflowHistory(ctx, cluster.LifecycleID(name), run.RunID, false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
 	if !events.HasNext() {
@@ -69,7 +70,7 @@ func (conn *connection) specByHand(ctx context.Context, t client.Client, name st
 }
 
 // isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
-func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *lifecycle, wanted cluster.Cluster) bool {
+func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *ops.Lifecycle, wanted cluster.Cluster) bool {
 	spec := conn.idleSpec(ctx, t, wanted.Metadata.Name, run)
 	return spec != nil && !hasSpec(wanted, *spec)
 }
@@ -83,13 +84,13 @@ func hasSpec(wanted cluster.Cluster, spec cluster.Spec) bool {
 }
 
 // checkIdle is checkUnlocked, but accepts a run that another file may supersede. It returns that run, or nil if none runs.
-func (rc *runControl) checkIdle(ctx context.Context, t client.Client, name string) (*lifecycle, error) {
-	run, err := describe(ctx, t, name)
+func (rc *runControl) checkIdle(ctx context.Context, t client.Client, name string) (*ops.Lifecycle, error) {
+	run, err := ops.DescribeRun(ctx, t, name)
 	if err != nil || run == nil || !run.Running {
 		return nil, err
 	}
 	if rc.temporal.idleSpec(ctx, t, name, run) == nil {
-		return nil, rc.locked(ctx, t, name, run.RunID)
+		return nil, rc.queue.Locked(ctx, t, name, run.RunID)
 	}
 	return run, nil
 }
@@ -102,22 +103,22 @@ func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnsw
 	case err != nil || run == nil:
 		return err
 	case run.RunID != p.Supersedes:
-		return rc.locked(ctx, t, name, run.RunID)
+		return rc.queue.Locked(ctx, t, name, run.RunID)
 	}
-	if err := t.CancelWorkflow(ctx, id, run.RunID); err != nil && !ended(err) {
+	if err := t.CancelWorkflow(ctx, id, run.RunID); err != nil && !ops.Ended(err) {
 		return connect.CLI.Fault("cancel "+run.Type, err)
 	}
-	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, cancelEffects[run.runsAs()])
+	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, ops.CancelEffects[run.RunsAs()])
 	ending := singleRun{t.GetWorkflow(ctx, id, run.RunID)}
-	err = watchRun(ctx, question(t, name, run.Type, run.RunID), ending, nil, &quietView{out: rc.ui.err}, watched{rc.queue, t, id})
+	err = watchRun(ctx, ops.ProgressQuery(t, name, run.Type, run.RunID), ending, nil, &quietView{out: rc.ui.err}, rc.queue.Watching(t, id))
 	if ctx.Err() != nil {
 		fmt.Fprintf(rc.ui.err, "\nStopped waiting; the run ends at its next safe point, and %s is not applied. Run the command again.\n", rc.ui.specName())
-		return interrupted{}
+		return ops.InterruptedError{}
 	}
-	if _, failed := errors.AsType[*runError](err); err != nil && !failed {
+	if _, failed := errors.AsType[*ops.RunError](err); err != nil && !failed {
 		return err
 	}
-	return rc.checkUnlocked(ctx, t, name)
+	return rc.queue.CheckUnlocked(ctx, t, name)
 }
 
 // singleRun ends with its run, also if the workflow continues in a new one, which has got no cancellation.

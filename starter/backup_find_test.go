@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -45,7 +46,7 @@ func TestRestoreFromFormerStores(t *testing.T) {
 		_, err := io.WriteString(w, "objects")
 		return err
 	}
-	upgrade := store.InstancePrefix(rec.Ref) + snapshotFolder + "upgrade-1"
+	upgrade := store.InstancePrefix(rec.Ref) + "etcd/upgrade-1"
 	if _, err := own.Streams().Ensure(t.Context(), upgrade, write); err != nil {
 		t.Fatal(err)
 	}
@@ -63,31 +64,30 @@ func TestRestoreFromFormerStores(t *testing.T) {
 		return b.Key
 	}
 	oldest, newest := backup(own, "scheduled-21000101T000000.000Z"), backup(former, "scheduled-21000102T000000.000Z")
-	access := appWithStore().store
 	chooses := func(key, want string) {
 		t.Helper()
-		if found, err := access.snapshot(t.Context(), "demo", key); err != nil || found.Key != want {
+		if found, err := describeRestore(t, key); err != nil || found.Key != want {
 			t.Errorf("%s means %q, %v; want %s", key, found.Key, err, want)
 		}
 	}
-	chooses(newestSnapshot, newest)
+	chooses(ops.NewestSnapshot, newest)
 	chooses(newest, newest)
 	chooses(oldest, oldest)
 	absent := store.BackupKey(rec.Ref, "scheduled-21000105T000000.000Z")
-	if _, err := access.snapshot(t.Context(), "demo", absent); !fault.Is(err, fault.NotFound) {
+	if _, err := describeRestore(t, absent); !fault.Is(err, fault.NotFound) {
 		t.Errorf("a backup that no store has: %v", err)
 	}
 	alone := backup(present, "scheduled-21000103T000000.000Z-leaderless") // may have old data
-	chooses(newestSnapshot, newest)
+	chooses(ops.NewestSnapshot, newest)
 
 	if err := os.Rename(filepath.Join(dir, "former"), filepath.Join(dir, "gone")); err != nil {
 		t.Fatal(err)
 	}
-	chooses(newestSnapshot, alone)
+	chooses(ops.NewestSnapshot, alone)
 	if err := present.Backups().Delete(t.Context(), alone); err != nil {
 		t.Fatal(err)
 	}
-	_, err = access.snapshot(t.Context(), "demo", newestSnapshot)
+	_, err = describeRestore(t, ops.NewestSnapshot)
 	if !fault.Is(err, fault.Unavailable) {
 		t.Fatalf("the newest backup cannot be read: %v", err)
 	}
@@ -97,8 +97,8 @@ func TestRestoreFromFormerStores(t *testing.T) {
 		}
 	}
 	chooses(oldest, oldest)
-	if _, err := access.snapshot(t.Context(), "demo", newest); !fault.Is(err, fault.Unavailable) {
+	if _, err := describeRestore(t, newest); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("a backup that may be in the store that is gone: %v", err)
 	}
-	chooses(newestSnapshot, backup(present, "scheduled-21000104T000000.000Z"))
+	chooses(ops.NewestSnapshot, backup(present, "scheduled-21000104T000000.000Z"))
 }

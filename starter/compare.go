@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 )
 
 func newCompare(a *app) *cobra.Command {
@@ -57,7 +58,7 @@ func (a *app) compare(ctx context.Context, files ...string) error {
 	}
 	r, err := compare.Compare(sides[0], sides[1])
 	if fault.Is(err, fault.Invalid) {
-		return &runError{Kind: fault.Invalid, Message: err.Error()}
+		return &ops.RunError{Kind: fault.Invalid, Message: err.Error()}
 	}
 	if err != nil {
 		return err
@@ -81,11 +82,11 @@ func (a *app) compare(ctx context.Context, files ...string) error {
 // verdict returns an error if there are differences that the clouds do not require.
 func verdict(r compare.Result) error {
 	if n := r.Count(compare.Unexplained); n > 0 {
-		return &runError{Message: fmt.Sprintf("%s differ although neither the clouds nor the files require it; this is a bug in Ichor, please report it",
+		return &ops.RunError{Message: fmt.Sprintf("%s differ although neither the clouds nor the files require it; this is a bug in Ichor, please report it",
 			count(n, "field"))}
 	}
 	if n := r.Count(compare.Asked); n > 0 {
-		return &runError{Message: fmt.Sprintf("%s and %s specify different clusters: %s", r.A.File, r.B.File, count(n, "difference"))}
+		return &ops.RunError{Message: fmt.Sprintf("%s and %s specify different clusters: %s", r.A.File, r.B.File, count(n, "difference"))}
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 )
 
@@ -28,7 +29,6 @@ type connection struct {
 	dialOptions []grpc.DialOption
 	// payloads decodes the payloads of workflows. It is set by dial.
 	payloads converter.DataConverter
-	monitors monitors
 	// namespace is that of Temporal, from whichever setting. It is set by dial.
 	namespace string
 }
@@ -80,12 +80,12 @@ func (conn *connection) dial(ctx context.Context) (client.Client, error) {
 
 // dialRun connects to Temporal and describes the latest lifecycle run of a cluster.
 // The caller closes the client.
-func (conn *connection) dialRun(ctx context.Context, name string) (client.Client, *lifecycle, error) {
+func (conn *connection) dialRun(ctx context.Context, name string) (client.Client, *ops.Lifecycle, error) {
 	t, err := conn.dial(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	l, err := describe(ctx, t, name)
+	l, err := ops.DescribeRun(ctx, t, name)
 	if err != nil {
 		t.Close()
 		return nil, nil, err

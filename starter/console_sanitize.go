@@ -4,25 +4,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/ichor-project/ichor/internal/ops"
 )
-
-// printable replaces control characters and marks of writing direction, so that text from a cloud, a node or
-// another user cannot control the terminal.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if isControl(r) {
-			return ' '
-		}
-		return r
-	}, text)
-}
-
-// isControl reports whether a character controls a terminal instead of being shown.
-func isControl(r rune) bool {
-	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || unicode.In(r, unicode.Zl, unicode.Zp)
-}
 
 // cleanWriter does the same for all output of commands, except for line ends and tabs. In JSON it escapes such
 // characters, which keeps their meaning. A redrawn view cleans its lines itself, since it controls the terminal.
@@ -38,7 +23,7 @@ func (c cleanWriter) Write(p []byte) (int, error) {
 		r, size := utf8.DecodeRune(rest)
 		rest = rest[size:]
 		switch {
-		case r == '\n' || r == '\t' || !isControl(r):
+		case r == '\n' || r == '\t' || !ops.IsControl(r):
 			b.WriteRune(r) // bytes that are no text become U+FFFD
 		case c.json():
 			fmt.Fprintf(&b, `\u%04x`, r)

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -28,12 +29,13 @@ func steered(text string) (found []rune) {
 }
 
 func TestTextOfOthersDoesNotSteerTheTerminal(t *testing.T) {
-	s := state{
+	s := ops.ClusterStatus{
 		Cluster: cluster.Ref{Name: "prod", UID: "u"}, Failure: evil, Unknown: []string{evil},
 		Progress: &api.Progress{Blocked: evil, Notes: []string{evil}, Remaining: []string{evil}},
 	}
 	var out bytes.Buffer
-	if err := s.print(cleanWriter{&out, func() bool { return false }}, time.Now()); err != nil {
+	s.Conclude(time.Now())
+	if err := printStatus(cleanWriter{&out, func() bool { return false }}, s, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if found := steered(out.String()); len(found) > 0 {

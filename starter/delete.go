@@ -1,21 +1,15 @@
 package starter
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -56,13 +50,15 @@ frees its name. Its machines and backups stay.`,
 			return err
 		}
 		if *forget {
-			return exportCommands{a}.forget(ctx, name, *yes)
+			return forgetCluster(ctx, a, name, *yes)
 		}
-		a.store.tellOwner(ctx, name, afterDeletion)
-		meant := a.store.meant(ctx, name) // before the question, which may stay open for long
-		if err := cmp.Or(refuseReleased(meant), plan.KeepsImported(meant, *imported)); err != nil {
+		r := ops.DeleteRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, DeleteVolumes: *volumes, ResetImported: *imported}
+		p, err := invoke(ctx, a.console, a.runs.operations().DescribeDeletion, r) // before the question, which may stay open for long
+		if err != nil {
 			return err
 		}
+		meant := p.Record
+		r.Seen.UID, r.WasGone = meant.Ref.UID, !ops.IsLive(meant)
 		pool := meant.Spec.Cloud.HasPool()
 		if !pool {
 			printMade(a.err, meant, *volumes, time.Now())
@@ -72,17 +68,12 @@ frees its name. Its machines and backups stay.`,
 				return err
 			}
 		}
-		t, err := a.temporal.dial(ctx)
-		if err != nil {
-			return err
-		}
-		defer t.Close()
-		run, undone, err := a.deletion(ctx, t, meant, api.DeleteInput{Name: name, DeleteVolumes: *volumes, ResetImported: *imported})
+		run, undone, err := a.runs.deletion(ctx, r)
 		if err != nil {
 			return err
 		}
 		var result api.DeleteResult
-		if err := a.runs.follow(ctx, t, name, api.TypeDeleteCluster, run, &result); err != nil {
+		if err := a.runs.followRun(ctx, a.runs.operations(), run, &result); err != nil {
 			return err
 		}
 		if undone && result.Machines+result.Resources == 0 {
@@ -105,75 +96,22 @@ frees its name. Its machines and backups stay.`,
 // deletion returns the run that deletes the cluster: a running one, or a new one after the
 // operation with the lock has stopped. It reports whether that was a creation, which may have
 // removed all resources already.
-func (a *app) deletion(
-	ctx context.Context, t client.Client, meant cluster.Record, in api.DeleteInput,
-) (run client.WorkflowRun, undone bool, err error) {
-	name := in.Name
-	held, err := describe(ctx, t, name)
-	if err != nil {
-		return nil, false, err
-	}
-	if held != nil && held.Running {
-		if held.Type == api.TypeDeleteCluster && !a.queue.strandedRun(ctx, t, cluster.LifecycleID(name)).mistaken() {
-			fmt.Fprintf(a.err, "The cluster is already being deleted (run %s).\n", held.RunID)
-			return t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID), false, nil
-		}
-		if err := a.store.stillMeant(ctx, name, meant); err != nil {
-			return nil, false, err
-		}
-		if undone, err = a.runs.stopForDeletion(ctx, t, name, held); err != nil {
-			return nil, false, err
-		}
-		if !isLive(meant) { // the operation may have written a record since
-			meant = a.store.meant(ctx, name)
-		}
-	}
-	in.UID = meant.Ref.UID
-	run, err = a.runs.start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
-		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))}, in)
-	return run, undone, err
-}
-
-// stopForDeletion cancels the operation with the lock and waits for its end. It reports whether that was a creation that had begun.
-func (rc *runControl) stopForDeletion(ctx context.Context, t client.Client, name string, held *lifecycle) (undone bool, err error) {
-	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s) and waiting until it has stopped.\n", held.Type, held.RunID)
-	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !ended(err) {
-		return false, connect.CLI.Fault("cancel "+held.Type, err)
-	}
-	switch text, err := rc.queue.endUnbegun(ctx, t, name, held.RunID); {
-	case err != nil:
-		return false, err
-	case text != "":
-		fmt.Fprintln(rc.ui.err, text+".")
-		return false, nil
+func (rc *runControl) deletion(ctx context.Context, r ops.DeleteRequest) (run ops.Run, undone bool, err error) {
+	via := rc.operations()
+	first, err := invoke(ctx, rc.ui, via.Delete, r)
+	if err != nil || !first.Stopping {
+		return first.Run, false, err
 	}
 	var discarded any
-	err = rc.follow(ctx, t, name, held.Type, t.GetWorkflow(ctx, cluster.LifecycleID(name), held.RunID), &discarded)
-	if failed, ok := errors.AsType[*runError](err); ok {
-		fmt.Fprintf(rc.ui.err, "%s has ended: %v\n", held.Type, failed)
-		err = nil
+	err = rc.followRun(ctx, via, first.Run, &discarded)
+	if failed, ok := errors.AsType[*ops.RunError](err); ok {
+		fmt.Fprintf(rc.ui.err, "%s has ended: %v\n", first.Run.Type, failed)
+	} else if err != nil {
+		return run, false, err
 	}
-	return held.runsAs() == api.TypeProvisionCluster, err
-}
-
-func isLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase.Managed() }
-
-// stillMeant fails if the cluster that was meant has been deleted since. The running operation is then that of a later cluster,
-// which may not have written its record yet.
-func (a storeAccess) stillMeant(ctx context.Context, name string, meant cluster.Record) error {
-	if !isLive(meant) {
-		return nil
-	}
-	st, now, err := a.openRecord(ctx, name)
-	if err != nil {
-		return err
-	}
-	_ = st.Close() // nothing is buffered
-	if isLive(now) && now.Ref.UID == meant.Ref.UID {
-		return nil
-	}
-	return fault.New(fault.Conflict, "delete cluster "+name,
-		"the cluster with uid %s was already deleted; nothing was changed; check which cluster has its name now: %s", meant.Ref.UID, remedy.Status(name))
+	r.Stopped = true
+	second, err := invoke(ctx, rc.ui, via.Delete, r)
+	return second.Run, first.Creation, err
 }
 
 // confirm asks before a cluster is deleted.
@@ -189,14 +127,4 @@ func (ui *console) confirm(name string, spec cluster.Spec, volumes bool) error {
 		text += " " + staysInDatabase(spec.Kine.URL)
 	}
 	return ui.confirmed("delete cluster "+name, text, name)
-}
-
-func validName(name string) error {
-	probe := cluster.Cluster{Metadata: cluster.Metadata{Name: name}}
-	for _, p := range probe.Validate() {
-		if p.Field == "metadata.name" {
-			return usageError{fmt.Errorf("the cluster name %s", p.Reason)}
-		}
-	}
-	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -35,13 +36,6 @@ type finding struct {
 	Detail string        `json:"detail,omitempty"`
 	Remedy remedy.Remedy `json:"remedy,omitempty"`
 }
-
-const (
-	stateOK      = "ok"
-	stateWarning = "warning"
-	stateProblem = "problem"
-	stateUnknown = "unknown"
-)
 
 // clockLimit is how far clocks may differ: certificates are valid from a minute before
 // they are made.
@@ -92,28 +86,28 @@ type doctor struct {
 }
 
 func (e *doctor) ok(name, format string, args ...any) {
-	e.findings = append(e.findings, finding{Name: name, State: stateOK, Detail: fmt.Sprintf(format, args...)})
+	e.findings = append(e.findings, finding{Name: name, State: ops.StateOK, Detail: fmt.Sprintf(format, args...)})
 }
 
 func (e *doctor) problem(name, detail string, do remedy.Remedy) {
-	e.findings = append(e.findings, finding{Name: name, State: stateProblem, Detail: detail, Remedy: do})
+	e.findings = append(e.findings, finding{Name: name, State: ops.StateProblem, Detail: detail, Remedy: do})
 }
 
 func (e *doctor) unknown(name, why string) {
-	e.findings = append(e.findings, finding{Name: name, State: stateUnknown, Detail: why})
+	e.findings = append(e.findings, finding{Name: name, State: ops.StateUnknown, Detail: why})
 }
 
 func (e *doctor) verdict() error {
 	n := 0
 	for _, f := range e.findings {
-		if f.State == stateProblem {
+		if f.State == ops.StateProblem {
 			n++
 		}
 	}
 	if n == 0 {
 		return nil
 	}
-	return &runError{Message: count(n, "problem")}
+	return &ops.RunError{Message: count(n, "problem")}
 }
 
 func (e *doctor) all(ctx context.Context, l *loaded) {
@@ -138,8 +132,8 @@ func (e *doctor) all(ctx context.Context, l *loaded) {
 	}
 	defer t.Close()
 	e.temporal(ctx, t, st)
-	for _, s := range e.app.queue.misplacedRuns(ctx, t, []string{"cluster/", "image/", cluster.GitSourceID("")}) {
-		p := s.problem()
+	for _, s := range e.app.queue.MisplacedRuns(ctx, t, []string{"cluster/", "image/", cluster.GitSourceID("")}) {
+		p := s.Problem()
 		e.problem("task queue", p.What, p.Do)
 	}
 	if !e.worker(ctx, t, st) {
@@ -201,7 +195,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client, st *store.Store)
 
 // worker checks the workers, and reports whether one runs.
 func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) bool {
-	if why := noWorkers(ctx, t, e.app.cfg.TaskQueue); why != "" {
+	if why := ops.NoWorkers(ctx, t, e.app.cfg.TaskQueue); why != "" {
 		e.problem("worker", why, "start one with the same store: "+e.startWorker(st))
 		return false
 	}
@@ -211,7 +205,7 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 		return false
 	}
 	var versions, stores []string
-	pollers := activeWorkers(d)
+	pollers := ops.ActiveWorkers(d)
 	for _, p := range pollers {
 		w := installation.ParseIdentity(p.GetIdentity())
 		versions = append(versions, cmp.Or(w.Version, "unknown"))
@@ -241,11 +235,6 @@ func (e *doctor) startWorker(st *store.Store) remedy.Remedy {
 		location = st.Location()
 	}
 	return e.app.cfg.startWorker(location, e.app.cfg.TaskQueue)
-}
-
-func distinct(names []string) []string {
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // accounts has a worker check the credentials of all clouds in use.
@@ -284,7 +273,7 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 		if c.HasPool() {
 			name, fine = "pool of cluster "+specs[c].Metadata.Name, "can be read by the worker"
 		}
-		answer, err := e.app.queue.askAccount(ctx, t, specs[c].Metadata.Name, specs[c].Spec)
+		answer, err := e.app.queue.AskAccount(ctx, t, specs[c].Metadata.Name, specs[c].Spec)
 		if err != nil {
 			do := remedy.Remedy("check the log of ichor-worker and its connection to the cloud")
 			if refused(err) && !c.HasPool() {
@@ -302,7 +291,7 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 
 // clocks compares the worker's clock with this one, and reports whether a worker answered.
 func (e *doctor) clocks(ctx context.Context, t client.Client) bool {
-	answer, err := e.app.queue.askAccount(ctx, t, "", cluster.Spec{})
+	answer, err := e.app.queue.AskAccount(ctx, t, "", cluster.Spec{})
 	if err != nil {
 		e.problem("clocks", err.Error(), "check the log of ichor-worker, and that its version is that of this command")
 		return false
@@ -331,14 +320,14 @@ func (e *doctor) spec(ctx context.Context, st *store.Store, l loaded) {
 
 func (e *doctor) report(r specReview) {
 	for _, l := range r.Lacks {
-		f := finding{Name: cmp.Or(l.Field, "account"), State: stateProblem, Detail: l.Problem, Remedy: l.Remedy}
+		f := finding{Name: cmp.Or(l.Field, "account"), State: ops.StateProblem, Detail: l.Problem, Remedy: l.Remedy}
 		if l.Later {
-			f.State = stateWarning
+			f.State = ops.StateWarning
 		}
 		e.findings = append(e.findings, f)
 	}
 	for _, w := range r.Warnings {
-		e.findings = append(e.findings, finding{Name: cmp.Or(w.Field, "spec"), State: stateWarning, Detail: w.Reason})
+		e.findings = append(e.findings, finding{Name: cmp.Or(w.Field, "spec"), State: ops.StateWarning, Detail: w.Reason})
 	}
 }
 
@@ -367,7 +356,7 @@ func records(ctx context.Context, st *store.Store) (out []cluster.Record, unread
 
 func printFindings(out io.Writer, findings []finding) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	marks := map[string]string{stateOK: "✔", stateWarning: "!", stateProblem: "✘", stateUnknown: "?"}
+	marks := map[string]string{ops.StateOK: "✔", ops.StateWarning: "!", ops.StateProblem: "✘", ops.StateUnknown: "?"}
 	for _, f := range findings {
 		fmt.Fprintf(w, "%s %s\t%s\n", marks[f.State], f.Name, printable(f.Detail))
 		if f.Remedy != "" {

@@ -51,13 +51,3 @@ Interrupted: RollingUpgrade of cluster shop, running since TIME; shop-a may stay
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
-
-func TestStatusWithoutTemporalNamesAnUnfinishedChange(t *testing.T) {
-	for want, due := range [][]string{nil, {"groups"}} {
-		s := stateOf("shop", cluster.Record{Ref: cluster.Ref{Name: "shop"}, Phase: cluster.PhaseReady, Due: due})
-		s.unasked = true
-		if got := s.leftWork(); len(got) != want || want > 0 && !strings.HasPrefix(got[0].What, "a change has not finished: ") {
-			t.Errorf("with %q due: %v", due, got)
-		}
-	}
-}

@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -37,7 +38,7 @@ func (s *server) showsAllDrift(t *testing.T) {
 		"Unknown:\n  the objects in Kubernetes: no answer", `cluster "refused" has drifted: 1 difference, 1 unknown`)
 	c := s.ichor(t, "status", "refused", "--drift", "-o", "json")
 	c.wants(t, exitFailed)
-	var d drift
+	var d ops.Drift
 	if err := json.Unmarshal([]byte(c.out.String()), &d); err != nil || d.Drifted != 0 || len(d.Nodes) != 3 || len(d.Differences) != 1 ||
 		!d.Differences[0].Correctable || !cmp.Equal(d.Unknown, []string{"the objects in Kubernetes: no answer"}) || d.NodesOnly {
 		t.Errorf("%+v, %v", d, err)

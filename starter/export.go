@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -62,7 +63,7 @@ the last event, and release has the result of the workflow ReleaseCluster.`,
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case o.out == "" && o.release:
-			return exportCommands{a}.release(cmd.Context(), args[0], nil, o)
+			return releaseCluster(cmd.Context(), a, args[0], nil, o)
 		case o.out == "":
 			return usageError{errors.New("--out is required: the folder to write")}
 		case o.ttl <= 0:
@@ -73,22 +74,19 @@ the last event, and release has the result of the workflow ReleaseCluster.`,
 			return err
 		}
 		if o.release {
-			return exportCommands{a}.release(cmd.Context(), args[0], folder, o)
+			return releaseCluster(cmd.Context(), a, args[0], folder, o)
 		}
-		result, err := exportCommands{a}.export(cmd.Context(), args[0], folder, o.ttl)
+		result, err := exportCluster(cmd.Context(), a, args[0], folder, o.ttl)
 		if err != nil {
 			return err
 		}
-		return exportCommands{a}.printExport(result)
+		return printExport(a, result)
 	}
 	return c
 }
 
-// exportCommands has the steps of ichor export.
-type exportCommands struct{ *app }
-
-// export reads a cluster and writes its files. They go from the store and the nodes to the folder, and never through Temporal.
-func (a exportCommands) export(ctx context.Context, name string, folder *exportFolder, ttl time.Duration) (exportResult, error) {
+// exportCluster reads a cluster and writes its files. They go from the store and the nodes to the folder, and never through Temporal.
+func exportCluster(ctx context.Context, a *app, name string, folder *exportFolder, ttl time.Duration) (exportResult, error) {
 	st, rec, err := a.store.openAnyRecord(ctx, name)
 	if err != nil {
 		return exportResult{}, err
@@ -98,13 +96,13 @@ func (a exportCommands) export(ctx context.Context, name string, folder *exportF
 		return exportResult{}, err
 	}
 	e := &clusterExport{st: st, rec: rec, via: a.systems}
-	if err := a.findNodes(ctx, e); err != nil {
+	if err := findExportedNodes(ctx, a, e); err != nil {
 		return exportResult{}, err
 	}
 	files, err := e.files(ctx, ttl)
 	if ctx.Err() != nil { // nodes would count as unreachable
 		fmt.Fprintln(a.err, "Interrupted; nothing was written.")
-		return exportResult{}, interrupted{}
+		return exportResult{}, ops.InterruptedError{}
 	}
 	if err == nil {
 		err = e.checkUnchanged(ctx)
@@ -115,7 +113,7 @@ func (a exportCommands) export(ctx context.Context, name string, folder *exportF
 	return exportResult{Cluster: rec.Ref, Folder: folder.path, Nodes: e.nodes, Unknown: e.unknown}, err
 }
 
-func (a exportCommands) printExport(r exportResult) error {
+func printExport(a *app, r exportResult) error {
 	if a.isJSON() {
 		return a.printJSON(r)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -79,7 +80,7 @@ func exportable(rec cluster.Record) error {
 
 // checkUnchanged refuses an export during which an operation has changed what configs are made of.
 func (e *clusterExport) checkUnchanged(ctx context.Context) error {
-	now, err := record(ctx, e.st, e.rec.Ref.Name)
+	now, err := ops.ReadRecord(ctx, e.st, e.rec.Ref.Name)
 	if err != nil {
 		return err
 	}
@@ -90,9 +91,9 @@ func (e *clusterExport) checkUnchanged(ctx context.Context) error {
 	return nil
 }
 
-// findNodes lists the nodes of the groups that answer, the members of a pool, and otherwise the recorded control planes. It refuses while
+// findExportedNodes lists the nodes of the groups that answer, the members of a pool, and otherwise the recorded control planes. It refuses while
 // workers run an operation. Of a released cluster it lists the nodes that it had.
-func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err error) {
+func findExportedNodes(ctx context.Context, a *app, e *clusterExport) (err error) {
 	for _, n := range e.rec.Released.Nodes {
 		e.addNode(exportedNode{Name: n.Name, Group: n.Group, Role: n.Role, Address: n.Address, Private: n.Private, CloudID: n.CloudID})
 	}
@@ -100,7 +101,7 @@ func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err er
 		var t client.Client
 		if t, err = a.temporal.dial(ctx); err == nil {
 			defer t.Close()
-			err = a.askGroups(ctx, t, e)
+			err = askExportedGroups(ctx, a, t, e)
 		}
 	}
 	if fault.Is(err, fault.Conflict) {
@@ -126,31 +127,31 @@ func (a exportCommands) findNodes(ctx context.Context, e *clusterExport) (err er
 	return nil
 }
 
-func (a exportCommands) askGroups(ctx context.Context, t client.Client, e *clusterExport) error {
+func askExportedGroups(ctx context.Context, a *app, t client.Client, e *clusterExport) error {
 	name := e.rec.Ref.Name
-	if why := noWorkers(ctx, t, a.queue.name()); why != "" { // no group would answer, and no operation changes anything
+	if why := ops.NoWorkers(ctx, t, a.queue.Name()); why != "" { // no group would answer, and no operation changes anything
 		return fault.New(fault.Unavailable, "ask the node groups", "%s", why)
 	}
-	if err := a.runs.checkUnlocked(ctx, t, name); err != nil {
+	if err := a.queue.CheckUnlocked(ctx, t, name); err != nil {
 		return err
 	}
-	groups := groupsOf(name, e.rec)
+	groups := ops.GroupsOf(name, e.rec)
 	answers, errs := make([]api.GroupStatus, len(groups)), make([]error, len(groups))
 	var all sync.WaitGroup
 	for i, g := range groups {
-		all.Go(func() { answers[i], errs[i] = groupOf(ctx, t, g.workflowID()) })
+		all.Go(func() { answers[i], errs[i] = ops.GroupOf(ctx, t, g.WorkflowID()) })
 	}
 	all.Wait()
 	for i, g := range answers {
 		switch {
 		case errs[i] != nil:
-			e.unconfirmed("group %s does not answer, so its nodes may be missing: %v", groups[i].group, connect.Message(errs[i]))
+			e.unconfirmed("group %s does not answer, so its nodes may be missing: %v", groups[i].Group, connect.Message(errs[i]))
 		case g.Adopting:
-			e.unconfirmed("group %s has not listed its machines yet, so its nodes may be missing", groups[i].group)
+			e.unconfirmed("group %s has not listed its machines yet, so its nodes may be missing", groups[i].Group)
 		}
 		for _, m := range g.Members {
 			if m.CloudID != "" && m.Phase != api.MemberGone {
-				e.addNode(exportedNode{Name: m.Name, Group: groups[i].group, Role: g.Role, Address: m.Address, Private: m.Private, CloudID: m.CloudID})
+				e.addNode(exportedNode{Name: m.Name, Group: groups[i].Group, Role: g.Role, Address: m.Address, Private: m.Private, CloudID: m.CloudID})
 			}
 		}
 	}
@@ -186,7 +187,7 @@ func (e *clusterExport) runningConfigs(ctx context.Context) ([]secrets.Value, []
 		free <- struct{}{}
 		all.Go(func() {
 			defer func() { <-free }()
-			ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+			ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 			defer cancel()
 			if configs[i], errs[i] = e.via.nodeConfig(ctx, e.bundle, n.Address); errs[i] == nil {
 				configs[i], _, errs[i] = talos.Texts(configs[i]) // user data may be compressed

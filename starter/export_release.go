@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -19,18 +20,10 @@ import (
 // afterRelease is what a source does after a release.
 const afterRelease = "It leaves a released cluster alone; remove the cluster's spec there."
 
-// refuseReleased returns Conflict for a released cluster.
-func refuseReleased(rec cluster.Record) error {
-	if rec.Phase != cluster.PhaseReleased {
-		return nil
-	}
-	return fault.New(fault.Conflict, "find cluster "+rec.Ref.Name, "%s", cluster.ReleasedText(rec.Ref.Name))
-}
-
-// release exports a cluster, unless folder is nil, and then releases it. Since its groups may scale until they stop, the files are
+// releaseCluster exports a cluster, unless folder is nil, and then releases it. Since its groups may scale until they stop, the files are
 // written once more after that.
-func (a exportCommands) release(ctx context.Context, name string, folder *exportFolder, o exportOptions) error {
-	rec, err := a.confirmRelease(ctx, name, o.yes)
+func releaseCluster(ctx context.Context, a *app, name string, folder *exportFolder, o exportOptions) error {
+	rec, err := confirmRelease(ctx, a, name, o.yes)
 	if err != nil {
 		return err
 	}
@@ -39,17 +32,17 @@ func (a exportCommands) release(ctx context.Context, name string, folder *export
 		return err
 	}
 	defer t.Close()
-	if err := a.queue.served(ctx, t, api.TypeReleaseCluster); err != nil {
+	if err := a.queue.Served(ctx, t, api.TypeReleaseCluster); err != nil {
 		return err
 	}
 	result := exportResult{Cluster: rec.Ref}
 	if folder != nil {
-		if result, err = a.export(ctx, name, folder, o.ttl); err != nil {
+		if result, err = exportCluster(ctx, a, name, folder, o.ttl); err != nil {
 			return err
 		}
 		fmt.Fprintf(a.err, "The export is in %s.\n", printable(folder.path))
 	}
-	run, err := a.runs.start(ctx, t, name, api.TypeReleaseCluster, name+": release", "",
+	run, err := a.queue.Start(ctx, t, name, api.TypeReleaseCluster, name+": release", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(rec.Phase))}, api.ReleaseInput{Name: name, UID: rec.Ref.UID})
 	if err != nil {
 		return err
@@ -59,7 +52,7 @@ func (a exportCommands) release(ctx context.Context, name string, folder *export
 		return err
 	}
 	if folder != nil {
-		if result, err = a.export(ctx, name, folder, o.ttl); err != nil {
+		if result, err = exportCluster(ctx, a, name, folder, o.ttl); err != nil {
 			return fmt.Errorf("the cluster is released, but its export could not be updated; export it again to another folder: %w", err)
 		}
 	}
@@ -70,11 +63,11 @@ func (a exportCommands) release(ctx context.Context, name string, folder *export
 		return err
 	}
 	fmt.Fprintln(a.out)
-	return a.printExport(result)
+	return printExport(a, result)
 }
 
 // confirmRelease returns the record of a cluster that may be released. It does not ask again for a release that is recorded.
-func (a exportCommands) confirmRelease(ctx context.Context, name string, yes bool) (cluster.Record, error) {
+func confirmRelease(ctx context.Context, a *app, name string, yes bool) (cluster.Record, error) {
 	st, rec, err := a.store.openAnyRecord(ctx, name)
 	if err != nil {
 		return rec, err
@@ -123,24 +116,9 @@ func printReleased(out io.Writer, r api.ReleaseResult, spec cluster.Spec) error 
 	return nil
 }
 
-// releaseProblems are all problems of a released cluster. Its nodes and refused operations are none.
-func (s state) releaseProblems() (out []problem) {
-	for _, m := range s.misplaced {
-		out = append(out, m.problem())
-	}
-	switch running := s.Lifecycle != nil && s.Lifecycle.Running; {
-	case s.record.Released.Finished:
-	case !running:
-		out = append(out, problem{"the release has not finished", "continue it with: " + remedy.FinishRelease(s.Cluster.Name)})
-	case s.Workers != "":
-		out = append(out, problem{What: s.Workers})
-	}
-	return out
-}
-
-// forget removes a released cluster from the store, apart from its backups. The record goes last, and its newest version last of all, so
+// forgetCluster removes a released cluster from the store, apart from its backups. The record goes last, and its newest version last of all, so
 // that a repeated command finishes the work.
-func (a exportCommands) forget(ctx context.Context, name string, yes bool) error {
+func forgetCluster(ctx context.Context, a *app, name string, yes bool) error {
 	st, rec, err := a.store.openAnyRecord(ctx, name)
 	if err != nil {
 		return err
@@ -157,7 +135,7 @@ func (a exportCommands) forget(ctx context.Context, name string, yes bool) error
 		if err := a.confirmed(op, text, name); err != nil {
 			return err
 		}
-		if now, err := record(ctx, st, name); err != nil || now.Ref != rec.Ref { // the question may have been open for long
+		if now, err := ops.ReadRecord(ctx, st, name); err != nil || now.Ref != rec.Ref { // the question may have been open for long
 			return cmp.Or[error](err, fault.New(fault.Conflict, op, "another cluster has its name now; nothing was changed"))
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -74,7 +75,7 @@ func (g *fakeGroup) apply(now time.Time, op string, req api.ScaleRequest) api.Sc
 func (g *fakeGroup) memo(ctx workflow.Context) error {
 	m := api.GroupMemo{
 		RunID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Target: g.Target, Paused: g.Paused != nil,
-		Ready: countMembers(g.GroupStatus).Ready, Wanted: []api.InstanceRange{{Prefix: "ichor://demo/worker/r1", From: 0, To: 1}},
+		Ready: ops.CountMembers(g.GroupStatus).Ready, Wanted: []api.InstanceRange{{Prefix: "ichor://demo/worker/r1", From: 0, To: 1}},
 		Others: []api.MemoInstance{{ID: "zzzzz", Instance: "ichor://demo/worker/r2-0", Phase: api.MemberFailed, Kind: fault.Quota, Message: "account full"}},
 	}
 	return workflow.UpsertMemo(ctx, map[string]any{api.MemoFacts: g.GroupFacts, api.MemoState: m})
@@ -196,15 +197,15 @@ func (s *server) become(t *testing.T, group string, target int, members ...api.G
 
 func (s *server) becomes(t *testing.T, group string, status api.GroupStatus) {
 	t.Helper()
-	g, err := parseGroup(group)
+	g, err := ops.ParseGroup(group)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.SignalWorkflow(t.Context(), g.workflowID(), "", "become", status); err != nil {
+	if err := s.client.SignalWorkflow(t.Context(), g.WorkflowID(), "", "become", status); err != nil {
 		t.Fatal(err)
 	}
 	// A query is answered after earlier signals. An update would overtake one that is in the same workflow task.
-	if _, err := s.client.QueryWorkflow(t.Context(), g.workflowID(), "", api.QueryGroup); err != nil {
+	if _, err := s.client.QueryWorkflow(t.Context(), g.WorkflowID(), "", api.QueryGroup); err != nil {
 		t.Fatal(err)
 	}
 }

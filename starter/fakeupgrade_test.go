@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -213,13 +214,13 @@ func rolling(clusterName string, states ...plan.RolloutState) api.UpgradeStatus 
 // renewed makes a fake upgrade continue in a new run, and waits for that.
 func (s *server) renewed(t *testing.T, name string) {
 	t.Helper()
-	before, err := describe(t.Context(), s.client, name)
+	before, err := ops.DescribeRun(t.Context(), s.client, name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.signal(t, name, "new")
 	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
-		now, err := describe(t.Context(), s.client, name)
+		now, err := ops.DescribeRun(t.Context(), s.client, name)
 		if err == nil && now.RunID != before.RunID && now.Running {
 			return
 		}

@@ -1,23 +1,16 @@
 package starter
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/ops"
 )
-
-// fleetCommands are the commands for the waves of a Git source. fleet_view.go has what they show, and fleet_requests.go what they ask for.
-type fleetCommands struct{ sourceCommands }
 
 func newFleet(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -29,12 +22,11 @@ clusters fail.`,
 		Args: cobra.NoArgs,
 	}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	f := fleetCommands{sourceCommands{a}}
-	c.AddCommand(newFleetShow(f), newFleetPause(f), newFleetResume(f), newFleetApprove(f), newFleetSkip(f), newFleetRelease(f))
+	c.AddCommand(newFleetShow(a), newFleetPause(a), newFleetResume(a), newFleetApprove(a), newFleetSkip(a), newFleetRelease(a))
 	return c
 }
 
-func newFleetShow(a fleetCommands) *cobra.Command {
+func newFleetShow(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show SOURCE",
 		Short: "Show the waves, and why each cluster waits",
@@ -54,28 +46,14 @@ soakLeft, released, commit, digest).`,
 	}
 	all := c.Flags().Bool("all", false, "print a line for each cluster")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx := cmd.Context()
-		st, err := a.store.openStore(ctx)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		src, err := a.named(ctx, st, args[0])
-		if err != nil {
-			return err
-		}
-		views := []sourceView{{Source: src}}
-		if src.Waves != "" {
-			a.addSchedules(ctx, views)
-		}
-		v, err := readFleet(ctx, st, src, views[0].Schedule)
+		v, err := invoke(cmd.Context(), a.console, a.runs.operations().Fleet, ops.SourceQuery{Source: args[0]})
 		switch {
 		case err != nil:
 			return err
 		case a.isJSON():
 			return a.printJSON(v)
 		}
-		return v.write(a.out, *all)
+		return printFleet(a.out, v, *all)
 	}
 	return c
 }
@@ -86,17 +64,14 @@ type fleetFlags struct {
 	detach, yes bool
 }
 
-// grantTimeout lets a source finish the run in progress, and read its branch once more.
-const grantTimeout = 2 * time.Minute
-
 func newFleetFlags(c *cobra.Command) *fleetFlags {
 	var f fleetFlags
-	c.Flags().DurationVar(&f.timeout, "timeout", grantTimeout, "how long to wait until a worker has read the request")
+	c.Flags().DurationVar(&f.timeout, "timeout", ops.GrantTimeout, "how long to wait until a worker has read the request")
 	c.Flags().BoolVar(&f.detach, "detach", false, "start the operation and return")
 	return &f
 }
 
-func newFleetPause(a fleetCommands) *cobra.Command {
+func newFleetPause(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause SOURCE",
 		Short: "Halt the fleet rollout and pause its running upgrades",
@@ -109,12 +84,12 @@ In contrast, ichor source pause stops reading Git, and lets running changes fini
 	}
 	flags, reason := newFleetFlags(c), c.Flags().String("reason", "", "reason to record with the request")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.control(cmd.Context(), args[0], *flags, func(fleetView) (fleetOrder, error) { return haltOrder(args[0], currentUser(), *reason), nil })
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Request: ops.Request{Reason: *reason}, Source: args[0], Action: cluster.FleetPause})
 	}
 	return c
 }
 
-func newFleetResume(a fleetCommands) *cobra.Command {
+func newFleetResume(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume SOURCE",
 		Short: "End a halt, and continue the upgrades that it paused",
@@ -127,7 +102,7 @@ To undo ichor source pause, use ichor source resume.`,
 	}
 	flags := newFleetFlags(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.control(cmd.Context(), args[0], *flags, fleetView.resumeOrder)
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetResume})
 	}
 	return c
 }
@@ -135,7 +110,7 @@ To undo ichor source pause, use ichor source resume.`,
 // waveDigest is the digest of a wave, or as much of it as show prints.
 var waveDigest = regexp.MustCompile(`^[0-9a-f]{12,64}$`)
 
-func newFleetApprove(a fleetCommands) *cobra.Command {
+func newFleetApprove(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "approve SOURCE WAVE",
 		Short: "Approve the changes of a wave",
@@ -153,12 +128,14 @@ In a terminal, approve asks for confirmation. To approve what you reviewed earli
 			return usageError{errors.New("--digest must be the digest of a wave, or at least its first twelve digits")}
 		}
 		flags.yes = flags.yes || *digest != "" || !a.isInteractive()
-		return a.control(cmd.Context(), args[0], *flags, func(v fleetView) (fleetOrder, error) { return v.approveOrder(args[1], *digest) })
+		r := ops.FleetRequest{Source: args[0], Action: cluster.FleetApprove, Wave: args[1]}
+		r.Seen.Digest = *digest
+		return flags.control(cmd.Context(), a, r)
 	}
 	return c
 }
 
-func newFleetSkip(a fleetCommands) *cobra.Command {
+func newFleetSkip(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "skip SOURCE CLUSTER...",
 		Short: "Let the fleet rollout continue without a cluster",
@@ -168,12 +145,12 @@ them. They no longer hold later waves. skip stops no running change, and ends no
 	}
 	flags := newFleetFlags(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.control(cmd.Context(), args[0], *flags, func(v fleetView) (fleetOrder, error) { return v.skipOrder(args[1:]) })
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetSkip, Clusters: args[1:]})
 	}
 	return c
 }
 
-func newFleetRelease(a fleetCommands) *cobra.Command {
+func newFleetRelease(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "release SOURCE [CLUSTER...]",
 		Short: "Change held clusters now, in an emergency",
@@ -194,88 +171,37 @@ replaces nodes, run ichor plan.`,
 		if *all == (len(args) > 1) {
 			return usageError{errors.New("name the clusters to release, or give --all; one of the two")}
 		}
-		return a.control(cmd.Context(), args[0], *flags, func(v fleetView) (fleetOrder, error) { return v.releaseOrder(args[1:]) })
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetRelease, Clusters: args[1:], All: *all})
 	}
 	return c
 }
 
-// control reads the fleet of a source, lets decide make an order of it, has that confirmed and sends it.
-func (a fleetCommands) control(ctx context.Context, source string, flags fleetFlags, decide func(fleetView) (fleetOrder, error)) error {
-	if flags.timeout <= 0 {
+// control prints the changes that a request allows, has it confirmed, and sends it for exactly these.
+func (f *fleetFlags) control(ctx context.Context, a *app, r ops.FleetRequest) error {
+	if f.timeout <= 0 {
 		return usageError{errors.New("--timeout must be positive")}
 	}
-	return a.withSource(ctx, source, func(t client.Client, st *store.Store, src cluster.GitSource) error {
-		v, err := readFleet(ctx, st, src, a.schedule(ctx, t, source))
-		if err != nil {
-			return err
-		}
-		order, err := decide(v)
-		if err = cmp.Or(v.refuseWhilePaused(order), err); err != nil {
-			return err
-		}
-		changes, err := changesOf(ctx, st, src, order.changes)
-		if err != nil {
-			return err
-		}
-		if err := a.review(order, changes, flags.yes); err != nil {
-			return err
-		}
-		text, err := a.send(ctx, t, st, v, order, flags)
-		switch {
-		case err != nil:
-			return err
-		case a.isJSON():
-			return a.printJSON(fleetAnswer{source, text, changes})
-		}
-		return a.done(source, "%s", text)
-	})
-}
-
-// fleetAnswer is the JSON of the commands that send a request.
-type fleetAnswer struct {
-	Source  string         `json:"source"`
-	Message string         `json:"message"`
-	Changes []equalChanges `json:"changes,omitempty"`
-}
-
-// review prints the changes that an order allows, and asks its question.
-func (a fleetCommands) review(order fleetOrder, changes []equalChanges, yes bool) error {
-	asks := order.question != "" && !yes
-	if !a.isJSON() {
-		printEqualChanges(a.out, changes)
-	} else if asks && a.isInteractive() {
-		printEqualChanges(a.err, changes)
-	}
-	if !asks {
-		return nil
-	}
-	return a.confirmed(order.op, order.question, order.answer)
-}
-
-// send stores the request of an order, waits for its effect and returns what to tell.
-func (a fleetCommands) send(ctx context.Context, t client.Client, st *store.Store, v fleetView, order fleetOrder, flags fleetFlags) (string, error) {
-	order.request.At = time.Now().UTC()
-	if err := a.request(ctx, t, st, v.source, cluster.SourceRequest{Fleet: order.request}); err != nil {
-		return "", err
-	}
-	switch {
-	case v.paused:
-		return fmt.Sprintf("Source %s is paused, so running changes continue. The halt begins with its next sync, after: %s",
-			v.Source, remedy.ResumeSource(v.Source)), nil
-	case flags.detach:
-		return fmt.Sprintf("The request is stored for the next sync; check it with: %s", remedy.FleetShow(v.Source)), nil
-	}
-	after, err := awaitGrant(ctx, t, st, v.source, order.request, flags.timeout)
-	if ctx.Err() != nil {
-		fmt.Fprintln(a.err, "\nStopped waiting; the request stays stored.")
-		return "", interrupted{}
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		why := cmp.Or(noWorkers(ctx, t, a.queue.name()), "the source may be reading a commit")
-		return "", unanswered{receiver: "source " + v.Source, waited: flags.timeout, why: why, look: remedy.FleetShow(v.Source)}
-	}
+	r.Timeout, r.Detach = cluster.Duration(f.timeout), f.detach
+	via := a.runs.operations()
+	p, err := invoke(ctx, a.console, via.DescribeFleetRequest, r)
 	if err != nil {
-		return "", err
+		return err
 	}
-	return order.effect(after)
+	asks := p.Question != "" && !f.yes
+	if !a.isJSON() {
+		printEqualChanges(a.out, p.Changes)
+	} else if asks && a.isInteractive() {
+		printEqualChanges(a.err, p.Changes)
+	}
+	if asks {
+		if err := a.confirmed(p.Operation, p.Question, p.Answer); err != nil {
+			return err
+		}
+	}
+	r.Seen = p.Seen
+	out, err := invoke(ctx, a.console, via.SendFleetRequest, r)
+	if err != nil || !a.isJSON() {
+		return a.printSourceReply(ops.SourceReply{Message: out.Message}, err)
+	}
+	return a.printJSON(out)
 }

@@ -9,31 +9,32 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
-// write prints a fleet. Without all, its length does not grow with the number of clusters.
-func (v fleetView) write(out io.Writer, all bool) error {
+// printFleet prints a fleet. Without all, its length does not grow with the number of clusters.
+func printFleet(out io.Writer, v ops.FleetView, all bool) error {
 	printProblems(out, v.Problems)
 	fmt.Fprintf(out, "Source %s, with the waves of %s\n", v.Source, printable(v.File))
 	if v.Commit.ID != "" {
 		fmt.Fprintf(out, "  commit:   %s %q\n", v.Commit.Short(), v.Commit.Subject)
 	}
-	fmt.Fprintf(out, "  rollout:  %s\n", rolloutText(v.status.Fleet))
+	fmt.Fprintf(out, "  rollout:  %s\n", rolloutText(cluster.Fleet{Since: v.Since, Canary: v.Canary}))
 	for _, r := range v.Requests {
-		fmt.Fprintf(out, "  request:  %s of %s, which no worker has read yet\n", printable(string(r.Action)), localMinute(r.At))
+		fmt.Fprintf(out, "  request:  %s of %s, which no worker has read yet\n", printable(string(r.Action)), ops.LocalMinute(r.At))
 	}
 	if len(v.Waves) > 0 {
 		fmt.Fprintln(out)
-		if err := v.writeWaves(out); err != nil {
+		if err := printWaves(out, v); err != nil {
 			return err
 		}
 	}
 	for _, w := range v.Waves {
-		v.writeClusters(out, "Wave "+w.Name, w.Name, all)
+		printWaveClusters(out, v, "Wave "+w.Name, w.Name, all)
 	}
-	v.writeClusters(out, "Held outside of a fleet rollout", "", all)
+	printWaveClusters(out, v, "Held outside of a fleet rollout", "", all)
 	return nil
 }
 
@@ -42,12 +43,12 @@ func rolloutText(f cluster.Fleet) string {
 	case f.Since.IsZero():
 		return "none"
 	case f.Canary != "":
-		return "since " + localMinute(f.Since) + "; the canary is " + f.Canary
+		return "since " + ops.LocalMinute(f.Since) + "; the canary is " + f.Canary
 	}
-	return "since " + localMinute(f.Since)
+	return "since " + ops.LocalMinute(f.Since)
 }
 
-func (v fleetView) writeWaves(out io.Writer) error {
+func printWaves(out io.Writer, v ops.FleetView) error {
 	table := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "WAVE\tSTATE\tCLUSTERS\tDONE\tPARALLEL\tSOAK LEFT")
 	for _, w := range v.Waves {
@@ -55,11 +56,11 @@ func (v fleetView) writeWaves(out io.Writer) error {
 		if w.NeedsApproval && w.State != plan.WaveApproval {
 			state += ", needs approval"
 		}
-		if members := v.names(func(c fleetCluster) bool { return c.Wave == w.Name }); len(members) > 0 {
-			done = fmt.Sprintf("%d/%d", len(v.names(func(c fleetCluster) bool { return c.Wave == w.Name && c.Stage == plan.FleetDone })), len(members))
+		if members := v.Names(func(c ops.FleetCluster) bool { return c.Wave == w.Name }); len(members) > 0 {
+			done = fmt.Sprintf("%d/%d", len(v.Names(func(c ops.FleetCluster) bool { return c.Wave == w.Name && c.Stage == plan.FleetDone })), len(members))
 		}
 		if w.SoakLeft > 0 {
-			left = roughly(w.SoakLeft)
+			left = ops.Roughly(w.SoakLeft)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%d\t%s\n", w.Name, state, w.Size, done, w.MaxParallel, left)
 	}
@@ -72,13 +73,13 @@ var stageOrder = []plan.FleetStage{plan.FleetFailed, plan.FleetStuck, plan.Fleet
 // mostLines limits the lines for the clusters of one wave and stage.
 const mostLines = 5
 
-func (v fleetView) writeClusters(out io.Writer, title, wave string, all bool) {
-	clusters := slices.DeleteFunc(slices.Clone(v.Clusters), func(c fleetCluster) bool { return c.Wave != wave })
+func printWaveClusters(out io.Writer, v ops.FleetView, title, wave string, all bool) {
+	clusters := slices.DeleteFunc(slices.Clone(v.Clusters), func(c ops.FleetCluster) bool { return c.Wave != wave })
 	if len(clusters) > 0 {
 		fmt.Fprintf(out, "\n%s\n", title)
 	}
 	for _, stage := range stageOrder {
-		lines := alike(slices.DeleteFunc(slices.Clone(clusters), func(c fleetCluster) bool { return c.Stage != stage }), all)
+		lines := alike(slices.DeleteFunc(slices.Clone(clusters), func(c ops.FleetCluster) bool { return c.Stage != stage }), all)
 		for i, line := range lines {
 			if i == mostLines && !all {
 				fmt.Fprintf(out, "  %-8s  and %d more; --all lists them\n", stage, len(slices.Concat(lines[i:]...)))
@@ -90,14 +91,16 @@ func (v fleetView) writeClusters(out io.Writer, title, wave string, all bool) {
 }
 
 // alike groups the clusters of one stage that differ only in their times. Unhealthy ones come first.
-func alike(clusters []fleetCluster, apart bool) (out [][]fleetCluster) {
-	var healthy [][]fleetCluster
+func alike(clusters []ops.FleetCluster, apart bool) (out [][]ops.FleetCluster) {
+	var healthy [][]ops.FleetCluster
 	for _, c := range clusters {
 		into := &healthy
-		if c.unhealthy() {
+		if c.Unhealthy() {
 			into = &out
 		}
-		i := slices.IndexFunc(*into, func(line []fleetCluster) bool { return line[0].Detail == c.Detail && line[0].Released == c.Released })
+		i := slices.IndexFunc(*into, func(line []ops.FleetCluster) bool {
+			return line[0].Detail == c.Detail && line[0].Released == c.Released
+		})
 		if i < 0 || apart {
 			i, *into = len(*into), append(*into, nil)
 		}
@@ -107,7 +110,7 @@ func alike(clusters []fleetCluster, apart bool) (out [][]fleetCluster) {
 }
 
 // lineText describes clusters that are alike, with the longest of their waits.
-func lineText(clusters []fleetCluster) string {
+func lineText(clusters []ops.FleetCluster) string {
 	var names, parts []string
 	c := clusters[0]
 	for _, other := range clusters {
@@ -123,40 +126,23 @@ func lineText(clusters []fleetCluster) string {
 	}
 	switch {
 	case c.Stage == plan.FleetSoaking:
-		parts = append(parts, soakLeftText(c.SoakLeft))
+		parts = append(parts, ops.SoakLeftText(c.SoakLeft))
 	case c.Stage == plan.FleetHeld && !c.Since.IsZero():
-		parts = append(parts, "held since "+localMinute(c.Since))
+		parts = append(parts, "held since "+ops.LocalMinute(c.Since))
 	}
 	return strings.TrimSuffix(someNames(names)+": "+strings.Join(parts, "; "), ": ")
 }
 
-func soakLeftText(left cluster.Duration) string {
-	if left <= 0 {
-		return "until its gates have passed a check"
-	}
-	return roughly(left) + " left"
-}
-
-// roughly is a time span that is rounded up to minutes, or to seconds if it is shorter than one.
-func roughly(span cluster.Duration) string {
-	d := time.Duration(span)
-	if d < time.Minute {
-		return (d + time.Second - 1).Truncate(time.Second).String()
-	}
-	text := strings.TrimSuffix((d + time.Minute - 1).Truncate(time.Minute).String(), "0s")
-	return strings.Replace(text, "h0m", "h", 1)
-}
-
 // printEqualChanges names every cluster, since people approve what they see.
-func printEqualChanges(out io.Writer, groups []equalChanges) {
+func printEqualChanges(out io.Writer, groups []ops.EqualChanges) {
 	for _, g := range groups {
 		fmt.Fprintf(out, "%s: %s\n", sentence(count(len(g.Clusters), "cluster")), strings.Join(g.Clusters, ", "))
-		g.print(out)
+		printEqualChange(out, g)
 		fmt.Fprintln(out)
 	}
 }
 
-func (g equalChanges) print(out io.Writer) {
+func printEqualChange(out io.Writer, g ops.EqualChanges) {
 	switch {
 	case g.Creates:
 		fmt.Fprintln(out, "  new: the source creates the cluster")
@@ -166,8 +152,8 @@ func (g equalChanges) print(out io.Writer) {
 	printChangedFields(out, g.Changes)
 }
 
-// writeFleet adds the waves of a source to the head of its report.
-func (v sourceView) writeFleet(out io.Writer, now time.Time) {
+// printSourceWaves adds the waves of a source to the head of its report.
+func printSourceWaves(out io.Writer, v ops.SourceView, now time.Time) {
 	if v.Source.Waves == "" {
 		return
 	}
@@ -175,17 +161,9 @@ func (v sourceView) writeFleet(out io.Writer, now time.Time) {
 	if f := v.Status.Fleet; !f.Since.IsZero() {
 		fmt.Fprintf(out, "  rollout:  %s; see: %s\n", rolloutText(f), remedy.FleetShow(v.Source.Name))
 	}
-	for _, p := range v.wavesNeed(now) {
+	for _, p := range v.WavesNeed(now) {
 		fmt.Fprintf(out, "  problem:  %s\n", printable(p.String()))
 	}
-}
-
-// wavesNeed returns what the waves of a source need from an operator.
-func (v sourceView) wavesNeed(now time.Time) []problem {
-	if v.Source.Waves == "" {
-		return nil
-	}
-	return append(fleetProblems(v.Source, v.Status.Fleet), v.fleet(now).waveProblems()...)
 }
 
 // printHeld prints why clusters are held. Those with the same message share it.

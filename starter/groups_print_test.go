@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -18,7 +19,7 @@ func utc(t *testing.T) {
 	t.Cleanup(func() { time.Local = local })
 }
 
-func groupSamples() []groupView {
+func groupSamples() []ops.GroupView {
 	worker := workerGroup("demo", "worker", 1)
 	worker.Target, worker.Members[0].Since = 4, at(0)
 	worker.Members[0].Address = "203.0.113.8"
@@ -43,9 +44,9 @@ func groupSamples() []groupView {
 	paused.Members[0].Note, paused.Members[0].NotReady = "the machine was stopped", at(20)
 	paused.Blocked = "delete server: token refused"
 	stale := workerGroup("prod", "batch", 0)
-	var out []groupView
+	var out []ops.GroupView
 	for _, s := range []api.GroupStatus{cp, worker, stale, paused} {
-		out = append(out, groupView{Name: s.Cluster.Name + "/" + s.Group, GroupStatus: s, Counts: countMembers(s)})
+		out = append(out, ops.GroupView{Name: s.Cluster.Name + "/" + s.Group, GroupStatus: s, Counts: ops.CountMembers(s)})
 	}
 	out[2].Stale = "the group does not answer: no worker runs on task queue ichor"
 	return out
@@ -67,7 +68,7 @@ func TestGroupPage(t *testing.T) {
 		if i > 0 {
 			out.WriteString("--------\n")
 		}
-		if err := v.print(&out, at(100)); err != nil {
+		if err := printGroup(&out, v, at(100)); err != nil {
 			t.Fatal(err)
 		}
 	}

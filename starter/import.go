@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/importer"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -59,7 +60,9 @@ settings, sha256) and warnings. The second step ends with the result of ImportCl
 	c.Flags().StringVar(&o.endpoint, "endpoint", "", "a host whose port 6443 leads to the Kubernetes API, instead of the configured one")
 	c.Flags().BoolVar(&o.detach, "detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		i := importCommands{a, o}
+		i := importSteps{
+			console: a.console, importOptions: o, cfg: &a.cfg, systems: a.systems, temporal: a.temporal, queue: a.queue, runs: a.runs, store: a.store,
+		}
 		i.talosconfig = cmp.Or(o.talosconfig, a.getenv("TALOSCONFIG"))
 		switch describes := len(args) == 1; {
 		case describes == (*file != ""):
@@ -76,14 +79,20 @@ settings, sha256) and warnings. The second step ends with the result of ImportCl
 	return c
 }
 
-// importCommands has the steps of ichor import.
-type importCommands struct {
-	*app
+// importSteps has the steps of ichor import.
+type importSteps struct {
+	*console
 	importOptions
+	cfg      *config
+	systems  Systems
+	temporal *connection
+	queue    *ops.TaskQueue
+	runs     *runControl
+	store    storeAccess
 }
 
 // request reads the talosconfig and the flags that say where the cluster is.
-func (i importCommands) request() (importer.Request, error) {
+func (i importSteps) request() (importer.Request, error) {
 	out := importer.Request{Context: i.context, Endpoint: i.endpoint}
 	if i.talosconfig == "" {
 		return out, usageError{errors.New("--talosconfig is required: the file with the credentials of the cluster")}
@@ -106,7 +115,7 @@ func (i importCommands) request() (importer.Request, error) {
 	return out, nil
 }
 
-func (i importCommands) read(ctx context.Context, req importer.Request) (importer.Cluster, error) {
+func (i importSteps) read(ctx context.Context, req importer.Request) (importer.Cluster, error) {
 	from := i.systems.Import
 	if from == nil {
 		from = importer.Network{}
@@ -114,7 +123,7 @@ func (i importCommands) read(ctx context.Context, req importer.Request) (importe
 	c, err := importer.Read(ctx, from, req)
 	if ctx.Err() != nil { // nodes would count as unreachable
 		fmt.Fprintln(i.err, "Interrupted; nothing was changed.")
-		return c, interrupted{}
+		return c, ops.InterruptedError{}
 	}
 	return c, err
 }
@@ -137,7 +146,7 @@ type describedNode struct {
 
 // describe is the first step. It checks the files that it has written as the second one will; they stay if that fails, since people can
 // correct a network that was guessed.
-func (i importCommands) describe(ctx context.Context, name string) error {
+func (i importSteps) describe(ctx context.Context, name string) error {
 	folder := &exportFolder{path: i.folder}
 	req, err := i.request()
 	if err = cmp.Or(validName(name), err); err != nil {
@@ -152,7 +161,7 @@ func (i importCommands) describe(ctx context.Context, name string) error {
 	}
 	d, err := importer.Describe(name, c)
 	if err != nil {
-		return &runError{Kind: kindOf(err), Message: err.Error()}
+		return &ops.RunError{Kind: kindOf(err), Message: err.Error()}
 	}
 	files := map[string]secrets.Value{}
 	for path, body := range d.Files {
@@ -177,7 +186,7 @@ func (i importCommands) describe(ctx context.Context, name string) error {
 	return nil
 }
 
-func (i importCommands) printDescribed(d described) {
+func (i importSteps) printDescribed(d described) {
 	fmt.Fprintf(i.out, "Described cluster %q with %s in %s. The spec gives each node the config that it runs.\n",
 		d.Cluster, count(len(d.Nodes), "node"), printable(d.Folder))
 	var withheld []plan.Refusal

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/importer"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -24,7 +25,7 @@ import (
 )
 
 // record is the second step. Keys and configs go from the nodes to the store, and never through Temporal.
-func (i importCommands) record(ctx context.Context, file string) error {
+func (i importSteps) record(ctx context.Context, file string) error {
 	c, proven, err := i.prove(ctx, file)
 	if err != nil {
 		return err
@@ -35,10 +36,10 @@ func (i importCommands) record(ctx context.Context, file string) error {
 		return err
 	}
 	defer t.Close()
-	if err := i.queue.served(ctx, t, api.TypeImportCluster); err != nil {
+	if err := i.queue.Served(ctx, t, api.TypeImportCluster); err != nil {
 		return err
 	}
-	if err := i.runs.checkUnlocked(ctx, t, name); err != nil {
+	if err := i.queue.CheckUnlocked(ctx, t, name); err != nil {
 		return err
 	}
 	st, err := i.store.openStoreToWrite(ctx)
@@ -70,7 +71,7 @@ func (i importCommands) record(ctx context.Context, file string) error {
 }
 
 // prove reads the spec and the cluster, and compares them.
-func (i importCommands) prove(ctx context.Context, file string) (c importer.Cluster, proven importer.Proven, err error) {
+func (i importSteps) prove(ctx context.Context, file string) (c importer.Cluster, proven importer.Proven, err error) {
 	i.specFile = file
 	req, err := i.request()
 	if err != nil {
@@ -118,7 +119,7 @@ func refuseRecorded(ctx context.Context, st *store.Store, name string, bundle se
 				rec.Ref.Name, remedy.Status(rec.Ref.Name))
 		case !own, rec.Phase == cluster.PhaseDeleted, rec.Importing():
 		case rec.Phase == cluster.PhaseReleased:
-			return refuseReleased(rec)
+			return ops.RefuseReleased(rec)
 		default:
 			return fault.New(fault.Conflict, op, "another cluster has that name; describe this one with another: %s",
 				remedy.DescribeAgain("NAME", remedy.TalosconfigFile))
@@ -138,7 +139,7 @@ func hasAuthority(ctx context.Context, st *store.Store, rec cluster.Record, bund
 }
 
 // start stores what the worker needs, and starts it. The keys are removed again unless a run may have begun.
-func (i importCommands) start(ctx context.Context, t client.Client, st *store.Store, c importer.Cluster, p importer.Proven) (client.WorkflowRun, error) {
+func (i importSteps) start(ctx context.Context, t client.Client, st *store.Store, c importer.Cluster, p importer.Proven) (client.WorkflowRun, error) {
 	name := p.Cluster.Metadata.Name
 	ref := cluster.Ref{Name: name, UID: cluster.UIDOf(name, rand.Text())}
 	undo := func(err error) error {
@@ -148,7 +149,7 @@ func (i importCommands) start(ctx context.Context, t client.Client, st *store.St
 	if err != nil {
 		return nil, undo(err)
 	}
-	run, err := i.runs.start(ctx, t, name, api.TypeImportCluster, name+": import "+count(len(p.Nodes), "node"), details(in.Cluster),
+	run, err := i.queue.Start(ctx, t, name, api.TypeImportCluster, name+": import "+count(len(p.Nodes), "node"), details(in.Cluster),
 		[]temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(in.Cluster.Spec.Cloud.Provider),
 		}, in)
@@ -204,7 +205,7 @@ func earlierImports(ctx context.Context, st *store.Store, name string) (uids []s
 	return uids, err
 }
 
-func (i importCommands) imported(r api.ImportResult) error {
+func (i importSteps) imported(r api.ImportResult) error {
 	if i.isJSON() {
 		return i.printResult(r)
 	}

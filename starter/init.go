@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -120,7 +121,7 @@ func (w *initWorker) connect(ctx context.Context) error {
 		return err
 	}
 	w.temporal = t
-	if cfg := &w.app.cfg; w.app.queue.listsNoWorker(ctx, t) {
+	if cfg := &w.app.cfg; w.app.queue.ListsNoWorker(ctx, t) {
 		return fault.New(fault.Unavailable, opOffer, "no worker is running on task queue %s; start one with: %s",
 			cfg.TaskQueue, cfg.startWorker("", cfg.TaskQueue))
 	}
@@ -131,7 +132,7 @@ func (w *initWorker) ask(ctx context.Context, in api.CheckAccountInput) (api.Che
 	if err := w.connect(ctx); err != nil {
 		return api.CheckAccountResult{}, err
 	}
-	answer, err := runAccountCheck(ctx, w.temporal, w.app.cfg.TaskQueue, in)
+	answer, err := ops.RunAccountCheck(ctx, w.temporal, w.app.cfg.TaskQueue, in)
 	return answer.CheckAccountResult, err
 }
 
@@ -203,7 +204,7 @@ func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, err
 func (s *setup) ended(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintln(s.out, "\nInterrupted; no file was written.")
-		return interrupted{}
+		return ops.InterruptedError{}
 	}
 	return err
 }

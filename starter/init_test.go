@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/specfile"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -367,7 +368,9 @@ func TestInitNeedsAnOffer(t *testing.T) {
 			r.Offer.Versions.TalosReleases = []string{"v1.12.8"}
 			return nil
 		},
-		"(chain:)": func(*api.CheckAccountResult) error { return &runError{Kind: fault.Unauthorized, Message: "refused"} },
+		"(chain:)": func(*api.CheckAccountResult) error {
+			return &ops.RunError{Kind: fault.Unauthorized, Message: "refused"}
+		},
 	} {
 		r := initTrial{edit: func(_ api.CheckAccountInput, out *api.CheckAccountResult) error { return edit(out) }}
 		if _, err := r.try(t, nil, "--cloud aws --region eu-west-1"); exitCode(err) != exitUnavailable || !strings.Contains(err.Error(), want) {
@@ -414,9 +417,9 @@ func TestInitRecommendsApplyOnlyIfItWouldCreateTheCluster(t *testing.T) {
 	}{
 		"nothing is missing":  {next: apply},
 		"missing later":       {lacks: []cloud.AccountProblem{{Problem: "quota", Later: true}}, next: apply, warnings: 1},
-		"not checked":         {err: &runError{Kind: fault.Unavailable}, next: apply, warnings: 1},
+		"not checked":         {err: &ops.RunError{Kind: fault.Unavailable}, next: apply, warnings: 1},
 		"missing now":         {lacks: []cloud.AccountProblem{{Problem: "quota"}}, next: doctor, warnings: 1},
-		"refused credentials": {err: &runError{Kind: fault.Unauthorized}, next: doctor, warnings: 1},
+		"refused credentials": {err: &ops.RunError{Kind: fault.Unauthorized}, next: doctor, warnings: 1},
 		"no role":             {noRole: true, lacks: []cloud.AccountProblem{cloud.MissingRole()}, next: doctor, warnings: 1},
 		"an older worker":     {noRole: true, next: doctor, warnings: 1},
 	} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -19,7 +20,9 @@ import (
 // run that began before an edit cannot undo it.
 
 // takesLabels reports whether a cluster is recorded, and stays.
-func takesLabels(rec cluster.Record) bool { return isLive(rec) && rec.Phase != cluster.PhaseDeleting }
+func takesLabels(rec cluster.Record) bool {
+	return ops.IsLive(rec) && rec.Phase != cluster.PhaseDeleting
+}
 
 // relabels reports whether a spec has other labels than its cluster.
 func relabels(rec cluster.Record, c cluster.Cluster) bool {
@@ -28,7 +31,7 @@ func relabels(rec cluster.Record, c cluster.Cluster) bool {
 
 // onlyRelabels reports whether an operation would have nothing to do for a spec with other labels: the cluster has the spec, or the
 // running operation, which it returns, brings it. It is false if Temporal does not say.
-func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Record, wanted cluster.Cluster) (running *lifecycle, only bool) {
+func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Record, wanted cluster.Cluster) (running *ops.Lifecycle, only bool) {
 	if !relabels(rec, wanted) {
 		return nil, false
 	}
@@ -37,13 +40,13 @@ func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Rec
 		return nil, false
 	}
 	defer done()
-	run, err := describe(ctx, t, rec.Ref.Name)
+	run, err := ops.DescribeRun(ctx, t, rec.Ref.Name)
 	recorded := holds(rec, wanted, wanted.Digest())
 	switch {
 	case err != nil:
 		return nil, false
 	case run == nil || !run.Running:
-		finished := len(rec.Due)+len(plan.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == completed)
+		finished := len(rec.Due)+len(plan.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == ops.RunCompleted)
 		return nil, recorded && finished && rec.Phase == cluster.PhaseReady
 	case run.Type == api.TypeDeleteCluster || run.Type == api.TypeReleaseCluster:
 		return nil, false
@@ -130,7 +133,7 @@ func passLabels(ctx context.Context, a *app, t client.Client, st *store.Store, m
 	if len(m.Labels) == 0 {
 		return nil
 	}
-	older, err := a.queue.workersLack(ctx, t, api.TypeImportCluster) // labels came with the same release
+	older, err := a.queue.WorkersLack(ctx, t, api.TypeImportCluster) // labels came with the same release
 	if older {
 		m.Labels = nil // such workers refuse the field
 		fmt.Fprintln(a.err, "The workers are of an older release, and create the cluster without labels. Apply the spec again to record them.")
@@ -148,7 +151,7 @@ func recordLabels(ctx context.Context, st *store.Store, ref cluster.Ref, labels 
 		case !rec.Relabel(labels):
 			return false, nil
 		}
-		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == maxRecordWrites {
+		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == ops.MaxRecordWrites {
 			return err == nil, err
 		}
 	}

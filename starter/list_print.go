@@ -4,16 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"text/tabwriter"
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/ichor-project/ichor/internal/ops"
 )
 
 // printClusters prints the table of ichor list. Scripts rely on its first four columns, and on PROBLEM being the last.
-func printClusters(out io.Writer, items []listedCluster) error {
+func printClusters(out io.Writer, items []ops.ListedCluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tPHASE\tUPDATED\tUID\tTALOS\tTALOS-SUPPORT\tKUBERNETES\tKUBERNETES-SUPPORT\tLABELS\tPROBLEM")
 	for _, i := range items {
@@ -21,7 +21,7 @@ func printClusters(out io.Writer, items []listedCluster) error {
 		if !i.Updated.IsZero() {
 			updated = i.Updated.Local().Format(time.DateTime)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", i.Name, i.phase, updated, i.UID)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", i.Name, i.PhaseText, updated, i.UID)
 		for _, cell := range []string{
 			i.Talos, string(i.TalosSupport), i.Kubernetes, cmp.Or(i.KubernetesSupportEnds, string(i.KubernetesSupport)), labelsText(i.Labels),
 		} {
@@ -36,7 +36,7 @@ func printClusters(out io.Writer, items []listedCluster) error {
 func labelsText(all map[string]string) string { return labels.Set(all).String() }
 
 // printBehind says why each cluster is behind.
-func printBehind(out io.Writer, items []listedCluster) {
+func printBehind(out io.Writer, items []ops.ListedCluster) {
 	for _, i := range items {
 		if len(i.Behind) > 0 {
 			fmt.Fprintf(out, "\n%s:\n", i.Name)
@@ -44,18 +44,5 @@ func printBehind(out io.Writer, items []listedCluster) {
 		for _, l := range i.Behind {
 			fmt.Fprintf(out, "  %s\n", printable(l.What))
 		}
-	}
-}
-
-// printBehindUnknown prints each thing that is not known once, with the clusters that it concerns.
-func printBehindUnknown(out io.Writer, items []listedCluster) {
-	names := map[string][]string{}
-	for _, i := range items {
-		for _, text := range i.BehindUnknown {
-			names[text] = append(names[text], i.Name)
-		}
-	}
-	for _, text := range slices.Sorted(maps.Keys(names)) {
-		fmt.Fprintf(out, "ichor: unknown for %s: %s\n", someNames(names[text]), printable(text))
 	}
 }

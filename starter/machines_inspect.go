@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
 )
@@ -40,7 +41,7 @@ JSON: a list of address and hardware.`,
 			found, unread := inspectAll(cmd.Context(), a.systems.hardware, addresses)
 			switch {
 			case cmd.Context().Err() != nil:
-				return interrupted{}
+				return ops.InterruptedError{}
 			case a.isJSON():
 				err = a.printJSON(found)
 			case len(found) > 0:
@@ -142,7 +143,7 @@ func inspectAll(ctx context.Context, read hardwareReader, addresses []string) ([
 	}
 	addOptional(found)
 	if lines != "" {
-		return found, failRun(fault.Unavailable, "%d of %s cannot be used:%s", len(all)-len(found), count(len(all), "machine"), lines)
+		return found, ops.FailRun(fault.Unavailable, "%d of %s cannot be used:%s", len(all)-len(found), count(len(all), "machine"), lines)
 	}
 	return found, nil
 }

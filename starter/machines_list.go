@@ -4,26 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 )
-
-// listedMachine is a row of `ichor machines list`.
-type listedMachine struct {
-	Name    string             `json:"name"`
-	MAC     string             `json:"mac"`
-	Address string             `json:"address,omitempty"`
-	State   cluster.ClaimState `json:"state"`
-	Cluster string             `json:"cluster,omitempty"`
-	Group   string             `json:"group,omitempty"`
-	Since   time.Time          `json:"since,omitzero"`
-	Note    string             `json:"note,omitempty"`
-}
 
 func newMachinesList(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -45,21 +33,16 @@ JSON: a list of name, mac, address, state, cluster, group, since and note.`,
 				return err
 			}
 		}
-		st, err := a.store.openStore(ctx)
+		listed, err := invoke(ctx, a.console, a.runs.operations().Machines, ops.MachinesQuery{Pool: pool.Spec.Machines})
 		if err != nil {
 			return err
 		}
-		defer func() { _ = st.Close() }() // nothing is buffered
-		claims, err := st.Claims().All(ctx)
-		if err != nil {
-			return err
-		}
-		rows := listMachines(claims, pool)
+		rows := listed.Machines
 		switch {
 		case a.isJSON():
 			return a.printJSON(rows)
 		case len(rows) == 0:
-			fmt.Fprintln(a.out, "No machines in the store "+st.Location()+". To include those of a pool, add -f FILE.")
+			fmt.Fprintln(a.out, "No machines in the store "+listed.Store+". To include those of a pool, add -f FILE.")
 			return nil
 		}
 		return printMachines(a.out, rows)
@@ -67,31 +50,7 @@ JSON: a list of name, mac, address, state, cluster, group, since and note.`,
 	return c
 }
 
-// hasMAC reports whether a claim is that of the machine with an interface.
-func hasMAC(c cluster.Claim, mac string) bool { return c.MAC == mac || slices.Contains(c.MACs, mac) }
-
-// listMachines returns the claims, and the entries without one, by name.
-func listMachines(claims []cluster.Claim, pool cluster.Pool) []listedMachine {
-	rows, unclaimed := []listedMachine{}, slices.Clone(pool.Spec.Machines)
-	for _, c := range claims {
-		row := listedMachine{
-			Name: c.Name, MAC: c.MAC, Address: c.Use.Address, State: cmp.Or(c.State, cluster.ClaimFree),
-			Cluster: c.Use.Cluster.Name, Group: c.Use.Group, Since: c.Since, Note: c.Note,
-		}
-		same := func(e cluster.PoolMachine) bool { return hasMAC(c, e.Identity().MAC) }
-		if i := slices.IndexFunc(pool.Spec.Machines, same); i >= 0 && c.Free() {
-			row.Name, row.Address = pool.Spec.Machines[i].Name, pool.Spec.Machines[i].Address
-		}
-		rows, unclaimed = append(rows, row), slices.DeleteFunc(unclaimed, same)
-	}
-	for _, e := range unclaimed {
-		rows = append(rows, listedMachine{Name: e.Name, MAC: e.Identity().MAC, Address: e.Address, State: cluster.ClaimFree})
-	}
-	slices.SortStableFunc(rows, func(a, b listedMachine) int { return cmp.Compare(a.Name, b.Name) })
-	return rows
-}
-
-func printMachines(out io.Writer, rows []listedMachine) error {
+func printMachines(out io.Writer, rows []ops.ListedMachine) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tADDRESS\tMAC\tSTATE\tGROUP\tSINCE\tNOTE")
 	for _, r := range rows {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -67,7 +68,7 @@ func TestMachinesList(t *testing.T) {
 	if wantText(t, out, "node-000012  192.168.1.99", "dirty  demo/general", "it does not answer"); strings.Count(out, "\n") != 3 {
 		t.Errorf("want two machines:\n%s", out)
 	}
-	want := []listedMachine{
+	want := []ops.ListedMachine{
 		{Name: "node-000011", MAC: "02:00:00:00:00:11", Address: "192.168.1.11", State: "free"},
 		{Name: "node-000012", MAC: dirty.MAC, Address: "192.168.1.99", State: "dirty", Cluster: "demo", Group: "general", Since: dirty.Since, Note: dirty.Note},
 		{Name: "node-000013", MAC: "02:00:00:00:00:13", Address: "192.168.1.13", State: "free", Since: dirty.Since},
@@ -78,7 +79,7 @@ func TestMachinesList(t *testing.T) {
 	}
 	for _, file := range []string{"pool.yaml", "shop.yaml", "published.json"} {
 		out, _ = ichor(t, exitOK, "machines", "list", "-f", file, "-o", "json")
-		var got []listedMachine
+		var got []ops.ListedMachine
 		if err := json.Unmarshal([]byte(out), &got); err != nil || !cmp.Equal(want, got) {
 			t.Errorf("%s: %v\n%s", file, err, cmp.Diff(want, got))
 		}

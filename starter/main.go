@@ -45,6 +45,7 @@ type Systems struct {
 // Run executes one command with these systems, and returns its exit code.
 func (s Systems) Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
 	a := newApp(s, in, out, errOut)
+	defer a.runs.installed.close()
 	root := newRoot(a)
 	root.SetArgs(args)
 	root.SetIn(in)

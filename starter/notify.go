@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -38,18 +39,18 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 		return err
 	}
 	defer t.Close()
-	if has, err := a.queue.workerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
+	if has, err := a.queue.WorkerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
 		return fault.New(fault.Unavailable, "send a test notification", "no running worker can send notifications; start ichor-worker of this version")
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.NoticesID(name) + "-test-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: planTimeout,
+		ID: cluster.NoticesID(name) + "-test-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: ops.PlanTimeout,
 		StaticSummary: name + ": test notifications",
 	}, api.TypeSendNotices, api.SendNoticesInput{Cluster: name, Test: true})
 	if err != nil {
 		return connect.CLI.Fault("start "+api.TypeSendNotices, err)
 	}
 	var r api.SendNoticesResult
-	if err := runFailure(outcomeWithin(ctx, planTimeout, run, &r)); err != nil {
+	if err := ops.RunFailure(ops.AwaitOutcomeWithin(ctx, ops.PlanTimeout, run, &r)); err != nil {
 		return err
 	}
 	if a.isJSON() {
@@ -65,7 +66,7 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 	}
 	for _, s := range r.Sent {
 		if s.Problem != "" && err == nil {
-			err = &runError{Message: r.Message}
+			err = &ops.RunError{Message: r.Message}
 		}
 	}
 	return err

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -63,7 +64,7 @@ type planAnswer struct {
 	Stages   []plan.StagePlan `json:"stages,omitempty"`
 	Problems []plan.Refusal   `json:"problems,omitempty"`
 	// Running is the operation that changes the cluster now.
-	Running *lifecycle `json:"running,omitempty"`
+	Running *ops.Lifecycle `json:"running,omitempty"`
 	// Supersedes is the id of that run if apply cancels it.
 	Supersedes string `json:"supersedes,omitempty"`
 	// OnlyLabels says that apply records the labels and starts no operation.
@@ -149,7 +150,7 @@ deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, 
 			return err
 		}
 		if answer.Exists == cluster.PhaseReady && answer.refusal() == nil {
-			a.store.tellOwner(ctx, answer.Cluster, afterChange)
+			a.store.tellOwner(ctx, answer.Cluster, ops.AfterChange)
 			if err := answer.askWorker(ctx, a, l, strategy, via); err != nil {
 				return err
 			}
@@ -172,7 +173,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	p := planAnswer{Cluster: l.Cluster.Metadata.Name}
 	rec, recorded, err := a.store.recorded(ctx, p.Cluster)
 	if err == nil {
-		err = cmp.Or(refuseReleased(rec), plan.NeedsImport(p.Cluster, l.Cluster.Spec, rec))
+		err = cmp.Or(ops.RefuseReleased(rec), plan.NeedsImport(p.Cluster, l.Cluster.Spec, rec))
 	}
 	if err != nil {
 		return p, err

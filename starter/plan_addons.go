@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -124,7 +125,7 @@ func (p *planAnswer) takeDryRun(r api.UpgradeResult) {
 func (p *planAnswer) failDryRun() {
 	if p.failing > 0 {
 		p.Verdict = "apply would fail, as the warnings say"
-		p.refused = &runError{Kind: fault.Unsafe, Message: fmt.Sprintf("the dry run for cluster %q has found %s; nothing was changed", p.Cluster,
+		p.refused = &ops.RunError{Kind: fault.Unsafe, Message: fmt.Sprintf("the dry run for cluster %q has found %s; nothing was changed", p.Cluster,
 			count(p.failing, "problem"))}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -29,9 +30,6 @@ func (p *planAnswer) compare(ctx context.Context, a *app, rec cluster.Record, l 
 	}
 }
 
-// mostNamed limits the machines that a plan names for each group.
-const mostNamed = 10
-
 // nameRemoved adds the names of their machines to the changes that remove groups.
 func nameRemoved(changes []plan.FieldChange, machines map[string][]string) {
 	for i, c := range changes {
@@ -41,15 +39,6 @@ func nameRemoved(changes []plan.FieldChange, machines map[string][]string) {
 		}
 		changes[i].Note = someNames(machines[strings.TrimSuffix(group, "]")])
 	}
-}
-
-// someNames lists the first of some names, and says how many more there are.
-func someNames(names []string) string {
-	text := strings.Join(names[:min(len(names), mostNamed)], ", ")
-	if more := len(names) - mostNamed; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
 }
 
 // keepRestored corrects the changes that add groups which still have their machines, since their removal has not finished.
@@ -107,7 +96,7 @@ func (p planAnswer) refusal() error {
 	if refused == 0 {
 		return p.refused
 	}
-	return &runError{Kind: fault.Invalid, Message: fmt.Sprintf("cluster %q cannot be changed in this way: %s; nothing was changed", p.Cluster,
+	return &ops.RunError{Kind: fault.Invalid, Message: fmt.Sprintf("cluster %q cannot be changed in this way: %s; nothing was changed", p.Cluster,
 		count(refused, "refused field"))}
 }
 
@@ -124,10 +113,10 @@ func (p *planAnswer) askGroups(
 	defer done()
 	sizes, madeOf, machines = map[string]int{}, map[string][]string{}, map[string][]string{}
 	p.addresses = map[string]map[string]string{}
-	groups := groupsOf(rec.Ref.Name, rec)
+	groups := ops.GroupsOf(rec.Ref.Name, rec)
 	for _, g := range groups {
-		_, memo, err := (groupCommands{a}).memo(ctx, t, g)
-		if missing(err) || fault.Is(err, fault.NotFound) {
+		_, memo, err := a.queue.Groups().Memo(ctx, t, g)
+		if ops.Ended(err) || fault.Is(err, fault.NotFound) {
 			continue
 		}
 		if err != nil {
@@ -135,11 +124,11 @@ func (p *planAnswer) askGroups(
 			p.NotAsked = p.unread.Error()
 			break
 		}
-		sizes[g.group] = memo.Target
+		sizes[g.Group] = memo.Target
 	}
-	asking, cancel := context.WithTimeout(ctx, queryTimeout)
+	asking, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 	defer cancel()
-	for _, v := range (groupCommands{a}).queryGroups(asking, t, groups) {
+	for _, v := range a.queue.Groups().QueryGroups(asking, t, groups) {
 		group := strings.TrimPrefix(v.Name, rec.Ref.Name+"/")
 		if settings, known := machineSettings(v, rec); known {
 			madeOf[group] = settings
@@ -155,7 +144,7 @@ func (p *planAnswer) askGroups(
 		}
 		slices.Sort(machines[group])
 	}
-	if l, err := describe(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
+	if l, err := ops.DescribeRun(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
 		p.Running = l
 		if a.temporal.isSupersededBy(ctx, t, l, p.wanted) {
 			p.Supersedes = l.RunID
@@ -166,7 +155,7 @@ func (p *planAnswer) askGroups(
 
 // machineSettings returns of which settings the machines of a group were made, for plan.WithMadeOf. It is not known of a
 // group that does not answer, nor of one that may not have got the recorded settings yet.
-func machineSettings(v groupView, rec cluster.Record) (settings []string, known bool) {
+func machineSettings(v ops.GroupView, rec cluster.Record) (settings []string, known bool) {
 	for _, m := range v.Members {
 		if m.Counted() {
 			settings = append(settings, m.MadeOf)

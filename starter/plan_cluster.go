@@ -12,24 +12,21 @@ import (
 
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// planTimeout limits a plan, which waits for nodes that do not answer. Its run ends soon afterwards, also when this
-// command was killed.
-const planTimeout = 30 * time.Minute
-
 // planCluster runs PlanCluster. If the upgrade would be refused, the known part of the plan is returned with the
 // error.
-func (a upgradeCommands) planCluster(ctx context.Context, t client.Client, in api.UpgradeInput) (api.UpgradeResult, error) {
+func planCluster(ctx context.Context, a *app, t client.Client, in api.UpgradeInput) (api.UpgradeResult, error) {
 	var r api.UpgradeResult
-	if err := a.queue.refuseMistaken(ctx, t, in.Cluster); err != nil {
+	if err := a.queue.RefuseMistaken(ctx, t, in.Cluster); err != nil {
 		return r, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.PlanTimeout)
 	defer cancel()
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: "cluster/" + in.Cluster + "/plan-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: planTimeout + time.Minute,
+		ID: "cluster/" + in.Cluster + "/plan-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: ops.PlanTimeout + time.Minute,
 		TypedSearchAttributes: temporal.NewSearchAttributes(api.AttrCluster.ValueSet(in.Cluster), api.AttrKind.ValueSet("plan")),
 		StaticSummary:         in.Cluster + ": " + upgradeSummary(in),
 	}, api.TypePlanCluster, in)
@@ -39,18 +36,18 @@ func (a upgradeCommands) planCluster(ctx context.Context, t client.Client, in ap
 	ask := func(ctx context.Context) (api.Progress, error) {
 		return answerOf[api.Progress](ctx, t, run.GetID(), run.GetRunID(), api.QueryProgress)
 	}
-	err = watchRun(ctx, ask, run, &r, &quietView{out: a.err}, watched{a.queue, t, run.GetID()})
+	err = watchRun(ctx, ask, run, &r, &quietView{out: a.err}, a.queue.Watching(t, run.GetID()))
 	if err != nil && ctx.Err() != nil {
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), queryTimeout)
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), ops.QueryTimeout)
 		defer cancel()
 		_ = t.CancelWorkflow(ending, run.GetID(), run.GetRunID()) // otherwise it ends by itself
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return r, fault.New(fault.Unavailable, "plan the upgrade of "+in.Cluster, "there is no plan after %s", planTimeout)
+			return r, fault.New(fault.Unavailable, "plan the upgrade of "+in.Cluster, "there is no plan after %s", ops.PlanTimeout)
 		}
 		fmt.Fprintln(a.err, "\nStopped; nothing was changed.")
-		return r, interrupted{}
+		return r, ops.InterruptedError{}
 	}
-	if _, failed := errors.AsType[*runError](err); failed {
+	if _, failed := errors.AsType[*ops.RunError](err); failed {
 		if s, serr := answerOf[api.UpgradeStatus](ctx, t, run.GetID(), run.GetRunID(), api.QueryUpgrade); serr == nil {
 			r = knownPlan(s, err)
 		}
@@ -66,7 +63,7 @@ func knownPlan(s api.UpgradeStatus, err error) api.UpgradeResult {
 // answerOf queries a run.
 func answerOf[T any](ctx context.Context, t client.Client, id, runID, query string) (T, error) {
 	var out T
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 	defer cancel()
 	v, err := t.QueryWorkflow(ctx, id, runID, query)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -93,7 +94,7 @@ func (e existingCluster) Running(ctx context.Context, group string) map[string]s
 	if err != nil {
 		return nil // no node can be asked
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 	defer cancel()
 	configs := map[string]secrets.Value{}
 	var all sync.WaitGroup

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -53,7 +54,7 @@ func planFolder(ctx context.Context, a *app, folder string, flags *strategyFlags
 		return nil
 	})
 	if ctx.Err() != nil {
-		return interrupted{}
+		return ops.InterruptedError{}
 	}
 	if err != nil {
 		return err

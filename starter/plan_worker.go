@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -34,34 +35,22 @@ func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy p
 		return err
 	}
 	err = p.preflight(ctx, a, t, l, strategy)
-	if _, stopped := errors.AsType[interrupted](err); err == nil || stopped {
+	if _, stopped := errors.AsType[ops.InterruptedError](err); err == nil || stopped {
 		return err
 	}
 	p.Unknown = append(p.Unknown, "pre-flight checks: "+err.Error())
 	return nil
 }
 
-// needWorker returns why no worker can run a workflow type now; nil if one can.
-func (q *taskQueue) needWorker(ctx context.Context, t client.Client, kind string) error {
-	if why := noWorkers(ctx, t, q.name()); why != "" {
-		return errors.New(why)
-	}
-	has, err := q.workerHas(ctx, t, kind)
-	if err == nil && !has {
-		return errors.New("the workers are of an earlier release")
-	}
-	return err
-}
-
 // compareCluster adds to a plan how a ready cluster differs from its record. It fails only when it is interrupted.
 func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client) error {
 	var r api.DriftReport
-	err := a.queue.needWorker(ctx, t, api.TypeCheckDrift)
+	err := a.queue.NeedWorker(ctx, t, api.TypeCheckDrift)
 	if err == nil {
-		r, err = upgradeCommands{a}.checkDrift(ctx, t, p.Cluster, driftWithin)
+		r, err = a.queue.CheckDrift(ctx, t, p.Cluster, driftWithin)
 	}
 	if ctx.Err() != nil {
-		return interrupted{}
+		return ops.InterruptedError{}
 	}
 	if err != nil {
 		r.Unknown = []string{"drift: " + err.Error()}
@@ -81,7 +70,7 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 	case slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early }):
 		return r, errors.New("they run after apply has corrected the drift of groups and cloud resources")
 	}
-	if err := a.queue.needWorker(ctx, t, api.TypePlanCluster); err != nil {
+	if err := a.queue.NeedWorker(ctx, t, api.TypePlanCluster); err != nil {
 		return r, err
 	}
 	st, err := a.store.openStore(ctx)
@@ -96,7 +85,7 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 	in := api.UpgradeInput{Cluster: p.Cluster, PlanOnly: true}
 	in.SetStrategy(strategy)
 	in.Spec = &published.Spec
-	r, err = upgradeCommands{a}.planCluster(ctx, t, in)
+	r, err = planCluster(ctx, a, t, in)
 	p.takeDryRun(r)
 	return r, err
 }
@@ -107,7 +96,7 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
 	p.markWaiting()
 	kind := fault.Unsafe
-	if failed, ok := errors.AsType[*runError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {
+	if failed, ok := errors.AsType[*ops.RunError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {
 		if kind = failed.Kind; len(p.Problems) == 0 {
 			p.Problems = []plan.Refusal{{Reason: failed.Message}}
 		}
@@ -117,7 +106,7 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 		return err
 	}
 	p.Verdict = "apply would refuse this spec now"
-	p.refused = &runError{Kind: kind, Message: fmt.Sprintf("cluster %q cannot be changed now: %s; nothing was changed", p.Cluster,
+	p.refused = &ops.RunError{Kind: kind, Message: fmt.Sprintf("cluster %q cannot be changed now: %s; nothing was changed", p.Cluster,
 		count(len(p.Problems), "problem"))}
 	return nil
 }

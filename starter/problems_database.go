@@ -3,55 +3,13 @@ package starter
 import (
 	"fmt"
 	"io"
-	"slices"
 
-	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// controlPlanesIn returns the group that knows the state of the database; zero if it has not answered.
-func controlPlanesIn(groups []api.GroupStatus) api.GroupStatus {
-	if i := slices.IndexFunc(groups, func(g api.GroupStatus) bool { return g.Role == cluster.RoleControlPlane }); i >= 0 {
-		return groups[i]
-	}
-	return api.GroupStatus{}
-}
-
-// databaseProblems are those of a cluster with kine. In an outage they explain a silent API.
-func databaseProblems(planes api.GroupStatus) (out []problem) {
-	if planes.Store != "" {
-		return nil // nothing was asked
-	}
-	for _, n := range api.DatabaseNotices(planes, nil) {
-		out = append(out, problem{n.What + ". " + n.Means, n.Do})
-	}
-	if do := api.SilentAdvice(planes); do != "" && planes.APISilent() {
-		out = append(out, problem{nodesUnreadable(planes).What + "; the database answers the Ichor workers, and control planes run", do})
-	}
-	return out
-}
-
-// nodeAdvice is recoveryAdvice, unless the database may be why a running machine's node is not ready.
-func nodeAdvice(s, planes api.GroupStatus, m api.GroupMember) remedy.Remedy {
-	do := recoveryAdvice(s, m)
-	switch {
-	case m.CloudState == cloud.MachineStopped:
-	case planes.InOutage():
-		return ""
-	case !planes.Database.WentBack.IsZero():
-		restart := "if its Node object was lost, register it again: " + remedy.RestartKubelet(m.Address)
-		if do == "" {
-			return restart
-		}
-		return restart + "; " + do
-	}
-	return do
-}
-
 func printWentBack(out io.Writer, planes api.GroupStatus) {
 	for _, n := range api.WentBackNotices(planes) {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(problem{n.What, n.Do}.String()))
+		fmt.Fprintf(out, "\nNote: %s\n", printable(ops.Problem{What: n.What, Do: n.Do}.String()))
 	}
 }

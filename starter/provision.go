@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -67,7 +68,7 @@ func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l lo
 		return err
 	}
 	name := published.Metadata.Name
-	run, err := a.runs.start(ctx, t, name, api.TypeProvisionCluster, summary(published), details(published),
+	run, err := a.queue.Start(ctx, t, name, api.TypeProvisionCluster, summary(published), details(published),
 		[]temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(published.Spec.Cloud.Provider),
 		}, published)
@@ -96,7 +97,7 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 		return err
 	}
 	if refusal := plan.NeedsImport(name, l.Cluster.Spec, rec); refusal != nil || err != nil || !rec.Phase.Managed() {
-		return cmp.Or(refusal, refuseReleased(rec))
+		return cmp.Or(refusal, ops.RefuseReleased(rec))
 	}
 	l.ReuseRecorded(ctx, rec, st)
 	c := l.WithDigests()
@@ -140,7 +141,8 @@ func missingNodesError(name string, missing []api.MissingNode) error {
 	for _, m := range missing {
 		text += fmt.Sprintf("\n  group %s: %s", m.Group, m.Reason)
 	}
-	return failRun("", "%s\nIchor keeps trying new machines; to see them: %s. To try at once: %s", text, remedy.Status(name), remedy.ContinueApply(remedy.File))
+	return ops.FailRun("", "%s\nIchor keeps trying new machines; to see them: %s. To try at once: %s",
+		text, remedy.Status(name), remedy.ContinueApply(remedy.File))
 }
 
 // summary is the title of the run in the Temporal UI.
@@ -165,19 +167,4 @@ func details(c cluster.Cluster) string {
 		fmt.Fprintf(&b, "- %s: %d × %s in %s (%d to %d)\n", g.Name, g.InitialCount(), g.Flavor, g.Zone, g.Min, g.Max)
 	}
 	return b.String()
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// sentence begins with a capital letter.
-func sentence(s string) string {
-	if s == "" {
-		return s
-	}
-	return strings.ToUpper(s[:1]) + s[1:]
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -36,7 +37,7 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 	}
 	rec, rev, err := st.Record(ctx, name)
 	if err == nil {
-		err = refuseReleased(rec)
+		err = ops.RefuseReleased(rec)
 	}
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -39,15 +40,14 @@ func TestRecoverChoosesABackup(t *testing.T) {
 	defer func() { _ = st.Close() }() // nothing is buffered
 	ref := cluster.Ref{Name: "demo", UID: "0123456789ab"}
 	older, newer, damaged := storedBackup(t, st, ref, 1, ""), storedBackup(t, st, ref, 2, ""), storedBackup(t, st, ref, 3, "a page is missing")
-	access := appWithStore().store
 	chooses := func(key, want string) {
 		t.Helper()
-		found, _, err := access.lostCluster(t.Context(), "demo", key, "")
-		if err != nil || found.Key != want || strings.Contains(found.lost(time.Now()), "a page is missing") != (want == damaged) {
-			t.Errorf("%s means %s, %v; want %s: %s", key, found.Key, err, want, found.lost(time.Now()))
+		found, err := describeRecovery(t, "demo", key, "")
+		if err != nil || found.Key != want || strings.Contains(found.Text, "a page is missing") != (want == damaged) {
+			t.Errorf("%s means %s, %v; want %s: %s", key, found.Key, err, want, found.Text)
 		}
 	}
-	chooses(newestSnapshot, newer)
+	chooses(ops.NewestSnapshot, newer)
 	chooses(older, older)
 	chooses(damaged, damaged)
 
@@ -63,13 +63,13 @@ func TestRecoverChoosesABackup(t *testing.T) {
 		}
 	}
 	begun(older, "")
-	chooses(newestSnapshot, older)
+	chooses(ops.NewestSnapshot, older)
 	chooses(newer, newer)
 	// One that turns out to be damaged is replaced until etcd is restored.
 	begun(damaged, "")
-	chooses(newestSnapshot, newer)
+	chooses(ops.NewestSnapshot, newer)
 	begun(damaged, "m1")
-	chooses(newestSnapshot, damaged)
+	chooses(ops.NewestSnapshot, damaged)
 }
 
 // With the store of the backups alone, they are listed and one is found.
@@ -89,10 +89,9 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	}
 	out, _ := ichor(t, exitOK, "backups", "lost", "--from", remote)
 	wantText(t, out, key, "complete")
-	access := appWithStore().store
-	found, rec, err := access.lostCluster(t.Context(), "lost", newestSnapshot, remote)
-	if err != nil || found.Key != key || rec.Ref != lost {
-		t.Errorf("found %s of %+v, %v", found.Key, rec.Ref, err)
+	found, err := describeRecovery(t, "lost", ops.NewestSnapshot, remote)
+	if err != nil || found.Key != key || found.Seen.UID != lost.UID {
+		t.Errorf("found %s of %+v, %v", found.Key, found.Seen, err)
 	}
 
 	// The cluster that now has the name is to be deleted only for a backup that can be used.
@@ -102,7 +101,7 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	}
 	sound, damaged := storedBackup(t, st, held.Record.Ref, 1, ""), storedBackup(t, st, held.Record.Ref, 2, "a page is missing")
 	for _, key := range []string{sound, damaged, store.BackupKey(held.Record.Ref, "asked-20260103T000000.000Z")} {
-		_, _, err := access.lostCluster(t.Context(), "demo", key, remote)
+		_, err := describeRecovery(t, "demo", key, remote)
 		if !fault.Is(err, fault.Conflict) || (fault.RemedyOf(err) == "ichor delete demo") != (key == sound) {
 			t.Errorf("%s: %v", key, err)
 		}
@@ -117,14 +116,13 @@ func TestRestoreSaysWhatIsLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	key := store.InstancePrefix(cluster.Ref{Name: "demo", UID: "0123456789ab"}) + snapshotFolder + "upgrade-1"
+	key := store.InstancePrefix(cluster.Ref{Name: "demo", UID: "0123456789ab"}) + "etcd/upgrade-1"
 	if _, err := st.Streams().Ensure(t.Context(), key, func(io.Writer) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	access := appWithStore().store
-	found, err := access.snapshot(t.Context(), "demo", key)
-	if err != nil || !strings.Contains(found.lost(time.Now().Add(90*time.Minute)), "of the last 1h30m0s are lost") {
-		t.Errorf("%q, %v", found.lost(time.Now()), err)
+	found, err := describeRestore(t, key)
+	if err != nil || !strings.Contains(found.Text, "The changes in Kubernetes of the last ") {
+		t.Errorf("%q, %v", found.Text, err)
 	}
 }
 
@@ -160,14 +158,30 @@ func TestBackupsInFormerStores(t *testing.T) {
 	if err := remote.Backups().Delete(t.Context(), newer); err != nil {
 		t.Fatal(err)
 	}
-	_, err = newestOf(t.Context(), remote, rec)
+	_, err = describeRecovery(t, "demo", ops.NewestSnapshot, "")
 	if !fault.Is(err, fault.NotFound) || !strings.Contains(err.Error(), "ichor recover demo --from URL") {
 		t.Errorf("people are not told of the former stores: %v", err)
 	}
-	var s state
-	rec.Phase = cluster.PhaseReady
-	s.readBackups(t.Context(), appWithStore(), st, rec)
-	if s.Backup == nil || s.Backup.Last == nil || s.Backup.Last.Key != older {
+	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseReady })
+	s, err := operationsWithStore(t).Status(t.Context(), ops.ClusterQuery{Cluster: "demo"})
+	if err != nil || s.Backup == nil || s.Backup.Last == nil || s.Backup.Last.Key != older {
 		t.Errorf("the newest backup is %+v, %v", s.Backup, s.Unknown)
 	}
+}
+
+func operationsWithStore(t *testing.T) ops.API {
+	t.Helper()
+	a := appWithStore()
+	t.Cleanup(a.runs.installed.close)
+	return a.runs.operations()
+}
+
+func describeRestore(t *testing.T, key string) (ops.Preview, error) {
+	t.Helper()
+	return operationsWithStore(t).DescribeRestore(t.Context(), ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: "demo"}, Snapshot: key})
+}
+
+func describeRecovery(t *testing.T, name, key, from string) (ops.Preview, error) {
+	t.Helper()
+	return operationsWithStore(t).DescribeRecovery(t.Context(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: key, From: from})
 }

@@ -3,7 +3,7 @@ package starter
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/internal/ops"
 )
 
 func newReplace(a *app) *cobra.Command {
@@ -31,8 +31,7 @@ that change replaces the node and then continues to wait.`,
 	}
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		in := api.ReplaceNodeInput{Cluster: args[0], Node: args[1]}
-		return a.repair(cmd.Context(), args[0], args[1], api.TypeReplaceNode, args[0]+": replace "+args[1], in, *detach)
+		return repair(cmd.Context(), a, a.runs.operations().Replace, ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}, *detach)
 	}
 	return c
 }

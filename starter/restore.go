@@ -1,22 +1,13 @@
 package starter
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/internal/ops"
 )
-
-// newestSnapshot is the value of --snapshot that means the last one.
-const newestSnapshot = "latest"
 
 func newRestore(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -54,77 +45,28 @@ and can be taken again.`,
 		if *snapshot == "" && cmd.Flags().Changed("snapshot") {
 			return usageError{errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
-		found, err := a.store.snapshot(ctx, name, *snapshot)
+		via, r := a.runs.operations(), ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable}
+		p, err := invoke(ctx, a.console, via.DescribeRestore, r)
 		if err != nil {
 			return err
 		}
-		pool, err := storeNewPool(ctx, a, name, *file)
-		if err != nil {
+		if r.Pool, err = storeNewPool(ctx, a, name, *file); err != nil {
 			return err
 		}
-		text := restoreText(name, a.store.meant(ctx, name), found)
-		if !*yes {
-			if err := a.confirmed("restore cluster "+name, text, name); err != nil {
-				return err
-			}
-		} else {
-			fmt.Fprintln(a.err, printable(text))
+		if err := a.confirmOrTell("restore cluster "+name, p.Text, name, *yes); err != nil {
+			return err
 		}
-		return a.restore(ctx, api.RestoreInput{Cluster: name, UnreachableIsLost: *unreachable, Pool: pool}, found, *detach)
+		r.Snapshot, r.Seen = p.Key, p.Seen
+		return repair(ctx, a, via.Restore, r, *detach)
 	}
 	return c
 }
 
-// restoreText says what a restore does and loses.
-func restoreText(name string, rec cluster.Record, from chosen) string {
-	text := fmt.Sprintf("This replaces all control planes of cluster %q", name)
-	switch {
-	case !rec.Spec.UsesKine():
-		text += fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
-	case from.Key == "":
-		text += ". " + objectsStay
-	default:
-		text += fmt.Sprintf(", and the objects in its database by those of %s. %s The present objects are backed up first; "+
-			"if that fails, the restore waits for your decision. The Kubernetes API is down until the new control planes run.", from, from.lost(time.Now()))
+// confirmOrTell asks before something is lost. With yes it only says what.
+func (ui *console) confirmOrTell(op, text, name string, yes bool) error {
+	if !yes {
+		return ui.confirmed(op, text, name)
 	}
-	if rec.Spec.Cloud.HasPool() {
-		text += " The old control planes are reset first, which wipes their etcd data and the volumes on their system disks."
-	}
-	return text
+	fmt.Fprintln(ui.err, printable(text))
+	return nil
 }
-
-const objectsStay = "The objects in its database stay as they are."
-
-// restore runs RestoreCluster with a snapshot, or with none.
-func (a *app) restore(ctx context.Context, in api.RestoreInput, from chosen, detach bool) error {
-	in.Snapshot.Key, in.Snapshot.SHA256, in.Snapshot.Bytes = from.Key, from.SHA256, from.Bytes
-	return a.repair(ctx, in.Cluster, in.Cluster, api.TypeRestoreCluster, in.Cluster+": restore from "+from.source(), in, detach)
-}
-
-// snapshot finds a stored snapshot of a cluster. Without a key that is the newest one, and with kine none.
-func (a storeAccess) snapshot(ctx context.Context, name, key string) (chosen, error) {
-	st, rec, err := a.openRecord(ctx, name)
-	if err != nil {
-		return chosen{}, err
-	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	folder := store.InstancePrefix(rec.Ref) + snapshotFolder
-	if key == newestSnapshot && rec.Restoring.Key != "" { // the unfinished restore has made a newer backup, of what it replaces
-		key = rec.Restoring.Key
-	}
-	switch {
-	case key == "" && rec.Spec.UsesKine():
-		return chosen{}, nil
-	case key == "", key == newestSnapshot:
-		return a.newest(ctx, st, rec)
-	case strings.HasPrefix(key, store.BackupPrefix(rec.Ref)):
-		return a.backup(ctx, st, rec, key)
-	case !strings.HasPrefix(key, folder):
-		return chosen{}, usageError{fmt.Errorf("--snapshot: %q is not the key of a backup of this cluster; %s lists them", key, remedy.ListBackups(name))}
-	}
-	found, at, err := st.Streams().GetWithTime(ctx, key)
-	return chosen{Stream: found, at: at}, err
-}
-
-// snapshotFolder has the snapshots that upgrades store, in the folder of a cluster.
-const snapshotFolder = "etcd/"

@@ -7,17 +7,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// rollbackInput has the flags that are given as its strategy, also those that are false, so that they override the spec.
-type rollbackInput struct {
-	api.RollbackInput
-	Given map[string]any `json:"strategy,omitempty"`
-}
 
 func newRollback(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -44,51 +38,37 @@ node to the recorded version.`,
 		if *drain < 0 || *drain > 0 && *drain < time.Second {
 			return usageError{errors.New("--drain-timeout must be a second or more")}
 		}
-		in := rollbackInput{api.RollbackInput{Cluster: args[0], Node: args[1], OtherSlot: *other}, map[string]any{}}
+		r := ops.RollbackRequest{NodeRequest: ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}, OtherSlot: *other}
 		if cmd.Flags().Changed("drain-timeout") {
-			in.Given["drainTimeout"] = cluster.Duration(*drain)
+			r.DrainTimeout = (*cluster.Duration)(drain)
 		}
 		if cmd.Flags().Changed("single-control-plane") {
-			in.Given["singleControlPlane"] = *single
+			r.SingleControlPlane = single
 		}
-		return a.repair(cmd.Context(), args[0], args[1], api.TypeRollbackNode, args[0]+": roll back "+args[1], in, *detach)
+		return repair(cmd.Context(), a, a.runs.operations().Rollback, r, *detach)
 	}
 	return c
 }
 
-// repair starts a workflow that works on one node of a cluster, and shows it.
-func (a *app) repair(ctx context.Context, name, node, kind, summary string, in any, detach bool) error {
-	if err := validName(name); err != nil {
+// repair starts an operation on a cluster that exists, and shows it until it ends.
+func repair[R any](ctx context.Context, a *app, start func(context.Context, R) (ops.Started, error), request R, detach bool) error {
+	started, err := invoke(ctx, a.console, start, request)
+	switch {
+	case err != nil:
 		return err
-	}
-	if node == "" {
-		return usageError{errors.New("the name of the node is empty")}
-	}
-	t, rec, err := a.store.dialRecord(ctx, name)
-	if err != nil {
-		return err
-	}
-	defer t.Close()
-	a.store.tellOwner(ctx, name, afterRepair)
-	if kind == api.TypeReplaceNode {
-		if l := waitingChange(ctx, t, name, node); l != nil {
-			return upgradeCommands{a}.replaceThrough(ctx, t, l, name, node, detach)
+	case detach:
+		return a.started(started.Run.Cluster, started.Run.RunID)
+	case started.Run.Type == api.TypeRecoverCluster:
+		return a.followRecovery(ctx, started.Run)
+	case started.Run.Replacing != "":
+		var out api.ReplaceNodeResult
+		if err := a.runs.followRun(ctx, a.runs.operations(), started.Run, &out); err != nil {
+			return err
 		}
-	}
-	if err := a.queue.served(ctx, t, kind); err != nil {
-		return err
-	}
-	run, err := a.runs.start(ctx, t, name, kind, summary, "", []temporal.SearchAttributeUpdate{
-		api.AttrPhase.ValueSet(string(cluster.PhaseRepairing)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
-	}, in)
-	if err != nil {
-		return err
-	}
-	if detach {
-		return a.started(name, run.GetRunID())
+		return a.printRepaired(out, out.Message)
 	}
 	var out map[string]any // as the run says it
-	if err := a.runs.follow(ctx, t, name, kind, run, &out); err != nil {
+	if err := a.runs.followRun(ctx, a.runs.operations(), started.Run, &out); err != nil {
 		return err
 	}
 	message, _ := out["message"].(string) // every result has one

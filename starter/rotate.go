@@ -1,17 +1,14 @@
 package starter
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -53,14 +50,12 @@ prints the command that continues it.`,
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		name, in := args[0], api.RotateInput{Cluster: args[0], PauseBeforeSigning: *pause, LockOutOtherNodes: *lockOut, ControlPlanesFirst: *first}
-		what := "all CAs and keys that can be rotated"
 		for _, s := range args[1:] {
 			secret := cluster.SecretName(s)
 			if !slices.Contains(cluster.SecretNames(), secret) {
-				return usageError{fmt.Errorf("there is no secret %q; the secrets are %s", s, secretNames(cluster.SecretNames()))}
+				return usageError{fmt.Errorf("there is no secret %q; the secrets are %s", s, ops.SecretNames(cluster.SecretNames()))}
 			}
 			in.Secrets = append(in.Secrets, secret)
-			what = strings.Join(args[1:], ", ")
 		}
 		if cmd.Flags().Changed("old-tokens") {
 			d := cluster.Duration(*old)
@@ -69,50 +64,18 @@ prints the command that continues it.`,
 			}
 			in.OldTokens = &d
 		}
+		via, r := a.runs.operations(), ops.RotateRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Input: in}
 		if !*yes {
-			if err := a.confirmRotation(cmd.Context(), in); err != nil {
+			p, err := invoke(cmd.Context(), a.console, via.DescribeRotation, r)
+			if err != nil {
 				return err
 			}
+			if err := a.confirmed("rotate secrets of cluster "+name, p.Text, name); err != nil {
+				return err
+			}
+			r.Seen = p.Seen
 		}
-		return a.repair(cmd.Context(), name, name, api.TypeRotateSecrets, name+": rotate "+what, in, *detach)
+		return repair(cmd.Context(), a, via.Rotate, r, *detach)
 	}
 	return c
-}
-
-// confirmRotation asks, and says what stays open with the contract of the cluster.
-func (a *app) confirmRotation(ctx context.Context, in api.RotateInput) error {
-	if err := validName(in.Cluster); err != nil {
-		return err
-	}
-	st, rec, err := a.store.openRecord(ctx, in.Cluster)
-	if err != nil {
-		return err
-	}
-	_ = st.Close() // nothing is buffered
-	var replaced []cluster.SecretName
-	refusals := map[string]string{}
-	for _, name := range cluster.SecretNames() {
-		switch why := plan.NotRotatable(rec.Pinned, name); {
-		case why != "":
-			refusals[string(name)] = "\n    It cannot be replaced: " + why
-		case len(in.Secrets) == 0 || slices.Contains(in.Secrets, name):
-			replaced = append(replaced, name)
-		}
-	}
-	var text strings.Builder
-	fmt.Fprintf(&text, "This replaces %s of cluster %q, except what a config patch sets. Credentials signed by the old ones stop working.\n",
-		cmp.Or(secretNames(replaced), "no secret"), in.Cluster)
-	text.WriteString("These are not replaced, so anyone who has a copy can still use them:\n")
-	for _, e := range plan.Exposures(replaced) {
-		fmt.Fprintf(&text, "  %s: %s%s\n", e.Name, e.Allows, refusals[e.Name])
-	}
-	return a.confirmed("rotate secrets of cluster "+in.Cluster, text.String()+"The cluster keeps running.", in.Cluster)
-}
-
-func secretNames(names []cluster.SecretName) string {
-	var out []string
-	for _, s := range names {
-		out = append(out, string(s))
-	}
-	return strings.Join(out, ", ")
 }

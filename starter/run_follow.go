@@ -1,7 +1,10 @@
 package starter
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,16 +12,10 @@ import (
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
-)
-
-const (
-	// pollEvery is how often a run is asked for its progress. A query costs the
-	// worker about 2 ms and writes no history.
-	pollEvery = 500 * time.Millisecond
-	// noAnswerAfter is the time without an answer after which a notice is shown.
-	noAnswerAfter = 10 * time.Second
 )
 
 // view shows a run while it continues.
@@ -33,55 +30,109 @@ type view interface {
 	end()
 }
 
-// follow shows a lifecycle run until it ends and reads its result. When ctx ends first, the run
-// continues, and the error only says that watching has stopped.
+// follow is followRun for a command that has started a run itself.
 func (rc *runControl) follow(ctx context.Context, c client.Client, name, kind string, run client.WorkflowRun, result any) error {
-	v := rc.ui.newView(name, kind)
-	err := watchRun(ctx, question(c, name, kind, run.GetRunID()), run, result, v, watched{rc.queue, c, run.GetID()})
+	return rc.followRun(ctx, rc.over(c), ops.Run{Cluster: name, Type: kind, RunID: run.GetRunID()}, result)
+}
+
+// followRun shows a lifecycle run until it ends and reads its result. When ctx ends first, the run
+// continues, and the error only says that watching has stopped.
+func (rc *runControl) followRun(ctx context.Context, via ops.Follower, run ops.Run, result any) error {
+	return rc.followQuery(ctx, via, ops.OutcomeQuery{Run: run}, result)
+}
+
+// followChange is followRun for a run that may change a cluster. If it was refused, all reasons are listed.
+func (rc *runControl) followChange(ctx context.Context, via ops.Follower, run ops.Run, result any) error {
+	return rc.followQuery(ctx, via, ops.OutcomeQuery{Run: run, Refusals: !rc.ui.isJSON()}, result)
+}
+
+func (rc *runControl) followQuery(ctx context.Context, via ops.Follower, q ops.OutcomeQuery, result any) error {
+	name := q.Run.Cluster
+	v := rc.ui.newView(name, q.Run.Type)
+	refusals, err := rc.show(ctx, via, q, v, result)
 	v.end()
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(rc.ui.err, "\nStopped watching; the run continues.\n  watch it again:  %s\n  stop it:         %s\n",
 			remedy.Watch(name), remedy.Cancel(name))
-		return interrupted{}
+		return ops.InterruptedError{}
 	}
+	printSeveralProblems(rc.ui.err, refusals)
 	return err
+}
+
+// show shows a run in a view until it ends, and reads its result.
+func (rc *runControl) show(ctx context.Context, via ops.Follower, q ops.OutcomeQuery, v view, result any) ([]plan.Refusal, error) {
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	var end ops.RunOutcome
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for err == nil && !end.Done {
+			end, err = invoke(waiting, rc.ui, via.Outcome, q)
+		}
+		done <- err
+	}()
+	err := watch(ctx, func(ctx context.Context) answer {
+		p, err := invoke(ctx, rc.ui, via.Progress, q.Run)
+		if err == nil && p.Progress == nil {
+			err = errors.New(p.Unanswered)
+		}
+		return answer{progress: p.Progress, err: err}
+	}, done, v, hindered{via, ops.ObstaclesQuery{Run: q.Run}})
+	switch {
+	case err != nil:
+		return nil, err
+	case end.Failure != nil || len(end.Result) == 0:
+		return end.Refusals, end.Failure.Err()
+	}
+	return nil, json.Unmarshal(end.Result, result)
+}
+
+// hindrances say why a run or a node group does not go on.
+type hindrances interface {
+	// Obstacles fails if waiting is useless.
+	Obstacles(ctx context.Context) ([]string, error)
+	// Silence returns why a query got no answer.
+	Silence(ctx context.Context, err error) string
+}
+
+// hindered asks the operations for hindrances.
+type hindered struct {
+	via   ops.Follower
+	query ops.ObstaclesQuery
+}
+
+func (h hindered) Obstacles(ctx context.Context) ([]string, error) {
+	o, err := h.via.Obstacles(ctx, h.query)
+	return o.Texts, err
+}
+
+func (h hindered) Silence(ctx context.Context, cause error) string {
+	h.query.Unanswered = cause.Error()
+	texts, _ := h.Obstacles(ctx) // the cause will do
+	return cmp.Or(strings.Join(texts, "; "), cause.Error())
 }
 
 // followQuietly waits for a run that only plans. It shows nothing but why the run is blocked.
-func (a upgradeCommands) followQuietly(ctx context.Context, c client.Client, name string, run client.WorkflowRun, result any) error {
-	err := watchRun(ctx, question(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, watched{a.queue, c, run.GetID()})
+func followQuietly(ctx context.Context, a *app, c client.Client, name string, run client.WorkflowRun, result any) error {
+	err := watchRun(ctx, ops.ProgressQuery(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, a.queue.Watching(c, run.GetID()))
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(a.err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  %s\n", remedy.Watch(name))
-		return interrupted{}
+		return ops.InterruptedError{}
 	}
 	return err
-}
-
-// question returns the query for the progress of a run.
-func question(c client.Client, name, kind, runID string) func(context.Context) (api.Progress, error) {
-	if kind == api.TypeRollingUpgrade || kind == api.TypeApplyCluster {
-		// It may continue in a new run, which is the latest under the lock.
-		return func(ctx context.Context) (api.Progress, error) { return upgradeProgress(ctx, c, name) }
-	}
-	if kind == api.TypeRotateSecrets { // it may continue in a new run, too
-		runID = ""
-	}
-	return func(ctx context.Context) (api.Progress, error) {
-		p, err := progressOf(ctx, c, name, runID)
-		p.Nodes = displayPhases(p.Nodes)
-		return p, err
-	}
 }
 
 // watchRun shows a run until it ends, and reads its result.
 func watchRun(
-	ctx context.Context, progress func(context.Context) (api.Progress, error), run client.WorkflowRun, result any, v view, w watched,
+	ctx context.Context, progress func(context.Context) (api.Progress, error), run client.WorkflowRun, result any, v view, w hindrances,
 ) error {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- outcome(waiting, run, result) }()
-	return runFailure(watch(ctx, func(ctx context.Context) answer {
+	go func() { done <- ops.AwaitOutcome(waiting, run, result) }()
+	return ops.RunFailure(watch(ctx, func(ctx context.Context) answer {
 		p, err := progress(ctx)
 		if err != nil {
 			return answer{err: err}
@@ -99,7 +150,7 @@ type answer struct {
 }
 
 // watch asks for the progress and shows it, until done has the outcome or an answer is the last one.
-func watch(ctx context.Context, ask func(context.Context) answer, done <-chan error, v view, w watched) error {
+func watch(ctx context.Context, ask func(context.Context) answer, done <-chan error, v view, w hindrances) error {
 	polling, stop := context.WithCancel(ctx)
 	defer stop()
 	answers := make(chan answer)
@@ -113,7 +164,7 @@ func watch(ctx context.Context, ask func(context.Context) answer, done <-chan er
 	for {
 		select {
 		case <-check.C:
-			now, err := w.obstacles(ctx)
+			now, err := w.Obstacles(ctx)
 			if err != nil {
 				return err
 			}
@@ -121,7 +172,7 @@ func watch(ctx context.Context, ask func(context.Context) answer, done <-chan er
 				v.notice(strings.Join(now, "; "))
 			}
 			told = now
-			check.Reset(noAnswerAfter)
+			check.Reset(ops.NoAnswerAfter)
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-done:
@@ -138,9 +189,9 @@ func watch(ctx context.Context, ask func(context.Context) answer, done <-chan er
 			if ans.last {
 				return ans.err
 			}
-			if ans.err != nil && time.Since(answered) > noAnswerAfter && !warned {
+			if ans.err != nil && time.Since(answered) > ops.NoAnswerAfter && !warned {
 				warned = true
-				v.notice(w.silence(ctx, ans.err))
+				v.notice(w.Silence(ctx, ans.err))
 			}
 		case <-tick.C:
 			v.tick()
@@ -167,6 +218,6 @@ func poll(ctx context.Context, ask func(context.Context) answer, answers chan<- 
 		if ans.last {
 			return
 		}
-		timer.Reset(pollEvery)
+		timer.Reset(ops.PollEvery)
 	}
 }

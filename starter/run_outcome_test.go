@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -48,7 +49,7 @@ func TestWatchingOutlastsTemporal(t *testing.T) {
 		status.Error(codes.Unknown, "bad gateway"),
 	}
 	failure := temporal.NewApplicationError("it broke", "")
-	w := watched{quietApp().queue, absentTemporal{}, "cluster/demo/lifecycle"}
+	w := ops.New(ops.Opened{}).TaskQueue().Watching(absentTemporal{}, "cluster/demo/lifecycle")
 	for name, tc := range map[string]struct {
 		answers []error
 		code    int
@@ -69,7 +70,7 @@ func TestWatchingOutlastsTemporal(t *testing.T) {
 			t.Errorf("%v has the exit code %d", err, code)
 		}
 	}
-	if text := w.silence(t.Context(), silence[0]); !strings.HasPrefix(text, "Temporal does not answer") || strings.Contains(text, "worker") {
+	if text := w.Silence(t.Context(), silence[0]); !strings.HasPrefix(text, "Temporal does not answer") || strings.Contains(text, "worker") {
 		t.Errorf("the notice is: %s", text)
 	}
 }

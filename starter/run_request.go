@@ -1,62 +1,15 @@
 package starter
 
 import (
-	"context"
-	"crypto/rand"
-	"encoding/hex"
+	"cmp"
 	"errors"
-	"fmt"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/api/serviceerror"
-	"go.temporal.io/sdk/client"
-	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/internal/ops"
 )
-
-const (
-	// requestTimeout is how long a request waits for its answer by default. If a worker is killed, the
-	// next one takes over within 5 s (the timeout of the sticky queue).
-	requestTimeout = 30 * time.Second
-	// attemptTimeout limits one attempt, so that the request is repeated if its answer is lost.
-	attemptTimeout = 10 * time.Second
-	// retryAfter is the pause between two attempts: about the time of one
-	// workflow task.
-	retryAfter = 250 * time.Millisecond
-)
-
-// groupName is the name of a node group, CLUSTER/GROUP.
-type groupName struct{ cluster, group string }
-
-func (g groupName) String() string     { return g.cluster + "/" + g.group }
-func (g groupName) workflowID() string { return cluster.GroupID(g.cluster, g.group) }
-
-// notRunning is the error for a group without a workflow.
-func (g groupName) notRunning() error {
-	return fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; %s lists the groups and their problems", remedy.Groups())
-}
-
-var dnsLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
-
-// parseGroup reads CLUSTER/GROUP.
-func parseGroup(s string) (groupName, error) {
-	c, g, ok := strings.Cut(s, "/")
-	if !ok || !dnsLabel.MatchString(c) || !dnsLabel.MatchString(g) {
-		return groupName{}, usageError{fmt.Errorf("%q does not name a node group; write CLUSTER/GROUP, as in demo/worker", s)}
-	}
-	return groupName{c, g}, nil
-}
-
-// requestIDs become part of placeholder instance ids, so they are kept plain.
-var requestIDs = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // requestFlags are the flags of commands that send a request to a group or an upgrade.
 type requestFlags struct {
@@ -67,172 +20,13 @@ type requestFlags struct {
 func (f *requestFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.reason, "reason", "", "reason to record with the request")
 	c.Flags().StringVar(&f.id, "request-id", "", "idempotency key: requests with the same id are applied once")
-	c.Flags().DurationVar(&f.timeout, "timeout", requestTimeout, "how long to wait for a response")
+	c.Flags().DurationVar(&f.timeout, "timeout", ops.RequestTimeout, "how long to wait for a response")
 }
 
-func (f *requestFlags) complete() error {
+// request returns the part of a request that the flags set. It has an id, so that it can be repeated.
+func (f *requestFlags) request() (ops.Request, error) {
 	if f.timeout <= 0 {
-		return usageError{errors.New("--timeout must be positive")}
+		return ops.Request{}, usageError{errors.New("--timeout must be positive")}
 	}
-	if f.id == "" {
-		f.id = newRequestID()
-	}
-	if !requestIDs.MatchString(f.id) {
-		return usageError{errors.New("--request-id must be up to 64 letters, digits, dots, dashes and underscores")}
-	}
-	return nil
-}
-
-func newRequestID() string {
-	var b [8]byte
-	_, _ = rand.Read(b[:]) // never fails: it ends the program instead
-	return "cli-" + hex.EncodeToString(b[:])
-}
-
-// unanswered is a request without an answer. It may still be applied.
-type unanswered struct {
-	receiver, requestID string
-	waited              time.Duration
-	why                 string
-	// look shows a stored request, which has no id.
-	look remedy.Remedy
-}
-
-func (e unanswered) Error() string {
-	if e.look != "" {
-		return fmt.Sprintf("%s: no answer within %s: %s; the request stays stored, and takes effect with the next sync; check it with: %s",
-			e.receiver, e.waited, e.why, e.look)
-	}
-	return fmt.Sprintf("%s: no answer within %s: %s; request %s may still be applied; repeat the command, which applies it only once, with: --request-id %s",
-		e.receiver, e.waited, e.why, e.requestID, e.requestID)
-}
-
-// request sends a request to a group and waits for its answer.
-func (a groupCommands) request(ctx context.Context, t client.Client, g groupName, op string, req api.ScaleRequest, wait time.Duration) (api.ScaleResult,
-	error,
-) {
-	var res api.ScaleResult
-	err := a.runs.sendUpdate(ctx, t, updateRequest{
-		workflowID: g.workflowID(), op: op, id: req.RequestID, request: req, answer: &res,
-		receiver: g.String(), refused: g.String(),
-		afterInterrupt: "repeat the command, which applies it only once, with: --request-id " + req.RequestID,
-		noRun: func(ctx context.Context) error {
-			if isRunning(ctx, t, g) {
-				return nil
-			}
-			return g.notRunning()
-		},
-	}, wait)
-	if err == nil && !res.Accepted {
-		err = &runError{Kind: res.Kind, Message: g.String() + ": " + res.Message}
-	}
-	return res, err
-}
-
-// updateRequest is a request to a workflow.
-type updateRequest struct {
-	// workflowID and runID are the receiver; without a run id it is the latest run.
-	workflowID, runID, op, id string
-	request, answer           any
-	// receiver names the workflow in errors, refused begins the message of a refusal, and
-	// afterInterrupt says what to type after Ctrl-C.
-	receiver, refused, afterInterrupt string
-	// noRun returns why no run can answer, or nil between two runs.
-	noRun func(context.Context) error
-}
-
-// sendUpdate sends an update until it is answered. Every attempt has the same id, so that the request
-// counts once: an attempt without an answer may have been applied.
-func (rc *runControl) sendUpdate(ctx context.Context, t client.Client, u updateRequest, wait time.Duration) error {
-	switch s := rc.queue.strandedOn(ctx, t, u.workflowID, false); {
-	case s.mistaken():
-		return s.err(fault.Unavailable, u.op+" "+u.receiver)
-	case s.misplaced():
-		fmt.Fprintln(rc.ui.err, printable(s.problem().String()))
-	}
-	waiting, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	for {
-		err := attempt(waiting, t, u)
-		var refusal *temporal.ApplicationError
-		switch {
-		case err == nil:
-			return nil
-		case isRetryable(err):
-		case errors.As(err, &refusal) && refusal.Type() == "":
-			// Every refusal of Ichor has a kind. This one is the SDK's, for a run that has not registered the update yet.
-		case errors.As(err, &refusal):
-			return &runError{Kind: fault.Kind(refusal.Type()), Message: u.refused + ": " + refusal.Message(), Remedy: storedRemedy(refusal)}
-		case ended(err):
-			if why := u.noRun(waiting); why != nil {
-				return why
-			}
-		default:
-			return connect.CLI.Fault(u.op+" "+u.receiver, err)
-		}
-		if sleep(waiting, retryAfter) {
-			continue
-		}
-		if ctx.Err() != nil {
-			fmt.Fprintf(rc.ui.err, "\nStopped waiting for an answer. Request %s may still be applied;\n%s\n", u.id, u.afterInterrupt)
-			return interrupted{}
-		}
-		if refusal != nil {
-			return fault.New(fault.Conflict, u.op+" "+u.receiver, "its run does not accept this request yet; nothing was changed; repeat the command later")
-		}
-		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: rc.queue.noAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err)}
-	}
-}
-
-// sleep reports whether there is still time after d.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
-// attempt sends an update once and reads its answer.
-func attempt(ctx context.Context, t client.Client, u updateRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	h, err := t.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
-		WorkflowID: u.workflowID, RunID: u.runID, UpdateID: u.id, UpdateName: u.op, Args: []any{u.request},
-		WaitForStage: client.WorkflowUpdateStageCompleted,
-	})
-	if err != nil {
-		return err
-	}
-	return h.Get(ctx, u.answer)
-}
-
-// updateRunClosed is the type of the server's failure of an update whose run
-// ended, here by continuing as new, after it was accepted.
-const updateRunClosed = "AcceptedUpdateCompletedWorkflow"
-
-// isRetryable reports whether the outcome of an update is unknown after an error, so that it has to be
-// repeated with the same id. The SDK does not repeat these.
-func isRetryable(err error) bool {
-	var notReady *serviceerror.WorkflowNotReady
-	var unavailable *serviceerror.Unavailable
-	var exhausted *serviceerror.ResourceExhausted
-	var deadline *serviceerror.DeadlineExceeded
-	var aborted *serviceerror.Aborted
-	var timeout *client.WorkflowUpdateServiceTimeoutOrCanceledError
-	var app *temporal.ApplicationError
-	switch {
-	case errors.As(err, &notReady), errors.As(err, &unavailable), errors.As(err, &exhausted), errors.As(err, &deadline),
-		errors.As(err, &aborted), errors.As(err, &timeout), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return true
-	case errors.As(err, &app):
-		return app.Type() == updateRunClosed
-	}
-	return false
-}
-
-func isRunning(ctx context.Context, t client.Client, g groupName) bool {
-	d, err := t.DescribeWorkflow(ctx, g.workflowID(), "")
-	return err != nil && !ended(err) || err == nil && api.Running(d.Status)
+	return ops.Request{ID: cmp.Or(f.id, ops.NewRequestID()), Reason: f.reason, Timeout: cluster.Duration(f.timeout)}, nil
 }

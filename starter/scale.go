@@ -5,17 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -50,46 +48,35 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 	force := c.Flags().Bool("force", false, "skip the drain and the check for local volumes")
 	wait := c.Flags().Bool("wait", false, "wait until the group reaches its size or fails")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		g, err := parseGroup(args[0])
+		g, err := ops.ParseGroup(args[0])
 		if err != nil {
 			return err
 		}
-		if err := flags.complete(); err != nil {
+		base, err := flags.request()
+		if err != nil {
 			return err
 		}
-		req := api.ScaleRequest{RequestID: flags.id, Origin: api.OriginPerson, Reason: flags.reason, By: currentUser(), Force: *force}
-		given := 0
-		var op string
+		req := ops.ScaleRequest{GroupRequest: ops.GroupRequest{Request: base, Group: args[0]}, Force: *force}
 		if cmd.Flags().Changed("to") {
-			given++
-			op, req.Target = api.SignalSetTarget, to
-			if *to < 0 {
-				return usageError{errors.New("--to must not be negative")}
-			}
+			req.To = to
 		}
 		if cmd.Flags().Changed("by") {
-			given++
-			op = api.SignalIncreaseSize
-			if req.Delta, err = increase(*by); err != nil {
+			if req.By, err = increase(*by); err != nil {
 				return err
 			}
 		}
 		if cmd.Flags().Changed("delete") {
-			given++
-			op, req.Nodes = api.SignalDeleteNodes, *nodes
-			for _, n := range *nodes {
-				if strings.TrimSpace(n) == "" {
-					return usageError{errors.New("--delete names an empty node")}
-				}
-			}
+			req.Delete = append([]string{}, *nodes...)
 		}
-		switch {
-		case given != 1:
-			return usageError{errors.New("give exactly one of --to, --by and --delete")}
-		case *force && op == api.SignalIncreaseSize:
-			return usageError{errors.New("--force cannot be combined with --by, which deletes nothing")}
+		begun := time.Now()
+		res, err := invoke(cmd.Context(), a.console, a.runs.operations().Scale, req)
+		if err != nil {
+			return err
 		}
-		return groupCommands{a}.requestAndReport(cmd.Context(), g, op, req, flags.timeout, *wait)
+		if err := a.printGroupReply(args[0], res, *wait); err != nil || !*wait {
+			return err
+		}
+		return followAndReport(cmd.Context(), a, g, req.Operation(), begun, &res.ScaleResult)
 	}
 	return c
 }
@@ -125,25 +112,16 @@ run ichor resume.`,
 	var flags requestFlags
 	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if !strings.Contains(args[0], "/") {
-			return upgradeCommands{a}.pauseCluster(cmd.Context(), args[0], flags)
+		base, err := flags.request()
+		if err != nil {
+			return err
 		}
-		return groupCommands{a}.pauseOrResume(cmd.Context(), args[0], api.SignalPause, flags)
+		if strings.Contains(args[0], "/") {
+			return steerGroup(cmd.Context(), a.console, a.runs.operations().PauseGroup, ops.GroupRequest{Request: base, Group: args[0]})
+		}
+		return a.printReply(invoke(cmd.Context(), a.console, a.runs.operations().Pause, ops.ClusterRequest{Request: base, Cluster: args[0]}))
 	}
 	return c
-}
-
-// pauseOrResume pauses or resumes a group.
-func (a groupCommands) pauseOrResume(ctx context.Context, name, op string, flags requestFlags) error {
-	g, err := parseGroup(name)
-	if err != nil {
-		return err
-	}
-	if err := flags.complete(); err != nil {
-		return err
-	}
-	return a.requestAndReport(ctx, g, op, api.ScaleRequest{RequestID: flags.id, Origin: api.OriginPerson, Reason: flags.reason, By: currentUser()},
-		flags.timeout, false)
 }
 
 // scaled is the answer of `ichor scale --wait`.
@@ -152,37 +130,45 @@ type scaled struct {
 	Group   api.GroupStatus `json:"group"`
 }
 
-// requestAndReport sends a request to a group, prints the answer and, with wait, follows the group.
-func (a groupCommands) requestAndReport(ctx context.Context, g groupName, op string, req api.ScaleRequest, within time.Duration, wait bool) error {
-	var err error
-	if req.Cluster, err = a.owner(ctx, g.cluster, req.Nodes); err != nil {
+// withKept adds to the outcome of a wait why a group has more machines than were requested. If the wait itself has failed, the status is old.
+func withKept(g ops.GroupName, s api.GroupStatus, requested int, err error) error {
+	i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" })
+	if s.Target <= requested || i < 0 {
 		return err
 	}
-	t, err := a.temporal.dial(ctx)
+	kept := fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)
+	if err == nil {
+		return &ops.RunError{Kind: fault.Unsafe, Message: kept}
+	}
+	if other, ok := errors.AsType[*ops.RunError](err); ok {
+		return &ops.RunError{Kind: cmp.Or(other.Kind, fault.Unsafe), Message: other.Message + "; " + kept, Remedy: other.Remedy}
+	}
+	return err
+}
+
+// steerGroup pauses or resumes a group.
+func steerGroup(ctx context.Context, ui *console, operation func(context.Context, ops.GroupRequest) (ops.GroupReply, error), r ops.GroupRequest) error {
+	res, err := invoke(ctx, ui, operation, r)
 	if err != nil {
 		return err
 	}
-	defer t.Close()
-	begun := time.Now()
-	res, err := a.request(ctx, t, g, op, req, within)
-	if err != nil {
-		return err
+	return ui.printGroupReply(r.Group, res, false)
+}
+
+// printGroupReply prints the answer of a group. In JSON it is left to the result of a wait.
+func (ui *console) printGroupReply(group string, res ops.GroupReply, wait bool) error {
+	switch {
+	case !ui.isJSON():
+		fmt.Fprintf(ui.out, "%s: %s (request %s)\n", group, printable(res.Message), res.RequestID)
+	case !wait:
+		return ui.printJSON(res)
 	}
-	if a.isJSON() && !wait {
-		return a.printJSON(res)
-	}
-	if !a.isJSON() {
-		fmt.Fprintf(a.out, "%s: %s (request %s)\n", g, printable(res.Message), res.RequestID)
-	}
-	if !wait {
-		return nil
-	}
-	return a.followAndReport(ctx, t, g, op, begun, &res)
+	return nil
 }
 
 // followAndReport follows a group until it has no operation in progress.
-func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g groupName, op string, begun time.Time, res *api.ScaleResult) error {
-	s, err := a.followGroup(ctx, t, g, op, begun)
+func followAndReport(ctx context.Context, a *app, g ops.GroupName, op string, begun time.Time, res *api.ScaleResult) error {
+	s, err := a.runs.followGroup(ctx, g, op, begun)
 	if res != nil && op == api.SignalSetTarget {
 		err = withKept(g, s, res.Target, err)
 	}
@@ -195,40 +181,6 @@ func (a groupCommands) followAndReport(ctx context.Context, t client.Client, g g
 		}
 		return a.printResult(scaled{Request: *res, Group: s})
 	}
-	fmt.Fprintf(a.out, "\n%s: %s.\n", g, countMembers(s).describe(s.Target))
+	fmt.Fprintf(a.out, "\n%s: %s.\n", g, ops.CountMembers(s).Describe(s.Target))
 	return nil
-}
-
-// withKept adds to the outcome of a wait why a group has more machines than were requested. If the wait itself has failed, the status is old.
-func withKept(g groupName, s api.GroupStatus, requested int, err error) error {
-	i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" })
-	if s.Target <= requested || i < 0 {
-		return err
-	}
-	kept := fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)
-	if err == nil {
-		return &runError{Kind: fault.Unsafe, Message: kept}
-	}
-	if other, ok := errors.AsType[*runError](err); ok {
-		return &runError{Kind: cmp.Or(other.Kind, fault.Unsafe), Message: other.Message + "; " + kept, Remedy: other.Remedy}
-	}
-	return err
-}
-
-// owner returns the cluster with its uid in the store, so that the request cannot reach a group of another
-// cluster with the same name. Without a record, as for clusters that Ichor did not create, and with a store that
-// cannot be read, the request is sent without the uid. Errors: Conflict for a released cluster, and if one of the nodes to delete
-// has the name of an earlier one, since the request may be a repetition.
-func (a groupCommands) owner(ctx context.Context, name string, nodes []string) (cluster.Ref, error) {
-	rec := a.store.meant(ctx, name)
-	if rec.Phase == cluster.PhaseDeleted {
-		return cluster.Ref{}, nil
-	}
-	for _, node := range nodes {
-		if n := rec.Nodes[path.Base(node)]; n.Reused { // its provider ID ends with its name
-			return rec.Ref, cmp.Or[error](refuseReleased(rec), fault.New(fault.Conflict, "delete "+node,
-				"an earlier node had this name, too; nothing was deleted. To delete the latest one, pass its machine id: --delete %s", n.MachineID))
-		}
-	}
-	return rec.Ref, refuseReleased(rec)
 }

@@ -15,14 +15,12 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// sourceCommands are the commands for Git sources.
-type sourceCommands struct{ *app }
 
 func newSource(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -33,16 +31,9 @@ each cluster to match its file. Removing a file does not delete its cluster.`,
 		Args: cobra.NoArgs,
 	}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	s := sourceCommands{a}
-	c.AddCommand(newSourceAdd(s), newSourceList(s), newSourceShow(s), newSourcePause(s), newSourceResume(s), newSourceRemove(s))
+	c.AddCommand(newSourceAdd(a), newSourceList(a), newSourceShow(a), newSourcePause(a), newSourceResume(a), newSourceRemove(a))
 	return c
 }
-
-const (
-	// followEvery is the default time between two reads of a repository, and leastEvery the shortest.
-	followEvery = time.Minute
-	leastEvery  = time.Second
-)
 
 // sourceFlags are the flags of ichor source add.
 type sourceFlags struct {
@@ -52,7 +43,7 @@ type sourceFlags struct {
 	yes                 bool
 }
 
-func newSourceAdd(a sourceCommands) *cobra.Command {
+func newSourceAdd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a Git source, or change its settings",
@@ -84,19 +75,19 @@ kube:namespace/name#key or store:secrets/name.`,
 	flags.StringVar(&f.Webhook, "webhook", "", "reference to a URL to which changes are posted as JSON")
 	flags.StringVar(&f.StatusToken, "status-token", "", "reference to a token for writing commit statuses")
 	flags.StringVar(&f.StatusAPI, "status-api", "", "commit status API URL of a self-hosted Git server")
-	flags.DurationVar(&f.every, "every", followEvery, "polling interval")
+	flags.DurationVar(&f.every, "every", ops.FollowEvery, "polling interval")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "skip confirmation when removing waves that hold clusters")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		f.Name = args[0]
-		return a.add(cmd.Context(), f, flags.Changed)
+		return addSource(cmd.Context(), a, f, flags.Changed)
 	}
 	return c
 }
 
-// add stores a source and its schedule. Without a schedule it is not followed yet, and the same command completes it.
-func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(flag string) bool) error {
-	if changed("every") && f.every < leastEvery {
-		return usageError{fmt.Errorf("--every must be at least %s", leastEvery)}
+// addSource stores a source and its schedule. Without a schedule it is not followed yet, and the same command completes it.
+func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag string) bool) error {
+	if changed("every") && f.every < ops.LeastEvery {
+		return usageError{fmt.Errorf("--every must be at least %s", ops.LeastEvery)}
 	}
 	src := cluster.GitSource{Name: f.Name, Branch: f.Branch}
 	st, err := a.store.openStoreToWrite(ctx)
@@ -131,7 +122,7 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if !changed("every") {
 		every = 0
 	}
-	if err := a.changeWaves(ctx, t, st, was, src, every, f.yes); err != nil {
+	if err := changeWaves(ctx, a, t, st, was, src, every, f.yes); err != nil {
 		return err
 	}
 	if err := st.Sources().Put(ctx, src); err != nil {
@@ -141,10 +132,10 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 	if err := st.Sources().AddRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
 		return err
 	}
-	if err := a.ensureSchedule(ctx, t, src.Name, every); err != nil {
+	if err := a.queue.EnsureSchedule(ctx, t, src.Name, every); err != nil {
 		return err
 	}
-	if has, err := a.queue.workerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
+	if has, err := a.queue.WorkerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
 		fmt.Fprintln(a.err, "No running worker supports Git sources; syncing starts once an ichor-worker of this release runs.")
 	}
 	if a.isJSON() {
@@ -156,18 +147,18 @@ func (a sourceCommands) add(ctx context.Context, f sourceFlags, changed func(fla
 
 // changeWaves refuses waves that the workers would ignore or watch too seldom, and asks before the removal of waves lets held changes
 // begin. every is zero if the schedule keeps its interval.
-func (a sourceCommands) changeWaves(ctx context.Context, t client.Client, st *store.Store, was, src cluster.GitSource, every time.Duration, yes bool) error {
-	if src.Waves != "" && cmp.Or(every, a.schedule(ctx, t, src.Name).every) > followEvery {
+func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, was, src cluster.GitSource, every time.Duration, yes bool) error {
+	if src.Waves != "" && cmp.Or(every, time.Duration(ops.ReadSchedule(ctx, t, src.Name).Every)) > ops.FollowEvery {
 		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
 	}
 	if src.Waves == was.Waves {
 		return nil
 	}
 	if src.Waves != "" || yes {
-		return a.queue.servesWaves(ctx, t, src)
+		return a.queue.ServesWaves(ctx, t, src)
 	}
-	v, err := readFleet(ctx, st, was, schedule{})
-	held := v.names(func(c fleetCluster) bool { return c.State == cluster.FollowHeld })
+	v, err := ops.ReadFleet(ctx, st, was, ops.Schedule{})
+	held := v.Names(func(c ops.FleetCluster) bool { return c.State == cluster.FollowHeld })
 	if err != nil || len(held) == 0 && !v.Halt.Active() {
 		return err
 	}
@@ -274,24 +265,4 @@ func readKeys(name string) (string, error) {
 		return "", errors.New("the file is empty")
 	}
 	return string(data), nil
-}
-
-// named reads a source. NotFound names the sources that exist.
-func (a sourceCommands) named(ctx context.Context, st *store.Store, name string) (cluster.GitSource, error) {
-	if !dnsLabel.MatchString(name) {
-		return cluster.GitSource{}, usageError{fmt.Errorf("%q is not the name of a source", name)}
-	}
-	src, err := st.Sources().Get(ctx, name)
-	if fault.Is(err, fault.NotFound) {
-		return src, fault.New(fault.NotFound, "find source "+name, "the store %s has no such source; %s shows its sources", st.Location(), remedy.ListSources())
-	}
-	return src, err
-}
-
-// request stores a request for the next run of a source, and starts that now.
-func (a sourceCommands) request(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource, r cluster.SourceRequest) error {
-	if err := st.Sources().AddRequest(ctx, src, r); err != nil {
-		return err
-	}
-	return a.ensureSchedule(ctx, t, src.Name, 0)
 }

@@ -2,10 +2,8 @@ package starter
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -13,50 +11,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
-// sourceView is a source with what it has found.
-type sourceView struct {
-	Source   cluster.GitSource    `json:"source"`
-	Status   cluster.SourceStatus `json:"status"`
-	Schedule schedule             `json:"schedule"`
-	// Holds are those of the clusters that have some, by name. Only show reads them.
-	Holds map[string]clusterHolds `json:"holds,omitempty"`
-	// Waits says why the running change of a cluster starts no node, and until when, by name. Only show asks for that.
-	Waits map[string]string `json:"waits,omitempty"`
-}
-
-func newSourceList(a sourceCommands) *cobra.Command {
+func newSourceList(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List sources with their commits and clusters",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx := cmd.Context()
-			st, err := a.store.openStore(ctx)
+			listed, err := invoke(cmd.Context(), a.console, a.runs.operations().ListSources, ops.SourcesQuery{})
 			if err != nil {
 				return err
 			}
-			defer func() { _ = st.Close() }() // nothing is buffered
-			names, err := st.Sources().Names(ctx)
-			if err != nil {
-				return err
-			}
-			views := []sourceView{}
-			for _, name := range names {
-				v, err := viewSource(ctx, st, name)
-				if fault.Is(err, fault.NotFound) {
-					continue // removed in between
-				}
-				if err != nil {
-					return err
-				}
-				views = append(views, v)
-			}
-			a.addSchedules(ctx, views)
+			views := listed.Sources
 			if a.isJSON() {
 				return a.printJSON(views)
 			}
@@ -69,7 +38,7 @@ func newSourceList(a sourceCommands) *cobra.Command {
 	}
 }
 
-func newSourceShow(a sourceCommands) *cobra.Command {
+func newSourceShow(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show a source's commit and the state of its clusters",
@@ -81,110 +50,24 @@ JSON: source, status, schedule, holds (the pause and the soak of each cluster) a
 for a maintenance window).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := cmd.Context()
-			st, err := a.store.openStore(ctx)
+			v, err := invoke(cmd.Context(), a.console, a.runs.operations().Source, ops.SourceQuery{Source: args[0]})
 			if err != nil {
 				return err
 			}
-			defer func() { _ = st.Close() }() // nothing is buffered
-			if _, err := a.named(ctx, st, args[0]); err != nil {
-				return err
-			}
-			v, err := viewSource(ctx, st, args[0])
-			if err != nil {
-				return err
-			}
-			v.readHolds(ctx, st)
-			a.addWaits(ctx, &v)
-			views := []sourceView{v}
-			a.addSchedules(ctx, views)
 			if a.isJSON() {
-				return a.printJSON(views[0])
+				return a.printJSON(v)
 			}
-			return views[0].write(a.out)
+			return printSource(a.out, v)
 		},
 	}
 }
 
-func viewSource(ctx context.Context, st *store.Store, name string) (v sourceView, err error) {
-	if v.Source, err = st.Sources().Get(ctx, name); err == nil {
-		v.Status, err = st.Sources().Status(ctx, v.Source)
-	}
-	return v, err
-}
-
-// readHolds reads the pauses and soaks of the clusters. A record that cannot be read has none; the state of its cluster says why.
-func (v *sourceView) readHolds(ctx context.Context, st *store.Store) {
-	v.Holds = map[string]clusterHolds{}
-	for _, c := range v.Status.Clusters {
-		rec, _, _ := st.Record(ctx, c.Name)
-		if h := holdsOf(rec, time.Now()); h != (clusterHolds{}) {
-			v.Holds[c.Name] = h
-		}
-	}
-}
-
-// addWaits asks the running changes what they wait for, as far as Temporal and a worker answer. It leaves a soak to the holds.
-func (a sourceCommands) addWaits(ctx context.Context, v *sourceView) {
-	running := slices.DeleteFunc(slices.Clone(v.Status.Clusters), func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplying })
-	if len(running) == 0 {
-		return
-	}
-	t, err := a.temporal.dial(ctx)
-	if err != nil {
-		return // the schedule has the reason
-	}
-	defer t.Close()
-	v.Waits = map[string]string{}
-	for _, c := range running {
-		s, err := upgradeOf(ctx, t, c.Name, "")
-		if fault.Is(err, fault.Unavailable) {
-			return
-		}
-		soak := v.Holds[c.Name].Soak
-		if why := waitReasons(s); len(why) > 0 && (soak == nil || !soak.Until().Equal(s.Until)) {
-			v.Waits[c.Name] = strings.Join(why, "; ")
-		}
-	}
-}
-
-// addSchedules reads the schedules, as far as Temporal answers.
-func (a sourceCommands) addSchedules(ctx context.Context, views []sourceView) {
-	if len(views) == 0 {
-		return
-	}
-	t, err := a.temporal.dial(ctx)
-	if err == nil {
-		defer t.Close()
-	}
-	for i := range views {
-		if err != nil {
-			views[i].Schedule.Unknown = err.Error()
-			continue
-		}
-		views[i].Schedule = a.schedule(ctx, t, views[i].Source.Name)
-	}
-}
-
-// trouble says why a source does not follow its branch; empty if it does.
-func (v sourceView) trouble() string {
-	switch s := v.Status; {
-	case s.Unreachable != "":
-		return fmt.Sprintf("since %s: %s", s.Since.Local().Format(time.DateTime), s.Unreachable)
-	case s.Refused != "":
-		return s.Refused
-	case v.Schedule.Paused:
-		return "paused; resume it with: " + string(remedy.ResumeSource(v.Source.Name))
-	}
-	return v.Schedule.Unknown
-}
-
-func printSources(out io.Writer, views []sourceView) error {
+func printSources(out io.Writer, views []ops.SourceView) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tBRANCH\tCOMMIT\tCLUSTERS\tPROBLEM")
 	for _, v := range views {
-		trouble := v.trouble()
-		if needs := v.wavesNeed(time.Now()); trouble == "" && len(needs) > 0 {
+		trouble := v.Trouble()
+		if needs := v.WavesNeed(time.Now()); trouble == "" && len(needs) > 0 {
 			trouble = needs[0].What
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", v.Source.Name, v.Source.Branch, cmp.Or(v.Status.Commit.Short(), "-"), countStates(v.Status.Clusters),
@@ -209,7 +92,7 @@ func countStates(clusters []cluster.FollowedCluster) string {
 	return cmp.Or(strings.Join(parts, ", "), "none")
 }
 
-func (v sourceView) write(out io.Writer) error {
+func printSource(out io.Writer, v ops.SourceView) error {
 	src, s := v.Source, v.Status
 	fmt.Fprintf(out, "Source %s: branch %s of %s\n", src.Name, src.Branch, printable(src.Repository))
 	if src.Folder != "" {
@@ -222,10 +105,10 @@ func (v sourceView) write(out io.Writer) error {
 	if !v.Schedule.Checked.IsZero() {
 		fmt.Fprintf(out, "  checked:  %s\n", v.Schedule.Checked.Local().Format(time.DateTime))
 	}
-	if t := v.trouble(); t != "" {
+	if t := v.Trouble(); t != "" {
 		fmt.Fprintf(out, "  problem:  %s\n", printable(t))
 	}
-	v.writeFleet(out, time.Now())
+	printSourceWaves(out, v, time.Now())
 	for _, name := range src.Paused {
 		fmt.Fprintf(out, "  paused:   %s; resume it with: %s\n", name, remedy.ResumeSourceCluster(src.Name, name))
 	}
@@ -246,10 +129,10 @@ func (v sourceView) write(out io.Writer) error {
 		return nil
 	}
 	fmt.Fprintln(out)
-	return v.writeClusters(out)
+	return printSourceClusters(out, v)
 }
 
-func (v sourceView) writeClusters(out io.Writer) error {
+func printSourceClusters(out io.Writer, v ops.SourceView) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	row := func(name, wave string, rest ...string) {
 		if v.Source.Waves != "" {
@@ -272,7 +155,7 @@ func (v sourceView) writeClusters(out io.Writer) error {
 		if why := v.Waits[c.Name]; why != "" {
 			fmt.Fprintf(out, "\n%s: %s\n", c.Name, printable(why))
 		}
-		v.Holds[c.Name].printOf(out, c.Name)
+		printHolds(out, v.Holds[c.Name], c.Name)
 		if c.ShowsDrift() {
 			printFollowedDrift(out, c.Name, c.Drift)
 		}

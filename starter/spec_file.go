@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/helm"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -146,7 +147,7 @@ func checkRelease(out io.Writer, rec cluster.Record, version string) error {
 	switch {
 	case why == "" || version == rec.Spec.Kubernetes.Version:
 	case never:
-		return &runError{Kind: fault.Invalid, Message: "--kubernetes: " + why + "; nothing was changed"}
+		return &ops.RunError{Kind: fault.Invalid, Message: "--kubernetes: " + why + "; nothing was changed"}
 	default:
 		printRefusals(out, "Warnings", []plan.Refusal{{Field: "--kubernetes", Reason: why}})
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -76,7 +77,7 @@ func readFolder(ctx context.Context, a *app, folder string, onlyCheck bool) (*sp
 		return nil
 	})
 	if ctx.Err() != nil {
-		return nil, interrupted{}
+		return nil, ops.InterruptedError{}
 	}
 	if err != nil {
 		return nil, err

@@ -9,85 +9,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	enumspb "go.temporal.io/api/enums/v1"
-	"go.temporal.io/api/serviceerror"
-	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// state is the answer of `ichor status`: the record in the store and, if Temporal answers, the running operations.
-type state struct {
-	Cluster    cluster.Ref   `json:"cluster"`
-	Phase      cluster.Phase `json:"phase"`
-	Cloud      cluster.Cloud `json:"cloud"`
-	Talos      string        `json:"talos,omitempty"`
-	Contract   string        `json:"contract,omitempty"`
-	Kubernetes string        `json:"kubernetes,omitempty"`
-	Image      string        `json:"image,omitempty"`
-	Endpoint   string        `json:"endpoint,omitempty"`
-	SpecDigest string        `json:"specDigest,omitempty"`
-	Created    time.Time     `json:"created,omitzero"`
-	Updated    time.Time     `json:"updated,omitzero"`
-	Failure    string        `json:"failure,omitempty"`
-	Lifecycle  *lifecycle    `json:"lifecycle,omitempty"`
-	Progress   *api.Progress `json:"progress,omitempty"`
-	// Health is ok, problem or unknown.
-	Health string            `json:"health,omitempty"`
-	Labels map[string]string `json:"labels,omitempty"`
-	// Owner is the source that follows the cluster.
-	Owner *owner `json:"owner,omitempty"`
-	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
-	Ahead      cluster.Components `json:"ahead,omitzero"`
-	AheadSince time.Time          `json:"aheadSince,omitzero"`
-	clusterHolds
-	// Doing is what the running operation and the node groups do now.
-	Doing []work `json:"doing,omitempty"`
-	// NodeWork is the work on nodes that has outlived its operation.
-	NodeWork []nodeWork `json:"nodeWork,omitempty"`
-	// Upgrade is the status of a running upgrade, LastUpgrade the report of the last one.
-	Upgrade     *api.UpgradeStatus `json:"upgrade,omitempty"`
-	LastUpgrade string             `json:"lastUpgrade,omitempty"`
-	Groups      []api.GroupStatus  `json:"groups,omitempty"`
-	// Backup is the state of backups; nil if that is not known.
-	Backup *backupState `json:"backup,omitempty"`
-	// ControlPlanes are addresses of the machine API, from the record.
-	ControlPlanes []cluster.NodeAddress `json:"controlPlanes,omitempty"`
-	// Survivors are the worker nodes that are protected since a restore.
-	Survivors []string `json:"survivors,omitempty"`
-	// Problems are the problems with their remedies.
-	Problems []problem `json:"troubles,omitempty"`
-	// Refused has the refused signals of workflows other than the last run and the groups.
-	Refused []refusals `json:"refused,omitempty"`
-	// Workers is why no operation continues; empty while a worker runs.
-	Workers string `json:"workers,omitempty"`
-	// Unknown lists what could not be read, with the reasons.
-	Unknown []string `json:"unknown,omitempty"`
-
-	// cli has the settings for advised commands of temporal.
-	cli remedy.Temporal
-	// lost are the node groups of the record that Temporal does not have.
-	lost []string
-	// record is the cluster's. unlocked says that Temporal has answered, and no operation runs.
-	record   cluster.Record
-	unlocked bool
-	// listed says that the group of the control planes has the cloud's list of its machines; only set while it has no member.
-	listed bool
-	// unasked says that the groups could not be asked, for lack of Temporal or of a worker.
-	unasked bool
-	// brief says that a run which has ended is not queried: a worker would have to replay it.
-	brief bool
-	// cutOff are the problems of querySteps.
-	cutOff []problem
-	// unmet is what the last run has left, if that was an apply.
-	unmet []problem
-	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
-	misplaced strandedRuns
-}
 
 func newStatus(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -124,7 +52,7 @@ what, remedy, correctable), unknown and running.`,
 	drift := c.Flags().Bool("drift", false, "compare the cluster with what Ichor last applied")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *drift {
-			return upgradeCommands{a}.drift(cmd.Context(), args[0])
+			return showDrift(cmd.Context(), a, args[0])
 		}
 		return a.printState(cmd.Context(), args[0])
 	}
@@ -132,123 +60,18 @@ what, remedy, correctable), unknown and running.`,
 }
 
 func (a *app) printState(ctx context.Context, name string) error {
-	s, err := a.state(ctx, name)
+	s, err := invoke(ctx, a.console, a.runs.operations().Status, ops.ClusterQuery{Cluster: name})
 	if err != nil {
 		return err
 	}
 	if a.isJSON() {
 		return a.printJSON(s)
 	}
-	return s.print(a.out, time.Now())
+	return printStatus(a.out, s, time.Now())
 }
 
-func (a *app) state(ctx context.Context, name string) (state, error) {
-	st, err := a.store.openStore(ctx)
-	if err != nil {
-		return state{}, err
-	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	rec, missing := record(ctx, st, name)
-	if missing != nil && !fault.Is(missing, fault.NotFound) {
-		return state{}, missing
-	}
-	s := stateOf(name, rec)
-	s.cli = a.cfg.temporalCLI()
-	s.Owner, err = ownerOf(ctx, st, rec)
-	if err = cmp.Or(err, s.Owner.readTurn(ctx, st, name)); err != nil {
-		s.Unknown = append(s.Unknown, "its source: "+err.Error())
-	}
-	s.readBackups(ctx, a, st, rec)
-	t, err := a.temporal.dial(ctx)
-	if err != nil {
-		if missing != nil {
-			return s, missing
-		}
-		s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
-		s.conclude(time.Now())
-		return s, nil
-	}
-	defer t.Close()
-	s.query(ctx, a, t, st, a.queue.foreignRuns(ctx, t, idsOf(name)))
-	if s.Workers == "" {
-		s.addRefused(ctx, t)
-	}
-	if l := s.Lifecycle; l != nil {
-		if l.Type == api.TypeApplyCluster {
-			l.Origin = a.temporal.originOf(ctx, t, name, l.RunID)
-		}
-		if l.Type == api.TypeApplyCluster && l.Status == completed {
-			if s.unmet, err = unmetProblems(ctx, t, name, l.RunID); err != nil {
-				s.Unknown = append(s.Unknown, err.Error())
-			}
-		}
-		if l.runsAs() == api.TypeRollingUpgrade && !l.Running && !l.ChangedNothing {
-			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)
-		}
-	}
-	s.queryWork(ctx, t, a.temporal.payloads)
-	s.queryBackups(ctx, t)
-	s.Survivors = s.survivors()
-	s.conclude(time.Now())
-	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {
-		return s, missing
-	}
-	return s, nil
-}
-
-// stateOf returns what the record says.
-func stateOf(name string, rec cluster.Record) state {
-	return state{
-		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
-		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
-		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
-		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, clusterHolds: holdsOf(rec, time.Now()),
-	}
-}
-
-// groupOf queries a running group. The query is rejected by runs that have ended, and repeated after one that
-// has continued as new.
-func groupOf(ctx context.Context, t client.Client, id string) (api.GroupStatus, error) {
-	var g api.GroupStatus
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	for {
-		r, err := t.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
-			WorkflowID: id, QueryType: api.QueryGroup, QueryRejectCondition: enumspb.QUERY_REJECT_CONDITION_NOT_OPEN,
-		})
-		switch {
-		case err != nil:
-			return g, err
-		case r.QueryRejected == nil:
-			return g, r.QueryResult.Get(&g)
-		case r.QueryRejected.GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW:
-			return g, serviceerror.NewNotFound("the group has ended")
-		case !sleep(ctx, retryAfter):
-			return g, ctx.Err()
-		}
-	}
-}
-
-// nodes returns the members of all groups or, without groups, the nodes in the progress of the last run. Once that has ended,
-// it does not know whether they are ready.
-func (s state) nodes(now time.Time) []api.MemberStatus {
-	var out []api.MemberStatus
-	for _, g := range s.Groups {
-		out = append(out, memberRows(asKnown(g, now))...)
-	}
-	if len(out) == 0 && s.Progress != nil {
-		out = displayPhases(s.Progress.Nodes)
-		for i := range out {
-			if out[i].Phase == api.MemberReady && s.unlocked {
-				out[i].Phase, out[i].Since = phaseUnknown, time.Time{}
-			}
-		}
-	}
-	return out
-}
-
-// printNotes prints what the last run has left, and what else is good to know.
-func (s state) printNotes(out io.Writer) {
+// printStatusNotes prints what the last run has left, and what else is good to know.
+func printStatusNotes(out io.Writer, s ops.ClusterStatus) {
 	if p := s.Progress; p != nil {
 		if len(p.Remaining) > 0 {
 			fmt.Fprintf(out, "\nResources that the failed run left (remove them with: %s):\n", remedy.FinishDeletion(s.Cluster.Name))
@@ -260,33 +83,33 @@ func (s state) printNotes(out io.Writer) {
 			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
 		}
 	}
-	printWentBack(out, controlPlanesIn(s.Groups))
+	printWentBack(out, ops.ControlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
-	if note := s.Owner.turn().note; note != "" {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(note))
+	if o := s.Owner; o != nil && o.Turn != nil && o.Turn.Note != "" {
+		fmt.Fprintf(out, "\nNote: %s\n", printable(o.Turn.Note))
 	}
 	if s.Soak != nil && s.Upgrade == nil {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(s.soakText()))
+		fmt.Fprintf(out, "\nNote: %s\n", printable(s.SoakText()))
 	}
 	if l := s.Lifecycle; l != nil && l.ChangedNothing {
 		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", printable(l.Failure))
 	}
 }
 
-func (s state) print(out io.Writer, now time.Time) error {
-	printProblems(out, s.problems(now))
-	if err := s.printRecord(out, now); err != nil {
+func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
+	printProblems(out, s.Problems)
+	if err := printRecord(out, s); err != nil {
 		return err
 	}
 	printWork(out, s.Doing, now)
 	for _, g := range s.Groups {
-		text := fmt.Sprintf("Group %s: %s", g.Group, countMembers(asKnown(g, now)).describe(g.Target))
+		text := fmt.Sprintf("Group %s: %s", g.Group, ops.CountMembers(ops.AsKnown(g, now)).Describe(g.Target))
 		if g.Max > 0 {
 			text += fmt.Sprintf(" (min %d, max %d)", g.Min, g.Max)
 		}
-		text += readAgo(g, now)
+		text += ops.ReadAgo(g, now)
 		if n := len(g.Unknown); n > 0 {
 			text += fmt.Sprintf("; %s with its tags that it did not create", count(n, "machine"))
 		}
@@ -295,13 +118,13 @@ func (s state) print(out io.Writer, now time.Time) error {
 	if len(s.Groups) > 0 {
 		fmt.Fprintln(out)
 	}
-	printNodes(out, api.Progress{Nodes: s.nodes(now)}, now)
+	printNodes(out, api.Progress{Nodes: s.Nodes}, now)
 	if s.Upgrade != nil {
 		if err := printUpgrade(out, *s.Upgrade, now); err != nil {
 			return err
 		}
 	}
-	s.printNotes(out)
+	printStatusNotes(out, s)
 	for _, g := range s.Groups {
 		printRefused(out, "group "+g.Group+": ", g.Refused)
 	}
@@ -318,7 +141,7 @@ func (s state) print(out io.Writer, now time.Time) error {
 }
 
 // printRecord prints the record of a cluster and its last runs.
-func (s state) printRecord(out io.Writer, now time.Time) error {
+func printRecord(out io.Writer, s ops.ClusterStatus) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	row := func(key, format string, args ...any) {
 		fmt.Fprintf(w, "%s\t%s\n", key, printable(fmt.Sprintf(format, args...)))
@@ -328,7 +151,7 @@ func (s state) printRecord(out io.Writer, now time.Time) error {
 		row("Phase", "not recorded yet")
 	} else {
 		row("Cluster", "%s (uid %s)", s.Cluster.Name, s.Cluster.UID)
-		phase := s.phaseText(now)
+		phase := s.PhaseText
 		if s.Upgrade != nil {
 			phase += ", " + string(cluster.PhaseUpgrading)
 		}
@@ -372,7 +195,7 @@ func (s state) printRecord(out io.Writer, now time.Time) error {
 	if s.LastUpgrade != "" {
 		row("Last upgrade", "%s", printable(s.LastUpgrade))
 	}
-	if len(s.nodes(now)) == 0 && s.Phase != cluster.PhaseDeleted {
+	if len(s.Nodes) == 0 && s.Phase != cluster.PhaseDeleted {
 		for _, n := range s.ControlPlanes {
 			row("Control plane", "%s, machine API at %s", n.Name, n.Address)
 		}

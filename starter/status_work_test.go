@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	commonpb "go.temporal.io/api/common/v1"
-	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -57,7 +57,7 @@ func (s *server) holdsDrain(t *testing.T, name string) {
 		return nil
 	}, activity.RegisterOptions{Name: "DrainForWork"})
 	s.runWorker(t, w)
-	for id, kind := range map[string]string{cluster.LifecycleID(name): api.TypeRollbackNode, groupName{name, "a"}.workflowID(): api.TypeUpgradeNode} {
+	for id, kind := range map[string]string{cluster.LifecycleID(name): api.TypeRollbackNode, cluster.GroupID(name, "a"): api.TypeUpgradeNode} {
 		if _, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, kind); err != nil {
 			t.Fatal(err)
 		}
@@ -70,17 +70,17 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
 	s.ichor(t, "store", "create").wants(t, exitOK)
 	s.holdsDrain(t, "demo")
-	drain := work{Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: "relax it"}
+	drain := ops.Work{Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: "relax it"}
 	for name, tc := range map[string]struct {
 		queue string
-		want  []work
+		want  []ops.Work
 	}{
-		"with a worker": {api.TaskQueue, []work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
-		"with a worker on the run's task queue only": {"deserted", []work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
+		"with a worker": {api.TaskQueue, []ops.Work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
+		"with a worker on the run's task queue only": {"deserted", []ops.Work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
 	} {
 		c := s.ichor(t, "status", "demo", "-o", "json", "--task-queue", tc.queue)
 		c.wants(t, exitOK)
-		var got struct{ Doing []work }
+		var got struct{ Doing []ops.Work }
 		if err := json.Unmarshal([]byte(c.out.String()), &got); err != nil {
 			t.Fatal(err)
 		}
@@ -94,12 +94,12 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 	s.ichor(t, "status", "demo").wants(t, exitOK, "Now:\n  boot the other slot, since ", "node node-1: drain node-1, since ", "→ relax it")
 
 	drain.Node, drain.Group = "", "a"
-	for phase, want := range map[api.MemberPhase][]work{api.MemberDraining: {drain}, api.MemberReady: nil} {
+	for phase, want := range map[api.MemberPhase][]ops.Work{api.MemberDraining: {drain}, api.MemberReady: nil} {
 		var group api.GroupStatus
 		group.Group, group.Members = "a", make([]api.GroupMember, 1)
 		group.Members[0].Phase = phase
-		got := state{Cluster: cluster.Ref{Name: "demo"}, Groups: []api.GroupStatus{group}}
-		got.queryWork(t.Context(), s.client, converter.GetDefaultDataConverter())
+		got := ops.ClusterStatus{Cluster: cluster.Ref{Name: "demo"}, Groups: []api.GroupStatus{group}}
+		got.QueryWork(t.Context(), s.client, converter.GetDefaultDataConverter())
 		if diff := cmp.Diff(want, got.Doing, cmpopts.IgnoreTypes(time.Time{})); diff != "" || len(got.Unknown) > 0 {
 			t.Errorf("a group with a %s member, unknown %v (-want +got):\n%s", phase, got.Unknown, diff)
 		}
@@ -141,36 +141,9 @@ func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
 	s.ichor(t, "status", "demo").wants(t, exitOK, "is stuck", remedy)
 }
 
-// The reset of an upgrade lets the work on a node go on. Its lease shows it also without a list of workflows.
-func TestStatusNamesWorkOnANodeWithoutItsOperation(t *testing.T) {
-	s := startServer(t)
-	w := worker.New(s.client, api.TaskQueue, worker.Options{DeadlockDetectionTimeout: time.Minute})
-	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) error {
-		return workflow.Await(ctx, func() bool { return false })
-	}, workflow.RegisterOptions{Name: api.TypeUpgradeNode})
-	s.runWorker(t, w)
-	id := cluster.NodeWorkID("demo", "a")
-	_, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, api.TypeUpgradeNode)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for events := s.client.GetWorkflowHistory(t.Context(), id, "", true, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT); events.HasNext(); {
-		if e, err := events.Next(); err != nil || e.GetEventType() == enumspb.EVENT_TYPE_WORKFLOW_TASK_COMPLETED {
-			break
-		}
-	}
-	for name, want := range map[string]int{"a": 1, "ended": 0} {
-		member := api.GroupMember{MemberStatus: api.MemberStatus{Name: name}, Lease: &api.Lease{Holder: cluster.NodeWorkID("demo", name)}}
-		got := state{Cluster: cluster.Ref{Name: "demo"}, unlocked: true, brief: true, Groups: []api.GroupStatus{{Members: []api.GroupMember{member}}}}
-		if queryNodeWork(t.Context(), s.client, &got); len(got.NodeWork) != want || got.unlocked != (want == 0) || want > 0 && !got.NodeWork[0].Waits {
-			t.Errorf("node %s: %+v", name, got.NodeWork)
-		}
-	}
-}
-
 func TestPrintWork(t *testing.T) {
 	at := func(minute int) time.Time { return time.Date(2026, 1, 1, 3, minute, 0, 0, time.Local) }
-	all := []work{
+	all := []ops.Work{
 		{Node: "n1", What: "drain n1", Since: at(2), Until: at(12), Waits: "a pod\x1b", Seen: at(5), Retried: "no answer", Do: "free it"},
 		{Group: "general", What: "WatchGroup"},
 	}
@@ -183,7 +156,7 @@ Now:
   group general: WatchGroup
 `
 	for range workShown {
-		all = append(all, work{What: "more"})
+		all = append(all, ops.Work{What: "more"})
 	}
 	want += strings.Repeat("  more\n", workShown-2) + "  and 2 more, which -o json lists\n"
 	var out bytes.Buffer

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -32,23 +32,10 @@ func (a storeAccess) openStore(ctx context.Context) (*store.Store, error) {
 	return st, err
 }
 
-// record reads a cluster's record. NotFound names the store.
-func record(ctx context.Context, st *store.Store, name string) (cluster.Record, error) {
-	if err := validName(name); err != nil {
-		return cluster.Record{}, err
-	}
-	rec, _, err := st.Record(ctx, name)
-	if fault.Is(err, fault.NotFound) {
-		return rec, fault.New(fault.NotFound, "find cluster "+name, "the store %s has no such cluster; %s shows its clusters",
-			st.Location(), remedy.ListClusters())
-	}
-	return rec, err
-}
-
 // openRecord is openAnyRecord for commands that refuse a released cluster.
 func (a storeAccess) openRecord(ctx context.Context, name string) (*store.Store, cluster.Record, error) {
 	st, rec, err := a.openAnyRecord(ctx, name)
-	if refusal := refuseReleased(rec); refusal != nil {
+	if refusal := ops.RefuseReleased(rec); refusal != nil {
 		_ = st.Close() // nothing is buffered
 		return nil, cluster.Record{}, refusal
 	}
@@ -62,7 +49,7 @@ func (a storeAccess) openAnyRecord(ctx context.Context, name string) (*store.Sto
 	if err != nil {
 		return nil, cluster.Record{}, err
 	}
-	rec, err := record(ctx, st, name)
+	rec, err := ops.ReadRecord(ctx, st, name)
 	if err != nil {
 		_ = st.Close() // nothing is buffered
 		if fault.Is(err, fault.NotFound) {
@@ -84,43 +71,6 @@ func (a storeAccess) recordReader(ctx context.Context, name string) func() clust
 		rec, _, _ := st.Record(ctx, name) // it is empty after an error
 		return rec
 	}
-}
-
-// readyRecords returns the records of the ready clusters, or of the one with a name, as far as the store can be read.
-func (a storeAccess) readyRecords(ctx context.Context, only string) []cluster.Record {
-	st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = st.Close() }() // nothing is buffered
-	listed := []store.Summary{{Ref: cluster.Ref{Name: only}}}
-	if only == "" {
-		listed, _ = st.Records(ctx) // it is empty after an error
-	}
-	var out []cluster.Record
-	for _, l := range listed {
-		if rec, _, err := st.Record(ctx, l.Ref.Name); err == nil && rec.Phase == cluster.PhaseReady {
-			out = append(out, rec)
-		}
-	}
-	return out
-}
-
-// meant returns the record of the cluster that a request means. It is empty if there is none, and if the store cannot be read,
-// which is printed.
-func (a storeAccess) meant(ctx context.Context, name string) cluster.Record {
-	st, err := a.openStore(ctx)
-	if err == nil {
-		defer func() { _ = st.Close() }() // nothing is buffered
-		var rec cluster.Record
-		if rec, _, err = st.Record(ctx, name); err == nil {
-			return rec
-		}
-	}
-	if !fault.Is(err, fault.NotFound) {
-		fmt.Fprintf(a.ui.err, "ichor: the request is sent without the cluster's uid: %v\n", err)
-	}
-	return cluster.Record{}
 }
 
 // dialRecord reads a cluster's record, as record does, and connects to Temporal.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -27,7 +28,7 @@ func (s *server) mistype(t *testing.T, id, kind string) client.WorkflowRun {
 	}
 	a := quietApp()
 	a.cfg.TaskQueue = api.TaskQueue
-	until(t, "Temporal lists "+id, func() bool { return slices.Contains(a.queue.foreignRuns(t.Context(), s.client, []string{id}), id) })
+	until(t, "Temporal lists "+id, func() bool { return slices.Contains(a.queue.ForeignRuns(t.Context(), s.client, []string{id}), id) })
 	return run
 }
 
@@ -154,7 +155,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		c.says(t, "where no worker runs; it may have changed something; start a worker with: ichor-worker --task-queue ichr")
 		c.stop()
 		c.wants(t, exitInterrupted)
-		if l, err := describe(t.Context(), s.client, "moved"); err != nil || !l.Running {
+		if l, err := ops.DescribeRun(t.Context(), s.client, "moved"); err != nil || !l.Running {
 			t.Errorf("the run: %+v, %v", l, err)
 		}
 	})
@@ -166,7 +167,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		}
 		a := quietApp()
 		a.cfg.TaskQueue = api.TaskQueue
-		until(t, "the worker has refused it", func() bool { return a.queue.strandedRun(t.Context(), s.client, options.ID) != nil })
+		until(t, "the worker has refused it", func() bool { return a.queue.StrandedRun(t.Context(), s.client, options.ID) != nil })
 		s.ichor(t, "status", "typo").wants(t, exitOK, "whose workers cannot run it; it has changed nothing", "ichor cancel typo")
 		s.ichor(t, "cancel", "typo").wants(t, exitOK, "was terminated")
 	})

@@ -23,6 +23,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -66,7 +67,7 @@ func (s *server) runWorker(t *testing.T, w worker.Worker) {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.Stop)
-	until(t, "Temporal shows the worker", func() bool { return noWorkers(t.Context(), s.client, api.TaskQueue) == "" })
+	until(t, "Temporal shows the worker", func() bool { return ops.NoWorkers(t.Context(), s.client, api.TaskQueue) == "" })
 }
 
 // work runs a worker. Its ProvisionCluster waits for the signal go, which has the outcome: "" for success, "cancel"
@@ -298,13 +299,13 @@ func TestConversationsWithTemporal(t *testing.T) {
 		c.says(t, "first step: doing")
 		c.stop()
 		c.wants(t, exitInterrupted, "the run continues", "ichor watch long", "ichor cancel long")
-		l, err := describe(t.Context(), s.client, "long")
+		l, err := ops.DescribeRun(t.Context(), s.client, "long")
 		if err != nil || l == nil || !l.Running {
 			t.Fatalf("the run has ended: %+v, %v", l, err)
 		}
 		s.ichor(t, "delete", "--yes", "long").wants(t, exitOK,
 			"Canceling ProvisionCluster", "all created resources were removed", `Cluster "long" is deleted (8 machines, 1 resource)`)
-		if l, err = describe(t.Context(), s.client, "long"); err != nil || l.Type != api.TypeDeleteCluster {
+		if l, err = ops.DescribeRun(t.Context(), s.client, "long"); err != nil || l.Type != api.TypeDeleteCluster {
 			t.Errorf("the last run is %+v, %v; want a deletion", l, err)
 		}
 	})
@@ -331,10 +332,12 @@ func TestConversationsWithTemporal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := quietApp()
-		a.cfg.Store, a.cfg.TaskQueue = os.Getenv("ICHOR_STORE"), api.TaskQueue
-		earlier := cluster.Record{Ref: cluster.Ref{Name: "later", UID: "earlier"}, Phase: cluster.PhaseReady}
-		if _, _, err := a.deletion(t.Context(), s.client, earlier, api.DeleteInput{Name: "later"}); !fault.Is(err, fault.Conflict) {
+		a := appWithStore()
+		a.cfg.TaskQueue = api.TaskQueue
+		defer a.runs.installed.close()
+		var earlier ops.DeleteRequest
+		earlier.Cluster, earlier.Seen.UID = "later", "earlier"
+		if _, err := a.runs.over(s.client).Delete(t.Context(), earlier); !fault.Is(err, fault.Conflict) {
 			t.Fatalf("the deletion: %v", err)
 		}
 		s.signal(t, "later", "")

@@ -80,16 +80,3 @@ func (a storeAccess) unprotect(ctx context.Context, name string, nodes []string)
 		}
 	}
 }
-
-// survivors returns the members of the groups that are protected because they have survived a restore.
-func (s state) survivors() (out []string) {
-	for _, g := range s.Groups {
-		for _, m := range g.Members {
-			if s.record.ProtectsSurvivor(g.Group, m.Name) {
-				out = append(out, m.Name)
-			}
-		}
-	}
-	slices.Sort(out)
-	return out
-}

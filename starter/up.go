@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -111,7 +112,7 @@ func (u *upCommand) run(ctx context.Context) error {
 		return c, err
 	})
 	if err != nil && ctx.Err() != nil {
-		return interrupted{}
+		return ops.InterruptedError{}
 	}
 	if err == nil {
 		warnOfOtherValues(u.app.err, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))

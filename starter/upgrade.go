@@ -14,15 +14,13 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// upgradeCommands are the commands for upgrades.
-type upgradeCommands struct{ *app }
 
 func newUpgrade(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -65,7 +63,7 @@ machines above max and does not correct drift of the network, labels and taints.
 			return err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
-		a.store.tellOwner(ctx, name, afterChange)
+		a.store.tellOwner(ctx, name, ops.AfterChange)
 		spec := rec.Spec
 		if l != nil {
 			spec = l.Cluster.Spec
@@ -87,7 +85,7 @@ machines above max and does not correct drift of the network, labels and taints.
 		}
 		defer t.Close()
 		if !u.plan {
-			if err := a.runs.checkUnlocked(ctx, t, name); err != nil {
+			if err := a.queue.CheckUnlocked(ctx, t, name); err != nil {
 				return err
 			}
 		}
@@ -117,21 +115,21 @@ func (u *upgradeFlags) start(ctx context.Context, a *app, t client.Client, st *s
 		return err
 	}
 	if u.plan {
-		return upgradeCommands{a}.planUpgrade(ctx, t, rec, in)
+		return planUpgrade(ctx, a, t, rec, in)
 	}
 	if l != nil {
 		if err := passLabels(ctx, a, t, st, &l.Cluster.Metadata); err != nil {
 			return err
 		}
 	}
-	run, err := upgradeCommands{a}.startUpgrade(ctx, t, rec, in)
+	run, err := startUpgrade(ctx, a, t, rec, in)
 	if err != nil {
 		return err
 	}
 	if u.detach {
 		err = a.started(in.Cluster, run.GetRunID())
 	} else {
-		err = upgradeCommands{a}.followUpgrade(ctx, t, in.Cluster, run)
+		err = followUpgrade(ctx, a, a.runs.over(t), in.Cluster, run.GetRunID())
 	}
 	if advice := outdatedSpecAdvice(rec.Spec, in); err == nil && advice != "" && !a.isJSON() {
 		fmt.Fprintf(a.out, "\n%s\n", printable(advice))
@@ -274,11 +272,11 @@ func (u *upgradeFlags) publish(ctx context.Context, st *store.Store, l *loaded, 
 	return nil
 }
 
-func (a upgradeCommands) startUpgrade(ctx context.Context, t client.Client, rec cluster.Record, in api.UpgradeInput) (client.WorkflowRun, error) {
+func startUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Record, in api.UpgradeInput) (client.WorkflowRun, error) {
 	attributes := []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(cluster.PhaseUpgrading)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 	}
-	return a.runs.start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+upgradeSummary(in), "", attributes, in)
+	return a.queue.Start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+upgradeSummary(in), "", attributes, in)
 }
 
 // upgradeSummary is the title of an upgrade in the Temporal UI.
@@ -313,8 +311,8 @@ func upgradeSummary(in api.UpgradeInput) string {
 
 // planUpgrade runs a workflow that only plans. If the upgrade would be refused, it prints the known
 // part of the plan and returns an error.
-func (a upgradeCommands) planUpgrade(ctx context.Context, t client.Client, rec cluster.Record, in api.UpgradeInput) error {
-	r, err := a.planOnly(ctx, t, rec, in)
+func planUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Record, in api.UpgradeInput) error {
+	r, err := planOnly(ctx, a, t, rec, in)
 	if err != nil && len(r.Plan.Refusals)+len(r.Plan.Stages) == 0 {
 		return err
 	}
@@ -330,58 +328,52 @@ func (a upgradeCommands) planUpgrade(ctx context.Context, t client.Client, rec c
 	case n == 0:
 		return err
 	case err == nil:
-		err = &runError{Kind: fault.Unsafe}
+		err = &ops.RunError{Kind: fault.Unsafe}
 	}
-	return &runError{Kind: kindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster, count(n, "problem"))}
+	return &ops.RunError{Kind: kindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster, count(n, "problem"))}
 }
 
 // planOnly runs an upgrade that ends after the pre-flight. If it is refused, the known part of the plan is
 // returned with the error.
-func (a upgradeCommands) planOnly(ctx context.Context, t client.Client, rec cluster.Record, in api.UpgradeInput) (api.UpgradeResult, error) {
+func planOnly(ctx context.Context, a *app, t client.Client, rec cluster.Record, in api.UpgradeInput) (api.UpgradeResult, error) {
 	in.PlanOnly = true
-	if older, err := a.queue.workersLack(ctx, t, api.TypePlanCluster); err != nil {
+	if older, err := a.queue.WorkersLack(ctx, t, api.TypePlanCluster); err != nil {
 		return api.UpgradeResult{}, err
 	} else if !older {
-		return a.planCluster(ctx, t, in)
+		return planCluster(ctx, a, t, in)
 	}
 	// Workers of earlier releases plan under the cluster's lock.
-	if err := a.runs.checkUnlocked(ctx, t, in.Cluster); err != nil {
+	if err := a.queue.CheckUnlocked(ctx, t, in.Cluster); err != nil {
 		return api.UpgradeResult{}, fmt.Errorf("%w; check its progress with: %s", err, remedy.Status(in.Cluster))
 	}
-	run, err := a.startUpgrade(ctx, t, rec, in)
+	run, err := startUpgrade(ctx, a, t, rec, in)
 	if err != nil {
 		return api.UpgradeResult{}, err
 	}
 	var r api.UpgradeResult
-	if err = a.followQuietly(ctx, t, in.Cluster, run, &r); err == nil {
+	if err = followQuietly(ctx, a, t, in.Cluster, run, &r); err == nil {
 		return r, nil
 	}
-	if _, failed := errors.AsType[*runError](err); !failed {
+	if _, failed := errors.AsType[*ops.RunError](err); !failed {
 		return r, err
 	}
-	if s, serr := upgradeOf(ctx, t, in.Cluster, run.GetRunID()); serr == nil {
+	if s, serr := ops.UpgradeOf(ctx, t, in.Cluster, run.GetRunID()); serr == nil {
 		r = knownPlan(s, err)
 	}
 	return r, err
 }
 
-// followUpgrade shows an upgrade until it ends. If it was refused, all reasons are listed.
-func (a upgradeCommands) followUpgrade(ctx context.Context, t client.Client, name string, run client.WorkflowRun) error {
+// followUpgrade shows an upgrade until it ends.
+func followUpgrade(ctx context.Context, a *app, via ops.Follower, name, runID string) error {
 	var r api.UpgradeResult
-	err := a.runs.follow(ctx, t, name, api.TypeRollingUpgrade, run, &r)
-	if err == nil {
-		return cmp.Or(a.upgraded(r), addonsError(name, r.FailedAddons), terminatingError(r))
+	if err := a.runs.followChange(ctx, via, ops.Run{Cluster: name, Type: api.TypeRollingUpgrade, RunID: runID}, &r); err != nil {
+		return err
 	}
-	if _, failed := errors.AsType[*runError](err); failed && !a.isJSON() {
-		if s, serr := upgradeOf(ctx, t, name, ""); serr == nil {
-			printSeveralProblems(a.err, s.Plan.Refusals)
-		}
-	}
-	return err
+	return cmp.Or(printUpgraded(a, r), addonsError(name, r.FailedAddons), terminatingError(r))
 }
 
-// upgraded prints the result of an upgrade.
-func (a upgradeCommands) upgraded(r api.UpgradeResult) error {
+// printUpgraded prints the result of an upgrade.
+func printUpgraded(a *app, r api.UpgradeResult) error {
 	if a.isJSON() {
 		return a.printResult(r)
 	}

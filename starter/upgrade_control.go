@@ -5,15 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -27,12 +23,17 @@ source is waiting for.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	commit := c.Flags().String("commit", "", "approve only the deletions of this commit, even during an upgrade")
-	step := upgradeRequestCommand(a, c, api.SignalApprove).RunE
+	var flags requestFlags
+	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("commit") {
-			return sourceCommands{a}.approveCommit(cmd.Context(), args, *commit)
+			return approveCommit(cmd.Context(), a, args, *commit)
 		}
-		return step(cmd, args)
+		r, err := flags.forNode(args)
+		if err != nil {
+			return err
+		}
+		return approve(cmd.Context(), a, r)
 	}
 	return c
 }
@@ -47,117 +48,58 @@ returned to a safe state and uncordoned. The next upgrade updates skipped nodes.
 If the upgrade is waiting for a machine to join or leave, you can skip that machine too.`,
 		Args: cobra.ExactArgs(2),
 	}
-	return upgradeRequestCommand(a, c, api.SignalSkipNode)
-}
-
-// upgradeRequestCommand makes a command that asks a running upgrade for something.
-func upgradeRequestCommand(a *app, c *cobra.Command, op string) *cobra.Command {
 	var flags requestFlags
 	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		node := ""
-		if len(args) > 1 {
-			if node = args[1]; node == "" {
-				return usageError{errors.New("the name of the node is empty")}
-			}
+		r, err := flags.forNode(args)
+		if err != nil {
+			return err
 		}
-		return upgradeCommands{a}.sendUpgradeRequest(cmd.Context(), args[0], op, node, flags)
+		return a.printReply(invoke(cmd.Context(), a.console, a.runs.operations().SkipNode, r))
 	}
 	return c
 }
 
-// sendUpgradeRequest asks the running upgrade of a cluster for something.
-func (a upgradeCommands) sendUpgradeRequest(ctx context.Context, name, op, node string, flags requestFlags) error {
-	if err := validName(name); err != nil {
-		return err
-	}
-	if err := flags.complete(); err != nil {
-		return err
-	}
-	t, l, err := a.temporal.dialRun(ctx, name)
-	if err != nil {
-		return err
-	}
-	defer t.Close()
-	if (l == nil || !l.Running) && op == api.SignalApprove && node == "" {
-		if found, err := sourceCommands(a).approveRemovals(ctx, t, name, ""); found || err != nil {
-			return err
+// forNode returns the request for the arguments NAME [NODE].
+func (f *requestFlags) forNode(args []string) (r ops.NodeRequest, err error) {
+	if r.Cluster = args[0]; len(args) > 1 {
+		if r.Node = args[1]; r.Node == "" {
+			return r, usageError{errors.New("the name of the node is empty")}
 		}
 	}
-	switch s := a.queue.strandedRun(ctx, t, cluster.LifecycleID(name)); {
-	case l == nil || !l.Running:
-		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade is running")
-	case s.mistaken():
-		return s.err(fault.Unavailable, op+" cluster "+name)
-	case l.runsAs() != api.TypeRollingUpgrade && (l.Type != api.TypeRotateSecrets || op != api.SignalPause):
-		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: %s", l.Type,
-			l.RunID, remedy.Watch(name))
-	}
-	run, req := "", api.UpgradeRequest{RequestID: flags.id, Node: node, Reason: flags.reason, By: currentUser()}
-	if op == api.SignalApprove {
-		run = l.RunID // a later run asks for something else
-		if req.Asks, err = askedStep(ctx, t, name, run, flags.timeout); err != nil {
+	r.Request, err = f.request()
+	return r, err
+}
+
+// approve approves the step of a running upgrade. Without an operation it approves the deletions for which a source waits.
+func approve(ctx context.Context, a *app, r ops.NodeRequest) error {
+	via := a.runs.operations()
+	if r.Node == "" {
+		latest, err := invoke(ctx, a.console, via.LatestRun, ops.ClusterQuery{Cluster: r.Cluster})
+		if err != nil {
 			return err
 		}
+		if l := latest.Lifecycle; l == nil || !l.Running {
+			reply, err := invoke(ctx, a.console, via.ApproveDeletions, ops.DeletionsRequest{ClusterRequest: r.ClusterRequest, IfAny: true})
+			if err != nil || reply.Source != "" {
+				return a.printSourceReply(reply, err)
+			}
+			return fault.New(fault.NotFound, api.SignalApprove+" cluster "+r.Cluster, "no upgrade is running")
+		}
 	}
-	res, err := a.requestUpgrade(ctx, t, name, run, op, req, flags.timeout)
-	if err != nil {
+	return a.printReply(invoke(ctx, a.console, via.Approve, r))
+}
+
+// printReply prints a reply, unless there is an error.
+func (ui *console) printReply(r ops.Reply, err error) error {
+	switch {
+	case err != nil:
 		return err
+	case ui.isJSON():
+		return ui.printJSON(r)
 	}
-	if a.isJSON() {
-		return a.printJSON(map[string]string{"cluster": name, "requestID": flags.id, "message": res.Message})
-	}
-	fmt.Fprintf(a.out, "%s: %s\n", name, printable(res.Message))
+	fmt.Fprintf(ui.out, "%s: %s\n", r.Cluster, printable(r.Message))
 	return nil
-}
-
-// askedStep reads which step of a run waits for an approval; it is empty if none does. Like a request, it waits for a worker.
-func askedStep(ctx context.Context, t client.Client, name, runID string, wait time.Duration) (*string, error) {
-	waiting, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	for {
-		s, err := upgradeOf(waiting, t, name, runID)
-		if fault.Is(err, fault.Unauthorized) {
-			return nil, err
-		}
-		if err == nil || waiting.Err() == nil && !fault.Is(err, fault.Unavailable) { // a run that has not begun its upgrade refuses the query
-			return &s.Asks, nil
-		}
-		select {
-		case <-waiting.Done():
-			if ctx.Err() != nil {
-				return nil, interrupted{}
-			}
-			return nil, fault.New(fault.Unavailable, "approve cluster "+name,
-				"could not read within %s which step is waiting, so nothing was approved; check the workers with: %s; then run the command again",
-				wait, remedy.Doctor())
-		case <-time.After(pollEvery):
-		}
-	}
-}
-
-// requestUpgrade sends a request to an upgrade and waits for its answer. A later run does not know the
-// id, but refuses what is already done. With a run id, the request goes to no other run.
-func (a upgradeCommands) requestUpgrade(
-	ctx context.Context, t client.Client, name, runID, op string, req api.UpgradeRequest, wait time.Duration,
-) (api.UpgradeAnswer, error) {
-	var answer api.UpgradeAnswer
-	err := a.runs.sendUpdate(ctx, t, updateRequest{
-		workflowID: cluster.LifecycleID(name), runID: runID, op: op, id: req.RequestID, request: req, answer: &answer,
-		receiver: "cluster " + name, refused: name + ": " + op, afterInterrupt: "check with: " + string(remedy.Status(name)),
-		noRun: func(ctx context.Context) error {
-			l, err := describe(ctx, t, name)
-			if err == nil && (l == nil || !l.Running) {
-				return fault.New(fault.NotFound, op+" cluster "+name, "the upgrade has ended")
-			}
-			if err == nil && runID != "" && l.RunID != runID {
-				return fault.New(fault.Conflict, op+" cluster "+name,
-					"the upgrade continued in a new run; see what it waits for with: %s", remedy.Status(name))
-			}
-			return nil // the request is repeated
-		},
-	}, wait)
-	return answer, err
 }
 
 func newCancel(a *app) *cobra.Command {
@@ -177,87 +119,52 @@ operation, as after a reset in the Temporal UI, is stopped too.`,
 	}
 	detach := c.Flags().Bool("detach", false, "do not wait for the operation to stop")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return upgradeCommands{a}.cancel(cmd.Context(), args[0], *detach)
+		return cancelOperation(cmd.Context(), a, args[0], *detach)
 	}
 	return c
 }
 
-var toContinue = "; to continue, " + remedy.Repeat()
-
-// cancelEffects describes what a run does after its cancellation.
-var cancelEffects = map[string]remedy.Remedy{
-	api.TypeRollingUpgrade:   "no other node is started; a node that was not rebooted yet keeps its system, a rebooted one is finished",
-	api.TypeProvisionCluster: "it stops at the next safe point and rolls back or keeps its resources, as the spec says",
-	api.TypeApplyCluster:     "it stops at the next safe point" + toContinue,
-	api.TypeDeleteCluster:    "it stops at the next safe point" + toContinue,
-	api.TypeReleaseCluster:   "it stops if it has not stopped the node groups yet, and finishes otherwise",
-	api.TypeImportCluster:    "it is removed from the store unless it has finished its backup; no node is changed",
-	api.TypeRollbackNode:     "the rollback is finished if the node is already rebooting, and dropped otherwise",
-	api.TypeRestoreCluster:   "it stops before its next step" + toContinue,
-	api.TypeReplaceNode:      "it stops before its next step" + toContinue,
-	api.TypeRotateSecrets:    "it stops before its next step, and says how to continue",
-}
-
-func (a upgradeCommands) cancel(ctx context.Context, name string, detach bool) error {
-	if err := validName(name); err != nil {
-		return err
-	}
-	t, l, err := a.temporal.dialRun(ctx, name)
-	if err != nil {
-		return err
-	}
-	defer t.Close()
-	work, unlisted := a.cancelNodeWork(ctx, t, name, l)
-	switch runs := l != nil && l.Running; {
-	case unlisted != nil && !runs:
-		return unlisted
-	case unlisted != nil:
-		fmt.Fprintf(a.err, "ichor: %v\n", unlisted)
-	case !runs:
-		return a.cancelOnlyNodeWork(ctx, t, name, work, detach)
-	}
-	// Without a run id, since an upgrade may have continued in a new run.
-	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), ""); err != nil {
-		if ended(err) {
-			return fault.New(fault.NotFound, "cancel cluster "+name, "the run has just ended")
-		}
-		return connect.CLI.Fault("cancel "+l.Type, err)
-	}
-	a.store.tellCancel(ctx, name)
-	if text, err := a.queue.endUnbegun(ctx, t, name, l.RunID); err != nil || text != "" {
-		return a.printCanceled(text, err)
-	}
-	fmt.Fprintf(a.err, "Canceling %s (run %s): %s.\n", l.Type, l.RunID, cancelEffects[l.runsAs()])
-	if detach {
-		if a.isJSON() {
-			return a.printJSON(map[string]string{"cluster": name, "type": l.Type, "runID": l.RunID})
-		}
+func cancelOperation(ctx context.Context, a *app, name string, detach bool) error {
+	via := a.runs.operations()
+	c, err := invoke(ctx, a.console, via.Cancel, ops.ClusterRequest{Cluster: name})
+	switch {
+	case err != nil || c.Terminated != "":
+		return a.printCanceled(c.Terminated, err)
+	case detach && !a.isJSON():
 		return nil
+	case detach && c.Run == nil:
+		return a.printJSON(map[string]string{"cluster": name, "type": api.TypeUpgradeNode, "runID": c.NodeWork[0].RunID})
+	case detach:
+		return a.printJSON(map[string]string{"cluster": name, "type": c.Run.Type, "runID": c.Run.RunID})
 	}
-	var result struct {
-		Message string `json:"message"`
+	prefix, texts := "canceled: ", []string{}
+	if c.Run != nil {
+		var result struct {
+			Message string `json:"message"`
+		}
+		err := a.runs.followRun(ctx, via, *c.Run, &result)
+		switch failed, ok := errors.AsType[*ops.RunError](err); {
+		case ok && failed.Canceled:
+			texts = append(texts, failed.Message)
+		case err != nil:
+			return err
+		default:
+			prefix, texts = "it ended before it could be canceled: ", append(texts, result.Message)
+		}
 	}
-	err = a.runs.follow(ctx, t, name, l.Type, t.GetWorkflow(ctx, cluster.LifecycleID(name), l.RunID), &result)
-	text := "it ended before it could be canceled: " + result.Message
-	if failed, ok := errors.AsType[*runError](err); ok && failed.Canceled {
-		text, err = "canceled: "+failed.Message, nil
-	}
-	if err != nil {
-		return err
-	}
-	nodes, err := awaitNodeWork(ctx, t, work)
-	return a.printCanceled(strings.Join(append([]string{text}, nodes...), "; "), err)
+	nodes, err := invoke(ctx, a.console, via.NodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
+	return a.printCanceled(prefix+strings.Join(append(texts, nodes.Texts...), "; "), err)
 }
 
 // printCanceled prints how a canceled run has ended, unless there is an error.
-func (a upgradeCommands) printCanceled(text string, err error) error {
+func (ui *console) printCanceled(text string, err error) error {
 	if err != nil {
 		return err
 	}
-	if a.isJSON() {
-		return a.printResult(map[string]string{"message": text})
+	if ui.isJSON() {
+		return ui.printResult(map[string]string{"message": text})
 	}
-	fmt.Fprintln(a.out)
-	printMessage(a.out, text)
+	fmt.Fprintln(ui.out)
+	printMessage(ui.out, text)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -105,6 +106,6 @@ func terminatingError(r api.UpgradeResult) error {
 	if len(r.Pruned.Terminating) == 0 {
 		return nil
 	}
-	return &runError{Message: fmt.Sprintf("cluster %q still has pruned objects, which wait for their finalizers: %s", r.Cluster.Name,
+	return &ops.RunError{Message: fmt.Sprintf("cluster %q still has pruned objects, which wait for their finalizers: %s", r.Cluster.Name,
 		someNames(r.Pruned.Terminating))}
 }

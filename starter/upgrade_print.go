@@ -7,6 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -106,8 +107,8 @@ func printUpgrade(out io.Writer, s api.UpgradeStatus, now time.Time) error {
 	if err := printStages(out, s.Plan.Stages); err != nil {
 		return err
 	}
-	printNodes(out, api.Progress{Kind: api.TypeRollingUpgrade, Nodes: rolloutRows(s.Nodes)}, now)
-	for _, text := range waitReasons(s) {
+	printNodes(out, api.Progress{Kind: api.TypeRollingUpgrade, Nodes: ops.RolloutRows(s.Nodes)}, now)
+	for _, text := range ops.WaitReasons(s) {
 		fmt.Fprintf(out, "\nNo node is started now: %s\n", printable(text))
 	}
 	for _, snap := range s.State.Snapshots {
@@ -126,7 +127,7 @@ func upgradeLine(s api.UpgradeStatus) string {
 		return "nothing was changed yet"
 	}
 	text := fmt.Sprintf("stage %d of %d, %s", s.Stage, len(s.Plan.Stages), stageText(s.Plan.Stages[s.Stage-1].Stage))
-	if count := rolloutCount(s.Nodes); count != "" {
+	if count := ops.RolloutCount(s.Nodes); count != "" {
 		text += ": " + count
 	}
 	return text

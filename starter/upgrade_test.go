@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -225,7 +226,7 @@ func (s *server) showsDrift(t *testing.T) {
 		"another machine config  ichor apply -f FILE", "only versions and machine configs were compared")
 	c = s.ichor(t, "status", "silent", "--drift", "-o", "json")
 	c.wants(t, exitFailed)
-	var d drift
+	var d ops.Drift
 	if err := json.Unmarshal([]byte(c.out.String()), &d); err != nil || d.Drifted != 2 || len(d.Nodes) != 3 ||
 		!cmp.Equal(d.Nodes[2].Differs, []string{"config"}) {
 		t.Errorf("%+v, %v", d, err)
@@ -280,10 +281,10 @@ func (s *server) documented(t *testing.T, program string, least int) {
 func (s *server) ready(t *testing.T, nothing bool) {
 	t.Helper()
 	id := cluster.LifecycleID("demo")
-	if l, err := describe(t.Context(), s.client, "demo"); err != nil {
+	if l, err := ops.DescribeRun(t.Context(), s.client, "demo"); err != nil {
 		t.Fatal(err)
 	} else if l != nil && l.Running {
-		if err := s.client.TerminateWorkflow(t.Context(), id, "", "next"); err != nil && !ended(err) {
+		if err := s.client.TerminateWorkflow(t.Context(), id, "", "next"); err != nil && !ops.Ended(err) {
 			t.Fatal(err)
 		}
 	}
@@ -298,7 +299,7 @@ func (s *server) ready(t *testing.T, nothing bool) {
 	status.Asks, status.Blocked, status.Nodes[1].Name = "something", "something", "demo-worker-k3vxa"
 	s.rolls(t, "demo", status)
 	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
-		now, err := upgradeOf(t.Context(), s.client, "demo", "")
+		now, err := ops.UpgradeOf(t.Context(), s.client, "demo", "")
 		if err == nil && now.Asks != "" {
 			return
 		}
@@ -401,6 +402,6 @@ func TestPhasesOfARollFitTheFrame(t *testing.T) {
 			{Name: "stage 2: Kubernetes v1.36.3 to v1.37.0", State: api.StepPending},
 		},
 	}
-	f := frame{title: "RollingUpgrade demo", progress: rolloutProgress(p, s, "demo"), start: t0, now: at(75), width: 110, height: 40}
+	f := frame{title: "RollingUpgrade demo", progress: ops.RolloutProgress(p, s, "demo"), start: t0, now: at(75), width: 110, height: 40}
 	golden(t, "frame-upgrade.golden", strings.Join(f.render(), "\n")+"\n")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -118,7 +119,7 @@ func (l *eventList) addNodes(old, now []api.MemberStatus) {
 		switch same := i >= 0 && old[i].Phase == n.Phase; {
 		case same && n.BootNote != "" && n.BootNote != old[i].BootNote:
 			at = l.seen
-		case same, n.Phase == phaseOf(plan.RolloutPending):
+		case same, n.Phase == ops.PhaseOf(plan.RolloutPending):
 			continue
 		}
 		l.add(at, event{Event: "node", Name: n.Name, State: string(n.Phase), Detail: cmp.Or(n.Note, n.Address)})
@@ -139,7 +140,7 @@ func seconds(d time.Duration) float64 {
 
 // displayWord replaces a word that only JSON keeps.
 func displayWord(word string) string {
-	if word == string(phaseBlocked) {
+	if word == string(ops.PhaseBlocked) {
 		return "blocked"
 	}
 	return word

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -103,12 +104,12 @@ func (f frame) nodes(short bool) []string {
 	for _, n := range f.progress.Nodes {
 		color := yellow
 		switch n.Phase {
-		case api.MemberReady, phaseOf(plan.RolloutDone):
+		case api.MemberReady, ops.PhaseOf(plan.RolloutDone):
 			color = green
 			ready++
-		case api.MemberFailed, phaseBlocked, phaseNotReady:
+		case api.MemberFailed, ops.PhaseBlocked, ops.PhaseNotReady:
 			color = red
-		case phaseKept, api.MemberGone, api.MemberWanted, phaseOf(plan.RolloutPending), phaseOf(plan.RolloutSkipped):
+		case ops.PhaseKept, api.MemberGone, api.MemberWanted, ops.PhaseOf(plan.RolloutPending), ops.PhaseOf(plan.RolloutSkipped):
 			color = dim
 		}
 		if short && color == green {

@@ -3,15 +3,13 @@ package starter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
-	"go.temporal.io/api/serviceerror"
-	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -25,48 +23,49 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), args[0]
 			if strings.Contains(name, "/") {
-				return groupCommands{a}.watchGroupOf(ctx, name)
+				g, err := ops.ParseGroup(name)
+				if err != nil {
+					return err
+				}
+				return followAndReport(ctx, a, g, "watch", time.Now(), nil)
 			}
-			if err := validName(name); err != nil {
-				return err
-			}
-			t, l, err := a.temporal.dialRun(ctx, name)
+			latest, err := invoke(ctx, a.console, a.runs.operations().LatestRun, ops.ClusterQuery{Cluster: name})
 			if err != nil {
 				return err
 			}
-			defer t.Close()
+			l := latest.Lifecycle
 			if l == nil || !l.Running {
 				fmt.Fprintln(a.err, "No operation is running on this cluster.")
 				return a.printState(ctx, name)
 			}
-			return a.watch(ctx, t, name, l)
+			return a.watch(ctx, name, l)
 		},
 	}
 }
 
 // watch follows a run that another command started.
-func (a *app) watch(ctx context.Context, t client.Client, name string, l *lifecycle) error {
-	run := t.GetWorkflow(ctx, cluster.LifecycleID(name), l.RunID)
+func (a *app) watch(ctx context.Context, name string, l *ops.Lifecycle) error {
+	via, run := a.runs.operations(), ops.Run{Cluster: name, Type: l.Type, RunID: l.RunID}
 	if l.Type == api.TypeProvisionCluster {
 		var r api.ProvisionResult
-		if err := a.runs.follow(ctx, t, name, l.Type, run, &r); err != nil {
+		if err := a.runs.followRun(ctx, via, run, &r); err != nil {
 			return err
 		}
 		return cmp.Or(a.provisioned(name, r, r.Warnings()), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons()))
 	}
 	if l.Type == api.TypeApplyCluster {
-		return a.followApply(ctx, t, name, run)
+		return a.followApply(ctx, via, name, l.RunID)
 	}
 	if l.Type == api.TypeRecoverCluster {
-		return a.followRecovery(ctx, t, name, run)
+		return a.followRecovery(ctx, run)
 	}
 	if l.Type == api.TypeRollingUpgrade {
-		return upgradeCommands{a}.followUpgrade(ctx, t, name, run)
+		return followUpgrade(ctx, a, via, name, l.RunID)
 	}
 	var r struct {
 		Message string `json:"message"`
 	}
-	if err := a.runs.follow(ctx, t, name, l.Type, run, &r); err != nil {
+	if err := a.runs.followRun(ctx, via, run, &r); err != nil {
 		return err
 	}
 	if a.isJSON() {
@@ -75,10 +74,4 @@ func (a *app) watch(ctx context.Context, t client.Client, name string, l *lifecy
 	fmt.Fprintln(a.out)
 	printMessage(a.out, r.Message)
 	return nil
-}
-
-// ended reports whether an error means that a workflow has ended or does not exist.
-func ended(err error) bool {
-	var missing *serviceerror.NotFound
-	return errors.As(err, &missing)
 }

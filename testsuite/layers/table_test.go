@@ -159,10 +159,18 @@ var table = []layer{
 	{path: "cmd/...", may: []string{"grpcprovider", "starter", "worker"}},
 	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
 	{
+		path: "internal/ops",
+		may: []string{
+			"workflows/api", "internal/cloud", "internal/cluster", "internal/codec", "internal/connect", "internal/fault", "internal/installation",
+			"internal/plan", "internal/secrets/store",
+		},
+		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
+	},
+	{
 		path: "starter",
 		may: []string{
 			"docs/reference", "workflows/api", "internal/build", "internal/catalog", "internal/chart", "internal/check", "internal/cloud", "internal/cluster",
-			"internal/codec", "internal/helm", "internal/local",
+			"internal/codec", "internal/helm", "internal/local", "internal/ops",
 			"internal/compare", "internal/connect", "internal/fault", "internal/importer",
 			"internal/installation", "internal/plan", "internal/preset", "internal/secrets/...", "internal/specfile", "internal/talos", "internal/telemetry",
 		},

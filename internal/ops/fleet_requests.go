@@ -1,0 +1,279 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// fleetOrder is a request that fits the fleet as it was read. Making one changes nothing.
+type fleetOrder struct {
+	op      string
+	request cluster.FleetRequest
+	// changes are the clusters whose changes it allows, which people see first.
+	changes []FleetCluster
+	// question is confirmed by typing answer; empty if there is nothing to confirm.
+	question, answer string
+	// effect says what the request has done, by the fleet after a worker has read it. Errors: Conflict if it came too late.
+	effect func(after FleetView) (string, error)
+}
+
+func haltOrder(source, by, reason string) fleetOrder {
+	op := "halt source " + source
+	return fleetOrder{
+		op: op, request: cluster.FleetRequest{Action: cluster.FleetPause, By: cmp.Or(by, "an operator"), Reason: strings.TrimSpace(reason)},
+		effect: func(after FleetView) (string, error) {
+			if !after.Halt.Active() {
+				return "", fault.New(fault.Conflict, op, "it is not halted; somebody has resumed it, or a worker of an older release has dropped the request")
+			}
+			return fmt.Sprintf("Source %s is halted: no change starts, and running upgrades pause after their current nodes. Continue with: %s",
+				source, remedy.FleetResume(source)), nil
+		},
+	}
+}
+
+// refuseWhilePaused refuses what would wait for the end of the source's pause, and take effect when nobody expects it. A halt may wait.
+func (v FleetView) refuseWhilePaused(order fleetOrder) error {
+	if !v.paused || order.request.Action == cluster.FleetPause {
+		return nil
+	}
+	return fault.New(fault.Conflict, order.op, "the source is paused, so it reads no requests; first resume it with: %s", remedy.ResumeSource(v.Source))
+}
+
+func (v FleetView) resumeOrder() (fleetOrder, error) {
+	order := fleetOrder{op: "end the halt of source " + v.Source, request: cluster.FleetRequest{Action: cluster.FleetResume}}
+	if !v.Halt.Active() && !slices.ContainsFunc(v.Requests, func(r cluster.FleetRequest) bool { return r.Action == cluster.FleetPause }) {
+		if failed := v.Names(func(c FleetCluster) bool { return c.State == cluster.FollowFailed }); len(failed) > 0 {
+			return order, fault.New(fault.Conflict, order.op, "it is not halted; to retry %s: %s", SomeNames(failed), remedy.ResumeSource(v.Source))
+		}
+		return order, fault.New(fault.Conflict, order.op, "it is not halted; %s says what its clusters wait for", remedy.FleetShow(v.Source))
+	}
+	order.effect = func(after FleetView) (string, error) {
+		if after.Halt.Active() {
+			return "", fault.New(fault.Conflict, order.op, "%s", haltProblem(v.Source, after.status.Fleet).What)
+		}
+		return fmt.Sprintf("The halt of source %s has ended; watch the waves with: %s", v.Source, remedy.FleetShow(v.Source)), nil
+	}
+	return order, nil
+}
+
+// approveOrder approves the specs that a wave has now. Unless digest is empty, they must be the ones that it begins.
+func (v FleetView) approveOrder(name, digest string) (fleetOrder, error) {
+	order := fleetOrder{op: "approve wave " + name, answer: name}
+	w, err := v.wave(order.op, name)
+	switch {
+	case err != nil:
+		return order, err
+	case !w.NeedsApproval:
+		return order, fault.New(fault.Conflict, order.op, "it is %s, and none of its clusters waits for an approval; see: %s",
+			w.State, remedy.FleetShow(v.Source))
+	case !strings.HasPrefix(w.Digest, digest):
+		return order, v.changedSince(order.op, name)
+	}
+	order.request = cluster.FleetRequest{Action: cluster.FleetApprove, Wave: name, Digest: w.Digest}
+	order.changes = slices.DeleteFunc(slices.Clone(v.Clusters), func(c FleetCluster) bool { return c.Wave != name || c.Stage != plan.FleetHeld })
+	order.question = fmt.Sprintf("This approves wave %q.", name)
+	order.effect = func(after FleetView) (string, error) {
+		if now, err := after.wave(order.op, name); err != nil || now.NeedsApproval {
+			return "", cmp.Or(err, v.changedSince(order.op, name))
+		}
+		return fmt.Sprintf("Approved: wave %s with %s (digest %s); watch it with: %s",
+			name, Count(len(order.changes), "cluster"), Short(w.Digest), remedy.FleetShow(v.Source)), nil
+	}
+	return order, nil
+}
+
+func (v FleetView) changedSince(op, wave string) error {
+	return fault.New(fault.Conflict, op, "its clusters or their specs have changed since they were shown, so it still needs an approval; "+
+		"review and approve the new ones with: %s", remedy.FleetApprove(v.Source, wave))
+}
+
+// wave finds a wave. Errors: NotFound, with the names that there are.
+func (v FleetView) wave(op, name string) (plan.WaveSummary, error) {
+	var names []string
+	for _, w := range v.Waves {
+		if names = append(names, w.Name); w.Name == name {
+			return w, nil
+		}
+	}
+	if len(names) == 0 {
+		return plan.WaveSummary{}, fault.New(fault.NotFound, op, "source %s has not read a valid file of waves; see: %s", v.Source, remedy.FleetShow(v.Source))
+	}
+	return plan.WaveSummary{}, fault.New(fault.NotFound, op, "source %s has no such wave; %s", v.Source, meantOf(name, names))
+}
+
+// meantOf names the word that was probably meant, or some of those that there are.
+func meantOf(word string, names []string) string {
+	known := map[string]bool{}
+	for _, name := range names {
+		known[name] = true
+	}
+	if meant := cluster.Closest(word, known); meant != "" {
+		return "did you mean " + meant + "?"
+	}
+	return "it has " + cmp.Or(SomeNames(names), "none")
+}
+
+// chosen returns clusters by their names, each once. Errors: NotFound for one that the source lacks; Conflict, with the reason that unfit
+// returns, also for one that waves do not concern.
+func (v FleetView) chosen(op string, names []string, unfit func(FleetCluster) string) (out []FleetCluster, err error) {
+	known, states := []string{}, map[string]cluster.FollowState{}
+	for _, c := range v.status.Clusters {
+		if c.Name != "" {
+			known, states[c.Name] = append(known, c.Name), c.State
+		}
+	}
+	for _, name := range Distinct(names) {
+		if _, has := states[name]; !has {
+			return nil, fault.New(fault.NotFound, op, "source %s has no cluster %q; %s", v.Source, name, meantOf(name, known))
+		}
+		c := FleetCluster{Name: name, State: states[name]}
+		if i := slices.IndexFunc(v.Clusters, func(c FleetCluster) bool { return c.Name == name }); i >= 0 {
+			c = v.Clusters[i]
+		}
+		if why := unfit(c); why != "" {
+			return nil, fault.New(fault.Conflict, op, "%s %s; nothing was done; see: %s", name, why, remedy.FleetShow(v.Source))
+		}
+		out = append(out, c)
+	}
+	return out, nil
+}
+
+// clustersOrder is an order for the specs that clusters have now. done is its text once a worker has granted it for all of them.
+func (v FleetView) clustersOrder(op string, action cluster.FleetAction, clusters []FleetCluster, done string) fleetOrder {
+	digests, names := map[string]string{}, []string{}
+	for _, c := range clusters {
+		digests[c.Name], names = c.Digest, append(names, c.Name)
+	}
+	effect := func(after FleetView) (string, error) {
+		var late []string
+		for _, c := range after.status.Clusters {
+			if was, meant := digests[c.Name]; meant && was != c.Digest {
+				late = append(late, c.Name)
+			}
+		}
+		if len(late) > 0 {
+			return "", fault.New(fault.Conflict, op, "a newer commit has changed the specs of %s, for which the request does not count; see: %s",
+				SomeNames(late), remedy.FleetShow(v.Source))
+		}
+		text := fmt.Sprintf("%s: %s.", done, SomeNames(names))
+		if action == cluster.FleetSkip && after.Halt.Active() {
+			return fmt.Sprintf("%s The source stays halted; continue with: %s", text, remedy.FleetResume(v.Source)), nil
+		}
+		return fmt.Sprintf("%s Watch the waves with: %s", text, remedy.FleetShow(v.Source)), nil
+	}
+	return fleetOrder{op: op, request: cluster.FleetRequest{Action: action, Clusters: digests}, effect: effect}
+}
+
+func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
+	op := "skip " + SomeNames(names)
+	clusters, err := v.chosen(op, names, func(c FleetCluster) string {
+		if c.Wave == "" {
+			return "is " + string(c.State) + ", and not in a fleet rollout"
+		}
+		return ""
+	})
+	return v.clustersOrder(op, cluster.FleetSkip, clusters, "Skipped"), err
+}
+
+// releaseOrder releases clusters; without names all that are held and not skipped.
+func (v FleetView) releaseOrder(names []string) (fleetOrder, error) {
+	op := "release " + cmp.Or(SomeNames(names), "all held clusters")
+	if len(names) == 0 {
+		if names = v.Names(func(c FleetCluster) bool { return c.Stage == plan.FleetHeld }); len(names) == 0 {
+			return fleetOrder{op: op}, fault.New(fault.Conflict, op, "source %s holds none; see: %s", v.Source, remedy.FleetShow(v.Source))
+		}
+	}
+	clusters, err := v.chosen(op, names, func(c FleetCluster) string {
+		if halted := c.Stage == plan.FleetChanging && v.Halt.Active(); c.State != cluster.FollowHeld && !halted {
+			return "is " + string(c.State) + ", not held"
+		}
+		return ""
+	})
+	order := v.clustersOrder(op, cluster.FleetRelease, clusters, "Released")
+	const regardless = "now, regardless of waves, gates and a halt."
+	order.changes, order.answer = clusters, v.Source
+	order.question = fmt.Sprintf("This changes %s at once and %s They belong to source %q.", Count(len(clusters), "cluster"), regardless, v.Source)
+	if len(clusters) == 1 {
+		order.question, order.answer = fmt.Sprintf("This changes cluster %q %s", clusters[0].Name, regardless), clusters[0].Name
+	}
+	return order, err
+}
+
+// retriggerEvery is the time between two requests for a sync. Temporal drops one that comes while the source runs.
+const retriggerEvery = 5 * time.Second
+
+// awaitGrant waits until a worker has read a stored request, and returns the fleet after that. Errors: context.DeadlineExceeded after wait.
+func awaitGrant(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource, r cluster.FleetRequest, wait time.Duration) (FleetView, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for triggered := time.Now(); sleep(ctx, PollEvery); {
+		requests, err := st.Sources().Requests(ctx, src)
+		waits := err != nil // the request is stored, so a store that is away for a moment is no failure
+		for _, other := range requests {
+			waits = waits || other.Fleet.Action == r.Action && other.Fleet.At.Equal(r.At)
+		}
+		if !waits {
+			if v, err := ReadFleet(ctx, st, src, Schedule{}); err == nil {
+				return v, nil
+			}
+		} else if time.Since(triggered) >= retriggerEvery {
+			triggered = time.Now()
+			_ = t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(src.Name)).Trigger(ctx, client.ScheduleTriggerOptions{}) // the schedule goes on by itself
+		}
+	}
+	return FleetView{}, ctx.Err()
+}
+
+// EqualChanges are the changed fields that some clusters have in common.
+type EqualChanges struct {
+	Clusters []string `json:"clusters"`
+	// Creates says that they do not exist yet.
+	Creates bool               `json:"creates,omitempty"`
+	Changes []plan.FieldChange `json:"changes,omitempty"`
+}
+
+// ChangesOf compares the specs that a source has for clusters with their records. It asks no node, so it is quick and works while they are down.
+// Errors: Conflict if the source has other specs by now.
+func ChangesOf(ctx context.Context, st *store.Store, src cluster.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
+	groups := map[string]int{}
+	for _, c := range clusters {
+		spec, err := st.Sources().Spec(ctx, src, c.Name)
+		if err != nil {
+			return nil, err
+		}
+		if spec.Digest() != c.Digest {
+			return nil, fault.New(fault.Conflict, "read the spec of "+c.Name, "the source is reading a newer commit; nothing was done; run the command again")
+		}
+		rec, _, err := st.Record(ctx, c.Name)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+		one := EqualChanges{Creates: !IsLive(rec)}
+		if !one.Creates {
+			one.Changes = plan.WithWithdrawnTalos(plan.ChangedFields(rec.Spec, spec.Spec, nil), rec)
+		}
+		text, err := json.Marshal(one)
+		if err != nil {
+			return nil, err
+		}
+		i, known := groups[string(text)]
+		if !known {
+			i, groups[string(text)], out = len(out), len(out), append(out, one)
+		}
+		out[i].Clusters = append(out[i].Clusters, c.Name)
+	}
+	return out, nil
+}

@@ -1,0 +1,180 @@
+package ops
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// largeFleet has 200 clusters. The first wave is done, the second is under way, and the third waits.
+func largeFleet() SourceView {
+	soak := func(d time.Duration) *cluster.Duration { return new(cluster.Duration(d)) }
+	v := SourceView{Source: cluster.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
+	v.Status.Commit = cluster.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
+	v.Status.Fleet = cluster.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: cluster.Waves{Waves: []cluster.Wave{
+		{Name: "test", Labels: map[string]string{"env": "test"}, Soak: soak(time.Hour), MaxParallel: "1"},
+		{Name: "staging", Labels: map[string]string{"env": "staging"}, Soak: soak(24 * time.Hour), MaxParallel: "2"},
+		{Name: "prod", Soak: soak(30 * time.Minute), MaxParallel: "10%", Approve: true},
+	}}}
+	add := func(wave string, n int, state cluster.FollowState, message string, turn cluster.Turn) {
+		turn.Since = v.Status.Fleet.Since
+		for range n {
+			name := fmt.Sprintf("%s-%03d", wave, len(v.Status.Clusters))
+			v.Status.Clusters = append(v.Status.Clusters, cluster.FollowedCluster{
+				Name: name, File: name + ".yaml", Labels: map[string]string{"env": wave}, Wave: wave, Digest: "of " + name,
+				State: state, Message: message, Turn: turn,
+			})
+		}
+	}
+	holds, fails := cluster.TurnCheck{At: t0, Result: cluster.CheckHolds}, cluster.TurnCheck{At: t0, Result: cluster.CheckFails, Detail: "gate errors: 0.2"}
+	add("test", 2, cluster.FollowApplied, "1 node was upgraded", cluster.Turn{Soaked: *soak(time.Hour), Check: holds})
+	add("staging", 2, cluster.FollowApplied, "", cluster.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
+	add("staging", 1, cluster.FollowApplied, "", cluster.Turn{Check: fails})
+	add("staging", 1, cluster.FollowApplying, "", cluster.Turn{Busy: true})
+	add("staging", 1, cluster.FollowHeld, "gate errors: 0.2", cluster.Turn{Reason: cluster.HoldGates, Check: fails})
+	add("staging", 1, cluster.FollowHeld, "its window is closed", cluster.Turn{Reason: cluster.HoldWindow})
+	add("staging", 1, cluster.FollowHeld, "it is skipped", cluster.Turn{Reason: cluster.HoldSkipped, Skipped: true})
+	add("staging", 4, cluster.FollowHeld, "its wave has no room", cluster.Turn{Reason: cluster.HoldRoom})
+	for i := range 7 {
+		add("staging", 1, cluster.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), cluster.Turn{})
+	}
+	add("prod", 180, cluster.FollowHeld, "an earlier wave has not soaked", cluster.Turn{Reason: cluster.HoldOrder})
+	return v
+}
+
+func halted(v SourceView, by string, clusters ...string) SourceView {
+	v.Status.Fleet.Halt = cluster.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
+	return v
+}
+
+func TestAFleetAsJSON(t *testing.T) {
+	utc(t)
+	v := halted(largeFleet(), "", "staging-004")
+	v.Status.Clusters = v.Status.Clusters[4:7:7]
+	body, err := json.MarshalIndent(v.Fleet(t0), "", "  ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "fleet-json.golden", string(body)+"\n")
+}
+
+func TestStatusTellsOfWaves(t *testing.T) {
+	for _, tc := range []struct {
+		v             SourceView
+		name          string
+		problem, note string
+	}{
+		{largeFleet(), "test-000", "", ""},
+		{largeFleet(), "staging-002", "", "it soaks in wave staging, 22h30m left; see: ichor fleet show fleet"},
+		{largeFleet(), "staging-004", "it does not soak in wave staging: gate errors: 0.2; see: ichor fleet show fleet", ""},
+		{largeFleet(), "staging-006", "its change is held: gate errors: 0.2", ""},
+		{largeFleet(), "staging-008", "", "its change is held: it is skipped"},
+		{largeFleet(), "prod-100", "", "its change is held: an earlier wave has not soaked; see: ichor fleet show fleet"},
+		{halted(largeFleet(), "", "staging-004"), "staging-004", "continue with: ichor fleet resume fleet", ""},
+	} {
+		s := ClusterStatus{Cluster: cluster.Ref{Name: tc.name}, Owner: &Owner{Turn: turnOf(tc.v.Source, tc.v.Status, tc.name, t0)}}
+		var out strings.Builder
+		summarize(&out, &s)
+		problems := s.problems(t0)
+		if (len(problems) > 0) != (tc.problem != "") || !strings.Contains(fmt.Sprint(problems), tc.problem) ||
+			strings.Contains(out.String(), "Note:") != (tc.note != "") || !strings.Contains(out.String(), tc.note) {
+			t.Errorf("%s: want the problem %q and the note %q:\n%s", tc.name, tc.problem, tc.note, out.String())
+		}
+	}
+	pause := Holds{Pause: &cluster.Pause{Since: t0, By: cluster.GitSourceID("fleet")}}
+	wantText(t, fmt.Sprint(pause.PauseProblem("shop")), string(remedy.FleetResume("fleet")), string(remedy.EndPause("shop")))
+}
+
+func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
+	v, failed, paused, idle := largeFleet().Fleet(t0), largeFleet(), largeFleet(), largeFleet()
+	failed.Status.Clusters[0].State, paused.Schedule.Paused = cluster.FollowFailed, true
+	idle.Status.Clusters = []cluster.FollowedCluster{{Name: "shop", State: cluster.FollowApplied}}
+	refusal := func(_ fleetOrder, err error) error { return err }
+	for want, tc := range map[string]struct {
+		err  error
+		code int
+	}{
+		"it is not halted; ichor fleet show fleet says": {refusal(v.resumeOrder()), ExitConflict},
+		"to retry test-000: ichor source resume fleet":  {refusal(failed.Fleet(t0).resumeOrder()), ExitConflict},
+		"no such wave; did you mean prod?":              {refusal(v.approveOrder("prd", "")), ExitNotFound},
+		"no such wave; it has test, staging, prod":      {refusal(v.approveOrder("everything", "")), ExitNotFound},
+		"has not read a valid file of waves":            {refusal(SourceView{}.Fleet(t0).approveOrder("prod", "")), ExitNotFound},
+		"none of its clusters waits for an approval":    {refusal(v.approveOrder("staging", "")), ExitConflict},
+		"have changed since they were shown":            {refusal(v.approveOrder("prod", "000000000000")), ExitConflict},
+		`no cluster "tset-000"; did you mean test-000?`: {refusal(v.skipOrder([]string{"prod-100", "tset-000"})), ExitNotFound},
+		"and 190 more": {refusal(v.releaseOrder([]string{""})), ExitNotFound},
+		"shop is applied, and not in a fleet rollout":        {refusal(idle.Fleet(t0).skipOrder([]string{"shop"})), ExitConflict},
+		"staging-013 is invalid, not held; nothing was done": {refusal(v.releaseOrder([]string{"prod-100", "staging-013"})), ExitConflict},
+		"source fleet holds none":                            {refusal(idle.Fleet(t0).releaseOrder(nil)), ExitConflict},
+		"first resume it with: ichor source resume fleet":    {paused.Fleet(t0).refuseWhilePaused(fleetOrder{}), ExitConflict},
+	} {
+		if ExitCode(tc.err) != tc.code || !strings.Contains(fmt.Sprint(tc.err), want) {
+			t.Errorf("want exit code %d and %q, got %d: %v", tc.code, want, ExitCode(tc.err), tc.err)
+		}
+	}
+	v.Requests = []cluster.FleetRequest{{Action: cluster.FleetPause}}
+	if _, err := v.resumeOrder(); err != nil || paused.Fleet(t0).refuseWhilePaused(haltOrder("fleet", "", "")) != nil {
+		t.Errorf("a halt must be able to wait for a worker, and to be taken back then: %v", err)
+	}
+}
+
+// An order names the specs that were shown, and says so if a commit was quicker.
+func TestOrdersAreForTheSpecsShown(t *testing.T) {
+	before, later := largeFleet().Fleet(t0), largeFleet()
+	later.Status.Clusters[100].Digest = "another"
+	approve, err := before.approveOrder("prod", Short(before.Waves[2].Digest))
+	if err != nil || approve.request.Digest != before.Waves[2].Digest || len(approve.changes) != 180 {
+		t.Fatalf("%+v, %v", approve.request, err)
+	}
+	release, err := before.releaseOrder(nil)
+	if _, skipped := release.request.Clusters["staging-008"]; err != nil || skipped || len(release.request.Clusters) != 186 || release.answer != "fleet" {
+		t.Fatalf("%d clusters, confirmed by %q, %v", len(release.request.Clusters), release.answer, err)
+	}
+	skip, err := before.skipOrder([]string{"prod-100", "prod-100"})
+	if diff := cmp.Diff(map[string]string{"prod-100": "of prod-100"}, skip.request.Clusters); err != nil || diff != "" {
+		t.Fatalf("%v (-want +got):\n%s", err, diff)
+	}
+	for _, order := range []fleetOrder{approve, release, skip, haltOrder("fleet", "ann", "")} {
+		if text, err := order.effect(later.Fleet(t0)); !fault.Is(err, fault.Conflict) {
+			t.Errorf("%s had no effect, and says %q, %v", order.op, text, err)
+		}
+	}
+}
+
+func TestWavesNeedWorkersThatKnowThem(t *testing.T) {
+	older := slices.DeleteFunc(slices.Clone(api.LaterTypes), func(s string) bool { return s == api.FeatureWaves })
+	for _, tc := range []struct {
+		types []string
+		waves string
+		want  fault.Kind
+	}{{api.LaterTypes, "waves.yaml", ""}, {older, "waves.yaml", fault.Unavailable}, {older, "", ""}} {
+		synctest.Test(t, func(t *testing.T) {
+			worker := lateWorker{identity: installation.Identity("ichor-worker", "s3://clusters"), types: tc.types}
+			if err := New(Opened{}).TaskQueue().ServesWaves(t.Context(), worker, cluster.GitSource{Waves: tc.waves}); fault.KindOf(err) != tc.want {
+				t.Errorf("%+v: %v", tc, err)
+			}
+		})
+	}
+}
+
+func TestRoughly(t *testing.T) {
+	for d, want := range map[time.Duration]string{
+		time.Millisecond: "1s", 50 * time.Second: "50s", 61 * time.Second: "2m", 10 * time.Minute: "10m", 24 * time.Hour: "24h", 70 * time.Minute: "1h10m",
+	} {
+		if got := Roughly(cluster.Duration(d)); got != want {
+			t.Errorf("%s is %s, want %s", d, got, want)
+		}
+	}
+}

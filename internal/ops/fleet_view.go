@@ -1,0 +1,310 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// SoakLeftText says how long a cluster still soaks.
+func SoakLeftText(left cluster.Duration) string {
+	if left <= 0 {
+		return "until its gates have passed a check"
+	}
+	return Roughly(left) + " left"
+}
+
+// Roughly is a time span that is rounded up to minutes, or to seconds if it is shorter than one.
+func Roughly(span cluster.Duration) string {
+	d := time.Duration(span)
+	if d < time.Minute {
+		return (d + time.Second - 1).Truncate(time.Second).String()
+	}
+	text := strings.TrimSuffix((d + time.Minute - 1).Truncate(time.Minute).String(), "0s")
+	return strings.Replace(text, "h0m", "h", 1)
+}
+
+// WavesNeed returns what the waves of a source need from an operator.
+func (v SourceView) WavesNeed(now time.Time) []Problem {
+	if v.Source.Waves == "" {
+		return nil
+	}
+	return append(fleetProblems(v.Source, v.Status.Fleet), v.Fleet(now).waveProblems()...)
+}
+
+// FleetView is the fleet rollout of a source with waves, at one moment.
+type FleetView struct {
+	Source string            `json:"source"`
+	File   string            `json:"file"`
+	Commit cluster.GitCommit `json:"commit,omitzero"`
+	// Since is when the fleet rollout began; zero while there is none.
+	Since    time.Time    `json:"since,omitzero"`
+	Canary   string       `json:"canary,omitempty"`
+	Halt     cluster.Halt `json:"halt,omitzero"`
+	Problems []Problem    `json:"troubles,omitempty"`
+	// Requests are those that no worker has read yet, the oldest first.
+	Requests []cluster.FleetRequest `json:"requests,omitempty"`
+	// Waves are without their clusters.
+	Waves []plan.WaveSummary `json:"waves"`
+	// Clusters are those of the fleet rollout by wave and name, and then others that are held.
+	Clusters []FleetCluster `json:"clusters"`
+	Warned
+
+	source cluster.GitSource
+	status cluster.SourceStatus
+	// paused says that the source does not sync, and so reads no request.
+	paused bool
+}
+
+// FleetCluster is a cluster that waves concern now.
+type FleetCluster struct {
+	Name   string              `json:"name"`
+	Wave   string              `json:"wave,omitempty"`
+	Stage  plan.FleetStage     `json:"stage"`
+	State  cluster.FollowState `json:"state"`
+	Reason cluster.HoldReason  `json:"reason,omitempty"`
+	Detail string              `json:"detail,omitempty"`
+	// Since is when it joined the fleet rollout.
+	Since    time.Time        `json:"since,omitzero"`
+	SoakLeft cluster.Duration `json:"soakLeft,omitempty"`
+	Released bool             `json:"released,omitempty"`
+	Commit   string           `json:"commit,omitempty"`
+	Digest   string           `json:"digest,omitempty"`
+
+	// Check is the result of its last check, if that matters now.
+	Check cluster.CheckResult `json:"check,omitempty"`
+}
+
+// ReadFleet reads the fleet of a source. Errors: Conflict for a source without waves.
+func ReadFleet(ctx context.Context, st *store.Store, src cluster.GitSource, s Schedule) (FleetView, error) {
+	if src.Waves == "" {
+		return FleetView{}, fault.New(fault.Conflict, "find the waves of source "+src.Name,
+			"it has no waves, so a commit changes all its clusters at once; commit a file of waves, and name it with: %s",
+			remedy.SetWaves(src.Name, remedy.File))
+	}
+	// A worker deletes a request after it has stored the effect, so in this order none is missed.
+	requests, err := st.Sources().Requests(ctx, src)
+	if err != nil {
+		return FleetView{}, err
+	}
+	status, err := st.Sources().Status(ctx, src)
+	v := SourceView{Source: src, Status: status, Schedule: s}.Fleet(time.Now())
+	for _, key := range slices.Sorted(maps.Keys(requests)) {
+		if r := requests[key].Fleet; r.Action != "" {
+			v.Requests = append(v.Requests, r)
+		}
+	}
+	slices.SortStableFunc(v.Requests, func(a, b cluster.FleetRequest) int { return a.At.Compare(b.At) })
+	return v, err
+}
+
+// Fleet returns the fleet of a source with waves.
+func (v SourceView) Fleet(now time.Time) FleetView {
+	f := v.Status.Fleet
+	out := FleetView{
+		Source: v.Source.Name, File: v.Source.Waves, Commit: v.Status.Commit, Since: f.Since, Canary: f.Canary, Halt: f.Halt,
+		Waves: []plan.WaveSummary{}, Clusters: []FleetCluster{}, source: v.Source, status: v.Status, paused: v.Schedule.Paused,
+	}
+	others := map[string]cluster.FollowedCluster{}
+	for _, c := range v.Status.Clusters {
+		others[c.Name] = c
+	}
+	for _, w := range plan.SummariseWaves(v.Status, now) {
+		for _, member := range w.Clusters {
+			out.Clusters = append(out.Clusters, fleetClusterOf(others[member.Name], w.Name, member))
+			delete(others, member.Name)
+		}
+		w.Clusters = nil
+		out.Waves = append(out.Waves, w)
+	}
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		if c := others[name]; c.State == cluster.FollowHeld {
+			out.Clusters = append(out.Clusters, fleetClusterOf(c, "", plan.WaveCluster{Stage: plan.FleetHeld}))
+		}
+	}
+	if why := v.Trouble(); why != "" {
+		out.Problems = append(out.Problems, Problem{What: "source " + v.Source.Name + ": " + why})
+	}
+	out.Problems = slices.Concat(out.Problems, fleetProblems(v.Source, f), out.waveProblems())
+	return out
+}
+
+// fleetClusterOf describes a cluster. wave is empty for one that is held outside of a fleet rollout.
+func fleetClusterOf(c cluster.FollowedCluster, wave string, in plan.WaveCluster) FleetCluster {
+	t := c.Turn
+	out := FleetCluster{
+		Name: c.Name, Wave: wave, Stage: in.Stage, State: c.State, Reason: t.Reason, Detail: c.Message, Since: t.Since, SoakLeft: in.SoakLeft,
+		Released: t.Released, Commit: c.Commit, Digest: c.Digest,
+	}
+	if in.Stage != plan.FleetSkipped && (c.State != cluster.FollowHeld || t.Reason == cluster.HoldGates) {
+		out.Check = t.Check.Result
+	}
+	switch {
+	case c.State == cluster.FollowApplied:
+		out.Detail = t.Check.Detail
+	case in.Stage == plan.FleetStuck:
+		out.Detail = fmt.Sprintf("%s: %s", c.State, c.Message)
+	}
+	return out
+}
+
+// Unhealthy reports whether its gates fail or give no answer, or its run is blocked.
+func (c FleetCluster) Unhealthy() bool {
+	return c.Check == cluster.CheckFails || c.Check == cluster.CheckSilent || c.Check == cluster.CheckRefused
+}
+
+// stalls reports whether it keeps its wave from finishing until somebody acts. One that fails after its change halts the source instead.
+func (c FleetCluster) stalls() bool {
+	return c.Stage == plan.FleetStuck || c.Reason == cluster.HoldGates || c.Stage == plan.FleetSoaking && c.Check == cluster.CheckSilent
+}
+
+// LocalMinute is a time for people.
+func LocalMinute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
+
+// fleetProblems say why a source begins nothing at all.
+func fleetProblems(src cluster.GitSource, f cluster.Fleet) (out []Problem) {
+	switch {
+	case src.Waves == "":
+		return nil
+	case f.Problem != "":
+		out = append(out, Problem{What: "no change starts until the file of waves can be used: " + f.Problem})
+	case f.File != src.Waves:
+		out = append(out, Problem{What: "no worker has read the file of waves yet"})
+	}
+	if f.Halt.Active() {
+		out = append(out, haltProblem(src.Name, f))
+	}
+	return out
+}
+
+func haltProblem(source string, f cluster.Fleet) Problem {
+	h, resume, end := f.Halt, remedy.FleetResume(source), []Action{{Kind: ActionFleetResume, Source: source}}
+	what := fmt.Sprintf("source %s is halted since %s", source, LocalMinute(h.Since))
+	if h.By != "" {
+		what += " by " + h.By
+	}
+	if h.Reason != "" {
+		what += ": " + h.Reason
+	}
+	switch {
+	case h.By != "" || len(h.Clusters) == 0:
+		return Problem{
+			What: what, Do: "continue with: " + resume,
+			Actions: end,
+		}
+	case h.Mending:
+		return Problem{
+			What: what, Do: remedy.Remedy("a newer commit has changed "+f.Canary+", whose soak ends the halt; to continue without waiting: ") + resume,
+			Actions: end,
+		}
+	}
+	return Problem{
+		What: what, Do: "revert or fix the change in Git; or, if the change is not the cause, continue with: " + resume,
+		Actions: end,
+	}
+}
+
+// waveProblems say what the wave whose turn it is needs from an operator.
+func (v FleetView) waveProblems() (out []Problem) {
+	for _, w := range v.Waves {
+		if w.State == plan.WaveWaiting {
+			continue
+		}
+		if w.NeedsApproval && w.State != plan.WaveHalted {
+			out = append(out, Problem{
+				What: "wave " + w.Name + " waits for an approval", Do: "approve these specs with: " + remedy.FleetApproveDigest(v.Source, w.Name, Short(w.Digest)),
+				Actions: []Action{{Kind: ActionFleetApprove, Source: v.Source, Wave: w.Name, Seen: Seen{Digest: w.Digest}}},
+			})
+		}
+		if names := v.Names(func(c FleetCluster) bool { return c.Wave == w.Name && c.stalls() }); len(names) > 0 {
+			out = append(out, Problem{
+				What:    "wave " + w.Name + " cannot finish because of " + SomeNames(names),
+				Do:      "fix that, or leave a cluster out with: " + remedy.FleetSkip(v.Source, names[0]),
+				Actions: v.skipActions(names),
+			})
+		}
+	}
+	return out
+}
+
+// Names returns those of some of the clusters.
+func (v FleetView) Names(wanted func(FleetCluster) bool) (out []string) {
+	for _, c := range v.Clusters {
+		if wanted(c) {
+			out = append(out, c.Name)
+		}
+	}
+	return out
+}
+
+// ClusterTurn is what the waves of its source mean for one cluster.
+type ClusterTurn struct {
+	FleetCluster
+	// problems are those of the cluster itself.
+	problems []Problem
+	// Note tells of what only takes time, or concerns the whole source.
+	Note string `json:"note,omitempty"`
+}
+
+// readTurn sets the turn of an owner that has waves.
+func (o *Owner) readTurn(ctx context.Context, st *store.Store, name string) error {
+	if o == nil || o.source.Waves == "" {
+		return nil
+	}
+	status, err := st.Sources().Status(ctx, o.source)
+	o.Turn = turnOf(o.source, status, name, time.Now())
+	return err
+}
+
+// turn is empty for a cluster without an owner or a turn.
+func (o *Owner) turn() ClusterTurn {
+	if o == nil || o.Turn == nil {
+		return ClusterTurn{}
+	}
+	return *o.Turn
+}
+
+// turnOf returns the part of a cluster in the fleet rollout of its source; nil if it has none.
+func turnOf(src cluster.GitSource, status cluster.SourceStatus, name string, now time.Time) *ClusterTurn {
+	v := SourceView{Source: src, Status: status}.Fleet(now)
+	i := slices.IndexFunc(v.Clusters, func(c FleetCluster) bool { return c.Name == name })
+	if i < 0 {
+		return nil
+	}
+	t := &ClusterTurn{FleetCluster: v.Clusters[i]}
+	show := "; see: " + string(remedy.FleetShow(src.Name))
+	switch {
+	case slices.Contains(v.Halt.Clusters, name):
+		t.problems = []Problem{haltProblem(src.Name, status.Fleet)}
+	case t.Reason == cluster.HoldGates:
+		t.problems = []Problem{{What: "its change is held: " + t.Detail}}
+	case t.Unhealthy() && t.State == cluster.FollowApplied: // a run has its own problems
+		t.problems = []Problem{{What: "it does not soak in wave " + t.Wave + ": " + t.Detail, Do: "see: " + remedy.FleetShow(src.Name)}}
+	case t.Reason == cluster.HoldHalted:
+		t.Note = "its change is held: " + haltProblem(src.Name, status.Fleet).String()
+	case t.State == cluster.FollowHeld:
+		t.Note = "its change is held: " + strings.TrimSuffix(t.Detail, show) + show
+	case t.Stage == plan.FleetSoaking:
+		t.Note = "it soaks in wave " + t.Wave + ", " + SoakLeftText(t.SoakLeft) + show
+	}
+	return t
+}
+
+// skipActions leave out one cluster each.
+func (v FleetView) skipActions(names []string) (out []Action) {
+	for _, c := range v.Clusters {
+		if slices.Contains(names, c.Name) {
+			out = append(out, Action{Kind: ActionFleetSkip, Source: v.Source, Cluster: c.Name, Seen: Seen{Digests: map[string]string{c.Name: c.Digest}}})
+		}
+	}
+	return out
+}

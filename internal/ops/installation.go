@@ -1,0 +1,206 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// ReadRecord reads a cluster's record. NotFound names the store.
+func ReadRecord(ctx context.Context, st *store.Store, name string) (cluster.Record, error) {
+	if err := ValidName(name); err != nil {
+		return cluster.Record{}, err
+	}
+	rec, _, err := st.Record(ctx, name)
+	if fault.Is(err, fault.NotFound) {
+		return rec, fault.New(fault.NotFound, "find cluster "+name, "the store %s has no such cluster; %s shows its clusters",
+			st.Location(), remedy.ListClusters())
+	}
+	return rec, err
+}
+
+// Installation hands out Temporal and the store, which its owner opens and closes. A command line opens them at their first use, and
+// a server uses Opened. It must be safe for concurrent use.
+type Installation interface {
+	// Temporal returns the client, or why there is none.
+	Temporal(ctx context.Context) (client.Client, error)
+	// Payloads decodes what runs have stored. It is called only after Temporal has returned a client.
+	Payloads() converter.DataConverter
+	Store(ctx context.Context) (*store.Store, error)
+	// OpenBackups opens another store with the same key. The caller closes it.
+	OpenBackups(ctx context.Context, url string) (*store.Store, error)
+	TaskQueue() string
+	// Explain may add to an error that the store, or a cluster in it, is missing because the workers use another store.
+	Explain(ctx context.Context, err error) error
+	// TemporalCLI has the settings for advised commands of temporal, and StartWorker is the command that starts a worker.
+	TemporalCLI() remedy.Temporal
+	StartWorker(queue string) remedy.Remedy
+	// Stopped reports whether Temporal is known to be that of ichor up, and not to run.
+	Stopped() bool
+}
+
+// Opened is an Installation whose client and store are open.
+type Opened struct {
+	// Client may be nil. Converter is its data converter.
+	Client    client.Client
+	Converter converter.DataConverter
+	Records   *store.Store
+	// Options are those with which Records was opened.
+	Options store.Options
+	Queue   string
+	CLI     remedy.Temporal
+}
+
+// Temporal implements Installation.
+func (o Opened) Temporal(context.Context) (client.Client, error) {
+	if o.Client == nil {
+		return nil, fault.New(fault.Unavailable, "reach Temporal", "there is no connection")
+	}
+	return o.Client, nil
+}
+
+// Payloads implements Installation.
+func (o Opened) Payloads() converter.DataConverter {
+	if o.Converter == nil {
+		return converter.GetDefaultDataConverter()
+	}
+	return o.Converter
+}
+
+// Store implements Installation.
+func (o Opened) Store(context.Context) (*store.Store, error) { return o.Records, nil }
+
+// OpenBackups implements Installation.
+func (o Opened) OpenBackups(ctx context.Context, where string) (*store.Store, error) {
+	at := o.Options
+	if at.Key == "" {
+		at.Key = (&url.URL{Scheme: "file", Path: at.KeyFile()}).String()
+	}
+	at.URL = where
+	return store.Open(ctx, at)
+}
+
+// TaskQueue implements Installation.
+func (o Opened) TaskQueue() string { return cmp.Or(o.Queue, api.TaskQueue) }
+
+// Explain implements Installation.
+func (Opened) Explain(_ context.Context, err error) error { return err }
+
+// TemporalCLI implements Installation.
+func (o Opened) TemporalCLI() remedy.Temporal { return o.CLI }
+
+// StartWorker implements Installation.
+func (Opened) StartWorker(queue string) remedy.Remedy { return remedy.StartWorker("", queue) }
+
+// Stopped implements Installation.
+func (Opened) Stopped() bool { return false }
+
+// storeOf returns the store. If there is none, the error names that of the workers, if it is known.
+func storeOf(ctx context.Context, in Installation) (*store.Store, error) {
+	st, err := in.Store(ctx)
+	if errors.Is(err, store.ErrNoStore) {
+		err = in.Explain(ctx, err)
+	}
+	return st, err
+}
+
+// recordOf returns the store, and the record of a cluster that is not released.
+func recordOf(ctx context.Context, in Installation, name string) (*store.Store, cluster.Record, error) {
+	st, err := storeOf(ctx, in)
+	if err != nil {
+		return nil, cluster.Record{}, err
+	}
+	rec, err := ReadRecord(ctx, st, name)
+	if fault.Is(err, fault.NotFound) {
+		err = in.Explain(ctx, err)
+	}
+	return st, rec, cmp.Or(err, RefuseReleased(rec))
+}
+
+// withRecord returns Temporal and the record of a cluster, which must be the one that was seen.
+func (a direct) withRecord(ctx context.Context, name string, seen Seen) (client.Client, cluster.Record, error) {
+	_, rec, err := recordOf(ctx, a.in, name)
+	if err = cmp.Or(err, seen.checkCluster(name, rec)); err != nil {
+		return nil, rec, err
+	}
+	t, err := a.in.Temporal(ctx)
+	return t, rec, err
+}
+
+// withRun returns Temporal and the latest run of a cluster. Both the cluster and the run must be those that were seen.
+func (a direct) withRun(ctx context.Context, name string, seen Seen) (client.Client, *Lifecycle, error) {
+	t, err := a.in.Temporal(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	l, err := DescribeRun(ctx, t, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	// The record is read second: a run of a later cluster begins after the earlier one is deleted.
+	return t, l, cmp.Or(a.checkUID(ctx, name, seen), seen.checkRun(name, l))
+}
+
+// checkUID refuses a request for another cluster of the same name. It needs the store only if a uid was seen.
+func (a direct) checkUID(ctx context.Context, name string, seen Seen) error {
+	if seen.UID == "" {
+		return nil
+	}
+	st, err := storeOf(ctx, a.in)
+	if err != nil {
+		return err
+	}
+	rec, err := ReadRecord(ctx, st, name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	if rec.Phase == cluster.PhaseDeleted {
+		rec = cluster.Record{}
+	}
+	return seen.checkCluster(name, rec)
+}
+
+// meant returns the record of the cluster that a request means. It is empty if there is none, and if the store cannot be read,
+// which is a warning.
+func (a direct) meant(ctx context.Context, name string, w *Warned) cluster.Record {
+	st, err := storeOf(ctx, a.in)
+	if err == nil {
+		var rec cluster.Record
+		if rec, _, err = st.Record(ctx, name); err == nil {
+			return rec
+		}
+	}
+	if !fault.Is(err, fault.NotFound) {
+		w.fail("the request is sent without the cluster's uid: %v", err)
+	}
+	return cluster.Record{}
+}
+
+// readyRecords returns the records of the ready clusters, or of the one with a name, as far as the store can be read.
+func (a direct) readyRecords(ctx context.Context, only string) []cluster.Record {
+	st, err := a.in.Store(ctx)
+	if err != nil {
+		return nil
+	}
+	listed := []store.Summary{{Ref: cluster.Ref{Name: only}}}
+	if only == "" {
+		listed, _ = st.Records(ctx) // it is empty after an error
+	}
+	var out []cluster.Record
+	for _, l := range listed {
+		if rec, _, err := st.Record(ctx, l.Ref.Name); err == nil && rec.Phase == cluster.PhaseReady {
+			out = append(out, rec)
+		}
+	}
+	return out
+}

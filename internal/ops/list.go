@@ -1,0 +1,214 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// ListedCluster is a row of `ichor list`.
+type ListedCluster struct {
+	cluster.Ref
+	Phase   cluster.Phase `json:"phase,omitempty"`
+	Updated time.Time     `json:"updated,omitzero"`
+	// Problem is why the record cannot be read, or the first few Problems on one line.
+	Problem  string    `json:"problem,omitempty"`
+	Problems []Problem `json:"troubles,omitempty"`
+	// Health and Unknown are those of `ichor status`.
+	Health  string            `json:"health,omitempty"`
+	Unknown []string          `json:"unknown,omitempty"`
+	Labels  map[string]string `json:"labels,omitempty"`
+	// Talos and Kubernetes are the recorded versions, which nodes get during an upgrade.
+	Talos      string `json:"talos,omitempty"`
+	Kubernetes string `json:"kubernetes,omitempty"`
+	plan.Standing
+
+	// PhaseText is Phase for people. It and WaitsForPerson are those of `ichor status`.
+	PhaseText      string `json:"phaseText,omitempty"`
+	WaitsForPerson bool   `json:"waitsForPerson,omitempty"`
+
+	record cluster.Record
+}
+
+// problemsListed limits the problems in a row.
+const problemsListed = 3
+
+// ListQuery selects clusters.
+type ListQuery struct {
+	// Selector is one of labels, as in kubectl.
+	Selector string `json:"selector,omitempty"`
+	// All includes deleted clusters. Behind lists only those that are behind, or unreadable.
+	All    bool `json:"all,omitempty"`
+	Behind bool `json:"behind,omitempty"`
+	// Within leaves out all other clusters, also from warnings; nil leaves out none.
+	Within *Scope `json:"within,omitempty"`
+}
+
+// Scope has the clusters with one of its names, and those with all labels of one of its sets.
+type Scope struct {
+	Names  []string            `json:"names,omitempty"`
+	Labels []map[string]string `json:"labels,omitempty"`
+}
+
+func (s *Scope) has(name string, own map[string]string) bool {
+	return s == nil || slices.Contains(s.Names, name) ||
+		slices.ContainsFunc(s.Labels, func(set map[string]string) bool { return labels.SelectorFromValidatedSet(set).Matches(labels.Set(own)) })
+}
+
+// ClusterList has the clusters of a store.
+type ClusterList struct {
+	Store    string          `json:"store"`
+	Clusters []ListedCluster `json:"clusters"`
+	Warned
+}
+
+// List filters by what the store has, and asks Temporal only about the clusters that are left.
+func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err error) {
+	selector, err := ParseSelector(f.Selector)
+	if err != nil {
+		return out, err
+	}
+	st, err := storeOf(ctx, a.in)
+	if err != nil {
+		return out, err
+	}
+	records, err := st.Records(ctx)
+	if err != nil {
+		return out, err
+	}
+	recorded := map[string]bool{}
+	for _, r := range records {
+		recorded[r.Ref.Name] = true
+	}
+	items := rowsOf(ctx, st, slices.DeleteFunc(records, func(r store.Summary) bool {
+		return !f.Within.has(r.Ref.Name, r.Record.Labels) || r.Err == nil && !selector.Matches(labels.Set(r.Record.Labels))
+	}))
+	if f.Behind {
+		tellBehindUnknown(&out.Warned, items)
+		items = slices.DeleteFunc(items, func(i ListedCluster) bool { return len(i.Behind) == 0 && i.Problem == "" })
+	}
+	unrecorded := func(name string) bool {
+		return !recorded[name] && !f.Behind && selector.Empty() && f.Within.has(name, nil)
+	}
+	items = slices.DeleteFunc(a.withProblems(ctx, st, items, unrecorded, &out.Warned), func(i ListedCluster) bool {
+		return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !f.All || i.Phase == "")
+	})
+	out.Store, out.Clusters = st.Location(), items
+	return out, nil
+}
+
+// ParseSelector reads a selector of labels.
+func ParseSelector(text string) (labels.Selector, error) {
+	selector, err := labels.Parse(text)
+	if err != nil {
+		return nil, badRequest{fmt.Errorf("--selector: %s; write it like env=prod,team!=shop", Printable(err.Error()))}
+	}
+	return selector, nil
+}
+
+// rowsOf returns what the store says of some clusters.
+func rowsOf(ctx context.Context, st *store.Store, records []store.Summary) []ListedCluster {
+	following, now := st.Sources().Following(ctx, store.Readable(records)...), time.Now()
+	talos, unread := st.Versions().Talos(ctx)
+	items := []ListedCluster{}
+	for _, r := range records {
+		i := ListedCluster{
+			Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt, Labels: r.Record.Labels, record: r.Record,
+			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
+			Standing:       plan.StandingOf(r.Record, following[r.Ref.Name], talos, now),
+			WaitsForPerson: following[r.Ref.Name].Cluster.State == cluster.FollowApproval,
+			PhaseText:      ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
+		}
+		if r.Phase.Managed() {
+			i.Health = StateUnknown // until Temporal has answered
+		}
+		if r.Err != nil {
+			i.Problem = r.Err.Error()
+		}
+		if unread != nil && r.Phase == cluster.PhaseReady {
+			i.BehindUnknown = append(i.BehindUnknown, "the releases of Talos: "+unread.Error())
+		}
+		items = append(items, i)
+	}
+	return items
+}
+
+// withProblems adds the problems that `ichor status` finds through Temporal, and unrecorded names whose lock is held on another
+// task queue. What is not known is a warning.
+func (a reader) withProblems(ctx context.Context, st *store.Store, items []ListedCluster, unrecorded func(name string) bool, w *Warned) []ListedCluster {
+	dialed, err := a.in.Temporal(ctx)
+	if err != nil {
+		if len(items) > 0 {
+			w.fail("cannot check for problems: %v", err)
+		}
+		return items
+	}
+	t := &describedOnce{Client: dialed}
+	foreign := a.queue.ForeignRuns(ctx, t, []string{"cluster/", "image/"})
+	for _, id := range foreign {
+		if name := ClusterOfID(id); id == cluster.LifecycleID(name) && ValidName(name) == nil && unrecorded(name) {
+			items = append(items, ListedCluster{Ref: cluster.Ref{Name: name}})
+		}
+	}
+	free := make(chan struct{}, queriesAtOnce)
+	var wg sync.WaitGroup
+	for at := range items {
+		i := &items[at]
+		if i.Problem != "" || i.Phase == cluster.PhaseDeleted && !slices.Contains(foreign, cluster.LifecycleID(i.Name)) {
+			continue
+		}
+		free <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-free }()
+			s := stateOf(i.Name, i.record)
+			s.brief = true
+			s.query(ctx, a.queue, t, st, foreign)
+			s.Conclude(time.Now())
+			i.setProblems(s.Problems)
+			i.Health, i.Unknown, i.PhaseText = s.Health, s.Unknown, s.PhaseText
+			i.WaitsForPerson = i.WaitsForPerson || s.WaitsForPerson
+		})
+	}
+	wg.Wait()
+	for _, i := range items {
+		if len(i.Unknown) > 0 && i.Problem == "" {
+			w.fail("the status of %s is incomplete: %s", i.Name, Printable(i.Unknown[0]))
+		}
+	}
+	return items
+}
+
+func (i *ListedCluster) setProblems(all []Problem) {
+	var texts []string
+	for _, p := range all[:min(len(all), problemsListed)] {
+		texts = append(texts, p.String())
+	}
+	if more := len(all) - problemsListed; more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more: %s", more, remedy.Status(i.Name)))
+	}
+	i.Problems, i.Problem = all, strings.Join(texts, " | ")
+}
+
+// tellBehindUnknown warns of each thing that is not known once, with the clusters that it concerns.
+func tellBehindUnknown(w *Warned, items []ListedCluster) {
+	names := map[string][]string{}
+	for _, i := range items {
+		for _, text := range i.BehindUnknown {
+			names[text] = append(names[text], i.Name)
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(names)) {
+		w.fail("unknown for %s: %s", SomeNames(names[text]), Printable(text))
+	}
+}

@@ -1,0 +1,173 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"go.temporal.io/api/serviceerror"
+	workflowpb "go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// NodeWork is the workflow of a node that has outlived its operation, after a reset or a termination. The operation is running for as
+// long as there is one.
+type NodeWork struct {
+	Node     string    `json:"node"`
+	Workflow string    `json:"workflow"`
+	RunID    string    `json:"runID"`
+	Started  time.Time `json:"started"`
+	// Canceled says that it stops at its next safe point, and Waits that it has nothing to do until a person resumes it.
+	Canceled bool `json:"canceled,omitempty"`
+	Waits    bool `json:"waits,omitempty"`
+}
+
+// ListRunning lists the running workflows that match a query. Temporal lists a run a moment after its start; servers without such
+// lists return none.
+func ListRunning(ctx context.Context, t client.Client, query string) (out []*workflowpb.WorkflowExecutionInfo, err error) {
+	for page := []byte(nil); ; {
+		r, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query + " AND " + api.StillRuns, NextPageToken: page})
+		if _, unsupported := errors.AsType[*serviceerror.InvalidArgument](err); unsupported {
+			return out, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, r.GetExecutions()...)
+		if page = r.GetNextPageToken(); len(page) == 0 {
+			return out, nil
+		}
+	}
+}
+
+// listNodeWork returns the workflow ids of the work on a cluster's nodes.
+func listNodeWork(ctx context.Context, t client.Client, name string) (ids []string, err error) {
+	all, err := ListRunning(ctx, t, "WorkflowType = '"+api.TypeUpgradeNode+"'")
+	for _, e := range all {
+		if id := e.GetExecution().GetWorkflowId(); strings.HasPrefix(id, cluster.NodeWorkID(name, "")) {
+			ids = append(ids, id)
+		}
+	}
+	return ids, connect.CLI.Fault("look for work on nodes", err)
+}
+
+// outlivingWork returns those of some workflows of nodes that run, and do not belong to a running operation. l is the latest one.
+func outlivingWork(ctx context.Context, t client.Client, l *Lifecycle, ids []string) ([]NodeWork, error) {
+	var out []NodeWork
+	for _, id := range Distinct(ids) {
+		runs := l != nil && l.Running
+		if runs && slices.ContainsFunc(l.children, func(c *workflowpb.PendingChildExecutionInfo) bool { return c.GetWorkflowId() == id }) {
+			continue
+		}
+		d, err := t.DescribeWorkflowExecution(ctx, id, "")
+		if err != nil && !Ended(err) {
+			return out, connect.CLI.Fault("ask whether "+id+" runs", err)
+		}
+		info := d.GetWorkflowExecutionInfo()
+		if !api.Running(info.GetStatus()) || runs && info.GetParentExecution().GetRunId() == l.RunID {
+			continue
+		}
+		canceled := d.GetWorkflowExtendedInfo().GetCancelRequested()
+		out = append(out, NodeWork{
+			Node: path.Base(id), Workflow: id, RunID: info.GetExecution().GetRunId(), Started: info.GetStartTime().AsTime(), Canceled: canceled,
+			Waits: !canceled && len(d.GetPendingActivities()) == 0 && d.GetPendingWorkflowTask() == nil,
+		})
+	}
+	return out, nil
+}
+
+// queryNodeWork adds the work on nodes that has outlived its operation. A brief state has only the work that holds a lease.
+func queryNodeWork(ctx context.Context, t client.Client, s *ClusterStatus) {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	var ids []string
+	var unlisted, err error
+	if !s.brief {
+		ids, unlisted = listNodeWork(ctx, t, s.Cluster.Name)
+	}
+	for _, g := range s.Groups {
+		for _, m := range g.Members {
+			if id := cluster.NodeWorkID(s.Cluster.Name, m.Name); m.Lease != nil && m.Lease.Holder == id {
+				ids = append(ids, id)
+			}
+		}
+	}
+	s.NodeWork, err = outlivingWork(ctx, t, s.Lifecycle, slices.DeleteFunc(ids, s.misplaced.has))
+	if err := errors.Join(unlisted, err); err != nil {
+		s.Unknown = append(s.Unknown, err.Error())
+	}
+	s.unlocked = s.unlocked && len(s.NodeWork) == 0
+}
+
+// nodeWorkProblems tell of that work.
+func nodeWorkProblems(name string, all []NodeWork) (out []Problem) {
+	for _, w := range all {
+		what := "node " + w.Node + " is still being changed by an operation that has ended"
+		switch {
+		case w.Canceled:
+			out = append(out, Problem{What: what + "; that work stops at its next safe point"})
+		case w.Waits:
+			out = append(out, Problem{
+				What: what + ", and that work is blocked", Do: "let it try again: " + remedy.Resume(name) + "; or stop it: " + remedy.Cancel(name),
+				Actions: actions(ActionResume, ActionCancel),
+			})
+		default:
+			out = append(out, Problem{
+				What: what + "; it may be drained and rebooted", Do: "let it finish, or stop it at a safe point: " + remedy.Cancel(name),
+				Actions: actions(ActionCancel),
+			})
+		}
+	}
+	return out
+}
+
+// cancelNodeWork cancels the work on nodes that has outlived its operation, and returns it.
+func cancelNodeWork(ctx context.Context, t client.Client, name string, l *Lifecycle, warned *Warned) ([]NodeWork, error) {
+	ids, err := listNodeWork(ctx, t, name)
+	if err != nil {
+		return nil, err
+	}
+	all, err := outlivingWork(ctx, t, l, ids)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range all {
+		if err := t.CancelWorkflow(ctx, w.Workflow, w.RunID); err != nil && !Ended(err) {
+			return nil, connect.CLI.Fault("cancel the work on node "+w.Node, err)
+		}
+		warned.tell("Canceling the work on node %s (run %s): it is finished if the node is already rebooting, and dropped otherwise.", w.Node, w.RunID)
+	}
+	return all, nil
+}
+
+// awaitNodeWork waits for the end of canceled work, and says what has become of each node.
+func awaitNodeWork(ctx context.Context, t client.Client, all []NodeWork) (texts []string, err error) {
+	for _, w := range all {
+		var r api.NodeUpgradeResult
+		err := RunFailure(t.GetWorkflow(ctx, w.Workflow, w.RunID).Get(ctx, &r))
+		failed, isFailure := errors.AsType[*RunError](err)
+		switch {
+		case ctx.Err() != nil:
+			return nil, InterruptedError{}
+		case isFailure:
+			r.Note = failed.Message
+		case err != nil:
+			return nil, connect.CLI.Fault("wait for the work on node "+w.Node, err)
+		case r.Done:
+			r.Note = "it was finished"
+		case r.Failure != nil:
+			r.Note = r.Failure.Message + ", " + r.Note
+		}
+		texts = append(texts, "node "+w.Node+": "+r.Note)
+	}
+	return texts, nil
+}

@@ -1,0 +1,87 @@
+package ops
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+func TestWhatCountsAsTrouble(t *testing.T) {
+	healthy := ClusterStatus{
+		Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: cluster.PhaseReady, Groups: []api.GroupStatus{workerGroup("demo", "worker", 2)},
+		Lifecycle: &Lifecycle{Type: api.TypeProvisionCluster, Status: "completed"},
+		Failure:   "an earlier creation failed", // the run after it did not
+	}
+	if got := healthy.problems(t0); len(got) > 0 {
+		t.Errorf("troubles of a healthy cluster: %+v", got)
+	}
+	// A failed creation removes its resources or keeps them, as the spec says.
+	failing := ClusterStatus{
+		Cluster: cluster.Ref{Name: "demo", UID: "u"}, Lifecycle: &Lifecycle{Type: api.TypeProvisionCluster, Running: true},
+		Progress: &api.Progress{Failure: &api.Failure{Kind: fault.Quota, Message: "the account is full"}},
+	}
+	if diff := cmp.Diff([]Problem{{What: "ProvisionCluster has failed and is ending: the account is full (Quota)"}}, failing.problems(t0)); diff != "" {
+		t.Errorf("a creation that fails (-want +got):\n%s", diff)
+	}
+	// Groups end during a deletion. Otherwise each of them has to run.
+	lost := ClusterStatus{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: cluster.PhaseReady, lost: []string{"cp", "worker"}}
+	if got := lost.problems(t0); len(got) != 1 || !strings.HasSuffix(got[0].What, ": cp, worker") ||
+		!strings.Contains(string(got[0].Do), "ichor apply -f FILE") {
+		t.Errorf("groups without a workflow: %+v", got)
+	}
+	lost.Lifecycle = &Lifecycle{Type: api.TypeDeleteCluster, Running: true}
+	if got := lost.problems(t0); len(got) > 0 {
+		t.Errorf("groups that end: %+v", got)
+	}
+	soldOut := ClusterStatus{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Upgrade: &api.UpgradeStatus{Blocked: "flex-8-2 is sold out", Work: api.WorkReplace}}
+	if got := soldOut.problems(t0); len(got) != 1 ||
+		!strings.Contains(string(got[0].Do), "keep the previous machines: ichor cancel demo, then ichor apply -f FILE") {
+		t.Errorf("a flavor that is sold out: %+v", got)
+	}
+	gone := workerGroup("demo", "cp", 1)
+	gone.Role, gone.Failure = cluster.RoleControlPlane, &api.Failure{Kind: fault.NotFound, Message: "demo-cp-aaaa0: the machine was deleted in the cloud"}
+	gone.Members[0].Phase, gone.Members[0].Note = api.MemberFailed, "the machine was deleted in the cloud"
+	want := []Problem{{
+		What: "demo-cp-aaaa0: the machine was deleted in the cloud", Do: "replace it: ichor replace demo demo-cp-aaaa0",
+		Actions: []Action{{Kind: ActionReplace, Group: "cp", Node: "demo-cp-aaaa0"}},
+	}}
+	if diff := cmp.Diff(want, GroupProblems(gone, t0)); diff != "" {
+		t.Errorf("a control plane that was deleted in the cloud (-want +got):\n%s", diff)
+	}
+	kept := workerGroup("demo", "cp", 1)
+	kept.Members[0].Kept, kept.Members[0].Note, kept.Members[0].NotReady = true, "the machine was stopped", t0
+	if got := GroupProblems(kept, t0); len(got) > 0 {
+		t.Errorf("a machine that is kept until a restored cluster is ready: %+v", got)
+	}
+}
+
+func TestAdviceForAGroupThatDoesNotGrow(t *testing.T) {
+	beyond, full := &api.Failure{Kind: fault.Quota, Reason: fault.BeyondMax}, &api.Failure{Kind: fault.Quota}
+	for name, tc := range map[string]struct {
+		why    *api.Failure
+		change func(*api.GroupStatus)
+		want   string
+	}{
+		"beyond max":             {beyond, func(*api.GroupStatus) {}, "raise its max"},
+		"the back-off has ended": {full, func(*api.GroupStatus) {}, "ask the cloud for a higher quota"},
+		"no longer wanted":       {full, func(s *api.GroupStatus) { s.Target = 1 }, "show its machines"},
+		"being deleted":          {full, func(s *api.GroupStatus) { s.Ending = true }, "show its machines"},
+		"no worker reads nodes":  {beyond, func(s *api.GroupStatus) { s.Read, s.ReadLife = t0, time.Second }, "check the workers"},
+		"the store is away": {full, func(s *api.GroupStatus) {
+			s.Backoff, s.Silent, s.Store = &api.BackoffStatus{Until: t0}, t0, "connection refused"
+		}, string(api.StoreAdvice)},
+	} {
+		s := workerGroup("demo", "worker", 1)
+		s.Target, s.Members = 2, append(s.Members, member("demo-worker-bbbbb", api.MemberFailed, tc.why))
+		tc.change(&s)
+		if got := GroupProblems(s, at(100)); len(got) != 1 || !strings.HasPrefix(string(got[0].Do), tc.want) {
+			t.Errorf("%s: %q, want the advice %q", name, got, tc.want)
+		}
+	}
+}

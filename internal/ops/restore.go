@@ -1,0 +1,103 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// NewestSnapshot is the value of --snapshot that means the last one.
+const NewestSnapshot = "latest"
+
+// restoreText says what a restore does and loses.
+func restoreText(name string, rec cluster.Record, from chosen) string {
+	text := fmt.Sprintf("This replaces all control planes of cluster %q", name)
+	switch {
+	case !rec.Spec.UsesKine():
+		text += fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
+	case from.Key == "":
+		text += ". " + objectsStay
+	default:
+		text += fmt.Sprintf(", and the objects in its database by those of %s. %s The present objects are backed up first; "+
+			"if that fails, the restore waits for your decision. The Kubernetes API is down until the new control planes run.", from, from.lost(time.Now()))
+	}
+	if rec.Spec.Cloud.HasPool() {
+		text += " The old control planes are reset first, which wipes their etcd data and the volumes on their system disks."
+	}
+	return text
+}
+
+const objectsStay = "The objects in its database stay as they are."
+
+// RestoreRequest replaces all control planes of a cluster.
+type RestoreRequest struct {
+	ClusterRequest
+	// Snapshot is a key or "latest". Without one it is the newest, and with kine none.
+	Snapshot          string `json:"snapshot,omitempty"`
+	UnreachableIsLost bool   `json:"unreachableIsLost,omitempty"`
+	// Pool is a stored pool that replaces the recorded one.
+	Pool cluster.Source `json:"pool,omitzero"`
+}
+
+func (a lifecycler) DescribeRestore(ctx context.Context, r RestoreRequest) (Preview, error) {
+	find := &backupFinder{in: a.in}
+	defer find.close()
+	found, err := find.snapshot(ctx, r.Cluster, r.Snapshot)
+	if err != nil {
+		return Preview{}, err
+	}
+	_, rec, err := recordOf(ctx, a.in, r.Cluster)
+	return Preview{Text: restoreText(r.Cluster, rec, found), Key: found.Key, Seen: Seen{UID: rec.Ref.UID}}, err
+}
+
+func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, error) {
+	if err := a.checkUID(ctx, r.Cluster, r.Seen); err != nil {
+		return Started{}, err
+	}
+	find := &backupFinder{in: a.in}
+	defer find.close()
+	found, err := find.snapshot(ctx, r.Cluster, r.Snapshot)
+	if err != nil {
+		return Started{}, err
+	}
+	return a.restore(ctx, r.ClusterRequest, api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, Pool: r.Pool}, found)
+}
+
+// restore starts RestoreCluster with a snapshot, or with none.
+func (a lifecycler) restore(ctx context.Context, r ClusterRequest, in api.RestoreInput, from chosen) (Started, error) {
+	in.Cluster, in.Snapshot.Key, in.Snapshot.SHA256, in.Snapshot.Bytes = r.Cluster, from.Key, from.SHA256, from.Bytes
+	return a.repair(ctx, NodeRequest{ClusterRequest: r}, api.TypeRestoreCluster, "restore from "+from.source(), in)
+}
+
+// snapshot finds a stored snapshot of a cluster. Without a key that is the newest one, and with kine none.
+func (a *backupFinder) snapshot(ctx context.Context, name, key string) (chosen, error) {
+	st, rec, err := recordOf(ctx, a.in, name)
+	if err != nil {
+		return chosen{}, err
+	}
+	folder := store.InstancePrefix(rec.Ref) + snapshotFolder
+	if key == NewestSnapshot && rec.Restoring.Key != "" { // the unfinished restore has made a newer backup, of what it replaces
+		key = rec.Restoring.Key
+	}
+	switch {
+	case key == "" && rec.Spec.UsesKine():
+		return chosen{}, nil
+	case key == "", key == NewestSnapshot:
+		return a.newest(ctx, st, rec)
+	case strings.HasPrefix(key, store.BackupPrefix(rec.Ref)):
+		return a.backup(ctx, st, rec, key)
+	case !strings.HasPrefix(key, folder):
+		return chosen{}, badRequest{fmt.Errorf("--snapshot: %q is not the key of a backup of this cluster; %s lists them", key, remedy.ListBackups(name))}
+	}
+	found, at, err := st.Streams().GetWithTime(ctx, key)
+	return chosen{Stream: found, at: at}, err
+}
+
+// snapshotFolder has the snapshots that upgrades store, in the folder of a cluster.
+const snapshotFolder = "etcd/"

@@ -1,0 +1,102 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/temporal"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// The times between two reads of a repository.
+const (
+	FollowEvery = time.Minute
+	LeastEvery  = time.Second
+)
+
+// request stores a request for the next run of a source, and starts that now.
+func (a sources) request(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource, r cluster.SourceRequest) error {
+	if err := st.Sources().AddRequest(ctx, src, r); err != nil {
+		return err
+	}
+	return a.queue.EnsureSchedule(ctx, t, src.Name, 0)
+}
+
+// readTimeout limits one run for a source. It only takes so long if no worker runs.
+const readTimeout = 24 * time.Hour
+
+// EnsureSchedule makes sure that a source has a schedule, and starts a run now. The time between two runs
+// of an existing schedule changes only if every is not zero. A paused schedule stays paused.
+func (q *TaskQueue) EnsureSchedule(ctx context.Context, t client.Client, name string, every time.Duration) error {
+	id, op := cluster.GitSourceID(name), "schedule source "+name
+	times := client.ScheduleSpec{Intervals: []client.ScheduleIntervalSpec{{Every: cmp.Or(every, FollowEvery)}}}
+	action := &client.ScheduleWorkflowAction{
+		ID: id, Workflow: api.TypeFollowSource, TaskQueue: q.Name(), WorkflowRunTimeout: readTimeout,
+		Args: []any{api.FollowSourceInput{Source: name}},
+	}
+	schedules := t.ScheduleClient()
+	_, err := schedules.Create(ctx, client.ScheduleOptions{
+		ID: id, Note: "syncs the Git source " + name, Spec: times, Action: action, TriggerImmediately: true,
+	})
+	if !errors.Is(err, temporal.ErrScheduleAlreadyRunning) {
+		return connect.CLI.Fault(op, err)
+	}
+	handle := schedules.GetHandle(ctx, id)
+	err = handle.Update(ctx, client.ScheduleUpdateOptions{DoUpdate: func(in client.ScheduleUpdateInput) (*client.ScheduleUpdate, error) {
+		next := in.Description.Schedule
+		next.Action = action
+		if every != 0 {
+			next.Spec = &times
+		}
+		return &client.ScheduleUpdate{Schedule: &next}, nil
+	}})
+	if err != nil {
+		return connect.CLI.Fault(op, err)
+	}
+	d, err := handle.Describe(ctx)
+	if err != nil || d.Schedule.State != nil && d.Schedule.State.Paused {
+		return connect.CLI.Fault(op, err)
+	}
+	return connect.CLI.Fault(op, handle.Trigger(ctx, client.ScheduleTriggerOptions{}))
+}
+
+// Schedule is the state of a source's schedule in Temporal.
+type Schedule struct {
+	Paused bool `json:"paused,omitempty"`
+	// Checked is when the last run began.
+	Checked time.Time `json:"checked,omitzero"`
+	// Unknown says why the schedule is not known.
+	Unknown string `json:"unknown,omitempty"`
+
+	// Every is the time between two runs.
+	Every cluster.Duration `json:"every,omitempty"`
+}
+
+// ReadSchedule reads the schedule of a source.
+func ReadSchedule(ctx context.Context, t client.Client, name string) Schedule {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	d, err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Describe(ctx)
+	if Ended(err) {
+		return Schedule{Unknown: "Temporal has no schedule for it; make one with: " + string(remedy.ScheduleSource(name))}
+	}
+	if err != nil {
+		return Schedule{Unknown: connect.CLI.Fault("read the schedule", err).Error()}
+	}
+	out := Schedule{Paused: d.Schedule.State != nil && d.Schedule.State.Paused}
+	if spec := d.Schedule.Spec; spec != nil && len(spec.Intervals) > 0 {
+		out.Every = cluster.Duration(spec.Intervals[0].Every)
+	}
+	if recent := d.Info.RecentActions; len(recent) > 0 {
+		out.Checked = recent[len(recent)-1].ActualTime
+	}
+	return out
+}

@@ -1,0 +1,182 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// NamedSource reads a source. NotFound names the sources that exist.
+func NamedSource(ctx context.Context, st *store.Store, name string) (cluster.GitSource, error) {
+	if !dnsLabel.MatchString(name) {
+		return cluster.GitSource{}, badRequest{fmt.Errorf("%q is not the name of a source", name)}
+	}
+	src, err := st.Sources().Get(ctx, name)
+	if fault.Is(err, fault.NotFound) {
+		return src, fault.New(fault.NotFound, "find source "+name, "the store %s has no such source; %s shows its sources", st.Location(), remedy.ListSources())
+	}
+	return src, err
+}
+
+// SourceView is a source with what it has found.
+type SourceView struct {
+	Source   cluster.GitSource    `json:"source"`
+	Status   cluster.SourceStatus `json:"status"`
+	Schedule Schedule             `json:"schedule"`
+	// Holds are those of the clusters that have some, by name. Only show reads them.
+	Holds map[string]Holds `json:"holds,omitempty"`
+	// Waits says why the running change of a cluster starts no node, and until when, by name. Only show asks for that.
+	Waits map[string]string `json:"waits,omitempty"`
+	// Actions are those for which the source and its clusters wait.
+	Actions []Action `json:"actions,omitempty"`
+	Warned
+}
+
+// SourcesQuery asks for all sources.
+type SourcesQuery struct{}
+
+// SourceQuery names a source.
+type SourceQuery struct {
+	Source string `json:"source"`
+}
+
+// SourceList has sources by name.
+type SourceList struct {
+	Sources []SourceView `json:"sources"`
+	Warned
+}
+
+func (a sources) ListSources(ctx context.Context, _ SourcesQuery) (SourceList, error) {
+	st, err := storeOf(ctx, a.in)
+	if err != nil {
+		return SourceList{}, err
+	}
+	names, err := st.Sources().Names(ctx)
+	if err != nil {
+		return SourceList{}, err
+	}
+	views := []SourceView{}
+	for _, name := range names {
+		v, err := viewSource(ctx, st, name)
+		if fault.Is(err, fault.NotFound) {
+			continue // removed in between
+		}
+		if err != nil {
+			return SourceList{}, err
+		}
+		views = append(views, v)
+	}
+	a.addSchedules(ctx, views)
+	for i := range views {
+		views[i].addActions(time.Now())
+	}
+	return SourceList{Sources: views}, nil
+}
+
+func (a sources) Source(ctx context.Context, r SourceQuery) (SourceView, error) {
+	st, err := storeOf(ctx, a.in)
+	if err != nil {
+		return SourceView{}, err
+	}
+	if _, err := NamedSource(ctx, st, r.Source); err != nil {
+		return SourceView{}, err
+	}
+	v, err := viewSource(ctx, st, r.Source)
+	if err != nil {
+		return v, err
+	}
+	v.readHolds(ctx, st)
+	a.addWaits(ctx, &v)
+	views := []SourceView{v}
+	a.addSchedules(ctx, views)
+	views[0].addActions(time.Now())
+	return views[0], nil
+}
+
+func (v *SourceView) addActions(now time.Time) {
+	if v.Schedule.Paused {
+		v.Actions = append(v.Actions, Action{Kind: ActionResumeSource, Source: v.Source.Name})
+	}
+	for _, p := range v.WavesNeed(now) {
+		v.Actions = append(v.Actions, p.Actions...)
+	}
+	for _, c := range v.Status.Clusters {
+		v.Actions = append(v.Actions, sourceActions(v.Source, c)...)
+	}
+}
+
+func viewSource(ctx context.Context, st *store.Store, name string) (v SourceView, err error) {
+	if v.Source, err = st.Sources().Get(ctx, name); err == nil {
+		v.Status, err = st.Sources().Status(ctx, v.Source)
+	}
+	return v, err
+}
+
+// readHolds reads the pauses and soaks of the clusters. A record that cannot be read has none; the state of its cluster says why.
+func (v *SourceView) readHolds(ctx context.Context, st *store.Store) {
+	v.Holds = map[string]Holds{}
+	for _, c := range v.Status.Clusters {
+		rec, _, _ := st.Record(ctx, c.Name)
+		if h := holdsOf(rec, time.Now()); h != (Holds{}) {
+			v.Holds[c.Name] = h
+		}
+	}
+}
+
+// addWaits asks the running changes what they wait for, as far as Temporal and a worker answer. It leaves a soak to the holds.
+func (a sources) addWaits(ctx context.Context, v *SourceView) {
+	running := slices.DeleteFunc(slices.Clone(v.Status.Clusters), func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplying })
+	if len(running) == 0 {
+		return
+	}
+	t, err := a.in.Temporal(ctx)
+	if err != nil {
+		return // the schedule has the reason
+	}
+	v.Waits = map[string]string{}
+	for _, c := range running {
+		s, err := UpgradeOf(ctx, t, c.Name, "")
+		if fault.Is(err, fault.Unavailable) {
+			return
+		}
+		soak := v.Holds[c.Name].Soak
+		if why := WaitReasons(s); len(why) > 0 && (soak == nil || !soak.Until().Equal(s.Until)) {
+			v.Waits[c.Name] = strings.Join(why, "; ")
+		}
+	}
+}
+
+// addSchedules reads the schedules, as far as Temporal answers.
+func (a sources) addSchedules(ctx context.Context, views []SourceView) {
+	if len(views) == 0 {
+		return
+	}
+	t, err := a.in.Temporal(ctx)
+	for i := range views {
+		if err != nil {
+			views[i].Schedule.Unknown = err.Error()
+			continue
+		}
+		views[i].Schedule = ReadSchedule(ctx, t, views[i].Source.Name)
+	}
+}
+
+// Trouble says why a source does not follow its branch; empty if it does.
+func (v SourceView) Trouble() string {
+	switch s := v.Status; {
+	case s.Unreachable != "":
+		return fmt.Sprintf("since %s: %s", s.Since.Local().Format(time.DateTime), s.Unreachable)
+	case s.Refused != "":
+		return s.Refused
+	case v.Schedule.Paused:
+		return "paused; resume it with: " + string(remedy.ResumeSource(v.Source.Name))
+	}
+	return v.Schedule.Unknown
+}

@@ -1,0 +1,196 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// ClusterStatus is the answer of `ichor status`: the record in the store and, if Temporal answers, the running operations.
+type ClusterStatus struct {
+	Cluster    cluster.Ref   `json:"cluster"`
+	Phase      cluster.Phase `json:"phase"`
+	Cloud      cluster.Cloud `json:"cloud"`
+	Talos      string        `json:"talos,omitempty"`
+	Contract   string        `json:"contract,omitempty"`
+	Kubernetes string        `json:"kubernetes,omitempty"`
+	Image      string        `json:"image,omitempty"`
+	Endpoint   string        `json:"endpoint,omitempty"`
+	SpecDigest string        `json:"specDigest,omitempty"`
+	Created    time.Time     `json:"created,omitzero"`
+	Updated    time.Time     `json:"updated,omitzero"`
+	Failure    string        `json:"failure,omitempty"`
+	Lifecycle  *Lifecycle    `json:"lifecycle,omitempty"`
+	Progress   *api.Progress `json:"progress,omitempty"`
+	// Health is ok, problem or unknown.
+	Health string            `json:"health,omitempty"`
+	Labels map[string]string `json:"labels,omitempty"`
+	// Owner is the source that follows the cluster.
+	Owner *Owner `json:"owner,omitempty"`
+	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
+	Ahead      cluster.Components `json:"ahead,omitzero"`
+	AheadSince time.Time          `json:"aheadSince,omitzero"`
+	Holds
+	// Doing is what the running operation and the node groups do now.
+	Doing []Work `json:"doing,omitempty"`
+	// NodeWork is the work on nodes that has outlived its operation.
+	NodeWork []NodeWork `json:"nodeWork,omitempty"`
+	// Upgrade is the status of a running upgrade, LastUpgrade the report of the last one.
+	Upgrade     *api.UpgradeStatus `json:"upgrade,omitempty"`
+	LastUpgrade string             `json:"lastUpgrade,omitempty"`
+	Groups      []api.GroupStatus  `json:"groups,omitempty"`
+	// Backup is the state of backups; nil if that is not known.
+	Backup *BackupState `json:"backup,omitempty"`
+	// ControlPlanes are addresses of the machine API, from the record.
+	ControlPlanes []cluster.NodeAddress `json:"controlPlanes,omitempty"`
+	// Survivors are the worker nodes that are protected since a restore.
+	Survivors []string `json:"survivors,omitempty"`
+	// Problems are the problems with their remedies.
+	Problems []Problem `json:"troubles,omitempty"`
+	// Refused has the refused signals of workflows other than the last run and the groups.
+	Refused []Refusals `json:"refused,omitempty"`
+	// Workers is why no operation continues; empty while a worker runs.
+	Workers string `json:"workers,omitempty"`
+	// Unknown lists what could not be read, with the reasons.
+	Unknown []string `json:"unknown,omitempty"`
+
+	// WaitsForPerson says that something goes on only after a person has approved or resumed it.
+	WaitsForPerson bool `json:"waitsForPerson,omitempty"`
+	// PhaseText is Phase for people, and Nodes are the nodes of all groups, ready only as far as that is known.
+	PhaseText string             `json:"phaseText,omitempty"`
+	Nodes     []api.MemberStatus `json:"nodes,omitempty"`
+	Warned
+
+	// cli has the settings for advised commands of temporal.
+	cli remedy.Temporal
+	// lost are the node groups of the record that Temporal does not have.
+	lost []string
+	// record is the cluster's. unlocked says that Temporal has answered, and no operation runs.
+	record   cluster.Record
+	unlocked bool
+	// listed says that the group of the control planes has the cloud's list of its machines; only set while it has no member.
+	listed bool
+	// unasked says that the groups could not be asked, for lack of Temporal or of a worker.
+	unasked bool
+	// brief says that a run which has ended is not queried: a worker would have to replay it.
+	brief bool
+	// cutOff are the problems of querySteps.
+	cutOff []Problem
+	// unmet is what the last run has left, if that was an apply.
+	unmet []Problem
+	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
+	misplaced StrandedRuns
+}
+
+func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, error) {
+	name := r.Cluster
+	st, err := storeOf(ctx, a.in)
+	if err != nil {
+		return ClusterStatus{}, err
+	}
+	rec, missing := ReadRecord(ctx, st, name)
+	if missing != nil && !fault.Is(missing, fault.NotFound) {
+		return ClusterStatus{}, missing
+	}
+	s := stateOf(name, rec)
+	s.cli = a.in.TemporalCLI()
+	s.Owner, err = ownerOf(ctx, st, rec)
+	if err = cmp.Or(err, s.Owner.readTurn(ctx, st, name)); err != nil {
+		s.Unknown = append(s.Unknown, "its source: "+err.Error())
+	}
+	s.readBackups(ctx, a.in, st, rec)
+	t, err := a.in.Temporal(ctx)
+	if err != nil {
+		if missing != nil {
+			return s, missing
+		}
+		s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
+		s.Conclude(time.Now())
+		return s, nil
+	}
+	s.query(ctx, a.queue, t, st, a.queue.ForeignRuns(ctx, t, idsOf(name)))
+	if s.Workers == "" {
+		s.addRefused(ctx, t)
+	}
+	if l := s.Lifecycle; l != nil {
+		if l.Type == api.TypeApplyCluster {
+			l.Origin = originOf(ctx, t, a.in.Payloads(), name, l.RunID)
+		}
+		if l.Type == api.TypeApplyCluster && l.Status == RunCompleted {
+			if s.unmet, err = unmetProblems(ctx, t, name, l.RunID); err != nil {
+				s.Unknown = append(s.Unknown, err.Error())
+			}
+		}
+		if l.RunsAs() == api.TypeRollingUpgrade && !l.Running && !l.ChangedNothing {
+			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)
+		}
+	}
+	s.QueryWork(ctx, t, a.in.Payloads())
+	s.queryBackups(ctx, t)
+	s.Survivors = s.survivors()
+	s.Conclude(time.Now())
+	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {
+		return s, missing
+	}
+	return s, nil
+}
+
+// stateOf returns what the record says.
+func stateOf(name string, rec cluster.Record) ClusterStatus {
+	return ClusterStatus{
+		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
+		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
+		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
+		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, Holds: holdsOf(rec, time.Now()),
+	}
+}
+
+// GroupOf queries a running group. The query is rejected by runs that have ended, and repeated after one that
+// has continued as new.
+func GroupOf(ctx context.Context, t client.Client, id string) (api.GroupStatus, error) {
+	var g api.GroupStatus
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	for {
+		r, err := t.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
+			WorkflowID: id, QueryType: api.QueryGroup, QueryRejectCondition: enumspb.QUERY_REJECT_CONDITION_NOT_OPEN,
+		})
+		switch {
+		case err != nil:
+			return g, err
+		case r.QueryRejected == nil:
+			return g, r.QueryResult.Get(&g)
+		case r.QueryRejected.GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW:
+			return g, serviceerror.NewNotFound("the group has ended")
+		case !sleep(ctx, retryAfter):
+			return g, ctx.Err()
+		}
+	}
+}
+
+// nodes returns the members of all groups or, without groups, the nodes in the progress of the last run. Once that has ended,
+// it does not know whether they are ready.
+func (s ClusterStatus) nodes(now time.Time) []api.MemberStatus {
+	var out []api.MemberStatus
+	for _, g := range s.Groups {
+		out = append(out, MemberRows(AsKnown(g, now))...)
+	}
+	if len(out) == 0 && s.Progress != nil {
+		out = displayPhases(s.Progress.Nodes)
+		for i := range out {
+			if out[i].Phase == api.MemberReady && s.unlocked {
+				out[i].Phase, out[i].Since = phaseUnknown, time.Time{}
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,45 @@
+package ops
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+// RefuseReleased returns Conflict for a released cluster.
+func RefuseReleased(rec cluster.Record) error {
+	if rec.Phase != cluster.PhaseReleased {
+		return nil
+	}
+	return fault.New(fault.Conflict, "find cluster "+rec.Ref.Name, "%s", cluster.ReleasedText(rec.Ref.Name))
+}
+
+// releaseProblems are all problems of a released cluster. Its nodes and refused operations are none.
+func (s ClusterStatus) releaseProblems() (out []Problem) {
+	for _, m := range s.misplaced {
+		out = append(out, m.Problem())
+	}
+	switch running := s.Lifecycle != nil && s.Lifecycle.Running; {
+	case s.record.Released.Finished:
+	case !running:
+		out = append(out, Problem{What: "the release has not finished", Do: "continue it with: " + remedy.FinishRelease(s.Cluster.Name)})
+	case s.Workers != "":
+		out = append(out, Problem{What: s.Workers})
+	}
+	return out
+}
+
+// survivors returns the members of the groups that are protected because they have survived a restore.
+func (s ClusterStatus) survivors() (out []string) {
+	for _, g := range s.Groups {
+		for _, m := range g.Members {
+			if s.record.ProtectsSurvivor(g.Group, m.Name) {
+				out = append(out, m.Name)
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
+}

@@ -1,0 +1,193 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/client"
+	"google.golang.org/grpc/codes"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// UpgradeOf queries the status of an upgrade. Without a run id it is the latest run under the cluster's lock.
+func UpgradeOf(ctx context.Context, c client.Client, name, runID string) (api.UpgradeStatus, error) {
+	var s api.UpgradeStatus
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	v, err := c.QueryWorkflow(ctx, cluster.LifecycleID(name), runID, api.QueryUpgrade)
+	if connect.Code(err) == codes.FailedPrecondition { // no worker has polled lately
+		return s, fault.New(fault.Unavailable, "ask the upgrade", "%v", connect.Message(err))
+	}
+	if err != nil {
+		return s, connect.CLI.Fault("ask the upgrade", err)
+	}
+	err = v.Get(&s)
+	return s, err
+}
+
+// upgradeProgress is an upgrade in the form in which runs are shown. A run of ApplyCluster may also create the cluster.
+func upgradeProgress(ctx context.Context, c client.Client, name string) (api.Progress, error) {
+	p, err := ProgressOf(ctx, c, name, "")
+	if err != nil {
+		return p, err
+	}
+	if p.Kind != api.TypeRollingUpgrade {
+		p.Nodes = displayPhases(p.Nodes)
+		return p, nil
+	}
+	s, err := UpgradeOf(ctx, c, name, "")
+	if err != nil {
+		return p, err
+	}
+	return RolloutProgress(p, s, name), nil
+}
+
+// PhaseOf converts the state of a node in a rollout to the phase of a machine.
+func PhaseOf(s plan.RolloutState) api.MemberPhase { return api.MemberPhase(s) }
+
+// PhaseBlocked is a node in progress that waits for an operator. JSON has this word, text "blocked".
+const PhaseBlocked api.MemberPhase = "parked"
+
+// RolloutProgress replaces the machines in the progress by the nodes of the rollout, and adds their
+// number to the running step. Everything that waits for an operator is shown as blocked, with the
+// command to type.
+func RolloutProgress(p api.Progress, s api.UpgradeStatus, name string) api.Progress {
+	p.Nodes = RolloutRows(s.Nodes)
+	count := ""
+	if s.Stage > 0 {
+		count = RolloutCount(s.Nodes)
+	}
+	for i := range p.Steps {
+		if step := &p.Steps[i]; step.State == api.StepDoing || step.State == api.StepPaused {
+			step.Detail = strings.Join(append(NonEmpty(step.Detail, count), WaitReasons(s)...), "; ")
+		}
+	}
+	if s.Blocked != "" {
+		p.Blocked = s.Blocked
+	}
+	if p.Blocked == "" {
+		var wants []string
+		for _, t := range awaitsOperator(s, name) {
+			wants = append(wants, t.String())
+		}
+		p.Blocked = strings.Join(wants, "; ")
+	}
+	return p
+}
+
+// awaitsOperator are the questions and the pause of an upgrade, with the command to type.
+func awaitsOperator(s api.UpgradeStatus, name string) []Problem {
+	var out []Problem
+	if s.Asks != "" {
+		out = append(out, Problem{
+			What: "waits for approval of " + s.Asks, Do: "approve it with: " + remedy.Approve(name),
+			Actions: []Action{{Kind: ActionApprove, Seen: Seen{Asks: s.Asks}}},
+		})
+	}
+	if s.Paused {
+		do, end := "resume it with: "+remedy.EndPause(name), actions(ActionResume)
+		if p := s.State.Pause; p != nil {
+			do, end = withHaltAdvice(p.By, do), pauseActions(p.By)
+		}
+		out = append(out, Problem{
+			What: fmt.Sprintf("paused%s: nodes in progress are finished, no other is started", s.State.Pause), Do: do,
+			Actions: end,
+		})
+	}
+	return out
+}
+
+// WaitReasons are the reasons why no node is started now.
+func WaitReasons(s api.UpgradeStatus) []string {
+	switch {
+	case s.Waits == "" && s.Until.IsZero():
+		return nil
+	case s.Until.IsZero():
+		return []string{s.Waits}
+	}
+	return []string{strings.TrimSpace(s.Waits + " until " + s.Until.UTC().Format("2006-01-02 15:04 UTC"))}
+}
+
+// RolloutRows are the nodes of a rollout in the form of machines.
+func RolloutRows(nodes []api.NodeRoll) []api.MemberStatus {
+	var out []api.MemberStatus
+	for _, n := range nodes {
+		row := api.MemberStatus{ID: n.Machine, Name: n.Name, Group: n.Group, Role: n.Role, Phase: PhaseOf(n.State), Note: n.Note}
+		switch {
+		case n.State == plan.RolloutRunning:
+			row.Since = n.Began
+			if n.Blocked {
+				row.Phase = PhaseBlocked
+			}
+		case n.State != plan.RolloutPending:
+			row.Since = n.Ended
+		}
+		out = append(out, row)
+	}
+	return out
+}
+
+// RolloutCount counts the nodes of a rollout by state, without zeros.
+func RolloutCount(nodes []api.NodeRoll) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	n := map[api.MemberPhase]int{}
+	for _, row := range RolloutRows(nodes) {
+		n[row.Phase]++
+	}
+	text := fmt.Sprintf("%d of %d done", n[PhaseOf(plan.RolloutDone)], len(nodes))
+	for _, more := range []struct {
+		phase api.MemberPhase
+		what  string
+	}{
+		{PhaseOf(plan.RolloutRunning), "in progress"},
+		{PhaseBlocked, "blocked"},
+		{PhaseOf(plan.RolloutFailed), "failed"},
+		{PhaseOf(plan.RolloutSkipped), "skipped"},
+	} {
+		if c := n[more.phase]; c > 0 {
+			text += fmt.Sprintf(", %d %s", c, more.what)
+		}
+	}
+	return text
+}
+
+// lastUpgrade returns the report of the last upgrade that has ended. It needs no worker. Runs that only planned
+// or had nothing to do are left out.
+func lastUpgrade(ctx context.Context, c client.Client, name, latest string) string {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	runs := []string{latest}
+	query := fmt.Sprintf("WorkflowId = '%s' AND WorkflowType IN ('%s', '%s') AND ExecutionStatus IN ('Completed', 'Failed', 'Canceled', 'Terminated')",
+		cluster.LifecycleID(name), api.TypeRollingUpgrade, api.TypeApplyCluster)
+	// If runs cannot be listed, only the latest is checked.
+	if r, err := c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query, PageSize: 20}); err == nil {
+		for _, e := range r.GetExecutions() {
+			if l := lifecycleOf(e); l.RunID != latest && l.RunsAs() == api.TypeRollingUpgrade {
+				runs = append(runs, l.RunID)
+			}
+		}
+	}
+	for _, run := range runs {
+		var r api.UpgradeResult
+		err := RunFailure(c.GetWorkflow(ctx, cluster.LifecycleID(name), run).Get(ctx, &r))
+		switch {
+		case ctx.Err() != nil, connect.Code(err) != codes.OK:
+			return ""
+		case err != nil:
+			return err.Error()
+		case r.Upgraded+len(r.Reconnected) > 0:
+			return r.Message
+		}
+	}
+	return ""
+}
