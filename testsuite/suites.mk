@@ -70,7 +70,7 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 # The packages below testsuite that can share one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
 E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons datastore kine)
-SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/released peers-talos standalone provider kine devcloud/machines
+SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/released peers-talos standalone provider kine devcloud/machines browser
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
 
@@ -100,11 +100,16 @@ without_kine := $(BIN)/released/31e08832/ichor-worker
 
 soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(without_kine) $(TOOLBIN)/newest/etcdutl)
 
+# with-dex SUITES is Dex if one of the suites signs in. These also need Chromium.
+with-dex = $(if $(filter %browser %e2e/console,$(1)),$(TOOLBIN)/dex)
+soak: $(call with-dex,$(PACKAGES))
+
 SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
 systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine))
 systems: $(if $(filter kine,$(SUITES)),$(TOOLBIN)/newest/etcdutl)
+systems: $(call with-dex,$(SUITES))
 systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
 	$(call suite,$(call below,$(SUITES)))
 
@@ -113,6 +118,7 @@ systems-aws: ## The suites that depend most on the cloud, on the simulated AWS
 	$(call suite,$(call below,$(ON_AWS)))
 
 e2e: $(if $(filter e2e/datastore,$(E2E)),$(without_kine))
+e2e: $(call with-dex,$(E2E))
 e2e: ## The end-to-end suites, or some as E2E='e2e/apply e2e/backup'; CLOUD=aws
 	$(call suite,$(call below,$(E2E)))
 

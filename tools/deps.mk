@@ -28,12 +28,13 @@ $(system_targets) image lint: modules cmd/ichor-kine .
 charts: files tools/crds
 charts image lint: modules deploy/image -test ./...
 systems image real-talos: modules tools/etcd-newest .
+systems: modules tools/dex tool
 real-talos: modules tools/etcd .
 real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
 systems test-install test-released: release $(lastword $(RELEASES))
-systems test-install: package awscli-prometheus-alertmanager-and-postgresql .ci/packages
+systems test-install: package awscli-chromium-prometheus-alertmanager-and-postgresql .ci/packages
 endef
 
 .PHONY: deps

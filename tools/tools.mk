@@ -160,6 +160,10 @@ $(TOOLBIN)/cluster-autoscaler-newwire:
 $(TOOLBIN)/helm: tools/helm/go.mod
 	$(call build-tool,helm,helm.sh/helm/v4/cmd/helm)
 
+# The OpenID Connect provider at which people sign in to the console. Only the suites with a browser build it.
+$(TOOLBIN)/dex: tools/dex/go.mod
+	$(call build-tool,dex,github.com/dexidp/dex/cmd/dex)
+
 # AWS' own cloud controller, which runs in clusters on AWS.
 $(TOOLBIN)/aws-cloud-controller-manager: tools/aws-cloud-controller-manager/go.mod
 	$(call build-tool,aws-cloud-controller-manager,k8s.io/cloud-provider-aws/cmd/aws-cloud-controller-manager)
