@@ -83,6 +83,9 @@ func TestProgramsKnowWhatTheyAreTold(t *testing.T) {
 	for _, file := range cases(t) {
 		for _, o := range of(render(t, "--values", file), "Deployment") {
 			for _, c := range typed[appsv1.Deployment](t, o).Spec.Template.Spec.Containers {
+				if programOf(c) == "ichor" {
+					continue // its help has another form, and it reads no specs; TestServerArguments has its arguments
+				}
 				k, ok := known[programOf(c)]
 				if !ok {
 					t.Fatalf("%s: no program is called %s", caseName(file), programOf(c))

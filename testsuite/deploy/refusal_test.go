@@ -14,10 +14,7 @@ import (
 // TestRefused gives the chart invalid values and requires the name of the field in the error.
 func TestRefused(t *testing.T) {
 	provider := "providers: [{name: demo, cluster: demo}]\n"
-	for name, c := range map[string]struct {
-		values string
-		want   []string
-	}{
+	refuses(t, "minimal", map[string]refusal{
 		"unknown field":               {"worker: {replica: 2}", []string{"/worker", "'replica' not allowed"}},
 		"unknown top field":           {"wroker: {}", []string{"'wroker' not allowed"}},
 		"wrong type":                  {"worker: {replicas: many}", []string{"/worker/replicas"}},
@@ -57,14 +54,31 @@ func TestRefused(t *testing.T) {
 		},
 		"API key in the clear":     {"temporal: {apiKey: {secretName: temporal}}", []string{"temporal.apiKey", "temporal.tls.enabled"}},
 		"TLS settings without TLS": {"temporal: {tls: {serverName: temporal}}", []string{"temporal.tls"}},
-	} {
+	})
+}
+
+// refusal is invalid values, and parts of the error.
+type refusal struct {
+	values string
+	want   []string
+}
+
+// over returns the arguments that put values over those of a file in the chart's folder ci.
+func over(t *testing.T, base, values string) []string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "values.yaml")
+	if err := os.WriteFile(file, []byte(values), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return []string{"--values", chart + "/ci/" + base + "-values.yaml", "--values", file}
+}
+
+func refuses(t *testing.T, base string, refusals map[string]refusal) {
+	t.Helper()
+	for name, c := range refusals {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			file := filepath.Join(t.TempDir(), "values.yaml")
-			if err := os.WriteFile(file, []byte(c.values), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			_, problems, err := helm(t, "template", release, chart, "--values", chart+"/ci/minimal-values.yaml", "--values", file)
+			_, problems, err := helm(t, append([]string{"template", release, chart}, over(t, base, c.values)...)...)
 			if err == nil {
 				t.Fatal("no error")
 			}

@@ -126,6 +126,67 @@ worker:
   priorityClassName: ""
   terminationGracePeriodSeconds: 30
 
+# The web console and its API: ichor server.
+server:
+  enabled: false
+  # The address that people open, such as https://ichor.example.com; required.
+  url: ""
+  # The OpenID Connect provider; issuer, clientID and clientSecret.secretName are required.
+  oidc:
+    issuer: ""
+    clientID: ""
+    clientSecret:
+      secretName: ""
+      key: client-secret
+    groupsClaim: groups
+    # Secret with ca.crt, when the issuer's authority is not a public one.
+    caSecretName: ""
+  # Who has which role, such as {groups: [platform], role: admin}; required.
+  grants: []
+  temporalUI: ""
+  # One of ingress.enabled, tls.secretName and behindProxy is required.
+  ingress:
+    enabled: false
+    className: ""
+    annotations: {}
+    tlsSecretName: ""
+  tls:
+    secretName: ""
+  behindProxy: false
+  service:
+    type: ClusterIP
+    # 0: 443 with tls.secretName, otherwise 80.
+    port: 0
+    annotations: {}
+    loadBalancerClass: ""
+    loadBalancerSourceRanges: []
+  # NetworkPolicy peers that may dial it; everyone when empty.
+  allowFrom: []
+  replicas: 2
+  image:
+    repository: ichor
+    digest: ""
+  env: []
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
+    limits:
+      memory: 512Mi
+  podDisruptionBudget:
+    enabled: true
+    maxUnavailable: 1
+  serviceAccount:
+    create: true
+    name: ""
+    annotations: {}
+  podAnnotations: {}
+  podLabels: {}
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+  priorityClassName: ""
+
 # What all providers have in common.
 provider:
   image:

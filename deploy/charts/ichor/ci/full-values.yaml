@@ -86,6 +86,36 @@ worker:
           - matchExpressions:
               - {key: kubernetes.io/arch, operator: In, values: [amd64, arm64]}
   priorityClassName: system-cluster-critical
+server:
+  enabled: true
+  url: https://ichor.example.com:8443/
+  oidc:
+    issuer: https://login.example.com/realms/platform
+    clientID: "123456789012345678"
+    clientSecret: {secretName: ichor-oidc, key: secret}
+    groupsClaim: roles
+    caSecretName: login-ca
+  grants:
+    - {users: [eve@example.com], role: auditor}
+  temporalUI: https://temporal.example.com
+  tls:
+    secretName: ichor-console
+  service:
+    type: LoadBalancer
+    port: 8443
+    annotations: {example.com/internal: "yes"}
+    loadBalancerClass: example.com/internal
+    loadBalancerSourceRanges: [192.0.2.0/24]
+  allowFrom:
+    - ipBlock: {cidr: 192.0.2.0/24}
+  env:
+    - {name: HTTPS_PROXY, value: "http://proxy.example.com:3128"}
+  serviceAccount:
+    annotations:
+      eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/ichor-store
+  podAnnotations: {example.com/checked: "yes"}
+  podLabels: {example.com/tier: console}
+  nodeSelector: {kubernetes.io/os: linux}
 provider:
   settings:
     request-rate: 1

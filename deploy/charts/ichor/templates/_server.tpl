@@ -1,0 +1,61 @@
+{{/* Refuses values with which the server cannot run. */}}
+{{- define "ichor.checkServer" -}}
+{{- $s := .Values.server }}
+{{- $_ := required "server.url: say which address people open, such as https://ichor.example.com" $s.url }}
+{{- $_ = required "server.oidc.issuer: give the URL of your OpenID Connect provider, such as https://dex.example.com" $s.oidc.issuer }}
+{{- $_ = required "server.oidc.clientID: register Ichor as a client at your OpenID Connect provider, and give the client's ID" $s.oidc.clientID }}
+{{- if not $s.oidc.clientSecret.secretName }}
+{{- fail (printf "server.oidc.clientSecret.secretName: name a Secret with the client's secret; to create one: kubectl -n %s create secret generic ichor-oidc --from-file=%s=FILE" .Release.Namespace $s.oidc.clientSecret.key) }}
+{{- end }}
+{{- if not $s.grants }}
+{{- fail "server.grants: without a grant nobody sees a cluster; add one, such as {groups: [platform], role: admin}" }}
+{{- end }}
+{{- if and $s.tls.secretName $s.behindProxy }}
+{{- fail "server.behindProxy: it turns the server's own TLS off; remove it or server.tls.secretName" }}
+{{- end }}
+{{- if not (or $s.tls.secretName $s.ingress.enabled $s.behindProxy) }}
+{{- fail "server: sign-ins need TLS; set server.ingress.enabled, server.tls.secretName, or server.behindProxy if your own proxy terminates TLS" }}
+{{- end }}
+{{- if hasPrefix "file:" .Values.store.url }}
+{{- fail "server.enabled: a store on a volume is open to one worker alone; set store.url to a bucket, such as s3://bucket?region=..." }}
+{{- end }}
+{{- end -}}
+
+{{- define "ichor.serverAccount" -}}
+{{- if .Values.server.serviceAccount.create -}}
+{{- .Values.server.serviceAccount.name | default (printf "%s-server" (include "ichor.fullname" .)) -}}
+{{- else -}}
+{{- .Values.server.serviceAccount.name | default "default" -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+The part of credentials that codec.keys refers to, as JSON; the rest has the clouds' tokens.
+env has entries of credentials.env, and files the keys of each Secret.
+*/}}
+{{- define "ichor.codecCredentials" -}}
+{{- $env := list }}
+{{- $files := dict }}
+{{- range $ref := uniq .Values.codec.keys }}
+{{- $found := false }}
+{{- range concat $.Values.store.env $.Values.server.env }}
+{{- $found = or $found (eq $ref (printf "env:%s" .name)) }}
+{{- end }}
+{{- range $.Values.credentials.env }}
+{{- if and (not $found) (eq $ref (printf "env:%s" .name)) }}
+{{- $found = true }}
+{{- $env = append $env . }}
+{{- end }}
+{{- end }}
+{{- range $.Values.credentials.files }}
+{{- if eq (dir $ref) (printf "file:/etc/ichor/secrets/%s" .secretName) }}
+{{- $found = true }}
+{{- $_ := set $files .secretName (append (get $files .secretName | default list) (base $ref)) }}
+{{- end }}
+{{- end }}
+{{- if not $found }}
+{{- fail (printf "codec.keys: the server cannot read %s; list the key's Secret in credentials.files, and refer to it as file:/etc/ichor/secrets/SECRET/KEY" $ref) }}
+{{- end }}
+{{- end }}
+{{- toJson (dict "env" $env "files" $files) }}
+{{- end -}}

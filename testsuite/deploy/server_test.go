@@ -1,0 +1,188 @@
+package deploy
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+)
+
+// serverObjects renders the chart, and returns the objects of the server.
+func serverObjects(t *testing.T, base, values string) []*unstructured.Unstructured {
+	t.Helper()
+	return slices.DeleteFunc(render(t, over(t, base, values)...), func(o *unstructured.Unstructured) bool {
+		return o.GetLabels()["app.kubernetes.io/component"] != "server"
+	})
+}
+
+func only[T any](t *testing.T, objects []*unstructured.Unstructured, kind string) T {
+	t.Helper()
+	found := of(objects, kind)
+	if len(found) != 1 {
+		t.Fatalf("%d objects of kind %s, want one", len(found), kind)
+	}
+	return typed[T](t, found[0])
+}
+
+func TestServerObjects(t *testing.T) {
+	t.Parallel()
+	const less = "networkPolicy: {enabled: false}\n" +
+		"server: {behindProxy: true, ingress: {enabled: false}, podDisruptionBudget: {enabled: false}, serviceAccount: {create: false}}"
+	for _, c := range []struct{ base, values, want string }{
+		{"minimal", "", ""},
+		// As after helm upgrade --reuse-values of a chart without these values.
+		{"minimal", "server: null", ""},
+		{"server", "", "ConfigMap Deployment Ingress NetworkPolicy PodDisruptionBudget Service ServiceAccount"},
+		{"server", less, "ConfigMap Deployment Service"},
+	} {
+		var kinds []string
+		for _, o := range serverObjects(t, c.base, c.values) {
+			kinds = append(kinds, o.GetKind())
+		}
+		slices.Sort(kinds)
+		if got := strings.Join(kinds, " "); got != c.want {
+			t.Errorf("%s with %q renders %q, want %q", c.base, c.values, got, c.want)
+		}
+	}
+}
+
+func TestServerArguments(t *testing.T) {
+	t.Parallel()
+	for base, want := range map[string][]string{
+		"server": {
+			"server", "--listen=:8080", "--url=https://ichor.example.com", "--issuer=https://dex.example.com", "--client-id=ichor",
+			"--client-secret=file:/etc/ichor/oidc/client-secret", "--groups-claim=groups", "--access=/etc/ichor/access/access.yaml", "--behind-proxy",
+			"--store=s3://example-clusters?region=eu-central-1", "--task-queue=ichor",
+		},
+		"full": {
+			"server", "--listen=:8080", "--url=https://ichor.example.com:8443", "--issuer=https://login.example.com/realms/platform",
+			"--client-id=123456789012345678", "--client-secret=file:/etc/ichor/oidc/client-secret", "--groups-claim=roles",
+			"--access=/etc/ichor/access/access.yaml", "--issuer-ca=/etc/ichor/issuer-ca/ca.crt", "--tls-cert=/etc/ichor/tls/tls.crt",
+			"--tls-key=/etc/ichor/tls/tls.key", "--temporal-ui=https://temporal.example.com", "--store=s3://example-clusters?region=eu-central-1",
+			"--store-key=awskms://alias/ichor?region=eu-central-1", "--task-queue=ichor-production", "--codec-keys=file:/etc/ichor/secrets/codec/key",
+		},
+	} {
+		c := only[appsv1.Deployment](t, serverObjects(t, base, ""), "Deployment").Spec.Template.Spec.Containers[0]
+		if diff := cmp.Diff(want, c.Args); diff != "" || programOf(c) != "ichor" {
+			t.Errorf("%s: the image %s has the arguments (-want +got):\n%s", base, c.Image, diff)
+		}
+		for _, arg := range c.Args {
+			_, file, ok := strings.Cut(arg, "/etc/")
+			if ok && !slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == path.Dir("/etc/"+file) && m.SubPath == "" }) {
+				t.Errorf("%s: no folder is mounted for %s", base, arg)
+			}
+		}
+		for _, probe := range []*corev1.Probe{c.StartupProbe, c.LivenessProbe, c.ReadinessProbe} {
+			if plain := slices.Contains(c.Args, "--behind-proxy"); plain != (probe.HTTPGet.Scheme == corev1.URISchemeHTTP) {
+				t.Errorf("%s: a probe uses %s", base, probe.HTTPGet.Scheme)
+			}
+		}
+	}
+}
+
+// The clouds' tokens are beside the keys of the codec, in variables and in the same Secret.
+func TestServerHasNoCloudCredentials(t *testing.T) {
+	t.Parallel()
+	pod := only[appsv1.Deployment](t, serverObjects(t, "server", `
+credentials:
+  env: [{name: CLOUDSCALE_API_TOKEN, secretName: cloudscale, key: token}, {name: OLD_KEY, secretName: old, key: key}]
+  files: [{secretName: aws}, {secretName: mixed}]
+codec: {keys: ["file:/etc/ichor/secrets/mixed/new", "file:/etc/ichor/secrets/mixed/last", "env:OLD_KEY"]}
+worker: {inClusterNodes: true, env: [{name: TOKEN, valueFrom: {secretKeyRef: {name: token, key: token}}}]}
+`), "Deployment").Spec.Template.Spec
+	var got []string
+	for _, e := range pod.Containers[0].Env {
+		if e.ValueFrom != nil {
+			got = append(got, e.ValueFrom.SecretKeyRef.Name+"/"+e.ValueFrom.SecretKeyRef.Key)
+		}
+	}
+	for _, v := range pod.Volumes {
+		if v.Secret == nil {
+			continue
+		}
+		if len(v.Secret.Items) == 0 {
+			got = append(got, v.Secret.SecretName+"/*")
+		}
+		for _, item := range v.Secret.Items {
+			got = append(got, v.Secret.SecretName+"/"+item.Key)
+		}
+	}
+	if diff := cmp.Diff([]string{"ichor-store/store-key", "old/key", "ichor-oidc/client-secret", "mixed/new", "mixed/last"}, got); diff != "" {
+		t.Errorf("secrets (-want +got):\n%s", diff)
+	}
+	if *pod.AutomountServiceAccountToken || pod.ServiceAccountName != "ichor-server" {
+		t.Errorf("the account is %s, with a token: %t", pod.ServiceAccountName, *pod.AutomountServiceAccountToken)
+	}
+}
+
+func TestGrantsChangeWithoutRestart(t *testing.T) {
+	t.Parallel()
+	const grants = `grants: [{groups: ["no", "1", "a: b"], role: viewer, labels: {team: shop}}]`
+	before, after := serverObjects(t, "server", ""), serverObjects(t, "server", "server: {"+grants+"}")
+	if diff := cmp.Diff(of(before, "Deployment"), of(after, "Deployment")); diff != "" {
+		t.Errorf("the Deployment changes:\n%s", diff)
+	}
+	var want, got any
+	if err := yaml.Unmarshal([]byte(grants), &want); err != nil {
+		t.Fatal(err)
+	}
+	if err := yaml.Unmarshal([]byte(only[corev1.ConfigMap](t, after, "ConfigMap").Data["access.yaml"]), &got); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the access file (-want +got):\n%s", diff)
+	}
+}
+
+func TestIngressLeadsToTheServer(t *testing.T) {
+	t.Parallel()
+	for values, port := range map[string]int32{"": 80, "server: {url: 'https://Ichor.example.com:8443/', tls: {secretName: own}}": 443} {
+		objects := serverObjects(t, "server", values)
+		ingress, service := only[networkingv1.Ingress](t, objects, "Ingress").Spec, only[corev1.Service](t, objects, "Service")
+		if rule := ingress.Rules[0]; rule.Host != "ichor.example.com" || !slices.Equal(ingress.TLS[0].Hosts, []string{rule.Host}) {
+			t.Errorf("%q: the host is %s, and TLS is for %v", values, rule.Host, ingress.TLS[0].Hosts)
+		}
+		backend, served := ingress.Rules[0].HTTP.Paths[0].Backend.Service, service.Spec.Ports[0]
+		listening := only[appsv1.Deployment](t, objects, "Deployment").Spec.Template.Spec.Containers[0].Ports[0].Name
+		allowed := only[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy").Spec.Ingress[0].Ports[0].Port.StrVal
+		if backend.Name != service.Name || backend.Port.Name != served.Name || served.Port != port ||
+			served.TargetPort.StrVal != listening || allowed != listening {
+			t.Errorf("%q: the Ingress leads to %v, the Service has %v, the policy allows %s, the pod has %s", values, backend, served, allowed, listening)
+		}
+	}
+}
+
+func TestServerRefused(t *testing.T) {
+	refuses(t, "server", map[string]refusal{
+		"no URL":           {"server: {url: ''}", []string{"server.url", "https://ichor.example.com"}},
+		"URL without TLS":  {"server: {url: http://ichor.example.com}", []string{"/server/url"}},
+		"URL with a path":  {"server: {url: https://example.com/ichor}", []string{"/server/url"}},
+		"no issuer":        {"server: {oidc: {issuer: ''}}", []string{"server.oidc.issuer"}},
+		"no client":        {"server: {oidc: {clientID: ''}}", []string{"server.oidc.clientID"}},
+		"no client secret": {"server: {oidc: {clientSecret: {secretName: ''}}}", []string{"server.oidc.clientSecret.secretName", "create secret generic"}},
+		"secret in values": {"server: {oidc: {clientSecret: hunter2}}", []string{"/server/oidc/clientSecret"}},
+		"no grant":         {"server: {grants: []}", []string{"server.grants", "role: admin"}},
+		"unknown role":     {"server: {grants: [{groups: [a], role: owner}]}", []string{"/server/grants/0/role", "'admin'"}},
+		"grant to nobody":  {"server: {grants: [{role: admin}]}", []string{"/server/grants/0", "'groups'", "'users'"}},
+		// Each of these would otherwise select all clusters.
+		"misspelled selector": {"server: {grants: [{groups: [a], role: admin, label: {a: b}}]}", []string{"/server/grants/0", "'label' not allowed"}},
+		"no labels":           {"server: {grants: [{groups: [a], role: admin, labels: {}}]}", []string{"/server/grants/0/labels"}},
+		"no clusters":         {"server: {grants: [{groups: [a], role: admin, clusters: []}]}", []string{"/server/grants/0/clusters"}},
+
+		"no TLS":            {"server: {ingress: {enabled: false}}", []string{"server.ingress.enabled", "server.tls.secretName", "server.behindProxy"}},
+		"TLS and no TLS":    {"server: {behindProxy: true, tls: {secretName: a}}", []string{"server.behindProxy", "server.tls.secretName"}},
+		"key in Kubernetes": {"codec: {keys: ['kube:a/b#c']}", []string{"codec.keys", "kube:a/b#c", "credentials.files"}},
+		"key of no Secret":  {"codec: {keys: ['env:KEY']}", []string{"codec.keys", "env:KEY"}},
+		"store on a volume": {
+			"store: {url: file:///var/lib/ichor/store, persistence: {enabled: true}}\nworker: {replicas: 1}",
+			[]string{"server.enabled", "store.url"},
+		},
+	})
+}
