@@ -455,6 +455,29 @@ linters:
             - {pkg: github.com/spf13, desc: "flags belong to starter"}
             - {pkg: golang.org/x/term, desc: "the terminal belongs to starter"}
             - {pkg: os/user, desc: "the author of a request is its Caller"}
+        server:
+          list-mode: lax
+          files: ["${config-path}/internal/server/**", "!$test"]
+          allow:
+            - github.com/ichor-project/ichor/internal/access$
+            - github.com/ichor-project/ichor/internal/audit$
+            - github.com/ichor-project/ichor/internal/build$
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/connect$
+            - github.com/ichor-project/ichor/internal/credentials$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/ops$
+            - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/remote$
+            - github.com/ichor-project/ichor/internal/secrets$
+            - github.com/ichor-project/ichor/internal/secrets/store$
+            - github.com/ichor-project/ichor/internal/server/
+            - github.com/ichor-project/ichor/internal/signin$
+            - github.com/ichor-project/ichor/workflows/api$
+          deny:
+            - {pkg: github.com/ichor-project/ichor, desc: "the server decides who may call operations, and has no logic of its own"}
+            - {pkg: github.com/spf13, desc: "flags belong to starter"}
         starter:
           list-mode: lax
           files: ["${config-path}/starter/**", "!$test"]

@@ -22,7 +22,7 @@ var commandGroups = []commandGroup{
 	{"Change clusters", []string{"scale", "upgrade", "rotate", "source", "fleet", "import", "export"}},
 	{"Control a running operation", []string{"pause", "resume", "approve", "skip-node", "cancel"}},
 	{"Back up and repair", []string{"backup", "backups", "replace", "rollback", "restore", "recover", "unprotect"}},
-	{"Manage the installation", []string{"doctor", "notify", "store", "codec-server", "version"}},
+	{"Manage the installation", []string{"doctor", "notify", "store", "server", "codec-server", "version"}},
 }
 
 // commands returns the visible commands of the group.

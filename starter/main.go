@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
@@ -40,6 +41,8 @@ type Systems struct {
 	Hardware func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
 	// Import reads a cluster that Ichor does not manage yet.
 	Import importer.Client
+	// Serve takes the place of the listener of ichor server, until ctx ends.
+	Serve func(ctx context.Context, h http.Handler) error
 }
 
 // Run executes one command with these systems, and returns its exit code.

@@ -78,7 +78,7 @@ func Serve(ctx context.Context, o ServerOptions) error {
 	}
 	srv := &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: time.Minute, WriteTimeout: time.Minute}
 	if o.TLSCert != "" {
-		if srv.TLSConfig, err = reloadingTLSConfig(o.TLSCert, o.TLSKey); err != nil {
+		if srv.TLSConfig, err = ReloadingTLSConfig(o.TLSCert, o.TLSKey); err != nil {
 			return fault.Wrap(fault.Invalid, op, err)
 		}
 	}
@@ -113,10 +113,10 @@ func Serve(ctx context.Context, o ServerOptions) error {
 	return fault.Wrap(fault.Unavailable, op, errors.Join(err, ln.Close()))
 }
 
-// reloadingTLSConfig shows the certificate that the files hold when a connection begins, so
+// ReloadingTLSConfig shows the certificate that the files hold when a connection begins, so
 // that a renewed one needs no restart. While they do not fit together, because only one
 // of them was replaced yet, it is the last one that did.
-func reloadingTLSConfig(cert, key string) (*tls.Config, error) {
+func ReloadingTLSConfig(cert, key string) (*tls.Config, error) {
 	first, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
 		return nil, err

@@ -33,7 +33,7 @@ func (a operator) Backup(ctx context.Context, r ClusterRequest) (Started, error)
 		kind, in = api.TypeSnapshotCluster, api.SnapshotClusterInput{Cluster: name}
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.SnapshotID(name), TaskQueue: a.queue.Name(), StaticSummary: name + ": backup",
+		ID: cluster.SnapshotID(name), TaskQueue: a.queue.Name(), StaticSummary: name + ": backup", Memo: requestMemo(r.ID),
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING, // a running backup will do
 	}, kind, in)
 	if err != nil {

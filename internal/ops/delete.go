@@ -88,7 +88,7 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 	if r.Stopped && r.WasGone { // the operation may have written a record since
 		r.Seen.UID = a.meant(ctx, name, &out.Warned).Ref.UID
 	}
-	run, err := a.queue.Start(ctx, t, name, api.TypeDeleteCluster, name+": delete", "",
+	run, err := a.queue.startFor(ctx, t, r.ID, name, api.TypeDeleteCluster, name+": delete", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))},
 		api.DeleteInput{Name: name, UID: r.Seen.UID, DeleteVolumes: r.DeleteVolumes, ResetImported: r.ResetImported})
 	if err == nil {

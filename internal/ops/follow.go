@@ -29,7 +29,8 @@ type Run struct {
 
 func (r Run) isBackup() bool { return r.Type == api.TypeBackupCluster }
 
-func (r Run) workflowID() string {
+// WorkflowID is that of the run.
+func (r Run) WorkflowID() string {
 	if r.isBackup() {
 		return cluster.SnapshotID(r.Cluster)
 	}
@@ -153,7 +154,7 @@ func (a follower) Outcome(ctx context.Context, q OutcomeQuery) (out RunOutcome, 
 		waiting, cancel = context.WithTimeout(ctx, time.Duration(q.Wait))
 		defer cancel()
 	}
-	run := t.GetWorkflow(waiting, r.workflowID(), r.RunID)
+	run := t.GetWorkflow(waiting, r.WorkflowID(), r.RunID)
 	if r.Replacing != "" {
 		run = replacingRun{run, t, r.Cluster, r.Replacing}
 	}
@@ -193,7 +194,7 @@ func (a follower) GroupProgress(ctx context.Context, r GroupQuery) (GroupProgres
 }
 
 func (a follower) Obstacles(ctx context.Context, r ObstaclesQuery) (out Obstacles, err error) {
-	name, id := r.Run.Cluster, r.Run.workflowID()
+	name, id := r.Run.Cluster, r.Run.WorkflowID()
 	if r.Group != "" {
 		g, err := ParseGroup(r.Group)
 		if err != nil {

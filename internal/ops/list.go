@@ -61,7 +61,8 @@ type Scope struct {
 	Labels []map[string]string `json:"labels,omitempty"`
 }
 
-func (s *Scope) has(name string, own map[string]string) bool {
+// Has reports whether a cluster is in the scope. A nil one has all.
+func (s *Scope) Has(name string, own map[string]string) bool {
 	return s == nil || slices.Contains(s.Names, name) ||
 		slices.ContainsFunc(s.Labels, func(set map[string]string) bool { return labels.SelectorFromValidatedSet(set).Matches(labels.Set(own)) })
 }
@@ -92,14 +93,14 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 		recorded[r.Ref.Name] = true
 	}
 	items := rowsOf(ctx, st, slices.DeleteFunc(records, func(r store.Summary) bool {
-		return !f.Within.has(r.Ref.Name, r.Record.Labels) || r.Err == nil && !selector.Matches(labels.Set(r.Record.Labels))
+		return !f.Within.Has(r.Ref.Name, r.Record.Labels) || r.Err == nil && !selector.Matches(labels.Set(r.Record.Labels))
 	}))
 	if f.Behind {
 		tellBehindUnknown(&out.Warned, items)
 		items = slices.DeleteFunc(items, func(i ListedCluster) bool { return len(i.Behind) == 0 && i.Problem == "" })
 	}
 	unrecorded := func(name string) bool {
-		return !recorded[name] && !f.Behind && selector.Empty() && f.Within.has(name, nil)
+		return !recorded[name] && !f.Behind && selector.Empty() && f.Within.Has(name, nil)
 	}
 	items = slices.DeleteFunc(a.withProblems(ctx, st, items, unrecorded, &out.Warned), func(i ListedCluster) bool {
 		return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !f.All || i.Phase == "")

@@ -48,7 +48,7 @@ func (a lifecycler) Recover(ctx context.Context, r RecoverRequest) (out Started,
 	if r.From == "" && rec.Phase == cluster.PhaseReady && isRunning(ctx, t, GroupName{Cluster: name, Group: cluster.ControlPlaneGroup}) {
 		return a.restore(ctx, r.ClusterRequest, api.RestoreInput{OnlyIfGone: true, Pool: r.Pool}, found) // the groups make the machines
 	}
-	out.Run, err = a.start(ctx, t, Run{Cluster: name, Type: api.TypeRecoverCluster}, "recover from "+found.source(), cluster.PhaseCreating, rec,
+	out.Run, err = a.start(ctx, t, r.ID, Run{Cluster: name, Type: api.TypeRecoverCluster}, "recover from "+found.source(), cluster.PhaseCreating, rec,
 		api.RecoverInput{Cluster: name, Key: found.Key, Where: r.From, Pool: r.Pool})
 	return out, err
 }

@@ -96,16 +96,17 @@ func (a direct) repair(ctx context.Context, r NodeRequest, kind, summary string,
 			return out, err
 		}
 	}
-	out.Run, err = a.start(ctx, t, Run{Cluster: name, Type: kind}, summary, cluster.PhaseRepairing, rec, in)
+	out.Run, err = a.start(ctx, t, r.ID, Run{Cluster: name, Type: kind}, summary, cluster.PhaseRepairing, rec, in)
 	return out, err
 }
 
 // start starts a run of a type that the workers may lack, and returns it with its id.
-func (a direct) start(ctx context.Context, t client.Client, r Run, summary string, phase cluster.Phase, rec cluster.Record, in any) (Run, error) {
+func (a direct) start(ctx context.Context, t client.Client, id string, r Run, summary string, phase cluster.Phase, rec cluster.Record, in any,
+) (Run, error) {
 	if err := a.queue.Served(ctx, t, r.Type); err != nil {
 		return Run{}, err
 	}
-	run, err := a.queue.Start(ctx, t, r.Cluster, r.Type, r.Cluster+": "+summary, "", []temporal.SearchAttributeUpdate{
+	run, err := a.queue.startFor(ctx, t, id, r.Cluster, r.Type, r.Cluster+": "+summary, "", []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 	}, in)
 	if err != nil {

@@ -66,6 +66,9 @@ func (r *Request) complete(timeout time.Duration) error {
 	return nil
 }
 
+// Validate refuses a wrong id or timeout.
+func (r Request) Validate() error { return r.complete(RequestTimeout) }
+
 func (r Request) wait() time.Duration { return time.Duration(r.Timeout) }
 
 func (r *ClusterRequest) check() error {

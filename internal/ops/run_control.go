@@ -23,12 +23,19 @@ import (
 func (q *TaskQueue) Start(ctx context.Context, c client.Client, name, kind, summary, details string, attributes []temporal.SearchAttributeUpdate,
 	in any,
 ) (client.WorkflowRun, error) {
+	return q.startFor(ctx, c, "", name, kind, summary, details, attributes, in)
+}
+
+// startFor is Start for a request, whose id goes into the memo.
+func (q *TaskQueue) startFor(ctx context.Context, c client.Client, requestID, name, kind, summary, details string,
+	attributes []temporal.SearchAttributeUpdate, in any,
+) (client.WorkflowRun, error) {
 	if err := q.RefuseMistaken(ctx, c, name); err != nil {
 		return nil, err
 	}
 	attributes = append(attributes, api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("lifecycle"))
 	run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.LifecycleID(name), TaskQueue: q.Name(),
+		ID: cluster.LifecycleID(name), TaskQueue: q.Name(), Memo: requestMemo(requestID),
 		WorkflowIDConflictPolicy:                 enumspb.WORKFLOW_ID_CONFLICT_POLICY_FAIL,
 		WorkflowIDReusePolicy:                    enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 		WorkflowExecutionErrorWhenAlreadyStarted: true,

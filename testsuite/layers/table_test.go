@@ -166,11 +166,21 @@ var table = []layer{
 		},
 		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
+	{path: "internal/remote", may: []string{"internal/access", "internal/audit", "internal/cluster", "internal/credentials", "internal/fault", "internal/ops"}},
+	{
+		path: "internal/server/...",
+		may: []string{
+			"workflows/api", "internal/access", "internal/audit", "internal/build", "internal/cluster", "internal/connect", "internal/credentials", "internal/fault",
+			"internal/ops", "internal/plan", "internal/remote", "internal/secrets", "internal/secrets/store", "internal/server/...", "internal/signin",
+		},
+		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
+	},
 	{
 		path: "starter",
 		may: []string{
 			"docs/reference", "workflows/api", "internal/build", "internal/catalog", "internal/chart", "internal/check", "internal/cloud", "internal/cluster",
 			"internal/codec", "internal/helm", "internal/local", "internal/ops",
+			"internal/access", "internal/audit", "internal/credentials", "internal/remote", "internal/server", "internal/signin",
 			"internal/compare", "internal/connect", "internal/fault", "internal/importer",
 			"internal/installation", "internal/plan", "internal/preset", "internal/secrets/...", "internal/specfile", "internal/talos", "internal/telemetry",
 		},

@@ -1,0 +1,200 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/remote"
+)
+
+// guard stands between one person and ops.API.
+type guard struct {
+	s      *Server
+	rights access.Rights
+	// direct checks nothing. Its author is the person.
+	direct ops.API
+}
+
+func (g *guard) actor() audit.Actor { return audit.Verified(g.rights.Person()) }
+
+// through makes a call as the row of its method allows.
+func through[R, A any](ctx context.Context, g *guard, name string, method func(context.Context, R) (A, error), request R) (out A, err error) {
+	rt, sub := g.s.table["POST "+remote.PathOf(name)], subjectOf(&request)
+	on, err := g.check(ctx, rt, &sub)
+	e := audit.Entry{
+		Actor: g.actor(), Action: cmp.Or(sub.action, rt.records), Cluster: on.Name, UID: on.uid, Labels: on.Labels, Source: sub.source, Detail: sub.detail,
+	}
+	if sub.request != nil {
+		e.Reason, e.RequestID = sub.request.Reason, sub.request.ID
+	}
+	if err != nil && rt.records != "" {
+		err = g.refuse(ctx, e, err)
+	}
+	if err != nil {
+		return out, err
+	}
+	age := directoryAge
+	if rt.on != onCluster {
+		age = 0
+	}
+	f, err := g.filter(ctx, age)
+	if err != nil {
+		return out, err
+	}
+	f = f.sparing(request)
+	if err := g.bind(f, rt, &request, on); err != nil {
+		return out, err
+	}
+	if rt.records == "" {
+		out, err = method(ctx, request)
+	} else {
+		out, err = change(ctx, g, attempt{rt: rt, entry: e, request: sub.request}, func(ctx context.Context) (A, error) { return method(ctx, request) })
+	}
+	if _, stopped := errors.AsType[ops.InterruptedError](err); stopped || errors.Is(err, context.Canceled) {
+		err = fault.New(fault.Unavailable, "", "the server has stopped waiting for the answer; what was sent may still be applied")
+	}
+	return show(f, out), f.failure(err)
+}
+
+// target is the cluster of a request, as its record was when the role was checked. It is empty if there is no single one.
+type target struct {
+	access.Cluster
+	// uid is empty without a record.
+	uid string
+}
+
+// check decides whether the person may use a route for a subject.
+func (g *guard) check(ctx context.Context, rt route, sub *subject) (on target, err error) {
+	needs := cmp.Or(sub.action, rt.needs)
+	switch {
+	case rt.on == signedIn:
+	case rt.on == granted && sub.cluster == "":
+		if !g.rights.Any() {
+			err = fault.New(fault.Unauthorized, "", "%s has no role on any cluster; ask an administrator for a grant in the access file", g.actor().User)
+		}
+	case sub.invalid != nil:
+	case rt.on == granted, rt.on == onCluster:
+		on, err = g.checkCluster(ctx, needs, sub.cluster)
+	case rt.on == onSource:
+		on, err = g.checkSource(ctx, needs, sub)
+	default:
+		err = fault.New(fault.Internal, "", "the route %q has no row", rt.pattern)
+	}
+	return on, cmp.Or(err, sub.invalid, sub.forbidden)
+}
+
+// checkCluster reads the present labels of a cluster. Without a readable record it has none, so only grants by name or for all clusters
+// select it, and all others get the answer for a cluster that they may not see.
+func (g *guard) checkCluster(ctx context.Context, needs access.Action, name string) (target, error) {
+	if err := ops.ValidName(name); err != nil {
+		return target{}, err
+	}
+	rec, _, err := g.s.c.Store.Record(ctx, name)
+	if fault.Is(err, fault.Unavailable, fault.Unauthorized, fault.RateLimited) {
+		return target{}, g.s.storeFault(err)
+	}
+	if fault.Is(err, fault.NotFound) {
+		err = nil
+	}
+	on := target{access.Cluster{Name: name, Labels: rec.Labels}, rec.Ref.UID}
+	return on, cmp.Or(g.rights.Check(needs, on.Cluster), err)
+}
+
+// filter returns the person's filter, by a directory of at most an age.
+func (g *guard) filter(ctx context.Context, age time.Duration) (filter, error) {
+	if g.rights.MayOnAll(access.View) {
+		return newFilter(g.rights, directory{}), nil
+	}
+	d, err := g.s.directories.read(ctx, age)
+	return newFilter(g.rights, d), g.s.storeFault(err)
+}
+
+// bind keeps a request to the cluster whose labels were checked. For people with the role on all clusters, any cluster of that name will do.
+func (g *guard) bind(f filter, rt route, request any, on target) error {
+	anyCluster := g.rights.MayOnAll(rt.needs)
+	switch r := request.(type) {
+	case *ops.ListQuery:
+		r.Within = f.within(r.Within)
+	case *ops.OutcomeQuery:
+		if r.Wait <= 0 || r.Wait > cluster.Duration(remote.MaxWait) {
+			r.Wait = cluster.Duration(remote.MaxWait)
+		}
+	case *ops.DeleteRequest:
+		if r.WasGone = r.WasGone && (anyCluster || on.uid == ""); r.WasGone {
+			return nil
+		}
+	case *ops.RecoverRequest:
+		if anyCluster { // the backup may be that of an earlier cluster
+			return nil
+		}
+		if uid, _ := ops.UidOfBackup(r.Cluster, r.Backup); uid != "" && uid != on.uid { // ops reports a wrong key
+			return fault.New(fault.Unauthorized, "", "the backup is not of this cluster; %s", remedy.AskForGrant(string(access.Admin), ""))
+		}
+	}
+	r := subjectOf(request).request
+	switch {
+	case r == nil || on.Name == "":
+	case r.Seen.UID == "":
+		r.Seen.UID = on.uid
+	case r.Seen.UID != on.uid && !anyCluster:
+		return fault.New(fault.Conflict, "work on cluster "+on.Name, "the cluster with uid %s was deleted; nothing was done; see: %s",
+			fault.Clip(ops.Printable(r.Seen.UID), audit.MaxName), remedy.Status(on.Name))
+	}
+	return nil
+}
+
+// refuse records that a person was not allowed a change, and returns why. Those without a grant share one allowance, since anybody may have
+// an account at the issuer.
+func (g *guard) refuse(ctx context.Context, e audit.Entry, why error) error {
+	if !fault.Is(why, fault.Unauthorized, fault.NotFound) {
+		return why
+	}
+	who := ""
+	if g.rights.Any() {
+		who = e.Actor.ID
+	}
+	if !g.s.limits.refusals.allow(who) {
+		g.s.log.WarnContext(ctx, "too many refusals for the audit trail", "user", e.Actor.User, "action", e.Action, "cluster", e.Cluster, "error", why)
+		return why
+	}
+	_ = g.s.trail.Refuse(ctx, e, why) // it logs a failure, and the refusal stands
+	return why
+}
+
+func (g *guard) mayChangeNow() error {
+	if !g.s.limits.changes.allow(g.actor().ID) {
+		return tooMany("you have made more than %d changes at once, or more than one a second", changeBurst)
+	}
+	return nil
+}
+
+// storeFault keeps the text of an error of the store from people, since it may name other clusters. Its kind must not look like a refusal.
+func (s *Server) storeFault(err error) error {
+	if err == nil {
+		return nil
+	}
+	if !errors.Is(err, context.Canceled) {
+		s.log.Error("cannot use the store", "error", err)
+	}
+	return fault.New(fault.Unavailable, "", "the server cannot use its store, so nothing was done; its log says why; try again later")
+}
+
+// approveDeletions lets operators approve upgrades: ichor approve first asks for deletions, which only administrators may approve.
+func (g *guard) approveDeletions(ctx context.Context, r ops.DeletionsRequest) (ops.SourceReply, error) {
+	if _, err := g.checkCluster(ctx, access.View, r.Cluster); r.IfAny && err == nil {
+		d, err := g.s.directories.read(ctx, 0)
+		if err != nil || !slices.Contains(d.awaitingApproval, r.Cluster) {
+			return ops.SourceReply{}, g.s.storeFault(err)
+		}
+	}
+	return through(ctx, g, "ApproveDeletions", g.direct.ApproveDeletions, r)
+}

@@ -1,0 +1,78 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// fleetActions has what a request for waves needs, and what the trail calls it.
+var fleetActions = map[cluster.FleetAction]access.Action{
+	cluster.FleetPause: access.Pause, cluster.FleetResume: access.Resume, cluster.FleetApprove: access.Approve, cluster.FleetSkip: access.Skip,
+	cluster.FleetRelease: access.Approve,
+}
+
+// checkSource decides a request for a source, or for some of its clusters. A source that does not exist has no clusters.
+func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subject) (on target, err error) {
+	d, err := g.s.directories.read(ctx, 0)
+	if err != nil {
+		return on, g.s.storeFault(err)
+	}
+	src, names := d.sources[sub.source], sub.named()
+	if len(names) == 1 {
+		on = target{d.cluster(names[0]), d.clusters[names[0]].uid}
+	}
+	if err := g.rights.CheckFleet(access.View, d.all(src.affects)); err != nil {
+		return on, err
+	}
+	for _, name := range names {
+		if err := g.rights.Check(needs, d.cluster(name)); err != nil {
+			return on, err
+		}
+		// The answer of ops would suggest the names of other clusters.
+		if !g.rights.MayOnAll(access.View) && !slices.Contains(src.affects, name) {
+			return on, fault.New(fault.NotFound, "find cluster "+name, "source %s has no such cluster", sub.source)
+		}
+	}
+	if len(names) == 0 && sub.fleet != nil {
+		names = bindFleet(sub.fleet, src.view)
+	}
+	if len(names) == 0 {
+		names = src.affects
+	}
+	return on, g.rights.CheckFleet(needs, d.all(names))
+}
+
+// bindFleet returns the clusters of a wave to approve, or those that are held, and binds the request to their specs. Other requests
+// affect the whole source.
+func bindFleet(r *ops.FleetRequest, v ops.SourceView) []string {
+	f := v.Fleet(time.Now())
+	switch r.Action {
+	case cluster.FleetApprove:
+		for _, w := range f.Waves {
+			if w.Name == r.Wave && strings.HasPrefix(w.Digest, r.Seen.Digest) {
+				r.Seen.Digest = w.Digest
+			}
+		}
+		return f.Names(func(c ops.FleetCluster) bool { return c.Wave == r.Wave })
+	case cluster.FleetRelease:
+		held := map[string]string{}
+		for _, c := range f.Clusters {
+			if c.Stage == plan.FleetHeld {
+				held[c.Name] = c.Digest
+			}
+		}
+		if len(r.Seen.Digests) == 0 {
+			r.Seen.Digests = held
+		}
+		return f.Names(func(c ops.FleetCluster) bool { return c.Stage == plan.FleetHeld || r.Seen.Digests[c.Name] != "" })
+	}
+	return nil
+}
