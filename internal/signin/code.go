@@ -27,7 +27,7 @@ const (
 )
 
 var (
-	codeForm      = regexp.MustCompile(`^(\d{10})\.([A-Z2-7]{26,64})$`)
+	codeForm      = regexp.MustCompile(`^(\d{9,10})\.([A-Z2-7]{26,64})$`)
 	challengeForm = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 

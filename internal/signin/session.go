@@ -33,7 +33,7 @@ const (
 	mostCached     = 10_000
 )
 
-var tokenForm = regexp.MustCompile(`^([0-9a-f]{16})\.(\d{10})\.([A-Z2-7]{26,64})$`)
+var tokenForm = regexp.MustCompile(`^([0-9a-f]{16})\.(\d{9,10})\.([A-Z2-7]{26,64})$`)
 
 // Session is a sign-in. It does not contain its token.
 type Session struct {
