@@ -50,11 +50,16 @@ func Talosconfig(a Access, endpoints, nodes []string) (secrets.Value, error) {
 	if err != nil {
 		return secrets.Value{}, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
 	}
-	cfg := clientconfig.NewConfig(a.Cluster, endpoints, b.Certs.OS.Crt, cert)
-	cfg.Contexts[a.Cluster].Nodes = nodes
+	return EncodeTalosconfig(a.Cluster, endpoints, nodes, b.Certs.OS.Crt, cert.Crt, secrets.NewValue(cert.Key))
+}
+
+// EncodeTalosconfig returns a talosconfig with one context. The CAs, the certificate and its key are in PEM.
+func EncodeTalosconfig(name string, endpoints, nodes []string, ca, cert []byte, key secrets.Value) (secrets.Value, error) {
+	cfg := clientconfig.NewConfig(name, endpoints, ca, &x509.PEMEncodedCertificateAndKey{Crt: cert, Key: key.Reveal()})
+	cfg.Contexts[name].Nodes = nodes
 	out, err := cfg.Bytes()
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the talosconfig cannot be encoded")
+		return secrets.Value{}, fault.New(fault.Internal, "make the talosconfig", "the talosconfig cannot be encoded")
 	}
 	return secrets.NewValue(out), nil
 }
