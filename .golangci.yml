@@ -328,6 +328,18 @@ linters:
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/talos$
           deny: *outside
+        credentials:
+          list-mode: lax
+          files: ["${config-path}/internal/credentials/**", "!$test"]
+          allow:
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/secrets$
+            - github.com/ichor-project/ichor/internal/secrets/store$
+            - github.com/ichor-project/ichor/internal/talos$
+          deny: *outside
         importer:
           list-mode: lax
           files: ["${config-path}/internal/importer/**", "!$test"]

@@ -101,6 +101,7 @@ func run(ctx context.Context, args []string) (err error) {
 		metrics: seen.MetricsHandler(),
 	}
 	defer behind.start(ctx, seen.Logger())()
+	defer keepBindings(ctx, st, sys.Kube, seen.Logger())()
 	starting.note("")
 	seen.Logger().Info("working", "version", build.Version(), "taskQueue", c.TaskQueue)
 	<-ctx.Done()

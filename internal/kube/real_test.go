@@ -314,6 +314,7 @@ func TestRealAPI(t *testing.T) {
 	t.Run("objects with load balancers", func(t *testing.T) { madeBalancers(t, c, clientset) })
 	t.Run("volumes of a cloud", func(t *testing.T) { madeVolumes(t, c, clientset) })
 	t.Run("endpoints of the API", func(t *testing.T) { touchesEndpoints(t, c, clientset) })
+	t.Run("personal credentials", func(t *testing.T) { personalCredentials(t, c, bundle, url) })
 	t.Run("removed APIs", func(t *testing.T) { removedAPIs(t, c, clientset) })
 
 	t.Run("foreign bundle", func(t *testing.T) {

@@ -113,6 +113,7 @@ var table = []layer{
 		may:   append([]string{"internal/check", "internal/compare", "internal/kube", "internal/specfile", "internal/talos"}, below...),
 		never: join(temporal, clouds, stores),
 	},
+	{path: "internal/credentials", may: append([]string{"internal/secrets/store", "internal/talos"}, below...), never: temporal},
 	{path: "internal/secrets/...", may: below, never: join(temporal, talos)},
 	{path: "internal/codec", may: []string{"internal/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/connect", may: []string{"internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
