@@ -213,7 +213,7 @@ func (p planAnswer) refuseStale(reviewed planAnswer) error {
 	}{{"only reviewed", reviewed.Changes, p.Changes}, {"not reviewed", p.Changes, reviewed.Changes}} {
 		for _, c := range side.has {
 			if !slices.ContainsFunc(side.less, func(o plan.FieldChange) bool { return o.SettingChange == c.SettingChange && o.Effect == c.Effect }) {
-				text += "\n  " + side.title + ": " + printable(changeText(c.SettingChange)+": "+effectText(c))
+				text += "\n  " + side.title + ": " + printable(changeText(c.SettingChange)+": "+ops.EffectText(c))
 			}
 		}
 	}
@@ -230,7 +230,7 @@ func printFieldChanges(out io.Writer, changes []plan.FieldChange) {
 
 func printChangedFields(out io.Writer, changes []plan.FieldChange) {
 	for _, c := range changes {
-		fmt.Fprintf(out, "  %s\n    %s\n", printable(changeText(c.SettingChange)), printable(effectText(c)))
+		fmt.Fprintf(out, "  %s\n    %s\n", printable(changeText(c.SettingChange)), printable(ops.EffectText(c)))
 	}
 }
 
@@ -240,30 +240,4 @@ func changeText(c plan.SettingChange) string {
 		return c.String()
 	}
 	return c.Field + ": " + c.From + " -> " + c.To
-}
-
-// effectText says what a changed field does to the cluster.
-func effectText(c plan.FieldChange) string {
-	affects := func(verb, what string) string {
-		if c.Machines == nil {
-			return verb + " " + what + "s"
-		}
-		return verb + " " + count(*c.Machines, what)
-	}
-	text := map[plan.Effect]string{
-		plan.EffectNone: "none", plan.EffectNow: "at once", plan.EffectNewMachines: "new machines only", plan.EffectRefused: "refused",
-		plan.EffectConfig: affects("changes", "node"), plan.EffectReboot: affects("drains and reboots", "node"),
-		plan.EffectReplace: affects("replaces", "machine"),
-		plan.EffectCreate:  affects("creates", "machine"), plan.EffectDelete: affects("drains and deletes", "machine"),
-	}[c.Effect]
-	if c.WithNodes {
-		text = "together with the node changes (at once if applied alone)"
-	}
-	if c.Note != "" {
-		text += ": " + c.Note
-	}
-	if replaces(c) {
-		text += "; " + plan.DataIsLost
-	}
-	return text
 }

@@ -59,12 +59,7 @@ func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
 // replacesMachines reports whether a plan replaces machines, for a changed field or since an earlier change has left them.
 func (p planAnswer) replacesMachines() bool {
 	lacks := func(d plan.Difference) bool { return d.Replaces }
-	return slices.ContainsFunc(p.Drift, lacks) || slices.ContainsFunc(p.Changes, replaces)
-}
-
-// replaces reports whether a change replaces machines, or may.
-func replaces(c plan.FieldChange) bool {
-	return c.Effect == plan.EffectReplace && (c.Machines == nil || *c.Machines > 0)
+	return slices.ContainsFunc(p.Drift, lacks) || slices.ContainsFunc(p.Changes, ops.Replaces)
 }
 
 // existingCluster implements compare.Existing. documents are those of a spec that is not published.

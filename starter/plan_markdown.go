@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -32,7 +33,7 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 			plan.EffectRefused: refused, plan.EffectDelete: disrupts, plan.EffectReplace: disrupts, plan.EffectReboot: disrupts,
 		}[c.Effect], changes)
 		part.line("%s", changeText(c.SettingChange))
-		part.line("  → %s", effectText(c))
+		part.line("  → %s", ops.EffectText(c))
 	}
 	for _, r := range cluster.RefusedConfigs(p.Configs) {
 		refused.line("%s", strings.TrimPrefix(r.Field+": "+r.Reason, ": "))

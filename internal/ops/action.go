@@ -79,7 +79,7 @@ func forCluster(all []Problem, ref cluster.Ref, l *Lifecycle) []Problem {
 }
 
 func waitsForPerson(all []Problem) bool {
-	return slices.ContainsFunc(all, func(p Problem) bool { return slices.ContainsFunc(p.Actions, Action.unblocks) })
+	return slices.ContainsFunc(all, Problem.WaitsForPerson)
 }
 
 // pauseActions end a pause whose author is by.

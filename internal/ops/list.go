@@ -37,6 +37,8 @@ type ListedCluster struct {
 	// PhaseText is Phase for people. It and WaitsForPerson are those of `ichor status`.
 	PhaseText      string `json:"phaseText,omitempty"`
 	WaitsForPerson bool   `json:"waitsForPerson,omitempty"`
+	// Overview is set if the query asks for it.
+	Overview *Overview `json:"overview,omitempty"`
 
 	record cluster.Record
 }
@@ -53,6 +55,8 @@ type ListQuery struct {
 	Behind bool `json:"behind,omitempty"`
 	// Within leaves out all other clusters, also from warnings; nil leaves out none.
 	Within *Scope `json:"within,omitempty"`
+	// Overview adds one to each row, and reads the last backups for it.
+	Overview bool `json:"overview,omitempty"`
 }
 
 // Scope has the clusters with one of its names, and those with all labels of one of its sets.
@@ -105,6 +109,13 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 	items = slices.DeleteFunc(a.withProblems(ctx, st, items, unrecorded, &out.Warned), func(i ListedCluster) bool {
 		return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !f.All || i.Phase == "")
 	})
+	if f.Overview {
+		a.addBackups(ctx, st, items)
+	} else {
+		for i := range items {
+			items[i].Overview = nil
+		}
+	}
 	out.Store, out.Clusters = st.Location(), items
 	return out, nil
 }
@@ -178,7 +189,7 @@ func (a reader) withProblems(ctx context.Context, st *store.Store, items []Liste
 			s.Conclude(time.Now())
 			i.setProblems(s.Problems)
 			i.Health, i.Unknown, i.PhaseText = s.Health, s.Unknown, s.PhaseText
-			i.WaitsForPerson = i.WaitsForPerson || s.WaitsForPerson
+			i.WaitsForPerson, i.Overview = i.WaitsForPerson || s.WaitsForPerson, s.overview()
 		})
 	}
 	wg.Wait()

@@ -50,6 +50,8 @@ type ClusterStatus struct {
 	Groups      []api.GroupStatus  `json:"groups,omitempty"`
 	// Backup is the state of backups; nil if that is not known.
 	Backup *BackupState `json:"backup,omitempty"`
+	// Addons are those of the record.
+	Addons []Addon `json:"addons,omitempty"`
 	// ControlPlanes are addresses of the machine API, from the record.
 	ControlPlanes []cluster.NodeAddress `json:"controlPlanes,omitempty"`
 	// Survivors are the worker nodes that are protected since a restore.
@@ -150,7 +152,7 @@ func stateOf(name string, rec cluster.Record) ClusterStatus {
 		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
 		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
 		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
-		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, Holds: holdsOf(rec, time.Now()),
+		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, Holds: holdsOf(rec, time.Now()), Addons: addonsOf(rec),
 	}
 }
 

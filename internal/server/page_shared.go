@@ -1,0 +1,116 @@
+package server
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
+)
+
+// keepUnused is how long a value stays after the last page has asked for it.
+const keepUnused = 10 * time.Minute
+
+// shared reads values for all viewers: one read of a key at a time, at most once in an interval, and only when a page asks. Its values
+// are never changed.
+type shared[T any] struct {
+	mu    sync.Mutex
+	slots map[string]*slot[T]
+}
+
+type slot[T any] struct {
+	last sample[T]
+	// ended is when the last read has ended. done is closed by the one that runs; nil if none does.
+	ended, used time.Time
+	done        chan struct{}
+}
+
+// sample is the last value that could be read.
+type sample[T any] struct {
+	value T
+	// at is when its read began; zero if there is no value. err is that of the latest read.
+	at  time.Time
+	err error
+}
+
+// query says what to read, and how often.
+type query[T any] struct {
+	key   string
+	every time.Duration
+	read  func(context.Context) (T, error)
+}
+
+// get returns the last value, and begins a read if that is due. It waits for the read only if nobody has looked for a while, and only until
+// ctx ends. Reads end with life, not with the request that began them.
+func (c *shared[T]) get(ctx, life context.Context, q query[T]) sample[T] {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.slots[q.key]
+	if s == nil {
+		if s = (&slot[T]{}); c.slots == nil {
+			c.slots = map[string]*slot[T]{}
+		}
+		c.slots[q.key] = s
+	}
+	s.used = time.Now()
+	if s.done == nil && time.Since(s.ended) >= q.every {
+		s.done = make(chan struct{})
+		go c.read(life, s, q)
+	}
+	if done := s.done; done != nil && time.Since(s.ended) > 2*q.every+fastEvery {
+		c.mu.Unlock()
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+		c.mu.Lock()
+	}
+	return s.last
+}
+
+func (c *shared[T]) read(life context.Context, s *slot[T], q query[T]) {
+	ctx, cancel := context.WithTimeout(life, readTimeout)
+	defer cancel()
+	began := time.Now()
+	value, err := q.read(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch s.last.err = err; {
+	case err == nil:
+		s.last.value, s.last.at = value, began
+	case ops.KindOf(err) == fault.NotFound:
+		s.last = sample[T]{err: err}
+	}
+	close(s.done)
+	s.ended, s.done = time.Now(), nil
+}
+
+// peek returns what there is, and reads nothing.
+func (c *shared[T]) peek(key string) sample[T] {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.slots[key]; s != nil {
+		return s.last
+	}
+	return sample[T]{}
+}
+
+// expire makes the next page wait for a new read of a key. One that runs has begun too early, and stays with the old slot.
+func (c *shared[T]) expire(key string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.slots[key]; s != nil {
+		c.slots[key] = &slot[T]{last: s.last, used: s.used}
+	}
+}
+
+func (c *shared[T]) dropUnused() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, s := range c.slots {
+		if time.Since(s.used) > keepUnused {
+			delete(c.slots, key)
+		}
+	}
+}

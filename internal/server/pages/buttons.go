@@ -1,0 +1,182 @@
+package pages
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/ops"
+)
+
+// The buttons that answer no problem.
+const (
+	ActionPause      ops.ActionKind = "pause"
+	ActionScale      ops.ActionKind = "scale"
+	ActionFleetPause ops.ActionKind = "fleet-pause"
+)
+
+// ActionPath is where the form of a button goes. Its fields are id, back, cluster, group, node, source, wave, seen (ops.Seen as JSON), and
+// what the person types: reason, to and confirm.
+func ActionPath(kind ops.ActionKind) string { return "/actions/" + string(kind) }
+
+// form is a request as a page has shown it.
+type form struct {
+	ops.Action
+	// ID is the kind with the names, such as approve-prod or scale-prod-workers.
+	ID, Path, SeenJSON string
+	RequestID, Back    string
+	Submit             string
+	Danger             bool
+	// Reason says that it asks for one. Confirm is the name that must be typed.
+	Reason  bool
+	Confirm string
+	Range   *sizeRange
+	// Off is why it cannot be sent.
+	Off string
+}
+
+type sizeRange struct{ Min, Max, Now int }
+
+// dialog asks before a button acts. It does not move with the page, so nothing else gets under the pointer.
+type dialog struct {
+	form
+	Title, Text string
+	// Question changes with what the form would approve.
+	Question string
+}
+
+// button opens a dialog, or leads to a page.
+type button struct {
+	Kind                    ops.ActionKind
+	Label, Opens, Link, Off string
+	Primary                 bool
+}
+
+// buttons stand side by side. Off has the reasons of those that are off, each once.
+type buttons struct {
+	All []button
+	Off []string
+}
+
+type words struct{ label, title, text, submit string }
+
+// wordsOf returns nothing for an action that only the command line has.
+func wordsOf(a ops.Action) words {
+	group := a.Cluster + "/" + a.Group
+	return map[ops.ActionKind]words{
+		ActionPause: {
+			"Pause", "Pause changes of " + a.Cluster, "Nodes in progress are finished. No change starts on another node until you resume.", "Pause changes",
+		},
+		ops.ActionResume: {"Resume", "Resume " + a.Cluster, "This ends a pause, and retries what is blocked.", "Resume now"},
+		ops.ActionCancel: {"Cancel", "Cancel the operation on " + a.Cluster, "It stops at its next safe point.", "Cancel operation"},
+		ops.ActionApprove: {
+			"Approve", "Approve the next step on " + a.Cluster, "This approves " + a.Seen.Asks + ", and no later step.", "Approve step",
+		},
+		ops.ActionSkipNode: {"Skip node", "Skip " + a.Node, "The upgrade goes on without this node, which keeps what it has now.", "Skip this node"},
+		ops.ActionBackup:   {"Back up", "Back up " + a.Cluster, "This stores a snapshot of the cluster's datastore. No node is changed.", "Start backup"},
+		ActionScale:        {"Scale", "Scale " + group, "A smaller size drains and deletes machines. An autoscaler may change the size again.", "Set size"},
+		ops.ActionResumeGroup: {
+			"Resume group", "Resume " + group, "The group creates and deletes machines again, and retries what is blocked.", "Resume this group",
+		},
+		ops.ActionResumeSource: {
+			"Resume sync", "Resume the sync of " + cmp.Or(a.Cluster, "source "+a.Source), "The source applies its latest commit, and retries what has failed.",
+			"Sync now",
+		},
+		ActionFleetPause: {
+			"Halt rollout", "Halt source " + a.Source, "No change starts, and running upgrades pause after their current nodes.", "Halt now",
+		},
+		ops.ActionFleetResume: {"Resume rollout", "End the halt of source " + a.Source, "Its waves go on, and paused upgrades continue.", "End the halt"},
+		ops.ActionFleetSkip: {
+			"Skip " + a.Cluster, "Skip " + a.Cluster + " in this rollout", "Its wave goes on without this cluster.", "Skip this cluster",
+		},
+		ops.ActionApproveDeletions: {label: "Review deletions", submit: "Approve deletions"},
+		ops.ActionFleetApprove:     {label: "Review wave", submit: "Approve wave"},
+	}[a.Kind]
+}
+
+func (v *view) form(a ops.Action) form {
+	seen, _ := json.Marshal(a.Seen) // it has only strings and numbers
+	f := form{
+		Action: a, ID: strings.Join(ops.NonEmpty(string(a.Kind), cmp.Or(a.Cluster, a.Source), a.Group, a.Node, a.Wave), "-"), Path: ActionPath(a.Kind),
+		SeenJSON: string(seen), RequestID: v.RequestID, Back: v.URL, Submit: wordsOf(a).submit, Reason: a.Kind != ops.ActionBackup,
+		Danger: a.Kind == ops.ActionCancel || a.Kind == ops.ActionApproveDeletions,
+	}
+	if v.Refusal != nil {
+		f.Off = v.Refusal(a)
+	}
+	if v.Away != "" {
+		f.Off = cmp.Or(f.Off, "Off while Temporal is unreachable.")
+	}
+	return f
+}
+
+// buttons returns those for some actions, and adds their dialogs to the page.
+func (v *view) buttons(actions ...ops.Action) (out buttons) {
+	for _, a := range actions {
+		w := wordsOf(a)
+		b := button{Kind: a.Kind, Label: w.label, Primary: len(out.All) == 0 && ops.Problem{Actions: []ops.Action{a}}.WaitsForPerson()}
+		switch {
+		case w.label == "":
+			continue
+		case a.Kind == ops.ActionApproveDeletions:
+			b.Link = ChangePath(a.Cluster)
+		case a.Kind == ops.ActionFleetApprove:
+			b.Link = WavePath(a.Source, a.Wave)
+		default:
+			f := v.form(a)
+			if b.Opens, b.Off = f.ID, f.Off; f.Off == "" {
+				v.addDialog(dialog{form: f, Title: w.title, Text: w.text, Question: digest(f.SeenJSON)})
+			} else if !slices.Contains(out.Off, f.Off) {
+				out.Off = append(out.Off, f.Off)
+			}
+		}
+		out.All = append(out.All, b)
+	}
+	return out
+}
+
+func (v *view) addDialog(d dialog) {
+	if v.opens == nil {
+		v.opens = map[string]bool{}
+	}
+	if !v.opens[d.ID] {
+		v.opens[d.ID], v.Dialogs = true, append(v.Dialogs, d)
+	}
+}
+
+// scaleButton is bound to the size that the page shows.
+func (v *view) scaleButton(a ops.Action, r sizeRange) buttons {
+	a.Kind, a.Seen.Target = ActionScale, &r.Now
+	before := len(v.Dialogs)
+	out := v.buttons(a)
+	if len(v.Dialogs) > before {
+		d := &v.Dialogs[before]
+		d.Range, d.Text = &r, fmt.Sprintf("Its size is %d now. %s", r.Now, d.Text)
+	}
+	return out
+}
+
+// problem is a problem with its remedy and its buttons. Subject is what it concerns, on a page that shows several.
+type problem struct {
+	Badge         badge
+	Subject, Link string
+	What, Do      string
+	Buttons       buttons
+}
+
+func (v *view) problem(p ops.Problem) problem {
+	out := problem{Badge: badge{toneBad, "Problem"}, What: p.What, Do: string(p.Do), Buttons: v.buttons(p.Actions...)}
+	if p.WaitsForPerson() {
+		out.Badge = badge{toneWait, "Waits for a person"}
+	}
+	return out
+}
+
+func (v *view) problems(all []ops.Problem) (out []problem) {
+	for _, p := range all {
+		out = append(out, v.problem(p))
+	}
+	return out
+}

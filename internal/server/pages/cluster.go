@@ -1,0 +1,198 @@
+package pages
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// Cluster is the page of one cluster.
+type Cluster struct {
+	Frame
+	Status   ops.ClusterStatus
+	Standing plan.Standing
+	// Backups are the oldest first, and Trail the newest first. Drift is nil if no source compares the cluster.
+	Backups []cluster.StoredBackup
+	Drift   *cluster.FollowedDrift
+	Trail   []audit.Entry
+	// BackupsUnread, DriftUnread and TrailUnread say why a part is not known.
+	BackupsUnread, DriftUnread, TrailUnread string
+	// Server is the URL for ichor login.
+	Server string
+}
+
+type clusterView struct {
+	Cluster
+	Health, TalosNote, KubernetesNote, Sync, Drifted badge
+	Tags                                             []label
+	Buttons                                          buttons
+	Problems                                         []problem
+	Operation                                        *operationView
+	Groups                                           []groupView
+	Stored                                           []backupRow
+	Addons                                           []addonRow
+	Entries                                          []entryRow
+	Commands                                         []remedy.Remedy
+	CheckDrift                                       remedy.Remedy
+	Run, TrailLink                                   string
+}
+
+type operationView struct {
+	ops.Lifecycle
+	Name, Run string
+	State     badge
+	Steps     []stepRow
+	Work      []ops.Work
+}
+
+type stepRow struct {
+	api.StepStatus
+	Badge badge
+	Took  string
+}
+
+type backupRow struct {
+	cluster.StoredBackup
+	Badge badge
+}
+
+type addonRow struct {
+	ops.Addon
+	Badge badge
+}
+
+const backupsShown = 5
+
+func (p Cluster) view() *view {
+	s, name := p.Status, p.Status.Cluster.Name
+	v := &view{Frame: p.Frame, template: "cluster", Title: name, Section: "fleet", Live: true}
+	b := clusterView{
+		Cluster: p, Health: v.health(s.Phase, s.Health, s.Problems, s.WaitsForPerson), Tags: labelsOf(s.Labels),
+		TalosNote: support(p.Standing.TalosSupport, ""), KubernetesNote: support(p.Standing.KubernetesSupport, p.Standing.KubernetesSupportEnds),
+		Problems: v.problems(s.Problems), Buttons: v.buttons(toolbar(s)...), Operation: v.operation(s), Groups: v.groups(s), Entries: v.entries(p.Trail),
+		Commands: []remedy.Remedy{remedy.Kubeconfig(name)}, CheckDrift: remedy.Drift(name), Drifted: v.drift(p.Drift),
+		Run: v.RunURL(cluster.LifecycleID(name), ""), TrailLink: link("/audit", "cluster", name),
+	}
+	if !p.Local {
+		b.Commands = slices.Insert(b.Commands, 0, remedy.Login(p.Server))
+	}
+	if o := s.Owner; o != nil {
+		b.Sync = v.followed(o.State, o.Paused)
+		if len(o.Actions) > 0 {
+			b.Problems = slices.Insert(b.Problems, 0, v.problem(ops.Problem{What: syncProblem(o.State, o.Paused), Actions: o.Actions}))
+		}
+	}
+	for _, stored := range slices.Backward(p.Backups[max(0, len(p.Backups)-backupsShown):]) {
+		b.Stored = append(b.Stored, backupRow{stored, backupBadge(stored)})
+	}
+	for _, a := range s.Addons {
+		row := addonRow{a, badge{toneDone, "Installed"}}
+		if a.Failure != "" {
+			row.Badge = badge{toneBad, "Failed"}
+		} else if a.Pending {
+			row.Badge = badge{toneIdle, "Pending"}
+		}
+		b.Addons = append(b.Addons, row)
+	}
+	v.Body = b
+	return v
+}
+
+// toolbar has the actions that need no problem.
+func toolbar(s ops.ClusterStatus) (out []ops.Action) {
+	idle := ops.Seen{UID: s.Cluster.UID}
+	run, runs := idle, s.Lifecycle != nil && s.Lifecycle.Running
+	if runs {
+		run.RunID = s.Lifecycle.RunID
+	}
+	add := func(kind ops.ActionKind, seen ops.Seen) {
+		out = append(out, ops.Action{Kind: kind, Cluster: s.Cluster.Name, Seen: seen})
+	}
+	if s.Phase == cluster.PhaseReady {
+		if s.Pause == nil && (s.Upgrade == nil || !s.Upgrade.Paused) {
+			add(ActionPause, run)
+		}
+		add(ops.ActionBackup, idle)
+	}
+	if runs {
+		add(ops.ActionCancel, run)
+	}
+	return out
+}
+
+var stepTones = map[api.StepState]badge{
+	api.StepPending: {toneIdle, "pending"}, api.StepDoing: {toneBusy, "in progress"}, api.StepDone: {toneDone, "done"},
+	api.StepFailed: {toneBad, "failed"}, api.StepSkipped: {toneIdle, "skipped"}, api.StepPaused: {toneWait, "paused"},
+}
+
+func (v *view) operation(s ops.ClusterStatus) *operationView {
+	l := s.Lifecycle
+	if l == nil {
+		return nil
+	}
+	o := &operationView{Lifecycle: *l, Name: operationName(*l), Run: v.RunURL(cluster.LifecycleID(s.Cluster.Name), l.RunID)}
+	waits := s.Upgrade != nil && (s.Upgrade.Paused || s.Upgrade.Asks != "" || s.Upgrade.Blocked != "") || s.Progress != nil && s.Progress.Blocked != ""
+	switch {
+	case l.Running && waits:
+		o.State = badge{toneWait, "Waiting"}
+	case l.Running:
+		o.State = badge{toneBusy, "Running"}
+	case l.Status == ops.RunCompleted:
+		o.State = badge{toneDone, "Completed"}
+	default:
+		o.State = v.badge(toneBad, l.Status)
+	}
+	for _, step := range s.Steps() {
+		row := stepRow{StepStatus: step, Badge: v.badge(stepTones[step.State].Tone, stepTones[step.State].Text)}
+		if step.State == api.StepDoing && waits {
+			row.Badge = o.State
+		}
+		if !step.Started.IsZero() && (l.Running || !step.Ended.IsZero()) {
+			row.Took = span(cmp.Or(step.Ended, v.Now).Sub(step.Started))
+		}
+		o.Steps = append(o.Steps, row)
+	}
+	o.Work = slices.DeleteFunc(slices.Clone(s.Doing), func(w ops.Work) bool {
+		return w.Node == "" && w.Group == "" && slices.ContainsFunc(o.Steps, func(r stepRow) bool { return r.Name == w.What })
+	})
+	return o
+}
+
+// backupBadge is never green: that a backup was sound does not say that it is recent.
+func backupBadge(b cluster.StoredBackup) badge {
+	switch {
+	case b.Damaged():
+		return badge{toneBad, "Damaged"}
+	case !b.Proven():
+		return badge{toneUnknown, "Not verified"}
+	case b.Proof.Refused != "":
+		return badge{toneBad, "Restore test failed"}
+	case !b.Sound():
+		return badge{toneWarn, "May lack data"}
+	}
+	return badge{toneDone, "Verified"}
+}
+
+// driftOldAfter is the age from which a comparison says too little about the present.
+const driftOldAfter = 2 * time.Hour
+
+func (f Frame) drift(d *cluster.FollowedDrift) badge {
+	switch {
+	case d == nil:
+		return badge{toneUnknown, "Not compared"}
+	case len(d.Found) > 0:
+		return badge{toneWarn, ops.Count(len(d.Found), "difference")}
+	case len(d.Unknown) > 0:
+		return badge{toneUnknown, "Partly compared"}
+	case f.Now.Sub(d.Read) > driftOldAfter:
+		return badge{toneUnknown, "None at that time"}
+	}
+	return f.badge(toneOK, "in sync")
+}

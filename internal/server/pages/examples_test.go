@@ -1,0 +1,226 @@
+package pages
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+var now = time.Date(2026, 12, 14, 10, 30, 0, 0, time.UTC)
+
+func ago(minutes int) time.Time { return now.Add(-time.Duration(minutes) * time.Minute) }
+
+func frame() Frame {
+	return Frame{
+		User: "ada@example.com", URL: "/", Now: now, Read: now.Add(-2 * time.Second), RequestID: "r1",
+		Workflows: "https://temporal.example.com/namespaces/default/workflows",
+	}
+}
+
+var commit = cluster.GitCommit{ID: "4be81c07a9d2f6e35b10", Author: "Grace Hopper", Subject: "Upgrade to Talos 1.13.2, and retire the batch group"}
+
+func backup(minutes int) cluster.StoredBackup {
+	return cluster.StoredBackup{Name: "backup", At: ago(minutes), Bytes: 41<<20 - int64(minutes)<<10, Proof: &cluster.BackupProof{}}
+}
+
+func healthyStatus(name string) ops.ClusterStatus {
+	s := ops.ClusterStatus{
+		Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Health: ops.StateOK, Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"},
+		Talos: "v1.13.2", Kubernetes: "v1.34.3", Endpoint: "https://203.0.113.10:6443", Created: ago(200000), Labels: map[string]string{"env": "prod", "team": "shop"},
+		Owner:     &ops.Owner{File: "clusters/" + name + ".yaml", State: cluster.FollowApplied},
+		Backup:    &ops.BackupState{Last: new(backup(42)), Every: "1h0m0s"},
+		Lifecycle: &ops.Lifecycle{Type: api.TypeApplyCluster, RunID: "run1", Status: ops.RunCompleted, Started: ago(4000)},
+		Progress:  &api.Progress{Steps: []api.StepStatus{{Name: "plan", State: api.StepDone}, {Name: "addons", State: api.StepDone}}},
+		Addons:    []ops.Addon{{Name: "cilium", Chart: "cilium 1.18.4", Namespace: "kube-system"}, {Name: "cert-manager", Chart: "cert-manager v1.19.1"}},
+	}
+	for _, g := range []api.GroupStatus{
+		{GroupFacts: api.GroupFacts{Group: "web", Flavor: "flex-16-4", Min: 2, Max: 10}, Target: 5},
+		{GroupFacts: api.GroupFacts{Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane, Flavor: "plus-8-4"}, Target: 3},
+		{GroupFacts: api.GroupFacts{Group: "batch", Flavor: "flex-32-8", Max: 60}, Target: 24},
+	} {
+		g.Read = now.Add(-9 * time.Second)
+		s.Groups = append(s.Groups, g)
+		for i := range g.Target {
+			s.Nodes = append(s.Nodes, api.MemberStatus{
+				Name: fmt.Sprintf("%s-%s-%d", name, g.Group, i+1), Group: g.Group, Phase: api.MemberReady, Address: fmt.Sprintf("10.0.1.%d", 11+len(s.Nodes)),
+			})
+		}
+	}
+	return s
+}
+
+func upgradingStatus(name string) ops.ClusterStatus {
+	s := healthyStatus(name)
+	s.Owner.State = cluster.FollowApplying
+	s.Lifecycle = &ops.Lifecycle{
+		Type: api.TypeRollingUpgrade, RunID: "run2", Running: true, Started: ago(24), Origin: &api.SpecOrigin{Commit: commit.ID, Author: commit.Author},
+	}
+	s.Progress.Steps = []api.StepStatus{
+		{Name: "plan and checks", State: api.StepDone, Started: ago(24), Ended: ago(23)},
+		{Name: "etcd snapshot", State: api.StepDone, Started: ago(23), Ended: ago(22)},
+		{Name: "Talos v1.13.0 to v1.13.2", State: api.StepDoing, Started: ago(22)},
+		{Name: "Kubernetes v1.34.1 to v1.34.3", State: api.StepPending},
+		{Name: "addons", State: api.StepPending},
+	}
+	s.Upgrade = &api.UpgradeStatus{Stage: 1}
+	for i, state := range []plan.RolloutState{"done", "done", "running", "pending", "pending", "done", "done", "done"} {
+		s.Upgrade.Nodes = append(s.Upgrade.Nodes, api.NodeRoll{RolloutNode: plan.RolloutNode{Name: s.Nodes[i].Name, State: state}})
+	}
+	s.Upgrade.Nodes[2].Note = "draining"
+	s.Doing = []ops.Work{{Node: s.Nodes[2].Name, What: "drain", Since: ago(2), Waits: "3 pods left; the budget shop/checkout allows no eviction yet"}}
+	return s
+}
+
+func askingStatus(name string) ops.ClusterStatus {
+	s := upgradingStatus(name)
+	s.Upgrade.Asks, s.Health, s.WaitsForPerson = "Kubernetes v1.34.3", ops.StateProblem, true
+	s.Problems = []ops.Problem{{
+		What: "upgrade: waits for approval of Kubernetes v1.34.3", Do: "approve it with: " + remedy.Approve(name),
+		Actions: []ops.Action{{Kind: ops.ActionApprove, Cluster: name, Seen: ops.Seen{UID: "u1", RunID: "run2", Asks: s.Upgrade.Asks}}},
+	}}
+	return s
+}
+
+func brokenStatus(name string) ops.ClusterStatus {
+	s := upgradingStatus(name)
+	node, lost := s.Nodes[2].Name, &s.Nodes[12]
+	s.Health, s.Upgrade.Blocked, s.Upgrade.Nodes[2].Blocked = ops.StateProblem, "the drain has timed out", true
+	lost.Phase, lost.Note = ops.PhaseNotReady, "the machine is stopped"
+	s.Nodes[20].Phase, s.Addons[1].Failure = api.MemberBooting, "timed out waiting for deployment cert-manager-webhook"
+	s.Problems = []ops.Problem{
+		{What: lost.Name + ": not ready since 2026-12-14 10:12:00; the machine is stopped", Do: "replace it: " + remedy.Replace(name, lost.Name)},
+		{
+			What: "Blocked: the drain of " + node + " has timed out",
+			Do:   "retry: " + remedy.Resume(name) + "; skip the node: " + remedy.SkipNode(name, node) + "; stop the upgrade: " + remedy.Cancel(name),
+			Actions: []ops.Action{
+				{Kind: ops.ActionResume, Cluster: name}, {Kind: ops.ActionSkipNode, Cluster: name, Node: node}, {Kind: ops.ActionCancel, Cluster: name},
+			},
+		},
+	}
+	return s
+}
+
+func row(s ops.ClusterStatus, env string) ops.ListedCluster {
+	s.Labels["env"] = env
+	return ops.ListedCluster{Standing: plan.Standing{TalosSupport: plan.Supported, KubernetesSupport: plan.Supported}}.With(s)
+}
+
+func entries() []audit.Entry {
+	ada := audit.Actor{User: "ada@example.com", Verified: true, Via: audit.ViaServer}
+	done := audit.Result{Outcome: audit.Done, Run: audit.Run{WorkflowID: "cluster/shop-eu/lifecycle", RunID: "run2"}}
+	return []audit.Entry{
+		{Time: ago(5), Actor: ada, Action: "scale", Cluster: "shop-eu", Detail: "group web, to 5", Reason: "Winter sale", Result: done},
+		{
+			Time: ago(19), Actor: audit.Actor{User: "eve@example.com", Verified: true}, Action: "pause", Cluster: "shop-eu",
+			Result: audit.Result{Outcome: audit.Refused, Error: "eve@example.com lacks the role for pause"},
+		},
+		{Time: ago(24), Actor: audit.FromSource("main"), Action: "apply", Cluster: "shop-eu", Origin: audit.Origin{Commit: commit.ID, Author: "Grace"}, Result: done},
+		{Time: ago(900), Actor: audit.Direct("root"), Action: "backup", Cluster: "shop-eu", Result: audit.Result{Outcome: audit.Unknown}},
+	}
+}
+
+func clusterPage(s ops.ClusterStatus) Cluster {
+	return Cluster{
+		Frame: frame(), Status: s, Backups: []cluster.StoredBackup{backup(162), backup(102), backup(42)}, Drift: &cluster.FollowedDrift{Read: ago(7)},
+		Trail: entries(), Server: "https://ichor.example.com",
+	}
+}
+
+func followed(troubled bool) Followed {
+	v := ops.SourceView{
+		Source:   cluster.GitSource{Name: "main", Repository: "https://git.example.com/platform/clusters.git", Branch: "main", Folder: "clusters"},
+		Status:   cluster.SourceStatus{Commit: commit, Fleet: cluster.Fleet{Since: ago(95)}},
+		Schedule: ops.Schedule{Checked: now.Add(-20 * time.Second), Every: cluster.Duration(time.Minute)},
+	}
+	f := &ops.FleetView{Source: "main", Since: ago(95), Canary: "dev", Waves: []plan.WaveSummary{
+		{Name: "canary", State: plan.WaveDone, MaxParallel: 1},
+		{Name: "staging", State: plan.WaveChanging, MaxParallel: 2},
+		{Name: "production", State: plan.WaveWaiting, MaxParallel: 2},
+	}, Clusters: []ops.FleetCluster{
+		{Name: "dev", Wave: "canary", Stage: plan.FleetDone, State: cluster.FollowApplied},
+		{Name: "search-stage", Wave: "staging", Stage: plan.FleetSoaking, State: cluster.FollowApplied, SoakLeft: cluster.Duration(12 * time.Minute)},
+		{Name: "shop-stage", Wave: "staging", Stage: plan.FleetChanging, State: cluster.FollowApplying},
+		{Name: "shop-eu", Wave: "production", Stage: plan.FleetHeld, State: cluster.FollowHeld},
+		{Name: "shop-us", Wave: "production", Stage: plan.FleetHeld, State: cluster.FollowHeld},
+	}}
+	if troubled {
+		f.Waves[2].State, f.Clusters[4].State, v.Actions = plan.WaveApproval, cluster.FollowApproval, deletion().Actions
+		f.Clusters[1].Check, f.Clusters[1].Detail = cluster.CheckSilent, "the gate error-rate does not answer"
+		f.Problems = []ops.Problem{{
+			What: "wave production waits for an approval", Do: "approve these specs with: " + remedy.FleetApproveDigest("main", "production", "9f2c41d07b3e"),
+			Actions: []ops.Action{{Kind: ops.ActionFleetApprove, Source: "main", Wave: "production"}},
+		}}
+	}
+	for _, c := range f.Clusters {
+		v.Status.Clusters = append(v.Status.Clusters, cluster.FollowedCluster{
+			Name: c.Name, File: "clusters/" + c.Name + ".yaml", State: c.State, Commit: commit.ID, Removes: []string{"node group batch"},
+		})
+	}
+	return Followed{v, f}
+}
+
+func deletion() ops.Change {
+	return ops.Change{
+		Cluster: cluster.Ref{Name: "shop-us"}, Source: "main", File: "clusters/shop-us.yaml", Commit: commit, State: cluster.FollowApproval,
+		Digest: "9f2c41d07b3e55aa", Removes: []string{"node group batch"},
+		Actions: []ops.Action{{Kind: ops.ActionApproveDeletions, Source: "main", Cluster: "shop-us", Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"}}},
+		Changes: []plan.FieldChange{
+			{SettingChange: plan.SettingChange{Field: "spec.talos.version", From: "v1.13.0", To: "v1.13.2"}, Effect: plan.EffectReboot, Machines: new(8)},
+			{SettingChange: plan.SettingChange{Field: "spec.talos.patches[0]", From: "sha256:41d07b3e9f2c", To: "sha256:07a9d2f64be8"}, Effect: plan.EffectConfig},
+			{SettingChange: plan.SettingChange{Field: "spec.nodeGroups[web].max", From: "10", To: "20"}, Effect: plan.EffectNow},
+			{SettingChange: plan.SettingChange{Field: "spec.nodeGroups[batch]", From: "flex-32-8"}, Effect: plan.EffectDelete, Machines: new(24)},
+		},
+	}
+}
+
+// examples are all pages, healthy and broken.
+func examples() map[string]Page {
+	away, viewer, refused := frame(), frame(), frame()
+	away.Away = "reach Temporal: connection refused"
+	viewer.Refusal = func(ops.Action) string { return "Needs the role operator." }
+	refused.Result = &Result{Failed: true, Text: "the commit waiting for approval is 4be81c0, which deletes node group batch; nothing was approved"}
+	calm := []ops.ListedCluster{
+		row(healthyStatus("dev"), "dev"), row(healthyStatus("search-stage"), "staging"), row(healthyStatus("shop-eu"), "prod"),
+		row(upgradingStatus("shop-stage"), "staging"), row(healthyStatus("shop-us"), "prod"),
+	}
+	calm[4].KubernetesSupport, calm[4].KubernetesSupportEnds = plan.SupportEnding, "2027-02-28"
+	silent := ops.ListedCluster{
+		Ref: cluster.Ref{Name: "edge"}, Phase: cluster.PhaseReady, Health: ops.StateUnknown, Talos: "v1.10.4", Kubernetes: "v1.31.9",
+		Unknown: []string{"group web: no worker has answered"}, Standing: plan.Standing{TalosSupport: plan.SupportEnded},
+	}
+	recorded := clusterPage(healthyStatus("shop-eu"))
+	recorded.Frame, recorded.Status.Health = away, ops.StateUnknown
+	recorded.Status.Groups, recorded.Status.Nodes, recorded.Status.Lifecycle = nil, nil, nil
+	watched, broken := clusterPage(askingStatus("shop-eu")), clusterPage(brokenStatus("shop-eu"))
+	watched.Frame, broken.Drift.Found = viewer, []string{"node shop-eu-web-1: the machine config differs in machine.sysctls"}
+	return map[string]Page{
+		"fleet": Fleet{Frame: frame(), Clusters: calm, Sources: []Followed{followed(false)}},
+		"fleet-broken": Fleet{Frame: frame(), Sources: []Followed{followed(true)}, Clusters: append([]ops.ListedCluster{
+			row(askingStatus("billing"), "prod"), row(brokenStatus("search"), "prod"), silent,
+		}, calm...)},
+		"fleet-away": Fleet{Frame: away, Clusters: []ops.ListedCluster{silent, calm[0]}}, "fleet-empty": Fleet{Frame: frame()},
+		"cluster": clusterPage(healthyStatus("shop-eu")), "cluster-upgrading": clusterPage(upgradingStatus("shop-eu")),
+		"cluster-broken": broken, "cluster-away": recorded, "cluster-viewer": watched,
+		"change": Change{frame(), deletion()}, "change-refused": Change{refused, deletion()},
+		"wave": Wave{Frame: frame(), Source: "main", Wave: "production", Commit: commit, Preview: ops.FleetPreview{
+			Clusters: []string{"shop-eu", "shop-us"}, Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"},
+			Changes: []ops.EqualChanges{{Clusters: []string{"shop-eu", "shop-us"}, Changes: deletion().Changes[:3]}},
+		}},
+		"sources": Sources{frame(), []Followed{followed(true)}}, "source": Source{frame(), followed(false)}, "source-broken": Source{frame(), followed(true)},
+		"machines": Machines{frame(), []ops.ListedMachine{
+			{Name: "rack1-01", MAC: "52:54:00:12:34:01", Address: "192.0.2.11", State: cluster.ClaimMember, Cluster: "edge", Group: "web", Since: ago(9000)},
+			{Name: "rack1-02", MAC: "52:54:00:12:34:02", State: cluster.ClaimFree, Since: ago(400)},
+			{Name: "rack1-03", MAC: "52:54:00:12:34:03", State: cluster.ClaimDirty, Since: ago(30), Note: "it did not answer its reset"},
+		}},
+		"trail":   Trail{Frame: frame(), Page: audit.Page{Entries: entries(), Next: "2026-12-13/"}},
+		"nogrant": NoGrant{Frame{User: "eve@example.com"}, []string{"marketing", "everyone"}},
+		"login":   Login{Frame: Frame{User: "ada@example.com"}}, "login-code": Login{Frame: Frame{User: "ada@example.com"}, Code: "1797244260.N4XK2QH7ZP3RT6WB5YDM2CJF7A"},
+		"message": Message{Frame: Frame{User: "ada@example.com"}, Title: "Not found", Text: "there is no such page", Link: "/", Label: "Go to the fleet"},
+	}
+}

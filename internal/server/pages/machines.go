@@ -1,0 +1,54 @@
+package pages
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
+)
+
+// Machines is the page of the machines of pools.
+type Machines struct {
+	Frame
+	Machines []ops.ListedMachine
+}
+
+type machinesView struct {
+	Tiles []tile
+	Rows  []machineRow
+}
+
+type machineRow struct {
+	ops.ListedMachine
+	Badge badge
+	Run   string
+}
+
+// claimBadges has no green: a claim does not say that its machine runs.
+var claimBadges = map[cluster.ClaimState]badge{
+	cluster.ClaimMember: {toneDone, "in use"}, cluster.ClaimFree: {toneIdle, "free"}, cluster.ClaimTaken: {toneBusy, "joining"},
+	cluster.ClaimReleasing: {toneBusy, "releasing"}, cluster.ClaimDirty: {toneBad, "dirty"},
+}
+
+func (p Machines) view() *view {
+	v := &view{Frame: p.Frame, template: "machines", Title: "Machines", Section: "machines", Live: true}
+	var b machinesView
+	counts := map[cluster.ClaimState]int{}
+	for _, m := range p.Machines {
+		row := machineRow{ListedMachine: m, Badge: v.badge(claimBadges[m.State].Tone, claimBadges[m.State].Text)}
+		if counts[m.State]++; m.Cluster != "" {
+			row.Run = v.RunURL(cluster.GroupID(m.Cluster, m.Group), "")
+		}
+		b.Rows = append(b.Rows, row)
+	}
+	slices.SortStableFunc(b.Rows, func(x, y machineRow) int { return urgency[y.Badge.Tone] - urgency[x.Badge.Tone] })
+	for _, state := range []cluster.ClaimState{cluster.ClaimMember, cluster.ClaimFree, cluster.ClaimTaken, cluster.ClaimReleasing, cluster.ClaimDirty} {
+		t := tile{Key: string(state), Label: sentence(claimBadges[state].Text), Count: counts[state]}
+		if t.Count > 0 {
+			t.Tone = claimBadges[state].Tone
+		}
+		b.Tiles = append(b.Tiles, t)
+	}
+	v.Body = b
+	return v
+}

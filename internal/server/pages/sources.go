@@ -1,0 +1,229 @@
+package pages
+
+import (
+	"cmp"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/plan"
+)
+
+// Followed is a source with its waves; Fleet is nil if it has none.
+type Followed struct {
+	View  ops.SourceView
+	Fleet *ops.FleetView
+}
+
+// Sources is the list of sources.
+type Sources struct {
+	Frame
+	Sources []Followed
+}
+
+// Source is the page of a source, with its waves.
+type Source struct {
+	Frame
+	Followed Followed
+}
+
+type sourceView struct {
+	Followed
+	Badge    badge
+	Trouble  string
+	States   []badge
+	Problems []problem
+	Buttons  buttons
+	Lanes    []lane
+	Rows     []followedRow
+	Schedule string
+}
+
+// lane is a wave with those of its clusters that the rollout concerns.
+type lane struct {
+	plan.WaveSummary
+	Badge    badge
+	Soak     string
+	Done     int
+	Clusters []chip
+}
+
+type chip struct {
+	Name, Note string
+	Badge      badge
+}
+
+type followedRow struct {
+	cluster.FollowedCluster
+	Badge badge
+	Run   string
+}
+
+var followBadges = map[cluster.FollowState]badge{
+	cluster.FollowApplied: {toneOK, "applied"}, cluster.FollowApplying: {toneBusy, "applying"}, cluster.FollowWaiting: {toneIdle, "queued"},
+	cluster.FollowHeld: {toneIdle, "held"}, cluster.FollowApproval: {toneWait, "needs approval"}, cluster.FollowRefused: {toneBad, "refused"},
+	cluster.FollowFailed: {toneBad, "failed"}, cluster.FollowInvalid: {toneBad, "invalid"}, cluster.FollowStopped: {toneWarn, "stopped"},
+	cluster.FollowMissing: {toneWarn, "file missing"}, cluster.FollowDeleted: {toneIdle, "deleted"},
+}
+
+var waveBadges = map[plan.WaveState]badge{
+	plan.WaveIdle: {toneIdle, "idle"}, plan.WaveWaiting: {toneIdle, "queued"}, plan.WaveHeld: {toneIdle, "held"}, plan.WaveDone: {toneOK, "done"},
+	plan.WaveHalted: {toneBad, "halted"}, plan.WaveChanging: {toneBusy, "changing"}, plan.WaveSoaking: {toneBusy, "soaking"},
+	plan.WaveApproval: {toneWait, "needs approval"},
+}
+
+var stageTones = map[plan.FleetStage]tone{
+	plan.FleetHeld: toneIdle, plan.FleetSkipped: toneIdle, plan.FleetChanging: toneBusy, plan.FleetSoaking: toneBusy, plan.FleetDone: toneOK,
+	plan.FleetStuck: toneWarn, plan.FleetFailed: toneBad,
+}
+
+func (f Frame) followed(state cluster.FollowState, paused bool) badge {
+	if paused {
+		return badge{toneWait, "Paused"}
+	}
+	return f.badge(followBadges[state].Tone, cmp.Or(followBadges[state].Text, string(state)))
+}
+
+func syncProblem(state cluster.FollowState, paused bool) string {
+	switch {
+	case paused:
+		return "its sync is paused"
+	case state == cluster.FollowApproval:
+		return "a commit deletes parts of this cluster, and waits for an approval"
+	}
+	return "its sync has " + string(state)
+}
+
+// problems are those of the source, of its waves and of its clusters.
+func (s Followed) problems(v *view) (out []problem) {
+	name := s.View.Source.Name
+	add := func(subject, link string, p ops.Problem) {
+		one := v.problem(p)
+		one.Subject, one.Link = subject, link
+		out = append(out, one)
+	}
+	resume := slices.DeleteFunc(slices.Clone(s.View.Actions), func(a ops.Action) bool { return a.Kind != ops.ActionResumeSource || a.Cluster != "" })
+	if s.Fleet != nil {
+		for _, p := range s.Fleet.Problems {
+			if len(p.Actions) == 0 {
+				p.Actions, resume = resume, nil // the trouble of the source comes first
+			}
+			add(name, SourcePath(name), p)
+		}
+	} else if why := s.View.Trouble(); why != "" {
+		add(name, SourcePath(name), ops.Problem{What: why, Actions: resume})
+	}
+	for _, c := range s.View.Status.Clusters {
+		own := slices.DeleteFunc(slices.Clone(s.View.Actions), func(a ops.Action) bool { return a.Cluster != c.Name || a.Kind == ops.ActionFleetSkip })
+		if len(own) == 0 {
+			continue
+		}
+		what := syncProblem(c.State, s.View.Source.Pauses(c.Name))
+		if own[0].Kind == ops.ActionApproveDeletions {
+			what = "commit " + cluster.GitCommit{ID: c.Commit}.Short() + " deletes " + strings.Join(c.Removes, ", ") + ", and waits for an approval"
+		}
+		add(c.Name, ClusterPath(c.Name), ops.Problem{What: what, Actions: own})
+	}
+	return out
+}
+
+// summary is what both pages say of a source.
+func (s Followed) summary(v *view) sourceView {
+	out, status := sourceView{Followed: s, Trouble: s.View.Trouble()}, s.View.Status
+	switch {
+	case status.Unreachable != "":
+		out.Badge = badge{toneBad, "Unreachable"}
+	case status.Refused != "":
+		out.Badge = badge{toneBad, "Refused"}
+	case s.View.Schedule.Paused:
+		out.Badge = badge{toneWait, "Paused"}
+	case status.Fleet.Halt.Active():
+		out.Badge = badge{toneBad, "Halted"}
+	case out.Trouble != "" || status.Commit.ID == "" || overdue(s.View.Schedule, v):
+		out.Badge = badge{toneUnknown, "Unknown"}
+	case !status.Fleet.Since.IsZero():
+		out.Badge = badge{toneBusy, "Rolling out"}
+	default:
+		out.Badge = v.badge(toneOK, "syncing")
+	}
+	counts := map[badge]int{}
+	for _, c := range status.Clusters {
+		b := v.followed(c.State, s.View.Source.Pauses(c.Name))
+		out.Rows = append(out.Rows, followedRow{c, b, v.RunURL(cluster.LifecycleID(c.Name), c.RunID)})
+		if counts[b]++; counts[b] == 1 {
+			out.States = append(out.States, b)
+		}
+	}
+	for i, b := range out.States {
+		out.States[i].Text = strconv.Itoa(counts[b]) + " " + strings.ToLower(b.Text)
+	}
+	return out
+}
+
+// overdue reports whether a source has missed several syncs, as when no worker runs.
+func overdue(s ops.Schedule, v *view) bool {
+	return s.Checked.IsZero() || v.Now.Sub(s.Checked) > 3*time.Duration(s.Every)+OldAfter
+}
+
+func (p Sources) view() *view {
+	v := &view{Frame: p.Frame, template: "sources", Title: "Sources", Section: "sources", Live: true}
+	var all []sourceView
+	for _, s := range p.Sources {
+		all = append(all, s.summary(v))
+	}
+	v.Body = all
+	return v
+}
+
+func (p Source) view() *view {
+	s, name := p.Followed, p.Followed.View.Source.Name
+	v := &view{Frame: p.Frame, template: "source", Title: name, Section: "sources", Live: true}
+	b := s.summary(v)
+	if b.Problems = s.problems(v); v.Workflows != "" {
+		b.Schedule = strings.TrimSuffix(v.Workflows, "workflows") + "schedules/" + url.PathEscape(cluster.GitSourceID(name))
+	}
+	for i := range b.Problems {
+		if b.Problems[i].Link == SourcePath(name) {
+			b.Problems[i].Subject = ""
+		}
+	}
+	if f := s.Fleet; f != nil {
+		if !f.Halt.Active() {
+			b.Buttons = v.buttons(ops.Action{Kind: ActionFleetPause, Source: name})
+		}
+		for _, w := range f.Waves {
+			b.Lanes = append(b.Lanes, v.lane(w, f.Clusters))
+		}
+	}
+	v.Body = b
+	return v
+}
+
+func (v *view) lane(w plan.WaveSummary, clusters []ops.FleetCluster) lane {
+	l := lane{WaveSummary: w, Badge: v.badge(waveBadges[w.State].Tone, cmp.Or(waveBadges[w.State].Text, string(w.State)))}
+	if w.SoakLeft > 0 {
+		l.Soak = ops.SoakLeftText(w.SoakLeft)
+	}
+	for _, c := range clusters {
+		if c.Wave != w.Name {
+			continue
+		}
+		one := chip{Name: c.Name, Badge: v.badge(stageTones[c.Stage], string(c.Stage))}
+		switch {
+		case c.Unhealthy() || c.Stage == plan.FleetStuck || c.Stage == plan.FleetFailed:
+			if one.Note = c.Detail; one.Badge.Tone != toneBad {
+				one.Badge.Tone = toneWarn
+			}
+		case c.Stage == plan.FleetSoaking:
+			one.Note = ops.SoakLeftText(c.SoakLeft)
+		}
+		if l.Clusters = append(l.Clusters, one); c.Stage == plan.FleetDone {
+			l.Done++
+		}
+	}
+	return l
+}
