@@ -27,7 +27,8 @@ type Fleet struct {
 type fleetView struct {
 	Name, Selector, Show, BadSelector string
 	Total                             int
-	Waiting                           []problem
+	Waiting, MoreWaiting              []problem
+	Waits                             int
 	Tiles                             []tile
 	Rows                              []clusterRow
 }
@@ -60,9 +61,15 @@ func labelsOf(all map[string]string) (out []label) {
 	return out
 }
 
+// waitingShown keeps the clusters in sight when one commit waits in many of them.
+const waitingShown = 6
+
 func (p Fleet) view() *view {
 	v := &view{Frame: p.Frame, template: "fleet", Title: "Fleet", Section: "fleet", Live: true}
-	b := fleetView{Name: p.Name, Selector: p.Selector, Show: p.Show, Total: len(p.Clusters), Waiting: p.waiting(v)}
+	b := fleetView{Name: p.Name, Selector: p.Selector, Show: p.Show, Total: len(p.Clusters)}
+	waiting := p.waiting(v)
+	shown := min(len(waiting), waitingShown)
+	b.Waits, b.Waiting, b.MoreWaiting = len(waiting), waiting[:shown], waiting[shown:]
 	selector, err := ops.ParseSelector(p.Selector)
 	if err != nil {
 		selector, b.BadSelector = labels.Nothing(), "This is no selector of labels. Write it like env=prod,team!=shop."
@@ -195,7 +202,7 @@ func support(s plan.Support, ends string) badge {
 	case s == plan.SupportEnded:
 		return badge{toneBad, "Unsupported"}
 	case s == plan.SupportEnding && ends != "":
-		return badge{toneWarn, "Ends " + ends}
+		return badge{toneWarn, "Support ends " + ends}
 	case s == plan.SupportEnding:
 		return badge{toneWarn, "Support ends soon"}
 	case s == plan.SupportUnknown:

@@ -11,7 +11,7 @@ import (
 )
 
 type groupView struct {
-	Name, Run string
+	Name, Title, Run string
 	// Status is nil if only the running operation knows the group.
 	Status  *api.GroupStatus
 	Ready   int
@@ -61,7 +61,11 @@ func (v *view) groups(s ops.ClusterStatus) (out []groupView) {
 		}
 	}
 	for i := range out {
-		if g := &out[i]; len(g.Nodes) > mostCards {
+		g := &out[i]
+		if g.Title = g.Name; g.Name == cluster.ControlPlaneGroup {
+			g.Title = "Control planes"
+		}
+		if len(g.Nodes) > mostCards {
 			g.Dots = g.Nodes
 			g.Nodes = slices.DeleteFunc(slices.Clone(g.Nodes), func(n nodeView) bool {
 				return n.Badge.Tone == toneOK || n.Badge.Tone == toneIdle || n.Badge.Tone == toneUnknown

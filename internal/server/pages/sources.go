@@ -112,10 +112,10 @@ func (s Followed) problems(v *view) (out []problem) {
 			if len(p.Actions) == 0 {
 				p.Actions, resume = resume, nil // the trouble of the source comes first
 			}
-			add(name, SourcePath(name), p)
+			add("Source "+name, SourcePath(name), p)
 		}
 	} else if why := s.View.Trouble(); why != "" {
-		add(name, SourcePath(name), ops.Problem{What: why, Actions: resume})
+		add("Source "+name, SourcePath(name), ops.Problem{What: why, Actions: resume})
 	}
 	for _, c := range s.View.Status.Clusters {
 		own := slices.DeleteFunc(slices.Clone(s.View.Actions), func(a ops.Action) bool { return a.Cluster != c.Name || a.Kind == ops.ActionFleetSkip })

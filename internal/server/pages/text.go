@@ -34,13 +34,15 @@ func (f Frame) Ago(t time.Time) moment {
 	return m
 }
 
-// span is a duration in its largest unit, rounded down.
+// span is a duration in its largest units, rounded down.
 func span(d time.Duration) string {
 	switch {
 	case d < time.Minute:
 		return fmt.Sprintf("%d s", max(d, 0)/time.Second)
-	case d < 2*time.Hour:
+	case d < time.Hour:
 		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 6*time.Hour:
+		return fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute)
 	case d < 48*time.Hour:
 		return fmt.Sprintf("%d h", d/time.Hour)
 	}

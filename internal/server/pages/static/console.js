@@ -38,6 +38,11 @@ function copyAttributes(old, fresh) {
   }
 }
 
+// The property id of a form is its field of that name.
+function idOf(node) {
+  return node.getAttribute?.("id");
+}
+
 // morph makes a node like another one. It keeps the nodes that both have, and with them focus, selection and what was typed.
 function morph(old, fresh) {
   if (old.nodeType !== Node.ELEMENT_NODE) {
@@ -46,19 +51,19 @@ function morph(old, fresh) {
   }
   if (held(old) && old.dataset.question !== fresh.dataset.question) return flag(old);
   copyAttributes(old, fresh);
-  const wanted = new Set([...fresh.children].map((child) => child.id));
+  const wanted = new Set([...fresh.children].map((child) => idOf(child)));
   const named = new Map();
   for (const child of [...old.children]) {
-    if (!child.id) continue;
-    if (wanted.has(child.id)) named.set(child.id, child);
+    if (!idOf(child)) continue;
+    if (wanted.has(idOf(child))) named.set(idOf(child), child);
     else if (held(child) && child.popover) flag(child);
     else child.remove();
   }
-  const unnamed = [...old.childNodes].filter((child) => !child.id);
+  const unnamed = [...old.childNodes].filter((child) => !idOf(child));
   let previous = null;
   for (const child of fresh.childNodes) {
-    const at = child.id ? -1 : unnamed.findIndex((other) => other.nodeName === child.nodeName);
-    let kept = child.id ? named.get(child.id) : at >= 0 && unnamed.splice(at, 1)[0];
+    const at = idOf(child) ? -1 : unnamed.findIndex((other) => other.nodeName === child.nodeName);
+    let kept = idOf(child) ? named.get(idOf(child)) : at >= 0 && unnamed.splice(at, 1)[0];
     if (kept && kept.nodeName === child.nodeName) morph(kept, child);
     else {
       if (kept) kept.remove();
