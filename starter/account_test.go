@@ -22,7 +22,7 @@ import (
 )
 
 // answers runs a worker that answers with found for every account.
-func (s *server) answers(t *testing.T, location string, found func() (api.CheckAccountResult, error)) {
+func (s *temporalServer) answers(t *testing.T, location string, found func() (api.CheckAccountResult, error)) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{
 		WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute, Identity: installation.Identity("ichor-worker", location),

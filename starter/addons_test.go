@@ -33,7 +33,7 @@ func withChart(t *testing.T, name string) string {
 }
 
 // sendsAddons upgrades Kubernetes without a file: a whole spec would be one, and remove control planes that the record does not have.
-func (s *server) sendsAddons(t *testing.T) {
+func (s *temporalServer) sendsAddons(t *testing.T) {
 	t.Helper()
 	st, err := store.Open(t.Context(), store.Options{URL: os.Getenv("ICHOR_STORE")})
 	if err != nil {

@@ -24,8 +24,9 @@ func newApp(s Systems, in io.Reader, out, errOut io.Writer) *app {
 	a.console = &console{in: in, getenv: os.Getenv, format: &a.cfg.Output}
 	a.out, a.err = cleanWriter{out, a.isJSON}, cleanWriter{errOut, a.isJSON}
 	a.temporal = &connection{cfg: &a.cfg, ui: a.console, dialOptions: s.Temporal}
-	a.store = storeAccess{cfg: &a.cfg, ui: a.console, temporal: a.temporal}
+	a.store = storeAccess{cfg: &a.cfg, ui: a.console, temporal: a.temporal, trail: &directTrail{}}
 	own := &installed{storeAccess: a.store}
+	a.store.trail.in = own
 	service := ops.New(own)
 	a.queue = service.TaskQueue()
 	a.runs = &runControl{ui: a.console, temporal: a.temporal, queue: a.queue, installed: own, service: service}

@@ -40,7 +40,7 @@ func (u *upgradeFlags) applyCluster(
 		return err
 	}
 	name := in.Metadata.Name
-	run, err := a.queue.Start(ctx, t, name, api.TypeApplyCluster, summary(in.Cluster), details(in.Cluster), []temporal.SearchAttributeUpdate{
+	run, err := a.runs.start(ctx, t, name, api.TypeApplyCluster, summary(in.Cluster), details(in.Cluster), []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(in.Spec.Cloud.Provider),
 	}, in)
 	if err != nil {

@@ -75,7 +75,7 @@ func runFakeApply(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 }
 
 // newWorker runs fakes of all workflows that ichor apply and plans start.
-func (s *server) newWorker(t *testing.T) {
+func (s *temporalServer) newWorker(t *testing.T) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(runFakeApply, workflow.RegisterOptions{Name: api.TypeApplyCluster})
@@ -89,7 +89,7 @@ func (s *server) newWorker(t *testing.T) {
 }
 
 // applied returns the input of the running ApplyCluster.
-func (s *server) applied(t *testing.T, name string) api.ApplyInput {
+func (s *temporalServer) applied(t *testing.T, name string) api.ApplyInput {
 	t.Helper()
 	var in api.ApplyInput
 	v, err := s.client.QueryWorkflow(t.Context(), cluster.LifecycleID(name), "", queryApplied)
@@ -166,7 +166,7 @@ func TestApplyCluster(t *testing.T) {
 }
 
 // startsApply runs the documented command for temporal, with the JSON that ichor writes.
-func (s *server) startsApply(t *testing.T, file string) {
+func (s *temporalServer) startsApply(t *testing.T, file string) {
 	t.Helper()
 	section := applyReference(t)
 	_, line, _ := strings.Cut(section, "\ntemporal workflow start")

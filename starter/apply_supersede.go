@@ -12,6 +12,8 @@ import (
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -105,8 +107,15 @@ func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnsw
 	case run.RunID != p.Supersedes:
 		return rc.queue.Locked(ctx, t, name, run.RunID)
 	}
-	if err := t.CancelWorkflow(ctx, id, run.RunID); err != nil && !ops.Ended(err) {
-		return connect.CLI.Fault("cancel "+run.Type, err)
+	entry := audit.Entry{Action: access.Cancel, Cluster: name, Detail: run.Type + ", for another spec"}
+	if err := rc.installed.trail.doRun(ctx, entry, func() (audit.Run, error) {
+		err := t.CancelWorkflow(ctx, id, run.RunID)
+		if ops.Ended(err) {
+			err = nil
+		}
+		return audit.Run{WorkflowID: id, RunID: run.RunID}, connect.CLI.Fault("cancel "+run.Type, err)
+	}); err != nil {
+		return err
 	}
 	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, ops.CancelEffects[run.RunsAs()])
 	ending := singleRun{t.GetWorkflow(ctx, id, run.RunID)}

@@ -21,7 +21,7 @@ import (
 )
 
 // applyWorker runs fakes of the workflows that ichor apply starts with workers of an earlier release. Its ProvisionCluster waits for the signal resume.
-func (s *server) applyWorker(t *testing.T) {
+func (s *temporalServer) applyWorker(t *testing.T) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(runFakeUpgrade, workflow.RegisterOptions{Name: api.TypeRollingUpgrade})
@@ -34,7 +34,7 @@ func (s *server) applyWorker(t *testing.T) {
 }
 
 // upgradeInput is the input of the running upgrade of demo.
-func (s *server) upgradeInput(t *testing.T) api.UpgradeInput {
+func (s *temporalServer) upgradeInput(t *testing.T) api.UpgradeInput {
 	t.Helper()
 	var in api.UpgradeInput
 	v, err := s.client.QueryWorkflow(t.Context(), cluster.LifecycleID("demo"), "", queryInput)
@@ -213,7 +213,7 @@ func TestApplyNeedsTheSizesOfGroups(t *testing.T) {
 }
 
 // oneConnection returns the server behind an address at which only the first connection is ever answered.
-func (s *server) oneConnection(t *testing.T) *server {
+func (s *temporalServer) oneConnection(t *testing.T) *temporalServer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -230,5 +230,5 @@ func (s *server) oneConnection(t *testing.T) *server {
 			_ = in.Close() // it has ended
 		}
 	}()
-	return &server{client: s.client, addr: l.Addr().String()}
+	return &temporalServer{client: s.client, addr: l.Addr().String()}
 }

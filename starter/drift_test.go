@@ -31,7 +31,7 @@ func fakeDrift(_ workflow.Context, in api.CheckDriftInput) (api.DriftReport, err
 }
 
 // showsAllDrift shows differences that are not those of nodes, and what is not known.
-func (s *server) showsAllDrift(t *testing.T) {
+func (s *temporalServer) showsAllDrift(t *testing.T) {
 	t.Helper()
 	s.ichor(t, "status", "refused", "--drift").wants(t, exitFailed,
 		"listener refused-api  does not admit 192.0.2.0/24 to the Kubernetes API  ichor apply -f FILE",

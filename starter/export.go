@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -108,7 +109,8 @@ func exportCluster(ctx context.Context, a *app, name string, folder *exportFolde
 		err = e.checkUnchanged(ctx)
 	}
 	if err == nil {
-		err = folder.write(files)
+		entry := audit.Entry{Action: actionExport, Cluster: name, Detail: "all keys, and credentials for " + ttl.String()}
+		err = a.store.trail.do(ctx, entry, func() error { return folder.write(files) })
 	}
 	return exportResult{Cluster: rec.Ref, Folder: folder.path, Nodes: e.nodes, Unknown: e.unknown}, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.temporal.io/sdk/temporal"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -42,7 +43,7 @@ func releaseCluster(ctx context.Context, a *app, name string, folder *exportFold
 		}
 		fmt.Fprintf(a.err, "The export is in %s.\n", printable(folder.path))
 	}
-	run, err := a.queue.Start(ctx, t, name, api.TypeReleaseCluster, name+": release", "",
+	run, err := a.runs.start(ctx, t, name, api.TypeReleaseCluster, name+": release", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(rec.Phase))}, api.ReleaseInput{Name: name, UID: rec.Ref.UID})
 	if err != nil {
 		return err
@@ -139,10 +140,15 @@ func forgetCluster(ctx context.Context, a *app, name string, yes bool) error {
 			return cmp.Or[error](err, fault.New(fault.Conflict, op, "another cluster has its name now; nothing was changed"))
 		}
 	}
-	for _, prefix := range []string{store.InstancePrefix(rec.Ref), cluster.BodyPrefix(name), store.ClusterPrefix(name)} {
-		if err := st.DeletePrefix(ctx, prefix); err != nil {
-			return err
+	if err := a.store.trail.do(ctx, audit.Entry{Action: actionForget, Cluster: name}, func() error {
+		for _, prefix := range []string{store.InstancePrefix(rec.Ref), cluster.BodyPrefix(name), store.ClusterPrefix(name)} {
+			if err := st.DeletePrefix(ctx, prefix); err != nil {
+				return err
+			}
 		}
+		return nil
+	}); err != nil {
+		return err
 	}
 	message := fmt.Sprintf("cluster %q is forgotten, and its name is free; its machines and backups stay", name)
 	if a.isJSON() {

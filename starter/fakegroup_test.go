@@ -138,7 +138,7 @@ func fakeProvision(ctx workflow.Context, image string) error {
 }
 
 // groupWorker runs the fake workflows until it is stopped.
-func (s *server) groupWorker(t *testing.T) (stop func()) {
+func (s *temporalServer) groupWorker(t *testing.T) (stop func()) {
 	t.Helper()
 	// The SDK leaves polls of a stopped worker open and works on what they bring, unless its connection is closed.
 	c, err := client.NewLazyClient(client.Options{HostPort: s.addr, Logger: quiet})
@@ -179,7 +179,7 @@ func workerGroup(clusterName, group string, ready int) api.GroupStatus {
 }
 
 // group starts a fake group.
-func (s *server) group(t *testing.T, status api.GroupStatus) {
+func (s *temporalServer) group(t *testing.T, status api.GroupStatus) {
 	t.Helper()
 	if _, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
 		ID: cluster.GroupID(status.Cluster.Name, status.Group), TaskQueue: api.TaskQueue,
@@ -190,12 +190,12 @@ func (s *server) group(t *testing.T, status api.GroupStatus) {
 }
 
 // become sets the machines of a fake group.
-func (s *server) become(t *testing.T, group string, target int, members ...api.GroupMember) {
+func (s *temporalServer) become(t *testing.T, group string, target int, members ...api.GroupMember) {
 	t.Helper()
 	s.becomes(t, group, api.GroupStatus{Target: target, Members: members})
 }
 
-func (s *server) becomes(t *testing.T, group string, status api.GroupStatus) {
+func (s *temporalServer) becomes(t *testing.T, group string, status api.GroupStatus) {
 	t.Helper()
 	g, err := ops.ParseGroup(group)
 	if err != nil {

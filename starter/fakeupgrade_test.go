@@ -184,7 +184,7 @@ func (u *fakeUpgrade) run(ctx workflow.Context) (api.UpgradeResult, error) {
 }
 
 // upgradeWorker runs the fake workflows as a worker of an earlier release.
-func (s *server) upgradeWorker(t *testing.T) {
+func (s *temporalServer) upgradeWorker(t *testing.T) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(runFakeUpgrade, workflow.RegisterOptions{Name: api.TypeRollingUpgrade})
@@ -194,7 +194,7 @@ func (s *server) upgradeWorker(t *testing.T) {
 }
 
 // rolls sets the nodes of a fake upgrade.
-func (s *server) rolls(t *testing.T, name string, status api.UpgradeStatus) {
+func (s *temporalServer) rolls(t *testing.T, name string, status api.UpgradeStatus) {
 	t.Helper()
 	if err := s.client.SignalWorkflow(t.Context(), cluster.LifecycleID(name), "", "become", status); err != nil {
 		t.Fatal(err)
@@ -212,7 +212,7 @@ func rolling(clusterName string, states ...plan.RolloutState) api.UpgradeStatus 
 }
 
 // renewed makes a fake upgrade continue in a new run, and waits for that.
-func (s *server) renewed(t *testing.T, name string) {
+func (s *temporalServer) renewed(t *testing.T, name string) {
 	t.Helper()
 	before, err := ops.DescribeRun(t.Context(), s.client, name)
 	if err != nil {

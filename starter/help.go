@@ -18,7 +18,7 @@ type commandGroup struct {
 var commandGroups = []commandGroup{
 	{"Get started", []string{"up", "init", "apply", "kubeconfig", "talosconfig", "delete", "down"}},
 	{"Check a spec", []string{"validate", "plan", "compare", "addons", "spec"}},
-	{"Inspect clusters", []string{"list", "status", "watch", "groups", "group", "machines"}},
+	{"Inspect clusters", []string{"list", "status", "watch", "groups", "group", "machines", "audit"}},
 	{"Change clusters", []string{"scale", "upgrade", "rotate", "source", "fleet", "import", "export"}},
 	{"Control a running operation", []string{"pause", "resume", "approve", "skip-node", "cancel"}},
 	{"Back up and repair", []string{"backup", "backups", "replace", "rollback", "restore", "recover", "unprotect"}},

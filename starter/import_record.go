@@ -149,7 +149,7 @@ func (i importSteps) start(ctx context.Context, t client.Client, st *store.Store
 	if err != nil {
 		return nil, undo(err)
 	}
-	run, err := i.queue.Start(ctx, t, name, api.TypeImportCluster, name+": import "+count(len(p.Nodes), "node"), details(in.Cluster),
+	run, err := i.runs.start(ctx, t, name, api.TypeImportCluster, name+": import "+count(len(p.Nodes), "node"), details(in.Cluster),
 		[]temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(in.Cluster.Spec.Cloud.Provider),
 		}, in)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -59,12 +61,17 @@ func accessCommand(a *app, use, short string, authority cluster.SecretName, mint
 		if *ttl <= 0 {
 			return usageError{errors.New("--ttl must be positive")}
 		}
-		v, err := a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
+		v, err := a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, admin talos.Access) (v secrets.Value, err error) {
 			if r := rec.Rotation; r != nil && r.Secret == authority && plan.SecretsOf(plan.ClientPhase(*r))[0] == plan.OldSecret {
 				fmt.Fprintf(a.err, "The %s is being rotated. These credentials will stop working; create new ones after the rotation.\n",
 					authority)
 			}
-			return mint(rec, access)
+			entry := audit.Entry{Action: access.Action(cmd.Name()), Cluster: args[0], Detail: "administrator for " + ttl.String()}
+			err = a.store.trail.do(cmd.Context(), entry, func() error {
+				v, err = mint(rec, admin)
+				return err
+			})
+			return v, err
 		})
 		if err != nil {
 			return err

@@ -5,9 +5,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
+	"strings"
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -102,7 +105,7 @@ func (u *upgradeFlags) applyLabels(
 		err = a.confirmPlan(p, u.yes, prune)
 	}
 	if err == nil {
-		_, err = recordLabels(ctx, st, rec.Ref, l.Cluster.Metadata.Labels)
+		_, err = recordLabels(ctx, a, st, rec, l.Cluster.Metadata.Labels)
 	}
 	if err != nil {
 		return true, err
@@ -124,7 +127,7 @@ func passLabels(ctx context.Context, a *app, t client.Client, st *store.Store, m
 		return err
 	}
 	if takesLabels(rec) {
-		changed, err := recordLabels(ctx, st, rec.Ref, m.Labels)
+		changed, err := recordLabels(ctx, a, st, rec, m.Labels)
 		if m.Labels = nil; changed {
 			fmt.Fprintln(a.err, "The labels are recorded.")
 		}
@@ -142,7 +145,22 @@ func passLabels(ctx context.Context, a *app, t client.Client, st *store.Store, m
 }
 
 // recordLabels writes the labels of a cluster, and reports whether it had others.
-func recordLabels(ctx context.Context, st *store.Store, ref cluster.Ref, labels map[string]string) (bool, error) {
+func recordLabels(ctx context.Context, a *app, st *store.Store, rec cluster.Record, labels map[string]string) (changed bool, err error) {
+	if maps.Equal(rec.Labels, labels) {
+		return false, nil
+	}
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		pairs = append(pairs, key+"="+labels[key])
+	}
+	err = a.store.trail.do(ctx, audit.Entry{Action: actionLabel, Cluster: rec.Ref.Name, Detail: cmp.Or(strings.Join(pairs, ","), "no labels")}, func() error {
+		changed, err = writeLabels(ctx, st, rec.Ref, labels)
+		return err
+	})
+	return changed, err
+}
+
+func writeLabels(ctx context.Context, st *store.Store, ref cluster.Ref, labels map[string]string) (bool, error) {
 	for attempt := 1; ; attempt++ {
 		rec, rev, err := st.Record(ctx, ref.Name)
 		switch {

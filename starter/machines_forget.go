@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -45,7 +46,10 @@ JSON: name, mac and was (the state before).`,
 			err = a.confirmed(op, fmt.Sprintf("This frees machine %q without a reset. %s", seen.Name, keptSecrets(seen)), seen.Name)
 		}
 		if err == nil {
-			err = changeClaim(ctx, st.Claims(), seen.MAC, func(c cluster.Claim) (cluster.Claim, error) { return forgotten(op, seen, c, time.Now()) })
+			entry := audit.Entry{Action: actionForgetMachine, Cluster: seen.Use.Cluster.Name, Detail: fmt.Sprintf("%s (%s), %s", seen.Name, seen.MAC, seen.State)}
+			err = a.store.trail.do(ctx, entry, func() error {
+				return changeClaim(ctx, st.Claims(), seen.MAC, func(c cluster.Claim) (cluster.Claim, error) { return forgotten(op, seen, c, time.Now()) })
+			})
 		}
 		switch {
 		case err != nil:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -93,7 +94,11 @@ func (a storeAccess) trust(ctx context.Context, pool cluster.Pool, pairs []strin
 		return nil, err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	claims := st.Claims()
+	entry := audit.Entry{Action: actionTrustMachines, Detail: strings.Join(pairs, ", ")}
+	return trusted, a.trail.do(ctx, entry, func() error { return storeFingerprints(ctx, st.Claims(), pool, trusted, now) })
+}
+
+func storeFingerprints(ctx context.Context, claims *store.Claims, pool cluster.Pool, trusted []trustedMachine, now time.Time) error {
 	for _, t := range trusted {
 		entry, _ := pool.Named(t.Name) // it is listed
 		if err := changeClaim(ctx, claims, t.MAC, func(c cluster.Claim) (cluster.Claim, error) {
@@ -103,10 +108,10 @@ func (a storeAccess) trust(ctx context.Context, pool cluster.Pool, pairs []strin
 			c.Trusted, c.TrustedAt = t.Fingerprint, now
 			return c, nil
 		}); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return trusted, nil
+	return nil
 }
 
 // trustFor stores the fingerprints of ichor apply, if there are any.

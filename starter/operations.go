@@ -3,12 +3,15 @@ package starter
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -16,11 +19,25 @@ import (
 )
 
 // operations returns what commands call to read and to change clusters. It alone decides whether they work directly or through a server.
-func (rc *runControl) operations() ops.API { return rc.service.As(ops.Caller{Name: currentUser()}) }
+func (rc *runControl) operations() ops.API {
+	return rc.installed.trail.around(rc.service.As(ops.Caller{Name: currentUser()}))
+}
+
+// trailReader is operations for the audit trail.
+func (rc *runControl) trailReader(ctx context.Context) (trailReader, error) {
+	st, err := rc.installed.Store(ctx)
+	if errors.Is(err, store.ErrNoStore) {
+		err = rc.installed.Explain(ctx, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return audit.New(st, nil, time.Now).Read, nil
+}
 
 // over is operations for a command that works directly, and has a connection.
 func (rc *runControl) over(t client.Client) ops.API {
-	return ops.New(connected{rc.installed, t}).As(ops.Caller{Name: currentUser()})
+	return rc.installed.trail.around(ops.New(connected{rc.installed, t}).As(ops.Caller{Name: currentUser()}))
 }
 
 // invoke calls an operation and prints its warnings. The answer passes through JSON, so a command prints the same with a server as without.

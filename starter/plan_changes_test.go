@@ -110,7 +110,7 @@ func TestPlanWithASilentTemporal(t *testing.T) {
 	}
 	defer func() { _ = l.Close() }() // it has accepted nothing
 	recorded(t, specNamed(t, "demo"))
-	s := &server{addr: l.Addr().String()}
+	s := &temporalServer{addr: l.Addr().String()}
 	if out, _ := ichor(t, exitOK, "plan", "-f", specNamed(t, "other"), "--address", s.addr); !s.wasLate(out) {
 		t.Error(out)
 	}

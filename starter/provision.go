@@ -68,7 +68,7 @@ func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l lo
 		return err
 	}
 	name := published.Metadata.Name
-	run, err := a.queue.Start(ctx, t, name, api.TypeProvisionCluster, summary(published), details(published),
+	run, err := a.runs.start(ctx, t, name, api.TypeProvisionCluster, summary(published), details(published),
 		[]temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(published.Spec.Cloud.Provider),
 		}, published)

@@ -7,6 +7,7 @@ import (
 
 	"go.temporal.io/api/workflowservice/v1"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -46,7 +47,10 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 		return fault.New(fault.Conflict, "take over cluster "+name, "it is deleted; to bring it back, run: %s", remedy.Recover(name))
 	}
 	if rec.MoveTo(own.GetNamespaceInfo().GetId(), time.Now()) {
-		if _, err := st.PutRecord(ctx, rec, rev); err != nil {
+		if err := a.trail.do(ctx, audit.Entry{Action: actionTakeOver, Cluster: name, Detail: "namespace " + a.temporal.namespace}, func() error {
+			_, err := st.PutRecord(ctx, rec, rev)
+			return err
+		}); err != nil {
 			return err
 		}
 	}

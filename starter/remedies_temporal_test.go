@@ -28,7 +28,7 @@ import (
 )
 
 // person reads the output of a command of ichor, and types commands of ichor and of the real temporal CLI.
-func (s *server) person(t *testing.T, reads ...string) advice.Person {
+func (s *temporalServer) person(t *testing.T, reads ...string) advice.Person {
 	output := func(args ...string) (int, string) {
 		c := s.ichor(t, slices.Clone(args)...)
 		return c.wait(t), c.out.String() + c.err.String()
@@ -52,7 +52,7 @@ func (s *server) person(t *testing.T, reads ...string) advice.Person {
 	}
 }
 
-func (s *server) temporalCLI(t *testing.T, args ...string) string {
+func (s *temporalServer) temporalCLI(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "../bin/tools/temporal", args...)
 	cmd.Env = []string{"HOME=" + t.TempDir(), "TEMPORAL_ADDRESS=" + s.addr}

@@ -46,6 +46,7 @@ applied), 130 interrupted (the operation continues).`,
 		newKubeconfig(a), newTalosconfig(a), newDelete(a), newSource(a), newFleet(a), newStore(a), newCodecServer(a), newAddons(a),
 	)
 	root.AddCommand(newUp(a), newDown(a), newInit(a), newMachines(a), newExport(a), newImport(a), newServer(a))
+	root.AddCommand(newAudit(a))
 	return root
 }
 

@@ -101,7 +101,7 @@ func TestScaling(t *testing.T) {
 	})
 }
 
-func (s *server) refusesToScale(t *testing.T) {
+func (s *temporalServer) refusesToScale(t *testing.T) {
 	t.Helper()
 	s.ichor(t, "scale", "demo/worker", "--to", "9").wants(t, exitInvalid, "demo/worker: target 9 is above max 5 (Invalid)")
 	s.ichor(t, "scale", "demo/worker", "--to", "9", "-o", "json").wants(t, exitInvalid, `"kind":"Invalid"`)
@@ -116,7 +116,7 @@ func (s *server) refusesToScale(t *testing.T) {
 	s.ichor(t, "scale", "demo/worker", "--to", "3").wants(t, exitOK, "the target is 3")
 }
 
-func (s *server) resumesImports(t *testing.T) {
+func (s *temporalServer) resumesImports(t *testing.T) {
 	t.Helper()
 	withRecord(t, cluster.Record{
 		Ref: cluster.Ref{Name: "demo", UID: "0123456789ab"}, Phase: cluster.PhaseCreating,
@@ -152,7 +152,7 @@ func (s *server) resumesImports(t *testing.T) {
 	s.ichor(t, "resume", "demo", "--reason", "x").wants(t, exitUsage, "--reason requires CLUSTER/GROUP or a running upgrade")
 }
 
-func (s *server) waitsUntilFailed(t *testing.T) {
+func (s *temporalServer) waitsUntilFailed(t *testing.T) {
 	t.Helper()
 	c := s.ichor(t, "scale", "demo/worker", "--to", "2", "--wait")
 	s.becomes(t, "demo/worker", api.GroupStatus{
@@ -189,7 +189,7 @@ func (s *server) waitsUntilFailed(t *testing.T) {
 	c.wants(t, exitInterrupted, "the group continues", "ichor watch prod/worker")
 }
 
-func (s *server) waitsUntilDone(t *testing.T) {
+func (s *temporalServer) waitsUntilDone(t *testing.T) {
 	t.Helper()
 	s.become(t, "demo/worker", 1, member("demo-worker-aaaa1", api.MemberReady, nil))
 	c := s.ichor(t, "scale", "demo/worker", "--to", "2", "--wait")

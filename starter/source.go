@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -125,14 +126,17 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 	if err := changeWaves(ctx, a, t, st, was, src, every, f.yes); err != nil {
 		return err
 	}
-	if err := st.Sources().Put(ctx, src); err != nil {
-		return err
-	}
-	// The new settings may allow what was refused.
-	if err := st.Sources().AddRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
-		return err
-	}
-	if err := a.queue.EnsureSchedule(ctx, t, src.Name, every); err != nil {
+	entry := audit.Entry{Action: actionAddSource, Source: src.Name, Detail: "branch " + src.Branch + " of " + src.Repository}
+	if err := a.store.trail.do(ctx, entry, func() error {
+		if err := st.Sources().Put(ctx, src); err != nil {
+			return err
+		}
+		// The new settings may allow what was refused.
+		if err := st.Sources().AddRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
+			return err
+		}
+		return a.queue.EnsureSchedule(ctx, t, src.Name, every)
+	}); err != nil {
 		return err
 	}
 	if has, err := a.queue.WorkerHas(ctx, t, api.TypeFollowSource); err != nil || !has {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -100,13 +101,16 @@ func removeSource(ctx context.Context, a *app, name string) error {
 		return err
 	}
 	defer t.Close()
-	if err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Delete(ctx); err != nil && !ops.Ended(err) {
-		return connect.CLI.Fault("remove the schedule of source "+name, err)
-	}
-	if err := endFleetNotices(ctx, t, st, src); err != nil {
-		return err
-	}
-	return a.printSourceReply(ops.SourceReply{Source: name, Message: "Source " + name + " is removed; its clusters stay."}, st.Sources().Delete(ctx, name))
+	err = a.store.trail.do(ctx, audit.Entry{Action: actionRemoveSource, Source: name}, func() error {
+		if err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Delete(ctx); err != nil && !ops.Ended(err) {
+			return connect.CLI.Fault("remove the schedule of source "+name, err)
+		}
+		if err := endFleetNotices(ctx, t, st, src); err != nil {
+			return err
+		}
+		return st.Sources().Delete(ctx, name)
+	})
+	return a.printSourceReply(ops.SourceReply{Source: name, Message: "Source " + name + " is removed; its clusters stay."}, err)
 }
 
 // endFleetNotices ends the notices about the waves of a source, which no run will do after its removal.

@@ -21,7 +21,7 @@ import (
 
 // sourceSystem has a Temporal server and a store, and no worker.
 type sourceSystem struct {
-	*server
+	*temporalServer
 	t  *testing.T
 	st *store.Store
 }
@@ -258,7 +258,7 @@ func TestWrongSettingsOfSources(t *testing.T) {
 	if err := os.WriteFile(private, []byte("-----BEGIN OPENSSH PRIVATE KEY-----\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := &server{addr: proc.Refusing(t)}
+	s := &temporalServer{addr: proc.Refusing(t)}
 	for _, tc := range []struct {
 		want  string
 		flags []string

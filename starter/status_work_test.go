@@ -27,7 +27,7 @@ import (
 )
 
 // holdsDrain starts an operation and the group "a", which each drain a node for ever. It returns when the second attempts have said why.
-func (s *server) holdsDrain(t *testing.T, name string) {
+func (s *temporalServer) holdsDrain(t *testing.T, name string) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) error {

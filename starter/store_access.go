@@ -19,6 +19,7 @@ type storeAccess struct {
 	ui  *console
 	// temporal is asked which store the workers use.
 	temporal *connection
+	trail    *directTrail
 }
 
 // openStore opens the encrypted store. If there is none, the error names the store of the workers, if it is

@@ -20,7 +20,7 @@ import (
 )
 
 // mistype starts a workflow on a task queue without workers, and returns when Temporal lists it.
-func (s *server) mistype(t *testing.T, id, kind string) client.WorkflowRun {
+func (s *temporalServer) mistype(t *testing.T, id, kind string) client.WorkflowRun {
 	t.Helper()
 	run, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: "ichr"}, kind)
 	if err != nil {

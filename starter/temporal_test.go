@@ -28,8 +28,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// server is a real Temporal server with fake workflows that have the messages of Ichor's.
-type server struct {
+// temporalServer is a real Temporal server with fake workflows that have the messages of Ichor's.
+type temporalServer struct {
 	client client.Client
 	addr   string
 }
@@ -39,15 +39,15 @@ const hang = 5 * time.Minute
 
 var quiet = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 
-func startServer(t *testing.T) *server {
+func startServer(t *testing.T) *temporalServer {
 	t.Helper()
 	t.Setenv("HOME", t.TempDir()) // commands read their user's folders
 	t.Setenv("XDG_CONFIG_HOME", filepath.Join(os.Getenv("HOME"), "config"))
 	dev := devserver.Test(t, "../bin/tools/temporal")
-	return &server{client: dev.Client, addr: dev.Address}
+	return &temporalServer{client: dev.Client, addr: dev.Address}
 }
 
-func (s *server) searchAttributes(t *testing.T) {
+func (s *temporalServer) searchAttributes(t *testing.T) {
 	t.Helper()
 	attributes := map[string]enumspb.IndexedValueType{}
 	for _, k := range []temporal.SearchAttributeKeyKeyword{api.AttrCluster, api.AttrPhase, api.AttrCloud, api.AttrKind} {
@@ -61,7 +61,7 @@ func (s *server) searchAttributes(t *testing.T) {
 }
 
 // runWorker runs a worker for the time of the test. Commands ask Temporal for workers, so it returns when Temporal shows one.
-func (s *server) runWorker(t *testing.T, w worker.Worker) {
+func (s *temporalServer) runWorker(t *testing.T, w worker.Worker) {
 	t.Helper()
 	if err := w.Start(); err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func (s *server) runWorker(t *testing.T, w worker.Worker) {
 
 // work runs a worker. Its ProvisionCluster waits for the signal go, which has the outcome: "" for success, "cancel"
 // for a run that ends only when it is cancelled, else the kind of a failure.
-func (s *server) work(t *testing.T, more ...func(worker.Worker)) {
+func (s *temporalServer) work(t *testing.T, more ...func(worker.Worker)) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.ProvisionInput) (api.ProvisionResult, error) {
@@ -151,7 +151,7 @@ type command struct {
 	code     chan int
 }
 
-func (s *server) ichor(t *testing.T, args ...string) *command {
+func (s *temporalServer) ichor(t *testing.T, args ...string) *command {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	c := &command{stop: stop, code: make(chan int, 1)}
@@ -172,7 +172,7 @@ func (s *server) ichor(t *testing.T, args ...string) *command {
 }
 
 // wasLate reports whether a plan has done without Temporal after planDialTimeout. It has asked and changed nothing then.
-func (s *server) wasLate(output string) bool {
+func (s *temporalServer) wasLate(output string) bool {
 	return regexp.MustCompile("reach Temporal at " + regexp.QuoteMeta(s.addr) + ": .*(?i:deadline|timeout)").MatchString(output)
 }
 
@@ -234,7 +234,7 @@ spec:
 	return file
 }
 
-func (s *server) signal(t *testing.T, name, how string) {
+func (s *temporalServer) signal(t *testing.T, name, how string) {
 	t.Helper()
 	if err := s.client.SignalWorkflow(t.Context(), cluster.LifecycleID(name), "", "go", how); err != nil {
 		t.Fatal(err)
@@ -242,7 +242,7 @@ func (s *server) signal(t *testing.T, name, how string) {
 }
 
 // hidesBodies checks that the history of a cluster's latest run has no manifest of specNamed.
-func (s *server) hidesBodies(t *testing.T, name string) {
+func (s *temporalServer) hidesBodies(t *testing.T, name string) {
 	t.Helper()
 	history := s.client.GetWorkflowHistory(t.Context(), cluster.LifecycleID(name), "", false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
 	for history.HasNext() {
@@ -373,7 +373,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 	})
 }
 
-func (s *server) provisions(t *testing.T) {
+func (s *temporalServer) provisions(t *testing.T) {
 	t.Helper()
 	file := specNamed(t, "demo")
 	first := s.ichor(t, "provision", "-f", file)

@@ -16,3 +16,13 @@ func distinct(names []string) []string  { return ops.Distinct(names) }
 func short(digest string) string        { return ops.Short(digest) }
 func validName(name string) error       { return ops.ValidName(name) }
 func kindOf(err error) fault.Kind       { return ops.KindOf(err) }
+
+// labelled is a value after its label; empty without a value.
+func labelled(label, value string) string { return onlyIf(value != "", label+" "+value) }
+
+func onlyIf(condition bool, text string) string {
+	if condition {
+		return text
+	}
+	return ""
+}

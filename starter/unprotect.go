@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -31,7 +33,13 @@ Exit codes: 5 if a named node is not protected.`,
 	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
-		rec, ended, err := a.store.unprotect(cmd.Context(), name, args[1:])
+		var rec cluster.Record
+		var ended []string
+		entry := audit.Entry{Action: access.Unprotect, Cluster: name, Detail: cmp.Or(strings.Join(args[1:], ", "), "all nodes")}
+		err := a.store.trail.do(cmd.Context(), entry, func() (err error) {
+			rec, ended, err = a.store.unprotect(cmd.Context(), name, args[1:])
+			return err
+		})
 		switch {
 		case err != nil:
 			return err

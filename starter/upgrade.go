@@ -276,7 +276,7 @@ func startUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Reco
 	attributes := []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(cluster.PhaseUpgrading)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 	}
-	return a.queue.Start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+upgradeSummary(in), "", attributes, in)
+	return a.runs.start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+upgradeSummary(in), "", attributes, in)
 }
 
 // upgradeSummary is the title of an upgrade in the Temporal UI.

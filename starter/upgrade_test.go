@@ -110,7 +110,7 @@ func TestUpgrading(t *testing.T) {
 	})
 }
 
-func (s *server) controlsTheUpgrade(t *testing.T) {
+func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	t.Helper()
 	c := s.ichor(t, "watch", "demo")
 	machine := s.ichor(t, "watch", "demo", "-o", "json")
@@ -169,7 +169,7 @@ func (s *server) controlsTheUpgrade(t *testing.T) {
 	s.ichor(t, "skip-node", "demo", "x").wants(t, exitNotFound, "no upgrade is running")
 }
 
-func (s *server) sendsTheUpgrade(t *testing.T, file string) {
+func (s *temporalServer) sendsTheUpgrade(t *testing.T, file string) {
 	t.Helper()
 	strategy := filepath.Join(t.TempDir(), "s.yaml")
 	if err := os.WriteFile(strategy, []byte("maxUnavailable: 10%\ncanary: true\nsoak: 5m\ngates: [{name: shop, url: 'https://shop.example/healthz'}]\n"),
@@ -217,7 +217,7 @@ func (s *server) sendsTheUpgrade(t *testing.T, file string) {
 	}
 }
 
-func (s *server) showsDrift(t *testing.T) {
+func (s *temporalServer) showsDrift(t *testing.T) {
 	t.Helper()
 	c := s.ichor(t, "status", "demo", "--drift")
 	c.wants(t, exitOK, "Recorded versions of cluster demo: Talos v1.13.5, Kubernetes v1.36.3", "ok 1234567890ab")
@@ -234,7 +234,7 @@ func (s *server) showsDrift(t *testing.T) {
 }
 
 // documented runs the commands of the reference for temporal or tctl, of which there are at least so many.
-func (s *server) documented(t *testing.T, program string, least int) {
+func (s *temporalServer) documented(t *testing.T, program string, least int) {
 	t.Helper()
 	doc, err := os.ReadFile("../docs/reference/workflows.md")
 	if err != nil {
@@ -278,7 +278,7 @@ func (s *server) documented(t *testing.T, program string, least int) {
 }
 
 // ready ends the run of demo, or starts an upgrade that accepts every request.
-func (s *server) ready(t *testing.T, nothing bool) {
+func (s *temporalServer) ready(t *testing.T, nothing bool) {
 	t.Helper()
 	id := cluster.LifecycleID("demo")
 	if l, err := ops.DescribeRun(t.Context(), s.client, "demo"); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/docs/reference"
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -142,8 +143,11 @@ Use the output to start a workflow with another tool, such as the temporal CLI:
 			return err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
-		published, err := publish(cmd.Context(), st, l)
-		if err != nil {
+		var published cluster.Cluster
+		if err := a.store.trail.do(cmd.Context(), audit.Entry{Action: actionPublish, Cluster: l.Cluster.Metadata.Name}, func() error {
+			published, err = publish(cmd.Context(), st, l)
+			return err
+		}); err != nil {
 			return err
 		}
 		return a.printJSON(published)

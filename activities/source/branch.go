@@ -69,7 +69,11 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 		status.Warnings = append(found.Warnings[:maxWarnings], fmt.Sprintf("and %d more", more))
 	}
 	noteWaves(&status.Fleet, found)
-	return s.compareFiles(ctx, src, status, found.Files)
+	if err := s.compareFiles(ctx, src, status, found.Files); err != nil {
+		return err
+	}
+	s.recordCommit(ctx, src, *status, found.Signer)
+	return nil
 }
 
 func (s *Sources) head(ctx context.Context, src cluster.GitSource) (string, error) {

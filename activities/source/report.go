@@ -61,11 +61,14 @@ func (s *Sources) ReportSource(ctx context.Context, in ReportSourceInput) error 
 		return err
 	}
 	next := copyStatus(status)
+	var started []StartedRun
 	for _, c := range in.Clusters {
 		if i := slices.IndexFunc(next.Clusters, func(o cluster.FollowedCluster) bool { return o.Name == c.Name }); i >= 0 {
+			started = append(started, startedRuns(next.Clusters[i], c)...)
 			next.Clusters[i] = c
 		}
 	}
+	s.recordRuns(ctx, src, started) // first, since a repetition finds no new runs in a saved status
 	if err := s.save(ctx, src, status, next); err != nil {
 		return err
 	}

@@ -43,6 +43,8 @@ type Repositories interface {
 // SourceFiles are the specs of a commit, sorted by path.
 type SourceFiles struct {
 	Commit cluster.GitCommit
+	// Signer is the key whose signature of the commit was verified.
+	Signer string
 	// Refused says why the commit must not be followed; there are no files then. Rewritten says that the reason is the
 	// history of the branch.
 	Refused   string
@@ -135,6 +137,8 @@ type Sources struct {
 	// Paused reports whether the schedule of a source is paused. It may be nil where sources have none.
 	Paused func(ctx context.Context, source string) (bool, error)
 	Now    func() time.Time
+	// Trail may be nil.
+	Trail Trail
 
 	// Gates asks the built-in gate of a cluster and some others, once. It and the next two are needed for waves only.
 	Gates func(ctx context.Context, of cluster.Ref, gates []cluster.Gate) cluster.GateVerdict

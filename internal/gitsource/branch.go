@@ -29,6 +29,8 @@ type Commit struct {
 	ID, Author, Subject string
 	Time                time.Time
 	Files               Files
+	// Signer is the key whose signature was verified: the fingerprint of an SSH key, or that of an OpenPGP key after its identity.
+	Signer string
 }
 
 // Files are the files of a commit, by their paths in the repository. Only regular files can be opened. It is safe for concurrent use.

@@ -191,12 +191,13 @@ func descends(s storer.EncodedObjectStorer, from plumbing.Hash, earlier []string
 
 // open checks the signature of a commit and opens its files.
 func (b Branch) open(s *storage, id plumbing.Hash) (Commit, error) {
+	var signer string
 	if b.Signers != "" {
 		raw, err := rawCommit(s, id)
 		if err != nil {
 			return Commit{}, gitFault(opRead, err)
 		}
-		if err := verify(raw, b.Signers); err != nil {
+		if signer, err = verify(raw, b.Signers); err != nil {
 			return Commit{ID: id.String()}, fault.New(fault.Unsafe, opRead, "commit %.7s %v", id, err)
 		}
 	}
@@ -208,7 +209,7 @@ func (b Branch) open(s *storage, id plumbing.Hash) (Commit, error) {
 	if err != nil {
 		return Commit{}, gitFault(opRead, err)
 	}
-	return Commit{ID: id.String(), Author: c.Author.Name, Subject: firstLine(c.Message), Time: c.Committer.When.UTC(), Files: files{s, tree}}, nil
+	return Commit{ID: id.String(), Author: c.Author.Name, Subject: firstLine(c.Message), Time: c.Committer.When.UTC(), Files: files{s, tree}, Signer: signer}, nil
 }
 
 func firstLine(text string) string {

@@ -19,30 +19,34 @@ var (
 	errNoSigner  = errors.New("has no valid signature of a known signer")
 )
 
-// verify returns nil if one of the signers has signed a commit, which is given as Git stores it.
-func verify(commit []byte, signers string) error {
+// verify returns which of the signers has signed a commit, which is given as Git stores it.
+func verify(commit []byte, signers string) (signer string, err error) {
 	rings, keys, err := parseSigners(signers)
 	if err != nil {
-		return err
+		return "", err
 	}
 	content, signature := splitSignature(commit)
 	switch {
 	case len(signature) == 0:
-		return errNotSigned
+		return "", errNotSigned
 	case bytes.HasPrefix(signature, []byte("-----BEGIN SSH SIGNATURE-----")):
 		sig, err := sshsig.Unarmor(signature)
 		valid := func(k ssh.PublicKey) bool {
 			return sshsig.Verify(bytes.NewReader(content), sig, k, sig.HashAlgorithm, "git") == nil
 		}
 		if err != nil || !slices.ContainsFunc(keys, valid) {
-			return errNoSigner
+			return "", errNoSigner
 		}
-		return nil
+		return ssh.FingerprintSHA256(sig.PublicKey), nil
 	}
-	if _, err := openpgp.CheckArmoredDetachedSignature(rings, bytes.NewReader(content), bytes.NewReader(signature), nil); err != nil {
-		return errNoSigner
+	key, err := openpgp.CheckArmoredDetachedSignature(rings, bytes.NewReader(content), bytes.NewReader(signature), nil)
+	if err != nil {
+		return "", errNoSigner
 	}
-	return nil
+	if id := key.PrimaryIdentity(); id != nil {
+		signer = id.Name + " "
+	}
+	return fmt.Sprintf("%s%X", signer, key.PrimaryKey.Fingerprint), nil
 }
 
 // splitSignature divides a commit into what was signed and the signature. The signature is the header gpgsig; lines

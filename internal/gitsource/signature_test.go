@@ -109,8 +109,8 @@ func TestSignatures(t *testing.T) {
 		b.Signers = tc.signers
 		c, err := b.Read(t.Context())
 		if tc.want == "" {
-			if err != nil {
-				t.Errorf("%s: %v", tc.name, err)
+			if err != nil || (c.Signer == "") != (tc.signers == "") {
+				t.Errorf("%s: signer %q, %v", tc.name, c.Signer, err)
 			}
 			continue
 		}
@@ -196,7 +196,7 @@ func TestCommitsSignedByGit(t *testing.T) {
 	gitRun(t, s, "commit", "--quiet", "--allow-empty", "-S", "--message", "Sign\n\nwith a body\n")
 	gitRun(t, s, "push", "--quiet", "origin", "HEAD:main")
 	c, err := b.Read(t.Context())
-	if err != nil || c.ID != gitRun(t, s, "rev-parse", "HEAD") {
+	if err != nil || c.ID != gitRun(t, s, "rev-parse", "HEAD") || c.Signer != ssh.FingerprintSHA256(signer.PublicKey()) {
 		t.Errorf("%+v, %v", c, err)
 	}
 	_, b.Signers = sshKey(t)

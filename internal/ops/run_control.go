@@ -19,6 +19,9 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
+// ErrMayHaveStarted is part of the error of a start that Temporal has not answered.
+var ErrMayHaveStarted = errors.New("the run may have started anyway")
+
 // Start starts a workflow under the cluster's lock. It fails with Conflict if another run holds the lock.
 func (q *TaskQueue) Start(ctx context.Context, c client.Client, name, kind, summary, details string, attributes []temporal.SearchAttributeUpdate,
 	in any,
@@ -50,7 +53,7 @@ func (q *TaskQueue) startFor(ctx context.Context, c client.Client, requestID, na
 	case errors.As(err, &started):
 		return nil, q.Locked(ctx, c, name, started.RunId)
 	case connect.Code(err) == codes.DeadlineExceeded, connect.Code(err) == codes.Unavailable:
-		return nil, fmt.Errorf("%w; the run may have started anyway, see: %s", connect.CLI.Fault("start "+kind, err), remedy.Watch(name))
+		return nil, fmt.Errorf("%w; %w, see: %s", connect.CLI.Fault("start "+kind, err), ErrMayHaveStarted, remedy.Watch(name))
 	}
 	return nil, connect.CLI.Fault("start "+kind, err)
 }

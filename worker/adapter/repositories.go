@@ -56,6 +56,7 @@ func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 	}
 	c, err := b.Read(ctx, earlier...)
 	out.Commit = cluster.GitCommit{ID: c.ID, Author: c.Author, Subject: c.Subject, Time: c.Time}
+	out.Signer = c.Signer
 	if fault.Is(err, fault.Conflict, fault.Unsafe, fault.Quota) {
 		out.Refused, out.Rewritten = err.Error(), fault.Is(err, fault.Conflict)
 		return out, nil

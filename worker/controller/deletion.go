@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/ichor-project/ichor/activities/source"
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -134,7 +136,7 @@ func (r *reconciler) deletionDue(o *kube.ClusterObject) bool {
 // delete starts DeleteCluster. If another worker was faster, that is success.
 func (r *reconciler) delete(ctx context.Context, rec cluster.Record) error {
 	name := rec.Ref.Name
-	_, err := r.starter.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
+	run, err := r.starter.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: cluster.LifecycleID(name), TaskQueue: r.queue, StaticSummary: name + ": delete, as requested by its custom resource",
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
 		WorkflowIDReusePolicy:    enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
@@ -143,5 +145,12 @@ func (r *reconciler) delete(ctx context.Context, rec cluster.Record) error {
 			api.AttrPhase.ValueSet(string(cluster.PhaseDeleting)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 		),
 	}, api.TypeDeleteCluster, api.DeleteInput{Name: name, UID: rec.Ref.UID})
-	return connect.Worker.Fault("delete cluster "+name, err)
+	if err != nil {
+		return connect.Worker.Fault("delete cluster "+name, err)
+	}
+	entry := audit.Entry{Action: access.Delete, Cluster: name, UID: rec.Ref.UID, Labels: rec.Labels}
+	if err := r.sources.recordStart(ctx, objectSource+name, entry, run.GetRunID()); err != nil {
+		r.log.WarnContext(ctx, "a run is missing in the audit trail", "cluster", name, "error", err)
+	}
+	return nil
 }

@@ -203,6 +203,8 @@ type endedRun struct {
 	result any
 }
 
+func (endedRun) GetRunID() string { return "deletion" }
+
 func (r endedRun) Get(_ context.Context, out any) error {
 	reflect.ValueOf(out).Elem().Set(reflect.ValueOf(r.result))
 	return nil
@@ -226,7 +228,7 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 	env.SetTestTimeout(5 * time.Minute)
 	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
 	env.SetStartWorkflowOptions(opts)
-	env.RegisterActivity(&sourceact.Sources{Store: w.sources, Git: w.sources, Runs: w, Now: func() time.Time { return w.now }})
+	env.RegisterActivity(&sourceact.Sources{Store: w.sources, Git: w.sources, Trail: w.sources, Runs: w, Now: func() time.Time { return w.now }})
 	apply := func(workflow.Context, api.ApplyInput) (api.ApplyResult, error) { return api.ApplyResult{}, nil }
 	env.RegisterWorkflowWithOptions(apply, workflow.RegisterOptions{Name: api.TypeApplyCluster})
 	check := func(workflow.Context, api.CheckDriftInput) (api.DriftReport, error) { return api.DriftReport{}, nil }

@@ -184,7 +184,7 @@ func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	env.RegisterActivity(&sourceact.Sources{
 		Store: w.watched, Git: w, Runs: w, Secrets: w, Post: w.post, SetStatus: w.commits.set, Now: func() time.Time { return w.now },
 		Paused: func(context.Context, string) (bool, error) { return w.paused, nil },
-		Gates:  gates,
+		Gates:  gates, Trail: brokenTrail{},
 		SetPaused: func(_ context.Context, name, _ string, paused bool, _, _ string) error {
 			w.pauses = append(w.pauses, fmt.Sprint(name, " ", paused))
 			return nil
@@ -338,4 +338,15 @@ func (w *world) applied(files ...sourceact.SpecFile) {
 	for _, f := range files {
 		w.wants(f.Spec.Metadata.Name, cluster.FollowApplied, "done")
 	}
+}
+
+// brokenTrail is the audit trail of all tests, since no sync may depend on it.
+type brokenTrail struct{}
+
+func (brokenTrail) RecordCommit(context.Context, string, cluster.GitCommit, string) error {
+	return fault.New(fault.Unavailable, "write the audit trail", "the store is away")
+}
+
+func (b brokenTrail) RecordRun(ctx context.Context, source string, _ sourceact.StartedRun) error {
+	return b.RecordCommit(ctx, source, cluster.GitCommit{}, "")
 }

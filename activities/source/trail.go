@@ -1,0 +1,78 @@
+package source
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+const (
+	// trailTimeout limits the entries of one activity, so that the trail delays no sync for long.
+	trailTimeout = 15 * time.Second
+	// entriesAtOnce limits the entries that are written at the same time.
+	entriesAtOnce = 16
+)
+
+// Trail is the audit trail. Its methods are safe to repeat, and their errors stop no sync.
+type Trail interface {
+	// RecordCommit writes that a commit changes clusters. The signer is empty if the source verifies no signatures.
+	RecordCommit(ctx context.Context, source string, commit cluster.GitCommit, signer string) error
+	// RecordRun writes that a source has started a run, with the author and the signer that RecordCommit has got for its commit.
+	RecordRun(ctx context.Context, source string, run StartedRun) error
+}
+
+// StartedRun is a run of ApplyCluster.
+type StartedRun struct {
+	Cluster cluster.FollowedCluster
+	RunID   string
+	// Corrects says that it only corrects drift.
+	Corrects bool
+}
+
+// recordCommit keeps the author and the signer of a commit that has changed specs. With waves, their runs begin many commits later.
+func (s *Sources) recordCommit(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus, signer string) {
+	if s.Trail == nil || !slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.Commit == status.Commit.ID }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, trailTimeout)
+	defer cancel()
+	if err := s.Trail.RecordCommit(ctx, src.Name, status.Commit, signer); err != nil {
+		activity.GetLogger(ctx).Warn("a commit is missing in the audit trail", "source", src.Name, "commit", status.Commit.ID, "error", err)
+	}
+}
+
+// startedRuns returns the runs that the new state of a cluster has, and the stored one lacks.
+func startedRuns(was, is cluster.FollowedCluster) (out []StartedRun) {
+	if is.RunID != "" && is.RunID != was.RunID {
+		out = append(out, StartedRun{Cluster: is, RunID: is.RunID})
+	}
+	if id := is.Drift.Correcting; id != "" && id != was.Drift.Correcting {
+		out = append(out, StartedRun{Cluster: is, RunID: id, Corrects: true})
+	}
+	return out
+}
+
+func (s *Sources) recordRuns(ctx context.Context, src cluster.GitSource, runs []StartedRun) {
+	if s.Trail == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, trailTimeout)
+	defer cancel()
+	free := make(chan struct{}, entriesAtOnce)
+	var wg sync.WaitGroup
+	for _, run := range runs {
+		free <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-free }()
+			if err := s.Trail.RecordRun(ctx, src.Name, run); err != nil {
+				activity.GetLogger(ctx).Warn("a run is missing in the audit trail", "source", src.Name, "cluster", run.Cluster.Name, "error", err)
+			}
+		})
+	}
+	wg.Wait()
+}

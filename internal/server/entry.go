@@ -1,0 +1,26 @@
+package server
+
+import (
+	"cmp"
+
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/remote"
+)
+
+// EntryOf describes a call as the guard does, so that direct commands write the same entries. It is false for one that changes nothing.
+func EntryOf(c ops.Call) (audit.Entry, bool) {
+	for _, rt := range operationRoutes() {
+		if rt.pattern == remote.PathOf(c.Method) && rt.records != "" {
+			s := subjectOf(c.Request)
+			return audit.Entry{
+				Action: cmp.Or(s.action, rt.records), Cluster: s.cluster, Source: s.source, Detail: s.detail, Reason: s.request.Reason, RequestID: s.request.ID,
+			}, true
+		}
+	}
+	return audit.Entry{}, false
+}
+
+// ActionOfRun is the name in the trail of a workflow that people start.
+func ActionOfRun(workflowType string) access.Action { return observedActions[workflowType] }

@@ -1,0 +1,167 @@
+package starter
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/server"
+)
+
+// A command that changes a cluster, a source or a machine, or that issues credentials, calls runControl.operations, runControl.start or
+// directTrail.do. The others read, or change only this machine or the installation.
+var (
+	commandsInTheTrail = []string{
+		"apply", "approve", "backup", "cancel", "delete", "export", "fleet approve", "fleet pause", "fleet release", "fleet resume", "fleet skip",
+		"import", "kubeconfig", "machines forget", "machines trust", "pause", "provision", "recover", "replace", "restore", "resume", "rollback",
+		"rotate", "scale", "skip-node", "snapshot", "source add", "source pause", "source remove", "source resume", "spec publish", "talosconfig",
+		"unprotect", "upgrade",
+	}
+	commandsWithoutEntries = []string{
+		"addons list", "addons render", "audit", "backups", "codec-server", "compare", "doctor", "down", "fleet show", "group", "groups", "init", "list",
+		"machines inspect", "machines list", "notify", "plan", "source list", "source show", "spec schema", "spec show", "status", "store create", "up",
+		"validate", "version", "watch",
+		"console", "login", "logout", "server",
+	}
+)
+
+func TestEveryCommandIsInTheTrailOrChangesNothing(t *testing.T) {
+	for _, c := range runnable(commandTree()) {
+		name := strings.TrimPrefix(c.CommandPath(), "ichor ")
+		if slices.Contains(commandsInTheTrail, name) == slices.Contains(commandsWithoutEntries, name) {
+			t.Errorf("%s must be in one of commandsInTheTrail and commandsWithoutEntries", name)
+		}
+	}
+}
+
+func TestEveryRequestHasAnEntry(t *testing.T) {
+	for m := range reflect.TypeFor[ops.API]().Methods() {
+		request := reflect.New(m.Type.In(2))
+		_, isRequest := request.Elem().Type().FieldByName("Reason")
+		if err := json.Unmarshal([]byte(`{"cluster":"demo","group":"demo/w","source":"s","reason":"why","requestID":"r"}`), request.Interface()); err != nil {
+			t.Fatal(err)
+		}
+		e, has := server.EntryOf(ops.Call{Method: m.Name, Request: request.Interface()})
+		changes := isRequest && !strings.HasPrefix(m.Name, "Describe")
+		if has != changes || has && (e.Cluster != "demo" && e.Source != "s" || e.Reason != "why" || e.RequestID != "r") {
+			t.Errorf("%s has the entry %+v", m.Name, e)
+		}
+	}
+}
+
+func TestOutcomesThatAreUnknown(t *testing.T) {
+	away := fault.New(fault.Unavailable, "start", "Temporal is away")
+	for _, tc := range []struct {
+		err  error
+		want fault.Kind
+	}{
+		{nil, ""},
+		{away, fault.Unavailable},
+		{fmt.Errorf("%w; %w", away, ops.ErrMayHaveStarted), fault.Ambiguous},
+		{&ops.Failure{ExitCode: exitUnanswered}, fault.Ambiguous},
+		{ops.InterruptedError{}, fault.Ambiguous},
+		{&ops.RunError{Kind: fault.Conflict}, fault.Conflict},
+		{usageError{errors.New("wrong")}, fault.Invalid},
+	} {
+		if got := fault.KindOf(outcomeOf(tc.err)); got != tc.want {
+			t.Errorf("%v has the kind %q, want %q", tc.err, got, tc.want)
+		}
+	}
+}
+
+// trailOf returns the entries that ichor audit lists, the oldest first.
+func trailOf(t *testing.T, flags ...string) (lines []string) {
+	t.Helper()
+	out, _ := ichor(t, exitOK, append([]string{"audit", "-o", "json"}, flags...)...)
+	var listed listedTrail
+	if err := json.Unmarshal([]byte(out), &listed); err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range slices.Backward(listed.Entries) {
+		lines = append(lines, fmt.Sprint(e.Action, " ", e.Cluster, " ", e.UID, " ", e.Outcome))
+	}
+	return lines
+}
+
+func TestDirectCommandsWriteTheTrail(t *testing.T) {
+	recorded(t, specNamed(t, "demo"), "other")
+	ichor(t, exitOK, "kubeconfig", "demo")
+	ichor(t, exitNotFound, "unprotect", "other", "node")
+	ichor(t, exitUnavailable, "scale", "demo/worker", "--to", "3", "--reason", "a\x1b[2J\tsale\n2031-01-01")
+	all := []string{"kubeconfig demo 0123456789ab done", "unprotect other 0123456789ab failed", "scale demo 0123456789ab failed"}
+	for flags, want := range map[string][]string{
+		"": all, "--cluster other": all[1:2], "--user " + currentUser(): all, "--user eve": nil, "--limit 1": all[2:], "--since 7d": all, "--until 1h": nil,
+	} {
+		if diff := cmp.Diff(want, trailOf(t, strings.Fields(flags)...)); diff != "" {
+			t.Errorf("%s: %s", flags, diff)
+		}
+	}
+	out, errOut := ichor(t, exitOK, "audit", "--limit", "1")
+	wantText(t, out+errOut, "direct (unverified)  "+currentUser(), "group worker, to 3; reason: a [2J sale 2031-01-01; error: ", "older entries")
+	for _, flags := range []string{"--since yesterday", "--since -1h", "--since 1h --until 2h", "--limit 0", "--cluster ../x"} {
+		ichor(t, exitUsage, append([]string{"audit"}, strings.Fields(flags)...)...)
+	}
+}
+
+func TestAStoreThatRefusesEntriesStopsNoCommand(t *testing.T) {
+	recorded(t, specNamed(t, "demo"))
+	if err := os.WriteFile(filepath.Join(strings.TrimPrefix(os.Getenv("ICHOR_STORE"), "file://"), "audit-ids"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, errOut := ichor(t, exitOK, "kubeconfig", "demo")
+	if !strings.Contains(out, "client-key-data") || strings.Count(errOut, "\n") != 1 || !strings.HasPrefix(errOut, "Warning: the audit trail lacks") {
+		t.Errorf("printed %s\n%s", out, errOut)
+	}
+}
+
+func TestTheTrailWarnsOnceAndOnlyOfAConfiguredStore(t *testing.T) {
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
+	for url, want := range map[string]int{"": 0, "file://" + t.TempDir() + "/missing": 1} {
+		var errOut strings.Builder
+		a, done := newApp(Systems{}, nil, &errOut, &errOut), 0
+		a.cfg.Store = url
+		for range 2 {
+			if err := a.store.trail.do(t.Context(), audit.Entry{}, func() error { done++; return nil }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := strings.Count(errOut.String(), "\n"); got != want || done != 2 || !errors.Is(a.store.trail.failure, store.ErrNoStore) {
+			t.Errorf("store %q: %d actions, and %q", url, done, errOut.String())
+		}
+	}
+}
+
+func TestShortPagesDoNotEndTheTrail(t *testing.T) {
+	pages := map[string]audit.Page{"": {Next: "a"}, "a": {Entries: make([]audit.Entry, 2), Next: "b", Damaged: 1}, "b": {Entries: make([]audit.Entry, 1)}}
+	read := func(_ context.Context, q audit.Query) (audit.Page, error) { return pages[q.After], nil }
+	for limit, more := range map[int]bool{2: true, 3: false} {
+		if got, err := readTrail(t.Context(), read, audit.Query{Limit: limit}); err != nil || len(got.Entries) != limit || got.More != more || got.Damaged != 1 {
+			t.Errorf("limit %d: %+v, %v", limit, got, err)
+		}
+	}
+}
+
+func TestTimesOfTheTrail(t *testing.T) {
+	now := time.Date(2026, 3, 10, 12, 0, 0, 0, time.FixedZone("", 3600))
+	for text, want := range map[string]string{
+		"90m": "03-10 09:30", "7d": "03-03 11:00", "2026-03-01": "02-28 23:00", "2026-03-01 14:00": "03-01 13:00", "2026-03-01T14:00:00Z": "03-01 14:00",
+	} {
+		if got, err := parseTime("--since", text, now); err != nil || got.UTC().Format("01-02 15:04") != want {
+			t.Errorf("%s is %s, %v", text, got, err)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package lives
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/audit"
+)
+
+// trailEntries returns what ichor audit lists, the oldest first.
+func (l *life) trailEntries(flags ...string) []audit.Entry {
+	l.t.Helper()
+	var page audit.Page
+	l.must(json.Unmarshal([]byte(l.run(append([]string{"audit", "-o", "json", "--limit", "500"}, flags...)...).out), &page))
+	slices.Reverse(page.Entries)
+	return page.Entries
+}
+
+func TestDirectCommandsAndSourcesAreInTheTrail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := labelled{newLife(t, nil)}
+		l.file = file{planes: 1, max: 3}
+		for _, command := range []string{
+			"apply -f - --yes", "talosconfig demo", "pause demo --reason lunch", "resume demo", "backup demo", "upgrade demo",
+			"export demo --out " + filepath.Join(t.TempDir(), "export"),
+		} {
+			l.types("env: a", 0, command)
+		}
+		l.types("env: b", 0, "apply -f - --yes")
+		l.types("", 5, "approve demo")
+		head := l.world.Repository(fleet).Commit(l.withDocuments(map[string]string{"demo.yaml": l.spec("env: b")}))
+		l.addSource(fleet, "--adopt", demo)
+		l.followed = true
+		l.until("the source has applied the file", func() bool { _, c := l.source(); return c.Applied != "" })
+		l.types("", 0, "source remove "+fleet)
+		l.types("", 0, "delete demo --yes")
+
+		var got []string
+		started := map[string]bool{}
+		for _, e := range l.trailEntries() {
+			if e.Actor.Verified || e.Actor.Via == audit.ViaSource && (e.Origin.Commit != head || e.Origin.Author == "") {
+				t.Errorf("the entry %+v is verified, or lacks its commit", e)
+			}
+			started[e.Run.RunID] = e.Run.Started
+			got = append(got, fmt.Sprint(e.Actor.Via, " ", e.Action, " ", e.Cluster, " ", e.Outcome))
+		}
+		want := []string{
+			"direct apply demo done", "direct talosconfig demo done", "direct pause demo done", "direct resume demo done", "direct backup demo done",
+			"direct upgrade demo done", "direct export demo done", "direct label demo done", "direct approve-deletion demo failed",
+			"direct add-source  done", "source commit  done", "source apply demo done", "direct remove-source  done", "direct delete demo done",
+		}
+		// Entries of the same instant have no order.
+		if diff := cmp.Diff(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got))); diff != "" {
+			t.Error(diff)
+		}
+		for _, r := range l.operations() {
+			if !started[r.RunID] {
+				t.Errorf("no entry has started %s", r.Type)
+			}
+		}
+		l.types("", 0, "audit --cluster demo --since 1d", "direct (unverified)", "reason: lunch", "commit "+head[:7]+" by ")
+	})
+}
