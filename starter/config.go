@@ -38,6 +38,9 @@ type config struct {
 	Profile   string `json:"profile"`
 	// local is the installation of ichor up if the settings select no other one, and otherwise nil.
 	local *localInstallation
+	// file is the configuration file if a setting names it.
+	file  string
+	route route
 }
 
 // setting ties a value to its flag, its variable and its key in the file.
@@ -78,12 +81,14 @@ func (c *config) addFlags(flags *pflag.FlagSet) func(getenv func(string) string)
 		given[s.name] = flags.StringP(s.name, s.short, *s.value, usage)
 	}
 	file := flags.String("config", "", "configuration file (default: ichor/config.yaml in the user's configuration folder) [ICHOR_CONFIG]")
+	flags.Bool("direct", false, "use Temporal and the store, although you are signed in to a server")
 	return func(getenv func(string) string) error {
 		explicit := flags.Changed("config")
 		if !explicit {
 			*file = getenv("ICHOR_CONFIG")
 			explicit = *file != ""
 		}
+		c.file = *file
 		fromFile, problems := readConfigFile(*file, explicit)
 		for _, s := range c.settings() {
 			if v, ok := fromFile[s.name]; ok {
@@ -130,15 +135,22 @@ func (c *config) codecKeys() []secrets.Ref {
 	return out
 }
 
+// defaultConfigFile is empty without a home folder.
+func defaultConfigFile() string {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(dir, "ichor", "config.yaml")
+}
+
 // readConfigFile reads a flat mapping of setting names to text, as people type it. The
 // default file may be absent; one that was named may not.
 func readConfigFile(name string, explicit bool) (map[string]string, []error) {
 	if name == "" {
-		dir, err := os.UserConfigDir()
-		if err != nil {
-			return nil, nil // no home folder, no file
+		if name = defaultConfigFile(); name == "" {
+			return nil, nil
 		}
-		name = filepath.Join(dir, "ichor", "config.yaml")
 	}
 	data, err := os.ReadFile(name)
 	switch {

@@ -39,6 +39,9 @@ const dialTimeout = 10 * time.Second
 // dial connects to Temporal with the settings of the temporal CLI, and with
 // payload encryption if keys are configured. The caller closes the client.
 func (conn *connection) dial(ctx context.Context) (client.Client, error) {
+	if err := conn.cfg.route.needsDirect(); err != nil {
+		return nil, err
+	}
 	opts, err := envconfig.LoadClientOptions(envconfig.LoadClientOptionsRequest{ConfigFileProfile: conn.cfg.Profile})
 	if err != nil {
 		return nil, usageError{fmt.Errorf("the settings of Temporal: %w", err)}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -23,7 +24,7 @@ import (
 const defaultTTL = 12 * time.Hour
 
 func newKubeconfig(a *app) *cobra.Command {
-	return accessCommand(a, "kubeconfig NAME", "Create an admin kubeconfig", cluster.KubernetesCA,
+	return accessCommand(a, "kubeconfig NAME", "Create a kubeconfig", cluster.KubernetesCA,
 		func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
 			if rec.Endpoint == "" {
 				return secrets.Value{}, fault.New(fault.NotFound, "make the kubeconfig", "cluster %q has no endpoint yet (phase %s)", rec.Ref.Name, rec.Phase)
@@ -33,7 +34,7 @@ func newKubeconfig(a *app) *cobra.Command {
 }
 
 func newTalosconfig(a *app) *cobra.Command {
-	return accessCommand(a, "talosconfig NAME", "Create an admin talosconfig", cluster.TalosCA,
+	return accessCommand(a, "talosconfig NAME", "Create a talosconfig", cluster.TalosCA,
 		func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
 			var endpoints []string
 			for _, n := range rec.ControlPlanes {
@@ -51,28 +52,37 @@ func accessCommand(a *app, use, short string, authority cluster.SecretName, mint
 	c := &cobra.Command{
 		Use:   use,
 		Short: short,
-		Long: short + ".\n\nThe credentials are signed with the stored CA, without contacting Temporal or nodes.\n" +
-			"Anyone who has them is an administrator until they expire.",
+		Long: short + `. With the store's key it has an administrator's credentials, which
+are signed with the stored CA, without contacting Temporal or nodes. Anyone who has them
+is an administrator until they expire.
+
+After ichor login it has personal credentials of one hour, with the rights of your role. A
+kubeconfig renews them by calling ichor; a talosconfig must be created again.`,
 		Args: cobra.ExactArgs(1),
 	}
-	ttl := c.Flags().Duration("ttl", defaultTTL, "how long the credentials are valid")
+	ttl := c.Flags().Duration("ttl", defaultTTL, "how long an administrator's credentials are valid")
 	file := c.Flags().String("write", "", "write to this file (mode 0600) instead of standard output")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *ttl <= 0 {
 			return usageError{errors.New("--ttl must be positive")}
 		}
-		v, err := a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, admin talos.Access) (v secrets.Value, err error) {
-			if r := rec.Rotation; r != nil && r.Secret == authority && plan.SecretsOf(plan.ClientPhase(*r))[0] == plan.OldSecret {
-				fmt.Fprintf(a.err, "The %s is being rotated. These credentials will stop working; create new ones after the rotation.\n",
-					authority)
-			}
-			entry := audit.Entry{Action: access.Action(cmd.Name()), Cluster: args[0], Detail: "administrator for " + ttl.String()}
-			err = a.store.trail.do(cmd.Context(), entry, func() error {
-				v, err = mint(rec, admin)
-				return err
+		var v secrets.Value
+		var err error
+		if a.cfg.route.server != nil {
+			v, err = personalConfig(cmd.Context(), a, authority, args[0])
+		} else {
+			v, err = a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, admin talos.Access) (v secrets.Value, err error) {
+				if r := rec.Rotation; r != nil && r.Secret == authority && plan.SecretsOf(plan.ClientPhase(*r))[0] == plan.OldSecret {
+					warnOfRotation(a.err, authority)
+				}
+				entry := audit.Entry{Action: access.Action(cmd.Name()), Cluster: args[0], Detail: "administrator for " + ttl.String()}
+				err = a.store.trail.do(cmd.Context(), entry, func() error {
+					v, err = mint(rec, admin)
+					return err
+				})
+				return v, err
 			})
-			return v, err
-		})
+		}
 		if err != nil {
 			return err
 		}
@@ -83,6 +93,10 @@ func accessCommand(a *app, use, short string, authority cluster.SecretName, mint
 		return writePrivate(*file, v)
 	}
 	return c
+}
+
+func warnOfRotation(w io.Writer, authority cluster.SecretName) {
+	fmt.Fprintf(w, "The %s is being rotated. These credentials will stop working; create new ones after the rotation.\n", authority)
 }
 
 func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, mint func(cluster.Record, talos.Access) (secrets.Value, error)) (secrets.Value,

@@ -41,6 +41,8 @@ type Systems struct {
 	Hardware func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
 	// Import reads a cluster that Ichor does not manage yet.
 	Import importer.Client
+	// Transport carries the requests to the server of a sign-in.
+	Transport http.RoundTripper
 	// Serve takes the place of the listener of ichor server, until ctx ends.
 	Serve func(ctx context.Context, h http.Handler) error
 }
@@ -50,6 +52,8 @@ func (s Systems) Run(ctx context.Context, args []string, in io.Reader, out, errO
 	a := newApp(s, in, out, errOut)
 	defer a.runs.installed.close()
 	root := newRoot(a)
+	a.cfg.route.words = args
+	defer a.cfg.route.close()
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(a.out)

@@ -20,11 +20,17 @@ import (
 
 // operations returns what commands call to read and to change clusters. It alone decides whether they work directly or through a server.
 func (rc *runControl) operations() ops.API {
+	if server := rc.installed.cfg.route.server; server != nil {
+		return server.API()
+	}
 	return rc.installed.trail.around(rc.service.As(ops.Caller{Name: currentUser()}))
 }
 
 // trailReader is operations for the audit trail.
 func (rc *runControl) trailReader(ctx context.Context) (trailReader, error) {
+	if server := rc.installed.cfg.route.server; server != nil {
+		return server.Audit, nil
+	}
 	st, err := rc.installed.Store(ctx)
 	if errors.Is(err, store.ErrNoStore) {
 		err = rc.installed.Explain(ctx, err)
@@ -84,7 +90,7 @@ func (in *installed) Store(ctx context.Context) (st *store.Store, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.store == nil {
-		in.store, err = store.Open(ctx, in.options())
+		in.store, err = in.open(ctx)
 	}
 	return in.store, err
 }
@@ -96,10 +102,6 @@ func (in *installed) close() {
 	if in.store != nil {
 		_ = in.store.Close() // nothing is buffered
 	}
-}
-
-func (in *installed) options() store.Options {
-	return store.Options{URL: in.cfg.Store, Key: in.cfg.StoreKey}
 }
 
 func (in *installed) OpenBackups(ctx context.Context, url string) (*store.Store, error) {

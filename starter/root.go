@@ -17,7 +17,8 @@ func newRoot(a *app) *cobra.Command {
 Temporal workflows, so they continue after a crash or Ctrl-C.
 
 Settings come from flags, then ICHOR_* variables, then the configuration file. Temporal's
-address, namespace and TLS are configured as for the temporal CLI.
+address, namespace and TLS are configured as for the temporal CLI. After ichor login,
+commands use that server instead of Temporal and the store.
 
 Exit codes: 0 done, 1 failed, 2 usage, 3 invalid spec or request, 4 conflict, locked or
 paused, 5 no such cluster or group, 6 unavailable, 7 no answer (the request may still be
@@ -34,7 +35,10 @@ applied), 130 interrupted (the operation continues).`,
 		if err == nil && a.cfg.Output == outputMarkdown && cmd.CommandPath() != "ichor plan" {
 			return usageError{fmt.Errorf("output: only ichor plan prints markdown; use -o text or -o json with %s", cmd.CommandPath())}
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return chooseRoute(a, cmd)
 	}
 	groupCommandsInHelp(root)
 	root.CompletionOptions.HiddenDefaultCmd = true
@@ -47,6 +51,7 @@ applied), 130 interrupted (the operation continues).`,
 	)
 	root.AddCommand(newUp(a), newDown(a), newInit(a), newMachines(a), newExport(a), newImport(a), newServer(a))
 	root.AddCommand(newAudit(a))
+	root.AddCommand(newLogin(a), newLogout(a), newCredential(a))
 	return root
 }
 

@@ -31,7 +31,7 @@ func adoptFrom(ctx context.Context, st *store.Store, src cluster.GitSource, list
 
 // tellOwner says that a source follows a cluster, and what that means.
 func (a storeAccess) tellOwner(ctx context.Context, name, effect string) {
-	st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
+	st, err := a.open(ctx)
 	if err != nil {
 		return // commands that need the store report that
 	}

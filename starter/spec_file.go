@@ -71,13 +71,10 @@ func (folder hostFiles) PathOf(name string) string {
 
 // specReader reads specs, and compares them with the clusters in the store, if there is one.
 func (a storeAccess) specReader(files fs.FS) specfile.Reader {
-	open := func(ctx context.Context) (*store.Store, error) {
-		return store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
-	}
 	return specfile.Reader{
 		Files: files, Charts: specfile.Charts{Fetch: chart.Charts{Secrets: chartLogins{resolve.New(resolve.Options{})}}.Fetch, Render: helm.Render},
 		Stored: func(ctx context.Context, s cluster.Source) ([]byte, error) {
-			st, err := open(ctx)
+			st, err := a.open(ctx)
 			if err != nil {
 				return nil, err
 			}
@@ -86,8 +83,8 @@ func (a storeAccess) specReader(files fs.FS) specfile.Reader {
 			return v.Reveal(), err
 		},
 		Record: func(ctx context.Context, name string) (cluster.Record, error) {
-			st, err := open(ctx)
-			if errors.Is(err, store.ErrNoStore) {
+			st, err := a.open(ctx)
+			if errors.Is(err, store.ErrNoStore) || a.cfg.route.server != nil {
 				return cluster.Record{}, fault.New(fault.NotFound, "find cluster "+name, "there is no store")
 			}
 			if err != nil {

@@ -22,13 +22,24 @@ type storeAccess struct {
 	trail    *directTrail
 }
 
+func (a storeAccess) options() store.Options {
+	return store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey}
+}
+
+// open opens the store, unless the command uses a server. The caller closes it.
+func (a storeAccess) open(ctx context.Context) (*store.Store, error) {
+	if err := a.cfg.route.needsDirect(); err != nil {
+		return nil, err
+	}
+	return store.Open(ctx, a.options())
+}
+
 // openStore opens the encrypted store. If there is none, the error names the store of the workers, if it is
 // known. The caller closes the store.
 func (a storeAccess) openStore(ctx context.Context) (*store.Store, error) {
-	o := store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey}
-	st, err := store.Open(ctx, o)
+	st, err := a.open(ctx)
 	if errors.Is(err, store.ErrNoStore) {
-		err = a.withWorkerStore(ctx, nil, store.Location(o), err)
+		err = a.withWorkerStore(ctx, nil, store.Location(a.options()), err)
 	}
 	return st, err
 }
@@ -64,7 +75,7 @@ func (a storeAccess) openAnyRecord(ctx context.Context, name string) (*store.Sto
 // recordReader returns a reader of a cluster's record. The record is empty if it cannot be read, which the command reports later.
 func (a storeAccess) recordReader(ctx context.Context, name string) func() cluster.Record {
 	return func() cluster.Record {
-		st, err := store.Open(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey})
+		st, err := a.open(ctx)
 		if err != nil {
 			return cluster.Record{}
 		}
@@ -89,10 +100,9 @@ func (a storeAccess) dialRecord(ctx context.Context, name string) (client.Client
 // recorded reads the record of a cluster that may not exist. Before the first cluster there is no store
 // either. That is printed, since the URL may be wrong.
 func (a storeAccess) recorded(ctx context.Context, name string) (rec cluster.Record, ok bool, err error) {
-	o := store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey}
-	st, err := store.Open(ctx, o)
+	st, err := a.open(ctx)
 	if errors.Is(err, store.ErrNoStore) {
-		fmt.Fprintf(a.ui.err, "There is no store at %s, so no cluster is recorded. Check --store or ICHOR_STORE.\n", store.Location(o))
+		fmt.Fprintf(a.ui.err, "There is no store at %s, so no cluster is recorded. Check --store or ICHOR_STORE.\n", store.Location(a.options()))
 		return rec, false, nil
 	}
 	if err != nil {

@@ -29,13 +29,13 @@ var (
 		"apply", "approve", "backup", "cancel", "delete", "export", "fleet approve", "fleet pause", "fleet release", "fleet resume", "fleet skip",
 		"import", "kubeconfig", "machines forget", "machines trust", "pause", "provision", "recover", "replace", "restore", "resume", "rollback",
 		"rotate", "scale", "skip-node", "snapshot", "source add", "source pause", "source remove", "source resume", "spec publish", "talosconfig",
-		"unprotect", "upgrade",
+		"unprotect", "upgrade", "credential", "logout",
 	}
 	commandsWithoutEntries = []string{
 		"addons list", "addons render", "audit", "backups", "codec-server", "compare", "doctor", "down", "fleet show", "group", "groups", "init", "list",
 		"machines inspect", "machines list", "notify", "plan", "source list", "source show", "spec schema", "spec show", "status", "store create", "up",
 		"validate", "version", "watch",
-		"console", "login", "logout", "server",
+		"console", "login", "server",
 	}
 )
 

@@ -1,6 +1,9 @@
 package ops
 
-import "context"
+import (
+	"context"
+	"strings"
+)
 
 // Call is one call of a method of API.
 type Call struct {
@@ -10,6 +13,25 @@ type Call struct {
 	// Send passes the request to an API, and sets the answer.
 	Send func(context.Context, API) error
 }
+
+// Change returns the common part of the request if the method changes something, and otherwise nil.
+func (c Call) Change() *Request {
+	if r, ok := c.Request.(interface{ common() *Request }); ok && !strings.HasPrefix(c.Method, "Describe") {
+		return r.common()
+	}
+	return nil
+}
+
+func (r *Request) common() *Request { return r }
+
+// Warn adds warnings to the answer.
+func (c Call) Warn(warnings []Warning) {
+	if w, ok := c.Answer.(interface{ warned() *Warned }); ok {
+		w.warned().Notices = append(w.warned().Notices, warnings...)
+	}
+}
+
+func (w *Warned) warned() *Warned { return w }
 
 // Handler answers calls of all methods.
 type Handler func(context.Context, Call) error

@@ -167,7 +167,10 @@ var table = []layer{
 		},
 		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
-	{path: "internal/remote", may: []string{"internal/access", "internal/audit", "internal/cluster", "internal/credentials", "internal/fault", "internal/ops"}},
+	{
+		path: "internal/remote",
+		may:  []string{"internal/access", "internal/audit", "internal/build", "internal/cluster", "internal/credentials", "internal/fault", "internal/ops"},
+	},
 	{
 		path: "internal/server/...",
 		may: []string{

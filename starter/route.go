@@ -1,0 +1,134 @@
+package starter
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/remote"
+)
+
+// After a sign-in, servedCommands use the server, and ownCommands work as before. All others say that they need direct access.
+var (
+	// servedCommands has the flags with which a command still needs that.
+	servedCommands = map[string][]string{
+		"approve": nil, "audit": nil, "backup": nil, "backups": {"from"}, "cancel": nil, "delete": {"forget"}, "group": nil, "groups": nil,
+		"fleet approve": nil, "fleet pause": nil, "fleet release": nil, "fleet resume": nil, "fleet show": nil, "fleet skip": nil,
+		"kubeconfig": {"ttl"}, "list": nil, "machines list": nil, "pause": nil, "recover": {"from", "file", "take-over"}, "replace": nil,
+		"restore": {"file"}, "resume": nil, "rollback": nil, "rotate": nil, "scale": nil, "skip-node": nil, "snapshot": nil,
+		"source list": nil, "source pause": nil, "source resume": nil, "source show": nil, "status": nil, "talosconfig": {"ttl"}, "watch": nil,
+	}
+	ownCommands = []string{
+		"addons list", "addons render", "codec-server", "compare", "console", "credential", "down", "init", "login", "logout", "machines inspect",
+		"server", "spec schema", "spec show", "store create", "up", "validate", "version",
+		"help", "completion bash", "completion fish", "completion powershell", "completion zsh", cobra.ShellCompRequestCmd,
+	}
+	// specCommands have their counterpart in Git.
+	specCommands = []string{"apply", "provision", "upgrade"}
+)
+
+// These name an installation. They win over a sign-in, as flags and variables do over files: a script for one must not change another.
+var (
+	directFlags     = []string{"store", "store-key", "address", "namespace", "profile", "task-queue"}
+	directVariables = []string{"ICHOR_STORE", "TEMPORAL_ADDRESS", "TEMPORAL_NAMESPACE", "TEMPORAL_PROFILE"}
+)
+
+// route says whether a command uses a server.
+type route struct {
+	// server is nil for a command that works directly.
+	server *remote.Client
+	login  savedLogin
+	// command is the name of the command, and words are all that was typed.
+	command string
+	words   []string
+}
+
+func directByFlag(cmd *cobra.Command) bool {
+	direct, _ := cmd.Flags().GetBool("direct") // every command has it
+	return direct || slices.ContainsFunc(directFlags, cmd.Flags().Changed)
+}
+
+// directVariable returns a variable that selects direct access, or nothing.
+func (ui *console) directVariable() string {
+	if i := slices.IndexFunc(directVariables, func(name string) bool { return ui.getenv(name) != "" }); i >= 0 {
+		return directVariables[i]
+	}
+	return ""
+}
+
+// chooseRoute decides for a command. A sign-in that has ended is still chosen, and fails.
+func chooseRoute(a *app, cmd *cobra.Command) error {
+	r := &a.cfg.route
+	r.command = strings.TrimPrefix(cmd.CommandPath(), "ichor ")
+	if r.command == "up" {
+		if saved, _ := a.cfg.loginFiles().read(); saved != nil { // a damaged one does not concern this command
+			fmt.Fprintf(a.err, "You are signed in to %s, so other commands use that server. For this machine's installation, add --direct or run: %s\n",
+				saved.URL, remedy.Logout())
+		}
+	}
+	if cmd.HasSubCommands() || slices.Contains(ownCommands, r.command) {
+		return nil
+	}
+	if err := useLogin(a, cmd); err != nil || r.server == nil {
+		return err
+	}
+	flags, served := servedCommands[r.command]
+	if i := slices.IndexFunc(flags, cmd.Flags().Changed); i >= 0 {
+		r.command, served = r.command+" --"+flags[i], false
+	}
+	if !served {
+		return r.needsDirect()
+	}
+	return nil
+}
+
+// useLogin routes a command to the server of the sign-in, if there is one and no setting wins over it.
+func useLogin(a *app, cmd *cobra.Command) error {
+	if directByFlag(cmd) {
+		return nil
+	}
+	saved, err := a.cfg.loginFiles().read()
+	switch variable := a.directVariable(); {
+	case variable != "" && saved != nil:
+		fmt.Fprintf(a.err, "Working directly instead of through %s, because %s is set.\n", saved.URL, variable)
+	case variable != "":
+	case err != nil || saved == nil:
+		return err
+	default:
+		return routeTo(a, *saved)
+	}
+	return nil
+}
+
+// routeTo lets the command use a server.
+func routeTo(a *app, login savedLogin) (err error) {
+	r := &a.cfg.route
+	r.close()
+	r.login = login
+	r.server, err = remote.New(remote.Config{
+		URL: login.URL, Token: login.Token, CA: login.CA, Transport: a.systems.Transport,
+		Waiting: func(text string) { fmt.Fprintln(a.err, printable(text)) },
+	})
+	return err
+}
+
+func (r *route) close() {
+	if r.server != nil {
+		r.server.Close()
+	}
+}
+
+// needsDirect is the error for Temporal and the store; nil unless the command uses a server.
+func (r *route) needsDirect() error {
+	if r.server == nil {
+		return nil
+	}
+	otherwise := onlyIf(slices.Contains(specCommands, r.command), "The server accepts no specs: commit the change to the cluster's Git source. ")
+	return fault.New(fault.Unauthorized, "", "%s needs Temporal and the store's key, but you are signed in to %s. %sIf you have both, run: %s",
+		cmp.Or(r.command, "this"), r.server.URL(), otherwise, remedy.RunDirectly(r.words...))
+}

@@ -1,0 +1,79 @@
+package starter
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/testsuite/proc"
+)
+
+// signedIn saves a sign-in to a server that does not answer.
+func signedIn(t *testing.T) loginFiles {
+	t.Helper()
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	for _, name := range directVariables {
+		t.Setenv(name, "")
+	}
+	files := new(config).loginFiles()
+	if err := files.prepare(); err != nil {
+		t.Fatal(err)
+	}
+	if err := files.write(savedLogin{URL: "http://" + proc.Refusing(t), Token: "token"}); err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestServedCommandsExist(t *testing.T) {
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(servedCommands)), specCommands) {
+		c, _, err := commandTree().Find(strings.Fields(name))
+		if err != nil || c.CommandPath() != "ichor "+name || slices.Contains(ownCommands, name) {
+			t.Fatalf("%s is no command, or in two lists: %v", name, err)
+		}
+		for _, flag := range servedCommands[name] {
+			if c.Flags().Lookup(flag) == nil {
+				t.Errorf("%s has no flag %s", name, flag)
+			}
+		}
+	}
+}
+
+func TestCommandsSayThatTheyNeedDirectAccess(t *testing.T) {
+	signedIn(t)
+	for _, command := range []string{
+		"upgrade demo", "plan -f x", "source add s", "export demo --out x", "import demo", "doctor", "unprotect demo", "recover demo --take-over",
+		"kubeconfig demo --ttl 1h", "restore demo -f x",
+	} {
+		_, errOut := ichor(t, exitUnavailable, strings.Fields(command)...)
+		wantText(t, errOut, "needs Temporal and the store's key", "ichor "+command+" --direct")
+	}
+	for _, command := range []string{"help list", "source", "version", "addons list", "completion bash", "__complete li"} {
+		ichor(t, exitOK, strings.Fields(command)...)
+	}
+}
+
+func TestASignInBelongsToItsConfiguration(t *testing.T) {
+	files := signedIn(t)
+	other := filepath.Join(filepath.Dir(files.token()), "other.yaml")
+	if err := os.WriteFile(other, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, errOut := ichor(t, exitUnavailable, "login", "--status", "--config", other)
+	wantText(t, errOut, "not signed in")
+	_, errOut = ichor(t, exitUnavailable, "list")
+	wantText(t, errOut, "reach the server")
+
+	if err := os.WriteFile(files.token(), []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, errOut = ichor(t, exitUnavailable, "list")
+	wantText(t, errOut, "is damaged")
+	ichor(t, exitOK, "logout")
+	ichor(t, exitUsage, "login")
+	ichor(t, exitUsage, "login", "http://ichor.example.com")
+}
