@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -46,7 +47,7 @@ func statusOf(err error) int {
 	if ops.KindOf(err) == fault.Unauthorized {
 		return http.StatusForbidden
 	}
-	if ops.KindOf(err) == fault.Ambiguous {
+	if kind := ops.KindOf(err); kind == fault.Ambiguous || kind == fault.NotYet {
 		return http.StatusConflict
 	}
 	return cmp.Or(map[int]int{
@@ -138,6 +139,9 @@ func (s *Server) serve(rt route, w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	if rt.records == access.SignIn && !s.limits.signIns.allow(addressOf(r, s.c.BehindProxy)) {
+		return tooMany("your address has tried to sign in more than %d times", signInBurst)
+	}
 	if rt.on == public {
 		return rt.serve(w, r, nil)
 	}
@@ -154,6 +158,11 @@ func (s *Server) serve(rt route, w http.ResponseWriter, r *http.Request) error {
 	}
 	defer leave()
 	v := s.visitorOf(session)
+	if rt.pattern == remote.TerminalPage && r.Method == http.MethodPost { // a code is an object in the store, and needs no grant
+		if err := v.guard.mayChangeNow(); err != nil {
+			return err
+		}
+	}
 	if !isCall(r) { // the guard checks a call once its body is read
 		if _, err := v.guard.check(r.Context(), rt, &subject{cluster: r.PathValue("cluster"), source: r.PathValue("source")}); err != nil {
 			return err

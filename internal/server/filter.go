@@ -74,7 +74,9 @@ func (f filter) within(asked *ops.Scope) *ops.Scope {
 func show[A any](f filter, answer A) A {
 	switch a := any(&answer).(type) {
 	case *ops.ClusterList:
-		a.Clusters = without(a.Clusters, func(c ops.ListedCluster) bool { return !f.rights.Sees(access.Cluster{Name: c.Name, Labels: c.Labels}) })
+		a.Clusters = without(a.Clusters, func(c ops.ListedCluster) bool { // the list or the directory may be the newer one
+			return f.hidden[c.Name] || !f.rights.Sees(access.Cluster{Name: c.Name, Labels: c.Labels})
+		})
 	case *ops.GroupList:
 		a.Groups = without(a.Groups, func(g ops.GroupView) bool {
 			name, _, _ := strings.Cut(g.Name, "/")

@@ -36,22 +36,18 @@ func through[R, A any](ctx context.Context, g *guard, name string, method func(c
 	if sub.request != nil {
 		e.Reason, e.RequestID = sub.request.Reason, sub.request.ID
 	}
+	var f filter
+	if err == nil {
+		f, err = g.filter(ctx, map[scope]time.Duration{onCluster: directoryAge}[rt.on])
+	}
+	if err == nil {
+		f = f.sparing(request)
+		err = g.bind(f, rt, &request, on)
+	}
 	if err != nil && rt.records != "" {
 		err = g.refuse(ctx, e, err)
 	}
 	if err != nil {
-		return out, err
-	}
-	age := directoryAge
-	if rt.on != onCluster {
-		age = 0
-	}
-	f, err := g.filter(ctx, age)
-	if err != nil {
-		return out, err
-	}
-	f = f.sparing(request)
-	if err := g.bind(f, rt, &request, on); err != nil {
 		return out, err
 	}
 	if rt.records == "" {

@@ -47,7 +47,10 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 	if len(names) == 0 {
 		names = src.affects
 	}
-	return on, g.rights.CheckFleet(needs, d.all(names))
+	if err = g.rights.CheckFleet(needs, d.all(names)); fault.Is(err, fault.NotFound) { // the person sees the source, but none of these
+		err = fault.New(fault.Unauthorized, "", "%s has no role on the clusters that this affects, so nothing was done", g.actor().User)
+	}
+	return on, err
 }
 
 // bindFleet returns the clusters of a wave to approve, or those that are held, and binds the request to their specs. Other requests

@@ -18,6 +18,7 @@ const (
 	addressRate, addressBurst = 10, 100
 	personRate, personBurst   = 50, 250
 	changeRate, changeBurst   = 1, 100
+	signInEvery, signInBurst  = 5 * time.Second, 100
 	// Refusals beyond these go only to the log.
 	refusalEvery, refusalBurst = 10 * time.Minute, 50
 	openPerPerson, openInAll   = 64, 2048
@@ -66,7 +67,7 @@ func (b *buckets) allow(key string) bool {
 }
 
 type limits struct {
-	addresses, people, changes, refusals *buckets
+	addresses, people, changes, refusals, signIns *buckets
 
 	mu sync.Mutex
 	// known has the people whose credentials have worked, by a digest of those. So strangers at the same address cannot lock them out.
@@ -79,7 +80,7 @@ func newLimits() *limits {
 	return &limits{
 		addresses: &buckets{rate: addressRate, burst: addressBurst}, people: &buckets{rate: personRate, burst: personBurst},
 		changes: &buckets{rate: changeRate, burst: changeBurst}, refusals: &buckets{rate: rate.Every(refusalEvery), burst: refusalBurst},
-		open: map[string]int{},
+		signIns: &buckets{rate: rate.Every(signInEvery), burst: signInBurst}, open: map[string]int{},
 	}
 }
 

@@ -129,6 +129,8 @@ func (s *Server) ownRoutes() []route {
 		{method: post, pattern: remote.LogoutPath, on: signedIn, records: access.SignOut, serve: s.logout},
 		{method: post, pattern: remote.WhoAmIPath, on: signedIn, serve: whoAmI},
 		{method: post, pattern: remote.AuditPath, on: signedIn, serve: readAudit},
+		{method: post, pattern: remote.KubernetesCredentialsPath, on: onCluster, needs: access.Kubeconfig, records: access.Kubeconfig, serve: s.certify},
+		{method: post, pattern: remote.TalosCredentialsPath, on: onCluster, needs: access.Talosconfig, records: access.Talosconfig, serve: s.certify},
 	}
 }
 

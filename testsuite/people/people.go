@@ -21,10 +21,10 @@ import (
 	"github.com/ichor-project/ichor/internal/signin"
 )
 
-// The settings that the server must have. Nothing answers at the issuer.
+// The settings that the server must have. The issuer has a port that cannot exist, so no request for it leaves the process.
 const (
 	URL      = "https://ichor.invalid"
-	Issuer   = "https://issuer.invalid"
+	Issuer   = "https://127.0.0.1:99999"
 	ClientID = "ichor"
 )
 

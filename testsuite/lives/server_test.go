@@ -1,0 +1,360 @@
+package lives
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/client"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/credentials"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/testsuite/canary"
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/testsuite/people"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// team is a life in which people work through a server.
+type team struct {
+	*served
+	root, olga, otto, vera *people.Person
+	// between, if it is set, takes the server's calls of Temporal, by their names.
+	between atomic.Pointer[func(method string, send func() error) error]
+}
+
+func newTeam(l *life, selector string) *team {
+	m := &team{}
+	l.dial = []grpc.DialOption{grpc.WithChainUnaryInterceptor(
+		func(ctx context.Context, method string, in, out any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			send := func() error { return next(ctx, method, in, out, cc, opts...) }
+			if f := m.between.Load(); f != nil {
+				return (*f)(path.Base(method), send)
+			}
+			return send()
+		})}
+	m.served = l.serve("{groups: [platform], role: admin}", "{groups: [ops], role: operator, "+selector+"}", "{groups: [dev], role: viewer, "+selector+"}")
+	l.dial = nil
+	m.root, m.olga, m.otto, m.vera = m.signIn("root", "platform"), m.signIn("olga", "ops"), m.signIn("otto", "ops"), m.signIn("vera", "dev")
+	return m
+}
+
+// wantTrail compares the entries of an action, the oldest first.
+func (m *team) wantTrail(action access.Action, want ...string) {
+	m.t.Helper()
+	var got []string
+	for _, e := range slices.Backward(people.Read[audit.Page](m.root, "audit", `{"limit": 500}`).Entries) {
+		if name, _, _ := strings.Cut(e.Actor.User, "@"); e.Action == action && e.Actor.Verified {
+			got = append(got, fmt.Sprintf("%s %s", name, e.Outcome))
+		} else if e.Action == action {
+			got = append(got, "unverified "+string(e.Actor.Via))
+		}
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		m.t.Errorf("the entries of %s:\n%s", action, diff)
+	}
+}
+
+func (m *team) runsOf(id string) int {
+	return len(slices.DeleteFunc(m.temporal.Runs(), func(r temporal.Run) bool { return r.ID != id }))
+}
+
+// failing lets the server's calls of a method fail with an error that the SDK does not retry: before they arrive, or afterwards.
+func (m *team) failing(name string, arrives bool, meanwhile func()) {
+	f := func(method string, send func() error) error {
+		if method != name {
+			return send()
+		}
+		if arrives {
+			m.must(send())
+		}
+		meanwhile()
+		return status.Error(codes.Canceled, "the connection is closed")
+	}
+	m.between.Store(&f)
+}
+
+func TestServer(t *testing.T) {
+	byHand(t, file{planes: 1, max: 3}, func(l *life) {
+		m := newTeam(l, "clusters: [demo]")
+		m.approvals()
+		m.repetitions()
+		m.withoutTemporal()
+		m.secretsStayOut()
+		m.pastTheServer()
+	})
+}
+
+// A viewer cannot stop an upgrade, and a late approval neither approves the next step nor hides who was first.
+func (m *team) approvals() {
+	m.deliver(file{planes: 1, max: 3, talos: 1, kubernetes: 1, waits: forApproval})
+	m.await("it asks", func() bool { return m.progress().Asks != "" })
+	m.vera.Wants(http.StatusForbidden, "pause", `{"cluster": "demo", "reason": "<b>lunch</b>"}`, "lacks the role for pause")
+	if m.progress().Paused {
+		m.t.Fatal("a viewer has paused the upgrade")
+	}
+	m.wantTrail(access.Pause, "vera refused")
+
+	first := m.progress().Asks
+	approval := fmt.Sprintf(`{"cluster": "demo", "requestID": "%%s", "seen": {"runID": %q, "asks": %q}}`, m.latest().RunID, first)
+	m.olga.Wants(http.StatusOK, "approve-deletions", `{"cluster": "demo", "ifAny": true}`)
+	m.olga.Wants(http.StatusOK, "approve", fmt.Sprintf(approval, "a"), "approved: ")
+	m.await("it asks again", func() bool { return !slices.Contains([]string{"", first}, m.progress().Asks) })
+	second := m.progress().Asks
+	m.otto.Wants(http.StatusConflict, "approve", fmt.Sprintf(approval, "b"), "olga@example.com approved this first")
+	m.olga.Wants(http.StatusOK, "approve", fmt.Sprintf(approval, "a"), "approved: ")
+	if m.pass(time.Minute); m.progress().Asks != second {
+		m.t.Fatalf("the step %q was approved by a late request", second)
+	}
+	m.wantTrail(access.Approve, "olga done", "otto failed")
+
+	m.otto.Wants(http.StatusOK, "pause", `{"cluster": "demo"}`)
+	m.vera.Wants(http.StatusOK, "status", `{"cluster": "demo"}`, `"by":"otto@example.com"`)
+	m.otto.Wants(http.StatusOK, "resume", `{"cluster": "demo"}`)
+	m.await("the upgrade has ended", func() bool {
+		if m.progress().Asks != "" {
+			m.olga.Wants(http.StatusOK, "approve", `{"cluster": "demo"}`)
+		}
+		return m.idle()
+	})
+}
+
+// Nothing is sent without an entry, and a request counts once however its first attempt has ended.
+func (m *team) repetitions() {
+	backups := func(want int) {
+		m.t.Helper()
+		if m.pass(3 * time.Minute); m.runsOf(cluster.SnapshotID(demo)) != want {
+			m.t.Fatalf("%d backups were started, want %d", m.runsOf(cluster.SnapshotID(demo)), want)
+		}
+	}
+	backup := func(id string) string { return `{"cluster": "demo", "requestID": "` + id + `"}` }
+	storeFails := func() { m.world.Set(world.StoreAway, true) }
+
+	f := func(method string, send func() error) error { // after the check of the role, and before the entry
+		if method == "DescribeWorkflowExecution" {
+			storeFails()
+		}
+		return send()
+	}
+	m.between.Store(&f)
+	m.olga.Wants(http.StatusServiceUnavailable, "backup", backup("unwritten"), "nothing was done")
+	m.between.Store(nil)
+	m.world.Heal()
+	backups(0)
+
+	// Without the store the server writes nothing after its entry, as if it was killed.
+	for i, arrives := range []bool{false, true} {
+		id := fmt.Sprint("killed-", i)
+		m.failing("StartWorkflowExecution", arrives, storeFails)
+		if a := m.olga.Call("backup", backup(id)); a.Status == http.StatusOK {
+			m.t.Fatalf("a start without an answer has succeeded: %s", a.Body)
+		}
+		m.between.Store(nil)
+		m.world.Heal()
+		m.wantTrail(access.Backup, append(slices.Repeat([]string{"olga done"}, i), "olga unknown")...)
+		time.Sleep(time.Minute)
+		answer := m.olga.Wants(http.StatusOK, "backup", backup(id))
+		backups(i + 1)
+		m.olga.Wants(http.StatusOK, "backup", backup(id), answer.Body)
+		backups(i + 1)
+	}
+	m.wantTrail(access.Backup, "olga done", "olga done")
+
+	var clicks sync.WaitGroup
+	var answers [2]people.Answer
+	for i := range answers {
+		clicks.Go(func() { answers[i] = m.olga.Call("pause", `{"cluster": "demo", "requestID": "click"}`) })
+	}
+	clicks.Wait()
+	if answers[0].Status != http.StatusOK || answers[0].Body != answers[1].Body {
+		m.t.Errorf("a double click is answered with %v", answers)
+	}
+	m.otto.Wants(http.StatusOK, "resume", `{"cluster": "demo"}`)
+	m.olga.Wants(http.StatusOK, "pause", `{"cluster": "demo", "requestID": "click"}`)
+	if m.record().Pause.Active() {
+		m.t.Error("the repetition of a pause has paused the cluster again")
+	}
+}
+
+func (m *team) withoutTemporal() {
+	down := func(string, func() error) error { return status.Error(codes.Canceled, "the connection is closed") }
+	m.between.Store(&down)
+	time.Sleep(time.Minute)
+	m.vera.Wants(http.StatusOK, "list", `{}`, `"name":"demo"`, `"health":"unknown"`)
+	m.olga.Wants(http.StatusServiceUnavailable, "cancel", `{"cluster": "demo"}`, "reach Temporal")
+	m.wantTrail(access.Cancel)
+	_, request, err := credentials.NewRequest()
+	m.must(err)
+	c := people.Read[credentials.Certificate](m.olga, "credentials-talos", fmt.Sprintf(`{"cluster": "demo", "request": %q}`, request))
+	block, _ := pem.Decode([]byte(c.PEM))
+	signed, err := x509.ParseCertificate(block.Bytes)
+	m.must(err)
+	if got := signed.Subject.String(); got != "CN=ichor:user:olga@example.com,O=os:reader" {
+		m.t.Errorf("the certificate names %s", got)
+	}
+	m.wantTrail(access.Talosconfig, "olga done")
+	m.between.Store(nil)
+	time.Sleep(time.Minute)
+	m.vera.Wants(http.StatusOK, "list", `{}`, `"health":"ok"`)
+}
+
+func (m *team) secretsStayOut() {
+	var set canary.Set
+	bundle, err := m.world.Observed().GetObject(m.t.Context(), m.record().Pinned.Bundle)
+	m.must(err)
+	set.AddDocument("bundle", bundle.Reveal())
+	if len(set.Names()) == 0 {
+		m.t.Fatal("the bundle has no secrets to look for")
+	}
+	set.Add("token", m.root.Token)
+	set.Add("key", strings.TrimPrefix(m.world.StoreOptions().Key, "base64key://"))
+	set.Add("patch", "vm.max_map_count")
+	run := fmt.Sprintf(`{"cluster": "demo", "type": %q, "runID": %q}`, m.latest().Type, m.latest().RunID)
+	for request, names := range map[string][]string{
+		`{}`:                       {"list", "groups", "machines", "list-sources", "audit", "whoami"},
+		`{"cluster": "demo"}`:      {"status", "backups", "last-drift", "check-drift", "latest-run", "describe-deletion", "describe-restore", "describe-rotation"},
+		`{"group": "demo/worker"}`: {"group", "group-progress", "obstacles"},
+		run:                        {"progress"},
+		`{"run": ` + run + `}`:     {"outcome"},
+	} {
+		for _, name := range names {
+			if err := canary.Error(set.Scan(name, []byte(m.root.Wants(http.StatusOK, name, request).Body))); err != nil {
+				m.t.Error(err)
+			}
+		}
+	}
+	if err := canary.Error(set.Scan("the log", []byte(m.logged()))); err != nil {
+		m.t.Error(err)
+	}
+}
+
+// What people do with Temporal's credentials is in the trail once, unverified, and stays visible to the team after the deletion.
+func (m *team) pastTheServer() {
+	_, err := m.client.ExecuteWorkflow(m.t.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID(demo), TaskQueue: api.TaskQueue},
+		api.TypeRollingUpgrade, map[string]any{"cluster": demo})
+	m.must(err)
+	m.await("the upgrade has ended", m.idle)
+	m.ichor("delete", demo, "--yes")
+	time.Sleep(5 * time.Minute)
+	m.restart()
+	time.Sleep(5 * time.Minute)
+	m.wantTrail("upgrade", "unverified temporal")
+	deletions := slices.DeleteFunc(people.Read[audit.Page](m.vera, "audit", `{"cluster": "demo"}`).Entries, func(e audit.Entry) bool {
+		return e.Action != access.Delete
+	})
+	if len(deletions) != 1 || deletions[0].Actor.Verified || deletions[0].Run.RunID != m.latest().RunID {
+		m.t.Errorf("the entries of the deletion are %+v", deletions)
+	}
+}
+
+// The operators of one cluster see and steer the waves of its source, and learn nothing of the other cluster.
+func TestServerWithWaves(t *testing.T) {
+	waves := wavesFile("{name: first, labels: {env: test}, soak: 0s, approve: true}", "{name: rest, soak: 0s, approve: true}")
+	inFleet(t, time.Time{}, waves, map[string]*member{"store": {env: "test"}, "bank": {env: "prod"}}, func(f *fleetLife) {
+		m := newTeam(f.life, "labels: {env: test}")
+		blind := func() {
+			f.t.Helper()
+			for request, names := range map[string][]string{
+				`{}`: {"list", "groups", "machines", "list-sources", "audit"}, `{"source": "fleet"}`: {"source", "fleet"}, `{"cluster": "store"}`: {"status"},
+			} {
+				for _, name := range names {
+					if a := m.olga.Wants(http.StatusOK, name, request); strings.Contains(a.Body, "bank") {
+						f.t.Errorf("%s names the other cluster: %s", name, a.Body)
+					}
+				}
+			}
+		}
+		f.push("Both get a patch.", func(m *member) { m.sysctl++ })
+		f.reaches("order approval")
+		blind()
+		m.root.Wants(http.StatusOK, "fleet", `{"source": "fleet"}`, `"name":"bank"`)
+		m.olga.Wants(http.StatusForbidden, "send-fleet-request", `{"source": "fleet", "action": "approve", "wave": "rest"}`)
+		m.olga.Wants(http.StatusForbidden, "send-fleet-request", `{"source": "fleet", "action": "release", "all": true}`)
+		m.olga.Wants(http.StatusNotFound, "send-fleet-request", `{"source": "fleet", "action": "skip", "clusters": ["bank"]}`)
+
+		const halt = `{"source": "fleet", "action": "pause", "reason": "until bank has closed", "requestID": "halt"}`
+		m.root.Wants(http.StatusOK, "send-fleet-request", halt)
+		blind()
+		m.olga.Wants(http.StatusOK, "fleet", `{"source": "fleet"}`, "until [hidden] has closed", `"by":"root@example.com"`)
+		m.olga.Wants(http.StatusForbidden, "send-fleet-request", `{"source": "fleet", "action": "resume"}`)
+		m.root.Wants(http.StatusOK, "send-fleet-request", `{"source": "fleet", "action": "resume"}`)
+		m.root.Wants(http.StatusOK, "send-fleet-request", halt)
+
+		// A request that no worker has read is stored once.
+		f.worker.Kill()
+		m.olga.Wants(http.StatusGatewayTimeout, "send-fleet-request", halt, "stays stored")
+		m.olga.Wants(http.StatusConflict, "send-fleet-request", halt, "was not sent again")
+		if v := people.Read[ops.FleetView](m.olga, "fleet", `{"source": "fleet"}`); v.Halt.Active() || len(v.Requests) != 1 {
+			f.t.Fatalf("after the repetitions the halt is %+v, and the requests are %+v", v.Halt, v.Requests)
+		}
+		f.startWorker()
+		f.await("it is halted", func() bool { return f.status().Fleet.Halt.Active() })
+		m.root.Wants(http.StatusOK, "send-fleet-request", `{"source": "fleet", "action": "resume"}`)
+
+		approval := func() string {
+			digest := people.Read[ops.FleetView](m.olga, "fleet", `{"source": "fleet"}`).Waves[0].Digest
+			return `{"source": "fleet", "action": "approve", "wave": "first", "seen": {"digest": "` + digest + `"}}`
+		}
+		shown := approval()
+		f.push("A commit follows the review.", func(m *member) { m.sysctl++ }, "store")
+		m.olga.Wants(http.StatusConflict, "send-fleet-request", shown, "have changed since they were shown")
+		shown = approval()
+		m.olga.Wants(http.StatusOK, "send-fleet-request", shown, "Approved: wave first")
+		m.otto.Wants(http.StatusConflict, "send-fleet-request", shown, "olga@example.com approved this first")
+		f.reaches("approval done")
+		blind()
+
+		f.push("The cluster moves to the other team.", func(m *member) { m.env = "prod" }, "store")
+		f.await("it has its new label", func() bool { return m.olga.Call("status", `{"cluster": "store"}`).Status == http.StatusNotFound })
+		m.olga.Wants(http.StatusNotFound, "fleet", `{"source": "fleet"}`)
+		m.olga.Wants(http.StatusOK, "list-sources", `{}`, `"sources":[]`)
+	})
+}
+
+// An administrator approves only the deletions that they have read.
+func TestServerApprovesDeletions(t *testing.T) {
+	inFleet(t, time.Time{}, wavesFile("{name: all, soak: 0s}"), map[string]*member{"store": {env: "test", addon: 1}}, func(f *fleetLife) {
+		m := newTeam(f.life, "labels: {env: test}")
+		shown := func() string {
+			f.await("it waits", func() bool { return f.followed("store").State == cluster.FollowApproval })
+			seen := people.Read[ops.SourceView](m.root, "source", `{"source": "fleet"}`).Actions[0].Seen
+			return fmt.Sprintf(`{"cluster": "store", "seen": {"commit": %q, "digest": %q}}`, seen.Commit, seen.Digest)
+		}
+		f.push("The addon goes.", func(m *member) { m.addon = 0 })
+		read := shown()
+		m.olga.Wants(http.StatusForbidden, "approve-deletions", `{"cluster": "store", "ifAny": true}`, "the role admin")
+		f.push("Another commit arrives.", func(m *member) { m.sysctl++ })
+		shown()
+		m.root.Wants(http.StatusConflict, "approve-deletions", read, "nothing was approved", f.head[:7])
+		m.root.Wants(http.StatusOK, "approve-deletions", shown(), "Approved")
+		f.awaitRest()
+		m.wantTrail(access.ApproveDeletion, "olga refused", "root failed", "root done")
+
+		const deletion = `{"cluster": "store", "requestID": "once"}`
+		started := m.root.Wants(http.StatusOK, "delete", deletion)
+		for !people.Read[ops.RunOutcome](m.vera, "outcome", started.Body).Done {
+			time.Sleep(time.Second)
+		}
+		m.root.Wants(http.StatusOK, "delete", deletion, started.Body)
+		time.Sleep(5 * time.Minute)
+		m.wantTrail(access.Delete, "root done")
+		m.vera.Wants(http.StatusOK, "audit", `{"cluster": "store"}`, `"action":"delete"`)
+	})
+}
