@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,10 @@ const (
 	aGroup   = `{"group": "NAME/worker"}`
 	aNode    = `{"cluster": "NAME", "node": "n1"}`
 	aSource  = `{"source": "NAME-git"}`
+
+	shown       = `id=1&seen={"runID":"r","asks":"a","target":1,"digest":"d","digests":{"n":"d"}}`
+	clusterForm = shown + "&cluster=NAME&group=worker&node=n1&to=2&confirm=NAME"
+	sourceForm  = shown + "&source=NAME-git&wave=w"
 )
 
 // expectation says who may send a request to a route.
@@ -109,16 +114,43 @@ var expected = []expectation{
 	{"POST /api/v1/rotate", aCluster, admins},
 	{"POST /api/v1/rollback", aNode, admins},
 
+	{"GET /static/{file}", "", anybody},
 	{"GET /{$}", "", members},
+	{"GET /terminal", "", members},
 	{"POST /terminal", "", members},
+	{"GET /clusters/{cluster}", "", readers},
+	{"GET /clusters/{cluster}/change", "", readers},
+	{"GET /sources", "", readers},
+	{"GET /sources/{source}", "", readers},
+	{"GET /sources/{source}/waves/{wave}", "", readers},
+	{"GET /machines", "", readers},
+	{"GET /audit", "", readers},
+	{"POST /actions/pause", clusterForm, operators},
+	{"POST /actions/resume", clusterForm, operators},
+	{"POST /actions/cancel", clusterForm, operators},
+	{"POST /actions/approve", clusterForm, operators},
+	{"POST /actions/skip-node", clusterForm, operators},
+	{"POST /actions/backup", clusterForm, operators},
+	{"POST /actions/scale", clusterForm, operators},
+	{"POST /actions/resume-group", clusterForm, operators},
+	{"POST /actions/approve-deletions", clusterForm, admins},
+	{"POST /actions/source-resume", sourceForm, operators},
+	{"POST /actions/fleet-pause", sourceForm, operators},
+	{"POST /actions/fleet-resume", sourceForm, operators},
+	{"POST /actions/fleet-approve", sourceForm, operators},
+	{"POST /actions/fleet-skip", sourceForm + "&cluster=NAME", operators},
+	{"POST /sign-out", "", members}, // last, since it ends the sign-in
 }
 
 func (e expectation) send(p *people.Person, name string) people.Answer {
 	method, pattern, _ := strings.Cut(e.route, " ")
-	fill := strings.NewReplacer("NAME", name, "{cluster}", name, "{source}", name+"-git", "{$}", "")
-	time.Sleep(time.Second) // for the limits of rates
-	return p.Send(method, fill.Replace(pattern), fill.Replace(e.body))
+	fill := strings.NewReplacer("NAME", name, "{cluster}", name, "{source}", name+"-git", "{wave}", "w", "{file}", "icon.svg", "{$}", "")
+	a := p.Send(method, fill.Replace(pattern), fill.Replace(e.body))
+	a.Body = requestID.ReplaceAllString(a.Body, "")
+	return a
 }
+
+var requestID = regexp.MustCompile(`cli-[0-9a-f]{16}`)
 
 func (e expectation) namesCluster() bool {
 	return strings.Contains(e.body, "NAME") || strings.Contains(e.route, "{cluster}") || strings.Contains(e.route, "{source}")
@@ -139,18 +171,24 @@ func (e expectation) wanted(person, name string) string {
 }
 
 // verdictOf reads an answer. Without Temporal, an allowed request may well fail.
-func verdictOf(a people.Answer) string {
+func verdictOf(a people.Answer, person string) string {
 	switch {
 	case a.Status == http.StatusUnauthorized && !strings.Contains(a.Body, "the code is wrong"), strings.HasPrefix(a.Header.Get("Location"), "/auth/login"):
 		return "sign in"
-	case a.Status == http.StatusNotFound && strings.Contains(a.Body, "you have no role on"):
+	case a.Status == http.StatusNotFound && (strings.Contains(a.Body, "you have no role on") || person == "nobody"):
 		return "not found"
 	case a.Status == http.StatusForbidden:
 		return "refused"
-	case a.Status == http.StatusTooManyRequests, a.Status == http.StatusInternalServerError, strings.Contains(a.Body, "read the request"):
+	case a.Status == http.StatusTooManyRequests, a.Status == http.StatusInternalServerError, strings.Contains(a.Body, "read the request"),
+		strings.Contains(a.Body, "form is incomplete"):
 		return "wrong"
 	}
 	return "allowed"
+}
+
+// tellsOfBank passes over the person's own refusals in the trail, which repeat the source that they have named.
+func tellsOfBank(a people.Answer) bool {
+	return strings.Contains(strings.ReplaceAll(a.Body, `"Subject">source bank-git<`, ""), "bank")
 }
 
 func TestEveryRouteAgainstEveryRole(t *testing.T) {
@@ -169,15 +207,19 @@ func TestEveryRouteAgainstEveryRole(t *testing.T) {
 			}
 			for _, e := range expected {
 				for _, name := range []string{"shop", "bank"} {
+					if name == "bank" && !e.namesCluster() {
+						continue
+					}
+					time.Sleep(time.Second) // for the limits of rates
 					a, want := e.send(p, name), e.wanted(person, name)
-					if got := verdictOf(a); got != want {
+					if got := verdictOf(a, person); got != want {
 						w.t.Errorf("%s sends %s %s for %s: %s, want %s\n%d %.300s", person, e.route, e.body, name, got, want, a.Status, a.Body)
 					}
 					if want == "not found" {
 						if missing := e.send(p, "qqqq"); a.Status != missing.Status || strings.ReplaceAll(missing.Body, "qqqq", name) != a.Body {
 							w.t.Errorf("%s can tell %s from a missing cluster by %s:\n%s\n%s", person, name, e.route, a.Body, missing.Body)
 						}
-					} else if person != "root" && person != "auditor" && want != "sign in" && strings.Contains(a.Body, "bank") {
+					} else if want != "sign in" && person != "root" && person != "auditor" && tellsOfBank(a) {
 						w.t.Errorf("%s learns of bank from %s: %s", person, e.route, a.Body)
 					}
 				}
