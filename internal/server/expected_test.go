@@ -217,7 +217,7 @@ func TestEveryRouteAgainstEveryRole(t *testing.T) {
 					}
 					if want == "not found" {
 						if missing := e.send(p, "qqqq"); a.Status != missing.Status || strings.ReplaceAll(missing.Body, "qqqq", name) != a.Body {
-							w.t.Errorf("%s can tell %s from a missing cluster by %s:\n%s\n%s", person, name, e.route, a.Body, missing.Body)
+							w.t.Errorf("%s can tell %s from a missing cluster by %s:\n%s", person, name, e.route, cmp.Diff(a, missing))
 						}
 					} else if want != "sign in" && person != "root" && person != "auditor" && tellsOfBank(a) {
 						w.t.Errorf("%s learns of bank from %s: %s", person, e.route, a.Body)
