@@ -26,13 +26,13 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
-	web "github.com/ichor-project/ichor/internal/server"
+	"github.com/ichor-project/ichor/internal/server"
 	"github.com/ichor-project/ichor/internal/signin"
 )
 
 // serverFlags are the settings of ichor server.
 type serverFlags struct {
-	web.Config
+	server.Config
 	listen, secret, access, cert, key string
 	local, check                      bool
 }
@@ -200,7 +200,7 @@ func serve(ctx context.Context, a *app, o serverFlags) error {
 		o.listen = ln.Addr().String()
 	}
 	o.URL = cmp.Or(o.URL, "http://"+o.listen)
-	srv, err := web.New(o.Config)
+	srv, err := server.New(o.Config)
 	if err != nil {
 		return err
 	}

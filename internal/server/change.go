@@ -39,6 +39,8 @@ type attempt struct {
 	rt      route
 	entry   audit.Entry
 	request *ops.Request
+	// byName says that the sender has chosen an id, and has named the cluster without its uid.
+	byName bool
 }
 
 func (a attempt) key() string {
@@ -100,6 +102,9 @@ func (g *guard) begin(ctx context.Context, a *attempt) (before ops.Latest, err e
 	if err := cmp.Or(a.request.Validate(), g.mayChangeNow()); err != nil {
 		return before, err
 	}
+	if err := g.refuseForSuccessor(ctx, *a); err != nil {
+		return before, err
+	}
 	if _, err := g.s.temporal.Temporal(ctx); err != nil {
 		return before, err
 	}
@@ -110,6 +115,25 @@ func (g *guard) begin(ctx context.Context, a *attempt) (before ops.Latest, err e
 	}
 	a.entry, err = g.s.trail.Begin(ctx, a.entry)
 	return before, g.s.storeFault(err)
+}
+
+// refuseForSuccessor keeps a repetition from a later cluster of the same name. To the trail it would be a new request.
+func (g *guard) refuseForSuccessor(ctx context.Context, a attempt) error {
+	own := a.entry
+	if !a.byName {
+		return nil
+	}
+	page, err := g.s.trail.Read(ctx, audit.Query{
+		Cluster: own.Cluster, User: own.Actor.ID, Since: time.Now().Add(-requestLifetime), Limit: audit.MaxLimit,
+		Visible: func(e audit.Entry) bool {
+			return e.RequestID == own.RequestID && e.Action == own.Action && e.UID != own.UID
+		},
+	})
+	if len(page.Entries) > 0 {
+		return fault.New(fault.Conflict, "", "request %s was for an earlier cluster with the name %s, so nothing was done; see: %s",
+			own.RequestID, own.Cluster, remedy.Status(own.Cluster))
+	}
+	return g.s.storeFault(err)
 }
 
 // awaitReply returns the final reply of an earlier attempt, if there is one or it comes soon.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -216,7 +217,8 @@ func TestEveryRouteAgainstEveryRole(t *testing.T) {
 						w.t.Errorf("%s sends %s %s for %s: %s, want %s\n%d %.300s", person, e.route, e.body, name, got, want, a.Status, a.Body)
 					}
 					if want == "not found" {
-						if missing := e.send(p, "qqqq"); a.Status != missing.Status || strings.ReplaceAll(missing.Body, "qqqq", name) != a.Body {
+						synctest.Wait() // the first request may have begun a refresh of the page's data
+						if a, missing := e.send(p, name), e.send(p, "qqqq"); a.Status != missing.Status || strings.ReplaceAll(missing.Body, "qqqq", name) != a.Body {
 							w.t.Errorf("%s can tell %s from a missing cluster by %s:\n%s", person, name, e.route, cmp.Diff(a, missing))
 						}
 					} else if want != "sign in" && person != "root" && person != "auditor" && tellsOfBank(a) {

@@ -33,9 +33,11 @@ func through[R, A any](ctx context.Context, g *guard, name string, method func(c
 	e := audit.Entry{
 		Actor: g.actor(), Action: cmp.Or(sub.action, rt.records), Cluster: on.Name, UID: on.uid, Labels: on.Labels, Source: sub.source, Detail: sub.detail,
 	}
-	if sub.request != nil {
-		e.Reason, e.RequestID = sub.request.Reason, sub.request.ID
+	a := attempt{rt: rt, request: sub.request}
+	if r := sub.request; r != nil {
+		e.Reason, e.RequestID, a.byName = r.Reason, r.ID, r.ID != "" && r.Seen.UID == "" && on.uid != ""
 	}
+	a.entry = e
 	var f filter
 	if err == nil {
 		f, err = g.filter(ctx, map[scope]time.Duration{onCluster: directoryAge}[rt.on])
@@ -53,7 +55,7 @@ func through[R, A any](ctx context.Context, g *guard, name string, method func(c
 	if rt.records == "" {
 		out, err = method(ctx, request)
 	} else {
-		out, err = change(ctx, g, attempt{rt: rt, entry: e, request: sub.request}, func(ctx context.Context) (A, error) { return method(ctx, request) })
+		out, err = change(ctx, g, a, func(ctx context.Context) (A, error) { return method(ctx, request) })
 	}
 	if _, stopped := errors.AsType[ops.InterruptedError](err); stopped || errors.Is(err, context.Canceled) {
 		err = fault.New(fault.Unavailable, "", "the server has stopped waiting for the answer; what was sent may still be applied")

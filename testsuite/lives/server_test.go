@@ -56,18 +56,18 @@ func newTeam(l *life, selector string) *team {
 	return m
 }
 
-// wantTrail compares the entries of an action, the oldest first.
+// wantTrail compares the entries of an action, in any order: in simulated time, several have the same instant.
 func (m *team) wantTrail(action access.Action, want ...string) {
 	m.t.Helper()
 	var got []string
-	for _, e := range slices.Backward(people.Read[audit.Page](m.root, "audit", `{"limit": 500}`).Entries) {
+	for _, e := range people.Read[audit.Page](m.root, "audit", `{"limit": 500}`).Entries {
 		if name, _, _ := strings.Cut(e.Actor.User, "@"); e.Action == action && e.Actor.Verified {
 			got = append(got, fmt.Sprintf("%s %s", name, e.Outcome))
 		} else if e.Action == action {
 			got = append(got, "unverified "+string(e.Actor.Via))
 		}
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got))); diff != "" {
 		m.t.Errorf("the entries of %s:\n%s", action, diff)
 	}
 }
@@ -98,6 +98,7 @@ func TestServer(t *testing.T) {
 		m.repetitions()
 		m.withoutTemporal()
 		m.secretsStayOut()
+		m.lostCancellation()
 		m.pastTheServer()
 	})
 }
@@ -193,6 +194,31 @@ func (m *team) repetitions() {
 	}
 }
 
+// A cancellation whose answer was lost does not reach the next operation.
+func (m *team) lostCancellation() {
+	const cancel = `{"cluster": "demo", "requestID": "stop"}`
+	asks := func() {
+		next := file{planes: 1, max: 3, talos: 2, kubernetes: 1, waits: forApproval}
+		if a := m.runWith(next.String(), "apply", "-f", "-", "--yes", "--detach"); a.code != 0 {
+			m.t.Fatalf("ichor apply exits with %d:\n%s", a.code, a.errOut)
+		}
+		m.soon("it asks", func() bool { return m.progress().Asks != "" })
+	}
+	asks()
+	m.failing("RequestCancelWorkflowExecution", true, func() {})
+	m.olga.Call("cancel", cancel)
+	m.between.Store(nil)
+	m.soon("it has stopped", m.idle)
+	asks()
+	m.olga.Wants(http.StatusConflict, "cancel", cancel, "was not sent again")
+	if time.Sleep(time.Minute); m.idle() {
+		m.t.Fatal("the repetition has canceled the next operation")
+	}
+	m.olga.Wants(http.StatusOK, "cancel", `{"cluster": "demo"}`)
+	m.soon("it has stopped", m.idle)
+	m.wantTrail(access.Cancel, "olga unknown", "olga done")
+}
+
 func (m *team) withoutTemporal() {
 	down := func(string, func() error) error { return status.Error(codes.Canceled, "the connection is closed") }
 	m.between.Store(&down)
@@ -252,6 +278,7 @@ func (m *team) pastTheServer() {
 	m.must(err)
 	m.await("the upgrade has ended", m.idle)
 	m.ichor("delete", demo, "--yes")
+	deletion := m.latest().RunID
 	time.Sleep(5 * time.Minute)
 	m.restart()
 	time.Sleep(5 * time.Minute)
@@ -259,9 +286,14 @@ func (m *team) pastTheServer() {
 	deletions := slices.DeleteFunc(people.Read[audit.Page](m.vera, "audit", `{"cluster": "demo"}`).Entries, func(e audit.Entry) bool {
 		return e.Action != access.Delete
 	})
-	if len(deletions) != 1 || deletions[0].Actor.Verified || deletions[0].Run.RunID != m.latest().RunID {
+	if len(deletions) != 1 || deletions[0].Actor.Verified || deletions[0].Run.RunID != deletion {
 		m.t.Errorf("the entries of the deletion are %+v", deletions)
 	}
+
+	if a := m.runWith(file{planes: 1, max: 3}.String(), "apply", "-f", "-", "--yes"); a.code != 0 {
+		m.t.Fatalf("ichor apply exits with %d:\n%s", a.code, a.errOut)
+	}
+	m.olga.Wants(http.StatusConflict, "pause", `{"cluster": "demo", "requestID": "click"}`, "was for an earlier cluster")
 }
 
 // The operators of one cluster see and steer the waves of its source, and learn nothing of the other cluster.
