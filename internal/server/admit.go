@@ -83,7 +83,8 @@ func (s *Server) protect(mux *http.ServeMux) http.Handler {
 		r.Body = http.MaxBytesReader(w, r.Body, remote.MaxBody)
 		switch _, pattern := mux.Handler(r); {
 		case r.URL.Path != remote.HealthPath && !s.isOwnHost(r.Host):
-			s.fail(w, r, withStatus(http.StatusMisdirectedRequest, fault.Invalid, "this server answers only at %s; a proxy must pass on the Host header", s.site))
+			s.fail(w, r, withStatus(http.StatusMisdirectedRequest, fault.Invalid,
+				"this server answers only at %s; a proxy must pass on the Host header", s.site))
 		case origins.Check(r) != nil:
 			s.fail(w, r, fault.New(fault.Unauthorized, "", "the request comes from a page of another origin, so nothing was done"))
 		case r.ContentLength > remote.MaxBody:

@@ -142,7 +142,8 @@ func awaitReply[A any](ctx context.Context, s *Server, a attempt) (r reply[A], o
 		if s.read(ctx, a.key()+".answer", &r) == nil {
 			return r, true
 		}
-		if a.entry.Outcome != audit.Unknown || time.Now().After(end) || time.Since(a.entry.Time) > changeTimeout || s.read(ctx, a.key()+".open", new(bool)) == nil {
+		late := time.Now().After(end) || time.Since(a.entry.Time) > changeTimeout
+		if a.entry.Outcome != audit.Unknown || late || s.read(ctx, a.key()+".open", new(bool)) == nil {
 			return r, false
 		}
 		select {

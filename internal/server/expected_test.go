@@ -218,7 +218,8 @@ func TestEveryRouteAgainstEveryRole(t *testing.T) {
 					}
 					if want == "not found" {
 						synctest.Wait() // the first request may have begun a refresh of the page's data
-						if a, missing := e.send(p, name), e.send(p, "qqqq"); a.Status != missing.Status || strings.ReplaceAll(missing.Body, "qqqq", name) != a.Body {
+						a, missing := e.send(p, name), e.send(p, "qqqq")
+						if a.Status != missing.Status || strings.ReplaceAll(missing.Body, "qqqq", name) != a.Body {
 							w.t.Errorf("%s can tell %s from a missing cluster by %s:\n%s", person, name, e.route, cmp.Diff(a, missing))
 						}
 					} else if want != "sign in" && person != "root" && person != "auditor" && tellsOfBank(a) {

@@ -25,8 +25,11 @@ func TestOtherClustersStayHidden(t *testing.T) {
 			Commit: cluster.GitCommit{ID: "1234567", Subject: "Drain bank-worker-1"}, Warnings: []string{"teams/b.yaml is not read"},
 			Clusters: []cluster.FollowedCluster{bank, shop, planned},
 			Fleet: cluster.Fleet{
-				File: "waves.yaml", Since: time.Now(), Canary: "bank", Halt: cluster.Halt{Since: time.Now(), Reason: "bank: disk full", Clusters: []string{"bank"}},
-				Waves: cluster.Waves{Waves: []cluster.Wave{{Name: "w", Labels: map[string]string{"owner": "bank"}}}, Gates: []cluster.Gate{{URL: "https://x/?t0ken"}}},
+				File: "waves.yaml", Since: time.Now(), Canary: "bank",
+				Halt: cluster.Halt{Since: time.Now(), Reason: "bank: disk full", Clusters: []string{"bank"}},
+				Waves: cluster.Waves{
+					Waves: []cluster.Wave{{Name: "w", Labels: map[string]string{"owner": "bank"}}}, Gates: []cluster.Gate{{URL: "https://x/?t0ken"}},
+				},
 			},
 		})
 		operator, root := w.member("operator"), w.member("root")
@@ -121,9 +124,9 @@ func TestGuardsOfRequests(t *testing.T) {
 			"a cookie for the API":   {401, stranger.Send(post, whoami, "", "Cookie", root.Cookie)},
 			"a GET of a call":        {405, root.Send(http.MethodGet, whoami, "")},
 		} {
-			h := tc.got.Header
-			if tc.got.Status != tc.status || h.Get("Cache-Control") != "no-store" || !strings.HasPrefix(h.Get("Content-Security-Policy"), "default-src 'self';") ||
-				!strings.Contains(h.Get("Content-Security-Policy"), "frame-ancestors 'none'") {
+			h, policy := tc.got.Header, tc.got.Header.Get("Content-Security-Policy")
+			if tc.got.Status != tc.status || h.Get("Cache-Control") != "no-store" || !strings.HasPrefix(policy, "default-src 'self';") ||
+				!strings.Contains(policy, "frame-ancestors 'none'") {
 				w.t.Errorf("%s: want %d, got %+v", name, tc.status, tc.got)
 			}
 		}

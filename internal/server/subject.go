@@ -120,7 +120,8 @@ func ofGroup(name string, r *ops.Request, parts ...string) subject {
 func ofFleet(r *ops.FleetRequest) subject {
 	s := subject{
 		source: r.Source, action: fleetActions[r.Action], request: &r.Request, fleet: r,
-		detail: details(part("fleet", r.Action), part("wave", r.Wave), part("digest", ops.Short(r.Seen.Digest)), strings.Join(r.Clusters, " "), flag("all", r.All)),
+		detail: details(part("fleet", r.Action), part("wave", r.Wave), part("digest", ops.Short(r.Seen.Digest)),
+			strings.Join(r.Clusters, " "), flag("all", r.All)),
 	}
 	if s.action == "" {
 		s.invalid = fault.New(fault.Invalid, "", "the action for waves must be one of %v", slices.Sorted(maps.Keys(fleetActions)))

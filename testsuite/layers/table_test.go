@@ -174,7 +174,8 @@ var table = []layer{
 	{
 		path: "internal/server/...",
 		may: []string{
-			"workflows/api", "internal/access", "internal/audit", "internal/build", "internal/cluster", "internal/connect", "internal/credentials", "internal/fault",
+			"workflows/api", "internal/access", "internal/audit", "internal/build", "internal/cluster", "internal/connect",
+			"internal/credentials", "internal/fault",
 			"internal/ops", "internal/plan", "internal/remote", "internal/secrets", "internal/secrets/store", "internal/server/...", "internal/signin",
 		},
 		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},

@@ -61,7 +61,8 @@ func (s *served) restart() {
 		defer close(ended)
 		systems.Run(ctx, []string{
 			"server", "--store", store.URL, "--store-key", store.Key, "--address", "127.0.0.1:1", "--namespace", "default", "--behind-proxy",
-			"--url", people.URL, "--issuer", people.Issuer, "--client-id", people.ClientID, "--access", s.accessFile, "--temporal-ui", "https://temporal.invalid",
+			"--url", people.URL, "--issuer", people.Issuer, "--client-id", people.ClientID, "--access", s.accessFile,
+			"--temporal-ui", "https://temporal.invalid",
 		}, strings.NewReader(""), s, s)
 	}()
 	s.stop = func() { cancel(); <-ended }

@@ -348,7 +348,9 @@ func TestServerWithWaves(t *testing.T) {
 		f.push("A commit follows the review.", func(m *member) { m.sysctl++ }, "store")
 		m.olga.Wants(http.StatusConflict, "send-fleet-request", shown, "have changed since they were shown")
 		shown = approval()
-		m.olga.Wants(http.StatusOK, "send-fleet-request", shown, "Approved: wave first")
+		if a := m.olga.Wants(http.StatusOK, "send-fleet-request", shown, "Approved: wave first", "patches"); strings.Contains(a.Body, "max_map_count") {
+			f.t.Errorf("the change shows a document: %s", a.Body)
+		}
 		m.otto.Wants(http.StatusConflict, "send-fleet-request", shown, "olga@example.com approved this first")
 		f.reaches("approval done")
 		blind()
