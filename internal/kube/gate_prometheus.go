@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/ichor-project/ichor/internal/fault"
@@ -22,8 +21,6 @@ const (
 	prometheusAnswerSize = 4 << 20
 	// prometheusTextSize bounds what a message repeats of one text of an answer, in bytes.
 	prometheusTextSize = 200
-	// prometheusTimeout makes Prometheus give up before the request ends, so that it can say why.
-	prometheusTimeout = gateTimeout - 2*time.Second
 )
 
 // PrometheusGate is AskPrometheus at the gate's URL, or through the API server's proxy for its Service.
@@ -85,7 +82,8 @@ type prometheusQuery struct {
 func (q prometheusQuery) send(ctx context.Context, through http.RoundTripper, target url.URL) (status int, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, gateTimeout)
 	defer cancel()
-	target.RawQuery = url.Values{"query": {q.gate.Prometheus.Query}, "timeout": {prometheusTimeout.String()}}.Encode()
+	// It has no parameter timeout: Prometheus reports one that ends in its queue as bad_data, like a syntax error. A query ends with its request.
+	target.RawQuery = url.Values{"query": {q.gate.Prometheus.Query}}.Encode()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), http.NoBody)
 	if err != nil {
 		return 0, nil, q.fail(fault.Invalid, "%s cannot be requested", q.server())

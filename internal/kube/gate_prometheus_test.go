@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -106,6 +107,25 @@ func TestPrometheusAnswers(t *testing.T) {
 			}
 		}
 		central.Close()
+	}
+}
+
+// With all its slots taken, Prometheus keeps a query in its queue, and blames the query if a timeout in the request ends there.
+func TestBusyPrometheusRefusesNoGate(t *testing.T) {
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	busy := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("timeout") {
+			rw.WriteHeader(http.StatusBadRequest)
+			fmt.Fprint(rw, promError("bad_data", `invalid parameter \"query\": context deadline exceeded`))
+			return
+		}
+		giveUp()
+		<-r.Context().Done()
+	}))
+	defer busy.Close()
+	if err := new(Health).PrometheusGate(ctx, queryGate("", busy.URL), secrets.Value{}); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("%q: %v", fault.KindOf(err), err)
 	}
 }
 
