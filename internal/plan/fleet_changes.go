@@ -70,7 +70,7 @@ func noteNewSpec(status *cluster.SourceStatus, c *cluster.FollowedCluster, old c
 		if f.Canary == c.Name { // the commit may have changed an earlier wave, too
 			f.Canary = ""
 		}
-	case f.Since.IsZero(): // it was skipped by a fleet rollout that has ended
+	case f.Since.IsZero() && (t.Skipped || old.State != cluster.FollowMissing): // it was skipped by a fleet rollout that has ended
 		c.Turn = cluster.Turn{Pause: t.Pause}
 	case t.Member() && hadTurn(old):
 		permit(c)

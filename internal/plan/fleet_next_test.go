@@ -179,6 +179,18 @@ func TestFleetStories(t *testing.T) {
 			m.run(1)
 			m.wants(t, "changing canary order order order")
 		},
+		"a file that returns after the fleet rollout still needs its approval": func(t *testing.T, m *modelFleet) {
+			m.clusters[4].missing = true
+			m.reachesLastWave()
+			m.run(10)
+			m.wants(t, "applied applied applied applied missing")
+			m.clusters[4].missing = false
+			m.run(1)
+			m.wants(t, "applied applied applied applied approval")
+			m.approveAll()
+			m.run(10)
+			m.wants(t, "applied applied applied applied applied")
+		},
 		"old news lets nothing begin": func(t *testing.T, m *modelFleet) {
 			m.push("v1")
 			m.run(15)
