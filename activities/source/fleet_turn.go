@@ -61,9 +61,16 @@ func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, er
 // also after a run that has failed before it recorded the spec, as it does for an unhealthy cluster.
 func (f turn) keepsPermit(change *SourceChange, run ClusterRun) bool {
 	if change == nil {
-		return run.Running || f.Now().Before(f.c.Retry) && f.rec.SpecDigest == f.c.Digest || f.c.Turn.Released
+		return run.Running || f.Now().Before(f.c.Retry) && f.isMidway() || f.c.Turn.Released
 	}
 	return f.c.Turn.Released || f.closedUntil(change.Spec).IsZero()
+}
+
+// isMidway reports whether the record has the wanted spec, or what may be a stage of the upgrade to it. Before a revert or a correction,
+// another spec is rather the harmful one.
+func (f turn) isMidway() bool {
+	t, has := f.c.Turn, f.rec.SpecDigest
+	return has == f.c.Digest || has != t.From && f.c.Digest != t.From && !t.Harmed
 }
 
 // closedUntil returns when the next maintenance window of a spec opens; zero while one is open, or if it has none that can. The run refuses these.
