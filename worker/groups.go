@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
-	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/client"
@@ -194,35 +192,6 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 	}
 	slices.SortFunc(out.Members, func(a, b activities.GroupMember) int { return cmp.Compare(a.Name, b.Name) })
 	return out
-}
-
-// Claims implements sweep.Owners.
-func (g groups) Claims(ctx context.Context, workflows []string) ([]string, error) {
-	var out []string
-	for _, id := range workflows {
-		// Temporal answers queries for terminated runs, too, and may not for a paused one.
-		op := "ask " + id + " for its machines"
-		info, err := runs(g).info(ctx, id)
-		switch status := info.GetStatus(); {
-		case err != nil:
-			return nil, err
-		case info == nil:
-			return nil, fault.New(fault.Unavailable, op, "there is no such workflow here, so the group's machines are not known")
-		case status != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING:
-			return nil, fault.New(fault.Unavailable, op, "its workflow is %s, so the group's machines are not known", strings.ToLower(status.String()))
-		}
-		s, err := g.status(ctx, id)
-		if err != nil {
-			return nil, connect.Worker.Fault(op, err)
-		}
-		for _, m := range s.Members {
-			out = append(out, m.ID)
-			if m.CloudID != "" {
-				out = append(out, m.CloudID)
-			}
-		}
-	}
-	return out, nil
 }
 
 // runs reads the state of workflow runs.

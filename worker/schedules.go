@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
+	backupflow "github.com/ichor-project/ichor/workflows/backup"
 )
 
 // scheduleTimeout limits a scheduled run: if it can never be decrypted, since its key is gone, it
@@ -58,10 +59,15 @@ func spread(ref cluster.Ref, every time.Duration) client.ScheduleIntervalSpec {
 }
 
 // options describes a schedule that starts a workflow. Both have the same id.
-func (s schedules) options(id, note string, times client.ScheduleIntervalSpec, workflow string, in any) client.ScheduleOptions {
+func (s schedules) options(id, note string, times client.ScheduleIntervalSpec, workflow string, in any,
+	attributes ...temporal.SearchAttributeUpdate,
+) client.ScheduleOptions {
 	return client.ScheduleOptions{
 		ID: id, Note: note, Spec: client.ScheduleSpec{Intervals: []client.ScheduleIntervalSpec{times}},
-		Action: &client.ScheduleWorkflowAction{ID: id, Workflow: workflow, TaskQueue: s.queue, WorkflowRunTimeout: scheduleTimeout, Args: []any{in}},
+		Action: &client.ScheduleWorkflowAction{
+			ID: id, Workflow: workflow, TaskQueue: s.queue, WorkflowRunTimeout: scheduleTimeout, Args: []any{in},
+			TypedSearchAttributes: temporal.NewSearchAttributes(attributes...),
+		},
 	}
 }
 
@@ -120,7 +126,7 @@ func (s backups) EnsureBackups(ctx context.Context, ref cluster.Ref, every time.
 		return s.DeleteBackups(ctx, ref)
 	}
 	o := s.options(cluster.SnapshotID(ref.Name), "backs up etcd of cluster "+ref.Name, spread(ref, every), api.TypeBackupCluster,
-		api.BackupInput{Cluster: ref.Name, Scheduled: true})
+		api.BackupInput{Cluster: ref.Name, Scheduled: true}, backupflow.Attributes(ref.Name)...)
 	o.CatchupWindow = every     // after an outage of Temporal one backup is enough
 	o.TriggerImmediately = true // when it is created, so that a new cluster is not without a backup for an interval
 	if err := s.catchUp(ctx, ref, every); err != nil {

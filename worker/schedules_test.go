@@ -117,7 +117,7 @@ func TestSweepNeedsEveryGroup(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &sweep.Sweeps{
-				Store: st, Clouds: planes{}, Schedules: noSchedules{}, Owners: groups{tc.temporal},
+				Store: st, Clouds: planes{}, Schedules: noSchedules{}, Owners: &owners{groups: groups{tc.temporal}},
 				Settings: wire.SweepSettings{Mode: wire.SweepReport, Age: 30 * time.Minute},
 			}
 			var suite testsuite.WorkflowTestSuite

@@ -395,7 +395,7 @@ func (w *fakeWorld) DeleteSchedule(context.Context, cluster.Ref) error {
 	return nil
 }
 
-func (w *fakeWorld) Claims(context.Context, []string) ([]string, error) {
+func (w *fakeWorld) Claims(context.Context, []string, []cloud.Machine) ([]string, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before, _ := w.enter("claims")

@@ -32,8 +32,14 @@ type Schedules interface {
 type Owners interface {
 	// Claims returns the machine ids, Ichor's and the cloud's, of the node groups with these
 	// workflow ids. Errors: Unavailable when one of the workflows does not answer, was
-	// terminated or does not exist.
-	Claims(ctx context.Context, groups []string) ([]string, error)
+	// terminated or does not exist. Earlier answers of groups that have not changed since may
+	// stand in, but only if they claim all listed machines.
+	Claims(ctx context.Context, groups []string, listed []cloud.Machine) ([]string, error)
+}
+
+// IsClaimed reports whether one of a machine's ids is among those of Owners.Claims.
+func IsClaimed(m cloud.Machine, ids []string) bool {
+	return slices.Contains(ids, m.Ref.Cloud) || slices.Contains(ids, m.Ref.ID)
 }
 
 // Sweeps schedules sweeps and finds the orphans of a cluster.
@@ -148,7 +154,7 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 	if err != nil {
 		return out, err
 	}
-	claimed, err := s.Owners.Claims(ctx, groupsOf(rec, machines))
+	claimed, err := s.Owners.Claims(ctx, groupsOf(rec, machines), machines)
 	if err != nil {
 		if fault.Is(err, fault.Unavailable, fault.NotYet) {
 			out.Skipped = err.Error()
@@ -158,7 +164,7 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 	}
 	out.Seen = len(machines)
 	for _, m := range machines {
-		if slices.Contains(claimed, m.Ref.Cloud) || slices.Contains(claimed, m.Ref.ID) {
+		if IsClaimed(m, claimed) {
 			continue
 		}
 		out.Unclaimed = append(out.Unclaimed, m.Ref.Cloud)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -36,7 +37,10 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 	case in.Cluster == "":
 		return out, runbook.Fail(fault.Invalid, "cluster: is required, the name of the cluster")
 	}
-	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Cluster), api.AttrKind.ValueSet("snapshot"))
+	// A schedule sets them at the start, where they cost no action.
+	if !runbook.Since(ctx, runbook.Release1) || !workflow.GetTypedSearchAttributes(ctx).ContainsKey(api.AttrKind) {
+		_ = workflow.UpsertTypedSearchAttributes(ctx, Attributes(in.Cluster)...)
+	}
 	b := &job{in: in}
 	rec, err := runbook.Call(ctx, &b.Caller, b.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster})
 	switch {
@@ -61,6 +65,11 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 	err = b.run(ctx, &out)
 	b.tell(ctx, out, err)
 	return out, err
+}
+
+// Attributes are the search attributes of a cluster's backups.
+func Attributes(name string) []temporal.SearchAttributeUpdate {
+	return []temporal.SearchAttributeUpdate{api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("snapshot")}
 }
 
 // job is a running BackupCluster.

@@ -37,7 +37,7 @@ func (r *run) record(attributes proto.Message, from ...proto.Message) int64 {
 	e.ProtoReflect().Set(kind.field, protoreflect.ValueOfMessage(m))
 	r.events = append(r.events, e)
 	r.bytes += int64(proto.Size(e))
-	if isBilled(e) {
+	if r.isBilled(e) {
 		r.bill(1)
 	}
 	return e.GetEventId()
