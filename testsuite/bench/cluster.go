@@ -157,6 +157,11 @@ func waits(speed float64, on cloudModel) map[string]string {
 
 // provision creates a cluster and waits for it without watching, since the queries of `ichor watch` are actions, too.
 func (s *system) provision(ctx context.Context, on cloudModel, sh shape) error {
+	return s.provisionAs(ctx, on, func(c cluster.Cluster) cluster.Cluster { return shaped(c, sh) })
+}
+
+// provisionAs is provision for an edit of the cloud's example.
+func (s *system) provisionAs(ctx context.Context, on cloudModel, edit func(cluster.Cluster) cluster.Cluster) error {
 	c, err := stack.Named(on.provider)
 	if err != nil {
 		return err
@@ -169,7 +174,7 @@ func (s *system) provision(ctx context.Context, on cloudModel, sh shape) error {
 	if err != nil {
 		return err
 	}
-	file, err := s.WriteSpec(shaped(spec, sh))
+	file, err := s.WriteSpec(edit(spec))
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http/httptest"
@@ -27,6 +28,10 @@ const (
 	fleetSource  = "fleet"
 	fleetToken   = "token-of-the-fleet"
 	fleetTimeout = 30 * time.Minute
+	// The machines of each cluster.
+	fleetPlanes, fleetWorkers = 3, 2
+	// listRounds is how often ichor list is measured.
+	listRounds = 5
 	// The versions of the charts before and after the measured commit.
 	oldCharts, newCharts = "1.0.0", "1.1.0"
 )
@@ -69,7 +74,8 @@ type followedFleet struct {
 func (s settings) measureGitFleet(ctx context.Context, n int) (out gitFleet, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
-	sys, err := s.begin(ctx, "fleet-"+strconv.Itoa(n), 1, map[string]string{"FLEET_TOKEN": fleetToken})
+	sys, err := s.begin(ctx, "fleet-"+strconv.Itoa(n), idleSpeed,
+		map[string]string{"FLEET_TOKEN": fleetToken, "ICHOR_REQUEST_RATE": fmt.Sprint(requestRate * idleSpeed)})
 	if err != nil {
 		return out, err
 	}
@@ -96,11 +102,62 @@ func (s settings) measureGitFleet(ctx context.Context, n int) (out gitFleet, err
 	if err != nil {
 		return out, err
 	}
-	if out.plan, err = f.command(ctx, "plan", "-f", filepath.Join(work, "clusters"), "--offline"); err != nil {
+	if out.plan, _, err = f.command(ctx, "plan", "-f", filepath.Join(work, "clusters"), "--offline"); err != nil {
 		return out, err
 	}
-	out.list, err = f.command(ctx, "list")
+	out.list, err = f.list(ctx)
 	return out, err
+}
+
+// list returns the median time of ichor list, and the mean processor time of all processes meanwhile.
+func (f *followedFleet) list(ctx context.Context) (cost, error) {
+	before, err := processorOfChildren()
+	if err != nil {
+		return cost{}, err
+	}
+	var took []time.Duration
+	var own time.Duration
+	for range listRounds {
+		one, answer, err := f.command(ctx, "list")
+		if err == nil {
+			err = allHealthy(answer)
+		}
+		if err != nil {
+			return cost{}, err
+		}
+		took, own = append(took, one.took), own+one.processor
+	}
+	after, err := processorOfChildren()
+	return cost{took: median(took), processor: (own + after - before) / listRounds}, err
+}
+
+// processorOfChildren is the processor time of the running processes that the benchmark has started.
+func processorOfChildren() (sum time.Duration, _ error) {
+	for _, pid := range childrenOf(os.Getpid()) {
+		used, err := processorOf(pid)
+		if err != nil {
+			return 0, err
+		}
+		sum += used
+	}
+	return sum, nil
+}
+
+// allHealthy checks the answer of ichor list. One that has given up on some clusters is no measurement.
+func allHealthy(answer []byte) error {
+	var rows []struct {
+		Name, Health, Problem string
+		Unknown               []string
+	}
+	if err := json.Unmarshal(answer, &rows); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		if r.Health != "ok" {
+			return fmt.Errorf("ichor list does not find every cluster healthy: %+v", r)
+		}
+	}
+	return nil
 }
 
 // start pushes the files, and adds a source whose runs are started by hand. It records the clusters as ready, with the specs of these files.
@@ -137,22 +194,42 @@ func (f *followedFleet) start(ctx context.Context, repository string) (err error
 	if err := f.pass(ctx, cluster.FollowWaiting); err != nil {
 		return err
 	}
-	if err := parallel(f.clusters, func(i int) error { return f.record(ctx, names[i]) }); err != nil {
+	groups := make([]api.GroupInput, 0, 2*f.clusters)
+	for _, name := range names {
+		groups = append(groups, memberGroups(name)...)
+	}
+	if err := f.startResting(ctx, groups, 0); err != nil {
+		return err
+	}
+	if err := parallel(f.clusters, func(i int) error { return f.record(ctx, groups[2*i], groups[2*i+1]) }); err != nil {
 		return err
 	}
 	f.src.Paused = nil
 	return f.store.Sources().Put(ctx, f.src)
 }
 
+// memberGroups returns the groups of a cluster: its control planes, and one of workers.
+func memberGroups(name string) []api.GroupInput {
+	planes, workers := groupInput(name, 1, fleetPlanes), groupInput(name, 0, fleetWorkers)
+	planes.Group, planes.Role, planes.Max = cluster.ControlPlaneGroup, cluster.RoleControlPlane, 0
+	workers.Group = "general"
+	return []api.GroupInput{planes, workers}
+}
+
 // record stores a cluster as if the source had created it.
-func (f *followedFleet) record(ctx context.Context, name string) error {
+func (f *followedFleet) record(ctx context.Context, planes, workers api.GroupInput) error {
+	name := planes.Cluster.Name
 	c, err := f.store.Sources().Spec(ctx, f.src, name)
 	if err != nil {
 		return err
 	}
 	rec := cluster.Record{
-		Ref: cluster.Ref{Name: name, UID: "bench-" + name}, Phase: cluster.PhaseReady, Spec: c.Normalise().Spec, SpecDigest: c.Digest(),
-		Owner: cluster.Owner{Source: fleetSource, Adopted: true},
+		Ref: planes.Cluster, Phase: cluster.PhaseReady, Spec: c.Normalise().Spec, SpecDigest: c.Digest(),
+		Owner:          cluster.Owner{Source: fleetSource, Adopted: true},
+		GroupWorkflows: []string{cluster.GroupID(name, planes.Group), cluster.GroupID(name, workers.Group)},
+	}
+	for _, m := range planes.State.Members {
+		rec.ControlPlanes = append(rec.ControlPlanes, cluster.NodeAddress{Name: m.Name, MachineID: m.ID})
 	}
 	rec.Schema = cluster.SchemaOf(rec)
 	_, err = f.store.PutRecord(ctx, rec, 0)
@@ -197,12 +274,12 @@ func (f *followedFleet) follow(ctx context.Context, files map[string]string) (co
 }
 
 // command measures ichor with some arguments. Its answer must name every cluster.
-func (f *followedFleet) command(ctx context.Context, args ...string) (cost, error) {
+func (f *followedFleet) command(ctx context.Context, args ...string) (_ cost, answer []byte, _ error) {
 	cmd := exec.CommandContext(ctx, f.Program("ichor"), append(args, "-o", "json")...)
 	var stdout, stderr bytes.Buffer
 	cmd.Env, cmd.Stdout, cmd.Stderr = f.Env(), &stdout, &stderr
 	if err := cmd.Start(); err != nil {
-		return cost{}, err
+		return cost{}, nil, err
 	}
 	out, err := watchCost(cmd.Process.Pid, cmd.Wait)
 	out.processor = max(out.processor, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
@@ -212,9 +289,9 @@ func (f *followedFleet) command(ctx context.Context, args ...string) (cost, erro
 		}
 	}
 	if err != nil {
-		return out, fmt.Errorf("ichor %s: %w\n%s%.2000s", args[0], err, &stderr, &stdout)
+		return out, nil, fmt.Errorf("ichor %s: %w\n%s%.2000s", args[0], err, &stderr, &stdout)
 	}
-	return out, nil
+	return out, stdout.Bytes(), nil
 }
 
 // sampleEvery is how often watchCost reads /proc.
@@ -263,9 +340,11 @@ func gitFleetsText(host string, all []gitFleet) string {
 	t.row("A later commit that changes no spec", func(f gitFleet) string { return seconds(f.unrelated.took) })
 	rows("`ichor plan -f FOLDER --offline`", func(f gitFleet) cost { return f.plan })
 	t.row("**`ichor list`**", func(f gitFleet) string { return "**" + seconds(f.list.took) + "**" })
+	t.row("– CPU time per cluster, with Temporal and the worker", func(f gitFleet) string { return short(f.list.processor / time.Duration(f.clusters)) })
 	return introduction("A fleet in Git", "-only fleet -fleets "+strings.Join(sizes, ","), host, fmt.Sprintf(
 		"All clusters have one base. A commit gives its two addons new chart versions and removes a node group, so each plan ends with a request for\n"+
-			"approval. Each chart has %d templates and a CRD with %d fields. The clusters have records, but no machines or node group workflows.\n"+
-			"The store is a folder. Times exclude the polling interval. CPU time and memory include Helm's processes.",
-		chartTemplates, chartFields)) + t.String()
+			"approval. Each chart has %d templates and a CRD with %d fields. Each cluster has two running node group workflows, with %d control\n"+
+			"planes and %d worker nodes, which a simulator lists as ready. The store is a folder. Times exclude the polling interval. CPU time and memory\n"+
+			"include Helm's processes. The time of `ichor list` is the median of %d runs.",
+		chartTemplates, chartFields, fleetPlanes, fleetWorkers, listRounds)) + t.String()
 }

@@ -73,10 +73,8 @@ func (s settings) measureIdle(ctx context.Context) (out idleness, err error) {
 	if err != nil {
 		return out, err
 	}
-	select {
-	case <-ctx.Done():
-		return out, ctx.Err()
-	case <-time.After(time.Duration(s.idleRounds) * s.idleEvery):
+	if err := pause(ctx, time.Duration(s.idleRounds)*s.idleEvery); err != nil {
+		return out, err
 	}
 	after, err := processorOf(sys.worker.PID())
 	if err != nil {
@@ -100,22 +98,27 @@ func (s settings) startIdleGroups(ctx context.Context, sys *system) error {
 	for g := range groups {
 		groups[g] = groupInput(fmt.Sprintf("%s-%02d", fleetCluster, g/groupsPerCluster), g, 1)
 	}
-	nodes, err := serveNodes(sys.dir, groups)
+	return sys.startResting(ctx, groups, s.idleEvery*3/2)
+}
+
+// startResting starts groups whose nodes are ready. It waits until the monitor has read all of them, some time after their start.
+func (s *system) startResting(ctx context.Context, groups []api.GroupInput, after time.Duration) error {
+	nodes, err := serveNodes(s.dir, groups)
 	if err != nil {
 		return err
 	}
-	sys.undo = append(sys.undo, func() error { nodes.Close(); return nil })
-	if err := sys.startGroups(ctx, groups); err != nil {
+	s.undo = append(s.undo, func() error { nodes.Close(); return nil })
+	if err := s.startGroups(ctx, groups); err != nil {
 		return err
 	}
-	compared := time.Now().Add(s.idleEvery * 3 / 2).Unix()
+	compared := time.Now().Add(after).Unix()
 	payloads, err := codec.DataConverter(nil)
 	if err != nil {
 		return err
 	}
 	return until(ctx, 3*time.Second, "the monitor reads all groups", func(ctx context.Context) (bool, error) {
-		v, _ := api.DescribeMonitor(ctx, sys.temporal, payloads, api.TaskQueue) // it may not have begun
-		return len(v.Read) == s.idle && slices.Min(slices.Collect(maps.Values(v.Read))) >= compared, nil
+		v, _ := api.DescribeMonitor(ctx, s.temporal, payloads, api.TaskQueue) // it may not have begun
+		return len(v.Read) == len(groups) && slices.Min(slices.Collect(maps.Values(v.Read))) >= compared, nil
 	})
 }
 

@@ -23,6 +23,7 @@ var sections = []section{
 	{"loop", loop},
 	{"scale-up", scaleUp},
 	{"idle", idle},
+	{"quiet", quiet},
 	{"fleet", gitFleets},
 	{"size", sizes},
 	{"upgrade", upgrades},
@@ -34,8 +35,8 @@ var sections = []section{
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
 	return []string{
-		"provisioning", "aws", "machines", peersName, "provider", "loop", "scale-up", "idle", "fleet", "size", "upgrade", "upgrade-size", "backup",
-		"datastore",
+		"provisioning", "aws", "machines", peersName, "provider", "loop", "scale-up", "idle", "quiet", "fleet", "size", "upgrade", "upgrade-size",
+		"backup", "datastore",
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,37 +18,44 @@ import (
 type spending struct {
 	actions  int       // billable actions of Temporal Cloud
 	beats    int       // those of them that are heartbeats
+	queries  int       // the worker's, which are not among the actions
 	requests []request // to the cloud's API
+	// byType has the actions in histories, by the type of the workflow.
+	byType map[string]int
 }
 
 // meter measures spending from a moment on.
 type meter struct {
 	*system
-	began      time.Time
-	heartbeats int
+	began          time.Time
+	beats, queries int
+}
+
+// sent returns how many heartbeats and queries the worker has sent. The SDK holds most heartbeats back, and these cost nothing.
+func (s *system) sent(ctx context.Context) (beats, queries int, _ error) {
+	beats, errBeats := s.worker.requests(ctx, "RecordActivityTaskHeartbeat")
+	queries, errQueries := s.worker.requests(ctx, "QueryWorkflow")
+	return beats, queries, errors.Join(errBeats, errQueries)
 }
 
 func (s *system) startMeter(ctx context.Context) (meter, error) {
-	sent, err := s.worker.heartbeats(ctx)
-	return meter{s, time.Now(), sent}, err
+	beats, queries, err := s.sent(ctx)
+	return meter{s, time.Now(), beats, queries}, err
 }
 
 // read returns the spending until the call.
 func (m meter) read(ctx context.Context) (out spending, err error) {
 	end := time.Now()
-	sent, err := m.worker.heartbeats(ctx)
+	beats, queries, err := m.sent(ctx)
 	if err != nil {
 		return out, err
 	}
-	out.beats = sent - m.heartbeats
-	out.actions = out.beats
-	err = m.eachHistory(ctx, "", func(_ *workflowpb.WorkflowExecutionInfo, events []*historypb.HistoryEvent) error {
-		for _, e := range events {
-			if at := e.GetEventTime().AsTime(); at.Before(m.began) || at.After(end) {
-				continue
-			}
-			out.actions += actionsOf(e)
-		}
+	out.beats, out.queries = beats-m.beats, queries-m.queries
+	out.actions, out.byType = out.beats, map[string]int{}
+	err = m.eachHistory(ctx, "", func(run *workflowpb.WorkflowExecutionInfo, events []*historypb.HistoryEvent) error {
+		n := actionsOf(events, m.began, end)
+		out.actions += n
+		out.byType[run.GetType().GetName()] += n
 		return nil
 	})
 	if err != nil {
@@ -88,16 +96,42 @@ func (s *system) eachHistory(ctx context.Context, query string, f func(*workflow
 	}
 }
 
-// actionsOf counts the actions of an event by the rules of Temporal Cloud (docs.temporal.io/cloud/actions): every
-// start of a workflow, attempt of an activity, timer, signal, update, and upsert of search attributes or memo.
-// Heartbeats are actions, too, but no events.
-func actionsOf(e *historypb.HistoryEvent) int {
+// actionsOf counts the actions of a history within a period by the rules of Temporal Cloud (docs.temporal.io/cloud/actions). These count the
+// markers of a workflow task as one action, and exempt the search attribute of versions but not their markers. Heartbeats and queries are
+// actions, too, but no events.
+func actionsOf(events []*historypb.HistoryEvent, from, to time.Time) (n int) {
+	marked := map[int64]bool{}
+	for _, e := range events {
+		if at := e.GetEventTime().AsTime(); at.Before(from) || at.After(to) {
+			continue
+		}
+		if m := e.GetMarkerRecordedEventAttributes(); m != nil {
+			marked[m.GetWorkflowTaskCompletedEventId()] = true
+		}
+		n += actionsOfEvent(e)
+	}
+	return n + len(marked)
+}
+
+// scheduleActions is what a schedule adds to the start of a workflow.
+const scheduleActions = 2
+
+func actionsOfEvent(e *historypb.HistoryEvent) int {
 	switch e.GetEventType() {
-	case enumspb.EVENT_TYPE_ACTIVITY_TASK_STARTED:
-		return int(e.GetActivityTaskStartedEventAttributes().GetAttempt())
-	case enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED, enumspb.EVENT_TYPE_TIMER_STARTED, enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED,
-		enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED, enumspb.EVENT_TYPE_UPSERT_WORKFLOW_SEARCH_ATTRIBUTES,
-		enumspb.EVENT_TYPE_WORKFLOW_PROPERTIES_MODIFIED:
+	case enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED:
+		if e.GetWorkflowExecutionStartedEventAttributes().GetSearchAttributes().GetIndexedFields()["TemporalScheduledById"] != nil {
+			return 1 + scheduleActions
+		}
+		return 1
+	case enumspb.EVENT_TYPE_ACTIVITY_TASK_STARTED: // a pending activity lacks this event, so its first attempt counts when it is scheduled
+		return int(e.GetActivityTaskStartedEventAttributes().GetAttempt()) - 1
+	case enumspb.EVENT_TYPE_UPSERT_WORKFLOW_SEARCH_ATTRIBUTES:
+		if e.GetUpsertWorkflowSearchAttributesEventAttributes().GetSearchAttributes().GetIndexedFields()["TemporalChangeVersion"] != nil {
+			return 0
+		}
+		return 1
+	case enumspb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED, enumspb.EVENT_TYPE_START_CHILD_WORKFLOW_EXECUTION_INITIATED, enumspb.EVENT_TYPE_TIMER_STARTED,
+		enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED, enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED, enumspb.EVENT_TYPE_WORKFLOW_PROPERTIES_MODIFIED:
 		return 1
 	default:
 		return 0

@@ -48,15 +48,25 @@ func TestActionsOf(t *testing.T) {
 	attempts.Attributes = &historypb.HistoryEvent_ActivityTaskStartedEventAttributes{
 		ActivityTaskStartedEventAttributes: &historypb.ActivityTaskStartedEventAttributes{Attempt: 3},
 	}
-	if n := actionsOf(attempts); n != 3 {
-		t.Errorf("a third attempt is %d actions", n)
+	if n := actionsOfEvent(attempts); n != 2 {
+		t.Errorf("a third attempt adds %d actions to the first", n)
+	}
+	marker := func(task int64) *historypb.HistoryEvent {
+		return &historypb.HistoryEvent{Attributes: &historypb.HistoryEvent_MarkerRecordedEventAttributes{
+			MarkerRecordedEventAttributes: &historypb.MarkerRecordedEventAttributes{WorkflowTaskCompletedEventId: task},
+		}}
+	}
+	markers, epoch := []*historypb.HistoryEvent{marker(4), marker(4), marker(9)}, time.Unix(0, 0)
+	if n, later := actionsOf(markers, epoch, epoch), actionsOf(markers, epoch.Add(1), epoch.Add(2)); n != 2 || later != 0 {
+		t.Errorf("the markers of two tasks are %d actions, and %d in a later period", n, later)
 	}
 	for kind, want := range map[enumspb.EventType]int{
 		enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED: 1, enumspb.EVENT_TYPE_TIMER_STARTED: 1, enumspb.EVENT_TYPE_TIMER_FIRED: 0,
 		enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED: 1, enumspb.EVENT_TYPE_WORKFLOW_TASK_STARTED: 0,
 		enumspb.EVENT_TYPE_UPSERT_WORKFLOW_SEARCH_ATTRIBUTES: 1, enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED: 1,
+		enumspb.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED: 1,
 	} {
-		if n := actionsOf(&historypb.HistoryEvent{EventType: kind}); n != want {
+		if n := actionsOfEvent(&historypb.HistoryEvent{EventType: kind}); n != want {
 			t.Errorf("%s is %d actions, want %d", kind, n, want)
 		}
 	}

@@ -134,13 +134,12 @@ func (w *worker) get(ctx context.Context, path string) (string, error) {
 	return string(body), err
 }
 
-// heartbeats is how many heartbeats the worker has sent to the server. The SDK holds most of them back, and these
-// cost nothing.
-func (w *worker) heartbeats(ctx context.Context) (int, error) {
+// requests is how many requests of one kind the worker has sent to the server.
+func (w *worker) requests(ctx context.Context, operation string) (int, error) {
 	metrics, err := w.get(ctx, "/metrics")
 	sum := 0.0
 	for line := range strings.Lines(metrics) {
-		if strings.HasPrefix(line, "temporal_request_total{") && strings.Contains(line, `operation="RecordActivityTaskHeartbeat"`) {
+		if strings.HasPrefix(line, "temporal_request_total{") && strings.Contains(line, `operation="`+operation+`"`) {
 			n, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndex(line, " ")+1:]), 64)
 			if err != nil {
 				return 0, err
