@@ -42,7 +42,7 @@
 //
 // Until the release, a later change may outdate these folders: record them again. Those of released commits never change.
 // The scenarios are apply, drift, upgrade, phases (in the folder of upgrade), repair, rotate, nodes, max, typos, ahead,
-// elsewhere, running, backups, recover, notices, addons, source, leave, update, silent (in the folder of update), and life.
+// elsewhere, running, backups, recover, notices, addons, source, fleet, leave, update, silent (in the folder of update), and life.
 // Each replaces only its own histories:
 //
 //	go run ./testsuite/replay/record -what phases

@@ -106,6 +106,8 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 		return []func(context.Context) error{r.drift}
 	case "source":
 		return []func(context.Context) error{r.source}
+	case whatFleet:
+		return []func(context.Context) error{r.batches, r.zonedWindow}
 	case "elsewhere":
 		return []func(context.Context) error{r.zones}
 	case "running":
@@ -145,7 +147,7 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave,
+	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.

@@ -24,22 +24,9 @@ func (r *recorder) source(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, git.Close()) }()
-	c, err := r.spec(name)
+	c, allowed, err := r.gitSpec(name)
 	if err != nil {
 		return err
-	}
-	for i, m := range c.Spec.Manifests {
-		if m.File != "" {
-			body, err := os.ReadFile(m.File)
-			if err != nil {
-				return err
-			}
-			c.Spec.Manifests[i].Source = cluster.Source{Inline: string(body)}
-		}
-	}
-	allowed := []string{c.Spec.Cloud.Credentials}
-	for _, s := range c.Spec.Secrets {
-		allowed = append(allowed, s.From)
 	}
 	body, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
@@ -51,7 +38,7 @@ func (r *recorder) source(ctx context.Context) (err error) {
 	return all(ctx,
 		func(ctx context.Context) error {
 			return r.ichor(ctx, codeOK, "source", "add", "fleet", "--repository", git.URL, "--login", "env:CANARY_ENV",
-				"--allow", strings.Join(allowed, ","), "--every", "10h")
+				"--allow", allowed, "--every", "10h")
 		},
 		r.following("source-begins", 1),
 		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "watch", name) },
@@ -63,6 +50,28 @@ func (r *recorder) source(ctx context.Context) (err error) {
 		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "source", "remove", "fleet") },
 		r.deleting(name),
 	)
+}
+
+// gitSpec returns a spec that needs no other file, and the value of --allow for it.
+func (r *runner) gitSpec(name string) (cluster.Cluster, string, error) {
+	c, err := r.spec(name)
+	if err != nil {
+		return c, "", err
+	}
+	for i, m := range c.Spec.Manifests {
+		if m.File != "" {
+			body, err := os.ReadFile(m.File)
+			if err != nil {
+				return c, "", err
+			}
+			c.Spec.Manifests[i].Source = cluster.Source{Inline: string(body)}
+		}
+	}
+	allowed := []string{c.Spec.Cloud.Credentials}
+	for _, s := range c.Spec.Secrets {
+		allowed = append(allowed, s.From)
+	}
+	return c, strings.Join(allowed, ","), nil
 }
 
 // following keeps the nth run of the source's schedule.
