@@ -75,7 +75,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer temporal.Close()
-	sys.Payloads = opts.DataConverter
+	sys.Payloads, sys.Namespace = opts.DataConverter, opts.Namespace
 	seen.Readiness("temporal", connect.Ready(temporal, opts.Namespace))
 	err = whileUnavailable(ctx, firstRetry, seen.Logger(), func(ctx context.Context) error {
 		err := prepareNamespace(ctx, temporal, opts.Namespace, seen.Logger())

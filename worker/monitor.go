@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
-	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/worker"
@@ -26,9 +26,13 @@ import (
 
 // monitored implements watch.Monitored.
 type monitored struct {
-	temporal client.Client
-	payloads converter.DataConverter
-	queue    string
+	temporal         client.Client
+	payloads         converter.DataConverter
+	namespace, queue string
+}
+
+func newMonitored(temporal client.Client, sys Systems, queue string) monitored {
+	return monitored{temporal, sys.Payloads, cmp.Or(sys.Namespace, client.DefaultNamespace), queue}
 }
 
 // List implements watch.Monitored.
@@ -79,7 +83,7 @@ func (m monitored) Describe(ctx context.Context, id string) (out watch.GroupWait
 func (m monitored) Input(ctx context.Context, w watch.Wait) (in watch.AwaitChangeInput, err error) {
 	op := "read what " + w.WorkflowID + " waits for"
 	read := &workflowservice.GetWorkflowExecutionHistoryReverseRequest{
-		Namespace: activity.GetInfo(ctx).Namespace, Execution: &commonpb.WorkflowExecution{WorkflowId: w.WorkflowID, RunId: w.RunID}, MaximumPageSize: 50,
+		Namespace: m.namespace, Execution: &commonpb.WorkflowExecution{WorkflowId: w.WorkflowID, RunId: w.RunID}, MaximumPageSize: 50,
 	}
 	for {
 		page, err := m.temporal.WorkflowService().GetWorkflowExecutionHistoryReverse(ctx, read)
@@ -102,7 +106,7 @@ func (m monitored) Input(ctx context.Context, w watch.Wait) (in watch.AwaitChang
 
 // Wake implements watch.Monitored.
 func (m monitored) Wake(ctx context.Context, w watch.Wait, c watch.Change) error {
-	err := m.temporal.CompleteActivityByID(ctx, activity.GetInfo(ctx).Namespace, w.WorkflowID, w.RunID, w.ActivityID, c, nil)
+	err := m.temporal.CompleteActivityByID(ctx, m.namespace, w.WorkflowID, w.RunID, w.ActivityID, c, nil)
 	return unlessAbsent("wake "+w.WorkflowID, err)
 }
 
@@ -144,6 +148,17 @@ func (m monitored) ensureMonitor(ctx context.Context, heartbeat time.Duration) e
 	return connect.Worker.Fault("start "+id, err)
 }
 
+// renewMonitor ends the monitor's activity as a stopping worker would, so that its next run begins at once.
+func (m monitored) renewMonitor(ctx context.Context) error {
+	id := api.MonitorID(m.queue)
+	v, err := api.DescribeMonitor(ctx, m.temporal, m.payloads, m.queue)
+	if err != nil || v.Run.GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING || len(v.Read) == 0 || v.Activity.GetPaused() {
+		return unlessAbsent("describe "+id, err)
+	}
+	err = m.temporal.CompleteActivityByID(ctx, m.namespace, id, v.Run.GetExecution().GetRunId(), v.Activity.GetActivityId(), v.Monitor, nil)
+	return unlessAbsent("renew "+id, err)
+}
+
 // keepingMonitor is a worker that ensures the monitor at the interval of the reads of nodes, from Start until Stop. Every worker does, since
 // no workflow would notice that a person has ended it.
 type keepingMonitor struct {
@@ -163,6 +178,10 @@ func (k *keepingMonitor) Start() error {
 		return err
 	}
 	k.running.Go(func() {
+		// This worker may take the place of a killed one, which Temporal notices only after the heartbeat timeout.
+		if err := k.groups.renewMonitor(k.life); err != nil && k.life.Err() == nil {
+			k.log.Warn("the monitor of nodes may wait for a lost worker", "error", err)
+		}
 		for {
 			select {
 			case <-k.life.Done():

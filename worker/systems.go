@@ -50,6 +50,8 @@ type Systems struct {
 	Boundary attempt.Boundary
 	// Payloads is the data converter of the client of Temporal.
 	Payloads converter.DataConverter
+	// Namespace is that of the client; empty for Temporal's default.
+	Namespace string
 }
 
 // newSystems returns the clients that the settings describe.
@@ -90,5 +92,5 @@ func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from
 	})
 	workflows.Register(w, newActivities(c, st, sys, from, temporal))
 	life, end := context.WithCancel(ctx)
-	return &keepingMonitor{Worker: w, groups: monitored{temporal, sys.Payloads, c.TaskQueue}, timing: c.Timing, log: log, life: life, end: end}
+	return &keepingMonitor{Worker: w, groups: newMonitored(temporal, sys, c.TaskQueue), timing: c.Timing, log: log, life: life, end: end}
 }

@@ -78,7 +78,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Watch: &watch.Watch{
 			Clouds: accounts, Kube: kube, Timing: c.Timing, Completion: completion, Notices: notices, Databases: databases,
 			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,
-			Monitored: monitored{temporal, sys.Payloads, c.TaskQueue}, MonitorSlots: c.Activities, Observe: sys.Boundary.Observe,
+			Monitored: newMonitored(temporal, sys, c.TaskQueue), MonitorSlots: c.Activities, Observe: sys.Boundary.Observe,
 		},
 		Talos: &activities.Talos{
 			Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: accounts, Timing: c.Timing, Completion: completion,

@@ -66,6 +66,8 @@ const ComparisonsPerOwn = 4
 type Change struct {
 	// Cloud says that a comparison has found a difference or has failed. Otherwise a read of the nodes has.
 	Cloud bool `json:"cloud,omitempty"`
+	// Nodes is that read, unless it has failed or was about spot machines.
+	Nodes *Sighting `json:"nodes,omitempty"`
 }
 
 // AwaitChange stays pending without a worker, until MonitorGroups completes it. Its input in the history is the group's request.
@@ -84,14 +86,19 @@ func heartbeatOf(m wire.Monitor) time.Duration {
 	return min(max(cmp.Or(m.Heartbeat, wire.DefaultTiming().Heartbeat), time.Second), time.Minute)
 }
 
+// heartbeatFor is the longest time between heartbeats while a group is read at an interval. A group that reads its own nodes loses the
+// interval and a heartbeat timeout of ten seconds with a worker. The monitor may lose no more, and three of these seconds are for
+// handing its workflow to another worker.
+func heartbeatFor(every time.Duration) time.Duration { return (every + 7*time.Second) * 5 / 6 }
+
 // MonitorGroups reads what the groups of the task queue ask for by AwaitChange, and completes that activity when something differs. It
 // changes only what WatchNodes and InspectGroup do, and two at once only wake a group twice. It returns its state when no group is left,
-// when the worker stops, or after MonitorTurn.
+// when the worker stops, when a group needs a shorter heartbeat timeout, or after MonitorTurn.
 func (w *Watch) MonitorGroups(ctx context.Context, in wire.Monitor) (wire.Monitor, error) {
 	stopping := activity.GetWorkerStopChannel(ctx)
 	working, stop := context.WithTimeout(ctx, MonitorTurn)
 	m := &monitor{Watch: w, read: map[string]int64{}, stops: map[string]context.CancelFunc{}, slots: make(chan struct{}, max(w.MonitorSlots, 1))}
-	m.giveUp = stop
+	m.giveUp, m.heartbeat = stop, w.Timing.Heartbeat
 	for id, at := range in.Read { // those of the last worker, which the list may lack
 		m.follow(working, id, min(at, time.Now().Unix()))
 	}
@@ -109,7 +116,11 @@ func (w *Watch) MonitorGroups(ctx context.Context, in wire.Monitor) (wire.Monito
 	for working.Err() == nil {
 		select {
 		case <-beats.C:
-			activity.RecordHeartbeat(ctx, m.state())
+			state := m.state()
+			activity.RecordHeartbeat(ctx, state)
+			if heartbeatOf(state) < heartbeatOf(in) {
+				stop()
+			}
 		case <-stopping:
 			stop()
 		case <-working.Done():
@@ -141,12 +152,21 @@ type monitor struct {
 
 	mu   sync.Mutex
 	read map[string]int64
+	// heartbeat is that of the next run.
+	heartbeat time.Duration
 }
 
 func (m *monitor) state() wire.Monitor {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return wire.Monitor{Heartbeat: m.Timing.Heartbeat, Read: maps.Clone(m.read)}
+	return wire.Monitor{Heartbeat: m.heartbeat, Read: maps.Clone(m.read)}
+}
+
+// noteInterval records that a group is read at an interval.
+func (m *monitor) noteInterval(every time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.heartbeat = min(m.heartbeat, heartbeatFor(every))
 }
 
 // noteRead records that the nodes of a group are as the group knows them.

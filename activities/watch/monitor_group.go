@@ -55,11 +55,12 @@ func (f *follower) step(ctx context.Context) time.Duration {
 	}
 	if c, wait := f.in.Comparison, f.wait; c != nil && f.comparisonIsDue(time.Now()) {
 		f.running.Go(func() {
-			f.check(ctx, wait, Change{Cloud: true}, func(ctx context.Context) bool { return f.cloudAgrees(ctx, *c) })
+			f.check(ctx, wait, &Change{Cloud: true}, func(ctx context.Context) bool { return f.cloudAgrees(ctx, *c) })
 		})
 	}
 	f.in.Nodes.read++
-	if f.check(ctx, f.wait, Change{}, f.nodesAgree) {
+	var change Change
+	if f.check(ctx, f.wait, &change, func(ctx context.Context) bool { return f.nodesAgree(ctx, &change) }) {
 		f.noteRead(f.id)
 	}
 	f.due = time.Now().Add(f.in.Every)
@@ -68,20 +69,24 @@ func (f *follower) step(ctx context.Context) time.Duration {
 
 // learn reads the group's waits, ends the cancelled ones, and takes up a new one.
 func (f *follower) learn(ctx context.Context) (GroupWaits, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	asking, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	waits, err := f.Monitored.Describe(ctx, f.id)
+	waits, err := f.Monitored.Describe(asking, f.id)
 	for _, w := range waits.Cancelled {
-		_ = f.Monitored.Wake(ctx, w, Change{}) // the next step tries again
+		_ = f.Monitored.Wake(asking, w, Change{}) // the next step tries again
 	}
 	if err != nil || waits.Current == f.wait || waits.Current == (Wait{}) {
 		return waits, err
 	}
-	in, err := f.Monitored.Input(ctx, waits.Current)
+	in, err := f.Monitored.Input(asking, waits.Current)
+	if err == nil && (in.Every <= 0 || in.Comparison != nil && in.Comparison.Every <= 0) {
+		err = fault.New(fault.Invalid, "read what "+f.id+" waits for", "it has no interval")
+	}
 	if err != nil {
-		_ = f.Monitored.Wake(ctx, waits.Current, Change{}) // the group reads its nodes itself; the next step tries again
+		f.wake(ctx, waits.Current, Change{}) // the group reads its nodes itself
 		return waits, err
 	}
+	f.noteInterval(in.Every)
 	// The group has read everything just before it began to wait. Temporal's clock may be ahead of the worker's.
 	now := time.Now()
 	f.wait, f.in, f.compared = waits.Current, in, 0
@@ -102,7 +107,7 @@ func (f *follower) comparisonIsDue(now time.Time) bool {
 
 // check makes a read, and wakes the group unless it agrees with what the group knows. The group's own activity then reports the change,
 // the error or the panic.
-func (f *follower) check(ctx context.Context, w Wait, change Change, agrees func(context.Context) bool) (ok bool) {
+func (f *follower) check(ctx context.Context, w Wait, change *Change, agrees func(context.Context) bool) (ok bool) {
 	select {
 	case f.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -113,13 +118,8 @@ func (f *follower) check(ctx context.Context, w Wait, change Change, agrees func
 		if p := recover(); p != nil {
 			activity.GetLogger(ctx).Error("a read of the monitor has panicked", "workflow", f.id, "panic", p)
 		}
-		if ok || ctx.Err() != nil {
-			return
-		}
-		waking, cancel := context.WithTimeout(ctx, readTimeout)
-		defer cancel()
-		if err := f.Monitored.Wake(waking, w, change); err != nil {
-			activity.GetLogger(ctx).Warn("a group cannot be told of a change", "workflow", f.id, "error", err)
+		if !ok {
+			f.wake(ctx, w, *change)
 		}
 	}()
 	reading, cancel := context.WithTimeout(ctx, readTimeout)
@@ -128,13 +128,30 @@ func (f *follower) check(ctx context.Context, w Wait, change Change, agrees func
 	return agrees(reading)
 }
 
-func (f *follower) nodesAgree(ctx context.Context) bool {
+// wake ends a wait, unless the monitor is ending. After a failure the next step finds the same cause.
+func (f *follower) wake(ctx context.Context, w Wait, change Change) {
+	if ctx.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if err := f.Monitored.Wake(ctx, w, change); err != nil {
+		activity.GetLogger(ctx).Warn("a group cannot be told of a change", "workflow", f.id, "error", err)
+	}
+}
+
+// nodesAgree reads the nodes, and adds a read that differs to change.
+func (f *follower) nodesAgree(ctx context.Context, change *Change) bool {
 	in, began := f.in.Nodes, time.Now()
 	if len(f.endingNodes(ctx, in)) > len(in.Known.Ending) {
 		return false
 	}
 	seen, err := f.seeNodes(ctx, in)
-	if err != nil || !seen.same(in.Known) {
+	if err != nil {
+		return false
+	}
+	if !seen.same(in.Known) {
+		change.Nodes = &Sighting{Seen: seen, At: time.Now(), Number: in.read}
 		return false
 	}
 	if f.Observe != nil { // alerts take these attempts for a sign of life

@@ -32,8 +32,17 @@ type WatchNodesInput struct {
 	Etcd bool `json:"etcd,omitempty"`
 	// Once asks for a result even if nothing has changed. Workers of older releases ignore it.
 	Once bool `json:"once,omitempty"`
+	// First is the read for which the monitor has woken the group. It stands for the first of the two reads that a change needs.
+	First *Sighting `json:"first,omitempty"`
 	// read is the number of a read by the monitor, which stands for that of the attempt.
 	read int32
+}
+
+// Sighting is a read of the monitor that differs from what the group knows. Its Number says whether it has included etcd.
+type Sighting struct {
+	Seen   NodesSeen `json:"seen"`
+	At     time.Time `json:"at"`
+	Number int32     `json:"number"`
 }
 
 func (in WatchNodesInput) watches(node string) bool {
@@ -81,11 +90,20 @@ func sameHealth(a, b cluster.DatabaseHealth) bool {
 // and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
-	const op = "watch nodes"
 	if ending := w.endingNodes(ctx, in); len(ending) > len(in.Known.Ending) {
 		out := in.Known // there is no time to read the nodes, too
 		out.Ending = ending
 		return out, nil
+	}
+	first := in.First
+	if first != nil && time.Since(first.At) > readTimeout { // the nodes may have been ready in between
+		first = nil
+	}
+	if first != nil {
+		if err := w.awaitSecondRead(ctx, first.At); err != nil {
+			return NodesSeen{}, err
+		}
+		in.read = first.Number
 	}
 	seen, err := w.seeNodes(ctx, in)
 	if err != nil {
@@ -97,22 +115,34 @@ func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, 
 			defer cancel()
 			return NodesSeen{Unchanged: true, Monitored: w.Monitored.IsFollowed(asking, activity.GetInfo(ctx).WorkflowExecution.ID)}, nil
 		}
-		return NodesSeen{}, fault.New(fault.NotYet, op, "%d of %d are ready, as before", len(in.Nodes)-len(seen.Down), len(in.Nodes))
+		return NodesSeen{}, fault.New(fault.NotYet, opWatchNodes, "%d of %d are ready, as before", len(in.Nodes)-len(seen.Down), len(in.Nodes))
 	}
-	// A node is not ready for a moment while its kubelet restarts, and the API does not answer
-	// while its server does.
-	select {
-	case <-time.After(min(w.Timing.Nodes/3, 10*time.Second)):
-	case <-activity.GetWorkerStopChannel(ctx):
-		return NodesSeen{}, fault.New(fault.NotYet, op, "the worker is stopping")
-	case <-ctx.Done():
-		return NodesSeen{}, ctx.Err()
+	if first != nil && seen.same(first.Seen) {
+		return seen, nil
+	}
+	if err := w.awaitSecondRead(ctx, time.Now()); err != nil {
+		return NodesSeen{}, err
 	}
 	again, err := w.seeNodes(ctx, in)
 	if err == nil && !again.same(seen) {
-		err = fault.New(fault.NotYet, op, "their state is changing")
+		err = fault.New(fault.NotYet, opWatchNodes, "their state is changing")
 	}
 	return again, err
+}
+
+const opWatchNodes = "watch nodes"
+
+// awaitSecondRead waits until a change that was seen at a time can be confirmed. A node is not ready for a moment while its kubelet
+// restarts, and the API does not answer while its server does.
+func (w *Watch) awaitSecondRead(ctx context.Context, first time.Time) error {
+	select {
+	case <-time.After(min(w.Timing.Nodes/3, 10*time.Second) - max(time.Since(first), 0)): // another worker's clock may be ahead
+		return nil
+	case <-activity.GetWorkerStopChannel(ctx):
+		return fault.New(fault.NotYet, opWatchNodes, "the worker is stopping")
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // openNodes returns a client of the Kubernetes API, and the receivers for NodesSeen.

@@ -126,6 +126,11 @@ func TestMonitorNoticesADeadNode(t *testing.T) {
 	afterCreation(t, "whatever becomes of it", file{planes: 1, max: 3}, func(l *life) {
 		ctx, nothing := l.t.Context(), func() {}
 		l.rests()
+		l.wantKnownAfterAWake()
+		l.wantRenewalAtAStart()
+
+		l.say("From now on only the heartbeat timeout replaces a lost monitor, as it does if no worker starts.")
+		l.options.ConnectionOptions.DialOptions = []grpc.DialOption{refusingRenewals()}
 		for _, wait := range []time.Duration{0, 23 * time.Second, 47 * time.Second} { // at several times between two reads
 			time.Sleep(wait)
 			l.wantNoticed(noticed, nothing)

@@ -25,6 +25,8 @@ type readiness struct {
 	watchingNodes bool
 	// nodeStatus is what the last watch saw; nil until the first in this run.
 	nodeStatus *watch.NodesSeen
+	// sighting is the read for which the monitor has just woken the group.
+	sighting *watch.Sighting
 	// nodeWatchFailures counts failures in a row.
 	nodeWatchFailures int
 }
@@ -66,7 +68,9 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 	opts := w.Short("watch the ready nodes of " + w.in.Group)
 	opts.ScheduleToCloseTimeout, opts.WaitForCancellation = maxRunAge, false
 	opts.RetryPolicy = &temporal.RetryPolicy{InitialInterval: every, BackoffCoefficient: 1}
-	watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, in), w.state.Generation
+	read := in
+	read.First, w.sighting = w.sighting, nil
+	watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, read), w.state.Generation
 	outdated := func() bool { return w.state.Generation != known && w.readyNodesChanged(nodes) }
 	if err := workflow.Await(ctx, func() bool { return watching.IsReady() || outdated() }); err != nil || !watching.IsReady() {
 		return false // the next watch begins with the current nodes

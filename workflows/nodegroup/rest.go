@@ -89,7 +89,7 @@ func (w *readiness) rest(ctx workflow.Context, nodes watch.WatchNodesInput, outd
 	if err := woken.Get(ctx, &change); err != nil {
 		return false // its time is over, or a worker of an older release has taken it
 	}
-	if change.Cloud {
+	if w.sighting = change.Nodes; change.Cloud {
 		w.compareSoon(workflow.Now(ctx))
 		w.dirty = true
 	}

@@ -1,0 +1,68 @@
+package lives
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.temporal.io/api/serviceerror"
+	workflowpb "go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"google.golang.org/grpc"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// wantKnownAfterAWake asks for the status while a woken group confirms a change. Its own last read is then older than a read counts.
+func (l *life) wantKnownAfterAWake() {
+	l.t.Helper()
+	for g := l.workerGroup(); g.MonitorLife == 0 || time.Since(g.Read) <= g.MonitorLife; g = l.workerGroup() {
+		time.Sleep(reconcileInterval / 2)
+	}
+	l.wantNoticed(noticed, func() {
+		for end := time.Now().Add(noticed); time.Now().Before(end); time.Sleep(time.Second) {
+			d, err := l.client.DescribeWorkflowExecution(l.t.Context(), cluster.GroupID(demo, workers), "")
+			l.must(err)
+			if slices.ContainsFunc(d.GetPendingActivities(), func(p *workflowpb.PendingActivityInfo) bool {
+				return p.GetActivityType().GetName() == api.ActivityWatchNodes
+			}) {
+				if l.health() == "unknown" {
+					l.t.Fatalf("nodes that have just been read count as unknown:\n%s", l.run("status", demo).out)
+				}
+				return
+			}
+		}
+		l.t.Fatal("the group is not woken")
+	})
+}
+
+// wantRenewalAtAStart kills the worker and starts another, which must not wait for the heartbeat timeout.
+func (l *life) wantRenewalAtAStart() {
+	l.t.Helper()
+	run := func() string {
+		v, err := api.DescribeMonitor(l.t.Context(), l.client, l.options.DataConverter, api.TaskQueue)
+		if l.must(err); len(v.Read) != len(l.record().GroupWorkflows) {
+			l.t.Fatalf("the monitor follows %v", v.Read)
+		}
+		return v.Run.GetExecution().GetRunId()
+	}
+	killed := run()
+	l.worker.Kill()
+	l.startWorker()
+	if time.Sleep(3 * time.Second); run() == killed {
+		l.t.Fatal("the monitor waits for the killed worker")
+	}
+}
+
+// refusingRenewals refuses a worker's completions of the monitor's activity by its id.
+func refusingRenewals() grpc.DialOption {
+	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker,
+		opts ...grpc.CallOption,
+	) error {
+		if r, ok := in.(*workflowservice.RespondActivityTaskCompletedByIdRequest); ok && r.GetWorkflowId() == monitorID {
+			return serviceerror.ToStatus(serviceerror.NewPermissionDenied("not for this worker", "")).Err()
+		}
+		return call(ctx, method, in, out, conn, opts...)
+	})
+}
