@@ -60,7 +60,10 @@ func invisible(r rune) bool {
 func Trim(s string) string { return strings.TrimFunc(s, invisible) }
 
 var (
-	placeholder = regexp.MustCompile(`\$\{[^}]*\}|\{\{.*\}\}|<[^<>]+>|%[A-Z][A-Z0-9_]*%|\$\([^)]*\)`)
+	placeholder = regexp.MustCompile(`\$\{[^}]*\}|\{\{.*\}\}|%[A-Z][A-Z0-9_]*%|\$\([^)]*\)`)
+	inBrackets  = regexp.MustCompile(`<[^<>]+>`)
+	// bracketed is narrower, for texts in which < and > may compare: a < 1 && b > 2, or a<1,b>2.
+	bracketed   = regexp.MustCompile(`^<[^<>]+>$|<[^<>\s&|?,()=][^<>&|?,()=]*>`)
 	variableUse = regexp.MustCompile(`\$[A-Za-z_]`)
 	toBeFilled  = regexp.MustCompile(`(?:^|[^A-Z])(?:CHANGE|REPLACE|FILL)[-_ ]?ME(?:[^A-Z]|$)|^(?:TODO|FIXME|TBD|XXX+|\.\.\.|…)$`)
 )
@@ -71,7 +74,7 @@ func unfilled(s string, word bool) string {
 	switch {
 	case strings.HasPrefix(s, "env:$"):
 		return "names a variable with a $; write its name alone: env:NAME"
-	case placeholder.MatchString(s), word && (variableUse.MatchString(s) || toBeFilled.MatchString(s)):
+	case placeholder.MatchString(s), bracketed.MatchString(s), word && (inBrackets.MatchString(s) || variableUse.MatchString(s) || toBeFilled.MatchString(s)):
 		return "is a placeholder that was never filled in: write the value itself, since Ichor replaces no variables in files"
 	}
 	return ""

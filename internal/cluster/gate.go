@@ -14,9 +14,9 @@ type Gate struct {
 	// ObjectName selects a single object.
 	ObjectName string `json:"objectName,omitempty"`
 	// Selector selects objects by their labels.
-	Selector string `json:"selector,omitempty"`
+	Selector string `json:"selector,omitempty" text:"free"`
 	// Expression is CEL over the variable object and must be true for each of them.
-	Expression string `json:"expression,omitempty"`
+	Expression string `json:"expression,omitempty" text:"free"`
 	// URL must answer with Status.
 	URL string `json:"url,omitempty"`
 	// Status is the HTTP status that the URL must answer with; default 200.
