@@ -35,11 +35,19 @@ type member struct {
 	// talos is an index of talosVersions. sysctl is in a patch that takes effect at once, and addon the value of an addon; 0 for none.
 	talos, sysctl, addon int
 	workers              int
+	// aws puts it there, and not on cloudscale.ch.
+	aws bool
+	// own, unless empty, is the rest of a file that names the base of its fleet. Only env counts beside it.
+	own string
 	// updates are further settings of spec.updates, with a comma before each.
 	updates string
 }
 
 func (m member) text(name string) string {
+	if m.own != "" {
+		return fmt.Sprintf("apiVersion: ichor.dev/v1alpha1\nkind: Cluster\nmetadata: {name: %s, labels: {env: %s}}\nbases: [%s]\n%s\n",
+			name, m.env, sharedBase, m.own)
+	}
 	text := fmt.Sprintf(`apiVersion: ichor.dev/v1alpha1
 kind: Cluster
 metadata: {name: %s, labels: {env: %s}}
@@ -59,6 +67,9 @@ spec:
 	if m.addon > 0 {
 		text += fmt.Sprintf("  addons: [{name: shop, namespace: shop, chart: {file: %s}, values: [{inline: 'edition: e%d'}]}]\n", chartFile, m.addon)
 	}
+	if m.aws {
+		text = strings.NewReplacer("cloudscale, zone: lpg1", "aws, zone: eu-central-1a", "flex-4-2", "t3.medium", "0.0/24", "0.0/16").Replace(text)
+	}
 	return text
 }
 
@@ -72,9 +83,9 @@ func wavesFile(waves ...string) string {
 type fleetLife struct {
 	*life
 	members map[string]*member
-	// waves is the file of waves; empty for none.
-	waves string
-	net   *fleetNetwork
+	// waves is the file of waves, and base that of the base; empty for none.
+	waves, base string
+	net         *fleetNetwork
 	// counted has the runs that begun has returned.
 	counted map[string]bool
 }
@@ -129,6 +140,9 @@ func (f *fleetLife) push(what string, change func(*member), names ...string) {
 	}
 	if f.waves != "" {
 		files["waves.yaml"] = f.waves
+	}
+	if f.base != "" {
+		files[sharedBase] = f.base
 	}
 	first := f.head == ""
 	f.head = f.world.Repository(gitProject).Commit(files)

@@ -20,13 +20,14 @@ func twoWaves(soak string) string {
 	return wavesFile("{name: test, labels: {env: test}, soak: "+soak+"}", "{name: rest, soak: "+soak+", maxParallel: 2}")
 }
 
-// A new version goes through three waves, while people edit, approve, release and skip.
+// A new version goes through three waves and two clouds, while people edit, approve, release and skip.
 func TestFleetGoesInWaves(t *testing.T) {
 	const soak = 3 * time.Minute
 	waves := wavesFile("{name: test, labels: {env: test}, soak: 3m, maxParallel: 2}", "{name: staging, labels: {env: staging}, soak: 3m}",
 		"{name: rest, approve: true, soak: 1m, maxParallel: 70%}")
 	members := map[string]*member{
-		"a1": {env: "test"}, "a2": {env: "test"}, "b": {env: "staging"}, "c1": {env: "prod"}, "c2": {env: "prod"}, "c3": {env: "prod"},
+		"a1": {env: "test"}, "a2": {env: "test", aws: true}, "b": {env: "staging"},
+		"c1": {env: "prod", aws: true}, "c2": {env: "prod"}, "c3": {env: "prod", aws: true},
 	}
 	inFleet(t, time.Time{}, waves, members, func(f *fleetLife) {
 		f.push("One cluster is edited while none is held.", raiseSysctl, "c3")
@@ -64,6 +65,9 @@ func TestFleetGoesInWaves(t *testing.T) {
 			if m.Talos != talosVersions[1] {
 				f.t.Errorf("%s has %s", m.Name, m.Talos)
 			}
+		}
+		if all := f.world.Resources(); !slices.Contains(all, "vpc c1") || !slices.Contains(all, "network c2") {
+			f.t.Errorf("the clusters are not on two clouds: %v", all)
 		}
 
 		f.world.Kill(f.nodes("a1")[0].Name)

@@ -3,25 +3,15 @@ package world
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cloud/cloudscale"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
-
-// planner is the provider of cloudscale.ch, for what takes no request: its capabilities, plans and kinds of resources.
-var planner = func() *cloudscale.Provider {
-	p, err := cloudscale.New(cloudscale.Options{Token: secrets.NewValue([]byte("unused")), BaseURL: "https://cloud.invalid/"})
-	if err != nil {
-		panic(err)
-	}
-	return p
-}()
 
 // cloudState is what the cloud has besides machines, resources and images.
 type cloudState struct {
@@ -36,16 +26,21 @@ type cloudState struct {
 // scaled returns a time of the cloud at its speed.
 func (w *World) scaled(d time.Duration) time.Duration { return d / w.cloud.speed }
 
-// Clouds returns one account of a cloud with the properties of cloudscale.ch, whatever the credentials. Each call returns the
-// provider of another process.
+// Clouds returns one account of a cloud, whatever the credentials. It has the properties of cloudscale.ch, or those of AWS for a spec that
+// names it. Each call returns the provider of another process.
 func (w *World) Clouds() activities.Clouds {
-	a := account{w: w, accepted: &inventory.Accepted{}}
+	return account{w: w, accepted: &inventory.Accepted{}}.of(cloudscaleCH())
+}
+
+func (a account) of(v *vendor) account {
+	a.vendor = v
 	a.Inventory = a.newInventory()
 	return a
 }
 
 type account struct {
-	w *World
+	w      *World
+	vendor *vendor
 	// accepted are the machines whose deletion the cloud has accepted from this process.
 	accepted *inventory.Accepted
 	*inventory.Inventory[struct{}]
@@ -58,12 +53,15 @@ var _ interface {
 	cloud.Comparer
 } = account{}
 
-func (a account) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
+func (a account) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, string, error) {
+	if c.Provider == "aws" {
+		return a.of(amazon()), "aws", nil
+	}
 	return a, "account", nil
 }
 
 func (a account) Capabilities() cloud.Capabilities {
-	c := planner.Capabilities()
+	c := a.vendor.Capabilities()
 	for _, d := range []*time.Duration{&c.Settle, &c.AbsenceWindow, &c.CreateTimeout, &c.PostWindow, &c.Poll} {
 		*d = a.w.scaled(*d)
 	}
@@ -74,11 +72,12 @@ var flavors = []cloud.Flavor{
 	{Name: "flex-16-8", VCPUs: 8, MemoryMiB: 16 << 10, Arch: "amd64"},
 	{Name: "flex-4-2", VCPUs: 2, MemoryMiB: 4 << 10, Arch: "amd64"},
 	{Name: "flex-8-4", VCPUs: 4, MemoryMiB: 8 << 10, Arch: "amd64"},
+	{Name: "t3.medium", VCPUs: 2, MemoryMiB: 4 << 10, Arch: "amd64"},
 }
 
 func (a account) Flavors(ctx context.Context) (out []cloud.Flavor, err error) {
 	err = a.read(ctx, func() error {
-		out = slices.Clone(flavors)
+		out = slices.DeleteFunc(slices.Clone(flavors), func(f cloud.Flavor) bool { return !strings.HasPrefix(f.Name, a.vendor.flavors) })
 		return nil
 	})
 	return out, err

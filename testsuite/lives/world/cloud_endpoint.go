@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ const (
 	paramFormer  = "formerCIDRs"
 )
 
-func (account) EndpointHost(have []cloud.Resource) string { return planner.EndpointHost(have) }
+func (a account) EndpointHost(have []cloud.Resource) string { return a.vendor.EndpointHost(have) }
 
 // behindEndpoint returns the control planes that serve the endpoint of a cluster.
 func (w *World) behindEndpoint(of cluster.Ref) []*machine {
@@ -35,13 +36,19 @@ func memberIDs(req cloud.SyncMembersRequest) (ids []string) {
 
 // withBalancer calls f with the load balancer of a pool, by account.read or account.write.
 func (a account) withBalancer(ctx context.Context, by func(context.Context, func() error) error, pool string, f func(*resource)) error {
-	return resourceKind{a: a, name: kindPool}.with(ctx, by, pool, func(r *resource) { f(a.w.resourceByID(r.Parent)) })
+	return resourceKind{a: a, name: a.vendor.pool}.with(ctx, by, pool, func(r *resource) {
+		if r.Kind == kindPool {
+			f(a.w.resourceByID(r.Parent))
+		} else { // a target group is no part of its load balancer, and outlives it
+			f(cmp.Or(a.w.resource(r.Tags[cluster.TagCluster], endpointKey), r))
+		}
+	})
 }
 
 // SyncMembers adds members first. It keeps former ones while only these are healthy.
 func (a account) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest) (out cloud.MembersStatus, err error) {
 	const op = "sync the members of the endpoint"
-	pool, want := cloud.IDOf(req.Have, kindPool), memberIDs(req)
+	pool, want := cloud.IDOf(req.Have, a.vendor.pool), memberIDs(req)
 	if pool == "" && len(want) > 0 {
 		return out, fault.New(fault.Internal, op, "the cluster has no pool")
 	}
@@ -72,7 +79,7 @@ func (a account) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest) 
 }
 
 func (a account) CompareMembers(ctx context.Context, req cloud.SyncMembersRequest) (out []cloud.Deviation, err error) {
-	pool, want := cloud.IDOf(req.Have, kindPool), memberIDs(req)
+	pool, want := cloud.IDOf(req.Have, a.vendor.pool), memberIDs(req)
 	if pool == "" {
 		return nil, nil
 	}

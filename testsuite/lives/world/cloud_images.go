@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -65,7 +66,7 @@ func (w *World) startImport(spec cloud.ImageSpec, user string) cloud.Image {
 	i := &image{Image: cloud.Image{ID: fmt.Sprintf("image-%d", w.next()), Name: spec.Name, State: cloud.ImageImporting, Users: []string{user}}}
 	w.images = append(w.images, i)
 	w.after(w.scaled(importTime), func() {
-		content, ok := w.factory.Describe(spec.URL)
+		content, ok := w.factory.Describe(strings.TrimSuffix(spec.URL, ".gz")) // the provider of AWS unpacks a disk itself
 		if !ok {
 			i.State, i.Message = cloud.ImageFailed, "the download has failed"
 			return

@@ -182,7 +182,7 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 	if image == nil {
 		return nil, noImage(op)
 	}
-	first, err := a.w.configs.parse(req.UserData)
+	first, err := a.w.configs.parse(a.vendor.unpack(req.UserData))
 	if err != nil {
 		first = noConfig
 	}

@@ -36,21 +36,21 @@ var existingSubnet = &resource{Kind: cloud.KindSubnet, item: item{
 	ID: "sub", Name: "sub", Parent: "net", Ready: true, Attributes: []cluster.Tag{{Key: inventory.AttrCIDR, Value: "10.0.0.0/24"}},
 }}
 
-func (account) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
-	return planner.PlanInfrastructure(spec)
+func (a account) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
+	return a.vendor.PlanInfrastructure(spec)
 }
 
-func (account) PlacementStep(owner cloud.Owner, zone string, shard int) (cloud.Step, error) {
-	return planner.PlacementStep(owner, zone, shard)
+func (a account) PlacementStep(owner cloud.Owner, zone string, shard int) (cloud.Step, error) {
+	return a.vendor.PlacementStep(owner, zone, shard)
 }
 
-// newInventory returns the product's handling of resources, with the kinds of cloudscale.ch and requests to this cloud.
+// newInventory returns the product's handling of resources, with the kinds of its vendor and requests to this cloud.
 func (a account) newInventory() *inventory.Inventory[struct{}] {
+	v := a.vendor.resources
 	out := &inventory.Inventory[struct{}]{
-		Cloud: planner.Cloud, Tags: planner.Tags, PlausibleID: planner.PlausibleID, Fits: planner.Fits, SendBy: time.Now,
-		Log: slog.New(slog.DiscardHandler),
+		Cloud: v.Cloud, Tags: v.Tags, PlausibleID: v.PlausibleID, Fits: v.Fits, SendBy: time.Now, Log: slog.New(slog.DiscardHandler),
 	}
-	for _, like := range planner.Kinds {
+	for _, like := range v.Kinds {
 		requests := resourceKind{a, like.Name, like.Within}
 		k := inventory.Kind[struct{}]{
 			Name: like.Name, Within: like.Within, Deletion: like.Deletion,

@@ -6,6 +6,8 @@
 // and Kubernetes are simulators behind the interfaces of package activities; testsuite/devcloud has those behind the protocols.
 // The cloud passes internal/cloud/cloudtest, as the providers do.
 //
+// For a spec that names AWS, the cloud has the capabilities, plans and kinds of resources of that provider, and answers as before.
+//
 // The cloud is kinder than cloudscale.ch, so only the suites with devcloud can find what depends on these differences:
 //   - Any flavor, zone and disk size is accepted, and there is no quota or rate limit.
 //   - A machine needs no network or placement group that exists. Placement groups have no limit, and subnets never run out of

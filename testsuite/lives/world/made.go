@@ -77,7 +77,7 @@ func (k kubeAPI) Made(ctx context.Context, _ cluster.Controllers) (out cluster.M
 	return out, err
 }
 
-func (account) Controllers() cluster.Controllers { return planner.Controllers() }
+func (a account) Controllers() cluster.Controllers { return a.vendor.Controllers() }
 
 // FindBalancers has its proof only while the machines behind a load balancer exist, as cloudscale.ch has in a shared subnet.
 func (a account) FindBalancers(ctx context.Context, req cloud.FindBalancersRequest) (out []cluster.MadeResource, err error) {
