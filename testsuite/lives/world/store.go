@@ -70,6 +70,12 @@ func (w *World) Store() *store.Store { return w.stores.used }
 // Observed returns the store for the test. It is never away.
 func (w *World) Observed() *store.Store { return w.stores.observed }
 
+// WriteObserver is called with the writer's context before an object is written, and again afterwards. It may block the writer.
+type WriteObserver func(ctx context.Context, key string, after bool)
+
+// ObserveWrites sets the observer of the store; nil for none.
+func (w *World) ObserveWrites(o WriteObserver) { w.stores.objects.onWrite.Store(&o) }
+
 // StoreKeys returns the keys of all objects in the store, sorted.
 func (w *World) StoreKeys() []string {
 	o := w.stores.objects

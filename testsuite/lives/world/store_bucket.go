@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gocloud.dev/blob/driver"
@@ -17,6 +18,8 @@ import (
 type objects struct {
 	mu  sync.Mutex
 	all map[string]stored
+	// onWrite may be nil.
+	onWrite atomic.Pointer[WriteObserver]
 }
 
 type stored struct {
@@ -100,6 +103,10 @@ func (reader) Close() error                           { return nil }
 func (b bucket) NewTypedWriter(ctx context.Context, key, _ string, opts *driver.WriterOptions) (driver.Writer, error) {
 	w := &writer{}
 	w.close = func() error {
+		if observe := b.objects.onWrite.Load(); observe != nil && *observe != nil {
+			(*observe)(ctx, key, false)
+			defer (*observe)(ctx, key, true)
+		}
 		return b.with(ctx, func(all map[string]stored) error {
 			if _, exists := all[key]; exists && opts.IfNotExist {
 				return fs.ErrExist

@@ -1,0 +1,208 @@
+package lives
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/activity"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// killer kills the worker at each moment of a source's work, once for all stages that its clusters go through. Moments are the start,
+// the reply and the end of an activity, both sides of each write to the store and of each request to a run, and those of a run's start.
+type killer struct {
+	f *fleetLife
+	// due asks for a kill, and dead is set from then on until the next worker starts.
+	due  chan struct{}
+	dead atomic.Bool
+
+	mu sync.Mutex
+	// done has the stages at which each moment had its kill, and tasks the activities of the source by their tokens.
+	done  map[string][]string
+	tasks map[string]string
+}
+
+// killedAtEachStep runs a story with a killer, whose moments must include these.
+func (f *fleetLife) killedAtEachStep(moments []string, story func()) {
+	k := &killer{f: f, due: make(chan struct{}, 1), done: map[string][]string{}, tasks: map[string]string{}}
+	restart := func() {
+		f.worker.Kill()
+		k.dead.Store(false)
+		f.startWorker()
+	}
+	f.options.ConnectionOptions.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(k.call)}
+	f.world.ObserveWrites(k.write)
+	restart()
+	ctx, end := context.WithCancel(f.t.Context())
+	var killing sync.WaitGroup
+	killing.Go(func() {
+		for {
+			select {
+			case <-k.due:
+				restart()
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	defer func() {
+		end()
+		killing.Wait()
+		f.world.ObserveWrites(nil)
+		f.options.ConnectionOptions.DialOptions = nil
+		restart()
+		kills := 0
+		for _, stages := range k.done {
+			kills += len(stages)
+		}
+		f.say("There were %d kills: %q", kills, slices.Sorted(maps.Keys(k.done)))
+		for _, moment := range moments {
+			if len(k.done[moment]) == 0 {
+				f.t.Errorf("no worker was killed %s", moment)
+			}
+		}
+	}()
+	story()
+}
+
+// kills reports whether the worker is dead at a moment.
+func (k *killer) kills(moment string) bool {
+	stages := k.f.stages()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !slices.Contains(k.done[moment], stages) && k.dead.CompareAndSwap(false, true) {
+		k.done[moment] = append(k.done[moment], stages)
+		k.due <- struct{}{}
+	}
+	return k.dead.Load()
+}
+
+// sourceActivity returns the activity of the source that has a context; empty for others.
+func sourceActivity(ctx context.Context) string {
+	if !activity.IsActivity(ctx) || activity.GetInfo(ctx).WorkflowType.Name != api.TypeFollowSource {
+		return ""
+	}
+	return activity.GetInfo(ctx).ActivityType.Name
+}
+
+func (k *killer) write(ctx context.Context, key string, after bool) {
+	side, folder := map[bool]string{false: "before ", true: "after "}[after], strings.Split(key, "/")[0]
+	if name := sourceActivity(ctx); name != "" && k.kills(side+name+" writes to "+folder) {
+		<-ctx.Done()
+	}
+}
+
+// call is an interceptor of the worker's calls to Temporal.
+func (k *killer) call(ctx context.Context, method string, in, out any, c *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	killed := status.Error(codes.Canceled, "the worker is killed")
+	what := k.describe(ctx, path.Base(method), in)
+	if k.dead.Load() || what != "" && k.kills("before "+what) {
+		return killed
+	}
+	if err := next(ctx, method, in, out, c, opts...); err != nil {
+		return err
+	}
+	if task, is := out.(*workflowservice.PollActivityTaskQueueResponse); is && task.GetWorkflowType().GetName() == api.TypeFollowSource {
+		k.mu.Lock()
+		k.tasks[string(task.GetTaskToken())] = task.GetActivityType().GetName()
+		k.mu.Unlock()
+		if k.kills("before " + task.GetActivityType().GetName() + " begins") {
+			return killed
+		}
+	}
+	if what != "" && k.kills("after "+what) {
+		return killed
+	}
+	return nil
+}
+
+// describe names a call by which the source changes something; it is empty for others.
+func (k *killer) describe(ctx context.Context, method string, in any) string {
+	switch in := in.(type) {
+	case *workflowservice.RespondActivityTaskCompletedRequest:
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if name := k.tasks[string(in.GetTaskToken())]; name != "" {
+			return name + " replies"
+		}
+	case *workflowservice.RespondWorkflowTaskCompletedRequest:
+		for _, c := range in.GetCommands() {
+			if c.GetStartChildWorkflowExecutionCommandAttributes().GetWorkflowType().GetName() == api.TypeApplyCluster {
+				return "a run is started"
+			}
+		}
+	case *workflowservice.UpdateWorkflowExecutionRequest, *workflowservice.SignalWorkflowExecutionRequest,
+		*workflowservice.SignalWithStartWorkflowExecutionRequest, *workflowservice.RequestCancelWorkflowExecutionRequest:
+		if name := sourceActivity(ctx); name != "" {
+			return name + " calls " + method
+		}
+	}
+	return ""
+}
+
+// A commit with a label and a version goes through two waves until a halt pauses the second. Temporal is then lost with the paused run.
+func TestFleetIsKilledAtEachStep(t *testing.T) {
+	const soak = 2 * time.Minute
+	var moments []string
+	for _, name := range []string{"ReadSource", "FollowCluster", "ReportSource"} {
+		moments = append(moments, "before "+name+" begins", "before "+name+" replies", "after "+name+" replies")
+	}
+	for _, what := range []string{
+		"ReadSource writes to clusters", "ReadSource writes to sources", "ReportSource writes to sources", "a run is started",
+		"FollowCluster calls UpdateWorkflowExecution",
+	} {
+		moments = append(moments, "before "+what, "after "+what)
+	}
+	waves := wavesFile("{name: test, labels: {env: test}, soak: 2m}", "{name: rest, soak: 2m}")
+	members := map[string]*member{"a": {env: "test"}, "b": {env: "prod", workers: 2, updates: ", stable: 4m"}, "c": {env: "prod"}}
+	inFleet(t, time.Time{}, waves, members, func(f *fleetLife) {
+		upgraded := func() int {
+			return len(slices.DeleteFunc(f.nodes("b"), func(m world.Machine) bool { return m.Talos != talosVersions[1] }))
+		}
+		f.killedAtEachStep(moments, func() {
+			f.members["b"].env, f.members["c"].env = "live", "live"
+			f.push("All get a newer Talos, and two a label.", raiseTalos)
+			if listed := f.run("list", "-l", "env=live").out; strings.Count(listed, " env=live ") != 2 {
+				f.t.Fatalf("the labels are not recorded:\n%s", listed)
+			}
+			f.await("the upgrade of b is under way", func() bool { return upgraded() == 1 })
+			f.ichor("fleet", "pause", fleet, "--timeout", "1h")
+			f.await("the upgrade is paused", func() bool { return f.followed("b").Turn.Pause == cluster.HaltPauseMade })
+		})
+		runs := f.wantBegun("a", "b")
+		if after := runs[1].Started.Sub(runs[0].Closed); after < soak {
+			f.t.Fatalf("b begins %s after the change of a", after)
+		}
+		f.pass(3 * time.Minute) // for the node in progress
+		had := upgraded()
+		if f.stays(12*time.Minute, "done changing halted"); upgraded() != had || had == 3 {
+			f.t.Fatalf("%d nodes are upgraded during the halt, and then %d", had, upgraded())
+		}
+
+		f.loseTemporal()
+		f.ichor("source", "resume", fleet)
+		if f.stays(5*time.Minute, "done halted halted"); upgraded() != had {
+			f.t.Fatalf("%d nodes are upgraded after the loss of Temporal, want %d", upgraded(), had)
+		}
+		f.ichor("fleet", "resume", fleet)
+		f.await("all have the version", func() bool { return f.stages() == "applied applied applied" })
+		runs = f.wantBegun("b", "c")
+		if runs[1].Started.Before(runs[0].Closed) || upgraded() != 3 || f.nodes("c")[0].Talos != talosVersions[1] {
+			f.t.Fatalf("%d nodes of b are upgraded after %v", upgraded(), runs)
+		}
+	})
+}
