@@ -187,6 +187,11 @@ test-releases: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
 test-releases: $(RUNNER) $(DEMO_TOOLS) $(TOOLBIN)/helm $(TOOLBIN)/kubectl ## Compare the releases of addons with helm's, and interrupt them; CHARTS=folder has real charts
 	$(call suite,-parallel 4 ./testsuite/releases)
 
+CLUSTERS ?= 200
+.PHONY: test-fleet
+test-fleet: $(RUNNER) ## A commit goes through the waves of CLUSTERS=200 simulated clusters; make test has four
+	$(call suite,-run '^TestLargeFleet$$' ./testsuite/lives,CLUSTERS=$(CLUSTERS))
+
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl ## Generate the configs of exports again with the real talosctl
 	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/talos)

@@ -1,0 +1,111 @@
+package lives
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/lives/temporal"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// readTimeout is that of workflows/source.
+const readTimeout = 10 * time.Minute
+
+// A commit to the base goes through a fleet in which one cluster is unreachable, and one has an old Kubernetes. CLUSTERS sets their number.
+func TestLargeFleet(t *testing.T) {
+	const lost, old = "lost", "old"
+	count, err := strconv.Atoi(cmp.Or(os.Getenv("CLUSTERS"), "4"))
+	if err != nil || count < 4 {
+		t.Fatalf("CLUSTERS must be a number of at least 4 (%v)", err)
+	}
+	members := map[string]*member{
+		"first": {env: "test", own: "spec: {}"}, lost: {env: "test", own: "spec: {}"},
+		old: {env: "prod", own: "spec: {kubernetes: {version: " + plan.NewestKubernetes(34) + "}}"},
+	}
+	for i := len(members); i < count; i++ {
+		members[fmt.Sprintf("shop%03d", i)] = &member{env: "prod", own: "spec: {}"}
+	}
+	base := func(sysctl int) string {
+		_, spec, _ := strings.Cut(member{talos: len(talosVersions) - 1, sysctl: sysctl}.text(""), "spec:")
+		return baseHead + "spec:" + strings.Replace(spec, kubernetesVersions[0], plan.NewestKubernetes(36), 1)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2026, time.December, 1, 0, 0, 0, 0, time.UTC))) // the support of v1.34 has ended
+		f := newFleetLife(newLife(t, nil), wavesFile("{name: test, labels: {env: test}, soak: 1m}", "{name: rest, soak: 1m, maxParallel: 50%}"), members)
+		defer func() {
+			if t.Failed() {
+				t.Log(f.story(), f.run("fleet", "show", fleet).out)
+			}
+		}()
+		f.base = base(0)
+		f.create()
+		f.must(f.world.Store().Versions().PutTalos(t.Context(), cluster.TalosReleases{Versions: talosVersions, Read: time.Now()}))
+
+		f.world.Kill(f.nodes(lost)[0].Name)
+		f.base = base(1)
+		pushed := time.Now()
+		f.push("One cluster is unreachable, and the base gets a patch.", nil)
+		if took := time.Since(pushed); took > readTimeout {
+			t.Fatalf("the commit is read after %s", took)
+		}
+		waiting := "done gates" + strings.Repeat(" order", count-2)
+		f.reaches(waiting)
+		f.wantBegun("first")
+		f.stays(2*time.Minute, waiting)
+
+		f.follow("to go on without it", remedy.FleetSkip(fleet, lost))
+		f.reaches("applied skipped" + strings.Repeat(" applied", count-2))
+		if runs := f.begun(); len(runs) != count-2 || mostAtOnce(runs) > (count-2)/2 {
+			t.Fatalf("the last wave had %d runs, and %d at once", len(runs), mostAtOnce(runs))
+		}
+		for _, m := range f.world.Machines() {
+			if strings.Contains(m.Config, "262145") == (m.Cluster.Name == lost) {
+				t.Errorf("%s has the wrong config", m.Name)
+			}
+		}
+		if slices.ContainsFunc(f.temporal.Runs(), func(r temporal.Run) bool { return r.Type == api.TypeFollowSource && f.failure(r) != "" }) {
+			t.Error("a sync has failed")
+		}
+		f.wantBehind(map[string]string{lost: "is not applied", old: "2026-10-27"})
+	})
+}
+
+func mostAtOnce(runs []fleetRun) (most int) {
+	for _, r := range runs {
+		n := 0
+		for _, other := range runs {
+			n += when(span{other.Started, other.Closed}.has(r.Started), 1)
+		}
+		most = max(most, n)
+	}
+	return most
+}
+
+// wantBehind requires that ichor list --behind has exactly these clusters, each with a text.
+func (f *fleetLife) wantBehind(want map[string]string) {
+	f.t.Helper()
+	a := f.run("list", "--behind", "-o", "json")
+	var listed []struct {
+		Name   string
+		Behind json.RawMessage
+	}
+	if err := json.Unmarshal([]byte(a.out), &listed); err != nil || a.code != 1 || len(listed) != len(want) {
+		f.t.Fatalf("ichor list --behind exits with %d (%v):\n%s%s", a.code, err, a.out, a.errOut)
+	}
+	for _, c := range listed {
+		if want[c.Name] == "" || !strings.Contains(string(c.Behind), want[c.Name]) {
+			f.t.Errorf("%s is behind, want %q: %s", c.Name, want[c.Name], c.Behind)
+		}
+	}
+}
