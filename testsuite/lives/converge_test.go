@@ -31,6 +31,7 @@ func (l *life) putRight() {
 	}
 	helped := time.Time{}
 	l.await("the cluster gets the last good file", func() bool {
+		l.waves.help()
 		if !l.arrived() && time.Since(helped) > 10*time.Minute {
 			helped = time.Now()
 			l.help()
@@ -38,6 +39,7 @@ func (l *life) putRight() {
 		return l.arrived()
 	})
 	l.stopped = nil
+	l.waves.finish()
 	if l.ledger.paused() && l.record().Pause.Active() { // the file has changed no node
 		l.ichor("resume", demo)
 	}
@@ -66,7 +68,7 @@ func (l *life) lastGood() file {
 	}
 	f.waits, f.limits = "", limits{keepsEmptyDirs: f.limits.keepsEmptyDirs}
 	spec := l.record().Spec
-	for _, m := range append(l.world.Machines(), world.Machine{Talos: spec.Talos.Version, Kubelet: spec.Kubernetes.Version}) {
+	for _, m := range append(l.ownMachines(), world.Machine{Talos: spec.Talos.Version, Kubelet: spec.Kubernetes.Version}) {
 		f.talos = max(f.talos, slices.Index(talosVersions, m.Talos))
 		f.kubernetes = max(f.kubernetes, slices.Index(kubernetesVersions, m.Kubelet), slices.Index(kubernetesVersions, m.APIServer))
 	}
@@ -167,7 +169,7 @@ func (l *life) settled() {
 
 // unhealthy says what is wrong with a cluster that is left alone; it is empty if nothing is.
 func (l *life) unhealthy() string {
-	for _, m := range l.world.Machines() {
+	for _, m := range l.ownMachines() {
 		if !m.Ready || m.Cordoned || m.ControlPlane != m.EtcdMember {
 			return fmt.Sprintf("%s is ready: %t, cordoned: %t, in etcd: %t", m.Name, m.Ready, m.Cordoned, m.EtcdMember)
 		}
@@ -190,7 +192,7 @@ func (l *life) unhealthy() string {
 // differs says how a node differs from the newest file; it is empty if none does.
 func (l *life) differs() string {
 	f := l.file
-	for _, m := range l.world.Machines() {
+	for _, m := range l.ownMachines() {
 		lacks := slices.DeleteFunc(f.settings(m.Group), func(s string) bool { return strings.Contains(m.Config, s) })
 		switch {
 		case !m.Alive, l.isLeaving(m):
@@ -211,7 +213,7 @@ func (l *life) differs() string {
 
 // isLeaving reports whether a group drains a machine to delete it.
 func (l *life) isLeaving(m world.Machine) bool {
-	return m.Cordoned && slices.ContainsFunc(l.world.Events(), func(e world.Event) bool {
+	return m.Cordoned && slices.ContainsFunc(l.ownEvents(), func(e world.Event) bool {
 		return e.Machine == m.Name && e.Kind == world.Cordoned && e.By.WorkflowType == api.TypeScaleNodeGroup
 	})
 }

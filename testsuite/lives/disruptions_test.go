@@ -19,7 +19,7 @@ func (l *life) checkDisruptions() {
 	if g == nil {
 		return
 	}
-	events := l.world.Events()
+	events := l.ownEvents()
 	l.updateLedger()
 	for _, e := range events[g.judged:] {
 		if c := g.changeAt(e.At); c != nil && c.has(e.At) && e.Peers > 0 {

@@ -11,6 +11,8 @@
 //   - an invariant: a method that check calls (invariants_test.go);
 //   - a command that sets or lifts a limit: a case in typed (ledger_test.go), by which disruptions_test.go judges.
 //
+// In every fifth life the source has waves and two more clusters: steps_waves_test.go has their steps, and turns_test.go their invariants.
+//
 // Without settings a few fixed seeds run. LIVES=200 runs the seeds 1 to 200, and FIRST or RAPID_SEED names another first one.
 // CLOUD=machines runs them on a pool (pool_life_test.go).
 // A seed fixes the draws, but not the order of goroutines, so a failure may need several runs to come again.

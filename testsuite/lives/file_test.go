@@ -54,6 +54,9 @@ type file struct {
 	private bool
 	// pool takes the machines from lifePool.
 	pool bool
+	// wave, unless empty, is its label env, and gives it the base of a life with waves. base is a value in that.
+	wave string
+	base int
 	// more are further lines of the spec.
 	more string
 	flaws
@@ -65,6 +68,8 @@ type flaws struct {
 	breaks string
 	// typo is invalid, domain is fixed for the life of a cluster, and the cloud has no such flavor.
 	typo, domain, noSuchFlavor bool
+	// harms says that the base makes the gate of each cluster fail.
+	harms bool
 }
 
 // edit is a change of a file.
@@ -179,6 +184,9 @@ spec:
 	}
 	if f.pool {
 		text = f.onPool(text)
+	}
+	if f.wave != "" {
+		text = strings.NewReplacer("{name: demo}", "{name: demo, labels: {env: "+f.wave+"}}", "v1.13}", "v1.13, "+f.shared().patches()+"}").Replace(text)
 	}
 	text += f.more
 	if f.typo {

@@ -28,10 +28,11 @@ type seen struct {
 func (l *life) check() {
 	synctest.Wait() // for all that has woken at this instant
 	l.checkDisruptions()
+	l.waves.check()
 	if broken := l.world.Violations(); len(broken) > 0 {
 		l.t.Fatal(strings.Join(broken, "\n"))
 	}
-	events, operations := l.world.Events(), l.operations()
+	events, operations := l.ownEvents(), l.operations()
 	for _, e := range events[l.seen.events:] {
 		l.checkDeletion(e)
 	}

@@ -73,7 +73,7 @@ type history struct {
 
 // keepLedger begins one for a cluster at rest.
 func (l *life) keepLedger() {
-	l.ledger = &ledger{judged: len(l.world.Events()), files: map[string]file{}, changes: map[string]*change{}, machines: map[string]*history{}}
+	l.ledger = &ledger{judged: len(l.ownEvents()), files: map[string]file{}, changes: map[string]*change{}, machines: map[string]*history{}}
 	l.ledger.settle(l.file, 0)
 	l.updateLedger()
 	for _, h := range l.ledger.machines {
@@ -167,7 +167,7 @@ func (l *life) typed(args []string) (answered func(answer)) {
 		g.survivors = nil
 	case "restore", "recover", "delete":
 		l.checkDisruptions()
-		g.giveUp(l.world.Machines(), args[0] == "delete")
+		g.giveUp(l.ownMachines(), args[0] == "delete")
 	}
 	return func(a answer) {
 		if said = a.out; a.code == 0 {
@@ -196,7 +196,7 @@ func (g *ledger) giveUp(machines []world.Machine, all bool) {
 // updateLedger adds the machines and the operations of the moment.
 func (l *life) updateLedger() {
 	g := l.ledger
-	for _, m := range l.world.Machines() {
+	for _, m := range l.ownMachines() {
 		h := g.of(m.Name)
 		h.flavor, h.served, h.ailed = m.Flavor, h.served || m.Ready, h.ailed || strings.Contains(m.Config, world.Broken)
 	}

@@ -93,6 +93,9 @@ type life struct {
 	// volumes are the claims that have one in the cloud, and whether it is retained.
 	volumes map[string]bool
 
+	// waves is nil unless the source of a random life has some.
+	waves *drawnWaves
+
 	// ledger has the limits that people have set. Only random lives have one.
 	ledger *ledger
 	// strategy is that of the next file, which then starts through Temporal. supersedes says that people cancel nothing before it.

@@ -13,28 +13,34 @@ import (
 )
 
 // fixedSeeds run without LIVES. They have a pause with a newer commit, a renamed group, starts through Temporal and a silent survivor.
-var fixedSeeds = []uint64{3, 4, 7}
+// Seed 5 has waves, with a halt and an approval.
+var fixedSeeds = []uint64{3, 4, 5, 7}
 
 // poolSeeds run on a pool with them. They have a replacement that outlasts a revert, and a dirty machine that returns.
 var poolSeeds = []uint64{1, 61, 183}
+
+// wavesEvery makes the lives whose seeds it divides those with waves, unless they are on a pool. A draw would change all other lives.
+const wavesEvery = 5
 
 // leastSteps is the length of the shortest life.
 const leastSteps = 14
 
 func TestLives(t *testing.T) {
 	onPool := os.Getenv("CLOUD") == "machines"
+	var sum waveCounts
+	defer func() { fmt.Println(sum) }() // a log would need -v, which prints each life
 	// Not in parallel: all workers of a process share one cache of workflows.
 	for _, seed := range seeds(t) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { drawLife(t, seed, onPool) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { drawLife(t, seed, onPool, &sum) })
 	}
 	if !onPool && os.Getenv("LIVES") == "" {
 		for _, seed := range poolSeeds {
-			t.Run(fmt.Sprint("on a pool, seed=", seed), func(t *testing.T) { drawLife(t, seed, true) })
+			t.Run(fmt.Sprint("on a pool, seed=", seed), func(t *testing.T) { drawLife(t, seed, true, &sum) })
 		}
 	}
 }
 
-func drawLife(t *testing.T, seed uint64, onPool bool) {
+func drawLife(t *testing.T, seed uint64, onPool bool, sum *waveCounts) {
 	for name, value := range map[string]any{"rapid.seed": seed, "rapid.checks": 1, "rapid.steps": 2} {
 		if err := flag.Set(name, fmt.Sprint(value)); err != nil {
 			t.Fatal(err)
@@ -42,13 +48,16 @@ func drawLife(t *testing.T, seed uint64, onPool bool) {
 	}
 	// Failures go to t, so rapid does not shrink: a life takes seconds, and its second run may differ.
 	rapid.Check(t, func(random *rapid.T) {
-		synctest.Test(t, func(t *testing.T) { live(t, random, seed, onPool) })
+		synctest.Test(t, func(t *testing.T) { live(t, random, seed, onPool, sum) })
 	})
 }
 
-func live(t *testing.T, random *rapid.T, seed uint64, onPool bool) {
+func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *waveCounts) {
 	l := newLife(t, random)
-	l.onPool = onPool
+	if l.onPool = onPool; seed%wavesEvery == 0 && !onPool {
+		l.waves = newDrawnWaves(l)
+		defer func() { sum.add(l.waves.counts) }()
+	}
 	defer func() {
 		if t.Failed() || testing.Verbose() {
 			t.Logf("%s\nTo repeat it: %sLIVES=1 FIRST=%d go test ./testsuite/lives", l.story(), map[bool]string{true: "CLOUD=machines "}[onPool], seed)

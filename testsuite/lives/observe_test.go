@@ -113,9 +113,18 @@ func (l *life) record() cluster.Record {
 	return rec
 }
 
+// ownMachines leaves out those of the siblings in a life with waves, and ownEvents their events.
+func (l *life) ownMachines() []world.Machine {
+	return slices.DeleteFunc(l.world.Machines(), func(m world.Machine) bool { return l.waves != nil && m.Cluster.Name != demo })
+}
+
+func (l *life) ownEvents() []world.Event {
+	return slices.DeleteFunc(l.world.Events(), func(e world.Event) bool { return l.waves != nil && e.Cluster.Name != demo })
+}
+
 // machines returns those of a group that have not died.
 func (l *life) machines(group string) []world.Machine {
-	return slices.DeleteFunc(l.world.Machines(), func(m world.Machine) bool { return m.Group != group || l.dead[m.Name] })
+	return slices.DeleteFunc(l.ownMachines(), func(m world.Machine) bool { return m.Group != group || l.dead[m.Name] })
 }
 
 func (l *life) sizes() map[string]int {

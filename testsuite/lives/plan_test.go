@@ -58,7 +58,7 @@ type planned struct {
 
 // plan runs ichor plan for the newest file.
 func (l *life) plan() *forecast {
-	out := &forecast{at: time.Now(), events: len(l.world.Events()), stale: l.busy(), reboots: map[string]bool{}}
+	out := &forecast{at: time.Now(), events: len(l.ownEvents()), stale: l.busy(), reboots: map[string]bool{}}
 	a := l.run("plan", "-f", "-", "-o", "json")
 	var p planned
 	if !slices.Contains([]int{0, exitInvalid, exitConflict}, a.code) || json.Unmarshal([]byte(a.out), &p) != nil {
@@ -131,7 +131,7 @@ func (l *life) checkForecast() {
 		if status.Commit.ID == l.head && (c.State == cluster.FollowRefused || c.State == cluster.FollowInvalid) {
 			l.t.Fatalf("the source refuses a file that its plan accepts: %s", c.Message)
 		}
-		if run := l.latest(); !run.Started.Before(f.at) && l.wasRefused(run) && len(l.world.Events()) == f.events && !l.away {
+		if run := l.latest(); !run.Started.Before(f.at) && l.wasRefused(run) && len(l.ownEvents()) == f.events && !l.away {
 			l.t.Fatalf("the run refuses a file that its plan accepts: %s", l.failure(run))
 		}
 	}
@@ -154,7 +154,7 @@ func (l *life) checkArrival(f *forecast) {
 
 // checkLimits lets a change reboot, create and delete only what its plan has named, also if it is disturbed or never ends.
 func (l *life) checkLimits(f *forecast) {
-	for _, e := range l.world.Events()[f.events:] {
+	for _, e := range l.ownEvents()[f.events:] {
 		if e.Kind != world.Rebooted || e.By.WorkflowType != api.TypeUpgradeNode || f.reboots[groupOf(e.Machine)] {
 			continue
 		}
@@ -173,7 +173,7 @@ func (l *life) checkLimits(f *forecast) {
 func (l *life) effectsSince(event int) effects {
 	var out effects
 	rebooted := map[string]bool{}
-	for _, e := range l.world.Events()[event:] {
+	for _, e := range l.ownEvents()[event:] {
 		if e.Kind == world.Rebooted && e.By.Activity != "InstallMachine" { // a machine of a pool gets the cluster's Talos before it joins
 			rebooted[e.Machine] = true
 		}

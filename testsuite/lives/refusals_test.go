@@ -15,11 +15,11 @@ type scene struct {
 	operations int
 }
 
-func (l *life) scene() scene { return scene{l.world.Machines(), len(l.operations())} }
+func (l *life) scene() scene { return scene{l.ownMachines(), len(l.operations())} }
 
 // stays reports whether nothing has changed, but that so many operations have begun.
 func (l *life) stays(s scene, begun int) bool {
-	return slices.Equal(s.machines, l.world.Machines()) && len(l.operations()) == s.operations+begun
+	return slices.Equal(s.machines, l.ownMachines()) && len(l.operations()) == s.operations+begun
 }
 
 // applyByHand applies the newest file, which was planned in a scene. Plan and apply refuse the same files.

@@ -12,7 +12,7 @@ func (l *life) edit() { l.deliver(l.edited(edits)) }
 // edited returns the newest file with one of some edits.
 func (l *life) edited(some []edit) file {
 	e, f := weighted(l, some, func(e edit) int { return e.weight(l) }), l.file
-	f.flaws = flaws{breaks: f.breaks}
+	f.flaws = flaws{breaks: f.breaks, harms: f.harms}
 	e.change(&f)
 	l.say("The file is edited: %s.", e.text)
 	return f

@@ -96,7 +96,7 @@ func (l *life) loseAllMachines() {
 	l.say("After a backup, all machines are deleted in the cloud's panel.")
 	l.heal()
 	l.ichor("backup", demo)
-	for _, m := range l.world.Machines() {
+	for _, m := range l.ownMachines() {
 		l.dies(m.Name, l.world.Vanish)
 	}
 	l.floor[planes], l.forecast = 0, nil
@@ -151,19 +151,23 @@ func (l *life) delete() {
 		maps.DeleteFunc(l.volumes, func(_ string, retain bool) bool { return !retain })
 	}
 	l.mendDirty()
+	l.waves.excuse(demo)
 	l.ichor(args...)
 	l.pass(2 * readEvery)
 	if got, want := l.world.Made(), slices.Sorted(maps.Keys(l.volumes)); !slices.Equal(got, want) {
 		l.t.Fatalf("of what controllers made, the deletion has left %v, want %v", got, want)
 	}
 	left := append(l.world.Resources(), l.unreturned()...)
-	for _, m := range l.world.Machines() {
+	for _, m := range l.ownMachines() {
 		left = append(left, m.Name)
 	}
 	for _, r := range l.temporal.Runs() {
 		if r.Closed.IsZero() && strings.HasPrefix(r.ID, "cluster/") && !strings.HasSuffix(r.ID, "/notices") {
 			left = append(left, "workflow "+r.ID)
 		}
+	}
+	if l.waves != nil { // the rest, with the images, may be of the siblings
+		left = slices.DeleteFunc(left, func(what string) bool { return !strings.Contains(what, demo) })
 	}
 	if len(left) > 0 {
 		l.t.Fatalf("the deletion has left: %s", strings.Join(left, ", "))

@@ -29,7 +29,7 @@ func (l *life) heal() {
 
 // pinVolume gives a node a local volume until people put things right. The world sees to it that its machine is not deleted.
 func (l *life) pinVolume() {
-	serving := slices.DeleteFunc(l.world.Machines(), func(m world.Machine) bool { return !m.Ready || m.Cordoned })
+	serving := slices.DeleteFunc(l.ownMachines(), func(m world.Machine) bool { return !m.Ready || m.Cordoned })
 	if len(serving) == 0 {
 		return
 	}

@@ -10,6 +10,9 @@ func (l *life) addSource(name string, flags ...string) {
 	if l.onPool {
 		flags = append(flags, "--allow", cluster.AllowPool+poolRange)
 	}
+	if l.waves != nil && name == fleet {
+		flags = append(flags, "--waves", "waves.yaml", "--every", "1m")
+	}
 	l.ichor(append([]string{
 		"source", "add", name, "--repository", l.world.Repository(name).URL, "--allow", "env:TOKEN", "--every", readEvery.String(),
 	}, flags...)...)
@@ -25,7 +28,8 @@ func (l *life) withDocuments(files map[string]string) map[string]string {
 
 // commit pushes the newest file. Another valid one ends a stop.
 func (l *life) commit(push func(map[string]string) string) {
-	l.head = push(l.withDocuments(map[string]string{"demo.yaml": l.file.String(), "README.md": fmt.Sprint("commit ", len(l.commits))}))
+	files := l.withDocuments(map[string]string{"demo.yaml": l.file.String(), "README.md": fmt.Sprint("commit ", len(l.commits))})
+	l.head = l.waves.commit(push, files)
 	l.commits[l.head] = l.file
 	if l.stopped != nil && *l.stopped != l.file && !l.file.typo {
 		l.stopped = nil

@@ -59,6 +59,18 @@ var steps = []step{
 	{func(l *life) int { return when(l.steady && !l.onPool, 1) }, (*life).loseAllMachines},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
 	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).recoverWithWorkers},
+
+	{withWaves(func(w *drawnWaves) int { return 15 + when(!w.underway(), 45) }), (*life).editBase},
+	{withWaves(func(w *drawnWaves) int { return when(!w.file.harms, 18) }), (*life).harmBase},
+	{withWaves(func(w *drawnWaves) int { return when(w.file.base > 0, 4+when(w.file.harms, 25)) }), (*life).revertBase},
+	{withWaves(func(w *drawnWaves) int { return 6 + when(w.halt().Active(), 20) }), (*life).editSibling},
+	{withWaves(func(w *drawnWaves) int { return 3 + when(w.underway(), 8) }), (*life).pauseFleet},
+	{withWaves(func(w *drawnWaves) int { return when(w.halt().Active(), 20) }), (*life).resumeFleet},
+	{withWaves(func(w *drawnWaves) int { return when(w.lacksApproval(), 25) }), (*life).approveWave},
+	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 6) }), (*life).skipCluster},
+	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 6) }), (*life).releaseCluster},
+	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 8) }), (*life).killWorker},
+	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 8) }), (*life).loseResults},
 }
 
 // step takes a step, and lets some time pass.
@@ -92,11 +104,15 @@ func (l *life) begin() {
 		l.pass(2 * readEvery)
 	}
 	l.say("The cluster is created.")
-	if oneOf(l, true, true, true, false, false) {
+	if l.waves != nil {
+		l.file.wave = oneOf(l, firstWave, lastWave)
+	}
+	if oneOf(l, true, true, true, false, false) || l.waves != nil {
 		l.followed = true
 		l.addSource(fleet)
 	}
 	l.deliver(l.file)
 	l.await("the cluster is ready", func() bool { return l.steady })
+	l.waves.finish()
 	l.keepLedger()
 }

@@ -34,6 +34,9 @@ func (l *life) story() string {
 		}
 		l.world.Heal()
 		end = l.run("status", demo).out + l.run("source", "show", fleet).out
+		if l.waves != nil {
+			end += l.run("fleet", "show", fleet, "--all").out
+		}
 	}
 	slices.SortStableFunc(all, func(a, b entry) int { return a.at.Compare(b.at) })
 	var b strings.Builder

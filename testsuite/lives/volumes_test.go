@@ -33,7 +33,7 @@ const claim = "db/data-0"
 
 // names returns the names of the machines of a group, also of dead ones, sorted.
 func (l *life) names(group string) (out []string) {
-	for _, m := range l.world.Machines() {
+	for _, m := range l.ownMachines() {
 		if m.Group == group {
 			out = append(out, m.Name)
 		}
