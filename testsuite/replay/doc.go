@@ -31,6 +31,7 @@
 //	checking       a check of an account before a cluster is created
 //	release1       an idle, paused group of the released commit 31e08832 that continues as new on a newer worker, and runs of
 //	               runbook.Release1; in those that begin with silent-, new machines are restarted and replaced
+//	release1-fleet a source that reports its clusters in batches, a change that waits for a window in local time, and one of labels alone
 //	release1-leave a ready control plane that is drained and replaced, a cluster that is released, and one of talosctl that is imported
 //	release1-nodes a group that leaves its nodes to the monitor, and runs of that, from TestMonitorOfNodes of testsuite/e2e/repair;
 //	               the scenario nodes records such runs, too
