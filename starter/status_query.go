@@ -107,6 +107,12 @@ func (s *state) queryGroups(ctx context.Context, a *app, t client.Client, ids []
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {
+			if s.brief {
+				if g, ok := s.restingGroup(ctx, a, t, id); ok {
+					groups[i] = g
+					return
+				}
+			}
 			groups[i], errs[i] = groupOf(ctx, t, id)
 			a.temporal.monitors.addLastRead(ctx, t, a.temporal.payloads, s.cli, id, &groups[i])
 			if g := groups[i]; errs[i] != nil || g.Group != cluster.ControlPlaneGroup || len(g.Members) > 0 {

@@ -72,6 +72,8 @@ type NodesSeen struct {
 	// Unchanged stands in the place of all that in the answer to Once. Monitored then says that the group may go on with AwaitChange.
 	Unchanged bool `json:"unchanged,omitempty"`
 	Monitored bool `json:"monitored,omitempty"`
+	// Publish lets the group write its memo of health when it rests. Histories whose results lack it have no such write.
+	Publish bool `json:"publish,omitempty"`
 }
 
 func (s NodesSeen) same(o NodesSeen) bool {
@@ -113,7 +115,8 @@ func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, 
 		if in.Once && w.Monitored != nil {
 			asking, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 			defer cancel()
-			return NodesSeen{Unchanged: true, Monitored: w.Monitored.IsFollowed(asking, activity.GetInfo(ctx).WorkflowExecution.ID)}, nil
+			followed := w.Monitored.IsFollowed(asking, activity.GetInfo(ctx).WorkflowExecution.ID)
+			return NodesSeen{Unchanged: true, Monitored: followed, Publish: followed}, nil
 		}
 		return NodesSeen{}, fault.New(fault.NotYet, opWatchNodes, "%d of %d are ready, as before", len(in.Nodes)-len(seen.Down), len(in.Nodes))
 	}

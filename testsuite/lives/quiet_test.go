@@ -79,10 +79,20 @@ func (l *life) wantNoticed(limit time.Duration, meanwhile func()) {
 	l.rests()
 }
 
+// health is that of ichor status. ichor list, which does not query groups at rest, has to report the same.
 func (l *life) health() string {
 	l.t.Helper()
-	var s struct{ Health string }
+	type report struct {
+		Health   string
+		Troubles []struct{ What, Do string }
+	}
+	var s report
+	var rows []report
 	l.must(json.Unmarshal([]byte(l.run("status", demo, "-o", "json").out), &s))
+	l.must(json.Unmarshal([]byte(l.run("list", "-o", "json").out), &rows))
+	if !api.Equal(rows, []report{s}) {
+		l.t.Errorf("list reports %+v, and status %+v", rows, s)
+	}
 	return s.Health
 }
 
@@ -218,6 +228,10 @@ func TestLostMonitorIsNoHealth(t *testing.T) {
 			}
 			l.says("have not been read since", "status", demo)
 		}
+		l.rests()
+		l.ichor("pause", demo+"/"+workers)
+		l.await("the pause is a problem", func() bool { return l.health() == "problem" })
+		l.ichor("resume", demo+"/"+workers)
 		unknownSoon(func() { descriptions.Store(true) })
 		descriptions.Store(false)
 		unknownSoon(func() {
@@ -231,6 +245,9 @@ func TestLostMonitorIsNoHealth(t *testing.T) {
 		time.Sleep(reconcileInterval)
 		if !slices.ContainsFunc(l.workerGroup().Members, api.GroupMember.Degraded) {
 			l.t.Fatal("the dead node is not noticed")
+		}
+		if l.health() == "ok" {
+			l.t.Error("a cluster with a dead node is healthy")
 		}
 		l.world.Crash(name)
 		starts.Store(false)

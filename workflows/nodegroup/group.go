@@ -34,6 +34,8 @@ type group struct {
 	watchBegan time.Time
 	// agreed is the last comparison with the cloud, if it has found nothing to do. delegated is the one that the monitor repeats.
 	agreed, delegated *agreement
+	// healthy is the status in api.MemoHealthy; nil while this run has none there.
+	healthy *api.GroupStatus
 	// publicOnly is true in runs that began before changePrivateAddresses.
 	publicOnly bool
 }

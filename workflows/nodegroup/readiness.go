@@ -81,6 +81,9 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 		if w.nodeWatchFailures = 0; !in.Known.Silent {
 			w.state.Read = workflow.Now(ctx)
 		}
+		if out.Publish {
+			publishHealthy(ctx, w.group)
+		}
 		return out.Monitored && !outdated() && w.rest(ctx, in, outdated) && !outdated()
 	case err == nil:
 		w.nodeWatchFailures = 0

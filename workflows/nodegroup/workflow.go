@@ -52,6 +52,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 		r.startWork(ctx)
 		r.memo.publishMemo(ctx)
 		r.memo.publishPhase(ctx)
+		withdrawHealthy(ctx, r.group)
 		r.reporter.report(ctx)
 		r.announcement.publish(ctx)
 		if r.needsNewRun(ctx) && r.isIdle() {

@@ -1,0 +1,33 @@
+package starter
+
+import (
+	"context"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// restingGroup returns a group without a query, which takes a worker and several calls within Temporal. It reports whether the description
+// proves that the group is healthy: it says so in its memo, has nothing to do but to wait for the monitor, and that has read its nodes.
+func (s *state) restingGroup(ctx context.Context, a *app, t client.Client, id string) (api.GroupStatus, bool) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	d, err := t.DescribeWorkflowExecution(ctx, id, "")
+	info, pending := d.GetWorkflowExecutionInfo(), d.GetPendingActivities()
+	memo := info.GetMemo().GetFields()[api.MemoHealthy]
+	if err != nil || memo == nil || info.GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING || d.GetPendingWorkflowTask() != nil ||
+		len(pending) != 1 || pending[0].GetActivityType().GetName() != api.ActivityAwaitChange {
+		return api.GroupStatus{}, false
+	}
+	var h api.HealthyGroup
+	if a.temporal.payloads.FromPayload(memo, &h) != nil || h.RunID != info.GetExecution().GetRunId() {
+		return api.GroupStatus{}, false
+	}
+	g := h.Status
+	g.Read = time.Unix(0, 0) // only a read of the monitor counts
+	a.temporal.monitors.addLastRead(ctx, t, a.temporal.payloads, s.cli, id, &g)
+	return g, !nodesUnknown(g, time.Now())
+}
