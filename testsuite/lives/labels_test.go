@@ -167,7 +167,7 @@ func (l labelled) fromGit() {
 // listsAFleet counts the calls to Temporal, and how many are open at once. The other records name the workflows of the one real cluster.
 func (l labelled) listsAFleet() {
 	l.ichor("source", "pause", fleet)
-	time.Sleep(5 * nodeInterval) // the groups come to rest
+	time.Sleep(5 * nodeInterval) // the control planes come to rest; the group without nodes never does, and is queried
 	var mu sync.Mutex
 	var calls map[string]int
 	var open, most int
@@ -190,7 +190,7 @@ func (l labelled) listsAFleet() {
 		return calls
 	}
 	one := list("list")
-	want := map[string]int{"GetSystemInfo": 1, "ListWorkflowExecutions": 1, "DescribeTaskQueue": 1, "DescribeWorkflowExecution": 4}
+	want := map[string]int{"GetSystemInfo": 1, "ListWorkflowExecutions": 1, "DescribeTaskQueue": 1, "DescribeWorkflowExecution": 4, "QueryWorkflow": 1}
 	if diff := cmp.Diff(want, one); diff != "" {
 		l.t.Errorf("the calls for a cluster with two groups:\n%s", diff)
 	}
@@ -204,7 +204,7 @@ func (l labelled) listsAFleet() {
 		l.t.Errorf("the calls for one of 200 clusters are %v, want %v", selected, one)
 	}
 	all := list("list")
-	want["DescribeWorkflowExecution"] = 203 // the node monitor is described once
+	want["DescribeWorkflowExecution"], want["QueryWorkflow"] = 203, 200 // the node monitor is described once
 	if diff := cmp.Diff(want, all); diff != "" || most < 16 {
 		l.t.Errorf("the calls for 200 clusters, at most %d at once:\n%s", most, diff)
 	}
