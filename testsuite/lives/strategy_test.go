@@ -99,3 +99,20 @@ func TestStrategyKeepsTheLimitsOfTheSpec(t *testing.T) {
 		l.wantUntouched(since)
 	})
 }
+
+// The time for which a node must stay healthy does not count against the limits of the waits for etcd and the gates.
+func TestLongStableTimeDoesNotBlock(t *testing.T) {
+	byHand(t, file{planes: 1, max: 3, waits: "stable: 25m"}, func(l *life) {
+		l.ichor("upgrade", demo, "--talos", "v1.13.9", "--detach")
+		began := time.Now()
+		for l.busy() {
+			if s := l.upgradeStatus(); s.Blocked != "" || time.Since(began) > 4*time.Hour {
+				l.t.Fatalf("the upgrade of healthy nodes does not end: %q", s.Blocked)
+			}
+			time.Sleep(time.Minute)
+		}
+		if failure := l.failure(l.latest()); failure != "" || time.Since(began) < 25*time.Minute {
+			l.t.Errorf("the upgrade has ended after %s: %q", time.Since(began), failure)
+		}
+	})
+}

@@ -36,6 +36,6 @@ func (g *gates) needCure(workflow.Context) bool { return len(g.held()) < len(g.s
 func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.strategy.Gates) }
 
 func (g *gates) wait(ctx workflow.Context, which []plan.Gate) error {
-	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined), runbook.AKube.WaitGates,
-		activities.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)})
+	in := activities.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)}
+	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined+in.Stable), runbook.AKube.WaitGates, in)
 }
