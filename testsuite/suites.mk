@@ -193,6 +193,11 @@ test-releases: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
 test-releases: $(RUNNER) $(DEMO_TOOLS) $(TOOLBIN)/helm $(TOOLBIN)/kubectl ## Compare the releases of addons with helm's, and interrupt them; CHARTS=folder has real charts
 	$(call suite,-parallel 4 ./testsuite/releases)
 
+CLUSTERS ?= 200
+.PHONY: test-fleet
+test-fleet: $(RUNNER) ## A commit goes through the waves of CLUSTERS=200 simulated clusters; make test has four
+	$(call suite,-run '^TestLargeFleet$$' ./testsuite/lives,CLUSTERS=$(CLUSTERS))
+
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl ## Generate the configs of exports again with the real talosctl
 	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/talos)
@@ -224,7 +229,7 @@ histories: build $(TEST_TOOLS) ## Record the histories that the replay test keep
 
 # The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
 bench: $(BIN)/released/31e08832/ichor-grpcprovider
-bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, fleets, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
+bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
 	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md
 
 # tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.

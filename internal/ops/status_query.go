@@ -107,6 +107,12 @@ func (s *ClusterStatus) queryGroups(ctx context.Context, q *TaskQueue, t client.
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {
+			if s.brief {
+				if g, ok := s.restingGroup(ctx, q, t, id); ok {
+					groups[i] = g
+					return
+				}
+			}
 			groups[i], errs[i] = GroupOf(ctx, t, id)
 			q.monitors.addLastRead(ctx, t, q.in.Payloads(), s.cli, id, &groups[i])
 			if g := groups[i]; errs[i] != nil || g.Group != cluster.ControlPlaneGroup || len(g.Members) > 0 {

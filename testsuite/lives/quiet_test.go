@@ -79,10 +79,20 @@ func (l *life) wantNoticed(limit time.Duration, meanwhile func()) {
 	l.rests()
 }
 
+// health is that of ichor status. ichor list, which does not query groups at rest, has to report the same.
 func (l *life) health() string {
 	l.t.Helper()
-	var s struct{ Health string }
+	type report struct {
+		Health   string
+		Troubles []struct{ What, Do string }
+	}
+	var s report
+	var rows []report
 	l.must(json.Unmarshal([]byte(l.run("status", demo, "-o", "json").out), &s))
+	l.must(json.Unmarshal([]byte(l.run("list", "-o", "json").out), &rows))
+	if !api.Equal(rows, []report{s}) {
+		l.t.Errorf("list reports %+v, and status %+v", rows, s)
+	}
 	return s.Health
 }
 
@@ -104,7 +114,8 @@ func TestQuietClusterCostsLittle(t *testing.T) {
 			}
 		}
 		l.t.Logf("actions per hour: %.1f of the cluster; all by workflow: %v", own, perHour)
-		if own > 30 || perHour[api.TypeMonitorNodes] > 121 || perHour[api.TypeBackupCluster] < 3 || perHour[api.TypeSweepOrphans] < 6 {
+		// The limit holds with a second node group, too.
+		if own+perHour[api.TypeScaleNodeGroup]/2 > 30 || perHour[api.TypeMonitorNodes] > 121 || perHour[api.TypeBackupCluster] < 3 || perHour[api.TypeSweepOrphans] < 6 {
 			l.t.Errorf("the cluster uses %.1f actions an hour: %v", own, perHour)
 		}
 		l.rests()
@@ -125,6 +136,11 @@ func TestMonitorNoticesADeadNode(t *testing.T) {
 	afterCreation(t, "whatever becomes of it", file{planes: 1, max: 3}, func(l *life) {
 		ctx, nothing := l.t.Context(), func() {}
 		l.rests()
+		l.wantKnownAfterAWake()
+		l.wantRenewalAtAStart()
+
+		l.say("From now on only the heartbeat timeout replaces a lost monitor, as it does if no worker starts.")
+		l.options.ConnectionOptions.DialOptions = []grpc.DialOption{refusingRenewals()}
 		for _, wait := range []time.Duration{0, 23 * time.Second, 47 * time.Second} { // at several times between two reads
 			time.Sleep(wait)
 			l.wantNoticed(noticed, nothing)
@@ -212,6 +228,10 @@ func TestLostMonitorIsNoHealth(t *testing.T) {
 			}
 			l.says("have not been read since", "status", demo)
 		}
+		l.rests()
+		l.ichor("pause", demo+"/"+workers)
+		l.await("the pause is a problem", func() bool { return l.health() == "problem" })
+		l.ichor("resume", demo+"/"+workers)
 		unknownSoon(func() { descriptions.Store(true) })
 		descriptions.Store(false)
 		unknownSoon(func() {
@@ -225,6 +245,9 @@ func TestLostMonitorIsNoHealth(t *testing.T) {
 		time.Sleep(reconcileInterval)
 		if !slices.ContainsFunc(l.workerGroup().Members, api.GroupMember.Degraded) {
 			l.t.Fatal("the dead node is not noticed")
+		}
+		if l.health() == "ok" {
+			l.t.Error("a cluster with a dead node is healthy")
 		}
 		l.world.Crash(name)
 		starts.Store(false)

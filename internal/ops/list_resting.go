@@ -1,0 +1,33 @@
+package ops
+
+import (
+	"context"
+	"time"
+
+	enumspb "go.temporal.io/api/enums/v1"
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// restingGroup returns a group without a query, which takes a worker and several calls within Temporal. It reports whether the description
+// proves that the group is healthy: it says so in its memo, has nothing to do but to wait for the monitor, and that has read its nodes.
+func (s *ClusterStatus) restingGroup(ctx context.Context, q *TaskQueue, t client.Client, id string) (api.GroupStatus, bool) {
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	d, err := t.DescribeWorkflowExecution(ctx, id, "")
+	info, pending := d.GetWorkflowExecutionInfo(), d.GetPendingActivities()
+	memo := info.GetMemo().GetFields()[api.MemoHealthy]
+	if err != nil || memo == nil || info.GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING || d.GetPendingWorkflowTask() != nil ||
+		len(pending) != 1 || pending[0].GetActivityType().GetName() != api.ActivityAwaitChange {
+		return api.GroupStatus{}, false
+	}
+	var h api.HealthyGroup
+	if q.in.Payloads().FromPayload(memo, &h) != nil || h.RunID != info.GetExecution().GetRunId() {
+		return api.GroupStatus{}, false
+	}
+	g := h.Status
+	g.Read = time.Unix(0, 0) // only a read of the monitor counts
+	q.monitors.addLastRead(ctx, t, q.in.Payloads(), s.cli, id, &g)
+	return g, !nodesUnknown(g, time.Now())
+}
