@@ -96,6 +96,8 @@ func (in *installed) Store(ctx context.Context) (st *store.Store, err error) {
 }
 
 func (in *installed) close() {
+	in.mu.Lock() // a query for progress may still be connecting
+	defer in.mu.Unlock()
 	if in.client != nil {
 		in.client.Close()
 	}

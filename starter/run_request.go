@@ -28,5 +28,6 @@ func (f *requestFlags) request() (ops.Request, error) {
 	if f.timeout <= 0 {
 		return ops.Request{}, usageError{errors.New("--timeout must be positive")}
 	}
-	return ops.Request{ID: cmp.Or(f.id, ops.NewRequestID()), Reason: f.reason, Timeout: cluster.Duration(f.timeout)}, nil
+	r := ops.Request{ID: cmp.Or(f.id, ops.NewRequestID()), Reason: f.reason, Timeout: cluster.Duration(f.timeout)}
+	return r, r.Validate()
 }

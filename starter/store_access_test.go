@@ -115,6 +115,18 @@ func TestTheRecordIsEnoughWithoutTemporal(t *testing.T) {
 	wantText(t, out, "No changes: the cluster exists and its spec is the same")
 }
 
+// Scripts tell a wrong call from an outage by the exit code.
+func TestExitCodesWithoutTemporal(t *testing.T) {
+	recorded(t, specNamed(t, "demo"))
+	_, errOut := ichor(t, exitUsage, "approve", "demo", "--request-id", "two words")
+	wantText(t, errOut, "--request-id must be")
+	for _, args := range [][]string{{"watch", "demo/a"}, {"cancel", "demo"}, {"delete", "demo", "--yes"}, {"scale", "demo/a", "--to", "1", "--wait"}} {
+		if out, errOut := ichor(t, exitUnavailable, args...); out != "" || strings.Count(errOut, "reach Temporal") != 1 {
+			t.Errorf("%v:\n%s%s", args, out, errOut)
+		}
+	}
+}
+
 func TestAnotherSpecIsRefusedFieldByField(t *testing.T) {
 	file := specNamed(t, "demo")
 	recorded(t, file)
