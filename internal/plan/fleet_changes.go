@@ -27,8 +27,9 @@ func NoteFleetChanges(status *cluster.SourceStatus, before []cluster.FollowedClu
 		switch old := was[c.Name]; {
 		case c.Digest != old.Digest:
 			noteNewSpec(status, c, old, together && wasCreated(*c, old), now)
-		case together && lacksFile(c) && wasCreated(*c, old) && !c.Turn.Begun:
+		case together && lacksFile(c) && wasCreated(*c, old) && (!c.Turn.Begun || c.State == cluster.FollowMissing):
 			join(c, old, status.Commit.ID, now)
+			c.Turn.Begun = false // it stays held after the end of the fleet rollout, until its file returns
 		}
 	}
 }

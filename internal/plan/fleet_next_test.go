@@ -191,6 +191,19 @@ func TestFleetStories(t *testing.T) {
 			m.run(10)
 			m.wants(t, "applied applied applied applied applied")
 		},
+		"a file that goes away after its turn does not return with the next change at once": func(t *testing.T, m *modelFleet) {
+			m.reachesLastWave()
+			m.clusters[2].missing = true
+			m.run(1)
+			m.push("v2")
+			m.run(15)
+			m.approveAll()
+			m.run(20)
+			m.wants(t, "applied applied missing applied applied")
+			m.clusters[2].missing = false
+			m.run(3)
+			m.wants(t, "applied applied approval applied applied")
+		},
 		"old news lets nothing begin": func(t *testing.T, m *modelFleet) {
 			m.push("v1")
 			m.run(15)
