@@ -108,6 +108,10 @@ func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, 
 		in.read = first.Number
 	}
 	seen, err := w.seeNodes(ctx, in)
+	if err == nil && first != nil && seen.same(in.Known) && !in.isEtcdsTurn(ctx) {
+		in.read = 1 // the monitor counts anew from here, so changes that pass by themselves would postpone the reads of etcd
+		seen, err = w.seeNodes(ctx, in)
+	}
 	if err != nil {
 		return NodesSeen{}, err
 	}
