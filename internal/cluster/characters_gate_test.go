@@ -9,15 +9,13 @@ import (
 // Comparisons are no placeholders in angle brackets, and a gate's expression has the characters of its own language.
 func TestComparisonIsNoPlaceholder(t *testing.T) {
 	for text, refused := range map[string]bool{
-		"a < 1 && b > 2": false, "a<1&&b>2": false, "a <= 1 || b >= 2": false, "a<b ? c>d : true": false, "(a<1) == (b>2)": false, "a<1,b>2": false,
+		"a < 1 && b > 2": false, "a<1&&b>2": false, "a <= 1 || b >= 2": false, "a<b ? c>d : true": false, "(a<1) == (b>2)": false,
 		"a.matches('^x$|^y') // or z": false, "a == '$name'": false,
 		"<your expression, in CEL>": true, "a < 1 && b == '<your name>'": true, "a > ${MIN}": true,
 	} {
-		for _, field := range []string{"expression", "selector"} {
-			_, _, err := Decode(fmt.Appendf(nil, "%s  updates:\n    gates:\n      - {name: g, resource: v1/pods, %s: %q}\n", typed, field, text))
-			if (err != nil) != refused || refused && !strings.Contains(err.Error(), "is a placeholder") {
-				t.Errorf("%s %s: %v", field, text, err)
-			}
+		_, _, err := Decode(fmt.Appendf(nil, "%s  updates:\n    gates:\n      - {name: g, resource: v1/pods, expression: %q}\n", typed, text))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "is a placeholder") {
+			t.Errorf("%s: %v", text, err)
 		}
 	}
 }

@@ -14,7 +14,7 @@ type Gate struct {
 	// ObjectName selects a single object.
 	ObjectName string `json:"objectName,omitempty"`
 	// Selector selects objects by their labels.
-	Selector string `json:"selector,omitempty" text:"free"`
+	Selector string `json:"selector,omitempty"`
 	// Expression is CEL over the variable object and must be true for each of them.
 	Expression string `json:"expression,omitempty" text:"free"`
 	// URL must answer with Status.
