@@ -174,7 +174,7 @@ func (d *database) take(ctx workflow.Context, s plan.KineStep) error {
 func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, insists bool) error {
 	wait := func(limit time.Duration) error {
 		stable := upgrade.StableTime(*d.strategy)
-		return runbook.Do(ctx, &d.book.Caller, d.book.Waiting("wait for kine on "+in.Node.Name, limit+stable), runbook.ADatastore.WaitKine,
+		return runbook.Do(ctx, &d.book.Caller, d.book.Waiting("wait for kine on "+in.Node.Name, limit+runbook.ForStable(stable)), runbook.ADatastore.WaitKine,
 			datastore.WaitKineInput{KineInput: in, Stable: stable})
 	}
 	patience := kinePatience

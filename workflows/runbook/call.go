@@ -200,6 +200,9 @@ func (d *Caller) Waiting(summary string, total time.Duration) workflow.ActivityO
 	}
 }
 
+// ForStable is what a wait needs beyond its limit if health has to last so long. The next attempt counts anew, as after a restart of the worker.
+func ForStable(stable time.Duration) time.Duration { return 2 * stable }
+
 // TransferLimit limits the transfer of a snapshot that makes progress: 8 GB pass at 3 Mbit/s. The clients of nodes and stores end one
 // that makes none within minutes.
 const TransferLimit = 8 * time.Hour

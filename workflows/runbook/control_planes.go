@@ -144,6 +144,6 @@ func (c ControlPlanes) Record(ctx workflow.Context) (cluster.Record, error) {
 // WaitVoters waits until every member has been a healthy voter for a while and etcd has no other member.
 func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (activities.EtcdGateResult, error) {
 	nodes := c.Targets()
-	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+stable), AEtcd.WaitEtcdGate,
+	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+ForStable(stable)), AEtcd.WaitEtcdGate,
 		activities.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable})
 }

@@ -78,8 +78,9 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	if !n.controlPlane() {
 		return nil
 	}
+	limit := n.Timing().Bootstrap + runbook.ForStable(stable)
 	return n.withRetries(ctx, "etcd", func(ctx workflow.Context) error {
-		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", n.Timing().Bootstrap+stable), runbook.AEtcd.WaitEtcdGate, activities.EtcdGateInput{
+		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", limit), runbook.AEtcd.WaitEtcdGate, activities.EtcdGateInput{
 			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: leaving, Single: n.in.Strategy.SingleControlPlane || n.keepsAPI, Stable: stable,
 			Back: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot, Broken: n.in.Damage.Broken && leaving != "",
 		})
@@ -220,6 +221,6 @@ func (n *nodeSteps) healthGates(ctx workflow.Context) error {
 		in.Node, in.Target, in.Working = n.name(), n.in.Target, n.in.Seen.Working
 	}
 	return n.withRetries(ctx, "health gates", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &n.Caller, n.Waiting("health gates", n.Timing().Joined+in.Stable), runbook.AKube.WaitGates, in)
+		return runbook.Do(ctx, &n.Caller, n.Waiting("health gates", n.Timing().Joined+runbook.ForStable(in.Stable)), runbook.AKube.WaitGates, in)
 	})
 }
