@@ -45,8 +45,8 @@ type binding struct {
 	due time.Time
 	// tried is the note "applied" of the last attempt, which is repeated at due.
 	tried string
-	// problem is the failure that was last reported.
-	problem string
+	// message is that of the failure that was last reported. It is only compared with the next one.
+	message string
 }
 
 // Run works until ctx ends.
@@ -110,10 +110,10 @@ func (b Binder) visit(ctx context.Context, name string, c *binding) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	if err.Error() != c.problem {
+	if err.Error() != c.message {
 		b.Log.Warn("cannot apply the RBAC bindings for personal credentials", "cluster", name, "error", err, "retryIn", retryEvery)
 	}
-	c.problem, c.due = err.Error(), time.Now().Add(retryEvery)
+	c.message, c.due = err.Error(), time.Now().Add(retryEvery)
 }
 
 func (b Binder) bind(ctx context.Context, name string, c *binding) error {
@@ -127,7 +127,7 @@ func (b Binder) bind(ctx context.Context, name string, c *binding) error {
 	case !bindable(rec), rec.IsImported() && !slices.Contains(c.keys, n.requested):
 		*c = binding{keys: c.keys, due: time.Now().Add(reapplyEvery)}
 		return nil
-	case c.tried == n.applied && (noted || c.problem != "") && time.Now().Before(c.due):
+	case c.tried == n.applied && (noted || c.message != "") && time.Now().Before(c.due):
 		return nil
 	}
 	c.tried, c.due = n.applied, time.Now().Add(reapplyEvery)
@@ -138,11 +138,11 @@ func (b Binder) bind(ctx context.Context, name string, c *binding) error {
 	case noted: // no answer does not mean that they are gone
 	case err == nil:
 		err = b.note(ctx, rec, n.applied, time.Now().UTC().Format(time.RFC3339))
-	case err.Error() != c.problem || !slices.Contains(c.keys, n.failed):
+	case err.Error() != c.message || !slices.Contains(c.keys, n.failed):
 		err = errors.Join(err, b.note(ctx, rec, n.failed, err.Error()))
 	}
 	if err == nil {
-		c.problem = ""
+		c.message = ""
 	}
 	return err
 }
