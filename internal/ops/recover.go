@@ -27,7 +27,7 @@ func (a lifecycler) DescribeRecovery(ctx context.Context, r RecoverRequest) (Pre
 	find := &backupFinder{in: a.in}
 	defer find.close()
 	found, rec, err := find.lostCluster(ctx, r.Cluster, r.Backup, r.From)
-	if err != nil {
+	if err = cmp.Or(err, r.Seen.checkCluster(r.Cluster, rec)); err != nil {
 		return Preview{}, err
 	}
 	return Preview{Text: recoverText(rec, found), Key: found.Key, Seen: Seen{UID: rec.Ref.UID}}, nil

@@ -154,5 +154,13 @@ func (v *visitor) audit(ctx context.Context, q audit.Query) (audit.Page, error) 
 	if !fault.Is(err, fault.Invalid) {
 		err = v.guard.s.storeFault(err)
 	}
-	return show(f, page), err
+	shown := show(f, page)
+	for i, e := range page.Entries {
+		// Hiding names in people's own words would tell them which clusters exist, and a refusal needs no grant.
+		if e.Actor.ID == v.Person.ID() {
+			e.Error = shown.Entries[i].Error
+			shown.Entries[i] = e
+		}
+	}
+	return shown, err
 }

@@ -39,8 +39,8 @@ type attempt struct {
 	rt      route
 	entry   audit.Entry
 	request *ops.Request
-	// byName says that the sender has chosen an id, and has named the cluster without its uid.
-	byName bool
+	// chosenID says that the sender has chosen an id for a cluster with a record, and byName that they have not named its uid.
+	chosenID, byName bool
 }
 
 func (a attempt) key() string {
@@ -102,7 +102,7 @@ func (g *guard) begin(ctx context.Context, a *attempt) (before ops.Latest, err e
 	if err := cmp.Or(a.request.Validate(), g.mayChangeNow()); err != nil {
 		return before, err
 	}
-	if err := g.refuseForSuccessor(ctx, *a); err != nil {
+	if err := g.refuseUsedID(ctx, *a); err != nil {
 		return before, err
 	}
 	if _, err := g.s.temporal.Temporal(ctx); err != nil {
@@ -117,23 +117,34 @@ func (g *guard) begin(ctx context.Context, a *attempt) (before ops.Latest, err e
 	return before, g.s.storeFault(err)
 }
 
-// refuseForSuccessor keeps a repetition from a later cluster of the same name. To the trail it would be a new request.
-func (g *guard) refuseForSuccessor(ctx context.Context, a attempt) error {
+// refuseUsedID refuses two requests that would be new to the trail. One is a repetition that meets a later cluster of the same name. The
+// other has the id of another person's request: runs know only the id, so they would repeat that answer and do nothing.
+func (g *guard) refuseUsedID(ctx context.Context, a attempt) error {
 	own := a.entry
-	if !a.byName {
+	if !a.chosenID {
 		return nil
 	}
 	page, err := g.s.trail.Read(ctx, audit.Query{
-		Cluster: own.Cluster, User: own.Actor.ID, Since: time.Now().Add(-requestLifetime), Limit: audit.MaxLimit,
+		Cluster: own.Cluster, Since: time.Now().Add(-requestLifetime), Limit: audit.MaxLimit,
 		Visible: func(e audit.Entry) bool {
-			return e.RequestID == own.RequestID && e.Action == own.Action && e.UID != own.UID
+			switch {
+			case e.RequestID != own.RequestID:
+				return false
+			case e.Actor.ID == own.Actor.ID:
+				return a.byName && e.Action == own.Action && e.UID != own.UID
+			}
+			return a.rt.repeats != 0 && e.UID == own.UID && e.Actor.Verified && e.Outcome != audit.Refused
 		},
 	})
-	if len(page.Entries) > 0 {
-		return fault.New(fault.Conflict, "", "request %s was for an earlier cluster with the name %s, so nothing was done; see: %s",
-			own.RequestID, own.Cluster, remedy.Status(own.Cluster))
+	switch {
+	case len(page.Entries) == 0:
+		return g.s.storeFault(err)
+	case page.Entries[0].UID == own.UID:
+		return fault.New(fault.Conflict, "", "%s has used the request id %s, so nothing was done; choose another, or see: %s",
+			page.Entries[0].Actor.User, own.RequestID, remedy.Audit(own.Cluster))
 	}
-	return g.s.storeFault(err)
+	return fault.New(fault.Conflict, "", "request %s was for an earlier cluster with the name %s, so nothing was done; see: %s",
+		own.RequestID, own.Cluster, remedy.Status(own.Cluster))
 }
 
 // awaitReply returns the final reply of an earlier attempt, if there is one or it comes soon.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"maps"
 	"sync/atomic"
 	"time"
 
@@ -105,13 +106,18 @@ func readStore(ctx context.Context, st *store.Store) (directory, error) {
 		}
 		views = append(views, v)
 	}
-	return directoryOf(summaries, views), nil
+	return directoryOf(summaries, views)
 }
 
-// directoryOf takes the labels of a cluster from its record, and only without one from its file.
-func directoryOf(summaries []store.Summary, views []ops.SourceView) directory {
+// directoryOf takes the labels of a cluster from its record, and those of a free name from its files. It fails if the store has not
+// answered for a record: without its labels, the cluster would vanish for its people.
+func directoryOf(summaries []store.Summary, views []ops.SourceView) (directory, error) {
 	d, records := directory{clusters: map[string]listed{}, sources: map[string]listedSource{}}, map[string]cluster.Record{}
+	files := planned{}
 	for _, s := range summaries {
+		if fault.Is(s.Err, fault.Unavailable, fault.RateLimited) {
+			return directory{}, s.Err
+		}
 		d.clusters[s.Ref.Name], records[s.Ref.Name] = listed{s.Ref.UID, s.Record.Labels}, s.Record
 	}
 	for _, v := range views {
@@ -120,10 +126,11 @@ func directoryOf(summaries []store.Summary, views []ops.SourceView) directory {
 			if c.Name == "" {
 				continue
 			}
-			if _, known := d.clusters[c.Name]; !known {
-				d.clusters[c.Name] = listed{labels: c.Labels}
+			rec, recorded := records[c.Name]
+			if !recorded || rec.Phase == cluster.PhaseDeleted {
+				files.add(c, rec)
 			}
-			if rec := records[c.Name]; !ops.IsLive(rec) || v.Source.MayChange(rec, c) {
+			if !ops.IsLive(rec) || v.Source.MayChange(rec, c) {
 				src.affects = append(src.affects, c.Name)
 			}
 			if c.State == cluster.FollowApproval {
@@ -132,5 +139,24 @@ func directoryOf(summaries []store.Summary, views []ops.SourceView) directory {
 		}
 		d.sources[v.Source.Name] = src
 	}
-	return d
+	maps.Copy(d.clusters, files)
+	return d, nil
+}
+
+// planned has the names that are free, and for which sources have files.
+type planned map[string]listed
+
+// add takes a file, and the record of the deleted cluster of its name, if there is one. That counts only for its own file. Files that
+// disagree leave a name without labels, so that nobody gets a say in another's source by writing one.
+func (p planned) add(c cluster.FollowedCluster, deleted cluster.Record) {
+	next := listed{labels: c.Labels}
+	if c.UID != "" && c.UID == deleted.Ref.UID {
+		next = listed{c.UID, deleted.Labels}
+	}
+	if other, twice := p[c.Name]; twice {
+		if next.uid = ""; !maps.Equal(other.labels, next.labels) {
+			next.labels = nil
+		}
+	}
+	p[c.Name] = next
 }

@@ -35,9 +35,12 @@ func through[R, A any](ctx context.Context, g *guard, name string, method func(c
 	}
 	a := attempt{rt: rt, request: sub.request}
 	if r := sub.request; r != nil {
-		e.Reason, e.RequestID, a.byName = r.Reason, r.ID, r.ID != "" && r.Seen.UID == "" && on.uid != ""
+		e.Reason, e.RequestID, a.chosenID, a.byName = r.Reason, r.ID, r.ID != "" && on.uid != "", r.Seen.UID == ""
 	}
 	a.entry = e
+	if err == nil && rt.needs == access.PlanConfigs { // it starts a run that asks every node
+		err = g.mayChangeNow()
+	}
 	var f filter
 	if err == nil {
 		f, err = g.filter(ctx, map[scope]time.Duration{onCluster: directoryAge}[rt.on])

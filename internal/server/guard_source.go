@@ -50,6 +50,11 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 	if err = g.rights.CheckFleet(needs, d.all(names)); fault.Is(err, fault.NotFound) { // the person sees the source, but none of these
 		err = fault.New(fault.Unauthorized, "", "%s has no role on the clusters that this affects, so nothing was done", g.actor().User)
 	}
+	// Unlike a halt of its waves, the pause of a source also ends its checks and requests, for all teams.
+	if err == nil && needs == access.Pause && sub.fleet == nil && g.rights.CheckFleet(access.Resume, d.all(names)) != nil {
+		err = fault.New(fault.Unauthorized, "", "%s needs the role %s on all clusters of source %s to pause it; pause one of them with --cluster",
+			g.actor().User, needs.Needs(), sub.source)
+	}
 	return on, err
 }
 

@@ -37,6 +37,8 @@ func TestOtherClustersStayHidden(t *testing.T) {
 		w.member("viewer").Wants(http.StatusForbidden, "pause", `{"cluster": "shop", "reason": "bank"}`)
 		operator.Wants(http.StatusNotFound, "pause", `{"cluster": "bank"}`)
 		operator.Wants(http.StatusForbidden, "resume-source", `{"source": "both"}`)
+		operator.Wants(http.StatusForbidden, "pause-source", `{"source": "both"}`, "on all clusters of source both")
+		operator.Wants(http.StatusServiceUnavailable, "pause-source", `{"source": "both", "cluster": "shop"}`, "reach Temporal")
 		operator.Wants(http.StatusNotFound, "pause-source", `{"source": "both", "cluster": "bank"}`)
 		for request, names := range map[string][]string{
 			`{}`: {"list", "list-sources", "audit", "machines"}, `{"source": "both"}`: {"source", "fleet"}, `{"cluster": "shop"}`: {"status", "audit"},
@@ -95,6 +97,7 @@ func TestWrongRequests(t *testing.T) {
 			{413, "pause", `{"reason": "` + strings.Repeat("x", remote.MaxBody) + `"}`, "256 KiB"},
 			{400, "scale", `{"group": "shop"}`, "CLUSTER/GROUP"},
 			{400, "rotate", `{"cluster": "shop", "input": {"state": {}}}`, "input.state"},
+			{400, "rotate", `{"cluster": "shop", "input": {"secret": ["x"]}}`, "read the request: input: "},
 			{400, "send-fleet-request", `{"source": "shop-git", "action": "go"}`, "must be one of"},
 			{400, "audit", `{"limit": 501}`, "from 1 to 500"},
 			{404, "apply", `{}`, "no such call"},
@@ -195,5 +198,6 @@ func TestLimits(t *testing.T) {
 		if n := passed(110, func(int) people.Answer { return operator.Call("pause", `{"cluster": "shop"}`) }); n != 100 {
 			w.t.Errorf("%d changes have passed, want 100", n)
 		}
+		operator.Wants(http.StatusTooManyRequests, "check-drift", `{"cluster": "shop"}`)
 	})
 }

@@ -100,6 +100,8 @@ func subjectOfChange(request any) subject {
 		s := ofCluster(&r.ClusterRequest, ops.SecretNames(r.Input.Secrets), flag("lock out other nodes", r.Input.LockOutOtherNodes))
 		if r.Input.State != nil {
 			s.invalid = fault.New(fault.Invalid, "", "input.state belongs to a running rotation; leave it out")
+		} else if r.Input.Problem != "" { // it would not reach the run, which without secrets rotates all
+			s.invalid = fault.New(fault.Invalid, "read the request", "input: %s", fault.Clip(ops.Printable(r.Input.Problem), 300))
 		}
 		return s
 	case *ops.RollbackRequest:
