@@ -467,6 +467,19 @@ linters:
             - {pkg: github.com/spf13, desc: "flags belong to starter"}
             - {pkg: golang.org/x/term, desc: "the terminal belongs to starter"}
             - {pkg: os/user, desc: "the author of a request is its Caller"}
+        remote:
+          list-mode: strict
+          files: ["${config-path}/internal/remote/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/ichor-project/ichor/internal/access$
+            - github.com/ichor-project/ichor/internal/audit$
+            - github.com/ichor-project/ichor/internal/build$
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/credentials$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/ops$
+            - github.com/ichor-project/ichor/internal/remedy$
         server:
           list-mode: lax
           files: ["${config-path}/internal/server/**", "!$test"]

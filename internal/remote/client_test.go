@@ -121,6 +121,10 @@ func TestAWatchOutlastsARestart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		s.steps = slices.Insert(s.steps, len(s.steps)-1, stopping, fine)
+		if _, err := api.Obstacles(t.Context(), ops.ObstaclesQuery{}); err != nil {
+			t.Errorf("a read that a stopping server has ended: %v", err)
+		}
 		if len(told) != 1 {
 			t.Errorf("told %q", told)
 		}

@@ -84,7 +84,9 @@ func (c *Client) repeats(call call, f *failed, open bool, failing time.Duration)
 	case f.status == http.StatusTooManyRequests:
 		return true
 	case f.refusal != nil:
-		return f.status == http.StatusServiceUnavailable && (call.waits || open)
+		// A server that stops says this of the reads that it has ended, so they get a second chance.
+		ended := call.requestID == "" && !call.once && c.reached.Load() && failing < firstPause
+		return f.status == http.StatusServiceUnavailable && (call.waits || open || ended)
 	case f.lost:
 		return !call.once
 	}
