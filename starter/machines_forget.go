@@ -46,7 +46,8 @@ JSON: name, mac and was (the state before).`,
 			err = a.confirmed(op, fmt.Sprintf("This frees machine %q without a reset. %s", seen.Name, keptSecrets(seen)), seen.Name)
 		}
 		if err == nil {
-			entry := audit.Entry{Action: actionForgetMachine, Cluster: seen.Use.Cluster.Name, Detail: fmt.Sprintf("%s (%s), %s", seen.Name, seen.MAC, seen.State)}
+			detail := fmt.Sprintf("%s (%s), %s", seen.Name, seen.MAC, seen.State)
+			entry := audit.Entry{Action: actionForgetMachine, Cluster: seen.Use.Cluster.Name, Detail: detail}
 			err = a.store.trail.do(ctx, entry, func() error {
 				return changeClaim(ctx, st.Claims(), seen.MAC, func(c cluster.Claim) (cluster.Claim, error) { return forgotten(op, seen, c, time.Now()) })
 			})

@@ -149,7 +149,8 @@ func TestShortPagesDoNotEndTheTrail(t *testing.T) {
 	pages := map[string]audit.Page{"": {Next: "a"}, "a": {Entries: make([]audit.Entry, 2), Next: "b", Damaged: 1}, "b": {Entries: make([]audit.Entry, 1)}}
 	read := func(_ context.Context, q audit.Query) (audit.Page, error) { return pages[q.After], nil }
 	for limit, more := range map[int]bool{2: true, 3: false} {
-		if got, err := readTrail(t.Context(), read, audit.Query{Limit: limit}); err != nil || len(got.Entries) != limit || got.More != more || got.Damaged != 1 {
+		got, err := readTrail(t.Context(), read, audit.Query{Limit: limit})
+		if err != nil || len(got.Entries) != limit || got.More != more || got.Damaged != 1 {
 			t.Errorf("limit %d: %+v, %v", limit, got, err)
 		}
 	}

@@ -209,7 +209,9 @@ func (b Branch) open(s *storage, id plumbing.Hash) (Commit, error) {
 	if err != nil {
 		return Commit{}, gitFault(opRead, err)
 	}
-	return Commit{ID: id.String(), Author: c.Author.Name, Subject: firstLine(c.Message), Time: c.Committer.When.UTC(), Files: files{s, tree}, Signer: signer}, nil
+	return Commit{
+		ID: id.String(), Author: c.Author.Name, Subject: firstLine(c.Message), Time: c.Committer.When.UTC(), Files: files{s, tree}, Signer: signer,
+	}, nil
 }
 
 func firstLine(text string) string {

@@ -101,7 +101,8 @@ func TestChangesAreRepeatedWithOneID(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, api := scripted(t, tc.steps...)
 			_, err := api.Rotate(t.Context(), ops.RotateRequest{})
-			if ops.ExitCode(err) != tc.code || tc.attempts != 0 && len(s.ids) != tc.attempts || len(slices.Compact(slices.Clone(s.ids))) != 1 || s.ids[0] == "" {
+			oneID := len(slices.Compact(slices.Clone(s.ids))) == 1 && s.ids[0] != ""
+			if ops.ExitCode(err) != tc.code || tc.attempts != 0 && len(s.ids) != tc.attempts || !oneID {
 				t.Errorf("%s: exit code %d (%v) after the attempts %q", name, ops.ExitCode(err), err, s.ids)
 			}
 			if tc.code == ops.ExitUnanswered && ops.FailureOf(err).RequestID != s.ids[0] {
@@ -140,7 +141,8 @@ func TestAnInterruptedChangeNamesItsRequest(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := api.Scale(ctx, ops.ScaleRequest{GroupRequest: ops.GroupRequest{Request: ops.Request{ID: "mine"}, Group: "demo/worker"}})
-		if stop, _ := errors.AsType[ops.InterruptedError](err); !strings.Contains(stop.Note, "mine") || !strings.Contains(stop.Note, string(remedy.Audit("demo"))) {
+		stop, _ := errors.AsType[ops.InterruptedError](err)
+		if !strings.Contains(stop.Note, "mine") || !strings.Contains(stop.Note, string(remedy.Audit("demo"))) {
 			t.Errorf("%#v", err)
 		}
 	})

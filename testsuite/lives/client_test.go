@@ -1,10 +1,12 @@
 package lives
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -18,6 +20,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
@@ -40,14 +44,13 @@ func TestCommandLineThroughTheServer(t *testing.T) {
 		ann, vera := s.laptop("ann", false).logIn(), s.laptop("vera", false).logIn()
 		ann.answersAsDirectly()
 		ann.losesAnswers()
+		s.laptop("ann", true).logIn().choosesItsWay()
 		vera.types(6, "pause demo", "operator")
 		vera.getsCertificates()
 		ann.types(0, "talosconfig demo", "ichor:user:ann@example.com expire at", "crt: ")
-		s.laptop("ann", true).logIn().choosesItsWay()
-		ann.signInsEnd(vera)
-
 		ann.types(0, "delete demo --yes", `"demo" is deleted`)
 		ann.types(0, "audit --cluster demo", "server", "ann@example.com", "delete", "direct (unverified)", "refused")
+		ann.signInsEnd(vera)
 	})
 }
 
@@ -126,7 +129,11 @@ func (p *laptop) losesAnswers() {
 // getsCertificates does what kubectl does with a personal kubeconfig.
 func (p *laptop) getsCertificates() {
 	t := p.s.t
-	p.s.await("the cluster has its bindings", func() bool { return p.run("kubeconfig", demo).code == 0 })
+	p.types(1, "kubeconfig demo", "RBAC bindings")
+	binding, stop := context.WithTimeout(t.Context(), time.Second) // the worker of a life has no binder
+	defer stop()
+	applied := func(context.Context, cluster.Ref, []byte) error { return nil }
+	credentials.Binder{Store: p.s.world.Observed(), Apply: applied, Log: slog.New(slog.DiscardHandler)}.Run(binding)
 	text := p.types(0, "kubeconfig demo").out
 	config, err := clientcmd.Load([]byte(text))
 	p.s.must(err)
@@ -182,7 +189,7 @@ func (p *laptop) choosesItsWay() {
 func (p *laptop) signInsEnd(other *laptop) {
 	t := p.s.t
 	other.types(6, "logout --user ann@example.com", "may not sign out")
-	p.types(0, "logout --user vera@example.com", "Ended 2 sign-ins")
+	p.types(0, "logout --user vera@example.com", "Ended 3 sign-ins") // served.signIn has made two
 	time.Sleep(signin.Recheck)
 	advice.Follow(t, other.person("list"), "your sign-in has ended", remedy.Login(people.URL))
 
@@ -204,6 +211,6 @@ func (p *laptop) signInsEnd(other *laptop) {
 
 	p.types(0, "login --status", "ann@example.com")
 	time.Sleep(signin.Lifetime)
-	p.types(6, "status demo -o json", `"kind":"Unauthorized"`, `"remedy":"`+string(remedy.Login(people.URL)))
+	p.types(6, "list -o json", `"kind":"Unauthorized"`, `"remedy":"`+string(remedy.Login(people.URL)))
 	p.types(0, "login", "Signed in")
 }
