@@ -230,7 +230,12 @@ histories: build $(TEST_TOOLS) ## Record the histories that the replay test keep
 # The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
 bench: $(BIN)/released/31e08832/ichor-grpcprovider
 bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
+	$(if $(ONLY),,$(MAKE) bench-console)
 	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md
+
+.PHONY: bench-console
+bench-console: ## Measure the console's overview of 200 clusters; fails above 200 ms
+	$(GO) test ./internal/server -run '^$$' -bench Overview -benchtime 50x
 
 # tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.
 # PROVIDERS names a folder that has them, for a machine without access to it.

@@ -81,6 +81,8 @@ func (p *pages) act(kind ops.ActionKind) handler {
 			o.Open = ops.ExitCode(err) == ops.ExitUnanswered || ops.KindOf(err) == fault.Ambiguous
 		} else if kind == ops.ActionFleetApprove {
 			back = ui.SourcePath(b.Source)
+		} else if kind == ops.ActionApproveDeletions { // its form stays until the source has read the approval
+			back = ui.ClusterPath(b.Cluster)
 		}
 		if v.Rights.Any() && o.status != http.StatusForbidden && o.status != http.StatusBadRequest && o.status != http.StatusTooManyRequests {
 			ctx, cancel := context.WithTimeout(r.Context(), pagePatience)

@@ -1,0 +1,225 @@
+package lives
+
+import (
+	"html"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/canary"
+	"github.com/ichor-project/ichor/testsuite/people"
+)
+
+var (
+	hiddenField = regexp.MustCompile(`<input type="hidden" name="(\w+)" value="([^"]*)"`)
+	greenState  = regexp.MustCompile(`class="(?:[^"]* )?ok"`)
+)
+
+// shownForm is a form as a page has had it.
+type shownForm struct {
+	person *people.Person
+	action string
+	fields url.Values
+}
+
+func (m *team) wantPage(a people.Answer, status int, texts ...string) string {
+	m.t.Helper()
+	_, body, _ := strings.Cut(a.Body, `<div class="page">`)
+	for _, text := range append(texts, "") {
+		if a.Status != status || !strings.Contains(body, text) {
+			m.t.Fatalf("the page has status %d, want %d and %q:\n%s", a.Status, status, text, body)
+		}
+	}
+	return body
+}
+
+// opens opens a page when the server's last read of it is out of date.
+func (m *team) opens(p *people.Person, path string, texts ...string) string {
+	m.t.Helper()
+	time.Sleep(25 * time.Second)
+	return m.wantPage(p.Get(path), http.StatusOK, texts...)
+}
+
+func (m *team) form(p *people.Person, path, kind string) shownForm {
+	m.t.Helper()
+	f := shownForm{p, "/actions/" + kind, url.Values{}}
+	_, rest, _ := strings.Cut(m.opens(p, path, `action="`+f.action+`"`), `action="`+f.action+`"`)
+	inner, _, _ := strings.Cut(rest, "</form>")
+	for _, field := range hiddenField.FindAllStringSubmatch(inner, -1) {
+		f.fields.Set(field[1], html.UnescapeString(field[2]))
+	}
+	return f
+}
+
+// send has names and values of typed fields in turn.
+func (f shownForm) send(typed ...string) people.Answer {
+	fields := maps.Clone(f.fields)
+	for pair := range slices.Chunk(typed, 2) {
+		fields.Set(pair[0], pair[1])
+	}
+	return f.person.Post(f.action, fields)
+}
+
+func TestConsole(t *testing.T) {
+	byHand(t, file{planes: 1, max: 3}, func(l *life) {
+		m := newTeam(l, "clusters: [demo]")
+		m.opens(m.vera, "/", "Healthy", "1<span class=\"muted\"> / 1 ready")
+		m.pressesButtons()
+		m.viewersShareReads()
+		m.pagesWithoutTemporal()
+		m.pagesHaveNoSecrets()
+	})
+}
+
+func (m *team) pressesButtons() {
+	const page = "/clusters/demo"
+	m.deliver(file{planes: 1, max: 3, talos: 1, kubernetes: 1, waits: forApproval})
+	m.await("it asks", func() bool { return m.progress().Asks != "" })
+	first := m.progress().Asks
+	m.opens(m.vera, page, "Needs the role operator.", `class="timeline"`, "https://temporal.invalid/namespaces/default/workflows/cluster%2Fdemo%2Flifecycle/")
+	early, late := m.form(m.olga, "/", "approve"), m.form(m.otto, page, "approve")
+	m.wantPage(shownForm{m.vera, late.action, late.fields}.send(), http.StatusForbidden, "Not done.", "lacks the role")
+	m.wantPage(early.send("reason", "<b>go</b>"), http.StatusOK, "Done.", `id="clusters"`)
+	m.await("it asks again", func() bool { return !slices.Contains([]string{"", first}, m.progress().Asks) })
+	second := m.progress().Asks
+	m.wantPage(late.send(), http.StatusConflict, "olga@example.com approved this first", "&lt;b&gt;go&lt;/b&gt;", "This approves "+second)
+	m.wantPage(late.send("seen", "{}"), http.StatusBadRequest, "incomplete")
+	m.wantTrail(access.Approve, "vera refused", "olga done", "otto failed")
+
+	m.wantPage(m.form(m.olga, page, "pause").send(), http.StatusOK, `data-action="resume"`)
+	m.wantPage(m.form(m.olga, page, "resume").send(), http.StatusOK, `data-action="pause"`)
+	m.wantPage(m.form(m.olga, page, "cancel").send(), http.StatusOK, "Canceling")
+	m.await("the upgrade has ended", m.idle)
+	m.deliver(file{planes: 1, max: 3, talos: 1})
+	m.await("the file is applied", m.idle)
+
+	scale := m.form(m.olga, page, "scale")
+	m.wantPage(scale.send("to", "many"), http.StatusBadRequest, "whole number")
+	m.wantPage(scale.send("to", "1"), http.StatusOK, "is set to 1")
+	m.wantPage(scale.send("to", "1"), http.StatusOK, "is set to 1")
+	m.wantPage(scale.send("to", "2"), http.StatusConflict, "has changed from 0 to 1")
+	m.wantTrail(access.Scale, "olga done", "olga failed")
+	m.wantPage(m.form(m.olga, page, "backup").send(), http.StatusOK, "has started")
+	m.pass(10 * time.Minute)
+	m.opens(m.vera, page, "Healthy", "Verified", "1 of 1 ready")
+}
+
+// viewersShareReads counts calls in whole minutes, in each of which the server's upkeep makes the same ones.
+func (m *team) viewersShareReads() {
+	var calls atomic.Int64
+	count := func(_ string, send func() error) error {
+		calls.Add(1)
+		return send()
+	}
+	m.between.Store(&count)
+	defer m.between.Store(nil)
+	during := func(viewers int) int64 {
+		time.Sleep(2 * time.Minute)
+		calls.Store(0)
+		for range 12 {
+			var all sync.WaitGroup
+			for i := range viewers {
+				p := []*people.Person{m.root, m.olga, m.otto, m.vera}[i%4]
+				all.Go(func() {
+					time.Sleep(time.Duration(i) * 100 * time.Millisecond)
+					if p.Get("/").Status != http.StatusOK || p.Get("/clusters/demo").Status != http.StatusOK {
+						m.t.Error("a viewer gets no page")
+					}
+				})
+			}
+			time.Sleep(idleRefresh)
+			all.Wait()
+		}
+		return calls.Load()
+	}
+	before, one, twenty, after := during(0), during(1), during(20), during(0)
+	m.t.Logf("calls in a minute: %d without viewers, %d for one, %d for twenty, and %d when they have left", before, one, twenty, after)
+	if one <= before || twenty > one || after > before {
+		m.t.Error("viewers do not share their calls")
+	}
+}
+
+// idleRefresh is how often a page of a cluster at rest gets new data. A viewer who asks as often has each read that twenty could cause.
+const idleRefresh = 5 * time.Second
+
+func (m *team) pagesWithoutTemporal() {
+	pause := m.form(m.olga, "/clusters/demo", "pause")
+	down := func(string, func() error) error { return status.Error(codes.Canceled, "the connection is closed") }
+	m.between.Store(&down)
+	for _, body := range []string{
+		m.opens(m.olga, "/", "Temporal is unreachable", `id="cluster-demo"`, "Unknown"),
+		m.opens(m.olga, "/clusters/demo", "not current", "Off while Temporal is unreachable.", "ichor kubeconfig demo"),
+		m.wantPage(pause.send(), http.StatusServiceUnavailable, "Not done.", "reach Temporal"),
+	} {
+		if greenState.MatchString(body) || strings.Contains(body, `action="/actions/`) {
+			m.t.Errorf("without Temporal a page is green, or has a form:\n%s", body)
+		}
+	}
+	m.between.Store(nil)
+	m.opens(m.olga, "/", `class="badge ok"`)
+}
+
+func (m *team) pagesHaveNoSecrets() {
+	var set canary.Set
+	bundle, err := m.world.Observed().GetObject(m.t.Context(), m.record().Pinned.Bundle)
+	m.must(err)
+	set.AddDocument("bundle", bundle.Reveal())
+	_, cookie, _ := strings.Cut(m.root.Cookie, "=")
+	set.Add("cookie", cookie)
+	set.Add("key", strings.TrimPrefix(m.world.StoreOptions().Key, "base64key://"))
+	for _, path := range []string{"/", "/clusters/demo", "/clusters/demo/change", "/sources", "/machines", "/audit"} {
+		m.opens(m.root, path, "<h1>")
+		if err := canary.Error(set.Scan(path, []byte(html.UnescapeString(m.root.Get(path).Body)))); err != nil {
+			m.t.Error(err)
+		}
+	}
+}
+
+// People approve the wave and the deletions that they have read, and see neither another team's cluster nor the text of a patch.
+func TestConsoleWithWaves(t *testing.T) {
+	waves := wavesFile("{name: all, soak: 0s, approve: true}")
+	inFleet(t, time.Time{}, waves, map[string]*member{"store": {env: "test", addon: 1}, "bank": {env: "prod"}}, func(f *fleetLife) {
+		const source, wave, change = "/sources/fleet", "/sources/fleet/waves/all", "/clusters/store/change"
+		m := newTeam(f.life, "labels: {env: test}")
+		f.push("Both get a <i>patch</i>.", func(m *member) { m.sysctl++ })
+		f.reaches("approval approval")
+		m.opens(m.root, "/", "Review wave", "cluster-bank")
+		m.opens(m.olga, wave, "spec.talos.patches", "&lt;i&gt;patch", "Needs the role operator on every cluster")
+		for _, path := range []string{"/", "/sources", source, wave, change, "/clusters/store", "/audit"} {
+			if body := m.opens(m.olga, path, "<h1>"); strings.Contains(body, "bank") || strings.Contains(body, "vm.max_map_count") {
+				f.t.Errorf("%s shows the other cluster, or a patch:\n%s", path, body)
+			}
+		}
+		m.wantPage(m.form(m.olga, source, "fleet-pause").send(), http.StatusOK, "Halted")
+		m.wantPage(m.form(m.root, "/", "fleet-resume").send(), http.StatusOK, "has ended")
+		read := m.form(m.root, wave, "fleet-approve")
+		f.push("A commit follows the review.", func(m *member) { m.sysctl++ }, "store")
+		m.wantPage(read.send(), http.StatusConflict, "have changed since they were shown", "A commit follows the review.")
+		m.wantPage(m.form(m.root, wave, "fleet-approve").send(), http.StatusOK, "Approved: wave all", `id="waves"`)
+		f.awaitRest()
+
+		waits := func() bool { return f.followed("store").State == cluster.FollowApproval }
+		f.push("The addon goes.", func(m *member) { m.addon = 0 }, "store")
+		f.await("it waits", waits)
+		m.opens(m.olga, change, "Needs the role admin.")
+		read = m.form(m.root, change, "approve-deletions")
+		m.wantPage(read.send("confirm", "stor"), http.StatusBadRequest, "type the name")
+		f.push("Another commit arrives.", func(m *member) { m.sysctl++ }, "store")
+		f.await("it waits again", waits)
+		m.wantPage(read.send("confirm", "store"), http.StatusConflict, "nothing was approved", "Another commit arrives.", "spec.talos.patches")
+		m.wantPage(m.form(m.root, change, "approve-deletions").send("confirm", "store"), http.StatusOK, "Approved")
+		m.wantTrail(access.ApproveDeletion, "root failed", "root done")
+	})
+}
