@@ -61,24 +61,28 @@ function morph(old, fresh) {
     else child.remove();
   }
   const unnamed = [...old.childNodes].filter((child) => !idOf(child));
-  let previous = null;
-  for (const child of fresh.childNodes) {
+  const children = [...fresh.childNodes].map((child) => {
     const at = idOf(child) ? -1 : unnamed.findIndex((other) => other.nodeName === child.nodeName);
-    let kept = idOf(child) ? named.get(idOf(child)) : at >= 0 && unnamed.splice(at, 1)[0];
-    if (kept && kept.nodeName === child.nodeName) morph(kept, child);
-    else {
-      if (kept) kept.remove();
-      kept = document.importNode(child, true);
+    const kept = at >= 0 ? unnamed.splice(at, 1)[0] : named.get(idOf(child));
+    if (kept?.nodeName !== child.nodeName) {
+      kept?.remove();
+      return document.importNode(child, true);
     }
-    // Moving a node would take its focus, or close its dialog. The order of dialogs does not matter.
-    const behind = previous && previous.compareDocumentPosition(kept) & Node.DOCUMENT_POSITION_FOLLOWING;
-    if (kept.parentNode !== old || (previous && !behind && !kept.popover)) {
-      if (previous) previous.after(kept);
-      else old.prepend(kept);
-    }
-    previous = kept;
-  }
+    morph(kept, child);
+    return kept;
+  });
   for (const child of unnamed) child.remove();
+  arrange(old, children);
+}
+
+// arrange puts children into their order. The others move around one with the focus or an open dialog, which a move would end.
+function arrange(parent, children) {
+  let next = parent.firstChild;
+  for (const child of children) {
+    const stays = child === next || (child.parentNode === parent && (held(child) || child.contains(document.activeElement)));
+    if (stays) next = child.nextSibling;
+    else parent.insertBefore(child, next);
+  }
 }
 
 function show() {
