@@ -165,12 +165,12 @@ func (b pressed) forGroup() ops.GroupRequest {
 
 func (b pressed) pause(ctx context.Context) (string, ops.Warned, error) {
 	r, err := b.api.Pause(ctx, b.forCluster())
-	return b.Cluster + ": " + r.Message, r.Warned, err
+	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
 func (b pressed) resume(ctx context.Context) (string, ops.Warned, error) {
 	r, err := b.api.Resume(ctx, ops.ResumeRequest{ClusterRequest: b.forCluster()})
-	text := b.Cluster + ": " + cmp.Or(r.Upgrade, "resumed")
+	text := "Cluster " + b.Cluster + ": " + cmp.Or(r.Upgrade, "resumed")
 	if len(r.Paused) > 0 {
 		text += "; these groups stay paused: " + ops.SomeNames(r.Paused)
 	}
@@ -184,12 +184,12 @@ func (b pressed) cancel(ctx context.Context) (string, ops.Warned, error) {
 
 func (b pressed) approve(ctx context.Context) (string, ops.Warned, error) {
 	r, err := b.api.Approve(ctx, ops.NodeRequest{ClusterRequest: b.forCluster()})
-	return b.Cluster + ": " + r.Message, r.Warned, err
+	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
 func (b pressed) skipNode(ctx context.Context) (string, ops.Warned, error) {
 	r, err := b.api.SkipNode(ctx, ops.NodeRequest{ClusterRequest: b.forCluster(), Node: b.Node})
-	return b.Cluster + ": " + r.Message, r.Warned, err
+	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
 func (b pressed) backUp(ctx context.Context) (string, ops.Warned, error) {

@@ -14,8 +14,8 @@ import (
 
 // The times between two reads of a value that a page shows.
 const (
-	// fastEvery is a little less than the script's two seconds, so that each refresh begins a read.
-	fastEvery = 1500 * time.Millisecond
+	// fastEvery is a little more than the script's two seconds, so that one viewer asks in each interval.
+	fastEvery = 2500 * time.Millisecond
 	idleEvery = 5 * time.Second
 	slowEvery = 30 * time.Second
 	// perCluster and perOperation make the overview of a larger fleet slower, up to slowEvery, so that its load does not grow as much.

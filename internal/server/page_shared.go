@@ -21,9 +21,15 @@ type shared[T any] struct {
 
 type slot[T any] struct {
 	last sample[T]
-	// ended is when the last read has ended. done is closed by the one that runs; nil if none does.
-	ended, used time.Time
-	done        chan struct{}
+	// began and ended are the times of the last read. done is closed by the one that runs; nil if none does.
+	began, ended, used time.Time
+	done               chan struct{}
+}
+
+// due allows one read in each interval of the clock, whenever in it viewers ask: so many cause no more reads than one. After a slow read
+// there is a rest.
+func (s *slot[T]) due(every time.Duration) bool {
+	return s.done == nil && !time.Now().Truncate(every).Equal(s.began.Truncate(every)) && time.Since(s.ended) >= every/2
 }
 
 // sample is the last value that could be read.
@@ -54,8 +60,8 @@ func (c *shared[T]) get(ctx, life context.Context, q query[T]) sample[T] {
 		c.slots[q.key] = s
 	}
 	s.used = time.Now()
-	if s.done == nil && time.Since(s.ended) >= q.every {
-		s.done = make(chan struct{})
+	if s.due(q.every) {
+		s.began, s.done = time.Now(), make(chan struct{})
 		go c.read(life, s, q)
 	}
 	if done := s.done; done != nil && time.Since(s.ended) > 2*q.every+fastEvery {
@@ -72,13 +78,12 @@ func (c *shared[T]) get(ctx, life context.Context, q query[T]) sample[T] {
 func (c *shared[T]) read(life context.Context, s *slot[T], q query[T]) {
 	ctx, cancel := context.WithTimeout(life, readTimeout)
 	defer cancel()
-	began := time.Now()
 	value, err := q.read(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch s.last.err = err; {
 	case err == nil:
-		s.last.value, s.last.at = value, began
+		s.last.value, s.last.at = value, s.began
 	case ops.KindOf(err) == fault.NotFound:
 		s.last = sample[T]{err: err}
 	}

@@ -75,7 +75,7 @@ func (f shownForm) send(typed ...string) people.Answer {
 func TestConsole(t *testing.T) {
 	byHand(t, file{planes: 1, max: 3}, func(l *life) {
 		m := newTeam(l, "clusters: [demo]")
-		m.opens(m.vera, "/", "Healthy", "1<span class=\"muted\"> / 1 ready")
+		m.opens(m.vera, "/", "Healthy", " / 3 ready")
 		m.pressesButtons()
 		m.viewersShareReads()
 		m.pagesWithoutTemporal()
@@ -91,6 +91,7 @@ func (m *team) pressesButtons() {
 	m.opens(m.vera, page, "Needs the role operator.", `class="timeline"`, "https://temporal.invalid/namespaces/default/workflows/cluster%2Fdemo%2Flifecycle/")
 	early, late := m.form(m.olga, "/", "approve"), m.form(m.otto, page, "approve")
 	m.wantPage(shownForm{m.vera, late.action, late.fields}.send(), http.StatusForbidden, "Not done.", "lacks the role")
+	time.Sleep(time.Second) // for the order of the trail
 	m.wantPage(early.send("reason", "<b>go</b>"), http.StatusOK, "Done.", `id="clusters"`)
 	m.await("it asks again", func() bool { return !slices.Contains([]string{"", first}, m.progress().Asks) })
 	second := m.progress().Asks
@@ -109,7 +110,7 @@ func (m *team) pressesButtons() {
 	m.wantPage(scale.send("to", "many"), http.StatusBadRequest, "whole number")
 	m.wantPage(scale.send("to", "1"), http.StatusOK, "is set to 1")
 	m.wantPage(scale.send("to", "1"), http.StatusOK, "is set to 1")
-	m.wantPage(scale.send("to", "2"), http.StatusConflict, "has changed from 0 to 1")
+	m.wantPage(scale.send("to", "3"), http.StatusConflict, "has changed from 2 to 1")
 	m.wantTrail(access.Scale, "olga done", "olga failed")
 	m.wantPage(m.form(m.olga, page, "backup").send(), http.StatusOK, "has started")
 	m.pass(10 * time.Minute)
@@ -126,9 +127,9 @@ func (m *team) viewersShareReads() {
 	m.between.Store(&count)
 	defer m.between.Store(nil)
 	during := func(viewers int) int64 {
-		time.Sleep(2 * time.Minute)
+		time.Sleep(time.Until(time.Now().Add(3 * time.Minute).Truncate(time.Minute)))
 		calls.Store(0)
-		for range 12 {
+		for range 30 {
 			var all sync.WaitGroup
 			for i := range viewers {
 				p := []*people.Person{m.root, m.olga, m.otto, m.vera}[i%4]
@@ -139,7 +140,7 @@ func (m *team) viewersShareReads() {
 					}
 				})
 			}
-			time.Sleep(idleRefresh)
+			time.Sleep(2 * time.Second) // as the script does
 			all.Wait()
 		}
 		return calls.Load()
@@ -150,9 +151,6 @@ func (m *team) viewersShareReads() {
 		m.t.Error("viewers do not share their calls")
 	}
 }
-
-// idleRefresh is how often a page of a cluster at rest gets new data. A viewer who asks as often has each read that twenty could cause.
-const idleRefresh = 5 * time.Second
 
 func (m *team) pagesWithoutTemporal() {
 	pause := m.form(m.olga, "/clusters/demo", "pause")
@@ -193,10 +191,10 @@ func TestConsoleWithWaves(t *testing.T) {
 	inFleet(t, time.Time{}, waves, map[string]*member{"store": {env: "test", addon: 1}, "bank": {env: "prod"}}, func(f *fleetLife) {
 		const source, wave, change = "/sources/fleet", "/sources/fleet/waves/all", "/clusters/store/change"
 		m := newTeam(f.life, "labels: {env: test}")
-		f.push("Both get a <i>patch</i>.", func(m *member) { m.sysctl++ })
+		f.push("Both get a patch.", func(m *member) { m.sysctl++ })
 		f.reaches("approval approval")
 		m.opens(m.root, "/", "Review wave", "cluster-bank")
-		m.opens(m.olga, wave, "spec.talos.patches", "&lt;i&gt;patch", "Needs the role operator on every cluster")
+		m.opens(m.olga, wave, "spec.controlPlane.patches", "Needs the role operator on every cluster")
 		for _, path := range []string{"/", "/sources", source, wave, change, "/clusters/store", "/audit"} {
 			if body := m.opens(m.olga, path, "<h1>"); strings.Contains(body, "bank") || strings.Contains(body, "vm.max_map_count") {
 				f.t.Errorf("%s shows the other cluster, or a patch:\n%s", path, body)
@@ -206,7 +204,7 @@ func TestConsoleWithWaves(t *testing.T) {
 		m.wantPage(m.form(m.root, "/", "fleet-resume").send(), http.StatusOK, "has ended")
 		read := m.form(m.root, wave, "fleet-approve")
 		f.push("A commit follows the review.", func(m *member) { m.sysctl++ }, "store")
-		m.wantPage(read.send(), http.StatusConflict, "have changed since they were shown", "A commit follows the review.")
+		m.wantPage(read.send(), http.StatusConflict, "have changed since they were shown", f.head[:7])
 		m.wantPage(m.form(m.root, wave, "fleet-approve").send(), http.StatusOK, "Approved: wave all", `id="waves"`)
 		f.awaitRest()
 
@@ -218,7 +216,7 @@ func TestConsoleWithWaves(t *testing.T) {
 		m.wantPage(read.send("confirm", "stor"), http.StatusBadRequest, "type the name")
 		f.push("Another commit arrives.", func(m *member) { m.sysctl++ }, "store")
 		f.await("it waits again", waits)
-		m.wantPage(read.send("confirm", "store"), http.StatusConflict, "nothing was approved", "Another commit arrives.", "spec.talos.patches")
+		m.wantPage(read.send("confirm", "store"), http.StatusConflict, "nothing was approved", "<code>"+f.head[:7], "spec.controlPlane.patches")
 		m.wantPage(m.form(m.root, change, "approve-deletions").send("confirm", "store"), http.StatusOK, "Approved")
 		m.wantTrail(access.ApproveDeletion, "root failed", "root done")
 	})

@@ -116,7 +116,7 @@ func toolbar(s ops.ClusterStatus) (out []ops.Action) {
 		out = append(out, ops.Action{Kind: kind, Cluster: s.Cluster.Name, Seen: seen})
 	}
 	if s.Phase == cluster.PhaseReady {
-		if s.Pause == nil && (s.Upgrade == nil || !s.Upgrade.Paused) {
+		if s.Upgrade == nil && s.Pause == nil || s.Upgrade != nil && !s.Upgrade.Paused { // the record follows an upgrade a moment later
 			add(ActionPause, run)
 		}
 		add(ops.ActionBackup, idle)
