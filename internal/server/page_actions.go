@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -84,12 +85,10 @@ func (p *pages) act(kind ops.ActionKind) handler {
 		} else if kind == ops.ActionApproveDeletions { // its form stays until the source has read the approval
 			back = ui.ClusterPath(b.Cluster)
 		}
-		if v.Rights.Any() && o.status != http.StatusForbidden && o.status != http.StatusBadRequest && o.status != http.StatusTooManyRequests {
+		if mayHaveSent(r.Context(), v, b.Action, o.status) {
 			ctx, cancel := context.WithTimeout(r.Context(), pagePatience)
 			defer cancel()
-			if _, unseen := v.guard.checkCluster(ctx, access.View, b.Cluster); b.Cluster == "" || unseen == nil {
-				p.loop.acted(ctx, b.Action)
-			}
+			p.loop.acted(ctx, b.Action)
 		}
 		// The page passes its own row of the table.
 		page := r.Clone(context.WithValue(r.Context(), outcomeKey{}, o))
@@ -98,6 +97,15 @@ func (p *pages) act(kind ops.ActionKind) handler {
 		p.s.ServeHTTP(w, page)
 		return nil
 	}
+}
+
+// mayHaveSent is false for a request that has ended before the limit of changes, so that nobody can cause reads beyond that.
+func mayHaveSent(ctx context.Context, v *visitor, a ops.Action, status int) bool {
+	if status == http.StatusNotFound && a.Source == "" { // either the cluster is hidden, or its operation has ended
+		_, err := v.guard.checkCluster(ctx, access.View, a.Cluster)
+		return err == nil
+	}
+	return !slices.Contains([]int{http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusTooManyRequests}, status)
 }
 
 // pagePath returns the address of a page that has buttons: the given one, or else the first.

@@ -108,13 +108,13 @@ func (m *team) pressesButtons() {
 
 	scale := m.form(m.olga, page, "scale")
 	m.wantPage(scale.send("to", "many"), http.StatusBadRequest, "whole number")
-	m.wantPage(scale.send("to", "1"), http.StatusOK, "is set to 1")
-	m.wantPage(scale.send("to", "1"), http.StatusOK, "is set to 1")
-	m.wantPage(scale.send("to", "3"), http.StatusConflict, "has changed from 2 to 1")
+	m.wantPage(scale.send("to", "3"), http.StatusOK, "is set to 3")
+	m.wantPage(scale.send("to", "3"), http.StatusOK, "is set to 3")
+	m.wantPage(scale.send("to", "2"), http.StatusConflict, "has changed from 2 to 3")
 	m.wantTrail(access.Scale, "olga done", "olga failed")
 	m.wantPage(m.form(m.olga, page, "backup").send(), http.StatusOK, "has started")
 	m.pass(10 * time.Minute)
-	m.opens(m.vera, page, "Healthy", "Verified", "1 of 1 ready")
+	m.opens(m.vera, page, "Healthy", "Verified", "3 of 3 ready")
 }
 
 // viewersShareReads counts calls in whole minutes, in each of which the server's upkeep makes the same ones.
