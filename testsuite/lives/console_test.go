@@ -117,7 +117,7 @@ func (m *team) pressesButtons() {
 	m.opens(m.vera, page, "Healthy", "Verified", "3 of 3 ready")
 }
 
-// viewersShareReads counts calls in whole minutes, in each of which the server's upkeep makes the same ones.
+// viewersShareReads counts calls at the beginning of a minute, where the upkeep of the server always makes the same ones.
 func (m *team) viewersShareReads() {
 	var calls atomic.Int64
 	count := func(_ string, send func() error) error {
@@ -129,7 +129,7 @@ func (m *team) viewersShareReads() {
 	during := func(viewers int) int64 {
 		time.Sleep(time.Until(time.Now().Add(3 * time.Minute).Truncate(time.Minute)))
 		calls.Store(0)
-		for range 30 {
+		for range 5 {
 			var all sync.WaitGroup
 			for i := range viewers {
 				p := []*people.Person{m.root, m.olga, m.otto, m.vera}[i%4]
@@ -146,7 +146,7 @@ func (m *team) viewersShareReads() {
 		return calls.Load()
 	}
 	before, one, twenty, after := during(0), during(1), during(20), during(0)
-	m.t.Logf("calls in a minute: %d without viewers, %d for one, %d for twenty, and %d when they have left", before, one, twenty, after)
+	m.t.Logf("calls in ten seconds: %d without viewers, %d for one, %d for twenty, and %d when they have left", before, one, twenty, after)
 	if one <= before || twenty > one || after > before {
 		m.t.Error("viewers do not share their calls")
 	}
