@@ -47,7 +47,7 @@ func (p *pages) page(build func(*visit, context.Context) (ui.Page, error)) handl
 		}
 		if page == nil {
 			v.frame.Read = time.Time{}
-			page = ui.Message{Frame: v.frame, Title: "Reading…", Text: "The server is asking Temporal and the store. The page appears when they answer.", Live: true}
+			page = ui.Message{Frame: v.frame, Title: "Reading…", Text: "The page appears when Temporal and the store have answered.", Live: true}
 		}
 		return render(w, r, http.StatusOK, page)
 	}
@@ -193,7 +193,8 @@ func (v *visit) wave(ctx context.Context) (ui.Page, error) {
 	s := v.loop.waveOf(ctx, source, wave)
 	if ops.KindOf(s.err) == fault.Conflict {
 		return ui.Message{
-			Frame: v.frame, Title: "Nothing to approve now", Text: v.filter.text(s.err.Error()), Link: ui.SourcePath(source), Label: "See the waves", Live: true,
+			Frame: v.frame, Title: "Nothing to approve now", Text: v.filter.text(s.err.Error()),
+			Link: ui.SourcePath(source), Label: "See the waves", Live: true,
 		}, nil
 	}
 	if !has(v, s) {

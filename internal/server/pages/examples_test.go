@@ -32,7 +32,8 @@ func backup(minutes int) cluster.StoredBackup {
 func healthyStatus(name string) ops.ClusterStatus {
 	s := ops.ClusterStatus{
 		Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Health: ops.StateOK, Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"},
-		Talos: "v1.13.2", Kubernetes: "v1.34.3", Endpoint: "https://203.0.113.10:6443", Created: ago(200000), Labels: map[string]string{"env": "prod", "team": "shop"},
+		Talos: "v1.13.2", Kubernetes: "v1.34.3", Endpoint: "https://203.0.113.10:6443", Created: ago(200000),
+		Labels:    map[string]string{"env": "prod", "team": "shop"},
 		Owner:     &ops.Owner{File: "clusters/" + name + ".yaml", State: cluster.FollowApplied},
 		Backup:    &ops.BackupState{Last: new(backup(42)), Every: "1h0m0s"},
 		Lifecycle: &ops.Lifecycle{Type: api.TypeApplyCluster, RunID: "run1", Status: ops.RunCompleted, Started: ago(4000)},
@@ -120,7 +121,7 @@ func entries() []audit.Entry {
 			Time: ago(19), Actor: audit.Actor{User: "eve@example.com", Verified: true}, Action: "pause", Cluster: "shop-eu",
 			Result: audit.Result{Outcome: audit.Refused, Error: "eve@example.com lacks the role for pause"},
 		},
-		{Time: ago(24), Actor: audit.FromSource("main"), Action: "apply", Cluster: "shop-eu", Origin: audit.Origin{Commit: commit.ID, Author: "Grace"}, Result: done},
+		{Time: ago(24), Actor: audit.FromSource("main"), Action: "apply", Cluster: "shop-eu", Origin: audit.Origin{Commit: commit.ID}, Result: done},
 		{Time: ago(900), Actor: audit.Direct("root"), Action: "backup", Cluster: "shop-eu", Result: audit.Result{Outcome: audit.Unknown}},
 	}
 }
@@ -172,7 +173,7 @@ func deletion() ops.Change {
 		Actions: []ops.Action{{Kind: ops.ActionApproveDeletions, Source: "main", Cluster: "shop-us", Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"}}},
 		Changes: []plan.FieldChange{
 			{SettingChange: plan.SettingChange{Field: "spec.talos.version", From: "v1.13.0", To: "v1.13.2"}, Effect: plan.EffectReboot, Machines: new(8)},
-			{SettingChange: plan.SettingChange{Field: "spec.talos.patches[0]", From: "sha256:41d07b3e9f2c", To: "sha256:07a9d2f64be8"}, Effect: plan.EffectConfig},
+			{SettingChange: plan.SettingChange{Field: "spec.talos.patches[0]", From: "41d07b3e9f2c", To: "07a9d2f64be8"}, Effect: plan.EffectConfig},
 			{SettingChange: plan.SettingChange{Field: "spec.nodeGroups[web].max", From: "10", To: "20"}, Effect: plan.EffectNow},
 			{SettingChange: plan.SettingChange{Field: "spec.nodeGroups[batch]", From: "flex-32-8"}, Effect: plan.EffectDelete, Machines: new(24)},
 		},
@@ -218,9 +219,10 @@ func examples() map[string]Page {
 			{Name: "rack1-02", MAC: "52:54:00:12:34:02", State: cluster.ClaimFree, Since: ago(400)},
 			{Name: "rack1-03", MAC: "52:54:00:12:34:03", State: cluster.ClaimDirty, Since: ago(30), Note: "it did not answer its reset"},
 		}},
-		"trail":   Trail{Frame: frame(), Page: audit.Page{Entries: entries(), Next: "2026-12-13/"}},
-		"nogrant": NoGrant{Frame{User: "eve@example.com"}, []string{"marketing", "everyone"}},
-		"login":   Login{Frame: Frame{User: "ada@example.com"}}, "login-code": Login{Frame: Frame{User: "ada@example.com"}, Code: "1797244260.N4XK2QH7ZP3RT6WB5YDM2CJF7A"},
-		"message": Message{Frame: Frame{User: "ada@example.com"}, Title: "Not found", Text: "there is no such page", Link: "/", Label: "Go to the fleet"},
+		"trail":      Trail{Frame: frame(), Page: audit.Page{Entries: entries(), Next: "2026-12-13/"}},
+		"nogrant":    NoGrant{Frame{User: "eve@example.com"}, []string{"marketing", "everyone"}},
+		"login":      Login{Frame: Frame{User: "ada@example.com"}},
+		"login-code": Login{Frame: Frame{User: "ada@example.com"}, Code: "1797244260.N4XK2QH7ZP3RT6WB5YDM2CJF7A"},
+		"message":    Message{Frame: Frame{User: "ada@example.com"}, Title: "Not found", Text: "there is no such page", Link: "/", Label: "Go to the fleet"},
 	}
 }
