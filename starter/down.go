@@ -22,8 +22,8 @@ func newDown(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "down",
 		Short: "Stop what ichor up has started",
-		Long: `down stops the local Temporal server and worker, and keeps all state. Clusters keep running,
-but backups, node repair, scaling, Git sync and notifications stop. It lists the operations
+		Long: `down stops the local Temporal server, worker and console, and keeps all state. Clusters keep
+running, but backups, node repair, scaling, Git sync and notifications stop. It lists the operations
 that it interrupts. The next ichor up resumes them and re-enables any systemd service.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

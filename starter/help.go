@@ -16,7 +16,7 @@ type commandGroup struct {
 
 // commandGroups is the order of ichor --help and of the reference. Every visible command is in one group.
 var commandGroups = []commandGroup{
-	{"Get started", []string{"up", "init", "apply", "kubeconfig", "talosconfig", "delete", "down"}},
+	{"Get started", []string{"up", "init", "apply", "console", "kubeconfig", "talosconfig", "delete", "down"}},
 	{"Use a team's server", []string{"login", "logout"}},
 	{"Check a spec", []string{"validate", "plan", "compare", "addons", "spec"}},
 	{"Inspect clusters", []string{"list", "status", "watch", "groups", "group", "machines", "audit"}},

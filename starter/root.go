@@ -49,7 +49,7 @@ applied), 130 interrupted (the operation continues).`,
 		newBackup(a), newBackups(a), newSnapshot(a), newRestore(a), newRecover(a), newUnprotect(a), newRotate(a), newNotify(a),
 		newKubeconfig(a), newTalosconfig(a), newDelete(a), newSource(a), newFleet(a), newStore(a), newCodecServer(a), newAddons(a),
 	)
-	root.AddCommand(newUp(a), newDown(a), newInit(a), newMachines(a), newExport(a), newImport(a), newServer(a))
+	root.AddCommand(newUp(a), newDown(a), newConsole(a), newInit(a), newMachines(a), newExport(a), newImport(a), newServer(a))
 	root.AddCommand(newAudit(a))
 	root.AddCommand(newLogin(a), newLogout(a), newCredential(a))
 	return root

@@ -30,6 +30,8 @@ import (
 	"github.com/ichor-project/ichor/internal/signin"
 )
 
+const defaultListen = "127.0.0.1:8080"
+
 // serverFlags are the settings of ichor server.
 type serverFlags struct {
 	server.Config
@@ -49,7 +51,7 @@ With --local it needs no issuer: it listens on loopback and prints a link that s
 	}
 	var o serverFlags
 	f := c.Flags()
-	f.StringVar(&o.listen, "listen", "127.0.0.1:8080", "address to listen on")
+	f.StringVar(&o.listen, "listen", defaultListen, "address to listen on")
 	f.StringVar(&o.URL, "url", "", "URL at which people reach the server")
 	f.StringVar(&o.Issuer, "issuer", "", "URL of the OpenID Connect issuer")
 	f.StringVar(&o.IssuerCA, "issuer-ca", "", "PEM file of the CAs that verify the issuer, instead of the system's")

@@ -38,9 +38,9 @@ type upCommand struct {
 func newUp(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "up",
-		Short: "Start Temporal, a worker and the store on this machine",
-		Long: `up starts a Temporal server and an Ichor worker in the background. They listen on loopback
-and keep their state in your data folder. Other commands find them automatically.
+		Short: "Start Temporal, a worker, the store and the console on this machine",
+		Long: `up starts a Temporal server, an Ichor worker and the console in the background. They listen on
+loopback and keep their state in your data folder. Other commands find them automatically.
 
 Your shell's ICHOR_*, AWS_* and CLOUDSCALE_* variables are saved for the worker.
 
@@ -57,7 +57,7 @@ operations in progress continue. Once clusters exist, only --env replaces a save
 	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
 	f.BoolVar(&u.foreground, "foreground", false, "stay in the foreground, for service managers")
 	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over the store of another installation whose workers you have stopped")
-	f.IntVar(&u.port, "port", 0, fmt.Sprintf("Temporal port (default: first free port from %d); the UI's port is 1000 higher", local.DefaultPort))
+	f.IntVar(&u.port, "port", 0, fmt.Sprintf("Temporal port (default: first free port from %d); the console's is 500 higher, the UI's 1000", local.DefaultPort))
 	f.StringVar(&u.worker, "worker", "", "path of ichor-worker (default: next to ichor, or in PATH)")
 	f.StringSliceVar(&u.env, "env", nil, "names of environment variables to save or replace for the worker")
 	f.StringSliceVar(&u.unset, "unset", nil, "names of saved environment variables to remove")
@@ -116,7 +116,7 @@ func (u *upCommand) run(ctx context.Context) error {
 	}
 	if err == nil {
 		warnOfOtherValues(u.app.err, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))
-		err = u.print(r, c, updated)
+		err = u.print(r, c, u.link(ctx, r, c), updated)
 	}
 	if r.Done != nil && err == nil {
 		return <-r.Done
@@ -252,12 +252,25 @@ func (u *upCommand) typedFlags(except string) (words []string) {
 	return words
 }
 
-func (u *upCommand) print(r local.Result, c *local.Config, updated []string) error {
+// link returns a link to the console, or warns that there is none.
+func (u *upCommand) link(ctx context.Context, r local.Result, c *local.Config) string {
+	if r.NoConsole != nil {
+		fmt.Fprintf(u.app.err, "Warning: Ichor runs without the console: %v\n", r.NoConsole)
+		return ""
+	}
+	link, err := consoleLink(ctx, store.Options{URL: c.Store, Key: c.StoreKey}, r.Console)
+	if err != nil {
+		fmt.Fprintf(u.app.err, "Warning: there is no link to the console: %v. When this shell can use the store, run: %s\n", err, remedy.OpenConsole())
+	}
+	return link
+}
+
+func (u *upCommand) print(r local.Result, c *local.Config, link string, updated []string) error {
 	a, location := u.app, store.Location(store.Options{URL: c.Store})
 	if a.isJSON() {
 		return a.printJSON(map[string]any{
 			"address": r.Temporal.Address, "ui": r.Temporal.UI, "store": location, "logs": u.folder.Logs(),
-			"service": c.Service, "wasRunning": r.WasRunning, "restarted": r.Restarted,
+			"service": c.Service, "wasRunning": r.WasRunning, "restarted": r.Restarted, "console": r.Console, "link": link,
 		})
 	}
 	switch {
@@ -267,6 +280,9 @@ func (u *upCommand) print(r local.Result, c *local.Config, updated []string) err
 		fmt.Fprintln(a.out, "Ichor is already running.")
 	default:
 		fmt.Fprintln(a.out, "Ichor is running.")
+	}
+	if link != "" {
+		fmt.Fprintf(a.out, "  Console   %s\n", link)
 	}
 	fmt.Fprintf(a.out, "  Temporal  %s\n  UI        %s\n  Store     %s\n  Logs      %s\n", r.Temporal.Address, r.Temporal.UI, location, u.folder.Logs())
 	if len(updated) > 0 {

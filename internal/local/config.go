@@ -1,4 +1,4 @@
-// Package local runs Temporal and a worker on this machine, for ichor up. A supervisor process starts both and restarts
+// Package local runs Temporal, a worker and the console on this machine, for ichor up. A supervisor process starts them and restarts
 // them when they exit. All state is in one folder, and every function may be repeated and may run in several processes at once.
 package local
 

@@ -19,6 +19,7 @@ const (
 	Supervisor Process = "supervisor"
 	Temporal   Process = "temporal"
 	Worker     Process = "worker"
+	Console    Process = "console"
 	// command is the ichor up or ichor down that is changing the installation.
 	command Process = "command"
 )
@@ -35,14 +36,16 @@ type State struct {
 	Digest string `json:"digest"`
 	// Foreground is true for a supervisor that a terminal or another service manager runs. Up restarts only its children.
 	Foreground bool `json:"foreground,omitempty"`
-	// Address and UI are where Temporal listens.
+	// WithConsole is true for a supervisor that runs the console. That of 31e08832 does not.
+	WithConsole bool `json:"withConsole,omitempty"`
+	// Address is where Temporal or the console listens, and UI the URL of its pages.
 	Address string `json:"address,omitempty"`
 	UI      string `json:"ui,omitempty"`
 }
 
 const (
 	pollInterval = 50 * time.Millisecond
-	// stopGrace is the time between SIGTERM and SIGKILL. The supervisor gets that of both its children, and its own.
+	// stopGrace is the time between SIGTERM and SIGKILL. The supervisor gets that of Temporal, that of the others, which stop together, and its own.
 	stopGrace = 20 * time.Second
 )
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
@@ -30,6 +31,8 @@ func (c *Config) digest(p Process) string {
 		parts = []any{fileVersion(c.Ichor), c.Service}
 	case Worker:
 		parts = []any{fileVersion(c.Worker), c.workerEnv()}
+	case Console:
+		parts = []any{fileVersion(c.Ichor), c.consoleEnv()}
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%#v", parts)))
 }
@@ -60,7 +63,7 @@ func (f Folder) savedConfig() (*Config, error) {
 	return c, err
 }
 
-// Supervise runs Temporal and the worker with the saved configuration until ctx ends, and then stops them. Error: Conflict if
+// Supervise runs the processes with the saved configuration until ctx ends, and then stops them. Error: Conflict if
 // a supervisor is already running.
 func (f Folder) Supervise(ctx context.Context) error { return f.supervise(ctx, false) }
 
@@ -83,7 +86,7 @@ func (f Folder) supervise(ctx context.Context, foreground bool) error {
 		return fault.Wrap(fault.Unavailable, op, err)
 	}
 	defer func() { _ = out.Close() }() // written without a buffer
-	if err := (State{PID: os.Getpid(), Digest: c.digest(Supervisor), Foreground: foreground}).write(lock); err != nil {
+	if err := (State{PID: os.Getpid(), Digest: c.digest(Supervisor), Foreground: foreground, WithConsole: true}).write(lock); err != nil {
 		return fault.Wrap(fault.Unavailable, op, err)
 	}
 	s := supervisor{f, slog.New(slog.NewTextHandler(out, nil))}
@@ -124,9 +127,9 @@ func (s supervisor) keepRunning(ctx context.Context, p Process, run func(context
 	}
 }
 
-// runTemporal runs Temporal once. The worker runs only while it does, since another server could take over the port.
+// runTemporal runs Temporal once. The others run only while it does, since another server could take over the port.
 func (s supervisor) runTemporal(ctx context.Context, c *Config) error {
-	if err := errors.Join(s.stop(ctx, Worker), s.stop(ctx, Temporal)); err != nil { // those of a killed supervisor
+	if err := s.stopChildren(ctx); err != nil { // those of a killed supervisor
 		return err
 	}
 	server := temporalServer{s.Folder}
@@ -138,7 +141,12 @@ func (s supervisor) runTemporal(ctx context.Context, c *Config) error {
 		if err := server.await(ctx, state.Address); err != nil {
 			return err
 		}
+		var console sync.WaitGroup
+		console.Go(func() {
+			s.keepRunning(ctx, Console, func(ctx context.Context, c *Config) error { return s.runConsole(ctx, c, state) })
+		})
 		s.keepRunning(ctx, Worker, func(ctx context.Context, c *Config) error { return s.runWorker(ctx, c, state.Address) })
+		console.Wait()
 		return nil
 	})
 }
@@ -149,10 +157,12 @@ func (s supervisor) runWorker(ctx context.Context, c *Config, address string) er
 		cmd.Args = append(cmd.Args, "--metrics-listen=") // the default port is also that of Prometheus
 	}
 	cmd.Env = append(c.workerEnv().environ(), "TEMPORAL_ADDRESS="+address, "TEMPORAL_CONFIG_FILE="+os.DevNull, "ICHOR_LOCAL_CONFIG="+s.ConfigFile())
-	return s.run(ctx, Worker, cmd, State{Digest: c.digest(Worker)}, func(ctx context.Context) error {
-		<-ctx.Done()
-		return nil
-	})
+	return s.run(ctx, Worker, cmd, State{Digest: c.digest(Worker)}, untilExit)
+}
+
+func untilExit(ctx context.Context) error {
+	<-ctx.Done()
+	return nil
 }
 
 // run starts a child, calls during with a context that ends when the child exits, and then stops the child and its descendants.

@@ -13,8 +13,12 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
-// processes are in the order in which they start.
-var processes = []Process{Supervisor, Temporal, Worker}
+var (
+	// processes are in the order in which they start.
+	processes = []Process{Supervisor, Temporal, Worker, Console}
+	// essential are those without which Up fails.
+	essential = []Process{Supervisor, Temporal, Worker}
+)
 
 // startTimeout only ends a hang.
 const startTimeout = 5 * time.Minute
@@ -23,6 +27,9 @@ const startTimeout = 5 * time.Minute
 type Result struct {
 	// Temporal has the addresses of the server.
 	Temporal State
+	// Console is the URL of the console. If it is empty, NoConsole says why.
+	Console   string
+	NoConsole error
 	// WasRunning is true if a supervisor was running before, and Restarted if the worker is a new process nevertheless.
 	WasRunning, Restarted bool
 	// Done receives the result of Supervise, if Up has started it in this process.
@@ -31,7 +38,7 @@ type Result struct {
 
 // Up saves the configuration that configure derives from the previous one, which is nil the first time. It starts what is not running,
 // restarts what is outdated, and returns when the worker polls Temporal. After a failure the previous configuration applies again.
-// With foreground, the supervisor runs in this process until ctx ends.
+// A console that does not start is no failure. With foreground, the supervisor runs in this process until ctx ends.
 func (f Folder) Up(ctx context.Context, foreground bool, configure func(previous *Config) (*Config, error)) (Result, error) {
 	const op = "start the local installation"
 	lock, err := f.awaitLock(ctx, command)
@@ -43,7 +50,7 @@ func (f Folder) Up(ctx context.Context, foreground bool, configure func(previous
 	if err != nil {
 		return Result{}, err
 	}
-	r, worker := Result{WasRunning: f.State(Supervisor).Running}, f.State(Worker)
+	r, worker, console := Result{WasRunning: f.State(Supervisor).Running}, f.State(Worker), f.State(Console)
 	if foreground && r.WasRunning {
 		return r, fault.New(fault.Conflict, op, "it is already running; stop it first with: %s", remedy.Down())
 	}
@@ -58,6 +65,7 @@ func (f Folder) Up(ctx context.Context, foreground bool, configure func(previous
 	if r.Done, err = f.apply(supervising, previous, c, foreground); err == nil {
 		context.AfterFunc(ctx, cancel)
 		r.Temporal, r.Restarted = f.State(Temporal), r.WasRunning && f.State(Worker) != worker
+		r.Console, r.NoConsole = f.awaitConsole(ctx, c, console)
 		return r, nil
 	}
 	cancel()
@@ -99,7 +107,7 @@ func (f Folder) apply(ctx context.Context, previous, c *Config, foreground bool)
 		return nil, err
 	}
 	before := map[Process]State{}
-	for _, p := range processes {
+	for _, p := range essential {
 		before[p] = f.State(p)
 	}
 	ready, cancel := context.WithCancelCause(ctx)
@@ -150,7 +158,7 @@ func (f Folder) awaitReady(ctx context.Context, c *Config, before map[Process]St
 	defer cancel()
 	for {
 		now, ready := map[Process]State{}, true
-		for _, p := range processes {
+		for _, p := range essential {
 			s := f.State(p)
 			current := s.matches(c, p)
 			switch {
@@ -201,5 +209,9 @@ func (f Folder) Down(ctx context.Context) (wasRunning bool, err error) {
 
 // stopAll stops the supervisor first, which would restart the others.
 func (f Folder) stopAll(ctx context.Context) error {
-	return errors.Join(f.stop(ctx, Supervisor), f.stop(ctx, Worker), f.stop(ctx, Temporal))
+	return errors.Join(f.stop(ctx, Supervisor), f.stopChildren(ctx))
+}
+
+func (f Folder) stopChildren(ctx context.Context) error {
+	return errors.Join(f.stop(ctx, Console), f.stop(ctx, Worker), f.stop(ctx, Temporal))
 }

@@ -29,6 +29,12 @@ func (d daemon) output(ctx context.Context, s *system, args ...string) ([]byte, 
 	return out.Bytes(), err
 }
 
+// link returns a link to the console.
+func (d daemon) link(ctx context.Context, s *system, flags ...string) (string, error) {
+	out, err := d.output(ctx, s, append([]string{"console"}, flags...)...)
+	return string(bytes.TrimSpace(out)), err
+}
+
 func (d daemon) cli(ctx context.Context, s *system, stdin io.Reader, stdout io.Writer, args []string) error {
 	cmd := exec.CommandContext(ctx, d.bin("ichor"), args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }

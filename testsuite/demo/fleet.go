@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ichor-project/ichor/testsuite/gitserver"
+	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -57,6 +58,9 @@ func (d demo) fleet(ctx context.Context) (err error) {
 		return err
 	}
 	f := &fleetDemo{daemon: d.daemon, sys: &system{Cloud: s.CloudURL, Env: s.Env()}, started: time.Now()}
+	if err := f.showConsole(ctx, s); err != nil {
+		return err
+	}
 	if f.files, err = fleetFiles(d.root, pool); err != nil {
 		return err
 	}
@@ -71,6 +75,22 @@ func (d demo) fleet(ctx context.Context) (err error) {
 		return err
 	}
 	return f.badChange(ctx)
+}
+
+// showConsole starts a console, and prints its link.
+func (f *fleetDemo) showConsole(ctx context.Context, s *stack.Stack) error {
+	address, err := proc.FreeAddress()
+	if err != nil {
+		return err
+	}
+	if _, err := s.StartServer(ctx, address, "--local"); err != nil {
+		return err
+	}
+	link, err := f.link(ctx, f.sys, "--url", "http://"+address)
+	if err == nil {
+		fmt.Printf("Console: %s\n\n", link)
+	}
+	return err
 }
 
 // typed prints a command and runs it.

@@ -146,7 +146,7 @@ func (d demo) provision(ctx context.Context, sys *system) error {
 
 // create makes the cluster with a command and shows its nodes.
 func (d demo) create(ctx context.Context, sys *system, command ...string) error {
-	fmt.Printf("Cloud runs %gx faster than real time; Temporal UI: %s\n\n", d.speed, sys.UI)
+	fmt.Printf("Cloud runs %gx faster than real time; Temporal UI: %s\nConsole: %s\n\n", d.speed, sys.UI, sys.Console)
 	if err := d.exhaust(ctx, sys); err != nil {
 		return err
 	}

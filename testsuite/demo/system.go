@@ -57,6 +57,8 @@ type system struct {
 	UI    string
 	Cloud string
 	Env   []string
+	// Console is a link that signs in to the console.
+	Console string
 }
 
 func isTerminal() bool {
@@ -145,7 +147,10 @@ func (d daemon) runIchor(ctx context.Context, s *stack.Stack) error {
 	if err == nil {
 		temporal := d.local().State(local.Temporal)
 		s.TemporalAddress = temporal.Address // for the provider and the temporal CLI
-		err = d.write(system{PID: os.Getpid(), UI: temporal.UI, Cloud: s.CloudURL, Env: environment(s)})
+		sys := system{PID: os.Getpid(), UI: temporal.UI, Cloud: s.CloudURL, Env: environment(s)}
+		if sys.Console, err = d.link(ctx, &sys); err == nil {
+			err = d.write(sys)
+		}
 	}
 	if err == nil {
 		<-ctx.Done()
@@ -338,15 +343,17 @@ func (d demo) nodes(ctx context.Context, s *system) error {
 
 func (d demo) next(s *system) {
 	fmt.Printf(`
+The console:    %s
 Watch the run:  %s/namespaces/default/workflows/cluster%%2Fdemo%%2Flifecycle
 
 Try next:
   . .demo/env                       # where everything is
   bin/ichor status demo
+  bin/ichor console                 # a new link, since each works once
   bin/ichor talosconfig demo > .demo/talosconfig
   kubectl --kubeconfig .demo/kubeconfig get pods -A
   bin/tools/temporal workflow list
   bin/ichor delete demo
   make demo-down                    # stops everything, removes all state
-`, s.UI)
+`, s.Console, s.UI)
 }

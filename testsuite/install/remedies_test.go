@@ -58,10 +58,11 @@ func TestAdviceOfTheLocalInstallation(t *testing.T) {
 	export()
 	// With temporal in PATH, a command without the flags of the mirror downloads nothing.
 	writeScript(t, filepath.Join(u.home, "bin", "temporal"), "exec '"+filepath.Join(bin, "tools", "temporal")+`' "$@"`)
-	u.ichor(0, "Ichor is running.", u.firstUp...)
+	u.followUsedLink(u.ichor(0, "Ichor is running.", u.firstUp...))
 
 	u.look("without a systemd user session", remedy.UpWithoutService(), "Temporal  127.0.0.1:", "up", "--service")
 	u.follow("it is already running", remedy.Down(), "up", "--foreground", "--worker", "./absent")
+	u.ichor(6, "the console is not running; start it with: ichor up", "console")
 	u.follow("the local installation is not running", remedy.Up(), "doctor")
 
 	if err := system.Cloud(t.Context(), http.MethodPut, "_devcloud/limits", map[string]any{"one_document": true}, nil); err != nil {

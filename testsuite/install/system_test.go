@@ -80,7 +80,7 @@ func newUser(t *testing.T, installed string) *user {
 	u.firstUp = append([]string{"up", "--port", strconv.Itoa(reservePorts(t))}, mirror(t)...)
 	u.stopIfTestDies()
 	t.Cleanup(func() {
-		u.kill(local.Supervisor, local.Worker, local.Temporal)
+		u.kill(local.Supervisor, local.Console, local.Worker, local.Temporal)
 		logs, _ := filepath.Glob(filepath.Join(u.home, ".local/share/ichor/local*/logs/*.log"))
 		for _, log := range logs {
 			if t.Failed() {
@@ -94,7 +94,7 @@ func newUser(t *testing.T, installed string) *user {
 	return u
 }
 
-// reservePorts returns a port for Temporal. It also reserves the next one and those of the UI, with UDP sockets as proc.FreePort does.
+// reservePorts returns a port for Temporal. It also reserves the next one and those of the console and the UI, with UDP sockets as proc.FreePort does.
 func reservePorts(t *testing.T) int {
 	t.Helper()
 	reserve := func(port int) bool {
@@ -109,7 +109,7 @@ func reservePorts(t *testing.T) int {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if port := int(free); reserve(port+1) && reserve(port+1000) && reserve(port+1001) {
+		if port := int(free); reserve(port+1) && reserve(port+500) && reserve(port+501) && reserve(port+1000) && reserve(port+1001) {
 			return port
 		}
 	}

@@ -57,7 +57,7 @@ func TestUpAndDown(t *testing.T) {
 	// restarted runs a step, and requires that it replaces exactly these processes.
 	restarted := func(what string, step func(), want ...local.Process) {
 		t.Helper()
-		all := []local.Process{local.Supervisor, local.Temporal, local.Worker}
+		all := []local.Process{local.Supervisor, local.Temporal, local.Worker, local.Console}
 		before := map[local.Process]local.State{}
 		for _, p := range all {
 			before[p] = u.folder.State(p)
@@ -104,29 +104,34 @@ func TestUpAndDown(t *testing.T) {
 		u.kill(local.Worker)
 		stack.Until(t, "a new worker", func() bool { s := u.folder.State(local.Worker); return s.Running && s.PID != 0 })
 	}, local.Worker)
-	restarted("a crash of Temporal", func() {
-		was := u.folder.State(local.Worker)
-		u.kill(local.Temporal)
-		stack.Until(t, "a new worker", func() bool { s := u.folder.State(local.Worker); return s.Running && s.PID != 0 && s != was })
-	}, local.Temporal, local.Worker)
-
-	address := u.folder.State(local.Temporal).Address
-	u.ichor(0, "backups, node repair, scaling", "down")
-	l, err := net.Listen("tcp", address) // another program takes the port
-	if err != nil {
-		t.Fatal(err)
+	crash := func(p local.Process) {
+		was := u.folder.State(local.Console)
+		u.kill(p)
+		stack.Until(t, "a new console", func() bool { s := u.folder.State(local.Console); return s.Running && s.PID != 0 && s != was })
 	}
-	defer func() { _ = l.Close() }()
+	restarted("a crash of the console", func() { crash(local.Console) }, local.Console)
+	restarted("a crash of Temporal", func() { crash(local.Temporal) }, local.Temporal, local.Worker, local.Console)
+
+	address, console := u.folder.State(local.Temporal).Address, u.folder.State(local.Console).Address
+	u.ichor(0, "backups, node repair, scaling", "down")
+	for _, taken := range []string{address, console} { // by another program
+		l, err := net.Listen("tcp", taken)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+	}
 	u.ichor(6, "start it with: ichor up", "delete", "shop", "--yes")
 
 	// This systemctl runs the unit's command with the unit's environment.
 	unit := filepath.Join(u.home, ".config/systemd/user", local.Unit)
 	writeScript(t, filepath.Join(u.home, "bin", "systemctl"), fmt.Sprintf(`PATH=/usr/bin:/bin; echo "$*" >>"$HOME/calls"
 [ "$2" != restart ] || eval "env -i $(sed -n 's/^Environment=//p' '%[1]s' | tr '\n' ' ') $(sed -n 's/^ExecStart=//p' '%[1]s') >/dev/null 2>&1 &"`, unit))
-	var status struct{ Address string }
+	var status struct{ Address, Link string }
 	if err := json.Unmarshal([]byte(u.ichor(0, "", append(up, "--service", "-o", "json")...)), &status); err != nil || status.Address == address {
 		t.Errorf("with %s in use, ichor up says %+v, %v", address, status, err)
 	}
+	u.signsIn(status.Link)
 	if !workerHas("CLOUDSCALE_API_TOKEN=canary") || strings.Contains(read(t, unit), "canary") {
 		t.Error("the service's worker must have the token, and the unit must not")
 	}
@@ -136,7 +141,7 @@ func TestUpAndDown(t *testing.T) {
 	if got := read(t, filepath.Join(u.home, "calls")); got != want {
 		t.Errorf("systemctl was called with:\n%swant:\n%s", got, want)
 	}
-	for _, p := range []local.Process{local.Supervisor, local.Temporal, local.Worker} {
+	for _, p := range []local.Process{local.Supervisor, local.Temporal, local.Worker, local.Console} {
 		if u.folder.State(p).Running {
 			t.Errorf("the %s runs after ichor down", p)
 		}

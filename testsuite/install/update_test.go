@@ -8,7 +8,7 @@ import (
 )
 
 // TestUpdate creates a cluster with ichor up of the newest release. The current ichor up then continues in that folder, with its
-// credentials, store and Temporal database.
+// credentials, store and Temporal database, and adds the console.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
 	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
@@ -17,7 +17,7 @@ func TestUpdate(t *testing.T) {
 	}
 	s := firstCluster(t, filepath.Join(bin, "released", releases[len(releases)-1]), cloud)
 	s.program = filepath.Join(bin, "ichor")
-	s.ichor(0, "restarted", "up")
+	s.signsIn(s.ichor(0, "restarted", "up"))
 	worker, err := os.Readlink(s.workerFile("exe"))
 	if want, _ := filepath.EvalSymlinks(filepath.Join(bin, "ichor-worker")); err != nil || worker != want {
 		t.Fatalf("the worker is %s, %v; want %s", worker, err, want)

@@ -59,10 +59,10 @@ type Stack struct {
 	temporal *proc.Process
 	cloud    *proc.Process
 
-	mu      sync.Mutex // guards workers, metrics and product
-	workers []*proc.Process
-	metrics string // address of the last worker
-	product string // folder of ichor and ichor-worker; empty means opts.Bin
+	mu      sync.Mutex      // guards workers, metrics and product
+	workers []*proc.Process // and servers
+	metrics string          // address of the last worker
+	product string          // folder of ichor and ichor-worker; empty means opts.Bin
 	// reserved is open as long as this system uses its loopback addresses.
 	reserved net.Listener
 
