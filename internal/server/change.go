@@ -259,7 +259,7 @@ func (g *guard) tellFirstApprover(ctx context.Context, a attempt, before ops.Lat
 	}}) // without it the failure stays as it is
 	text := ""
 	for _, e := range page.Entries {
-		switch at := e.Time.Format(time.RFC3339); {
+		switch at := e.Time.UTC().Format(time.DateTime) + " UTC"; {
 		case e.Outcome == audit.Refused || e.Outcome == audit.Failed || e.Run.RunID != "" && e.Run.RunID != run:
 		case e.Detail == own.Detail && e.Detail != "":
 			text = fmt.Sprintf("; %s approved this first, at %s", e.Actor.User, at)

@@ -212,9 +212,13 @@ func support(s plan.Support, ends string) badge {
 }
 
 func operationName(l ops.Lifecycle) string {
+	kind := l.RunsAs()
+	if kind == api.TypeRollingUpgrade {
+		kind = l.Type // every apply that has succeeded runs as an upgrade, also one that has created the cluster
+	}
 	return cmp.Or(map[string]string{
 		api.TypeProvisionCluster: "Creation", api.TypeApplyCluster: "Change", api.TypeRollingUpgrade: "Upgrade", api.TypeDeleteCluster: "Deletion",
 		api.TypeReleaseCluster: "Release", api.TypeImportCluster: "Import", api.TypeRollbackNode: "Rollback of a node", api.TypeRestoreCluster: "Restore",
 		api.TypeReplaceNode: "Replacement of a node", api.TypeRotateSecrets: "Rotation of secrets",
-	}[l.RunsAs()], l.Type)
+	}[kind], l.Type)
 }
