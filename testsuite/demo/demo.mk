@@ -13,7 +13,7 @@ demo_first := $(TOOLBIN)/temporal $(demo_worker) $(filter-out $(BIN)/ichor-worke
 demo_rest  := $(cloud_tools) $(TOOLBIN)/kine $(KUBE)
 demo_up     = $(BIN)/ichor-demo up --cloud $(CLOUD) --worker $(demo_worker) $(if $(SPEED),--speed $(SPEED))
 
-.PHONY: demo demo-down screenshots
+.PHONY: demo demo-down screenshots screenshots-console
 demo: ## A cluster from nothing on this machine; CLOUD=aws or machines, SPEED=n times real time
 ifeq ($(filter-out $(wildcard $(demo_first) $(demo_rest)),$(demo_first) $(demo_rest)),)
 demo: $(demo_first) $(demo_rest)
@@ -64,5 +64,9 @@ demo-fleet: $(SYSTEM) $(DEMO_TOOLS) $(AWS_TOOLS) ## Six clusters on all provider
 demo-down: $(BIN)/ichor-demo ## Stop the demo and remove its state
 	$(BIN)/ichor-demo down
 
-screenshots: $(SYSTEM) $(DEMO_TOOLS) ## Pictures of a demo run for the README (needs Chromium)
+screenshots: screenshots-console $(SYSTEM) $(DEMO_TOOLS) ## Pictures of a demo run and of the console for the README (needs Chromium)
 	$(GO) run ./testsuite/screenshots -out docs/images
+
+screenshots-console: $(PROGRAMS) $(TOOLBIN)/dex ## Pictures of every page of the console into bin/screenshots, and that of the README
+	$(call suite,-count=1 -run '^TestConsoleSituations$$' ./testsuite/e2e/console,ICHOR_TEST_SCREENSHOTS=$(abspath $(BIN)/screenshots))
+	$(GO) run ./testsuite/screenshots -out docs/images -console $(BIN)/screenshots/readme.png

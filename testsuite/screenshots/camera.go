@@ -57,13 +57,18 @@ func (c camera) try(ctx context.Context, name, url string, f frame) error {
 	if err := proc.Run(cmd); err != nil {
 		return fmt.Errorf("picture of %s: %w\n%s", url, err, log.String())
 	}
-	size, err := shrink(raw, filepath.Join(c.out, name+".png"), f.top)
+	return keep(raw, filepath.Join(c.out, name+".png"), f.top)
+}
+
+// keep shrinks a picture into a file of the repository.
+func keep(raw, file string, top int) error {
+	size, err := shrink(raw, file, top)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s: %d KiB\n", filepath.Join(c.out, name+".png"), size>>10)
+	fmt.Printf("%s: %d KiB\n", file, size>>10)
 	if size > maxBytes {
-		return fmt.Errorf("%s has %d bytes, more than %d", name, size, maxBytes)
+		return fmt.Errorf("%s has %d bytes, more than %d", file, size, maxBytes)
 	}
 	return nil
 }

@@ -32,23 +32,32 @@ const (
 	columns, rows = 108, 46
 )
 
-func run(ctx context.Context, args []string) (err error) {
+func run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("screenshots", flag.ContinueOnError)
 	out := fs.String("out", filepath.Join("docs", "images"), "folder of the pictures")
 	bin := fs.String("bin", "bin", "folder of the commands")
 	speed := fs.Float64("speed", 8, "how many times faster than real time the cloud runs")
 	prefix := fs.String("loopback-prefix", "127.92", "first two octets of the emulated public addresses")
+	console := fs.String("console", "", "only shrink this picture of testsuite/e2e/console into console.png")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
+	if *console != "" {
+		return keep(*console, filepath.Join(*out, "console.png"), 0)
+	}
+	return photograph(ctx, *bin, *out, *speed, *prefix)
+}
+
+// photograph runs a system, and takes the pictures of the terminal and of the Temporal UI.
+func photograph(ctx context.Context, bin, out string, speed float64, prefix string) (err error) {
 	program, err := exec.LookPath("chromium")
 	if err != nil {
 		return errors.New("chromium is not in PATH; on Debian: apt-get install chromium")
 	}
-	if *bin, err = filepath.Abs(*bin); err != nil {
+	if bin, err = filepath.Abs(bin); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(*out, 0o755); err != nil {
+	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp("", "ichor-screenshots-")
@@ -59,7 +68,7 @@ func run(ctx context.Context, args []string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	st, err := stack.Start(ctx, stack.Options{
-		Bin: *bin, Dir: filepath.Join(dir, "stack"), Speed: *speed, LoopbackPrefix: *prefix, Settings: stack.Scaled(*speed),
+		Bin: bin, Dir: filepath.Join(dir, "stack"), Speed: speed, LoopbackPrefix: prefix, Settings: stack.Scaled(speed),
 	})
 	defer func() { err = errors.Join(err, st.Close()) }()
 	if err != nil {
@@ -73,7 +82,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, ui.close()) }()
-	s := &session{stack: st, camera: camera{program: program, dir: dir, out: *out}, ui: ui.url, ichor: filepath.Join(*bin, "ichor")}
+	s := &session{stack: st, camera: camera{program: program, dir: dir, out: out}, ui: ui.url, ichor: filepath.Join(bin, "ichor")}
 	if err := s.provision(ctx); err != nil {
 		return fmt.Errorf("%w\n%s", err, st.Tail(15))
 	}
