@@ -20,13 +20,13 @@ import (
 type knowledge struct{ flags, variables []string }
 
 var (
-	flagLine     = regexp.MustCompile(`(?m)^  -([a-z0-9-]+)`)
+	flagLine     = regexp.MustCompile(`(?m)^(?:  -|      --|  -., --)([a-z0-9-]{2,})`)
 	variableName = regexp.MustCompile(`\[(ICHOR_[A-Z0-9_]+)\]`)
 )
 
-func knowledgeOf(t *testing.T, name string) knowledge {
+func knowledgeOf(t *testing.T, name string, command ...string) knowledge {
 	t.Helper()
-	out, err := help(t, name)
+	out, err := help(t, name, command...)
 	if err != nil {
 		t.Fatalf("%s --help: %v\n%s", name, err, out)
 	}
@@ -74,7 +74,7 @@ func temporalVariables(t *testing.T) lookups {
 // TestProgramsKnowWhatTheyAreTold requires that every flag and variable of the chart exists in
 // its program, since an unknown variable causes no error.
 func TestProgramsKnowWhatTheyAreTold(t *testing.T) {
-	known := map[string]knowledge{}
+	known := map[string]knowledge{"ichor": knowledgeOf(t, "ichor", "server")}
 	for _, name := range programs[1:] {
 		known[name] = knowledgeOf(t, name)
 	}
@@ -83,9 +83,6 @@ func TestProgramsKnowWhatTheyAreTold(t *testing.T) {
 	for _, file := range cases(t) {
 		for _, o := range of(render(t, "--values", file), "Deployment") {
 			for _, c := range typed[appsv1.Deployment](t, o).Spec.Template.Spec.Containers {
-				if programOf(c) == "ichor" {
-					continue // its help has another form, and it reads no specs; TestServerArguments has its arguments
-				}
 				k, ok := known[programOf(c)]
 				if !ok {
 					t.Fatalf("%s: no program is called %s", caseName(file), programOf(c))
@@ -95,7 +92,11 @@ func TestProgramsKnowWhatTheyAreTold(t *testing.T) {
 					t.Errorf("%s has a command; the image's entrypoint is enough", o.GetName())
 				}
 				var names []string
-				for _, arg := range c.Args {
+				isServer := programOf(c) == "ichor"
+				for i, arg := range c.Args {
+					if isServer && i == 0 && arg == "server" {
+						continue
+					}
 					name, _, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 					if !slices.Contains(k.flags, name) {
 						t.Errorf("%s, %s: %s has no flag %s", caseName(file), o.GetName(), programOf(c), arg)
@@ -112,9 +113,9 @@ func TestProgramsKnowWhatTheyAreTold(t *testing.T) {
 				if out, err := help(t, programOf(c), c.Args...); err != nil {
 					t.Errorf("%s, %s: a value is refused: %v\n%s", caseName(file), o.GetName(), err, out)
 				}
-				// Without these lists a spec could read the store's key.
+				// Without these lists a spec could read the store's key. The server reads no specs.
 				for _, list := range []string{"secret-env", "secret-files"} {
-					if !slices.Contains(names, list) {
+					if !isServer && !slices.Contains(names, list) {
 						t.Errorf("%s, %s: --%s is not set", caseName(file), o.GetName(), list)
 					}
 				}
@@ -125,7 +126,11 @@ func TestProgramsKnowWhatTheyAreTold(t *testing.T) {
 		if !used[name] {
 			t.Errorf("no values file starts %s", name)
 		}
-		if _, err := help(t, name, "--request-rate=soon"); err == nil {
+		wrong := []string{"--request-rate=soon"}
+		if name == "ichor" {
+			wrong = []string{"server", "--behind-proxy=soon"}
+		}
+		if _, err := help(t, name, wrong...); err == nil {
 			t.Errorf("%s accepts any value, so accepting the chart's proves nothing", name)
 		}
 	}

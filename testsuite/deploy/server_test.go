@@ -1,7 +1,10 @@
 package deploy
 
 import (
+	"os"
+	"os/exec"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -138,6 +141,62 @@ func TestGrantsChangeWithoutRestart(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the access file (-want +got):\n%s", diff)
+	}
+}
+
+// checkAccess has the real command check an access file.
+func checkAccess(t *testing.T, text string) (string, error) {
+	t.Helper()
+	home := t.TempDir()
+	file := filepath.Join(home, "access.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), program(t, "ichor"), "server", "--check", "--access", file)
+	cmd.Env = []string{"HOME=" + home}
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// A server keeps its former grants if the new ones are invalid, so Helm must refuse those.
+func TestChartAndServerAgreeOnGrants(t *testing.T) {
+	t.Parallel()
+	for _, file := range cases(t) {
+		for _, o := range of(render(t, "--values", file), "ConfigMap") {
+			if text, ok := typed[corev1.ConfigMap](t, o).Data["access.yaml"]; ok {
+				if out, err := checkAccess(t, text); err != nil {
+					t.Errorf("%s: %v\n%s", caseName(file), err, out)
+				}
+			}
+		}
+	}
+	const viewer = "groups: [a], role: viewer, "
+	for grant, valid := range map[string]bool{
+		"users: [Eve@example.com, 'sub:1 2'], groups: ['no', '/a b'], role: auditor":     true,
+		viewer + "labels: {example.com/team: '1', empty: ''}, kubernetesGroups: [A_b.c]": true,
+		viewer + "clusters: [shop-1]":                       true,
+		"users: [eve], role: viewer":                        false,
+		"users: ['*@example.com'], role: viewer":            false,
+		"groups: ['*'], role: viewer":                       false,
+		"groups: [a], role: auditor, clusters: [shop]":      false,
+		"groups: [a], role: auditor, kubernetesGroups: [a]": false,
+		viewer + "clusters: [shop.prod]":                    false,
+		viewer + "clusters: [shop], labels: {team: shop}":   false,
+		viewer + "labels: {team: 'shop*'}":                  false,
+		viewer + "labels: {'a team': shop}":                 false,
+		viewer + "kubernetesGroups: ['system:masters']":     false,
+	} {
+		text := "grants: [{" + grant + "}]"
+		rendered, problems, err := helm(t, append([]string{"template", release, chart}, over(t, "server", "server: {"+text+"}")...)...)
+		if (err == nil) != valid {
+			t.Errorf("%s: the chart says %v: %s", text, err, problems)
+		}
+		if err == nil {
+			text = only[corev1.ConfigMap](t, decode(t, rendered), "ConfigMap").Data["access.yaml"]
+		}
+		if out, err := checkAccess(t, text); (err == nil) != valid {
+			t.Errorf("%s: the server says %v: %s", text, err, out)
+		}
 	}
 }
 

@@ -10,6 +10,15 @@
 {{- if not $s.grants }}
 {{- fail "server.grants: without a grant nobody sees a cluster; add one, such as {groups: [platform], role: admin}" }}
 {{- end }}
+{{- /* A server that runs would keep its former grants, and a new one would not start. */}}
+{{- range $i, $g := $s.grants }}
+{{- if and $g.labels $g.clusters }}
+{{- fail (printf "server.grants[%d]: clusters cannot be combined with labels; write two grants, or remove one of the fields" $i) }}
+{{- end }}
+{{- if and (eq $g.role "auditor") (or $g.labels $g.clusters $g.kubernetesGroups) }}
+{{- fail (printf "server.grants[%d]: an auditor sees all clusters and gets no certificates; remove labels, clusters and kubernetesGroups, or write role: viewer" $i) }}
+{{- end }}
+{{- end }}
 {{- if and $s.tls.secretName $s.behindProxy }}
 {{- fail "server.behindProxy: it turns the server's own TLS off; remove it or server.tls.secretName" }}
 {{- end }}
