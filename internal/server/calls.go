@@ -156,8 +156,8 @@ func (v *visitor) audit(ctx context.Context, q audit.Query) (audit.Page, error) 
 	}
 	shown := show(f, page)
 	for i, e := range page.Entries {
-		// Hiding names in people's own words would tell them which clusters exist, and a refusal needs no grant.
-		if e.Actor.ID == v.Person.ID() {
+		// Hiding names in people's own words would tell them which clusters exist. These entries need no role.
+		if e.Actor.ID == v.Person.ID() && (e.Outcome == audit.Refused || !v.Rights.Any()) {
 			e.Error = shown.Entries[i].Error
 			shown.Entries[i] = e
 		}
