@@ -24,7 +24,8 @@ func newConsole(a *app) *cobra.Command {
 The link works once, within a day. A server for a team needs no link: open its URL.`,
 		Args: cobra.NoArgs,
 	}
-	given := c.Flags().String("url", "", "URL of a local server that you have started yourself (default: that of ichor up, or else "+defaultConsole+")")
+	given := c.Flags().String("url", "",
+		"URL of a local server that you have started yourself (default: that of the local installation, or else "+defaultConsole+")")
 	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		url := strings.TrimSuffix(*given, "/")
 		if url == "" {
