@@ -73,6 +73,7 @@ func forCluster(all []Problem, ref cluster.Ref, l *Lifecycle) []Problem {
 			if l != nil && l.Running && slices.Contains([]ActionKind{ActionResume, ActionApprove, ActionSkipNode, ActionCancel}, a.Kind) {
 				a.Seen.RunID = cmp.Or(a.Seen.RunID, l.RunID)
 			}
+			a.Seen.Idle = a.Kind == ActionCancel && a.Seen.RunID == "" // it is for work on nodes, not for a later operation
 		}
 	}
 	return all

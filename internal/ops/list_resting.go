@@ -12,7 +12,8 @@ import (
 
 // restingGroup returns a group without a query, which takes a worker and several calls within Temporal. It reports whether the description
 // proves that the group is healthy: it says so in its memo, has nothing to do but to wait for the monitor, and that has read its nodes.
-func (s *ClusterStatus) restingGroup(ctx context.Context, q *TaskQueue, t client.Client, id string) (api.GroupStatus, bool) {
+// unlisted is the number of its nodes that are not among the members. All are ready.
+func (s *ClusterStatus) restingGroup(ctx context.Context, q *TaskQueue, t client.Client, id string) (g api.GroupStatus, unlisted int, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 	d, err := t.DescribeWorkflowExecution(ctx, id, "")
@@ -20,14 +21,18 @@ func (s *ClusterStatus) restingGroup(ctx context.Context, q *TaskQueue, t client
 	memo := info.GetMemo().GetFields()[api.MemoHealthy]
 	if err != nil || memo == nil || info.GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING || d.GetPendingWorkflowTask() != nil ||
 		len(pending) != 1 || pending[0].GetActivityType().GetName() != api.ActivityAwaitChange {
-		return api.GroupStatus{}, false
+		return g, 0, false
 	}
 	var h api.HealthyGroup
 	if q.in.Payloads().FromPayload(memo, &h) != nil || h.RunID != info.GetExecution().GetRunId() {
-		return api.GroupStatus{}, false
+		return g, 0, false
 	}
-	g := h.Status
+	var size api.GroupMemo
+	if saved := info.GetMemo().GetFields()[api.MemoState]; saved == nil || q.in.Payloads().FromPayload(saved, &size) != nil {
+		return g, 0, false
+	}
+	g = h.Status
 	g.Read = time.Unix(0, 0) // only a read of the monitor counts
 	q.monitors.addLastRead(ctx, t, q.in.Payloads(), s.cli, id, &g)
-	return g, !nodesUnknown(g, time.Now())
+	return g, max(size.Target-len(g.Members), 0), !nodesUnknown(g, time.Now())
 }

@@ -22,16 +22,20 @@ type Overview struct {
 	// Running is the operation that runs, and Steps are its steps, as far as they are known.
 	Running *Lifecycle       `json:"running,omitempty"`
 	Steps   []api.StepStatus `json:"steps,omitempty"`
-	// Ready is how many of the Nodes are known to be ready.
+	// Ready is how many of the Nodes are known to be ready. Both are zero unless all groups of a ready cluster know their nodes.
 	Nodes int `json:"nodes,omitempty"`
 	Ready int `json:"ready,omitempty"`
 }
 
 func (s ClusterStatus) overview() *Overview {
-	o := &Overview{Provider: s.Cloud.Provider, Zone: s.Cloud.Zone, Backup: s.Backup, Nodes: len(s.Nodes)}
+	o := &Overview{Provider: s.Cloud.Provider, Zone: s.Cloud.Zone, Backup: s.Backup}
 	if l := s.Lifecycle; l != nil && l.Running {
 		o.Running, o.Steps = l, s.Steps()
 	}
+	if s.uncounted {
+		return o
+	}
+	o.Nodes, o.Ready = len(s.Nodes)+s.unlisted, s.unlisted
 	for _, n := range s.Nodes {
 		if n.Phase == api.MemberReady {
 			o.Ready++

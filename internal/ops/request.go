@@ -28,6 +28,8 @@ type Seen struct {
 	// RunID is that of the running operation, and Asks the step whose approval it waits for.
 	RunID string `json:"runID,omitempty"`
 	Asks  string `json:"asks,omitempty"`
+	// Idle says that no operation was running.
+	Idle bool `json:"idle,omitempty"`
 	// Commit has the deletions to approve. Digest is that of their spec, or of a wave.
 	Commit string `json:"commit,omitempty"`
 	Digest string `json:"digest,omitempty"`
@@ -92,6 +94,9 @@ func (s Seen) checkCluster(name string, rec cluster.Record) error {
 func (s Seen) checkRun(name string, l *Lifecycle) error {
 	if s.RunID != "" && (l == nil || !l.Running || l.RunID != s.RunID) {
 		return changedMeanwhile(name, "run %s has ended, or continued in a new run", s.RunID)
+	}
+	if s.Idle && l != nil && l.Running {
+		return changedMeanwhile(name, "run %s has begun meanwhile", l.RunID)
 	}
 	return nil
 }

@@ -85,6 +85,10 @@ type ClusterStatus struct {
 	unasked bool
 	// brief says that a run which has ended is not queried: a worker would have to replay it.
 	brief bool
+	// unlisted is the number of ready nodes that a brief state lacks, since their groups are at rest.
+	unlisted int
+	// uncounted says that the cluster is recorded as ready, and that not all groups know their nodes.
+	uncounted bool
 	// cutOff are the problems of querySteps.
 	cutOff []Problem
 	// unmet is what the last run has left, if that was an apply.

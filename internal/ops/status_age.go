@@ -132,8 +132,9 @@ func (s ClusterStatus) phaseText(now time.Time) string {
 func (s *ClusterStatus) Conclude(now time.Time) {
 	s.Problems, s.PhaseText, s.Nodes = forCluster(s.problems(now), s.Cluster, s.Lifecycle), s.phaseText(now), s.nodes(now)
 	s.WaitsForPerson = waitsForPerson(s.Problems) || s.Owner != nil && s.Owner.State == cluster.FollowApproval
+	s.uncounted = s.Phase == cluster.PhaseReady && !s.knowsNodes(now)
 	switch {
-	case s.Phase == cluster.PhaseReady && !s.knowsNodes(now):
+	case s.uncounted:
 		s.Health = StateUnknown
 	case len(s.Problems) > 0:
 		s.Health = StateProblem

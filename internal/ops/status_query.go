@@ -103,13 +103,13 @@ func (s *ClusterStatus) queryRun(ctx context.Context, t client.Client, l Lifecyc
 // queryGroups adds the groups with these workflow ids.
 func (s *ClusterStatus) queryGroups(ctx context.Context, q *TaskQueue, t client.Client, ids []string) {
 	groups := make([]api.GroupStatus, len(ids))
-	errs := make([]error, len(ids))
+	errs, unlisted := make([]error, len(ids)), make([]int, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() {
 			if s.brief {
-				if g, ok := s.restingGroup(ctx, q, t, id); ok {
-					groups[i] = g
+				if g, n, ok := s.restingGroup(ctx, q, t, id); ok {
+					groups[i], unlisted[i] = g, n
 					return
 				}
 			}
@@ -129,7 +129,7 @@ func (s *ClusterStatus) queryGroups(ctx context.Context, q *TaskQueue, t client.
 	for i, err := range errs {
 		switch {
 		case err == nil:
-			s.Groups = append(s.Groups, groups[i])
+			s.Groups, s.unlisted = append(s.Groups, groups[i]), s.unlisted+unlisted[i]
 		case Ended(err):
 			s.addLost(ids[i])
 		default:

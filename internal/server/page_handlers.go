@@ -215,7 +215,11 @@ func (v *visit) machines(ctx context.Context) (ui.Page, error) {
 	if !has(v, s) {
 		return nil, s.err
 	}
-	return ui.Machines{Frame: v.frame, Machines: show(v.filter, s.value).Machines}, nil
+	pools := ops.Pools{MachineList: show(v.filter, s.value.MachineList), Clusters: map[string][]string{}}
+	for _, m := range pools.Machines {
+		pools.Clusters[m.MAC] = without(s.value.Clusters[m.MAC], v.filter.hides)
+	}
+	return ui.Machines{Frame: v.frame, Pools: pools}, nil
 }
 
 // trail is read for each request, and its page is not refreshed.

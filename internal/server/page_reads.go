@@ -37,7 +37,7 @@ type loop struct {
 	change   shared[ops.Change]
 	sources  shared[ops.SourceList]
 	wave     shared[waveReview]
-	machines shared[ops.MachineList]
+	machines shared[ops.Pools]
 }
 
 type waveReview struct {
@@ -158,10 +158,8 @@ func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveRevie
 	}})
 }
 
-func (l *loop) allMachines(ctx context.Context) sample[ops.MachineList] {
-	return l.machines.get(ctx, l.s.reading, query[ops.MachineList]{"", 2 * idleEvery, func(ctx context.Context) (ops.MachineList, error) {
-		return l.api().Machines(ctx, ops.MachinesQuery{})
-	}})
+func (l *loop) allMachines(ctx context.Context) sample[ops.Pools] {
+	return l.machines.get(ctx, l.s.reading, query[ops.Pools]{"", 2 * idleEvery, l.s.service.Pools})
 }
 
 // acted reads again what a request may have changed, or has shown to be out of date.

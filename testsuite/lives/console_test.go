@@ -115,6 +115,7 @@ func (m *team) pressesButtons() {
 	m.wantPage(m.form(m.olga, page, "backup").send(), http.StatusOK, "has started")
 	m.pass(10 * time.Minute)
 	m.opens(m.vera, page, "Healthy", "Verified", "3 of 3 ready")
+	m.opens(m.vera, "/", `4<span class="muted"> / 4 ready`) // its groups are at rest
 }
 
 // viewersShareReads counts calls at the beginning of a minute, where the upkeep of the server always makes the same ones.

@@ -67,10 +67,10 @@ func wordsOf(a ops.Action) words {
 	group := a.Cluster + "/" + a.Group
 	return map[ops.ActionKind]words{
 		ActionPause: {
-			"Pause", "Pause changes of " + a.Cluster, "Nodes in progress are finished. No change starts on another node until you resume.", "Pause changes",
+			"Pause changes", "Pause changes of " + a.Cluster, "Nodes in progress are finished. No change starts on another node until you resume.", "Pause now",
 		},
 		ops.ActionResume: {"Resume", "Resume " + a.Cluster, "This ends a pause, and retries what is blocked.", "Resume now"},
-		ops.ActionCancel: {"Cancel", "Cancel the operation on " + a.Cluster, "It stops at its next safe point.", "Cancel operation"},
+		ops.ActionCancel: {"Cancel operation", "Cancel the operation on " + a.Cluster, "It stops at its next safe point.", "Cancel operation"},
 		ops.ActionApprove: {
 			"Approve", "Approve the next step on " + a.Cluster, "This approves " + a.Seen.Asks + ", and no later step.", "Approve step",
 		},
@@ -116,6 +116,10 @@ func (v *view) form(a ops.Action) form {
 func (v *view) buttons(actions ...ops.Action) (out buttons) {
 	for _, a := range actions {
 		w := wordsOf(a)
+		if l := v.running[a.Cluster]; a.Kind == ops.ActionCancel && l != nil && l.Running {
+			w.label = "Cancel " + strings.ToLower(operationName(*l))
+			w.title = w.label + " on " + a.Cluster
+		}
 		b := button{Kind: a.Kind, Label: w.label, Primary: len(out.All) == 0 && ops.Problem{Actions: []ops.Action{a}}.WaitsForPerson()}
 		switch {
 		case w.label == "":

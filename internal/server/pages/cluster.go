@@ -73,6 +73,7 @@ const backupsShown = 5
 func (p Cluster) view() *view {
 	s, name := p.Status, p.Status.Cluster.Name
 	v := &view{Frame: p.Frame, template: "cluster", Title: name, Section: "fleet", Live: true}
+	v.running = map[string]*ops.Lifecycle{name: s.Lifecycle}
 	b := clusterView{
 		Cluster: p, Health: v.health(s.Phase, s.Health, s.Problems, s.WaitsForPerson), Tags: labelsOf(s.Labels),
 		TalosNote: support(p.Standing.TalosSupport, ""), KubernetesNote: support(p.Standing.KubernetesSupport, p.Standing.KubernetesSupportEnds),

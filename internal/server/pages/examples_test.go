@@ -23,7 +23,7 @@ func frame() Frame {
 	}
 }
 
-var commit = cluster.GitCommit{ID: "4be81c07a9d2f6e35b10", Author: "Grace Hopper", Subject: "Upgrade to Talos 1.13.2, and retire the batch group"}
+var commit = cluster.GitCommit{ID: "4be81c07a9d2f6e35b10", Author: "dev@example.com", Subject: "Upgrade to Talos 1.13.2, and retire the batch group"}
 
 func backup(minutes int) cluster.StoredBackup {
 	return cluster.StoredBackup{Name: "backup", At: ago(minutes), Bytes: 41<<20 - int64(minutes)<<10, Proof: &cluster.BackupProof{}}
@@ -214,11 +214,11 @@ func examples() map[string]Page {
 			Changes: []ops.EqualChanges{{Clusters: []string{"shop-eu", "shop-us"}, Changes: deletion().Changes[:3]}},
 		}},
 		"sources": Sources{frame(), []Followed{followed(true)}}, "source": Source{frame(), followed(false)}, "source-broken": Source{frame(), followed(true)},
-		"machines": Machines{frame(), []ops.ListedMachine{
+		"machines": Machines{frame(), ops.Pools{MachineList: ops.MachineList{Machines: []ops.ListedMachine{
 			{Name: "rack1-01", MAC: "52:54:00:12:34:01", Address: "192.0.2.11", State: cluster.ClaimMember, Cluster: "edge", Group: "web", Since: ago(9000)},
 			{Name: "rack1-02", MAC: "52:54:00:12:34:02", State: cluster.ClaimFree, Since: ago(400)},
 			{Name: "rack1-03", MAC: "52:54:00:12:34:03", State: cluster.ClaimDirty, Since: ago(30), Note: "it did not answer its reset"},
-		}},
+		}}, Clusters: map[string][]string{"52:54:00:12:34:01": {"edge", "lab"}, "52:54:00:12:34:02": {"edge", "lab"}}}},
 		"trail":      Trail{Frame: frame(), Page: audit.Page{Entries: entries(), Next: "2026-12-13/"}},
 		"nogrant":    NoGrant{Frame{User: "eve@example.com"}, []string{"marketing", "everyone"}},
 		"login":      Login{Frame: Frame{User: "ada@example.com"}},

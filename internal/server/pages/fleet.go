@@ -135,7 +135,11 @@ func (p Fleet) waiting(v *view) (out []problem) {
 			}
 		}
 	}
+	v.running = map[string]*ops.Lifecycle{}
 	for _, c := range p.Clusters {
+		if c.Overview != nil {
+			v.running[c.Name] = c.Overview.Running
+		}
 		for _, t := range c.Problems {
 			if t.WaitsForPerson() && t.Actions[0].Source == "" {
 				one := v.problem(t)

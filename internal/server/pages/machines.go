@@ -10,12 +10,19 @@ import (
 // Machines is the page of the machines of pools.
 type Machines struct {
 	Frame
-	Machines []ops.ListedMachine
+	Pools ops.Pools
 }
 
 type machinesView struct {
-	Tiles []tile
-	Rows  []machineRow
+	Tiles  []tile
+	Pools  []poolView
+	Unread []ops.Warning
+}
+
+// poolView has the machines that the same clusters can take.
+type poolView struct {
+	Clusters []string
+	Rows     []machineRow
 }
 
 type machineRow struct {
@@ -32,16 +39,22 @@ var claimBadges = map[cluster.ClaimState]badge{
 
 func (p Machines) view() *view {
 	v := &view{Frame: p.Frame, template: "machines", Title: "Machines", Section: "machines", Live: true}
-	var b machinesView
+	b := machinesView{Unread: p.Pools.Notices}
 	counts := map[cluster.ClaimState]int{}
-	for _, m := range p.Machines {
+	for _, m := range p.Pools.Machines {
 		row := machineRow{ListedMachine: m, Badge: v.badge(claimBadges[m.State].Tone, claimBadges[m.State].Text)}
 		if counts[m.State]++; m.Cluster != "" {
 			row.Run = v.RunURL(cluster.GroupID(m.Cluster, m.Group), "")
 		}
-		b.Rows = append(b.Rows, row)
+		i := slices.IndexFunc(b.Pools, func(pool poolView) bool { return slices.Equal(pool.Clusters, p.Pools.Clusters[m.MAC]) })
+		if i < 0 {
+			i, b.Pools = len(b.Pools), append(b.Pools, poolView{Clusters: p.Pools.Clusters[m.MAC]})
+		}
+		b.Pools[i].Rows = append(b.Pools[i].Rows, row)
 	}
-	slices.SortStableFunc(b.Rows, func(x, y machineRow) int { return urgency[y.Badge.Tone] - urgency[x.Badge.Tone] })
+	for _, pool := range b.Pools {
+		slices.SortStableFunc(pool.Rows, func(x, y machineRow) int { return urgency[y.Badge.Tone] - urgency[x.Badge.Tone] })
+	}
 	for _, state := range []cluster.ClaimState{cluster.ClaimMember, cluster.ClaimFree, cluster.ClaimTaken, cluster.ClaimReleasing, cluster.ClaimDirty} {
 		t := tile{Key: string(state), Label: sentence(claimBadges[state].Text), Count: counts[state]}
 		if t.Count > 0 {

@@ -32,5 +32,5 @@ type Login struct {
 }
 
 func (p Login) view() *view {
-	return &view{Frame: p.Frame, template: "login", Title: "Sign in a terminal", Section: "none", Body: p}
+	return &view{Frame: p.Frame, template: "login", Title: "Command-line sign-in", Section: "none", Body: p}
 }

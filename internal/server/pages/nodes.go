@@ -13,10 +13,10 @@ import (
 type groupView struct {
 	Name, Title, Run string
 	// Status is nil if only the running operation knows the group.
-	Status  *api.GroupStatus
-	Ready   int
-	Scales  bool
-	Buttons buttons
+	Status         *api.GroupStatus
+	Ready, Unknown int
+	Scales         bool
+	Buttons        buttons
 	// Nodes have a card each. In a large group, those that need no attention are Dots.
 	Nodes, Dots []nodeView
 }
@@ -58,6 +58,8 @@ func (v *view) groups(s ops.ClusterStatus) (out []groupView) {
 		}
 		if out[i].Nodes = append(out[i].Nodes, v.node(m, rolled[m.Name])); m.Phase == api.MemberReady {
 			out[i].Ready++
+		} else if m.Phase == ops.StateUnknown {
+			out[i].Unknown++
 		}
 	}
 	for i := range out {

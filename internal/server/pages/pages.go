@@ -67,6 +67,8 @@ type view struct {
 	Body    any
 	Dialogs []dialog
 	opens   map[string]bool
+	// running has the operations that buttons may cancel, by cluster.
+	running map[string]*ops.Lifecycle
 }
 
 // Render returns the HTML of a page.

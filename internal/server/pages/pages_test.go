@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 var folder = flag.String("examples", "", "folder that gets the HTML of the examples, for work on the style sheet")
@@ -137,6 +138,8 @@ func TestMarkupInAnyFieldStaysText(t *testing.T) {
 
 var green = regexp.MustCompile(`class="(?:[^"]* )?ok(?: [^"]*)?"`)
 
+var readyNodes = regexp.MustCompile(`\d ready`)
+
 func TestOldDataIsNeverGreen(t *testing.T) {
 	for _, name := range []string{"fleet", "cluster", "sources", "source"} {
 		if !green.MatchString(html(t, examples()[name])) {
@@ -150,7 +153,7 @@ func TestOldDataIsNeverGreen(t *testing.T) {
 	} {
 		for name, p := range examples() {
 			text := html(t, changed(p, func(v reflect.Value) { spoil(v.FieldByName("Frame").Addr().Interface().(*Frame)) }))
-			if green.MatchString(text) || !strings.Contains(text, why) {
+			if green.MatchString(text) || readyNodes.MatchString(text) || !strings.Contains(text, why) {
 				t.Errorf("%s is green, or does not say %q", name, why)
 			}
 		}
@@ -187,12 +190,15 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 	filtered.Name, filtered.Selector = " SHOP", "env=prod"
 	all["filtered"] = filtered
 	for name, want := range map[string][]string{
-		"fleet-broken":   {"Waiting for a person", "Review wave", "Review deletions", `popovertarget="approve-billing"`, "cluster-search", "cluster-dev"},
-		"filtered":       {"approve-billing", "2 of 8", "cluster-shop-eu", "cluster-shop-us"},
-		"change":         {"spec.nodeGroups[batch]", "deletes 24 machines", "spec.talos.version", "9f2c41d07b3e55aa", "Type <strong>shop-us</strong>"},
-		"cluster-away":   {"not current", "disabled", "Off while Temporal is unreachable.", "The state of the nodes is unknown.", "ichor kubeconfig shop-eu"},
-		"cluster-viewer": {"disabled", "Needs the role operator.", `<div id="dialogs">` + "\n</div>"},
-		"cluster-broken": {"<code>ichor resume shop-eu</code>", "%2Flifecycle/run2/history", "group-" + cluster.ControlPlaneGroup, "group-web"},
+		"fleet-broken":      {"Waiting for a person", "Review wave", "Review deletions", `popovertarget="approve-billing"`, "cluster-search", "cluster-dev"},
+		"machines":          {"Pool of", ">edge<", ">lab<", "rack1-01", "rack1-02", "Other machines", "rack1-03"},
+		"cluster-upgrading": {">Cancel upgrade<", "5 of 5 ready", "Cancel upgrade on shop-eu"},
+		"fleet-away":        {"/ 32 were ready"},
+		"filtered":          {"approve-billing", "2 of 8", "cluster-shop-eu", "cluster-shop-us"},
+		"change":            {"spec.nodeGroups[batch]", "deletes 24 machines", "spec.talos.version", "9f2c41d07b3e55aa", "Type <strong>shop-us</strong>"},
+		"cluster-away":      {"not current", "disabled", "Off while Temporal is unreachable.", "The state of the nodes is unknown.", "ichor kubeconfig shop-eu"},
+		"cluster-viewer":    {"disabled", "Needs the role operator.", `<div id="dialogs">` + "\n</div>"},
+		"cluster-broken":    {"<code>ichor resume shop-eu</code>", "%2Flifecycle/run2/history", "group-" + cluster.ControlPlaneGroup, "group-web"},
 	} {
 		rest := html(t, all[name])
 		for _, text := range want {
@@ -202,6 +208,20 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 				break
 			}
 		}
+	}
+}
+
+func TestChangesShowNoTokenOfAGate(t *testing.T) {
+	spec := func(token string) cluster.Spec {
+		return cluster.Spec{Updates: &cluster.UpgradeStrategy{Gates: []cluster.Gate{{URL: "https://gate.example.com/" + token + "?a=b&key=" + token}}}}
+	}
+	changes := plan.ChangedFields(spec("secret1"), spec("secret2"), nil)
+	text := html(t, Change{frame(), ops.Change{Source: "main", Changes: changes}})
+	if strings.Contains(text, "secret1") || strings.Contains(text, "secret2") || !strings.Contains(text, "gate.example.com") {
+		t.Errorf("the page has a token, or lacks the host: %s", text)
+	}
+	if rows := changeRows(changes); len(rows) != 1 || rows[0].From == rows[0].To {
+		t.Errorf("the change is not visible: %+v", rows)
 	}
 }
 
