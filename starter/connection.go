@@ -18,7 +18,6 @@ import (
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 )
 
@@ -79,21 +78,6 @@ func (conn *connection) dial(ctx context.Context) (client.Client, error) {
 		return nil, fault.New(fault.Unavailable, "reach Temporal at "+opts.HostPort, "%v. %s", connect.Message(err), conn.cfg.startHint())
 	}
 	return c, nil
-}
-
-// dialRun connects to Temporal and describes the latest lifecycle run of a cluster.
-// The caller closes the client.
-func (conn *connection) dialRun(ctx context.Context, name string) (client.Client, *ops.Lifecycle, error) {
-	t, err := conn.dial(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	l, err := ops.DescribeRun(ctx, t, name)
-	if err != nil {
-		t.Close()
-		return nil, nil, err
-	}
-	return t, l, nil
 }
 
 // identity is the name of this client in the Temporal UI.

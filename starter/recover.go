@@ -52,7 +52,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		}
 		if !cmd.Flags().Changed("backup") {
 			*key = ""
-		} else if _, err := ops.UidOfBackup(name, *key); err != nil {
+		} else if _, err := ops.UIDOfBackup(name, *key); err != nil {
 			return err
 		}
 		via, r := a.runs.operations(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: *key, From: *from}

@@ -31,7 +31,8 @@ that change replaces the node and then continues to wait.`,
 	}
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return repair(cmd.Context(), a, a.runs.operations().Replace, ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}, *detach)
+		r := ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}
+		return repair(cmd.Context(), a, a.runs.operations().Replace, r, *detach)
 	}
 	return c
 }

@@ -45,7 +45,8 @@ and can be taken again.`,
 		if *snapshot == "" && cmd.Flags().Changed("snapshot") {
 			return usageError{errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
-		via, r := a.runs.operations(), ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable}
+		via := a.runs.operations()
+		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable}
 		p, err := invoke(ctx, a.console, via.DescribeRestore, r)
 		if err != nil {
 			return err

@@ -116,7 +116,8 @@ func (h hindered) Silence(ctx context.Context, cause error) string {
 
 // followQuietly waits for a run that only plans. It shows nothing but why the run is blocked.
 func followQuietly(ctx context.Context, a *app, c client.Client, name string, run client.WorkflowRun, result any) error {
-	err := watchRun(ctx, ops.ProgressQuery(c, name, api.TypeRollingUpgrade, run.GetRunID()), run, result, &quietView{out: a.err}, a.queue.Watching(c, run.GetID()))
+	progress := ops.ProgressQuery(c, name, api.TypeRollingUpgrade, run.GetRunID())
+	err := watchRun(ctx, progress, run, result, &quietView{out: a.err}, a.queue.Watching(c, run.GetID()))
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(a.err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  %s\n", remedy.Watch(name))
 		return ops.InterruptedError{}

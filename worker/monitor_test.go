@@ -59,8 +59,10 @@ func TestEnsureMonitor(t *testing.T) {
 		want  []string
 		fails bool
 	}{
-		"it runs":        {run: monitorRun{status: enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, state: follows}},
-		"it is paused":   {run: monitorRun{status: enumspb.WORKFLOW_EXECUTION_STATUS_PAUSED, state: follows, listErr: away}, want: []string{"terminate", "start"}},
+		"it runs": {run: monitorRun{status: enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING, state: follows}},
+		"it is paused": {
+			run: monitorRun{status: enumspb.WORKFLOW_EXECUTION_STATUS_PAUSED, state: follows, listErr: away}, want: []string{"terminate", "start"},
+		},
 		"the list fails": {run: monitorRun{status: enumspb.WORKFLOW_EXECUTION_STATUS_TERMINATED, state: follows, listErr: away}, want: []string{"start"}},
 		"no group known": {run: monitorRun{status: enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED, listErr: away}, fails: true},
 		"no group left":  {run: monitorRun{status: enumspb.WORKFLOW_EXECUTION_STATUS_TERMINATED, state: follows}},

@@ -11,7 +11,8 @@ import (
 
 func TestConsoleGetsOnlyWhatOpensTheStore(t *testing.T) {
 	c := &Config{Store: "s3://b", StoreKey: "file:///key", TaskQueue: "q", CodecKeys: "env:ICHOR_KEY", Env: Env{
-		"CLOUDSCALE_API_TOKEN": "t", "ICHOR_ISSUER": "https://dex.example.com", "ICHOR_KEY": "k", "AWS_PROFILE": "p",
+		"CLOUDSCALE_API_TOKEN": "t", "ICHOR_ISSUER": "https://dex.example.com",
+		"ICHOR_KEY": "k", "AWS_PROFILE": "p",
 	}}
 	want := Env{
 		"ICHOR_STORE": "s3://b", "ICHOR_STORE_KEY": "file:///key", "ICHOR_TASK_QUEUE": "q", "ICHOR_CODEC_KEYS": "env:ICHOR_KEY", "ICHOR_KEY": "k", "AWS_PROFILE": "p",

@@ -221,7 +221,8 @@ func (v FleetView) waveProblems() (out []Problem) {
 		}
 		if w.NeedsApproval && w.State != plan.WaveHalted {
 			out = append(out, Problem{
-				What: "wave " + w.Name + " waits for an approval", Do: "approve these specs with: " + remedy.FleetApproveDigest(v.Source, w.Name, Short(w.Digest)),
+				What:    "wave " + w.Name + " waits for an approval",
+				Do:      "approve these specs with: " + remedy.FleetApproveDigest(v.Source, w.Name, Short(w.Digest)),
 				Actions: []Action{{Kind: ActionFleetApprove, Source: v.Source, Wave: w.Name, Seen: Seen{Digest: w.Digest}}},
 			})
 		}

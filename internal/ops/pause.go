@@ -56,7 +56,8 @@ func (a operator) passPause(ctx context.Context, t client.Client, r ClusterReque
 	text := fmt.Sprintf("paused: the next change or rotation starts paused, until: %s", remedy.EndPause(name))
 	if decidesPause(l) { // it refuses the request if it has inherited the pause
 		r.Seen = Seen{}
-		if err := a.sendUpgradeRequest(ctx, api.SignalPause, NodeRequest{ClusterRequest: r}, out); KindOf(err) != fault.NotFound && KindOf(err) != fault.Conflict {
+		err := a.sendUpgradeRequest(ctx, api.SignalPause, NodeRequest{ClusterRequest: r}, out)
+		if KindOf(err) != fault.NotFound && KindOf(err) != fault.Conflict {
 			return err
 		}
 	} else if l != nil && l.Running && l.RunsAs() != api.TypeApplyCluster { // a change that no worker has begun inherits it

@@ -103,7 +103,7 @@ func (a *backupFinder) lostBackup(ctx context.Context, st *store.Store, rec clus
 			key, continues = rec.Recovery.Key, true
 		}
 	}
-	uid, err := UidOfBackup(name, key)
+	uid, err := UIDOfBackup(name, key)
 	if err != nil {
 		return chosen{}, rec, err
 	}
@@ -137,8 +137,8 @@ func (a *backupFinder) lostBackup(ctx context.Context, st *store.Store, rec clus
 	return found, rec, err
 }
 
-// UidOfBackup returns the uid of the cluster in the key of a backup; it is empty for the newest backup.
-func UidOfBackup(name, key string) (string, error) {
+// UIDOfBackup returns the uid of the cluster in the key of a backup; it is empty for the newest backup.
+func UIDOfBackup(name, key string) (string, error) {
 	if key == NewestSnapshot {
 		return "", nil
 	}

@@ -71,7 +71,8 @@ func (s ClusterStatus) leftPhase() []Problem {
 	case s.record.Importing():
 		return []Problem{{
 			What: "the import has not finished, and no operation is running",
-			Do:   "start it again with: " + remedy.Import(remedy.File, remedy.TalosconfigFile) + "; or remove it from the store: " + remedy.FinishDeletion(name),
+			Do: "start it again with: " + remedy.Import(remedy.File, remedy.TalosconfigFile) +
+				"; or remove it from the store: " + remedy.FinishDeletion(name),
 		}}
 	case creating && s.record.Recovery != nil:
 		return []Problem{{

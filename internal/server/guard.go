@@ -137,7 +137,7 @@ func (g *guard) bind(f filter, rt route, request any, on target) error {
 		if anyCluster { // the backup may be that of an earlier cluster
 			return nil
 		}
-		if uid, _ := ops.UidOfBackup(r.Cluster, r.Backup); uid != "" && uid != on.uid { // ops reports a wrong key
+		if uid, _ := ops.UIDOfBackup(r.Cluster, r.Backup); uid != "" && uid != on.uid { // ops reports a wrong key
 			return fault.New(fault.Unauthorized, "", "the backup is not of this cluster; %s", remedy.AskForGrant(string(access.Admin), ""))
 		}
 	}

@@ -72,7 +72,7 @@ func TestRequestsStayWithTheCheckedCluster(t *testing.T) {
 		admin := w.member("admin")
 		admin.Wants(http.StatusConflict, "delete", `{"cluster": "shop", "wasGone": true, "stopped": true, "seen": {"uid": "other"}}`, "nothing was done")
 		key := fmt.Sprintf("backups/shop/%s/etcd/20000101T000000Z", uidOf("earlier"))
-		if uid, err := ops.UidOfBackup("shop", key); uid != uidOf("earlier") {
+		if uid, err := ops.UIDOfBackup("shop", key); uid != uidOf("earlier") {
 			w.t.Fatalf("%s is not the key of a backup: %v", key, err)
 		}
 		admin.Wants(http.StatusForbidden, "recover", `{"cluster": "shop", "backup": "`+key+`"}`, "not of this cluster")
@@ -153,7 +153,7 @@ func TestGuardsOfRequests(t *testing.T) {
 		if a := root.Get("/"); a.Status != http.StatusSeeOther || !strings.HasPrefix(a.Header.Get("Location"), signin.LoginPath) {
 			w.t.Errorf("an expired sign-in gets %+v", a)
 		}
-		if time.Sleep(2 * time.Hour); w.objects("signins/") != 0 {
+		if time.Sleep(2 * time.Hour); w.objects("sign-ins/") != 0 {
 			w.t.Error("expired sign-ins stay in the store")
 		}
 	})

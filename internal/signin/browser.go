@@ -82,7 +82,7 @@ func (s *Service) cookie(r *http.Request, kind string) string {
 
 // setCookie removes the cookie if the age is negative.
 func (s *Service) setCookie(w http.ResponseWriter, kind, value string, age time.Duration) {
-	c := &http.Cookie{
+	c := &http.Cookie{ //nolint:gosec // some browsers do not keep secure cookies of http://localhost
 		Name: s.cookieName(kind), Value: value, Path: "/", MaxAge: int(age.Seconds()), HttpOnly: true, Secure: true, SameSite: http.SameSiteLaxMode,
 	}
 	if s.site.Scheme == "http" {

@@ -28,8 +28,8 @@ const (
 	// MaxPerPerson limits the sign-ins of a person. One more ends the oldest.
 	MaxPerPerson = 32
 
-	// A sign-in is signins/PERSON/EXPIRY-HASH, and its token PERSON.EXPIRY.SECRET. EXPIRY is in Unix seconds.
-	sessionsFolder = "signins/"
+	// A sign-in is sign-ins/PERSON/EXPIRY-HASH, and its token PERSON.EXPIRY.SECRET. EXPIRY is in Unix seconds.
+	sessionsFolder = "sign-ins/"
 	mostCached     = 10_000
 )
 

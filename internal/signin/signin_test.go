@@ -128,8 +128,8 @@ func TestCodeWorksOnceForItsTerminal(t *testing.T) {
 	}
 	refused := func(code, secret string) {
 		t.Helper()
-		before := w.objects("signins")
-		if _, _, err := w.server().Redeem(ctx, code, secret); !fault.Is(err, fault.Unauthorized) || w.objects("signins") != before {
+		before := w.objects("sign-ins")
+		if _, _, err := w.server().Redeem(ctx, code, secret); !fault.Is(err, fault.Unauthorized) || w.objects("sign-ins") != before {
 			t.Fatal(err)
 		}
 	}
@@ -190,7 +190,7 @@ func TestLocalLinkWorksOnce(t *testing.T) {
 		w.pass(time.Second)
 		open(nil)
 	}
-	if n := w.objects("signins"); n != signin.MaxPerPerson {
+	if n := w.objects("sign-ins"); n != signin.MaxPerPerson {
 		t.Errorf("%d sign-ins", n)
 	}
 }

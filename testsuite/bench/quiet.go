@@ -38,7 +38,8 @@ func quiet(ctx context.Context, s settings) (string, error) {
 	row("Sweeps every 30 minutes, with their queries", "%.1f", spent.byType[api.TypeSweepOrphans]+spent.queries)
 	row("Three groups", "%.1f", spent.byType[api.TypeScaleNodeGroup])
 	row("**The cluster**", "**%.1f**", own)
-	text := introduction("An idle cluster", "-only quiet", "The cluster has one control plane, two node groups with one worker node each, and a receiver of notifications.",
+	text := introduction("An idle cluster", "-only quiet",
+		"The cluster has one control plane, two node groups with one worker node each, and a receiver of notifications.",
 		fmt.Sprintf("All intervals are %d times shorter than by default, and the count covers %d such hours. It includes queries and version markers.\n"+
 			"It excludes the new run that each group begins daily, the node monitor, and heartbeats, which activities send only if they take long.",
 			quietSpeed, quietHours)) + t.String()

@@ -115,7 +115,8 @@ func TestQuietClusterCostsLittle(t *testing.T) {
 		}
 		l.t.Logf("actions per hour: %.1f of the cluster; all by workflow: %v", own, perHour)
 		// The limit holds with a second node group, too.
-		if own+perHour[api.TypeScaleNodeGroup]/2 > 30 || perHour[api.TypeMonitorNodes] > 121 || perHour[api.TypeBackupCluster] < 3 || perHour[api.TypeSweepOrphans] < 6 {
+		if own+perHour[api.TypeScaleNodeGroup]/2 > 30 || perHour[api.TypeMonitorNodes] > 121 ||
+			perHour[api.TypeBackupCluster] < 3 || perHour[api.TypeSweepOrphans] < 6 {
 			l.t.Errorf("the cluster uses %.1f actions an hour: %v", own, perHour)
 		}
 		l.rests()

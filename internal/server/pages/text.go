@@ -12,21 +12,21 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 )
 
-// moment is a time. The script puts it into the viewer's zone: into the text, or into the title if Text is relative.
-type moment struct {
+// Moment is a time. The script puts it into the viewer's zone: into the text, or into the title if Text is relative.
+type Moment struct {
 	ISO, Text string
 	Relative  bool
 }
 
-func at(t time.Time) moment {
+func at(t time.Time) Moment {
 	if t.IsZero() {
-		return moment{}
+		return Moment{}
 	}
-	return moment{ISO: t.UTC().Format(time.RFC3339), Text: t.UTC().Format("2006-01-02 15:04:05 UTC")}
+	return Moment{ISO: t.UTC().Format(time.RFC3339), Text: t.UTC().Format("2006-01-02 15:04:05 UTC")}
 }
 
 // Ago is a time as its distance from now.
-func (f Frame) Ago(t time.Time) moment {
+func (f Frame) Ago(t time.Time) Moment {
 	m := at(t)
 	if !t.IsZero() {
 		m.Text, m.Relative = span(f.Now.Sub(t))+" ago", true
@@ -78,7 +78,7 @@ func sentence(text string) string {
 type phrase struct {
 	Text    string
 	Command bool
-	Time    moment
+	Time    Moment
 }
 
 // marked finds the commands that a message advises, and its times.

@@ -95,51 +95,30 @@ func run(ctx context.Context, what, out, prefix, keep, programs string) (err err
 
 // scenarios returns the scenarios of a choice.
 func (r *recorder) scenarios(what string) []func(context.Context) error {
-	switch what {
-	case "upgrade":
-		return []func(context.Context) error{r.upgrade}
-	case whatPhases:
-		return []func(context.Context) error{r.phases}
-	case "apply":
-		return []func(context.Context) error{r.apply}
-	case "drift":
-		return []func(context.Context) error{r.drift}
-	case "source":
-		return []func(context.Context) error{r.source}
-	case whatFleet:
-		return []func(context.Context) error{r.batches, r.zonedWindow}
-	case "elsewhere":
-		return []func(context.Context) error{r.zones}
-	case "running":
-		return []func(context.Context) error{r.running}
-	case "backups":
-		return []func(context.Context) error{r.backups}
-	case "recover":
-		return []func(context.Context) error{r.recover}
-	case "notices":
-		return []func(context.Context) error{r.notices}
-	case whatNodes:
-		return []func(context.Context) error{r.nodes}
-	case whatMax:
-		return []func(context.Context) error{r.beyondMax}
-	case whatTypos:
-		return []func(context.Context) error{r.typos}
-	case whatAhead:
-		return []func(context.Context) error{r.ahead}
-	case whatUpdate:
-		return []func(context.Context) error{r.update}
-	case whatSilent:
-		return []func(context.Context) error{r.silent}
-	case whatLeave:
-		return []func(context.Context) error{r.leave, r.moveIn}
-	case "repair":
-		return []func(context.Context) error{r.repair}
-	case "rotate":
-		return []func(context.Context) error{r.rotate}
-	case "addons":
-		return []func(context.Context) error{r.addons}
-	}
-	return []func(context.Context) error{r.life, r.rollback, r.cancel, r.keep, r.refusals, r.scale}
+	return map[string][]func(context.Context) error{
+		"upgrade":   {r.upgrade},
+		whatPhases:  {r.phases},
+		"apply":     {r.apply},
+		"drift":     {r.drift},
+		"source":    {r.source},
+		whatFleet:   {r.batches, r.zonedWindow},
+		"elsewhere": {r.zones},
+		"running":   {r.running},
+		"backups":   {r.backups},
+		"recover":   {r.recover},
+		"notices":   {r.notices},
+		whatNodes:   {r.nodes},
+		whatMax:     {r.beyondMax},
+		whatTypos:   {r.typos},
+		whatAhead:   {r.ahead},
+		whatUpdate:  {r.update},
+		whatSilent:  {r.silent},
+		whatLeave:   {r.leave, r.moveIn},
+		"repair":    {r.repair},
+		"rotate":    {r.rotate},
+		"addons":    {r.addons},
+		"life":      {r.life, r.rollback, r.cancel, r.keep, r.refusals, r.scale},
+	}[what]
 }
 
 // whatPhases writes into the folder of upgrade.
