@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -84,11 +85,12 @@ func waitsForPerson(all []Problem) bool {
 }
 
 // pauseActions end a pause whose author is by.
-func pauseActions(by string) []Action {
+func pauseActions(by string, since time.Time) []Action {
 	if !(cluster.Pause{By: by}).OfHalt() {
 		return actions(ActionResume)
 	}
-	return []Action{{Kind: ActionFleetResume, Source: strings.TrimPrefix(by, cluster.GitSourceID(""))}, {Kind: ActionResume}}
+	seen := Seen{Pause: &SeenPause{Since: since, By: by}}
+	return []Action{{Kind: ActionFleetResume, Source: strings.TrimPrefix(by, cluster.GitSourceID("")), Seen: seen}, {Kind: ActionResume}}
 }
 
 // unblockActions are those of unblockAdvice.
@@ -117,8 +119,10 @@ func nodeActions(s api.GroupStatus, m api.GroupMember) []Action {
 // sourceActions are those for which a cluster of a source waits.
 func sourceActions(src cluster.GitSource, c cluster.FollowedCluster) []Action {
 	switch {
-	case src.Pauses(c.Name) || c.State == cluster.FollowStopped || c.State == cluster.FollowFailed:
+	case src.Pauses(c.Name): // such a pause has neither a time nor an author
 		return []Action{{Kind: ActionResumeSource, Source: src.Name, Cluster: c.Name}}
+	case c.State == cluster.FollowStopped || c.State == cluster.FollowFailed:
+		return []Action{{Kind: ActionResumeSource, Source: src.Name, Cluster: c.Name, Seen: Seen{Pause: &SeenPause{}}}}
 	case c.State == cluster.FollowApproval:
 		return []Action{{Kind: ActionApproveDeletions, Source: src.Name, Cluster: c.Name, Seen: Seen{Commit: c.Commit, Digest: c.Digest}}}
 	}

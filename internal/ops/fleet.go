@@ -71,6 +71,7 @@ func (v FleetView) order(r FleetRequest, by string) (order fleetOrder, err error
 		order = haltOrder(v.Source, by, r.Reason)
 	case r.Action == cluster.FleetResume:
 		order, err = v.resumeOrder()
+		err = cmp.Or(err, r.Seen.Pause.checkHalt(v))
 	case r.Action == cluster.FleetApprove:
 		order, err = v.approveOrder(r.Wave, r.Seen.Digest)
 	case r.Action == cluster.FleetSkip && len(r.Clusters) > 0:

@@ -187,7 +187,8 @@ func fleetProblems(src cluster.GitSource, f cluster.Fleet) (out []Problem) {
 }
 
 func haltProblem(source string, f cluster.Fleet) Problem {
-	h, resume, end := f.Halt, remedy.FleetResume(source), []Action{{Kind: ActionFleetResume, Source: source}}
+	h, resume := f.Halt, remedy.FleetResume(source)
+	end := []Action{{Kind: ActionFleetResume, Source: source, Seen: Seen{Pause: &SeenPause{Since: h.Since, By: h.By}}}}
 	what := fmt.Sprintf("source %s is halted since %s", source, LocalMinute(h.Since))
 	if h.By != "" {
 		what += " by " + h.By

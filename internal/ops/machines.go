@@ -19,6 +19,8 @@ type ListedMachine struct {
 	Group   string             `json:"group,omitempty"`
 	Since   time.Time          `json:"since,omitzero"`
 	Note    string             `json:"note,omitempty"`
+	// UID is that of Cluster.
+	UID string `json:"-"`
 }
 
 // MachinesQuery asks for the machines that the store knows.
@@ -54,7 +56,7 @@ func listMachines(claims []cluster.Claim, pool cluster.Pool) []ListedMachine {
 	for _, c := range claims {
 		row := ListedMachine{
 			Name: c.Name, MAC: c.MAC, Address: c.Use.Address, State: cmp.Or(c.State, cluster.ClaimFree),
-			Cluster: c.Use.Cluster.Name, Group: c.Use.Group, Since: c.Since, Note: c.Note,
+			Cluster: c.Use.Cluster.Name, UID: c.Use.Cluster.UID, Group: c.Use.Group, Since: c.Since, Note: c.Note,
 		}
 		same := func(e cluster.PoolMachine) bool { return hasMAC(c, e.Identity().MAC) }
 		if i := slices.IndexFunc(pool.Spec.Machines, same); i >= 0 && c.Free() {

@@ -285,7 +285,7 @@ func ownProblems(s, planes api.GroupStatus, now time.Time) []Problem {
 	if rest := GroupConditions(s, now); len(rest) > 0 {
 		p := Problem{What: "group " + s.Group + ": " + strings.Join(rest, "; "), Do: groupAdvice(s, lacks, growth, now)}
 		if s.Paused != nil || s.Blocked != "" {
-			p.Actions = []Action{{Kind: ActionResumeGroup, Group: s.Group}}
+			p.Actions = []Action{{Kind: ActionResumeGroup, Group: s.Group, Seen: Seen{Pause: seenPause(s.Paused != nil, s.Paused)}}}
 		}
 		out = append(out, p)
 	}

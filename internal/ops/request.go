@@ -37,6 +37,8 @@ type Seen struct {
 	Digests map[string]string `json:"digests,omitempty"`
 	// Target is the size of a node group.
 	Target *int `json:"target,omitempty"`
+	// Pause is the only one that a resume may end.
+	Pause *SeenPause `json:"pause,omitempty"`
 }
 
 // ClusterQuery names a cluster.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"go.temporal.io/sdk/client"
 
@@ -59,8 +58,11 @@ func (a operator) Resume(ctx context.Context, r ResumeRequest) (out Resumed, err
 		return out, err
 	}
 	upgrading := l != nil && l.Running && l.RunsAs() == api.TypeRollingUpgrade
+	if err := r.Seen.Pause.checkCluster(ctx, t, r.Cluster, rec, upgrading); err != nil {
+		return out, err
+	}
 	if rec.Pause.Active() {
-		upgrading, out.Unpaused, err = send.endPause(ctx, t, st, r.Cluster, l, r.wait())
+		upgrading, out.Unpaused, err = send.endPause(ctx, t, st, r.ClusterRequest, l)
 	} else if r.Flag != "" && !upgrading {
 		err = badRequest{fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", r.Flag)}
 	}
@@ -93,10 +95,10 @@ func (a operator) retry(ctx context.Context, t client.Client, r ClusterRequest, 
 
 // endPause ends the recorded pause of a cluster while no operation runs. It reports whether an upgrade has the pause instead, which then
 // takes the request. While another operation runs, the request is meant for that one, and the pause stays.
-func (a requester) endPause(ctx context.Context, t client.Client, st *store.Store, name string, l *Lifecycle, wait time.Duration,
-) (upgrading, ended bool, err error) {
+func (a requester) endPause(ctx context.Context, t client.Client, st *store.Store, r ClusterRequest, l *Lifecycle) (upgrading, ended bool, err error) {
+	name := r.Cluster
 	if l == nil || !l.Running {
-		if ended, err = endRecordedPause(ctx, st, name); err != nil {
+		if ended, err = endRecordedPause(ctx, st, name, r.Seen.Pause); err != nil {
 			return false, false, err
 		}
 		l, _ = DescribeRun(ctx, t, name) // one that has begun meanwhile may have read the pause
@@ -104,7 +106,7 @@ func (a requester) endPause(ctx context.Context, t client.Client, st *store.Stor
 	switch {
 	case l == nil || !l.Running:
 	case l.RunsAs() == api.TypeRollingUpgrade:
-		if paused := awaitInherited(ctx, t, name, wait); paused || !ended {
+		if paused := awaitInherited(ctx, t, name, r.wait()); paused || !ended {
 			return true, false, nil
 		}
 	case !ended:

@@ -93,17 +93,17 @@ func (a operator) askGroup(ctx context.Context, r GroupRequest, op string, req a
 	if err != nil {
 		return out, err
 	}
-	if err := checkTarget(ctx, t, g, r.Request); err != nil {
+	if err := checkGroup(ctx, t, g, r.Request); err != nil {
 		return out, err
 	}
 	out.ScaleResult, err = requester{a.queue, &out.Warned}.request(ctx, t, g, op, req, r.wait())
 	return out, err
 }
 
-// checkTarget refuses a request if the group's target is not the one that was seen. A repetition passes, since it gets the first answer.
+// checkGroup refuses a request if the group's target or pause is not the one that was seen. A repetition passes, since it gets the first answer.
 // The group does not check this again, so a change in the moment between the query and the request is not noticed.
-func checkTarget(ctx context.Context, t client.Client, g GroupName, r Request) error {
-	if r.Seen.Target == nil {
+func checkGroup(ctx context.Context, t client.Client, g GroupName, r Request) error {
+	if r.Seen.Target == nil && r.Seen.Pause == nil {
 		return nil
 	}
 	s, err := GroupOf(ctx, t, g.WorkflowID())
@@ -118,10 +118,10 @@ func checkTarget(ctx context.Context, t client.Client, g GroupName, r Request) e
 			return nil
 		}
 	}
-	if s.Target != *r.Seen.Target {
+	if r.Seen.Target != nil && s.Target != *r.Seen.Target {
 		return changedMeanwhile(g.Cluster, "the target of group %s has changed from %d to %d", g.Group, *r.Seen.Target, s.Target)
 	}
-	return nil
+	return r.Seen.Pause.check(g.Cluster, s.Paused)
 }
 
 // groupOwner returns the cluster with its uid in the store, so that the request cannot reach a group of another

@@ -92,7 +92,7 @@ func TestRequestsAreOnlyForWhatWasSeen(t *testing.T) {
 func TestRecordsAreReadWithoutTemporal(t *testing.T) {
 	via := New(Opened{Records: demoStore(t)}).As(Caller{})
 	s, err := via.Status(t.Context(), ClusterQuery{Cluster: "demo"})
-	want := []Action{{Kind: ActionResume, Cluster: "demo", Seen: Seen{UID: "u2"}}}
+	want := []Action{{Kind: ActionResume, Cluster: "demo", Seen: Seen{UID: "u2", Pause: &SeenPause{Since: t0.UTC()}}}}
 	if err != nil || s.Health != StateUnknown || !s.WaitsForPerson || !reflect.DeepEqual(s.Problems[0].Actions, want) {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -116,6 +116,30 @@ func TestFailuresSurviveJSON(t *testing.T) {
 		body, jsonErr := json.Marshal(FailureOf(err))
 		if jsonErr != nil || json.Unmarshal(body, &got) != nil || !reflect.DeepEqual(FailureOf(&got), FailureOf(err)) {
 			t.Errorf("%v has become %+v", err, FailureOf(&got))
+		}
+	}
+}
+
+func TestResumesEndOnlyThePauseThatWasSeen(t *testing.T) {
+	st := demoStore(t)
+	for _, seen := range []SeenPause{{}, {Since: t0.Add(-1)}} {
+		if ended, err := endRecordedPause(t.Context(), st, "demo", &seen); ended || !fault.Is(err, fault.Conflict) {
+			t.Errorf("a resume for %+v: %v, %v", seen, ended, err)
+		}
+	}
+	if ended, err := endRecordedPause(t.Context(), st, "demo", &SeenPause{Since: t0}); !ended || err != nil {
+		t.Errorf("the pause that was seen stays: %v", err)
+	}
+	shown := cluster.Halt{Since: t0}
+	r := FleetRequest{Action: cluster.FleetResume, Request: Request{Seen: haltProblem("fleet", cluster.Fleet{Halt: shown}).Actions[0].Seen}}
+	for i, v := range []FleetView{
+		{Halt: shown},
+		{Halt: cluster.Halt{Since: t0.Add(1)}},
+		{Halt: cluster.Halt{Since: t0, By: "bob"}},
+		{Halt: shown, Requests: []cluster.FleetRequest{{Action: cluster.FleetPause}}},
+	} {
+		if _, err := v.order(r, "eve"); fault.Is(err, fault.Conflict) != (i > 0) {
+			t.Errorf("halt %d: %v", i, err)
 		}
 	}
 }

@@ -83,6 +83,9 @@ func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceR
 	if r.Cluster != "" {
 		return a.resumeCluster(ctx, t, st, src, r)
 	}
+	if err := r.Seen.Pause.checkSchedule(ctx, t, name); err != nil {
+		return out, err
+	}
 	err = t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Unpause(ctx, client.ScheduleUnpauseOptions{Note: "resumed by " + a.by})
 	if err != nil && !Ended(err) {
 		return out, connect.CLI.Fault("resume source "+name, err)
@@ -99,6 +102,9 @@ func (a sources) resumeCluster(ctx context.Context, t client.Client, st *store.S
 	source, name := r.Source, r.Cluster
 	if err := a.checkUID(ctx, name, r.Seen); err != nil {
 		return out, err
+	}
+	if r.Seen.Pause != nil && src.Pauses(name) {
+		return out, pausedMeanwhile(source, "cluster "+name)
 	}
 	if err := setPaused(ctx, st, src, name, false); err != nil {
 		return out, err

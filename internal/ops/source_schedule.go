@@ -71,6 +71,8 @@ func (q *TaskQueue) EnsureSchedule(ctx context.Context, t client.Client, name st
 // Schedule is the state of a source's schedule in Temporal.
 type Schedule struct {
 	Paused bool `json:"paused,omitempty"`
+	// Note has the author and the reason of a pause.
+	Note string `json:"-"`
 	// Checked is when the last run began.
 	Checked time.Time `json:"checked,omitzero"`
 	// Unknown says why the schedule is not known.
@@ -92,6 +94,9 @@ func ReadSchedule(ctx context.Context, t client.Client, name string) Schedule {
 		return Schedule{Unknown: connect.CLI.Fault("read the schedule", err).Error()}
 	}
 	out := Schedule{Paused: d.Schedule.State != nil && d.Schedule.State.Paused}
+	if out.Paused {
+		out.Note = d.Schedule.State.Note
+	}
 	if spec := d.Schedule.Spec; spec != nil && len(spec.Intervals) > 0 {
 		out.Every = cluster.Duration(spec.Intervals[0].Every)
 	}

@@ -102,7 +102,7 @@ func (a sources) Source(ctx context.Context, r SourceQuery) (SourceView, error) 
 
 func (v *SourceView) addActions(now time.Time) {
 	if v.Schedule.Paused {
-		v.Actions = append(v.Actions, Action{Kind: ActionResumeSource, Source: v.Source.Name})
+		v.Actions = append(v.Actions, Action{Kind: ActionResumeSource, Source: v.Source.Name, Seen: Seen{Pause: v.Schedule.seenPause()}})
 	}
 	for _, p := range v.WavesNeed(now) {
 		v.Actions = append(v.Actions, p.Actions...)

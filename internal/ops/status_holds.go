@@ -42,7 +42,7 @@ func (h Holds) PauseProblem(name string) []Problem {
 	return []Problem{{
 		What:    fmt.Sprintf("changes are paused%s: no change starts on a node, also after a new commit, apply or upgrade", api.PauseOf(*h.Pause)),
 		Do:      withHaltAdvice(h.Pause.By, "resume them with: "+remedy.EndPause(name)),
-		Actions: pauseActions(h.Pause.By),
+		Actions: pauseActions(h.Pause.By, h.Pause.Since),
 	}}
 }
 
@@ -64,10 +64,13 @@ func (h Holds) SoakText() string {
 }
 
 // endRecordedPause ends a pause that no running upgrade has. It reports whether there was one.
-func endRecordedPause(ctx context.Context, st *store.Store, name string) (bool, error) {
+func endRecordedPause(ctx context.Context, st *store.Store, name string, seen *SeenPause) (bool, error) {
 	for attempt := 1; ; attempt++ {
 		rec, rev, err := st.Record(ctx, name)
 		if err != nil || !rec.Pause.Active() {
+			return false, err
+		}
+		if err := seen.checkRecord(name, rec); err != nil {
 			return false, err
 		}
 		rec.Pause.Ended, rec.UpdatedAt = true, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies

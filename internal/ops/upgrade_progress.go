@@ -95,7 +95,7 @@ func awaitsOperator(s api.UpgradeStatus, name string) []Problem {
 	if s.Paused {
 		do, end := "resume it with: "+remedy.EndPause(name), actions(ActionResume)
 		if p := s.State.Pause; p != nil {
-			do, end = withHaltAdvice(p.By, do), pauseActions(p.By)
+			do, end = withHaltAdvice(p.By, do), pauseActions(p.By, p.Since)
 		}
 		out = append(out, Problem{
 			What: fmt.Sprintf("paused%s: nodes in progress are finished, no other is started", s.State.Pause), Do: do,

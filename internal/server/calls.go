@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -136,6 +137,9 @@ func readAudit(w http.ResponseWriter, r *http.Request, v *visitor) error {
 	return writeJSON(w, http.StatusOK, page)
 }
 
+// ungrantedPage limits a page of the trail, and so the entries opened for it, for people without a grant. Anybody may have an account at the issuer.
+const ungrantedPage = 5
+
 // audit reads the part of the trail that the person may see.
 func (v *visitor) audit(ctx context.Context, q audit.Query) (audit.Page, error) {
 	d, err := v.guard.s.directories.read(ctx, 0)
@@ -145,6 +149,9 @@ func (v *visitor) audit(ctx context.Context, q audit.Query) (audit.Page, error) 
 	f := newFilter(v.Rights, d)
 	if q.Cluster != "" && !f.sees(q.Cluster) {
 		return audit.Page{}, access.NoCluster(q.Cluster)
+	}
+	if !v.Rights.Any() {
+		q.Limit = min(cmp.Or(q.Limit, ungrantedPage), ungrantedPage)
 	}
 	q.Visible = audit.VisibleTo(v.Rights, func(name, uid string) (map[string]string, bool) {
 		c, ok := d.clusters[name]

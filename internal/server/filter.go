@@ -83,7 +83,9 @@ func show[A any](f filter, answer A) A {
 			return f.hides(name)
 		})
 	case *ops.MachineList:
-		a.Machines = without(a.Machines, func(m ops.ListedMachine) bool { return f.hides(m.Cluster) })
+		a.Machines = without(a.Machines, func(m ops.ListedMachine) bool { // an earlier cluster of that name may have left it
+			return f.hides(m.Cluster) || !f.all && m.UID != f.d.clusters[m.Cluster].uid
+		})
 	case *ops.BackupList:
 		if !f.all { // an earlier cluster of that name may have been another team's
 			a.Former = nil
@@ -98,7 +100,7 @@ func show[A any](f filter, answer A) A {
 	case *ops.FleetView:
 		*a = f.fleet(*a)
 	}
-	return scrub(f, answer)
+	return scrub(f, maskGates(f, answer))
 }
 
 // without returns a copy of a list that lacks some items. It is nil only if the list is.

@@ -100,7 +100,7 @@ func rewrite(v reflect.Value, field string, text func(field, s string) string, d
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if out.Field(i).CanSet() && !v.Field(i).IsZero() {
-				out.Field(i).Set(rewrite(v.Field(i), v.Type().Field(i).Name, text, drop))
+				out.Field(i).Set(rewrite(v.Field(i), fieldName(v.Type(), i), text, drop))
 			}
 		}
 	case reflect.Slice:

@@ -66,7 +66,7 @@ func (l *loop) key(name string) string {
 // clusters is the list, with the later status of each cluster that has one. It keeps those of running operations current.
 func (l *loop) clusters(ctx context.Context) sample[ops.ClusterList] {
 	every := min(max(time.Duration(len(l.list.peek(l.key("")).value.Clusters))*perCluster, idleEvery), slowEvery)
-	list := l.list.get(ctx, l.s.reading, query[ops.ClusterList]{l.key(""), every, func(ctx context.Context) (ops.ClusterList, error) {
+	list := l.list.get(ctx, l.s, query[ops.ClusterList]{l.key(""), every, func(ctx context.Context) (ops.ClusterList, error) {
 		return l.api().List(ctx, ops.ListQuery{Overview: true})
 	}})
 	rows := slices.Clone(list.value.Clusters)
@@ -98,13 +98,13 @@ func (l *loop) statusOf(ctx context.Context, name string) sample[ops.ClusterStat
 }
 
 func (l *loop) statusEvery(ctx context.Context, name string, every time.Duration) sample[ops.ClusterStatus] {
-	return l.status.get(ctx, l.s.reading, query[ops.ClusterStatus]{l.key(name), every, func(ctx context.Context) (ops.ClusterStatus, error) {
+	return l.status.get(ctx, l.s, query[ops.ClusterStatus]{l.key(name), every, func(ctx context.Context) (ops.ClusterStatus, error) {
 		return l.api().Status(ctx, ops.ClusterQuery{Cluster: name})
 	}})
 }
 
 func (l *loop) standingOf(ctx context.Context, name string) sample[plan.Standing] {
-	return l.standing.get(ctx, l.s.reading, query[plan.Standing]{name, slowEvery, func(ctx context.Context) (plan.Standing, error) {
+	return l.standing.get(ctx, l.s, query[plan.Standing]{name, slowEvery, func(ctx context.Context) (plan.Standing, error) {
 		return l.s.service.Standing(ctx, name)
 	}})
 }
@@ -112,37 +112,37 @@ func (l *loop) standingOf(ctx context.Context, name string) sample[plan.Standing
 // backupsOf goes by the uid, as driftOf does, so that a later cluster of the same name gets nothing of an earlier one.
 func (l *loop) backupsOf(ctx context.Context, s ops.ClusterStatus) sample[ops.BackupList] {
 	key := s.Cluster.UID + s.Backup.LastAt().String() // a new backup shows at once
-	return l.backups.get(ctx, l.s.reading, query[ops.BackupList]{key, slowEvery, func(ctx context.Context) (ops.BackupList, error) {
+	return l.backups.get(ctx, l.s, query[ops.BackupList]{key, slowEvery, func(ctx context.Context) (ops.BackupList, error) {
 		return l.api().Backups(ctx, ops.BackupsQuery{Cluster: s.Cluster.Name})
 	}})
 }
 
 func (l *loop) driftOf(ctx context.Context, c cluster.Ref) sample[ops.LastDrift] {
-	return l.drift.get(ctx, l.s.reading, query[ops.LastDrift]{c.UID, slowEvery, func(ctx context.Context) (ops.LastDrift, error) {
+	return l.drift.get(ctx, l.s, query[ops.LastDrift]{c.UID, slowEvery, func(ctx context.Context) (ops.LastDrift, error) {
 		return l.api().LastDrift(ctx, ops.ClusterQuery{Cluster: c.Name})
 	}})
 }
 
 func (l *loop) trailOf(ctx context.Context, name string) sample[audit.Page] {
-	return l.trail.get(ctx, l.s.reading, query[audit.Page]{name, 2 * idleEvery, func(ctx context.Context) (audit.Page, error) {
+	return l.trail.get(ctx, l.s, query[audit.Page]{name, 2 * idleEvery, func(ctx context.Context) (audit.Page, error) {
 		return l.s.trail.Read(ctx, audit.Query{Cluster: name, Limit: entriesShown})
 	}})
 }
 
 func (l *loop) changeOf(ctx context.Context, name string, groups []api.GroupStatus) sample[ops.Change] {
-	return l.change.get(ctx, l.s.reading, query[ops.Change]{name, fastEvery, func(ctx context.Context) (ops.Change, error) {
+	return l.change.get(ctx, l.s, query[ops.Change]{name, fastEvery, func(ctx context.Context) (ops.Change, error) {
 		return l.s.service.Change(ctx, name, groups)
 	}})
 }
 
 func (l *loop) allSources(ctx context.Context) sample[ops.SourceList] {
-	return l.sources.get(ctx, l.s.reading, query[ops.SourceList]{l.key(""), idleEvery, func(ctx context.Context) (ops.SourceList, error) {
+	return l.sources.get(ctx, l.s, query[ops.SourceList]{l.key(""), idleEvery, func(ctx context.Context) (ops.SourceList, error) {
 		return l.api().ListSources(ctx, ops.SourcesQuery{})
 	}})
 }
 
 func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveReview] {
-	return l.wave.get(ctx, l.s.reading, query[waveReview]{source + "/" + wave, idleEvery, func(ctx context.Context) (waveReview, error) {
+	return l.wave.get(ctx, l.s, query[waveReview]{source + "/" + wave, idleEvery, func(ctx context.Context) (waveReview, error) {
 		fleet, err := l.api().Fleet(ctx, ops.SourceQuery{Source: source})
 		if err != nil {
 			return waveReview{}, err
@@ -159,7 +159,7 @@ func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveRevie
 }
 
 func (l *loop) allMachines(ctx context.Context) sample[ops.Pools] {
-	return l.machines.get(ctx, l.s.reading, query[ops.Pools]{"", 2 * idleEvery, l.s.service.Pools})
+	return l.machines.get(ctx, l.s, query[ops.Pools]{"", 2 * idleEvery, l.s.service.Pools})
 }
 
 // acted reads again what a request may have changed, or has shown to be out of date.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -48,8 +49,8 @@ type query[T any] struct {
 }
 
 // get returns the last value, and begins a read if that is due. It waits for the read only if nobody has looked for a while, and only until
-// ctx ends. Reads end with life, not with the request that began them.
-func (c *shared[T]) get(ctx, life context.Context, q query[T]) sample[T] {
+// ctx ends. Reads end with the server, not with the request that began them.
+func (c *shared[T]) get(ctx context.Context, server *Server, q query[T]) sample[T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.slots[q.key]
@@ -62,7 +63,7 @@ func (c *shared[T]) get(ctx, life context.Context, q query[T]) sample[T] {
 	s.used = time.Now()
 	if s.due(q.every) {
 		s.began, s.done = time.Now(), make(chan struct{})
-		go c.read(life, s, q)
+		go c.read(server, s, q)
 	}
 	if done := s.done; done != nil && time.Since(s.ended) > 2*q.every+fastEvery {
 		c.mu.Unlock()
@@ -75,10 +76,21 @@ func (c *shared[T]) get(ctx, life context.Context, q query[T]) sample[T] {
 	return s.last
 }
 
-func (c *shared[T]) read(life context.Context, s *slot[T], q query[T]) {
-	ctx, cancel := context.WithTimeout(life, readTimeout)
+// run turns a panic into a failed read. net/http recovers only those of a request's own goroutine.
+func (q query[T]) run(server *Server) (value T, err error) {
+	ctx, cancel := context.WithTimeout(server.reading, readTimeout)
 	defer cancel()
-	value, err := q.read(ctx)
+	defer func() {
+		if p := recover(); p != nil {
+			server.log.Error("a read for pages has panicked", "key", q.key, "panic", p, "stack", string(debug.Stack()))
+			err = fault.New(fault.Internal, "", "the server has failed to read this; its log says why")
+		}
+	}()
+	return q.read(ctx)
+}
+
+func (c *shared[T]) read(server *Server, s *slot[T], q query[T]) {
+	value, err := q.run(server)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch s.last.err = err; {

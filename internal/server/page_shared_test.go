@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +20,7 @@ func TestSharedValuesKeepTheirAge(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), pagePatience)
 			defer cancel()
 			defer synctest.Wait()
-			return c.get(ctx, t.Context(), query[int]{"a", idleEvery, func(context.Context) (int, error) {
+			return c.get(ctx, &Server{reading: t.Context()}, query[int]{"a", idleEvery, func(context.Context) (int, error) {
 				reads++
 				return reads, <-answers
 			}})
@@ -67,5 +69,15 @@ func TestFormsLeadOnlyToPages(t *testing.T) {
 		if got := pagePath(back); got != want {
 			t.Errorf("%q leads to %q, want %q", back, got, want)
 		}
+	}
+}
+
+func TestPanicOfASharedReadIsAFailure(t *testing.T) {
+	var c shared[int]
+	var log strings.Builder
+	server := &Server{reading: t.Context(), log: slog.New(slog.NewTextHandler(&log, nil))}
+	s := c.get(t.Context(), server, query[int]{"a", idleEvery, func(context.Context) (int, error) { panic("broken") }})
+	if !s.at.IsZero() || !fault.Is(s.err, fault.Internal) || !strings.Contains(log.String(), "broken") {
+		t.Errorf("the read gives %+v, and logs %q", s, log.String())
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/people"
 )
 
 func (w *world) deleteCluster(name string) {
@@ -76,5 +77,17 @@ func TestOwnEntriesConfirmNoName(t *testing.T) {
 		nobody := w.member("nobody")
 		nobody.Wants(http.StatusNotFound, "pause-source", `{"source": "bank or qqqq", "reason": "shop or qqqq"}`)
 		nobody.Wants(http.StatusOK, "audit", `{}`, "bank or qqqq", "shop or qqqq")
+	})
+}
+
+func TestPagesOfTheTrailAreSmallWithoutAGrant(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nobody := w.member("nobody")
+		for range 7 {
+			nobody.Wants(http.StatusNotFound, "pause-source", `{"source": "none"}`)
+		}
+		if page := people.Read[audit.Page](nobody, "audit", `{"limit": 500}`); len(page.Entries) != 5 || page.Next == "" {
+			w.t.Errorf("the page has %d entries, and goes on at %q", len(page.Entries), page.Next)
+		}
 	})
 }

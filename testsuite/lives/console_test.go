@@ -100,6 +100,10 @@ func (m *team) pressesButtons() {
 	m.wantTrail(access.Approve, "vera refused", "olga done", "otto failed")
 
 	m.wantPage(m.form(m.olga, page, "pause").send(), http.StatusOK, `data-action="resume"`)
+	stale := m.form(m.otto, page, "resume")
+	m.wantPage(m.form(m.olga, page, "resume").send(), http.StatusOK, `data-action="pause"`)
+	m.wantPage(m.form(m.olga, page, "pause").send(), http.StatusOK, `data-action="resume"`)
+	m.wantPage(stale.send(), http.StatusConflict, "paused meanwhile")
 	m.wantPage(m.form(m.olga, page, "resume").send(), http.StatusOK, `data-action="pause"`)
 	m.wantPage(m.form(m.olga, page, "cancel").send(), http.StatusOK, "Canceling")
 	m.await("the upgrade has ended", m.idle)

@@ -2,7 +2,6 @@ package pages
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -68,18 +67,6 @@ var effects = []struct {
 	{plan.EffectNone, badge{toneIdle, "No effect"}},
 }
 
-var gateURL = regexp.MustCompile(`("url":"[^"/]*//[^"/?#]*)(?:[^"\\]|\\.)*`)
-
-// withoutGatePaths leaves the host of each gate's URL, and a digest that shows a change. The rest may have a token.
-func withoutGatePaths(value string) string {
-	return gateURL.ReplaceAllStringFunc(value, func(whole string) string {
-		if host := gateURL.FindStringSubmatch(whole)[1]; host != whole {
-			return host + "/… (" + digest(whole) + ")"
-		}
-		return whole
-	})
-}
-
 func changeRows(all []plan.FieldChange) (out []changeRow) {
 	rank, badges := map[plan.Effect]int{}, map[plan.Effect]badge{}
 	for i, e := range effects {
@@ -88,7 +75,6 @@ func changeRows(all []plan.FieldChange) (out []changeRow) {
 	sorted := slices.Clone(all)
 	slices.SortStableFunc(sorted, func(a, b plan.FieldChange) int { return cmp.Compare(rank[a.Effect], rank[b.Effect]) })
 	for _, c := range sorted {
-		c.From, c.To = withoutGatePaths(c.From), withoutGatePaths(c.To)
 		out = append(out, changeRow{c.SettingChange, cmp.Or(badges[c.Effect], badge{toneUnknown, string(c.Effect)}), ops.EffectText(c)})
 	}
 	return out

@@ -14,7 +14,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
 )
 
 var folder = flag.String("examples", "", "folder that gets the HTML of the examples, for work on the style sheet")
@@ -208,20 +207,6 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 				break
 			}
 		}
-	}
-}
-
-func TestChangesShowNoTokenOfAGate(t *testing.T) {
-	spec := func(token string) cluster.Spec {
-		return cluster.Spec{Updates: &cluster.UpgradeStrategy{Gates: []cluster.Gate{{URL: "https://gate.example.com/" + token + "?a=b&key=" + token}}}}
-	}
-	changes := plan.ChangedFields(spec("secret1"), spec("secret2"), nil)
-	text := html(t, Change{frame(), ops.Change{Source: "main", Changes: changes}})
-	if strings.Contains(text, "secret1") || strings.Contains(text, "secret2") || !strings.Contains(text, "gate.example.com") {
-		t.Errorf("the page has a token, or lacks the host: %s", text)
-	}
-	if rows := changeRows(changes); len(rows) != 1 || rows[0].From == rows[0].To {
-		t.Errorf("the change is not visible: %+v", rows)
 	}
 }
 
