@@ -31,10 +31,28 @@ func shrink(from, to string, top int) (int, error) {
 	return out.Len(), os.WriteFile(to, out.Bytes(), 0o644)
 }
 
+// margin is how many empty rows stay at the bottom of a picture.
+const margin = 24
+
+// lastDrawn is the lowest row with another colour than the bottom left corner.
+func lastDrawn(img image.Image) int {
+	area := img.Bounds()
+	background := img.At(area.Min.X, area.Max.Y-1)
+	for y := area.Max.Y - 1; y > area.Min.Y; y-- {
+		for x := area.Min.X; x < area.Max.X; x++ {
+			if img.At(x, y) != background {
+				return y
+			}
+		}
+	}
+	return area.Max.Y
+}
+
 // reduce replaces each colour by the nearest of the most frequent ones.
 func reduce(img image.Image, top int) *image.Paletted {
 	area := img.Bounds()
 	area.Min.Y += top
+	area.Max.Y = min(area.Max.Y, lastDrawn(img)+margin)
 	counts := map[color.RGBA]int{}
 	at := func(x, y int) color.RGBA {
 		r, g, b, _ := img.At(x, y).RGBA()
