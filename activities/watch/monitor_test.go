@@ -194,7 +194,7 @@ func TestSightingIsOnlyTheFirstRead(t *testing.T) {
 		reads      int32
 	}{
 		"confirmed":          {first: down, age: 3 * time.Second, takes: 7 * time.Second, reads: 1},
-		"ready again":        {first: down, takes: 10 * time.Second, ready: true, reads: 1},
+		"ready again":        {first: down, takes: 10 * time.Second, ready: true, reads: 2}, // the second is the one with etcd
 		"another change":     {first: NodesSeen{Silent: true}, takes: 20 * time.Second, reads: 2},
 		"old":                {first: down, age: 2 * time.Minute, takes: 10 * time.Second, reads: 2},
 		"its clock is ahead": {first: down, age: -time.Hour, takes: 10 * time.Second, reads: 1},
