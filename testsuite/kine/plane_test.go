@@ -137,17 +137,19 @@ func (p *plane) awaitLog(text string, n int) {
 // awaitCheck waits until the program has noted a revision, and found all that it knows in the database.
 func (p *plane) awaitCheck(revision int64) {
 	p.t.Helper()
-	until(p.t, func() error {
-		var known struct{ Revisions []int64 }
-		text, err := os.ReadFile(filepath.Join(p.dir, "kine-seen.json"))
-		if err := errors.Join(err, yaml.Unmarshal(text, &known)); err != nil {
-			return err
-		}
-		if len(known.Revisions) != 1 || known.Revisions[0] < revision {
-			return fmt.Errorf("the program knows %s, want only revision %d", text, revision)
-		}
-		return nil
-	})
+	until(p.t, func() error { return p.checked(revision) })
+}
+
+func (p *plane) checked(revision int64) error {
+	var known struct{ Revisions []int64 }
+	text, err := os.ReadFile(filepath.Join(p.dir, "kine-seen.json"))
+	if err := errors.Join(err, yaml.Unmarshal(text, &known)); err != nil {
+		return err
+	}
+	if len(known.Revisions) != 1 || known.Revisions[0] < revision {
+		return fmt.Errorf("the program knows %s, want only revision %d", text, revision)
+	}
+	return nil
 }
 
 // wantRestarts compares how often the program has killed an API server, and requires that the present one runs.

@@ -188,10 +188,16 @@ func TestDatabaseGoesBack(t *testing.T) {
 			}
 			return nil
 		})
-		lost := d.number(`SELECT max(id) FROM kine WHERE name = '/registry/lost'`)
-		for _, p := range planes {
-			p.awaitCheck(lost)
-		}
+		var lost, polls int64
+		until(t, func() error {
+			lost = d.number(`SELECT max(id) FROM kine WHERE name = '/registry/lost'`)
+			err := errors.Join(first.checked(lost), planes[1].checked(lost))
+			if polls++; err != nil && polls%200 == 0 { // a program that has connected after the write notes only the next one
+				_, unwritten := first.tryPut("/registry/lost", "a", lost)
+				return errors.Join(err, unwritten)
+			}
+			return err
+		})
 		before := d.state().WentBack
 		for _, p := range planes {
 			if story.down {
