@@ -15,7 +15,8 @@ func TestConsoleGetsOnlyWhatOpensTheStore(t *testing.T) {
 		"ICHOR_KEY": "k", "AWS_PROFILE": "p",
 	}}
 	want := Env{
-		"ICHOR_STORE": "s3://b", "ICHOR_STORE_KEY": "file:///key", "ICHOR_TASK_QUEUE": "q", "ICHOR_CODEC_KEYS": "env:ICHOR_KEY", "ICHOR_KEY": "k", "AWS_PROFILE": "p",
+		"ICHOR_STORE": "s3://b", "ICHOR_STORE_KEY": "file:///key", "ICHOR_TASK_QUEUE": "q", "ICHOR_CODEC_KEYS": "env:ICHOR_KEY",
+		"ICHOR_KEY": "k", "AWS_PROFILE": "p",
 	}
 	if diff := cmp.Diff(want, c.consoleEnv()); diff != "" {
 		t.Error(diff)

@@ -64,9 +64,10 @@ func actions(kinds ...ActionKind) (out []Action) {
 // forCluster completes the actions of a cluster's problems. l is its latest run, which requests for an operation are bound to.
 func forCluster(all []Problem, ref cluster.Ref, l *Lifecycle) []Problem {
 	for i := range all {
-		all[i].Actions = slices.Clone(all[i].Actions)
-		for j := range all[i].Actions {
-			a := &all[i].Actions[j]
+		actions := slices.Clone(all[i].Actions)
+		all[i].Actions = actions
+		for j := range actions {
+			a := &actions[j]
 			if a.Source != "" {
 				continue
 			}

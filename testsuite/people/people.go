@@ -56,7 +56,8 @@ func (p *Person) start(store audit.Store, terminal bool) (token string) {
 	folder, secret, expires := cluster.Digest([]byte(p.ID()))[:16], rand.Text(), time.Now().Add(signin.Lifetime)
 	body, err := json.Marshal(map[string]any{"person": p.Person, "expires": expires, "terminal": terminal, "realm": Issuer + " " + ClientID})
 	if err == nil {
-		err = store.CreateObject(p.t.Context(), fmt.Sprintf("sign-ins/%s/%d-%s", folder, expires.Unix(), cluster.Digest([]byte(secret))), secrets.NewValue(body))
+		key := fmt.Sprintf("sign-ins/%s/%d-%s", folder, expires.Unix(), cluster.Digest([]byte(secret)))
+		err = store.CreateObject(p.t.Context(), key, secrets.NewValue(body))
 	}
 	if err != nil {
 		p.t.Fatal(err)

@@ -195,9 +195,11 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 		"fleet-away":        {"/ 32 were ready"},
 		"filtered":          {"approve-billing", "2 of 8", "cluster-shop-eu", "cluster-shop-us"},
 		"change":            {"spec.nodeGroups[batch]", "deletes 24 machines", "spec.talos.version", "9f2c41d07b3e55aa", "Type <strong>shop-us</strong>"},
-		"cluster-away":      {"not current", "disabled", "Off while Temporal is unreachable.", "The state of the nodes is unknown.", "ichor kubeconfig shop-eu"},
-		"cluster-viewer":    {"disabled", "Needs the role operator.", `<div id="dialogs">` + "\n</div>"},
-		"cluster-broken":    {"<code>ichor resume shop-eu</code>", "%2Flifecycle/run2/history", "group-" + cluster.ControlPlaneGroup, "group-web"},
+		"cluster-away": {
+			"not current", "disabled", "Off while Temporal is unreachable.", "The state of the nodes is unknown.", "ichor kubeconfig shop-eu",
+		},
+		"cluster-viewer": {"disabled", "Needs the role operator.", `<div id="dialogs">` + "\n</div>"},
+		"cluster-broken": {"<code>ichor resume shop-eu</code>", "%2Flifecycle/run2/history", "group-" + cluster.ControlPlaneGroup, "group-web"},
 	} {
 		rest := html(t, all[name])
 		for _, text := range want {
