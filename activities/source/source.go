@@ -225,6 +225,9 @@ func (s *Sources) advance(ctx context.Context, src cluster.GitSource, status *cl
 	if src.Waves != "" {
 		plan.NoteFleetChanges(status, before, s.Now().UTC())
 	}
+	if err := findRecovered(ctx, s.Store, status); err != nil {
+		return err
+	}
 	plan.AdvanceFleet(src.Name, status, s.Now().UTC())
 	return s.noteAdoption(ctx, src, status)
 }

@@ -101,6 +101,26 @@ func TestWhatVanishesDeletesNothing(t *testing.T) {
 	w.wants("b", cluster.FollowApplying, "", "b")
 }
 
+func TestRecoveredClusterIsFollowedAgain(t *testing.T) {
+	w := newWorld(t, nil)
+	w.applied(file("a"))
+	w.record(file("a"), cluster.PhaseDeleted)
+	w.push("c2", file("a", larger))
+	w.pass()
+	w.pass()
+	w.wants("a", cluster.FollowDeleted, "")
+	rec, rev, err := w.st.Record(t.Context(), "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rec.Phase = cluster.PhaseReady // a recovery keeps the uid
+	if _, err := w.st.PutRecord(t.Context(), rec, rev); err != nil {
+		t.Fatal(err)
+	}
+	w.pass()
+	w.wants("a", cluster.FollowApplying, "", "a")
+}
+
 // deletes ends an operation that has deleted the cluster, or what its creation has left.
 func (w *world) deletes(name, run string) {
 	w.runs[name] = source.ClusterRun{ID: run, Current: run, Type: api.TypeDeleteCluster, Deletes: true}
