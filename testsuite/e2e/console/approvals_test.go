@@ -75,7 +75,17 @@ func (w *world) restartDuringUpgrade() {
 // commit pushes the spec with its documents and further files, and returns the commit's short id.
 func (w *world) commit(more map[string]string) string {
 	w.T.Helper()
-	c, files := w.spec, map[string]string{}
+	files := w.filesOf(w.spec)
+	maps.Copy(files, more)
+	id, err := w.git.Push(w.T.Context(), files)
+	w.must(err)
+	return cluster.GitCommit{ID: id}.Short()
+}
+
+// filesOf returns a spec and its manifests as files of the repository.
+func (w *world) filesOf(c cluster.Cluster) map[string]string {
+	w.T.Helper()
+	files := map[string]string{}
 	c.Spec.Manifests = slices.Clone(c.Spec.Manifests) // those of the world keep their paths
 	for _, s := range c.Sources() {
 		if s.Source.File != "" {
@@ -87,11 +97,8 @@ func (w *world) commit(more map[string]string) string {
 	}
 	body, err := json.MarshalIndent(c, "", "  ")
 	w.must(err)
-	files["clusters/shop.yaml"] = string(body)
-	maps.Copy(files, more)
-	id, err := w.git.Push(w.T.Context(), files)
-	w.must(err)
-	return cluster.GitCommit{ID: id}.Short()
+	files["clusters/"+c.Metadata.Name+".yaml"] = string(body)
+	return files
 }
 
 func (w *world) groups() (names []string) {
@@ -108,9 +115,9 @@ func (w *world) untilApplied(commit string) {
 	w.Until("the source has applied "+commit, func() bool {
 		var shown struct{ Status cluster.SourceStatus }
 		w.must(json.Unmarshal([]byte(w.Ichor(e2e.OK, nil, "source", "show", "fleet", "-o", "json").Stdout), &shown))
-		return slices.ContainsFunc(shown.Status.Clusters, func(c cluster.FollowedCluster) bool {
-			return c.State == cluster.FollowApplied && strings.HasPrefix(c.Commit, commit)
-		})
+		all := shown.Status.Clusters
+		return slices.ContainsFunc(all, func(c cluster.FollowedCluster) bool { return strings.HasPrefix(c.Commit, commit) }) &&
+			!slices.ContainsFunc(all, func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplied })
 	})
 }
 
@@ -155,11 +162,18 @@ func (w *world) commitWhileReading() {
 	w.untilApplied(second)
 }
 
+// approveWave adds a second cluster, since a change of only one does not wait for its wave.
 func (w *world) approveWave() {
-	w.commit(map[string]string{"waves.yaml": "{apiVersion: ichor.dev/v1alpha1, kind: Waves, waves: [{name: prod, soak: 0s, approve: true}]}"})
+	lab := e2e.Copied(w.spec)
+	lab.Metadata = cluster.Metadata{Name: "lab"}
+	lab.Spec.NodeGroups[0].Min, lab.Spec.NodeGroups[0].Count = 0, new(0)
+	files := w.filesOf(lab)
+	files["waves.yaml"] = "{apiVersion: ichor.dev/v1alpha1, kind: Waves, waves: [{name: prod, soak: 0s, approve: true}]}"
+	w.untilApplied(w.commit(files))
 	w.Ichor(e2e.OK, nil, "source", "add", "fleet", "--waves", "waves.yaml")
 	w.spec.Spec.NodeGroups[0].Max++
-	commit := w.commit(nil)
+	lab.Spec.NodeGroups[0].Max++
+	commit := w.commit(w.filesOf(lab))
 	p := w.visit(admin, "/sources/fleet")
 	p.Wait("[href$='/waves/prod']")
 	w.picture(p, "source-waiting")
