@@ -77,9 +77,9 @@ func TestConsole(t *testing.T) {
 		m := newTeam(l, "clusters: [demo]")
 		m.opens(m.vera, "/", "Healthy", " / 3 ready")
 		m.pressesButtons()
-		m.viewersShareReads()
+		m.viewersShareReads("/", "/clusters/demo")
 		m.pagesWithoutTemporal()
-		m.pagesHaveNoSecrets()
+		m.pagesHaveNoSecrets(demo)
 	})
 }
 
@@ -123,7 +123,7 @@ func (m *team) pressesButtons() {
 }
 
 // viewersShareReads counts calls at the beginning of a minute, where the upkeep of the server always makes the same ones.
-func (m *team) viewersShareReads() {
+func (m *team) viewersShareReads(paths ...string) {
 	var calls atomic.Int64
 	count := func(_ string, send func() error) error {
 		calls.Add(1)
@@ -140,7 +140,7 @@ func (m *team) viewersShareReads() {
 				p := []*people.Person{m.root, m.olga, m.otto, m.vera}[i%4]
 				all.Go(func() {
 					time.Sleep(time.Duration(i) * 100 * time.Millisecond)
-					if p.Get("/").Status != http.StatusOK || p.Get("/clusters/demo").Status != http.StatusOK {
+					if slices.ContainsFunc(paths, func(path string) bool { return p.Get(path).Status != http.StatusOK }) {
 						m.t.Error("a viewer gets no page")
 					}
 				})
@@ -174,17 +174,16 @@ func (m *team) pagesWithoutTemporal() {
 	m.opens(m.olga, "/", `class="badge ok"`)
 }
 
-func (m *team) pagesHaveNoSecrets() {
-	var set canary.Set
-	bundle, err := m.world.Observed().GetObject(m.t.Context(), m.record().Pinned.Bundle)
-	m.must(err)
-	set.AddDocument("bundle", bundle.Reveal())
-	_, cookie, _ := strings.Cut(m.root.Cookie, "=")
-	set.Add("cookie", cookie)
-	set.Add("key", strings.TrimPrefix(m.world.StoreOptions().Key, "base64key://"))
-	for _, path := range []string{"/", "/clusters/demo", "/clusters/demo/change", "/sources", "/machines", "/audit"} {
+// pagesHaveNoSecrets scans the pages of a cluster, those of all, some further ones, and the trail.
+func (m *team) pagesHaveNoSecrets(name string, more ...string) {
+	set := m.secrets()
+	texts := map[string]string{"the trail": m.root.Wants(http.StatusOK, "audit", `{"limit": 500}`).Body}
+	for _, path := range append(more, "/", "/clusters/"+name, "/clusters/"+name+"/change", "/sources", "/machines", "/audit") {
 		m.opens(m.root, path, "<h1>")
-		if err := canary.Error(set.Scan(path, []byte(html.UnescapeString(m.root.Get(path).Body)))); err != nil {
+		texts[path] = html.UnescapeString(m.root.Get(path).Body)
+	}
+	for where, text := range texts {
+		if err := canary.Error(set.Scan(where, []byte(text))); err != nil {
 			m.t.Error(err)
 		}
 	}

@@ -22,7 +22,8 @@ import (
 // readTimeout is that of workflows/source.
 const readTimeout = 10 * time.Minute
 
-// A commit to the base goes through a fleet in which one cluster is unreachable, and one has an old Kubernetes. CLUSTERS sets their number.
+// A commit to the base goes through a fleet in which one cluster is unreachable, and one has an old Kubernetes. Then twenty people
+// look at its overview. CLUSTERS sets the number of clusters.
 func TestLargeFleet(t *testing.T) {
 	const lost, old = "lost", "old"
 	count, err := strconv.Atoi(cmp.Or(os.Getenv("CLUSTERS"), "4"))
@@ -78,6 +79,13 @@ func TestLargeFleet(t *testing.T) {
 			t.Error("a sync has failed")
 		}
 		f.wantBehind(map[string]string{lost: "is not applied", old: "2026-10-27"})
+
+		m := newTeam(f.life, "labels: {env: prod}")
+		if rows := strings.Count(m.opens(m.root, "/"), `<tr id="cluster-`); rows != count {
+			t.Fatalf("the overview has %d clusters", rows)
+		}
+		m.viewersShareReads("/")
+		m.pagesHaveNoSecrets("first", "/sources/fleet", "/sources/fleet/waves/rest")
 	})
 }
 

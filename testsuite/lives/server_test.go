@@ -241,17 +241,30 @@ func (m *team) withoutTemporal() {
 	m.vera.Wants(http.StatusOK, "list", `{}`, `"health":"ok"`)
 }
 
-func (m *team) secretsStayOut() {
-	var set canary.Set
-	bundle, err := m.world.Observed().GetObject(m.t.Context(), m.record().Pinned.Bundle)
+// secrets returns those of all clusters, of the store and of a sign-in, and the text of a patch.
+func (m *team) secrets() *canary.Set {
+	set := new(canary.Set)
+	records, err := m.world.Observed().Records(m.t.Context())
 	m.must(err)
-	set.AddDocument("bundle", bundle.Reveal())
-	if len(set.Names()) == 0 {
-		m.t.Fatal("the bundle has no secrets to look for")
+	for _, rec := range records {
+		bundle, err := m.world.Observed().GetObject(m.t.Context(), rec.Record.Pinned.Bundle)
+		m.must(err)
+		set.AddDocument("the bundle of "+rec.Record.Ref.Name, bundle.Reveal())
 	}
+	if len(set.Names()) == 0 {
+		m.t.Fatal("the bundles have no secrets to look for")
+	}
+	_, cookie, _ := strings.Cut(m.root.Cookie, "=")
+	set.Add("cookie", cookie)
 	set.Add("token", m.root.Token)
 	set.Add("key", strings.TrimPrefix(m.world.StoreOptions().Key, "base64key://"))
 	set.Add("patch", "vm.max_map_count")
+	set.Add("webhook", sourceHook)
+	return set
+}
+
+func (m *team) secretsStayOut() {
+	set := m.secrets()
 	run := fmt.Sprintf(`{"cluster": "demo", "type": %q, "runID": %q}`, m.latest().Type, m.latest().RunID)
 	for request, names := range map[string][]string{
 		`{}`:                       {"list", "groups", "machines", "list-sources", "audit", "whoami"},

@@ -46,23 +46,26 @@ func SignIn(t testing.TB, server http.Handler, store audit.Store, name string, g
 	t.Helper()
 	p := Stranger(t, server)
 	p.Person = access.Person{Issuer: Issuer, Subject: name, Name: name, Email: name + "@example.com", EmailVerified: true, Groups: groups}
-	p.Token, p.Cookie = p.start(store, true), "__Host-ichor-443-session="+p.start(store, false)
+	s := signin.Session{Person: p.Person, Expires: time.Now().Add(signin.Lifetime)}
+	p.Cookie = "__Host-ichor-443-session=" + Write(t, store, ClientID, s)
+	s.Terminal = true
+	p.Token = Write(t, store, ClientID, s)
 	return p
 }
 
-// start writes a sign-in in its stored format, which releases must keep reading.
-func (p *Person) start(store audit.Store, terminal bool) (token string) {
-	p.t.Helper()
-	folder, secret, expires := cluster.Digest([]byte(p.ID()))[:16], rand.Text(), time.Now().Add(signin.Lifetime)
-	body, err := json.Marshal(map[string]any{"person": p.Person, "expires": expires, "terminal": terminal, "realm": Issuer + " " + ClientID})
+// Write writes a sign-in in its stored format, which releases must keep reading.
+func Write(t testing.TB, store audit.Store, clientID string, s signin.Session) (token string) {
+	t.Helper()
+	folder, secret := cluster.Digest([]byte(s.Person.ID()))[:16], rand.Text()
+	body, err := json.Marshal(map[string]any{"person": s.Person, "expires": s.Expires, "terminal": s.Terminal, "realm": s.Person.Issuer + " " + clientID})
 	if err == nil {
-		key := fmt.Sprintf("sign-ins/%s/%d-%s", folder, expires.Unix(), cluster.Digest([]byte(secret)))
-		err = store.CreateObject(p.t.Context(), key, secrets.NewValue(body))
+		key := fmt.Sprintf("sign-ins/%s/%d-%s", folder, s.Expires.Unix(), cluster.Digest([]byte(secret)))
+		err = store.CreateObject(t.Context(), key, secrets.NewValue(body))
 	}
 	if err != nil {
-		p.t.Fatal(err)
+		t.Fatal(err)
 	}
-	return fmt.Sprintf("%s.%d.%s", folder, expires.Unix(), secret)
+	return fmt.Sprintf("%s.%d.%s", folder, s.Expires.Unix(), secret)
 }
 
 // Answer is what the server has sent.

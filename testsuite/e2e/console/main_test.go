@@ -32,6 +32,7 @@ func TestConsoleSituations(t *testing.T) {
 		{"a refresh while typing", w.refreshWhileTyping},
 		{"a form on another port", w.formOnAnotherPort},
 		{"a broken access file", w.brokenAccessFile},
+		{"a sign-in has expired", w.signInHasExpired},
 		{"a sign-in ends", w.signInEnds},
 		{"a late approval", w.lateApproval},
 		{"a restart during an upgrade", w.restartDuringUpgrade},

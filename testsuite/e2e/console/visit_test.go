@@ -4,10 +4,15 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/signin"
 	"github.com/ichor-project/ichor/testsuite/browser"
+	"github.com/ichor-project/ichor/testsuite/dex"
 	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/people"
 )
 
 // markup would open a dialog, which fails the test, and load from another host.
@@ -131,7 +136,27 @@ func (w *world) brokenAccessFile() {
 	w.grant(allGrants)
 }
 
-// signInEnds revokes a sign-in, which the server treats like one that has expired. The open page goes to Dex by itself, and comes back.
+// signInHasExpired gives a browser the cookie of a valid sign-in, and then that of one that differs only in its age.
+func (w *world) signInHasExpired() {
+	p, store := w.browser.NewPage(w.T), w.Store()
+	_, port, _ := strings.Cut(w.address, ":")
+	person := access.Person{Issuer: w.issuer.Issuer, Subject: "vera", Email: viewer, EmailVerified: true}
+	openAfter := func(age time.Duration) {
+		token := people.Write(w.T, store, dex.ClientID, signin.Session{Person: person, Expires: time.Now().Add(signin.Lifetime - age)})
+		p.Open(w.neighbor.URL) // cookies do not tell ports apart
+		browser.Evaluate[string](p, `document.cookie = "ichor-`+port+`-session=`+token+`; Path=/"`)
+		p.Open(w.url + shopPage)
+	}
+	openAfter(0)
+	w.want("the name in the page", p.Text("#user"), viewer)
+	openAfter(signin.Lifetime + time.Minute)
+	w.signIn(p, viewer)
+	if at := p.URL(); at != w.url+shopPage {
+		w.T.Errorf("the new sign-in ends at %s", at)
+	}
+}
+
+// signInEnds revokes a sign-in. The open page goes to Dex by itself, and comes back.
 func (w *world) signInEnds() {
 	p := w.visit(viewer, shopPage)
 	p.Wait("#nodes")

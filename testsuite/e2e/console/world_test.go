@@ -35,7 +35,7 @@ const (
 	allGrants = staffGrants + "  - {users: [" + viewer + "], role: viewer, clusters: [shop]}\n"
 )
 
-var people = []dex.User{
+var users = []dex.User{
 	{Email: admin, Groups: []string{"platform"}},
 	{Email: operator, Groups: []string{"shop-team"}},
 	{Email: viewer},
@@ -70,7 +70,7 @@ func start(t *testing.T, workers int) *world {
 	w.address, err = proc.FreeAddress()
 	w.must(err)
 	w.url = "http://" + w.address
-	w.issuer = dex.Start(t, filepath.Join(e2e.Bin, "tools", "dex"), w.url+signin.CallbackPath, people...)
+	w.issuer = dex.Start(t, filepath.Join(e2e.Bin, "tools", "dex"), w.url+signin.CallbackPath, users...)
 	w.neighbor = httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 		page, _ := w.neighborPage.Load().(string)
 		_, _ = io.WriteString(out, `<!DOCTYPE html><link rel="icon" href="data:,">`+page)
