@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -20,8 +21,10 @@ func keepBindings(ctx context.Context, st *store.Store, kube activities.Kubernet
 		if err != nil {
 			return err
 		}
-		// Apply begins with discovery, which does not end with ctx. A silent cluster would delay the worker's exit.
-		if err := api.Ready(ctx); err != nil {
+		// Apply begins with discovery, which does not end with ctx. A silent cluster would delay the worker's exit, and the other clusters.
+		probing, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		if err := api.Ready(probing); err != nil {
 			return err
 		}
 		return api.Apply(ctx, "personal credentials", manifest)

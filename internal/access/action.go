@@ -59,10 +59,12 @@ const (
 var needs = map[Action]Role{
 	View: Viewer, Kubeconfig: Viewer,
 
-	PlanConfigs: Operator, Talosconfig: Operator, Pause: Operator, Resume: Operator, Cancel: Operator, Approve: Operator, Skip: Operator,
+	PlanConfigs: Operator, Pause: Operator, Resume: Operator, Cancel: Operator, Approve: Operator, Skip: Operator,
 	Scale: Operator, Backup: Operator, Replace: Operator, Sync: Operator,
 
 	ApproveDeletion: Admin, Delete: Admin, Unprotect: Admin, Restore: Admin, Recover: Admin, Rotate: Admin, Rollback: Admin,
+	// Even Talos' role os:reader reads the bootstrap token and inline manifests.
+	Talosconfig: Admin,
 }
 
 // Actions lists the actions on a cluster, sorted.

@@ -170,9 +170,3 @@ func (r Rights) KubernetesGroups(c Cluster) []string {
 	slices.Sort(out)
 	return slices.Compact(out)
 }
-
-// TalosRole returns the role in the person's certificate for Talos; empty if they get none. Operators do not get os:operator, which may
-// download etcd.
-func (r Rights) TalosRole(c Cluster) string {
-	return map[Role]string{Operator: "os:reader", Admin: "os:admin"}[r.Role(c)]
-}

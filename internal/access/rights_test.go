@@ -35,23 +35,23 @@ func TestRightsOfTheExample(t *testing.T) {
 		}
 		return string(fault.KindOf(err))
 	}
-	const nothing = "[]  | NotFound NotFound NotFound | NotFound NotFound NotFound | false false"
-	const all = "[ichor:admins] os:admin | ok ok ok | ok ok ok | true true"
+	const nothing = "[] false | NotFound NotFound NotFound | NotFound NotFound NotFound | false false"
+	const all = "[ichor:admins] true | ok ok ok | ok ok ok | true true"
 	for _, tc := range []struct {
 		p    access.Person
 		want string
 	}{
 		{member("platform"), all},
 		{access.Local("root"), all},
-		{member("shop"), "[ichor:group:shop ichor:viewers] os:reader | ok Unauthorized NotFound | ok Unauthorized NotFound | false false"},
-		{mailbox("Sam@Example.com", true), "[ichor:viewers]  | Unauthorized Unauthorized NotFound | Unauthorized Unauthorized NotFound | false false"},
-		{mailbox("eve@example.com", true), "[]  | Unauthorized Unauthorized ok | Unauthorized Unauthorized Unauthorized | true false"},
+		{member("shop"), "[ichor:group:shop ichor:viewers] false | ok Unauthorized NotFound | ok Unauthorized NotFound | false false"},
+		{mailbox("Sam@Example.com", true), "[ichor:viewers] false | Unauthorized Unauthorized NotFound | Unauthorized Unauthorized NotFound | false false"},
+		{mailbox("eve@example.com", true), "[] false | Unauthorized Unauthorized ok | Unauthorized Unauthorized Unauthorized | true false"},
 		{mailbox("eve@example.com", false), nothing},
 		{member("Shop", "eve@example.com"), nothing},
 		{access.Person{}, nothing},
 	} {
 		r, fleet := f.For(tc.p), []access.Cluster{bank, shop}
-		got := fmt.Sprintf("%v %s | %s %s %s | %s %s %s | %v %v", r.KubernetesGroups(shop), r.TalosRole(shop),
+		got := fmt.Sprintf("%v %t | %s %s %s | %s %s %s | %v %v", r.KubernetesGroups(shop), r.May(access.Talosconfig, shop),
 			kind(r.Check(access.Scale, shop)), kind(r.Check(access.Delete, shop)), kind(r.Check(access.View, bank)),
 			kind(r.CheckFleet(access.Pause, fleet)), kind(r.CheckFleet(access.Resume, fleet)), kind(r.CheckFleet(access.Resume, nil)),
 			r.SeesEntry(access.Cluster{}, "another"), r.CheckSignOut("x@example.com") == nil)
@@ -103,8 +103,8 @@ func TestGrantsAddUpAndRevealNothing(t *testing.T) {
 				t.Fatalf("%s on %v: want %v", a, c, want)
 			}
 			groups := r.KubernetesGroups(c)
-			if slices.Contains(groups, access.AdminsGroup) != r.May(access.Delete, c) || (r.TalosRole(c) != "") != r.May(access.Talosconfig, c) {
-				t.Fatalf("credentials for %v: %v, %q", c, groups, r.TalosRole(c))
+			if slices.Contains(groups, access.AdminsGroup) != r.May(access.Delete, c) || r.May(access.Delete, c) != r.May(access.Talosconfig, c) {
+				t.Fatalf("credentials for %v: %v", c, groups)
 			}
 			if !r.Sees(c) && (len(groups) > 0 || r.SeesEntry(c, p.ID()) || strings.Contains(fmt.Sprint(refusal), c.Name)) {
 				t.Fatalf("%v is revealed: %v, %v", c, groups, refusal)

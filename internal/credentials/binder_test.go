@@ -3,9 +3,11 @@ package credentials_test
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -134,4 +136,34 @@ func TestWorkersAtOnce(t *testing.T) {
 			t.Errorf("a deleted cluster has left %v", left)
 		}
 	})
+}
+
+// Workers die before and after their apply. The next one finishes the work, and so does one that finds it done.
+func TestAnotherWorkerFinishesWhatAKilledOneBegan(t *testing.T) {
+	for when, sent := range map[string]int32{"before the apply": 0, "after the apply": 1} {
+		t.Run(when, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t)
+				f.record("demo", nil)
+				var applied atomic.Int32
+				run := func(apply func()) {
+					defer f.worker(func(context.Context, cluster.Ref, []byte) error { apply(); return nil })()
+					time.Sleep(time.Second)
+				}
+				run(func() {
+					applied.Add(sent)
+					runtime.Goexit() // so nothing is written
+				})
+				f.wantSigning("demo", noWorker)
+				for i := range int32(2) {
+					run(func() { applied.Add(1) })
+					f.wantSigning("demo", "")
+					notes := must(f.Store.List(t.Context(), store.InstancePrefix(refOf("demo"))+"bindings/"))
+					if got, want := applied.Load(), sent+i+1; got != want || len(notes) != 1 {
+						t.Errorf("%d applies and the notes %v, want %d and one note", got, notes, want)
+					}
+				}
+			})
+		})
+	}
 }

@@ -66,7 +66,7 @@ func (f fleet) record(name string, change func(*cluster.Record)) {
 }
 
 func (f fleet) issueTalos(ctx context.Context, request []byte) (credentials.Certificate, error) {
-	return f.Talos(ctx, refOf("demo"), eve, request)
+	return f.Talos(ctx, refOf("demo"), credentials.Person{User: eve.User, Admin: true}, request)
 }
 
 func newRequest() []byte {

@@ -42,7 +42,7 @@ const opIssue = "issue personal credentials"
 type Person struct {
 	// User is a verified e-mail address, or another name that no other person can have.
 	User string
-	// Admin gives cluster-admin or os:admin. Others may only read.
+	// Admin gives cluster-admin or os:admin. Others may only read in Kubernetes.
 	Admin bool
 	// Groups are further groups in Kubernetes, without GroupPrefix.
 	Groups []string
@@ -117,6 +117,9 @@ func (s Signer) Kubernetes(ctx context.Context, ref cluster.Ref, p Person, reque
 
 // Talos is Kubernetes for the machine API. It needs no bindings, so it also serves a cluster whose Kubernetes has never worked.
 func (s Signer) Talos(ctx context.Context, ref cluster.Ref, p Person, request []byte) (Certificate, error) {
+	if !p.Admin {
+		return Certificate{}, fault.New(fault.Unauthorized, opIssue, "only administrators get a certificate for Talos")
+	}
 	rec, access, err := s.open(ctx, ref, p)
 	if err != nil {
 		return Certificate{}, err
@@ -128,7 +131,7 @@ func (s Signer) Talos(ctx context.Context, ref cluster.Ref, p Person, request []
 	if len(endpoints) == 0 {
 		return Certificate{}, tooEarly(rec, "control plane")
 	}
-	signed, err := talos.SignTalos(access, request, UserPrefix+p.User, p.Admin)
+	signed, err := talos.SignTalos(access, request, UserPrefix+p.User)
 	if err != nil {
 		return Certificate{}, err
 	}

@@ -70,9 +70,8 @@ func TestOnlyTheKeyOfARequestIsUsed(t *testing.T) {
 		ctx, ref := f.Context(), refOf("demo")
 		for groups, got := range map[string]credentials.Certificate{
 			"ichor:group:shop ichor:group:system:masters ichor:viewers": must(f.Kubernetes(ctx, ref, viewer, greedy)),
-			"ichor:admins":      must(f.Kubernetes(ctx, ref, admin, publicKey(key.Public()))),
-			string(role.Reader): must(f.Talos(ctx, ref, viewer, greedy)),
-			string(role.Admin):  must(f.Talos(ctx, ref, admin, greedy)),
+			"ichor:admins":     must(f.Kubernetes(ctx, ref, admin, publicKey(key.Public()))),
+			string(role.Admin): must(f.Talos(ctx, ref, admin, greedy)),
 		} {
 			cert := parse(got.PEM)
 			names := cert.Subject.CommonName + " " + strings.Join(slices.Sorted(slices.Values(cert.Subject.Organization)), " ")
@@ -87,7 +86,9 @@ func TestOnlyTheKeyOfARequestIsUsed(t *testing.T) {
 			}
 		}
 		access := talos.Access{Bundle: bundle(), Cluster: "demo", TTL: time.Hour, Now: start}
-		_, err := talos.SignKubernetes(access, greedy, "system:admin", nil)
+		_, err := f.Talos(ctx, ref, viewer, greedy)
+		wantError(f.T, err, fault.Unauthorized, "only administrators")
+		_, err = talos.SignKubernetes(access, greedy, "system:admin", nil)
 		wantError(f.T, err, fault.Invalid, "system:admin")
 		_, err = talos.SignKubernetes(access, greedy, "ichor:user:eve", []string{"ichor:viewers", "system:masters"})
 		wantError(f.T, err, fault.Invalid, "system:masters")
@@ -138,7 +139,8 @@ func TestRequestsAndNames(t *testing.T) {
 		}
 	}
 	wantError(t, credentials.Person{User: "eve", Groups: slices.Repeat([]string{"g"}, 101)}.Validate(), fault.Invalid, "the limit is 100")
-	if got := must(f.Talos(t.Context(), refOf("demo"), credentials.Person{User: "zoë@example.com"}, request)); parse(got.PEM).Subject.CommonName != got.User {
+	zoe := credentials.Person{User: "zoë@example.com", Admin: true}
+	if got := must(f.Talos(t.Context(), refOf("demo"), zoe, request)); parse(got.PEM).Subject.CommonName != got.User {
 		t.Errorf("the certificate does not name %s", got.User)
 	}
 }
@@ -176,7 +178,7 @@ func TestRotation(t *testing.T) {
 					rec.Rotation = r
 					must(f.Store.PutObject(f.Context(), rec.Pinned.Bundle, b))
 				})
-				return must(sign(f.Context(), refOf("demo"), eve, newRequest()))
+				return must(sign(f.Context(), refOf("demo"), credentials.Person{User: eve.User, Admin: true}, newRequest()))
 			}
 			old, next := with(versions.Old, nil).CA, with(versions.New, nil).CA
 			for phase, want := range map[cluster.RotationPhase][]string{
@@ -204,7 +206,7 @@ func TestTalosconfig(t *testing.T) {
 	}
 	roles, unknown := role.Parse(must(x509.ParseCertificate(pair.Certificate[0])).Subject.Organization)
 	got := slices.Concat(roles.Strings(), unknown, current.Endpoints, []string{string(must(base64.StdEncoding.DecodeString(current.CA)))})
-	if diff := cmp.Diff([]string{"os:reader", "127.0.0.2", "127.0.0.3", cred.CA}, got); diff != "" {
+	if diff := cmp.Diff([]string{"os:admin", "127.0.0.2", "127.0.0.3", cred.CA}, got); diff != "" {
 		t.Error(diff)
 	}
 	_, err := cred.Kubeconfig("ichor")

@@ -46,7 +46,7 @@ func (g *guard) certify(ctx context.Context, rt route, r remote.CredentialsReque
 	}
 	signer := credentials.Signer{Store: g.s.c.Store, Now: time.Now}
 	p := credentials.Person{User: e.Actor.User, Admin: g.rights.Role(on.Cluster) == access.Admin}
-	sign, names := signer.Talos, []string{g.rights.TalosRole(on.Cluster)}
+	sign, names := signer.Talos, []string{"os:admin"}
 	if rt.needs == access.Kubeconfig {
 		sign, names = signer.Kubernetes, g.rights.KubernetesGroups(on.Cluster)
 		for _, name := range names {

@@ -78,7 +78,7 @@ var expected = []expectation{
 	{"POST /api/v1/fleet", aSource, readers},
 
 	{"POST /api/v1/credentials-kubernetes", aCluster, teamUsers},
-	{"POST /api/v1/credentials-talos", aCluster, operators},
+	{"POST /api/v1/credentials-talos", aCluster, admins},
 	{"POST /api/v1/check-drift", aCluster, operators},
 	{"POST /api/v1/pause", aCluster, operators},
 	{"POST /api/v1/resume", aCluster, operators},

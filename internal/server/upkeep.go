@@ -29,6 +29,7 @@ func (s *Server) Run(ctx context.Context) {
 	all.Go(func() { s.c.Access.Watch(ctx) })
 	all.Go(func() { s.pages.run(ctx) })
 	all.Go(func() { s.every(ctx, probeEvery, "reach Temporal", s.temporal.probe) })
+	all.Go(func() { s.every(ctx, time.Minute, "reach the issuer", s.signin.Ready) })
 	all.Go(func() { s.every(ctx, observeEvery, "add runs to the audit trail", o.observe) })
 	all.Go(func() {
 		s.every(ctx, time.Hour, "delete expired sign-ins and answers", func(ctx context.Context) error {

@@ -52,18 +52,14 @@ func SignKubernetes(a Access, request []byte, user string, groups []string) (Sig
 	return a.sign(b.Certs.K8s, request, pkix.Name{CommonName: user, Organization: groups})
 }
 
-// SignTalos is SignKubernetes for the machine API, with the role os:admin or os:reader. Talos reads roles from the organizations of the
+// SignTalos is SignKubernetes for the machine API, with the role os:admin. Talos reads roles from the organizations of the
 // subject, and ignores the user (pkg/grpc/middleware/authz/injector.go).
-func SignTalos(a Access, request []byte, user string, admin bool) (Signed, error) {
+func SignTalos(a Access, request []byte, user string) (Signed, error) {
 	b, err := loadBundle(a.Bundle, a.Now)
 	if err != nil {
 		return Signed{}, err
 	}
-	granted := role.Reader
-	if admin {
-		granted = role.Admin
-	}
-	return a.sign(b.Certs.OS, request, pkix.Name{CommonName: user, Organization: []string{string(granted)}})
+	return a.sign(b.Certs.OS, request, pkix.Name{CommonName: user, Organization: []string{string(role.Admin)}})
 }
 
 // sign signs with the first certificate of an authority, as ClientBundle orders them.

@@ -148,7 +148,7 @@ func (p *laptop) getsCertificates() {
 	if who := pair.Leaf.Subject; who.CommonName != "ichor:user:vera@example.com" || !slices.Equal(who.Organization, []string{"ichor:viewers"}) {
 		t.Errorf("the certificate is for %s", who)
 	}
-	p.types(6, "talosconfig demo", "operator")
+	p.types(6, "talosconfig demo", "admin")
 	p.types(6, strings.Replace(plugin, people.URL, "https://other.invalid", 1), string(remedy.Login("https://other.invalid")))
 	if a := p.run(strings.Fields(strings.Replace(plugin, "--uid ", "--uid 0", 1))...); a.code == 0 {
 		t.Error("the kubeconfig of an earlier cluster gets a certificate")

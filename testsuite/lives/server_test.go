@@ -95,6 +95,9 @@ func TestServer(t *testing.T) {
 	byHand(t, file{planes: 1, max: 3}, func(l *life) {
 		m := newTeam(l, "clusters: [demo]")
 		m.approvals()
+		if !strings.Contains(m.logged(), "cannot reach the issuer") {
+			t.Errorf("the server has not checked its issuer:\n%s", m.logged())
+		}
 		m.repetitions()
 		m.withoutTemporal()
 		m.secretsStayOut()
@@ -228,14 +231,16 @@ func (m *team) withoutTemporal() {
 	m.wantTrail(access.Cancel)
 	_, request, err := credentials.NewRequest()
 	m.must(err)
-	c := people.Read[credentials.Certificate](m.olga, "credentials-talos", fmt.Sprintf(`{"cluster": "demo", "request": %q}`, request))
+	body := fmt.Sprintf(`{"cluster": "demo", "request": %q}`, request)
+	m.olga.Wants(http.StatusForbidden, "credentials-talos", body)
+	c := people.Read[credentials.Certificate](m.root, "credentials-talos", body)
 	block, _ := pem.Decode([]byte(c.PEM))
 	signed, err := x509.ParseCertificate(block.Bytes)
 	m.must(err)
-	if got := signed.Subject.String(); got != "CN=ichor:user:olga@example.com,O=os:reader" {
+	if got := signed.Subject.String(); got != "CN=ichor:user:root@example.com,O=os:admin" {
 		m.t.Errorf("the certificate names %s", got)
 	}
-	m.wantTrail(access.Talosconfig, "olga done")
+	m.wantTrail(access.Talosconfig, "olga refused", "root done")
 	m.between.Store(nil)
 	time.Sleep(time.Minute)
 	m.vera.Wants(http.StatusOK, "list", `{}`, `"health":"ok"`)
