@@ -39,7 +39,7 @@ func httpGate(ctx context.Context, op string, g plan.Gate) error {
 	if want == 0 {
 		want = http.StatusOK
 	}
-	shown := target.Scheme + "://" + target.Host + target.EscapedPath() // a query may hold a token
+	shown := target.Scheme + "://" + target.Host // path and query may hold a token
 
 	ctx, cancel := context.WithTimeout(ctx, gateTimeout)
 	defer cancel()

@@ -132,8 +132,8 @@ func (q prometheusQuery) failure(status int, answer prometheusAnswer) error {
 }
 
 func (q prometheusQuery) server() string {
-	if q.gate.Prometheus.URL != "" {
-		return q.gate.Prometheus.URL
+	if u, err := url.Parse(q.gate.Prometheus.URL); err == nil && u.Host != "" {
+		return u.Scheme + "://" + u.Host // the path may hold a token
 	}
 	return "service " + q.gate.Prometheus.Service
 }

@@ -137,6 +137,7 @@ func TestPrometheusTokenStaysOutOfMessages(t *testing.T) {
 	defer echo.Close()
 	for _, c := range []struct{ url, token, says string }{
 		{echo.URL, canary, "Bearer [redacted]"},
+		{"http://" + proc.Refusing(t) + "/" + canary, "another", "refused"},
 		{echo.URL, canary + "\nsecond line", "invalid header field value"},
 		{"http://" + proc.Refusing(t), canary, "refused"},
 	} {
