@@ -201,7 +201,7 @@ func (s *Service) SignOut(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// Revoke ends all sign-ins of a user, as access.Person.Is reads the name, and returns their number. Servers notice within Recheck. It needs
+// Revoke ends all sign-ins of a user, by address or subject, and returns their number. Servers notice within Recheck. It needs
 // only the store, so a direct command can call it. The caller checks the permission, and writes the trail. Errors are those of the store.
 func Revoke(ctx context.Context, store audit.Store, user string) (int, error) {
 	// The second pass finds a sign-in of the command line that was made during the first.
@@ -218,7 +218,11 @@ func Revoke(ctx context.Context, store audit.Store, user string) (int, error) {
 			if err != nil && !fault.Is(err, fault.NotFound, fault.Invalid) {
 				return ended, err
 			}
-			if err == nil && json.Unmarshal(v.Reveal(), &stored) == nil && stored.Person.Is(user) {
+			if err != nil || json.Unmarshal(v.Reveal(), &stored) != nil {
+				continue
+			}
+			// An address that the issuer has not verified gives no role, but it is the name that an administrator knows.
+			if stored.Person.EmailVerified = true; stored.Person.Is(user) {
 				people = append(people, path.Dir(key))
 			}
 		}

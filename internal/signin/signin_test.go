@@ -70,6 +70,16 @@ func TestSignInSpansServersAndEnds(t *testing.T) {
 	w.signedIn(w.server(), b.request("/"), false)
 }
 
+func TestUnverifiedAddressNamesSignInsToEnd(t *testing.T) {
+	w := newWorld(t)
+	w.claims = map[string]any{"email_verified": false}
+	b, _ := w.signIn()
+	if n, err := signin.Revoke(t.Context(), w.store, "ann@example.com"); n != 1 || err != nil {
+		t.Fatal(n, err)
+	}
+	w.signedIn(w.server(), b.request("/"), false)
+}
+
 func TestBrowserReturnsOnlyToThisSite(t *testing.T) {
 	for _, next := range []string{"", "//example.org", "/\\example.org", "/\t/example.org", "https://example.org", "/auth/login", "/x/../auth/link"} {
 		if got := signin.LoginURL(next); got != signin.LoginPath+"?next=%2F" {
