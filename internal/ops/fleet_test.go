@@ -130,6 +130,19 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 	}
 }
 
+// A halt keeps its time when a person takes it over.
+func TestAClustersPageEndsNoHaltOfAPerson(t *testing.T) {
+	shown := pauseActions(cluster.GitSourceID("fleet"), t0)[0].Seen.Pause
+	v := FleetView{Source: "fleet", Halt: cluster.Halt{Since: t0}}
+	if err := shown.checkHalt(v); err != nil {
+		t.Error(err)
+	}
+	v.Halt.By = "bob"
+	if err := shown.checkHalt(v); ExitCode(err) != ExitConflict || !strings.Contains(err.Error(), "bob has halted it") {
+		t.Error(err)
+	}
+}
+
 // An order names the specs that were shown, and says so if a commit was quicker.
 func TestOrdersAreForTheSpecsShown(t *testing.T) {
 	before, later := largeFleet().Fleet(t0), largeFleet()
