@@ -62,6 +62,12 @@ func through[R, A any](ctx context.Context, g *guard, name string, method func(c
 	}
 	if _, stopped := errors.AsType[ops.InterruptedError](err); stopped || errors.Is(err, context.Canceled) {
 		err = fault.New(fault.Unavailable, "", "the server has stopped waiting for the answer; what was sent may still be applied")
+		if rt.records != "" && sub.request != nil {
+			err = &ops.Failure{
+				Kind: fault.Ambiguous, ExitCode: ops.ExitUnanswered, RequestID: sub.request.ID,
+				Message: "the server has stopped waiting for the answer; request " + sub.request.ID + " may still be applied",
+			}
+		}
 	}
 	return show(f, out), f.failure(err)
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"go.temporal.io/sdk/client"
+
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -35,7 +37,9 @@ type world struct {
 }
 
 // inWorld runs a test in simulated time.
-func inWorld(t *testing.T, test func(w *world)) {
+func inWorld(t *testing.T, test func(w *world)) { withTemporal(t, nil, test) }
+
+func withTemporal(t *testing.T, temporal client.Client, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, accessFile: filepath.Join(t.TempDir(), "access.yaml")}
 		var err error
@@ -50,7 +54,8 @@ func inWorld(t *testing.T, test func(w *world)) {
 		holder, err := access.Open(w.accessFile, slog.New(slog.DiscardHandler))
 		w.must(err)
 		w.Server, err = server.New(server.Config{
-			URL: people.URL, Issuer: people.Issuer, ClientID: people.ClientID, Access: holder, BehindProxy: true, Installation: ops.Opened{}, Store: w.store,
+			URL: people.URL, Issuer: people.Issuer, ClientID: people.ClientID, Access: holder, BehindProxy: true, Store: w.store,
+			Installation: ops.Opened{Client: temporal},
 		})
 		w.must(err)
 		ctx, stop := context.WithCancel(t.Context())
