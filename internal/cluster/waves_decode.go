@@ -87,6 +87,11 @@ func (w Wave) validate(field string, pos Positions, out *Problems) {
 			out.Add(at, "has no value; write the one that the clusters have in metadata.labels")
 		}
 	}
+	for _, f := range [][2]string{{"soak", "a time span such as 2h"}, {"approve", "true or false"}} {
+		if at := JoinField(field, f[0]); pos.Empty(at) {
+			out.Add(at, "has no value; write %s", f[1])
+		}
+	}
 	if soak := time.Duration(*w.Soak); soak < 0 || soak > MaxWaveSoak {
 		out.Add(field+".soak", "must be from 0s to %dh", MaxWaveSoak/time.Hour)
 	}

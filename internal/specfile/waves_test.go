@@ -64,6 +64,7 @@ func TestMistakesInWaves(t *testing.T) {
 		"version":          {"v1alpha1", "v1", []string{"apiVersion (line 1): must be ichor.dev/v1alpha1"}},
 		"misspelt field":   {"labels: {env: test}", "lables: {env: test}", []string{"waves[0].lables (line 4): unknown field; did you mean labels?"}},
 		"labels as a text": {"{env: test}", "env=test", []string{"waves[0].labels (line 4): must be a mapping"}},
+		"empty approve":    {"approve: true", "approve: ", []string{"waves[2].approve (line 6): has no value"}},
 		"no name":          {"name: staging, ", "", []string{"waves[1].name (line 5): is required"}},
 		"name twice":       {"name: staging", "name: test", []string{"waves[1].name (line 5): is used twice, first by waves[0]"}},
 		"name":             {"name: staging", "name: Staging", []string{"waves[1].name (line 5): must be a DNS label"}},
