@@ -46,7 +46,9 @@ func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, er
 		t.Check, t.Failing, t.Ask = cluster.TurnCheck{}, 0, c.State == cluster.FollowApplied && t.Member() && !t.Skipped
 		return nil, nil
 	case permitted && f.keepsPermit(change, run):
-		t.Check, t.Failing = cluster.TurnCheck{}, 0
+		if t.Check, t.Failing = (cluster.TurnCheck{}), 0; change != nil {
+			t.Had = cmp.Or(t.Had, f.rec.SpecDigest)
+		}
 		return change, nil
 	}
 	why, asked := c.Message, t.Ask || t.Permit && change == nil
@@ -66,11 +68,10 @@ func (f turn) keepsPermit(change *SourceChange, run ClusterRun) bool {
 	return f.c.Turn.Released || f.closedUntil(change.Spec).IsZero()
 }
 
-// isMidway reports whether the record has the wanted spec, or what may be a stage of the upgrade to it. Before a revert or a correction,
-// another spec is rather the harmful one.
+// isMidway reports whether the record has the wanted spec, or what may be a stage of the upgrade to it.
 func (f turn) isMidway() bool {
-	t, has := f.c.Turn, f.rec.SpecDigest
-	return has == f.c.Digest || has != t.From && f.c.Digest != t.From && !t.Harmed
+	has := f.rec.SpecDigest
+	return has == f.c.Digest || has != cmp.Or(f.c.Turn.Had, has)
 }
 
 // closedUntil returns when the next maintenance window of a spec opens; zero while one is open, or if it has none that can. The run refuses these.

@@ -1,15 +1,17 @@
 package source
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// findRecovered follows deleted clusters again that have returned from a backup. One that lacks its spec waits for the end of a fleet
-// rollout, in which it has no turn.
-func findRecovered(ctx context.Context, store SourceStore, status *cluster.SourceStatus) error {
+// findRecovered follows deleted clusters again that have returned from a backup. With waves, one that lacks its spec joins a fleet rollout,
+// since a base may have changed meanwhile.
+func findRecovered(ctx context.Context, store SourceStore, src cluster.GitSource, status *cluster.SourceStatus, now time.Time) error {
 	for i := range status.Clusters {
 		c := &status.Clusters[i]
 		if c.State != cluster.FollowDeleted {
@@ -22,8 +24,11 @@ func findRecovered(ctx context.Context, store SourceStore, status *cluster.Sourc
 		case rec.Phase != cluster.PhaseReady || rec.Ref.UID != c.UID:
 		case c.Applied == c.Digest && rec.SpecDigest == c.Digest:
 			c.State, c.Message = cluster.FollowApplied, ""
-		case status.Fleet.Since.IsZero():
-			c.State, c.Message, c.Applied = cluster.FollowWaiting, "", ""
+		default:
+			if c.State, c.Message, c.Applied = cluster.FollowWaiting, "", ""; src.Waves != "" {
+				c.Turn = cluster.Turn{Since: now, From: rec.SpecDigest, Change: c.Commit, Pause: c.Turn.Pause}
+				status.Fleet.Since = cmp.Or(status.Fleet.Since, now)
+			}
 		}
 	}
 	return nil

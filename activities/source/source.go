@@ -113,7 +113,9 @@ func (r ClusterRun) Idle() bool { return (r.Blocked != "" || r.Waits) && !r.Repl
 
 // isRunningFor reports whether it runs, and a source has started it.
 func (r ClusterRun) isRunningFor(src cluster.GitSource) bool {
-	return r.Running && strings.HasPrefix(r.Parent, cluster.GitSourceID(src.Name))
+	rest, own := strings.CutPrefix(r.Parent, cluster.GitSourceID(src.Name))
+	_, err := time.Parse("-"+time.RFC3339, rest) // a schedule appends the time; anything else continues the name of another source
+	return r.Running && own && (rest == "" || err == nil)
 }
 
 // RunOutcome is the end of an operation. Kind is empty if it succeeded.
@@ -218,15 +220,15 @@ func (s *Sources) advance(ctx context.Context, src cluster.GitSource, status *cl
 			return err
 		}
 	}
+	if err := findRecovered(ctx, s.Store, src, status, s.Now().UTC()); err != nil {
+		return err
+	}
 	before := slices.Clone(status.Clusters)
 	if err := s.readBranch(ctx, src, status, len(requests) > 0); err != nil {
 		return err
 	}
 	if src.Waves != "" {
 		plan.NoteFleetChanges(status, before, s.Now().UTC())
-	}
-	if err := findRecovered(ctx, s.Store, status); err != nil {
-		return err
 	}
 	plan.AdvanceFleet(src.Name, status, s.Now().UTC())
 	return s.noteAdoption(ctx, src, status)

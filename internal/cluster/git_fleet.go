@@ -78,6 +78,8 @@ type Turn struct {
 	Reason HoldReason `json:"reason,omitempty"`
 	// From is the digest of its spec before it joined.
 	From string `json:"from,omitempty"`
+	// Had is the digest in its record before the first run for this spec.
+	Had string `json:"had,omitempty"`
 	// Change identifies the commits that have changed it together with others, and Tried says that a cluster has soaked with them.
 	Change string `json:"change,omitempty"`
 	Tried  bool   `json:"tried,omitempty"`

@@ -92,6 +92,26 @@ func TestClustersThatPeopleDeleted(t *testing.T) {
 	w.wants(metav1.ConditionUnknown, reasonApplying, "", 2)
 }
 
+func TestObjectsFollowARecoveredCluster(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.created()
+	w.record(cluster.PhaseDeleted, cluster.Cluster{Metadata: cluster.Metadata{Name: "demo"}, Spec: w.spec()})
+	w.follow()
+	w.apply(w.spec(largerMax))
+	w.follow()
+	w.wants(metav1.ConditionFalse, reasonDeleted, "", 1)
+	rec, rev, err := w.sources.Record(t.Context(), "demo")
+	if err == nil {
+		rec.Phase = cluster.PhaseReady // a recovery keeps the uid
+		_, err = w.sources.PutRecord(t.Context(), rec, rev)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.follow()
+	w.wants(metav1.ConditionUnknown, reasonApplying, "", 2)
+}
+
 func TestDeletedNamespacesDeleteNoCluster(t *testing.T) {
 	w := newObjectWorld(t, allowed)
 	w.created(deleteCluster + "=demo")

@@ -146,6 +146,9 @@ func (r *reconciler) find(ctx context.Context, o *kube.ClusterObject) (found, er
 
 // due reports whether FollowSource has something to decide.
 func (r *reconciler) due(ctx context.Context, is found) (bool, error) {
+	if is.State == cluster.FollowDeleted && is.record.Phase == cluster.PhaseReady && is.record.Ref.UID == is.UID { // it was recovered
+		return true, nil
+	}
 	if is.behind || is.State.Settled() && !source.AsksForSize(is.FollowedCluster) {
 		return is.behind || r.driftDue(ctx, is), nil
 	}

@@ -60,7 +60,7 @@ func TestWorkerDiesBeforeItReports(t *testing.T) {
 
 	reached := make(chan struct{}, 1)
 	first := w.startWorker(c, lastMoment{w.st, reached})
-	run, err := c.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: cluster.GitSourceID("fleet") + "-1", TaskQueue: api.TaskQueue},
+	run, err := c.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: scheduledRun, TaskQueue: api.TaskQueue},
 		api.TypeFollowSource, api.FollowSourceInput{Source: "fleet"})
 	if err != nil {
 		t.Fatal(err)

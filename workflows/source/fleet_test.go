@@ -96,6 +96,23 @@ func TestHeldClustersCostNothing(t *testing.T) {
 	}
 }
 
+// A base changes while a cluster is deleted. Also an edit of its own file at the time of its recovery does not bring that change out of turn.
+func TestRecoveredClusterWaitsForItsWave(t *testing.T) {
+	for _, edited := range []bool{false, true} {
+		w := withWaves(t, "a", "b")
+		w.read.Waves.Waves[0].Approve = true
+		w.record(file("a"), cluster.PhaseDeleted)
+		w.push("c2", file("a", larger), file("b"))
+		w.minutes(3)
+		w.wants("a", cluster.FollowDeleted, "")
+		if w.recovers("a"); edited {
+			w.push("c3", file("a", larger, func(s *cluster.Spec) { s.NodeGroups[0].Max++ }), file("b"))
+		}
+		w.minutes(3)
+		w.wants("a", cluster.FollowHeld, "approv")
+	}
+}
+
 func TestSourceWithoutWavesStoresNone(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"), file("b"))
@@ -233,7 +250,7 @@ func TestLostStartOfARun(t *testing.T) {
 	if err := w.st.PutSourceStatus(t.Context(), w.stored(), status); err != nil {
 		t.Fatal(err)
 	}
-	w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Running: true, Blocked: "a node is not Ready", Parent: "source/fleet-2026"}
+	w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Running: true, Blocked: "a node is not Ready", Parent: scheduledRun}
 	w.push("c3", files(both, func(*cluster.Spec) {})...)
 	w.minutes(1)
 	w.wants("a", cluster.FollowWaiting, "ends at its next safe point")

@@ -87,7 +87,7 @@ func TestRevertAfterALostReport(t *testing.T) {
 		}
 		w.push("c3", file("a"))
 		if !ended {
-			w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Type: api.TypeApplyCluster, Running: true, Parent: "source/fleet-2026"}
+			w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Type: api.TypeApplyCluster, Running: true, Parent: scheduledRun}
 			w.pass()
 		}
 		w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Type: api.TypeApplyCluster}

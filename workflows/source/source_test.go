@@ -109,16 +109,22 @@ func TestRecoveredClusterIsFollowedAgain(t *testing.T) {
 	w.pass()
 	w.pass()
 	w.wants("a", cluster.FollowDeleted, "")
-	rec, rev, err := w.st.Record(t.Context(), "a")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rec.Phase = cluster.PhaseReady // a recovery keeps the uid
-	if _, err := w.st.PutRecord(t.Context(), rec, rev); err != nil {
-		t.Fatal(err)
-	}
+	w.recovers("a")
 	w.pass()
 	w.wants("a", cluster.FollowApplying, "", "a")
+}
+
+// recovers brings a deleted cluster back, with its uid.
+func (w *world) recovers(name string) {
+	w.t.Helper()
+	rec, rev, err := w.st.Record(w.t.Context(), name)
+	if err == nil {
+		rec.Phase = cluster.PhaseReady
+		_, err = w.st.PutRecord(w.t.Context(), rec, rev)
+	}
+	if err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 // deletes ends an operation that has deleted the cluster, or what its creation has left.

@@ -180,7 +180,7 @@ func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	env := s.NewTestWorkflowEnvironment()
 	env.SetTestTimeout(time.Minute)
 	env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute, Interceptors: []interceptor.WorkerInterceptor{&attempt.Boundary{}}})
-	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: cluster.GitSourceID("fleet") + "-2026-01-02T03:04:05Z", TaskQueue: api.TaskQueue})
+	env.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: scheduledRun, TaskQueue: api.TaskQueue})
 	env.RegisterActivity(&sourceact.Sources{
 		Store: w.watched, Git: w, Runs: w, Secrets: w, Post: w.post, SetStatus: w.commits.set, Now: func() time.Time { return w.now },
 		Paused: func(context.Context, string) (bool, error) { return w.paused, nil },
@@ -350,3 +350,6 @@ func (brokenTrail) RecordCommit(context.Context, string, cluster.GitCommit, stri
 func (b brokenTrail) RecordRun(ctx context.Context, source string, _ sourceact.StartedRun) error {
 	return b.RecordCommit(ctx, source, cluster.GitCommit{}, "")
 }
+
+// scheduledRun is the id that the schedule of the source gives to a run.
+const scheduledRun = "source/fleet-2026-01-02T03:04:05Z"
