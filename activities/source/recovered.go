@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// findRecovered follows deleted clusters again that have returned from a backup. With waves, one that lacks its spec joins a fleet rollout,
+// findRecovered follows deleted clusters again as soon as their recovery has begun. With waves, one that lacks its spec joins a fleet rollout,
 // since a base may have changed meanwhile.
 func findRecovered(ctx context.Context, store SourceStore, src cluster.GitSource, status *cluster.SourceStatus, now time.Time) error {
 	for i := range status.Clusters {
@@ -21,7 +21,7 @@ func findRecovered(ctx context.Context, store SourceStore, src cluster.GitSource
 		switch {
 		case err != nil && !fault.Is(err, fault.NotFound):
 			return err
-		case rec.Phase != cluster.PhaseReady || rec.Ref.UID != c.UID:
+		case rec.Ref.UID != c.UID, rec.Phase != cluster.PhaseReady && (rec.Phase != cluster.PhaseCreating || rec.Recovery == nil):
 		case c.Applied == c.Digest && rec.SpecDigest == c.Digest:
 			c.State, c.Message = cluster.FollowApplied, ""
 		default:

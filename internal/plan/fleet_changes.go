@@ -103,7 +103,7 @@ func ReturnPermit(f cluster.Fleet, c *cluster.FollowedCluster, recorded string) 
 	if t.Permit && recorded == t.From && c.Digest != t.From && !f.Halt.Active() {
 		t.Begun = false
 	}
-	t.Permit, t.Failing, c.State = false, 0, cluster.FollowHeld
+	t.Permit, t.Failing, t.Had, c.State = false, 0, "", cluster.FollowHeld
 }
 
 // GrantFleetRequest does what an operator wants from the waves of a source.

@@ -113,6 +113,22 @@ func TestRecoveredClusterWaitsForItsWave(t *testing.T) {
 	}
 }
 
+func TestBaseChangesDuringARecovery(t *testing.T) {
+	w := withWaves(t, "a", "b")
+	w.read.Waves.Waves[0].Approve = true
+	w.record(file("a"), cluster.PhaseDeleted)
+	w.push("c2", file("a", larger), file("b"))
+	w.minutes(3)
+	w.edits("a", func(r *cluster.Record) { r.Phase, r.Recovery = cluster.PhaseCreating, &cluster.Recovery{} })
+	w.runs["a"] = source.ClusterRun{ID: "back", Current: "back", Running: true}
+	w.push("c3", files([]string{"a", "b"}, larger, func(s *cluster.Spec) { s.NodeGroups[0].Max++ })...)
+	w.minutes(3)
+	w.recovers("a")
+	w.runs["a"] = source.ClusterRun{ID: "back", Current: "back"}
+	w.minutes(3)
+	w.wants("a", cluster.FollowHeld, "approv")
+}
+
 func TestSourceWithoutWavesStoresNone(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"), file("b"))

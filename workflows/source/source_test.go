@@ -117,9 +117,14 @@ func TestRecoveredClusterIsFollowedAgain(t *testing.T) {
 // recovers brings a deleted cluster back, with its uid.
 func (w *world) recovers(name string) {
 	w.t.Helper()
+	w.edits(name, func(r *cluster.Record) { r.Phase, r.Recovery = cluster.PhaseReady, nil })
+}
+
+func (w *world) edits(name string, change func(*cluster.Record)) {
+	w.t.Helper()
 	rec, rev, err := w.st.Record(w.t.Context(), name)
 	if err == nil {
-		rec.Phase = cluster.PhaseReady
+		change(&rec)
 		_, err = w.st.PutRecord(w.t.Context(), rec, rev)
 	}
 	if err != nil {
