@@ -3,8 +3,6 @@ package ops
 import (
 	"cmp"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -83,15 +81,6 @@ func forCluster(all []Problem, ref cluster.Ref, l *Lifecycle) []Problem {
 
 func waitsForPerson(all []Problem) bool {
 	return slices.ContainsFunc(all, Problem.WaitsForPerson)
-}
-
-// pauseActions end a pause whose author is by.
-func pauseActions(by string, since time.Time) []Action {
-	if !(cluster.Pause{By: by}).OfHalt() {
-		return actions(ActionResume)
-	}
-	seen := Seen{Pause: &SeenPause{Since: since, By: by}}
-	return []Action{{Kind: ActionFleetResume, Source: strings.TrimPrefix(by, cluster.GitSourceID("")), Seen: seen}, {Kind: ActionResume}}
 }
 
 // unblockActions are those of unblockAdvice.

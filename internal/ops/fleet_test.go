@@ -131,15 +131,13 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 }
 
 // A halt keeps its time when a person takes it over.
-func TestAClustersPageEndsNoHaltOfAPerson(t *testing.T) {
-	shown := pauseActions(cluster.GitSourceID("fleet"), t0)[0].Seen.Pause
-	v := FleetView{Source: "fleet", Halt: cluster.Halt{Since: t0}}
+func TestAnOlderDialogEndsNoHaltOfAPerson(t *testing.T) {
+	shown, v := &SeenPause{Since: t0}, FleetView{Source: "fleet", Halt: cluster.Halt{Since: t0}}
 	if err := shown.checkHalt(v); err != nil {
 		t.Error(err)
 	}
-	v.Halt.By = "bob"
-	if err := shown.checkHalt(v); ExitCode(err) != ExitConflict || !strings.Contains(err.Error(), "bob has halted it") {
-		t.Error(err)
+	if v.Halt.By = "bob"; ExitCode(shown.checkHalt(v)) != ExitConflict {
+		t.Error("it ends the halt that bob has taken over")
 	}
 }
 

@@ -3,7 +3,6 @@ package ops
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -88,21 +87,18 @@ func (p *SeenPause) checkCluster(ctx context.Context, t client.Client, name stri
 	return nil
 }
 
-// checkHalt refuses to end a later halt, also one that no worker has read. The status of a cluster shows only the pause that a halt has
-// made, which is not older than the halt and does not name the person. So it cannot end a person's halt.
+// checkHalt refuses to end a later halt, also one that no worker has read.
 func (p *SeenPause) checkHalt(v FleetView) error {
 	if p == nil {
 		return nil
 	}
-	why := "it was halted again meanwhile"
-	switch {
-	case v.Halt.By != "" && strings.HasPrefix(p.By, cluster.GitSourceID("")):
-		why = v.Halt.By + " has halted it, so end the halt on the source's page"
-	case v.Halt.By != "" && v.Halt.By != p.By, v.Halt.Since.After(p.Since):
-	case !slices.ContainsFunc(v.Requests, func(r cluster.FleetRequest) bool { return r.Action == cluster.FleetPause }):
-		return nil
+	takenOver := v.Halt.By != "" && v.Halt.By != p.By
+	waits := slices.ContainsFunc(v.Requests, func(r cluster.FleetRequest) bool { return r.Action == cluster.FleetPause })
+	if takenOver || waits || v.Halt.Since.After(p.Since) {
+		return fault.New(fault.Conflict, "end the halt of source "+v.Source, "it was halted again meanwhile; nothing was done; see: %s",
+			remedy.FleetShow(v.Source))
 	}
-	return fault.New(fault.Conflict, "end the halt of source "+v.Source, "%s; nothing was done; see: %s", why, remedy.FleetShow(v.Source))
+	return nil
 }
 
 func (s Schedule) seenPause() *SeenPause { return &SeenPause{Digest: cluster.Digest([]byte(s.Note))} }

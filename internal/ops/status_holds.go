@@ -42,7 +42,7 @@ func (h Holds) PauseProblem(name string) []Problem {
 	return []Problem{{
 		What:    fmt.Sprintf("changes are paused%s: no change starts on a node, also after a new commit, apply or upgrade", api.PauseOf(*h.Pause)),
 		Do:      withHaltAdvice(h.Pause.By, "resume them with: "+remedy.EndPause(name)),
-		Actions: pauseActions(h.Pause.By, h.Pause.Since),
+		Actions: actions(ActionResume),
 	}}
 }
 

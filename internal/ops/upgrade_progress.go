@@ -93,13 +93,13 @@ func awaitsOperator(s api.UpgradeStatus, name string) []Problem {
 		})
 	}
 	if s.Paused {
-		do, end := "resume it with: "+remedy.EndPause(name), actions(ActionResume)
+		do := "resume it with: " + remedy.EndPause(name)
 		if p := s.State.Pause; p != nil {
-			do, end = withHaltAdvice(p.By, do), pauseActions(p.By, p.Since)
+			do = withHaltAdvice(p.By, do)
 		}
 		out = append(out, Problem{
 			What: fmt.Sprintf("paused%s: nodes in progress are finished, no other is started", s.State.Pause), Do: do,
-			Actions: end,
+			Actions: actions(ActionResume),
 		})
 	}
 	return out
