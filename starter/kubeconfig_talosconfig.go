@@ -57,7 +57,8 @@ are signed with the stored CA, without contacting Temporal or nodes. Anyone who 
 is an administrator until they expire.
 
 After ichor login it has personal credentials of one hour, with the rights of your role. A
-kubeconfig renews them by calling ichor; a talosconfig must be created again.`,
+kubeconfig renews them by calling ichor; a talosconfig needs the role admin, and must be
+created again.`,
 		Args: cobra.ExactArgs(1),
 	}
 	ttl := c.Flags().Duration("ttl", defaultTTL, "how long an administrator's credentials are valid")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -79,6 +80,9 @@ func (p *pages) act(kind ops.ActionKind) handler {
 		}
 		if err != nil {
 			o.Text, o.Failed, o.status = err.Error(), true, statusOf(err)
+			if run, refused := errors.AsType[*ops.RunError](err); refused { // without its kind, which is for scripts
+				o.Text = run.Message
+			}
 			o.Open = ops.ExitCode(err) == ops.ExitUnanswered || ops.KindOf(err) == fault.Ambiguous
 		} else if kind == ops.ActionFleetApprove {
 			back = ui.SourcePath(b.Source)
