@@ -66,7 +66,8 @@ func (r DeletionsRequest) checkDeletions(v SourceView, c *cluster.FollowedCluste
 	case c == nil:
 		return fault.New(fault.NotFound, op, "no source is waiting for approval; see: %s", remedy.ListSources())
 	case !strings.HasPrefix(c.Commit, commit) && !strings.HasPrefix(v.Status.Commit.ID, commit), r.Seen.Digest != "" && r.Seen.Digest != c.Digest:
-		return fault.New(fault.Conflict, op, "the commit waiting for approval is %s, which deletes %s; nothing was approved",
+		return fault.New(fault.Conflict, op,
+			"the commit waiting for approval is %s, which deletes %s; this is not the change that you named, so nothing was approved",
 			cluster.GitCommit{ID: c.Commit}.Short(), strings.Join(c.Removes, ", "))
 	}
 	return nil

@@ -81,7 +81,7 @@ func (p *pages) act(kind ops.ActionKind) handler {
 		if err != nil {
 			o.Text, o.Failed, o.status = err.Error(), true, statusOf(err)
 			if run, refused := errors.AsType[*ops.RunError](err); refused { // without its kind, which is for scripts
-				o.Text = run.Message
+				o.Text = strings.TrimPrefix(run.Message, b.Cluster+": ")
 			}
 			o.Open = ops.ExitCode(err) == ops.ExitUnanswered || ops.KindOf(err) == fault.Ambiguous
 		} else if kind == ops.ActionFleetApprove {

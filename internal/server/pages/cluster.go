@@ -42,6 +42,8 @@ type clusterView struct {
 	Commands                                         []remedy.Remedy
 	CheckDrift                                       remedy.Remedy
 	Run, TrailLink                                   string
+	// Upgrading says that nodes may not have the versions of the spec yet.
+	Upgrading bool
 }
 
 type operationView struct {
@@ -80,6 +82,7 @@ func (p Cluster) view() *view {
 		Problems: v.problems(s.Problems), Buttons: v.buttons(toolbar(s)...), Operation: v.operation(s), Groups: v.groups(s), Entries: v.entries(p.Trail),
 		Commands: []remedy.Remedy{remedy.Kubeconfig(name)}, CheckDrift: remedy.Drift(name), Drifted: v.drift(p.Drift),
 		Run: v.RunURL(cluster.LifecycleID(name), ""), TrailLink: link("/audit", "cluster", name),
+		Upgrading: s.Upgrade != nil && s.Lifecycle != nil && s.Lifecycle.Running,
 	}
 	if !p.Local {
 		b.Commands = slices.Insert(b.Commands, 0, remedy.Login(p.Server))

@@ -49,7 +49,6 @@ type clusterRow struct {
 	Tags                            []label
 	TalosNote, KubernetesNote       badge
 	Operation, Step, Run, NoBackups string
-	StepsDone                       int
 }
 
 type label struct{ Key, Value, Link string }
@@ -171,12 +170,8 @@ func (v *view) clusterRow(c ops.ListedCluster) clusterRow {
 	if l := r.Running; l != nil {
 		r.Operation, r.Run = operationName(*l), v.RunURL(cluster.LifecycleID(c.Name), l.RunID)
 	}
-	for _, s := range r.Steps {
-		if s.State == api.StepDone || s.State == api.StepSkipped {
-			r.StepsDone++
-		} else if r.Step == "" {
-			r.Step = s.Name
-		}
+	if i := slices.IndexFunc(r.Steps, func(s api.StepStatus) bool { return s.State != api.StepDone && s.State != api.StepSkipped }); i >= 0 {
+		r.Step = r.Steps[i].Name
 	}
 	return r
 }

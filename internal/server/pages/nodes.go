@@ -93,7 +93,7 @@ func (v *view) node(m api.MemberStatus, roll api.NodeRoll) nodeView {
 		n.Badge, n.Note = badge{toneBad, "Upgrade failed"}, roll.Note
 	default:
 		n.Note = cmp.Or(n.Note, map[plan.RolloutState]string{
-			plan.RolloutPending: "waits for its turn", plan.RolloutDone: "upgraded", plan.RolloutSkipped: "skipped by the upgrade",
+			plan.RolloutPending: "not upgraded yet", plan.RolloutDone: "upgraded", plan.RolloutSkipped: "skipped by the upgrade",
 		}[roll.State])
 	}
 	return n

@@ -145,6 +145,8 @@ func (s Followed) summary(v *view) sourceView {
 		out.Badge = badge{toneBad, "Halted"}
 	case out.Trouble != "" || status.Commit.ID == "" || overdue(s.View.Schedule, v):
 		out.Badge = badge{toneUnknown, "Unknown"}
+	case s.Fleet != nil && slices.ContainsFunc(s.Fleet.Waves, func(w plan.WaveSummary) bool { return w.State == plan.WaveApproval }):
+		out.Badge = badge{toneWait, "Needs approval"}
 	case !status.Fleet.Since.IsZero():
 		out.Badge = badge{toneBusy, "Rolling out"}
 	default:

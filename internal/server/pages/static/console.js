@@ -6,6 +6,7 @@ const patience = 10000;
 const url = document.body.dataset.url;
 const live = "live" in document.body.dataset;
 const local = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
+const minutes = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" });
 let latest = document; // the newest version of the page
 let answered = Date.now();
@@ -15,6 +16,7 @@ function localize(root) {
   for (const time of root.querySelectorAll("time")) {
     const at = new Date(time.dateTime);
     if ("relative" in time.dataset) time.title = local.format(at);
+    else if ("minutes" in time.dataset) time.textContent = minutes.format(at);
     else time.textContent = (time.closest("#age") && Date.now() - at < 12 * 3600e3 ? clock : local).format(at);
   }
 }
