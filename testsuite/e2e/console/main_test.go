@@ -42,6 +42,7 @@ func TestConsoleSituations(t *testing.T) {
 		{"kubectl", w.useKubectl},
 		{"Temporal stops", w.temporalStops},
 		{"a viewer loses the grant", w.loseGrant},
+		{"a kill after an entry", w.killAfterEntry},
 	} {
 		stack.Step(t, step.name, func(t *testing.T) {
 			w.On(t)
