@@ -61,6 +61,8 @@ func (conn *connection) dial(ctx context.Context) (client.Client, error) {
 		opts.HostPort = client.DefaultHostPort
 	}
 	opts.Identity = identity()
+	// Lists make thousands of small calls, for which gzip costs both sides more than it saves.
+	opts.ConnectionOptions.GrpcCompression = &client.GrpcCompressionNone{}
 	opts.ConnectionOptions.DialOptions = append(opts.ConnectionOptions.DialOptions, conn.dialOptions...)
 	opts.Logger = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
 	keys, err := codec.LoadKeys(ctx, resolve.New(resolve.Options{}), conn.cfg.codecKeys())
