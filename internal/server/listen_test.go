@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
@@ -72,6 +73,7 @@ func TestShutdownLeavesAChangeUnanswered(t *testing.T) {
 		trust := lender.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
 		trust.ServerName = "example.com"
 		transport := &http.Transport{DialContext: ln.dial, TLSClientConfig: trust}
+		defer time.Sleep(time.Minute) // a pipe has no buffer, so the last TLS alert may wait for its deadline
 		defer transport.CloseIdleConnections()
 
 		request := strings.NewReader(`{"cluster": "shop", "requestID": "cut"}`)
