@@ -16,11 +16,13 @@ import (
 type Release workflow.Version
 
 const (
-	// Release1 is the first release after 31e08832.
+	// Release1 is e5e22c8a, the first release after 31e08832.
 	Release1 Release = 1
+	// Release2 is the first release after e5e22c8a.
+	Release2 Release = 2
 
 	// thisRelease is the one that new runs follow.
-	thisRelease = Release1
+	thisRelease = Release2
 )
 
 // Since reports whether a run follows the order of a release, or of a later one: that of the worker which began it. The answer is
