@@ -16,6 +16,9 @@ import (
 // root is the repository, seen from this folder.
 const root = "../.."
 
+// development is the folder of the pages for contributors.
+const development = "docs/development/"
+
 func read(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(path)))
@@ -109,13 +112,16 @@ func TestNamedFilesExist(t *testing.T) {
 	}
 }
 
-// TestIndexIsComplete checks that the index lists every page.
+// TestIndexIsComplete checks that an index lists every page. Pages for contributors have their own.
 func TestIndexIsComplete(t *testing.T) {
-	index := read(t, "docs/README.md")
 	for _, page := range pages(t) {
-		rel, inside := strings.CutPrefix(page, "docs/")
-		if inside && rel != "README.md" && !strings.Contains(index, "("+rel+")") {
-			t.Errorf("docs/README.md does not list %s", rel)
+		folder := "docs/"
+		if strings.HasPrefix(page, development) && page != development+"README.md" {
+			folder = development
+		}
+		rel, inside := strings.CutPrefix(page, folder)
+		if inside && rel != "README.md" && !strings.Contains(read(t, folder+"README.md"), "("+rel+")") {
+			t.Errorf("%sREADME.md does not list %s", folder, rel)
 		}
 	}
 }
@@ -270,7 +276,7 @@ func TestReferenceNamesEverything(t *testing.T) {
 		{"workflows.md", "name", 12, quoted(constants(parse(t, "workflows/api"), "Type", "Signal", "Query"))},
 		{"workflows.md", "search attribute", 4, quoted(arguments(parse(t, "workflows/api"), 0, "NewSearchAttributeKeyKeyword"))},
 		{"errors.md", "kind", 12, quoted(kinds(parse(t, "internal/fault")))},
-		{"activities.md", "activity", 115, quoted(methods(append(parse(t, "activities"), parse(t, "activities/*")...)))},
+		{"../development/activities.md", "activity", 115, quoted(methods(append(parse(t, "activities"), parse(t, "activities/*")...)))},
 		{"../guides/monitoring.md", "metric", 4, metrics(parse(t, "internal/telemetry"))},
 	} {
 		if len(tc.want) < tc.least {

@@ -1,4 +1,4 @@
-// Package nimbus is an example of a cloud provider, to copy from. docs/guides/add-a-cloud.md
+// Package nimbus is an example of a cloud provider, to copy from. docs/development/add-a-cloud.md
 // explains it. Nimbus does not exist: the tests of this folder simulate its API.
 //
 // The API refuses a second resource with the same name, which makes it safe to repeat a create. The

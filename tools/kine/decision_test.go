@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	decision = "docs/decisions/0002-datastore-etcd.md"
+	decision = "docs/development/decisions/0002-datastore-etcd.md"
 	socket   = "unix://kine.sock" // relative, since paths of test folders can be too long for one
 )
 
