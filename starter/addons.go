@@ -154,7 +154,7 @@ func removedAddons(rec cluster.Record, spec cluster.Spec) []string {
 }
 
 // consentAddons names the addons that the spec of -f lacks, after a person has confirmed their removal.
-func (u *upgradeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]string, error) {
+func (u *changeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]string, error) {
 	if l == nil || u.plan {
 		return nil, nil
 	}

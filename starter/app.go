@@ -9,7 +9,7 @@ import (
 
 // app is one run of the command line. Its methods are the bodies of commands, which combine its parts.
 type app struct {
-	*console
+	*terminal
 	// cfg is complete once the flags are parsed, so the parts point to it.
 	cfg      config
 	systems  Systems
@@ -21,14 +21,14 @@ type app struct {
 
 func newApp(s Systems, in io.Reader, out, errOut io.Writer) *app {
 	a := &app{systems: s}
-	a.console = &console{in: in, getenv: os.Getenv, format: &a.cfg.Output}
+	a.terminal = &terminal{in: in, getenv: os.Getenv, format: &a.cfg.Output}
 	a.out, a.err = cleanWriter{out, a.isJSON}, cleanWriter{errOut, a.isJSON}
-	a.temporal = &connection{cfg: &a.cfg, ui: a.console, dialOptions: s.Temporal}
-	a.store = storeAccess{cfg: &a.cfg, ui: a.console, temporal: a.temporal, trail: &directTrail{}}
+	a.temporal = &connection{cfg: &a.cfg, ui: a.terminal, dialOptions: s.Temporal}
+	a.store = storeAccess{cfg: &a.cfg, ui: a.terminal, temporal: a.temporal, trail: &directTrail{}}
 	own := &installed{storeAccess: a.store}
 	a.store.trail.in = own
 	service := ops.New(own)
 	a.queue = service.TaskQueue()
-	a.runs = &runControl{ui: a.console, temporal: a.temporal, queue: a.queue, installed: own, service: service}
+	a.runs = &runControl{ui: a.terminal, temporal: a.temporal, queue: a.queue, installed: own, service: service}
 	return a
 }

@@ -50,11 +50,11 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 		Args: cobra.NoArgs,
 	}
 	file := fileFlag(c)
-	var u upgradeFlags
+	var u changeFlags
 	c.Flags().BoolVar(&u.detach, "detach", false, "start the operation and return")
 	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	planFile := c.Flags().String("plan", "", "apply a plan saved from ichor plan -o json, without confirmation")
-	c.Flags().BoolVar(&u.restore, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
+	c.Flags().BoolVar(&u.reapply, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
 	olderFlag(c, "restore", "reapply")
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
 	fingerprints := c.Flags().StringSlice("fingerprint", nil, "NAME=FINGERPRINT of a machine in the pool, as its console shows it; repeatable")
@@ -67,7 +67,7 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 }
 
 // applyFile plans the spec in a file, gets the confirmation and applies it.
-func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile string, prune bool, fingerprints []string) error {
+func (u *changeFlags) applyFile(ctx context.Context, a *app, file, planFile string, prune bool, fingerprints []string) error {
 	l, err := a.loadSpec(ctx, file)
 	if err == nil {
 		err = a.store.trustFor(ctx, l, fingerprints)
@@ -131,7 +131,7 @@ func (u *upgradeFlags) applyFile(ctx context.Context, a *app, file, planFile str
 }
 
 // apply starts what the workers have for a spec. Without any worker it starts ApplyCluster, which waits for one.
-func (u *upgradeFlags) apply(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, in api.UpgradeInput) error {
+func (u *changeFlags) apply(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, in api.UpgradeInput) error {
 	older, err := a.queue.WorkersLack(ctx, t, api.TypeApplyCluster)
 	switch {
 	case err != nil:
@@ -144,11 +144,11 @@ func (u *upgradeFlags) apply(ctx context.Context, a *app, t client.Client, st *s
 }
 
 // applyByOlder starts the workflows that workers without ApplyCluster have.
-func (u *upgradeFlags) applyByOlder(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded, in api.UpgradeInput) error {
+func (u *changeFlags) applyByOlder(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded, in api.UpgradeInput) error {
 	switch {
 	case rec.Phase != cluster.PhaseReady:
 		return a.create(ctx, t, st, *l, u.detach)
-	case u.restore:
+	case u.reapply:
 		return &ops.RunError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
 	}
 	return u.start(ctx, a, t, st, rec, l, in)
@@ -156,7 +156,7 @@ func (u *upgradeFlags) applyByOlder(ctx context.Context, a *app, t client.Client
 
 // takeOver ends the run that a confirmed plan supersedes, and returns the record and the plan after that. All questions come before the
 // cancellation, and again only if the plan has grown.
-func (u *upgradeFlags) takeOver(
+func (u *changeFlags) takeOver(
 	ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, confirmed planAnswer, prune, isReviewed bool,
 ) (cluster.Record, planAnswer, error) {
 	if _, err := u.consent(a, rec, &l); err != nil {
@@ -226,7 +226,7 @@ func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed pla
 }
 
 // confirmPlan shows a plan, and asks if it has effects.
-func (ui *console) confirmPlan(p planAnswer, yes, prune bool) (err error) {
+func (ui *terminal) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	if ui.isJSON() {
 		err = json.NewEncoder(ui.out).Encode(map[string]any{"event": "plan", "plan": p})
 	} else {

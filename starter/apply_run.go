@@ -19,11 +19,11 @@ import (
 )
 
 // applyCluster starts ApplyCluster, after it has asked for the necessary consent, and shows it until it ends.
-func (u *upgradeFlags) applyCluster(
+func (u *changeFlags) applyCluster(
 	ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, change api.UpgradeInput,
 ) error {
 	var err error
-	in := api.ApplyInput{Strategy: change.Strategy, From: change.From, Removals: api.Removals{Shrink: change.Shrink, Prune: change.Prune}, Restore: u.restore}
+	in := api.ApplyInput{Strategy: change.Strategy, From: change.From, Removals: api.Removals{Shrink: change.Shrink, Prune: change.Prune}, Restore: u.reapply}
 	in.Merging = change.Merging
 	phase := cluster.PhaseCreating
 	if rec.Phase == cluster.PhaseReady {

@@ -37,7 +37,7 @@ A manual backup is kept as long as the cluster exists, and then for spec.backup.
 
 func (a *app) backUp(ctx context.Context, name string) error {
 	via := a.runs.operations()
-	started, err := invoke(ctx, a.console, via.Backup, ops.ClusterRequest{Cluster: name})
+	started, err := invoke(ctx, a.terminal, via.Backup, ops.ClusterRequest{Cluster: name})
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func listedBackups(here []cluster.StoredBackup, moved []ops.FormerStore) []liste
 }
 
 func (a *app) listBackups(ctx context.Context, name, from string) error {
-	l, err := invoke(ctx, a.console, a.runs.operations().Backups, ops.BackupsQuery{Cluster: name, From: from})
+	l, err := invoke(ctx, a.terminal, a.runs.operations().Backups, ops.BackupsQuery{Cluster: name, From: from})
 	switch {
 	case err != nil:
 		return err

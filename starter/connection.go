@@ -24,7 +24,7 @@ import (
 // connection connects to Temporal, and decodes what runs have stored there.
 type connection struct {
 	cfg         *config
-	ui          *console
+	ui          *terminal
 	dialOptions []grpc.DialOption
 	// payloads decodes the payloads of workflows. It is set by dial.
 	payloads converter.DataConverter

@@ -53,7 +53,7 @@ frees its name. Its machines and backups stay.`,
 			return forgetCluster(ctx, a, name, *yes)
 		}
 		r := ops.DeleteRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, DeleteVolumes: *volumes, ResetImported: *imported}
-		p, err := invoke(ctx, a.console, a.runs.operations().DescribeDeletion, r) // before the question, which may stay open for long
+		p, err := invoke(ctx, a.terminal, a.runs.operations().DescribeDeletion, r) // before the question, which may stay open for long
 		if err != nil {
 			return err
 		}
@@ -115,7 +115,7 @@ func (rc *runControl) deletion(ctx context.Context, r ops.DeleteRequest) (run op
 }
 
 // confirm asks before a cluster is deleted.
-func (ui *console) confirm(name string, spec cluster.Spec, volumes bool) error {
+func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
 	switch {
 	case spec.Cloud.HasPool():

@@ -20,7 +20,7 @@ import (
 // showDrift compares a cluster with its record. Differences are an error, except those of objects in Kubernetes, which
 // controllers and people change for good reasons. What did not answer is an error, too.
 func showDrift(ctx context.Context, a *app, name string) error {
-	d, err := invoke(ctx, a.console, a.runs.operations().CheckDrift, ops.ClusterQuery{Cluster: name})
+	d, err := invoke(ctx, a.terminal, a.runs.operations().CheckDrift, ops.ClusterQuery{Cluster: name})
 	if err == nil && d.NodesOnly {
 		d, err = nodesOnly(ctx, a, name)
 	}

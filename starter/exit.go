@@ -28,7 +28,7 @@ type usageError struct{ error }
 func (e usageError) Unwrap() error { return e.error }
 
 // report prints the one message of an error and returns the exit code.
-func (ui *console) report(err error) int {
+func (ui *terminal) report(err error) int {
 	code := exitCode(err)
 	if stop, ok := errors.AsType[ops.InterruptedError](err); ok && stop.Note != "" {
 		fmt.Fprintf(ui.err, "\n%s\n", stop.Note)

@@ -8,7 +8,7 @@ import (
 )
 
 // withOwnFile puts the command's spec file and strategy flags into advice to apply a spec, since workers know neither.
-func (ui *console) withOwnFile(text string) string {
+func (ui *terminal) withOwnFile(text string) string {
 	if ui.specFile == "" || ui.specFile == "-" || ui.isStrategy {
 		return text
 	}
@@ -16,7 +16,7 @@ func (ui *console) withOwnFile(text string) string {
 }
 
 // errorDocument is an error in JSON.
-func (ui *console) errorDocument(err error, code int) map[string]any {
+func (ui *terminal) errorDocument(err error, code int) map[string]any {
 	e := map[string]any{"error": ui.withOwnFile(strings.TrimSpace(err.Error())), "exitCode": code}
 	f := ops.FailureOf(err)
 	for key, value := range map[string]string{"kind": string(f.Kind), "remedy": ui.withOwnFile(string(f.Remedy)), "requestID": f.RequestID} {

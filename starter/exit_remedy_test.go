@@ -29,7 +29,7 @@ func TestErrorsHaveTheirRemedy(t *testing.T) {
 		"of an older worker": {stored(fault.BeyondMax), "", nil},
 		"of another program": {stored(1, 2), "", nil},
 	} {
-		ui := console{specFile: tc.file, strategyWords: []string{"--canary"}}
+		ui := terminal{specFile: tc.file, strategyWords: []string{"--canary"}}
 		got := ui.errorDocument(tc.err, exitFailed)
 		if want, advises := tc.want.(string); got["remedy"] != tc.want || advises && !strings.Contains(got["error"].(string), want) {
 			t.Errorf("%s: %q, want the remedy %q", name, got, tc.want)

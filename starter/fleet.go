@@ -46,7 +46,7 @@ soakLeft, released, commit, digest).`,
 	}
 	all := c.Flags().Bool("all", false, "print a line for each cluster")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		v, err := invoke(cmd.Context(), a.console, a.runs.operations().Fleet, ops.SourceQuery{Source: args[0]})
+		v, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Fleet, ops.SourceQuery{Source: args[0]})
 		switch {
 		case err != nil:
 			return err
@@ -183,7 +183,7 @@ func (f *fleetFlags) control(ctx context.Context, a *app, r ops.FleetRequest) er
 	}
 	r.Timeout, r.Detach = cluster.Duration(f.timeout), f.detach
 	via := a.runs.operations()
-	p, err := invoke(ctx, a.console, via.DescribeFleetRequest, r)
+	p, err := invoke(ctx, a.terminal, via.DescribeFleetRequest, r)
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (f *fleetFlags) control(ctx context.Context, a *app, r ops.FleetRequest) er
 		}
 	}
 	r.Seen = p.Seen
-	out, err := invoke(ctx, a.console, via.SendFleetRequest, r)
+	out, err := invoke(ctx, a.terminal, via.SendFleetRequest, r)
 	if err != nil || !a.isJSON() {
 		return a.printSourceReply(ops.SourceReply{Message: out.Message}, err)
 	}

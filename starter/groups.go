@@ -24,7 +24,7 @@ their last saved state, marked "not current". A group whose workflow has ended i
 					return usageError{errors.New(`"" is not the name of a cluster`)}
 				}
 			}
-			listed, err := invoke(ctx, a.console, a.runs.operations().Groups, ops.ClusterQuery{Cluster: only})
+			listed, err := invoke(ctx, a.terminal, a.runs.operations().Groups, ops.ClusterQuery{Cluster: only})
 			if err != nil {
 				return err
 			}
@@ -50,7 +50,7 @@ func newGroup(a *app) *cobra.Command {
 JSON: the result of the query "group", plus name, counts, and stale if no worker is running.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := invoke(cmd.Context(), a.console, a.runs.operations().Group, ops.GroupQuery{Group: args[0]})
+			v, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Group, ops.GroupQuery{Group: args[0]})
 			if err != nil {
 				return err
 			}

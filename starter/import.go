@@ -61,7 +61,7 @@ settings, sha256) and warnings. The second step ends with the result of ImportCl
 	c.Flags().BoolVar(&o.detach, "detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		i := importSteps{
-			console: a.console, importOptions: o, cfg: &a.cfg, systems: a.systems, temporal: a.temporal, queue: a.queue, runs: a.runs, store: a.store,
+			terminal: a.terminal, importOptions: o, cfg: &a.cfg, systems: a.systems, temporal: a.temporal, queue: a.queue, runs: a.runs, store: a.store,
 		}
 		i.talosconfig = cmp.Or(o.talosconfig, a.getenv("TALOSCONFIG"))
 		switch describes := len(args) == 1; {
@@ -81,7 +81,7 @@ settings, sha256) and warnings. The second step ends with the result of ImportCl
 
 // importSteps has the steps of ichor import.
 type importSteps struct {
-	*console
+	*terminal
 	importOptions
 	cfg      *config
 	systems  Systems

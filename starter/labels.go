@@ -88,10 +88,10 @@ func addLabelChanges(rec cluster.Record, p *planAnswer) {
 }
 
 // applyLabels is all of ichor apply for an edit of labels alone, and reports whether the spec is one.
-func (u *upgradeFlags) applyLabels(
+func (u *changeFlags) applyLabels(
 	ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l loaded, reviewed planAnswer, prune bool,
 ) (bool, error) {
-	if u.restore || !relabels(rec, l.Cluster) {
+	if u.reapply || !relabels(rec, l.Cluster) {
 		return false, nil
 	}
 	p, err := a.planSpec(ctx, l, planTemporal{connected: t})

@@ -52,12 +52,12 @@ kubernetesSupportEnds, behind (reason, what) and behindUnknown.`,
 }
 
 func (f listFlags) list(ctx context.Context, a *app, selector string) error {
-	listed, err := invoke(ctx, a.console, a.runs.operations().List, ops.ListQuery{Selector: selector, All: f.all, Behind: f.behind})
+	listed, err := invoke(ctx, a.terminal, a.runs.operations().List, ops.ListQuery{Selector: selector, All: f.all, Behind: f.behind})
 	if err != nil {
 		return err
 	}
 	items := listed.Clusters
-	if err := f.print(a.console, listed.Store, items); err != nil || !f.behind || len(items) == 0 {
+	if err := f.print(a.terminal, listed.Store, items); err != nil || !f.behind || len(items) == 0 {
 		return err
 	}
 	behind := len(slices.DeleteFunc(slices.Clone(items), func(i ops.ListedCluster) bool { return len(i.Behind) == 0 }))
@@ -67,7 +67,7 @@ func (f listFlags) list(ctx context.Context, a *app, selector string) error {
 	return ops.FailRun("", "behind: %s", count(behind, "cluster"))
 }
 
-func (f listFlags) print(ui *console, location string, items []ops.ListedCluster) error {
+func (f listFlags) print(ui *terminal, location string, items []ops.ListedCluster) error {
 	switch {
 	case ui.isJSON():
 		return ui.printJSON(items)

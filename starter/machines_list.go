@@ -33,7 +33,7 @@ JSON: a list of name, mac, address, state, cluster, group, since and note.`,
 				return err
 			}
 		}
-		listed, err := invoke(ctx, a.console, a.runs.operations().Machines, ops.MachinesQuery{Pool: pool.Spec.Machines})
+		listed, err := invoke(ctx, a.terminal, a.runs.operations().Machines, ops.MachinesQuery{Pool: pool.Spec.Machines})
 		if err != nil {
 			return err
 		}

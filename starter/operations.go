@@ -50,7 +50,7 @@ func (rc *runControl) over(t client.Client) ops.API {
 func invoke[R, A any, P interface {
 	*A
 	TakeWarnings() []ops.Warning
-}](ctx context.Context, ui *console, operation func(context.Context, R) (A, error), request R) (out A, err error) {
+}](ctx context.Context, ui *terminal, operation func(context.Context, R) (A, error), request R) (out A, err error) {
 	got, err := operation(ctx, request)
 	for _, w := range P(&got).TakeWarnings() {
 		if w.Failed {

@@ -118,7 +118,7 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 		rec.Ref.UID, rec.Phase, advice, strings.Join(append(changed, cannot...), "\n  "))
 }
 
-func (ui *console) provisioned(name string, r api.ProvisionResult, warnings []plan.Refusal) error {
+func (ui *terminal) provisioned(name string, r api.ProvisionResult, warnings []plan.Refusal) error {
 	if ui.isJSON() {
 		return ui.printResult(r)
 	}

@@ -56,7 +56,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 			return err
 		}
 		via, r := a.runs.operations(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: *key, From: *from}
-		p, err := invoke(ctx, a.console, via.DescribeRecovery, r)
+		p, err := invoke(ctx, a.terminal, via.DescribeRecovery, r)
 		if err != nil {
 			return err
 		}

@@ -47,7 +47,7 @@ and can be taken again.`,
 		}
 		via := a.runs.operations()
 		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable}
-		p, err := invoke(ctx, a.console, via.DescribeRestore, r)
+		p, err := invoke(ctx, a.terminal, via.DescribeRestore, r)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ and can be taken again.`,
 }
 
 // confirmOrTell asks before something is lost. With yes it only says what.
-func (ui *console) confirmOrTell(op, text, name string, yes bool) error {
+func (ui *terminal) confirmOrTell(op, text, name string, yes bool) error {
 	if !yes {
 		return ui.confirmed(op, text, name)
 	}

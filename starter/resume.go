@@ -30,7 +30,7 @@ resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 			return err
 		}
 		if strings.Contains(args[0], "/") {
-			return steerGroup(cmd.Context(), a.console, a.runs.operations().ResumeGroup, ops.GroupRequest{Request: base, Group: args[0]})
+			return steerGroup(cmd.Context(), a.terminal, a.runs.operations().ResumeGroup, ops.GroupRequest{Request: base, Group: args[0]})
 		}
 		given := ""
 		for _, f := range []string{"reason", "request-id", "timeout"} {
@@ -38,7 +38,7 @@ resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 				given = f
 			}
 		}
-		out, err := invoke(cmd.Context(), a.console, a.runs.operations().Resume,
+		out, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Resume,
 			ops.ResumeRequest{ClusterRequest: ops.ClusterRequest{Request: base, Cluster: args[0]}, Flag: given})
 		switch {
 		case err != nil:

@@ -52,7 +52,7 @@ node to the recorded version.`,
 
 // repair starts an operation on a cluster that exists, and shows it until it ends.
 func repair[R any](ctx context.Context, a *app, start func(context.Context, R) (ops.Started, error), request R, detach bool) error {
-	started, err := invoke(ctx, a.console, start, request)
+	started, err := invoke(ctx, a.terminal, start, request)
 	switch {
 	case err != nil:
 		return err
@@ -75,7 +75,7 @@ func repair[R any](ctx context.Context, a *app, start func(context.Context, R) (
 	return a.printRepaired(out, message)
 }
 
-func (ui *console) printRepaired(result any, message string) error {
+func (ui *terminal) printRepaired(result any, message string) error {
 	if ui.isJSON() {
 		return ui.printResult(result)
 	}

@@ -66,7 +66,7 @@ prints the command that continues it.`,
 		}
 		via, r := a.runs.operations(), ops.RotateRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Input: in}
 		if !*yes {
-			p, err := invoke(cmd.Context(), a.console, via.DescribeRotation, r)
+			p, err := invoke(cmd.Context(), a.terminal, via.DescribeRotation, r)
 			if err != nil {
 				return err
 			}

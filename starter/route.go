@@ -54,7 +54,7 @@ func directByFlag(cmd *cobra.Command) bool {
 }
 
 // directVariable returns a variable that selects direct access, or nothing.
-func (ui *console) directVariable() string {
+func (ui *terminal) directVariable() string {
 	if i := slices.IndexFunc(directVariables, func(name string) bool { return ui.getenv(name) != "" }); i >= 0 {
 		return directVariables[i]
 	}

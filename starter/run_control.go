@@ -6,7 +6,7 @@ import (
 
 // runControl hands out the operations, and follows runs.
 type runControl struct {
-	ui        *console
+	ui        *terminal
 	temporal  *connection
 	queue     *ops.TaskQueue
 	installed *installed

@@ -69,7 +69,7 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 			req.Delete = append([]string{}, *nodes...)
 		}
 		begun := time.Now()
-		res, err := invoke(cmd.Context(), a.console, a.runs.operations().Scale, req)
+		res, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Scale, req)
 		if err != nil {
 			return err
 		}
@@ -117,9 +117,9 @@ run ichor resume.`,
 			return err
 		}
 		if strings.Contains(args[0], "/") {
-			return steerGroup(cmd.Context(), a.console, a.runs.operations().PauseGroup, ops.GroupRequest{Request: base, Group: args[0]})
+			return steerGroup(cmd.Context(), a.terminal, a.runs.operations().PauseGroup, ops.GroupRequest{Request: base, Group: args[0]})
 		}
-		return a.printReply(invoke(cmd.Context(), a.console, a.runs.operations().Pause, ops.ClusterRequest{Request: base, Cluster: args[0]}))
+		return a.printReply(invoke(cmd.Context(), a.terminal, a.runs.operations().Pause, ops.ClusterRequest{Request: base, Cluster: args[0]}))
 	}
 	return c
 }
@@ -147,7 +147,7 @@ func withKept(g ops.GroupName, s api.GroupStatus, requested int, err error) erro
 }
 
 // steerGroup pauses or resumes a group.
-func steerGroup(ctx context.Context, ui *console, operation func(context.Context, ops.GroupRequest) (ops.GroupReply, error), r ops.GroupRequest) error {
+func steerGroup(ctx context.Context, ui *terminal, operation func(context.Context, ops.GroupRequest) (ops.GroupReply, error), r ops.GroupRequest) error {
 	res, err := invoke(ctx, ui, operation, r)
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func steerGroup(ctx context.Context, ui *console, operation func(context.Context
 }
 
 // printGroupReply prints the answer of a group. In JSON it is left to the result of a wait.
-func (ui *console) printGroupReply(group string, res ops.GroupReply, wait bool) error {
+func (ui *terminal) printGroupReply(group string, res ops.GroupReply, wait bool) error {
 	switch {
 	case !ui.isJSON():
 		fmt.Fprintf(ui.out, "%s: %s (request %s)\n", group, printable(res.Message), res.RequestID)

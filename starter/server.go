@@ -78,7 +78,7 @@ With --local it needs no issuer: it listens on loopback and prints a link that s
 			}
 		}
 		if o.check {
-			return checkAccessFile(a.console, o.access)
+			return checkAccessFile(a.terminal, o.access)
 		}
 		if problems := o.problems(); len(problems) > 0 {
 			return usageError{errors.New(strings.Join(problems, "; "))}
@@ -88,7 +88,7 @@ With --local it needs no issuer: it listens on loopback and prints a link that s
 	return c
 }
 
-func checkAccessFile(ui *console, path string) error {
+func checkAccessFile(ui *terminal, path string) error {
 	if path == "" {
 		return usageError{errors.New("--check needs --access FILE")}
 	}

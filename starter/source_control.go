@@ -19,7 +19,7 @@ import (
 )
 
 // printSourceReply prints what a command did, unless there is an error.
-func (ui *console) printSourceReply(r ops.SourceReply, err error) error {
+func (ui *terminal) printSourceReply(r ops.SourceReply, err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -52,7 +52,7 @@ watching the clusters, use ichor fleet pause instead.`,
 			}
 		}
 		r := ops.SourceRequest{Request: ops.Request{Reason: *reason}, Source: args[0], Cluster: *only}
-		return a.printSourceReply(invoke(cmd.Context(), a.console, a.runs.operations().PauseSource, r))
+		return a.printSourceReply(invoke(cmd.Context(), a.terminal, a.runs.operations().PauseSource, r))
 	}
 	return c
 }
@@ -72,7 +72,7 @@ with waves; ichor fleet resume does.`,
 			return err
 		}
 		r := ops.SourceRequest{Source: args[0], Cluster: *only, Commit: *commit}
-		return a.printSourceReply(invoke(cmd.Context(), a.console, a.runs.operations().ResumeSource, r))
+		return a.printSourceReply(invoke(cmd.Context(), a.terminal, a.runs.operations().ResumeSource, r))
 	}
 	return c
 }
@@ -136,5 +136,5 @@ func approveCommit(ctx context.Context, a *app, args []string, commit string) er
 	}
 	var r ops.DeletionsRequest
 	r.Cluster, r.Seen.Commit = args[0], commit
-	return a.printSourceReply(invoke(ctx, a.console, a.runs.operations().ApproveDeletions, r))
+	return a.printSourceReply(invoke(ctx, a.terminal, a.runs.operations().ApproveDeletions, r))
 }

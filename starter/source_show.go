@@ -21,7 +21,7 @@ func newSourceList(a *app) *cobra.Command {
 		Short: "List sources with their commits and clusters",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			listed, err := invoke(cmd.Context(), a.console, a.runs.operations().ListSources, ops.SourcesQuery{})
+			listed, err := invoke(cmd.Context(), a.terminal, a.runs.operations().ListSources, ops.SourcesQuery{})
 			if err != nil {
 				return err
 			}
@@ -50,7 +50,7 @@ JSON: source, status, schedule, holds (the pause and the soak of each cluster) a
 for a maintenance window).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := invoke(cmd.Context(), a.console, a.runs.operations().Source, ops.SourceQuery{Source: args[0]})
+			v, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Source, ops.SourceQuery{Source: args[0]})
 			if err != nil {
 				return err
 			}

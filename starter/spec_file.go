@@ -35,7 +35,7 @@ func (a *app) loadSpec(ctx context.Context, file string) (loaded, error) {
 }
 
 // openSpec returns the text of the file that a command is about.
-func (ui *console) openSpec(file string) ([]byte, error) {
+func (ui *terminal) openSpec(file string) ([]byte, error) {
 	if ui.specFile = file; file == "" {
 		return nil, usageError{errors.New("which spec? give it with -f FILE, or -f - for standard input")}
 	}
@@ -113,7 +113,7 @@ func asRefusals(warnings cluster.Problems) (out []plan.Refusal) {
 	return out
 }
 
-func (ui *console) readSpec(file string) ([]byte, error) {
+func (ui *terminal) readSpec(file string) ([]byte, error) {
 	switch {
 	case file == "-":
 		return io.ReadAll(io.LimitReader(ui.in, cluster.MaxDocument+1))

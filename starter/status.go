@@ -60,7 +60,7 @@ what, remedy, correctable), unknown and running.`,
 }
 
 func (a *app) printState(ctx context.Context, name string) error {
-	s, err := invoke(ctx, a.console, a.runs.operations().Status, ops.ClusterQuery{Cluster: name})
+	s, err := invoke(ctx, a.terminal, a.runs.operations().Status, ops.ClusterQuery{Cluster: name})
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // storeAccess opens the encrypted store and reads its records.
 type storeAccess struct {
 	cfg *config
-	ui  *console
+	ui  *terminal
 	// temporal is asked which store the workers use.
 	temporal *connection
 	trail    *directTrail

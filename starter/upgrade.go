@@ -43,7 +43,7 @@ machines above max and does not correct drift of the network, labels and taints.
   ichor upgrade demo`,
 		Args: cobra.ExactArgs(1),
 	}
-	var u upgradeFlags
+	var u changeFlags
 	u.add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
@@ -98,7 +98,7 @@ machines above max and does not correct drift of the network, labels and taints.
 }
 
 // start asks for the necessary consent, then starts an upgrade, or only plans it, and shows it until it ends.
-func (u *upgradeFlags) start(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded, in api.UpgradeInput) error {
+func (u *changeFlags) start(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded, in api.UpgradeInput) error {
 	var err error
 	if l == nil && in.KubernetesVersion != "" && len(rec.Spec.Addons) > 0 {
 		if in.Addons, err = a.store.addonsFor(ctx, st, rec, in.KubernetesVersion); err != nil {
@@ -137,18 +137,18 @@ func (u *upgradeFlags) start(ctx context.Context, a *app, t client.Client, st *s
 	return err
 }
 
-// upgradeFlags are the flags of ichor upgrade.
-type upgradeFlags struct {
+// changeFlags are the flags of ichor apply and ichor upgrade.
+type changeFlags struct {
 	talos, kubernetes, schematic, file string
 	extensions                         []string
 	noExtensions, plan, detach, yes    bool
-	restore                            bool                  // of ichor apply
+	reapply                            bool                  // of ichor apply
 	configs                            []cluster.GroupConfig // what the plan of ichor apply changes in machine configs
 	given                              func(flag string) bool
 	strategyFlags
 }
 
-func (u *upgradeFlags) add(c *cobra.Command) {
+func (u *changeFlags) add(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&u.talos, "talos", "", "target Talos version, such as v1.14.1")
 	f.StringVar(&u.kubernetes, "kubernetes", "", "target Kubernetes version, such as v1.37.0")
@@ -165,7 +165,7 @@ func (u *upgradeFlags) add(c *cobra.Command) {
 }
 
 // change fills in the single fields that are to be changed.
-func (u *upgradeFlags) change(in *api.UpgradeInput) error {
+func (u *changeFlags) change(in *api.UpgradeInput) error {
 	var wrong []string
 	for _, f := range []struct{ flag, value string }{{"talos", u.talos}, {"kubernetes", u.kubernetes}, {"schematic", u.schematic}} {
 		if u.given(f.flag) && f.value == "" {
@@ -215,7 +215,7 @@ func versionOf(s string) string {
 }
 
 // load reads the spec of -f, which must be that of the cluster.
-func (u *upgradeFlags) load(ctx context.Context, a *app, name string) (*loaded, error) {
+func (u *changeFlags) load(ctx context.Context, a *app, name string) (*loaded, error) {
 	if u.file == "" {
 		return nil, nil
 	}
@@ -232,7 +232,7 @@ func (u *upgradeFlags) load(ctx context.Context, a *app, name string) (*loaded, 
 // consent names the node groups that the spec of -f lacks, after a person has confirmed their
 // deletion, and new adminCIDRs that lock out this host. A plan changes nothing and needs no
 // consent.
-func (u *upgradeFlags) consent(a *app, rec cluster.Record, l *loaded) ([]string, error) {
+func (u *changeFlags) consent(a *app, rec cluster.Record, l *loaded) ([]string, error) {
 	if l == nil || u.plan {
 		return nil, nil
 	}
@@ -260,7 +260,7 @@ func (u *upgradeFlags) consent(a *app, rec cluster.Record, l *loaded) ([]string,
 }
 
 // publish puts the spec of -f into the input, with references for documents.
-func (u *upgradeFlags) publish(ctx context.Context, st *store.Store, l *loaded, in *api.UpgradeInput) error {
+func (u *changeFlags) publish(ctx context.Context, st *store.Store, l *loaded, in *api.UpgradeInput) error {
 	if l == nil {
 		return nil
 	}

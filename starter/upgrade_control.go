@@ -55,7 +55,7 @@ If the upgrade is waiting for a machine to join or leave, you can skip that mach
 		if err != nil {
 			return err
 		}
-		return a.printReply(invoke(cmd.Context(), a.console, a.runs.operations().SkipNode, r))
+		return a.printReply(invoke(cmd.Context(), a.terminal, a.runs.operations().SkipNode, r))
 	}
 	return c
 }
@@ -75,23 +75,23 @@ func (f *requestFlags) forNode(args []string) (r ops.NodeRequest, err error) {
 func approve(ctx context.Context, a *app, r ops.NodeRequest) error {
 	via := a.runs.operations()
 	if r.Node == "" {
-		latest, err := invoke(ctx, a.console, via.LatestRun, ops.ClusterQuery{Cluster: r.Cluster})
+		latest, err := invoke(ctx, a.terminal, via.LatestRun, ops.ClusterQuery{Cluster: r.Cluster})
 		if err != nil {
 			return err
 		}
 		if l := latest.Lifecycle; l == nil || !l.Running {
-			reply, err := invoke(ctx, a.console, via.ApproveDeletions, ops.DeletionsRequest{ClusterRequest: r.ClusterRequest, IfAny: true})
+			reply, err := invoke(ctx, a.terminal, via.ApproveDeletions, ops.DeletionsRequest{ClusterRequest: r.ClusterRequest, IfAny: true})
 			if err != nil || reply.Source != "" {
 				return a.printSourceReply(reply, err)
 			}
 			return fault.New(fault.NotFound, api.SignalApprove+" cluster "+r.Cluster, "no upgrade is running")
 		}
 	}
-	return a.printReply(invoke(ctx, a.console, via.Approve, r))
+	return a.printReply(invoke(ctx, a.terminal, via.Approve, r))
 }
 
 // printReply prints a reply, unless there is an error.
-func (ui *console) printReply(r ops.Reply, err error) error {
+func (ui *terminal) printReply(r ops.Reply, err error) error {
 	switch {
 	case err != nil:
 		return err
@@ -126,7 +126,7 @@ operation, as after a reset in the Temporal UI, is stopped too.`,
 
 func cancelOperation(ctx context.Context, a *app, name string, detach bool) error {
 	via := a.runs.operations()
-	c, err := invoke(ctx, a.console, via.Cancel, ops.ClusterRequest{Cluster: name})
+	c, err := invoke(ctx, a.terminal, via.Cancel, ops.ClusterRequest{Cluster: name})
 	switch {
 	case err != nil || c.Terminated != "":
 		return a.printCanceled(c.Terminated, err)
@@ -152,12 +152,12 @@ func cancelOperation(ctx context.Context, a *app, name string, detach bool) erro
 			prefix, texts = "it ended before it could be canceled: ", append(texts, result.Message)
 		}
 	}
-	nodes, err := invoke(ctx, a.console, via.NodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
+	nodes, err := invoke(ctx, a.terminal, via.NodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
 	return a.printCanceled(prefix+strings.Join(append(texts, nodes.Texts...), "; "), err)
 }
 
 // printCanceled prints how a canceled run has ended, unless there is an error.
-func (ui *console) printCanceled(text string, err error) error {
+func (ui *terminal) printCanceled(text string, err error) error {
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // consentPatches asks before the patches of -f replace machines. talos is the version of --talos.
-func (u *upgradeFlags) consentPatches(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded,
+func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded,
 	talos string,
 ) error {
 	if l == nil || u.plan || u.yes || rec.Phase != cluster.PhaseReady {

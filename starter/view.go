@@ -16,11 +16,11 @@ import (
 
 // newView chooses how a run is shown: redrawn on a terminal, as lines elsewhere,
 // as lines of JSON for machines.
-func (ui *console) newView(name, kind string) view {
+func (ui *terminal) newView(name, kind string) view {
 	if ui.isJSON() {
 		return &lineView{out: ui.out, json: true}
 	}
-	if f, ok := terminal(ui.out); ok {
+	if f, ok := asTerminal(ui.out); ok {
 		v := &screenView{out: f, file: f, title: kind + " " + name, color: ui.getenv("NO_COLOR") == ""}
 		return v
 	}

@@ -29,7 +29,7 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 				}
 				return followAndReport(ctx, a, g, "watch", time.Now(), nil)
 			}
-			latest, err := invoke(ctx, a.console, a.runs.operations().LatestRun, ops.ClusterQuery{Cluster: name})
+			latest, err := invoke(ctx, a.terminal, a.runs.operations().LatestRun, ops.ClusterQuery{Cluster: name})
 			if err != nil {
 				return err
 			}

@@ -15,8 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
-// console is the terminal of a command: its output, and the questions that it asks.
-type console struct {
+// terminal has the output of a command, and the questions that it asks.
+type terminal struct {
 	in       io.Reader
 	out, err io.Writer
 	getenv   func(string) string
@@ -30,10 +30,10 @@ type console struct {
 	strategyWords []string
 }
 
-func (ui *console) isJSON() bool { return *ui.format == outputJSON }
+func (ui *terminal) isJSON() bool { return *ui.format == outputJSON }
 
 // printJSON prints one document for machines.
-func (ui *console) printJSON(v any) error {
+func (ui *terminal) printJSON(v any) error {
 	enc := json.NewEncoder(ui.out)
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)
@@ -41,11 +41,11 @@ func (ui *console) printJSON(v any) error {
 }
 
 // printResult is the last line of a stream of JSON.
-func (ui *console) printResult(v any) error {
+func (ui *terminal) printResult(v any) error {
 	return json.NewEncoder(ui.out).Encode(map[string]any{"event": "result", "result": v})
 }
 
-func (ui *console) started(name, runID string) error {
+func (ui *terminal) started(name, runID string) error {
 	if ui.isJSON() {
 		return ui.printJSON(map[string]string{"cluster": name, "workflowID": cluster.LifecycleID(name), "runID": runID})
 	}
@@ -54,7 +54,7 @@ func (ui *console) started(name, runID string) error {
 }
 
 // confirmed asks for a name before something is deleted for good. Without a terminal only --yes confirms.
-func (ui *console) confirmed(op, text, name string) error {
+func (ui *terminal) confirmed(op, text, name string) error {
 	if !ui.isInteractive() {
 		return usageError{fmt.Errorf("%s: %s Standard input is not a terminal; confirm with --yes", op, text)}
 	}
@@ -67,15 +67,15 @@ func (ui *console) confirmed(op, text, name string) error {
 }
 
 // isInteractive reports whether a person can answer questions.
-func (ui *console) isInteractive() bool {
+func (ui *terminal) isInteractive() bool {
 	in, ok := ui.in.(interface{ Fd() uintptr })
 	return ok && isTerminal(in)
 }
 
 func isTerminal(f interface{ Fd() uintptr }) bool { return term.IsTerminal(int(f.Fd())) }
 
-// terminal reports whether w is a screen on which lines can be redrawn.
-func terminal(w io.Writer) (*os.File, bool) {
+// asTerminal reports whether w is a screen on which lines can be redrawn.
+func asTerminal(w io.Writer) (*os.File, bool) {
 	if c, ok := w.(cleanWriter); ok {
 		w = c.Writer
 	}
@@ -83,7 +83,7 @@ func terminal(w io.Writer) (*os.File, bool) {
 	return f, ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb"
 }
 
-func (ui *console) specName() string {
+func (ui *terminal) specName() string {
 	switch ui.specFile {
 	case "":
 		return "the spec"
