@@ -55,7 +55,7 @@ include tools/tools.mk testsuite/suites.mk tools/deps.mk testsuite/realtalos/rea
 # The smoke tests mostly wait, so they begin first and the others run beside them.
 test: $(RUNNER) $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## Unit, workflow, contract and replay tests, and the life of clusters end to end
 	$(call suite,-parallel 4 $(unit_flags) ./testsuite/e2e/smoke $(units))
-	$(test_noaws)
+	$(test_slim)
 	$(test_kine)
 
 # Packages below bin bring Go files of their own.

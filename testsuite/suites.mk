@@ -36,14 +36,14 @@ units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 # make test-talosctl runs the subtests of this name, so that a first make test need not compile talosctl.
 unit_flags = -skip '$(if $(SKIP),$(SKIP)|)/real_talosctl'
 # Without AWS and Git, the worker of a first demo must refuse what needs them.
-test_noaws = $(call suite,-tags noaws -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
+test_slim = $(call suite,-tags slim -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
 # This test is in kine's module, which has etcd's client. Go's cache of results does not see the page that it reads outside the module.
 test_kine = GOWORK=off $(GO) test -C tools/kine -vet=off -count=1 .
 
 .PHONY: unit race plans
 unit: $(RUNNER) $(DEMO_TOOLS) ## Unit, workflow, contract and replay tests
 	$(call suite,-parallel 4 $(unit_flags) $(units))
-	$(test_noaws)
+	$(test_slim)
 	$(test_kine)
 
 race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C compiler

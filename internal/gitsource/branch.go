@@ -1,7 +1,7 @@
 // Package gitsource reads a branch of a Git repository into memory: its newest commit with the files, whether it
 // descends from an earlier one, and who signed it. It writes no files and runs no program.
 //
-// The build tag noaws leaves it out of workers, as it does with the SDK of EC2, so that a first demo is compiled
+// The build tag slim leaves it out of workers, as it does with the SDK of EC2, so that a first demo is compiled
 // sooner.
 package gitsource
 

@@ -1,4 +1,4 @@
-//go:build noaws
+//go:build slim
 
 package gitsource
 
@@ -8,7 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-var errLeftOut = fault.New(fault.Invalid, "read the repository", "this worker was built without Git; build it without the tag noaws")
+var errLeftOut = fault.New(fault.Invalid, "read the repository", "this worker was built without Git; build it without the tag slim")
 
 // Head refuses.
 func (b Branch) Head(context.Context) (string, error) { return "", errLeftOut }

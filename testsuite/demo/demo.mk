@@ -5,7 +5,7 @@ $(BIN)/ichor-demo: FORCE
 
 # For a demo without AWS: the SDK of EC2 takes longer to compile than the rest. Git is left out, too.
 $(BIN)/demo/ichor-worker: FORCE
-	$(call build-command,-tags noaws ./cmd/ichor-worker)
+	$(call build-command,-tags slim ./cmd/ichor-worker)
 
 demo_worker := $(if $(filter-out cloudscale machines,$(CLOUD))$(wildcard $(BIN)/ichor-worker),$(BIN)/ichor-worker,$(BIN)/demo/ichor-worker)
 # What shows the first machines of the cluster, and what runs on them.
@@ -35,7 +35,7 @@ $(TOOLBIN)/firstbuild: $(wildcard testsuite/firstbuild/*.go)
 list_missing = list -deps -f '{{if .StaleReason}}{{printf "%s\t%s\t%s\t%s" .Name .ImportPath .Dir (join .GoFiles " ")}}{{end}}' $(light)
 .PHONY: missing-packages
 missing-packages:
-	@$(GO) $(list_missing) $(if $(filter $(BIN)/demo/%,$(demo_worker)),-tags noaws) \
+	@$(GO) $(list_missing) $(if $(filter $(BIN)/demo/%,$(demo_worker)),-tags slim) \
 		./cmd/ichor ./cmd/ichor-worker ./testsuite/devcloud/cmd/devcloud ./testsuite/demo
 	@export GOWORK=off; $(if $(filter source,$(SERVERS)),$(GO) -C tools/temporal $(list_missing) $(temporal))
 	@export GOWORK=off; $(GO) -C tools/kine $(list_missing) .
