@@ -315,21 +315,27 @@ func TestDocumentedInputs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(doc), "\n## RollingUpgrade\n")
-	block := func(kind string) string {
-		_, text, _ := strings.Cut(section, "\n```"+kind+"\n")
+	spec, err := os.ReadFile("../docs/reference/spec.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, input, _ := strings.Cut(string(doc), "\n## RollingUpgrade\n")
+	_, section, _ := strings.Cut(string(spec), "\n## spec.updates\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	block := func(page, kind string) string {
+		_, text, _ := strings.Cut(page, "\n```"+kind+"\n")
 		text, _, _ = strings.Cut(text, "\n```")
 		return text
 	}
 	type plain api.UpgradeInput // strict by itself: no decoder of its own
 	var in plain
-	dec := json.NewDecoder(strings.NewReader(block("json")))
+	dec := json.NewDecoder(strings.NewReader(block(input, "json")))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&in); err != nil || in.Cluster != "demo" || len(in.Extensions) != 2 {
 		t.Errorf("the documented input: %+v, %v", in, err)
 	}
 	var strategy plan.UpgradeStrategy
-	if _, err := cluster.DecodeInto([]byte(block("yaml")), &strategy); err != nil || len(strategy.Gates) != 3 {
+	if _, err := cluster.DecodeInto([]byte(block(section, "yaml")), &strategy); err != nil || len(strategy.Gates) != 3 {
 		t.Errorf("the documented strategy: %+v, %v", strategy, err)
 	}
 	for _, s := range []plan.UpgradeStrategy{in.Strategy, strategy} {

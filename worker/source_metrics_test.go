@@ -116,11 +116,15 @@ func TestMetricsOfSources(t *testing.T) {
 	})
 }
 
-// The guide explains each metric of sources, and its alerts use no other.
+// The reference explains each metric of sources, and the guide's alerts use no other.
 func TestMetricsOfSourcesAreThoseOfTheGuide(t *testing.T) {
-	page, err := os.ReadFile("../docs/guides/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
+	var page []byte
+	for _, file := range []string{"../docs/reference/metrics.md", "../docs/guides/monitoring.md"} {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		page = append(page, text...)
 	}
 	names := func(pattern, text string) (out []string) {
 		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {

@@ -277,7 +277,7 @@ func TestReferenceNamesEverything(t *testing.T) {
 		{"workflows.md", "search attribute", 4, quoted(arguments(parse(t, "workflows/api"), 0, "NewSearchAttributeKeyKeyword"))},
 		{"errors.md", "kind", 12, quoted(kinds(parse(t, "internal/fault")))},
 		{"../development/activities.md", "activity", 115, quoted(methods(append(parse(t, "activities"), parse(t, "activities/*")...)))},
-		{"../guides/monitoring.md", "metric", 4, metrics(parse(t, "internal/telemetry"))},
+		{"metrics.md", "metric", 4, metrics(parse(t, "internal/telemetry"))},
 	} {
 		if len(tc.want) < tc.least {
 			t.Errorf("%s: only %d of each %s were found in the code; does the search still fit?", tc.page, len(tc.want), tc.what)

@@ -1,6 +1,6 @@
 # Node groups of a cluster that was built by other means, for
 #   ichor-grpcprovider --config groups.yaml
-# docs/guides/standalone.md explains every field.
+# docs/reference/provider.md explains every field.
 
 cluster: shop                       # part of node group ids: shop/worker
 cloud: cloudscale

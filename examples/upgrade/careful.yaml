@@ -1,6 +1,6 @@
 # A strategy for ichor upgrade --strategy: a canary, nights of weekends only, and the
 # cluster's own health checks. Every field is explained in
-# docs/reference/workflows.md, section Strategy.
+# docs/reference/spec.md, section spec.updates.
 
 # At most a tenth of each node group is at work at once, at least one node.
 maxUnavailable: 10%

@@ -39,7 +39,7 @@ type outcome struct {
 // Who drains: kubectl, and Ichor for a node that stays and for one whose machine is deleted.
 var drainers = []string{"kubectl", "stays", "deleted"}
 
-// comparison has pods and budgets, and what kubectl does with them. Each of differs is in docs/guides/drain.md.
+// comparison has pods and budgets, and what kubectl does with them. Each of differs is in docs/reference/disruptions.md.
 type comparison struct {
 	name     string
 	settings cluster.DrainSettings

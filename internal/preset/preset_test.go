@@ -51,24 +51,27 @@ func TestPresets(t *testing.T) {
 	}
 }
 
-// The guide lists all presets, with what is known of each.
+// The guide lists all presets, and the page on tests has what is known of each.
 func TestGuideListsPresets(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/guides/addons.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	all := All()
-	var want strings.Builder
+	var listed, tried strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p := all[name]
 		objects, state, clouds := strconv.Itoa(p.Tried.Objects), cmp.Or(p.Tried.Lacks, "yes"), strings.Join(p.Tried.Clouds, ", ")
 		if p.Tried.Version != p.Addon.Chart.Version {
 			objects, state, clouds = "", "not tried", ""
 		}
-		fmt.Fprintf(&want, "| `%s` | %s | %s | %s | %s | %s |\n", name, p.Summary, p.Addon.Chart.Version, objects, clouds, state)
+		fmt.Fprintf(&listed, "| `%s` | %s | %s |\n", name, p.Summary, p.Addon.Chart.Version)
+		fmt.Fprintf(&tried, "| `%s` | %s | %s | %s |\n", name, objects, clouds, state)
 	}
-	if !strings.Contains(string(guide), "|---|---|---|---|---|---|\n"+want.String()+"\n") {
-		t.Errorf("docs/guides/addons.md needs these lines:\n%s", want.String())
+	for file, want := range map[string]string{"docs/guides/addons.md": listed.String(), "docs/reference/tested.md": tried.String()} {
+		page, err := os.ReadFile("../../" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(page)+"\n", "|---|\n"+want+"\n") {
+			t.Errorf("%s needs these lines:\n%s", file, want)
+		}
 	}
 }
 
