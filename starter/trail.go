@@ -23,6 +23,7 @@ const (
 	actionExport        access.Action = "export"
 	actionForget        access.Action = "forget"
 	actionTakeOver      access.Action = "take-over"
+	actionUnprotect     access.Action = "unprotect"
 	actionAddSource     access.Action = "add-source"
 	actionRemoveSource  access.Action = "remove-source"
 	actionTrustMachines access.Action = "trust-machines"

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -35,7 +34,7 @@ Exit codes: 5 if a named node is not protected.`,
 		name := args[0]
 		var rec cluster.Record
 		var ended []string
-		entry := audit.Entry{Action: access.Unprotect, Cluster: name, Detail: cmp.Or(strings.Join(args[1:], ", "), "all nodes")}
+		entry := audit.Entry{Action: actionUnprotect, Cluster: name, Detail: cmp.Or(strings.Join(args[1:], ", "), "all nodes")}
 		err := a.store.trail.do(cmd.Context(), entry, func() (err error) {
 			rec, ended, err = a.store.unprotect(cmd.Context(), name, args[1:])
 			return err

@@ -39,11 +39,9 @@ const (
 	Scale       Action = "scale"
 	Backup      Action = "backup"
 	Replace     Action = "replace"
-	Sync        Action = "sync"
 
 	ApproveDeletion Action = "approve-deletion"
 	Delete          Action = "delete"
-	Unprotect       Action = "unprotect"
 	Restore         Action = "restore"
 	Recover         Action = "recover"
 	Rotate          Action = "rotate"
@@ -60,9 +58,9 @@ var needs = map[Action]Role{
 	View: Viewer, Kubeconfig: Viewer,
 
 	PlanConfigs: Operator, Pause: Operator, Resume: Operator, Cancel: Operator, Approve: Operator, Skip: Operator,
-	Scale: Operator, Backup: Operator, Replace: Operator, Sync: Operator,
+	Scale: Operator, Backup: Operator, Replace: Operator,
 
-	ApproveDeletion: Admin, Delete: Admin, Unprotect: Admin, Restore: Admin, Recover: Admin, Rotate: Admin, Rollback: Admin,
+	ApproveDeletion: Admin, Delete: Admin, Restore: Admin, Recover: Admin, Rotate: Admin, Rollback: Admin,
 	// Even Talos' role os:reader reads the bootstrap token and inline manifests.
 	Talosconfig: Admin,
 }
