@@ -122,9 +122,8 @@ func (g versionGrid) reason(before []versionPair, step versionPair) string {
 	}
 	if step.talos < last.talos {
 		if !g.installable(at.talos, last.talos) {
-			rule, _ := g.rules.rule(g.talos[last.talos])
-			return fmt.Sprintf("Talos %s can be installed on nodes from %s on, so %s is upgraded to %s first, the latest known patch of its minor",
-				g.talos[last.talos], rule.HostFrom, g.talos[at.talos], g.talos[step.talos])
+			return fmt.Sprintf("%s, so %s is upgraded to %s first, the latest known patch of its minor",
+				g.rules.hosts(g.talos[last.talos]), g.talos[at.talos], g.talos[step.talos])
 		}
 		return fmt.Sprintf("Talos %[1]s does not support Kubernetes %[2]s, and Talos %[3]s does not support the versions that %[1]s does", g.talos[last.talos],
 			g.kubernetes[at.kubernetes], g.talos[at.talos])
@@ -158,8 +157,7 @@ func (g versionGrid) noPath() Refusal {
 	var why []string
 	for t := at.talos + 1; t <= last.talos; t++ {
 		if !g.installable(at.talos, t) {
-			rule, _ := g.rules.rule(g.talos[t])
-			why = append(why, fmt.Sprintf("Talos %s can be installed on nodes from %s on", g.talos[t], rule.HostFrom))
+			why = append(why, g.rules.hosts(g.talos[t]))
 		} else if !g.supports(t, at.kubernetes) {
 			why = append(why, fmt.Sprintf("Talos %s supports Kubernetes %s", g.talos[t], g.kubernetesRange(t)))
 		}
@@ -188,10 +186,9 @@ func (g versionGrid) noTalosPath() (Refusal, bool) {
 	if reached[last] {
 		return Refusal{}, false
 	}
-	rule, _ := g.rules.rule(g.talos[last])
 	r := Refusal{
 		Field: "talos", Kind: RefusedUnsupported,
-		Reason: fmt.Sprintf("Talos %s can be installed on nodes from %s on, and %s cannot be upgraded to that", g.talos[last], rule.HostFrom, g.talos[far]),
+		Reason: fmt.Sprintf("%s, and %s cannot be upgraded to that", g.rules.hosts(g.talos[last]), g.talos[far]),
 	}
 	a, _ := cluster.ParseVersion(g.talos[far])
 	b, _ := cluster.ParseVersion(g.talos[last])

@@ -35,6 +35,18 @@ type TalosRule struct {
 	// HostFrom and HostBelow bound the versions of Talos that can be upgraded to this one.
 	HostFrom  string `json:"hostFrom"`
 	HostBelow string `json:"hostBelow"`
+	// HostReason says why HostFrom is later than Talos itself demands; empty if it is not.
+	HostReason string `json:"hostReason,omitempty"`
+}
+
+// hosts says which nodes can be upgraded to a version of Talos.
+func (v VersionRules) hosts(talos string) string {
+	rule, _ := v.rule(talos)
+	text := fmt.Sprintf("Talos %s can be installed on nodes from %s on", talos, rule.HostFrom)
+	if rule.HostReason != "" {
+		text += " (" + rule.HostReason + ")"
+	}
+	return text
 }
 
 // minorLine is a minor release, such as 1.14.

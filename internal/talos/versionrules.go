@@ -21,6 +21,14 @@ const (
 	mostPatch  = 128
 )
 
+// etcdUpgrades has the minors of Talos that bring a new minor of etcd, with the first Talos whose etcd can be upgraded to that.
+// Talos' own tables leave this out.
+//
+// Source: etcd's upgrade guide, and DefaultEtcdVersion of each Talos. v1.13.0 has etcd 3.6.9.
+var etcdUpgrades = map[string]struct{ from, reason string }{
+	"1.14": {"1.13.1", "its etcd 3.7 needs 3.6.11 or later on all members"},
+}
+
 // VersionRules makes the rules about versions from machinery's tables and from the
 // Kubernetes upgrade paths that Talos' makers publish, for the Talos minors that
 // machinery knows, 1.12 at least. talosReleases is what Factory.Releases returned.
@@ -63,6 +71,9 @@ func ruleOf(minor int) (plan.TalosRule, bool) {
 		host, err := talosVersionOf(m, p)
 		return err == nil && target.UpgradeableFrom(host) == nil
 	})
+	if etcd, ok := etcdUpgrades[rule.Minor]; ok {
+		rule.HostFrom, rule.HostReason = etcd.from, etcd.reason
+	}
 	return rule, rule.KubernetesFrom != "" && rule.HostFrom != ""
 }
 

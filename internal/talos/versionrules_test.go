@@ -17,7 +17,10 @@ func TestVersionRules(t *testing.T) {
 	want := []plan.TalosRule{
 		{Minor: "1.12", KubernetesFrom: "1.30.0", KubernetesBelow: "1.35.99", HostFrom: "1.10.0", HostBelow: "1.14.0"},
 		{Minor: "1.13", KubernetesFrom: "1.31.0", KubernetesBelow: "1.36.99", HostFrom: "1.11.0", HostBelow: "1.15.0"},
-		{Minor: "1.14", KubernetesFrom: "1.32.0", KubernetesBelow: "1.37.99", HostFrom: "1.12.0", HostBelow: "1.16.0"},
+		{
+			Minor: "1.14", KubernetesFrom: "1.32.0", KubernetesBelow: "1.37.99", HostFrom: "1.13.1", HostBelow: "1.16.0",
+			HostReason: "its etcd 3.7 needs 3.6.11 or later on all members",
+		},
 	}
 	if diff := cmp.Diff(want, got.Talos); diff != "" {
 		t.Error(diff)
@@ -48,9 +51,28 @@ func TestVersionRules(t *testing.T) {
 		}
 		for _, from := range []string{"v1.9.0", "v1.10.0", "v1.11.6", "v1.12.8", "v1.13.5", "v1.14.1", "v1.15.0"} {
 			ok, _ := got.UpgradeableFrom("v"+rule.Minor+".1", from)
-			if (target.UpgradeableFrom(talosOf(t, from)) == nil) != ok {
+			tooEarly := rule.Minor == "1.14" && from == "v1.12.8" // for etcd
+			if (target.UpgradeableFrom(talosOf(t, from)) == nil && !tooEarly) != ok {
 				t.Errorf("Talos %s from %s: the rules say %v", rule.Minor, from, ok)
 			}
+		}
+	}
+}
+
+// etcd 3.7 needs 3.6.11 or later on all members. Talos v1.13.0 has 3.6.9, and v1.13.1 has 3.6.11.
+func TestUpgradeFromAnEarlyEtcd(t *testing.T) {
+	rules := VersionRules([]string{"v1.12.8", "v1.13.0", "v1.13.9", "v1.14.1"})
+	for from, want := range map[string][]string{"v1.12.8": {"v1.13.9", "v1.14.1"}, "v1.13.0": {"v1.13.9", "v1.14.1"}, "v1.13.1": {"v1.14.1"}} {
+		stages, refusals := plan.PlanStages(plan.Versions{Talos: from, Kubernetes: "v1.35.2"}, plan.Versions{Talos: "v1.14.1"}, false, rules)
+		var got []string
+		for _, s := range stages {
+			got = append(got, s.To.Talos)
+		}
+		if diff := cmp.Diff(want, got); diff != "" || len(refusals) > 0 {
+			t.Fatalf("from %s: %v %s", from, refusals, diff)
+		}
+		if says := strings.Contains(stages[0].Reason, "3.6.11"); says != (len(want) > 1) {
+			t.Errorf("from %s, the reason is %q", from, stages[0].Reason)
 		}
 	}
 }
