@@ -318,6 +318,9 @@ func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v EtcdS
 	for _, name := range plan.SortedKeys(v.Seen) {
 		storage = cmp.Or(storage, v.Seen[name].Storage) // the same for all members
 	}
+	if storage == "" && v.IsDown(in.Leaving) {
+		return nil // it has no etcd to lose, and an etcd that cannot read the data leaves it as it is
+	}
 	if ok, why := plan.EtcdReadableAfterRollback(f.Version, in.Other, storage); !ok {
 		return fault.New(fault.Unsafe, "roll back",
 			"%s would lose its etcd: %s. Upgrade the cluster to a later Talos instead, or replace the node (%s). "+

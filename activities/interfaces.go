@@ -137,6 +137,10 @@ type MachineConfigs interface {
 	InlineManifests(config secrets.Value) (secrets.Value, error)
 	// UsesDiscovery reports whether a node with a complete config registers with Talos' discovery service.
 	UsesDiscovery(config secrets.Value) (bool, error)
+	// UsesDefaultTime reports whether a node with a complete config sets its clock, and has no time server from that config.
+	UsesDefaultTime(config secrets.Value) (bool, error)
+	// UnknownTo returns the documents and fields of a config that a version of Talos cannot read. Errors: Invalid for a malformed version.
+	UnknownTo(config secrets.Value, talos string) ([]string, error)
 }
 
 // ExistingCluster reads what MachineConfigs.Patches needs of a cluster.

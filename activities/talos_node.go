@@ -267,6 +267,8 @@ type WaitBootedInput struct {
 	Want   plan.Versions `json:"want"`
 	// Stable is how long the node must stay ready.
 	Stable time.Duration `json:"stable"`
+	// Unready says that the node need only report its system, since it may get ready only when others are repaired.
+	Unready bool `json:"unready,omitempty"`
 }
 
 // WaitBooted returns the state of a node when it has rebooted, runs the wanted versions, and has
@@ -306,6 +308,8 @@ func (a *Talos) booted(ctx context.Context, rec cluster.Record, bundle secrets.V
 		return n, "it waits for a config (maintenance mode)", nil
 	case in.BootID != "" && (f.BootID == "" || f.BootID == in.BootID):
 		return n, "it has not rebooted: stage " + f.Stage, nil
+	case in.Unready && n.Talos != "" && (n.Schematic != "" || f.Stage == "running"):
+		return n, "", nil
 	case f.Stage != "running" || !f.Ready:
 		return n, fmt.Sprintf("stage %s, not ready: %s", f.Stage, wire.Listed(f.Unmet)), nil
 	case in.Want.Schematic != "" && n.Schematic == "":

@@ -18,10 +18,11 @@ func newRollback(a *app) *cobra.Command {
 		Use:   "rollback NAME NODE",
 		Short: "Boot a node into its previous Talos version",
 		Long: `rollback drains a node and boots it from its other boot slot, which holds the previous Talos
-installation. A second rollback undoes the first.
+installation. A second rollback undoes the first. A node that its upgrade has broken needs
+neither etcd nor a drain.
 
-It exits with 4 if the other slot is empty, does not boot, or has an etcd version that
-cannot read the current data.
+It exits with 4 if the other slot is empty, does not boot, or cannot read the node's machine
+config or etcd's data.
 
 etcd keeps its quorum. The cluster's record does not change, so ichor upgrade returns the
 node to the recorded version.`,
@@ -32,7 +33,7 @@ node to the recorded version.`,
 	drain := c.Flags().Duration("drain-timeout", 0, "how long a drain may take before the operation blocks (default 10m)")
 	single := c.Flags().Bool("single-control-plane", false, "allow Kubernetes API downtime on a cluster with one control plane")
 	other := c.Flags().String("other-slot", "",
-		"Talos version in a control plane's other slot (default: the previous minor version)")
+		"Talos version in the node's other slot (default: the previous minor version)")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *drain < 0 || *drain > 0 && *drain < time.Second {

@@ -502,6 +502,10 @@ func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activ
 
 func (w *fakeWorld) KeepsAPI(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
+func (w *fakeWorld) UsesDefaultTime(secrets.Value) (bool, error) { return false, nil }
+
+func (w *fakeWorld) UnknownTo(secrets.Value, string) ([]string, error) { return nil, nil }
+
 func (w *fakeWorld) NeedsReboot(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
 func (w *fakeWorld) Fit(_, wanted secrets.Value, _ map[string]bool) (secrets.Value, []string, error) {

@@ -32,8 +32,8 @@ func TestRegisteredActivities(t *testing.T) {
 	want := []string{
 		"AcceptFormerKeys", "AdoptMachines", "AdvanceRotation", "ApplyAddons", "ApplyMachineConfig", "ApplyUpgradeManifests", "AwaitChange",
 		"BeginRotation",
-		"BootstrapEtcd", "BuildImage", "CheckAccount", "CheckBackup", "CheckImport", "CheckSnapshot", "CheckUpgrade", "ClaimDatabase", "ClaimImported",
-		"CommitLeg", "CompareCloud", "CompareDatabase", "CompareObjects",
+		"BootstrapEtcd", "BuildImage", "CheckAccount", "CheckBackup", "CheckImport", "CheckRollback", "CheckSnapshot", "CheckUpgrade",
+		"ClaimDatabase", "ClaimImported", "CommitLeg", "CompareCloud", "CompareDatabase", "CompareObjects",
 		"CopyReleasedRecord",
 		"CordonNode", "DeleteLostNodes", "DeleteMachine", "DeleteMachines", "DeleteMade", "DeleteNode", "DeleteResource", "DeleteResources",
 		"DeleteSweep", "DiffUpgradeManifests", "DiscardImport",

@@ -43,6 +43,10 @@ func (s *slots) WaitEtcdGate(ctx context.Context, in activities.EtcdGateInput) (
 	return s.fakeFleet.WaitEtcdGate(ctx, in)
 }
 
+func (s *slots) CheckRollback(_ context.Context, in activities.CheckRollbackInput) (activities.CheckRollbackResult, error) {
+	return activities.CheckRollbackResult{Other: in.Other}, nil
+}
+
 func (s *slots) GetRecord(context.Context, activities.GetRecordInput) (cluster.Record, error) {
 	return s.record, nil
 }
@@ -82,7 +86,7 @@ func (s *slots) run(t *testing.T, in api.RollbackInput, acts map[time.Duration]a
 		env.RegisterWorkflow(upgrade.UpgradeNode)
 		for name, fn := range map[string]any{
 			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "RollbackNode": s.RollbackNode, "WaitBooted": s.WaitBooted,
-			"WaitEtcdGate": s.WaitEtcdGate,
+			"WaitEtcdGate": s.WaitEtcdGate, "CheckRollback": s.CheckRollback,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 		}

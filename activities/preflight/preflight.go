@@ -101,6 +101,7 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 		{"store", c.store, false},
 		{"authorities", c.authorities, false},
 		{"flags", c.flags, true},
+		{"time servers", c.timeServers, true},
 		{"Kubernetes", c.kubernetes, true},
 	} {
 		if in.OnlyNodes && !step.ofNodes {

@@ -25,3 +25,11 @@ func UndoRollback(cluster string) Remedy { return ichor("upgrade", cluster) }
 
 // Prune deletes the objects that only former manifests have. It takes the file as any apply does.
 func Prune() Remedy { return ichor("apply", "--prune") }
+
+// RemoveSettings takes out of a machine config what the previous Talos cannot read.
+func RemoveSettings() Remedy { return "remove that from the patches, and apply the spec" }
+
+// NameTimeServer is a patch with which Talos keeps using plain NTP. Talos 1.13 reads it, too.
+func NameTimeServer() Remedy {
+	return "add the patch {apiVersion: v1alpha1, kind: TimeSyncConfig, ntp: {servers: [time.cloudflare.com]}}"
+}

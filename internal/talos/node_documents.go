@@ -7,9 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/blang/semver/v4"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
@@ -64,20 +62,6 @@ func merge(cfg coreconfig.Provider, doc map[string]any) (coreconfig.Provider, er
 		return nil, err
 	}
 	return configpatcher.StrategicMerge(cfg, configpatcher.NewStrategicMergePatch(patch))
-}
-
-// timeSync asks for plain NTP from the server that Talos uses by default. The
-// default of Talos 1.14 adds NTS, whose key exchange needs TCP port 4460 and
-// holds up the boot where a network blocks it. Older versions do not know the
-// switch.
-func timeSync(talos semver.Version) config.Document {
-	doc := netdoc.NewTimeSyncConfigV1Alpha1()
-	doc.TimeNTP = &netdoc.NTPConfig{Servers: []string{constants.DefaultNTPServer}}
-	if talos.GE(semver.Version{Major: 1, Minor: 14}) {
-		off := false
-		doc.TimeNTP.UseNTS = &off
-	}
-	return doc
 }
 
 // identity is what makes a config that of one node.

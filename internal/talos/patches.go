@@ -145,7 +145,7 @@ func assemble(base config.Provider, patches []cluster.Patch, id identity, talos 
 	complete := func(cfg config.Provider) (config.Provider, string) {
 		whole, message := id.complete(cfg)
 		if message == "" && !id.unchecked {
-			message = unsupportedImage(whole, base, talos)
+			message = cmp.Or(unsupportedImage(whole, base, talos), unknownField(cfg, base, talos))
 		}
 		return whole, message
 	}

@@ -96,6 +96,16 @@ func (Configs) InlineManifests(config secrets.Value) (secrets.Value, error) {
 // UsesDiscovery implements activities.MachineConfigs.
 func (Configs) UsesDiscovery(config secrets.Value) (bool, error) { return talos.UsesDiscovery(config) }
 
+// UsesDefaultTime implements activities.MachineConfigs.
+func (Configs) UsesDefaultTime(config secrets.Value) (bool, error) {
+	return talos.UsesDefaultTime(config)
+}
+
+// UnknownTo implements activities.MachineConfigs.
+func (Configs) UnknownTo(config secrets.Value, version string) ([]string, error) {
+	return talos.UnknownTo(config, version)
+}
+
 // BootstrapImages implements activities.MachineConfigs.
 func (Configs) BootstrapImages(config secrets.Value, version string) (cluster.BootstrapImages, error) {
 	return talos.PredictBootstrapImages(config, version)

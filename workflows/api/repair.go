@@ -26,8 +26,8 @@ type RollbackInput struct {
 	// plane may be rebooted. It overrides fields of the spec's updates. Settings for several nodes are ignored.
 	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
 	Merging
-	// OtherSlot is the version of Talos in the other slot of a control plane, which cannot be read.
-	// Without it, one minor version less than the running one is assumed.
+	// OtherSlot is the version of Talos in the other slot, which cannot be read. Without it, one minor version
+	// less than the running one is assumed, unless the cluster was created with the running one.
 	OtherSlot string `json:"otherSlot,omitempty"`
 
 	Problem string `json:"-"`

@@ -37,6 +37,9 @@ func RollbackNode(ctx workflow.Context, in api.RollbackInput) (api.RollbackResul
 	}
 	b.result.Message = fmt.Sprintf("node %s runs %s again, instead of %s; %s brings it back to the recorded version",
 		b.result.Node, upgrade.SystemOf(b.result.Runs), upgrade.SystemOf(b.result.From), remedy.UndoRollback(in.Cluster))
+	if b.note != "" {
+		b.result.Message += "; " + b.note
+	}
 	return b.result, b.finish(ctx, nil)
 }
 
@@ -46,6 +49,8 @@ type rollback struct {
 	in     api.RollbackInput
 	target wire.UpgradeTarget
 	result api.RollbackResult
+	// note is what people should know about the work on the node.
+	note string
 }
 
 func (b *rollback) findNode(ctx workflow.Context) error {
@@ -101,6 +106,7 @@ func (b *rollback) bootOther(ctx workflow.Context) error {
 	case out.Failure != nil:
 		return runbook.Fail(out.Failure.Kind, "%s; %s", runbook.Reported(out.Failure), out.Note)
 	}
+	b.note = out.Note
 	return nil
 }
 

@@ -290,46 +290,6 @@ func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 	return api.NodeUpgradeResult{Failure: runbook.FailureOf(err), Note: n.note, Working: n.in.Seen.Working}, nil
 }
 
-// rollback boots the node's other slot. The boot id identifies the boot, so that a repetition does
-// not boot the first slot again.
-func (n *nodeUpgrade) rollback(ctx workflow.Context) error {
-	if err := n.steps(ctx, []nodeStep{
-		{"etcd has quorum without it", n.waitQuorumWithout},
-		{"move etcd leadership", n.moveLeadership},
-		{"drain", n.drain},
-		{"etcd still has quorum without it", n.waitQuorumWithout},
-	}); err != nil {
-		return err
-	}
-	// From here on a cancellation does not stop the work on the node.
-	detached, cancel := workflow.NewDisconnectedContext(ctx)
-	defer cancel()
-	if err := n.step(detached, "boot the other slot", n.bootOtherSlot); err != nil {
-		if runbook.KindOf(err) != fault.Unsafe { // refused before the reboot
-			n.note = "the boot of the other slot has an unknown outcome"
-		}
-		return err
-	}
-	n.note = "it got the command to boot its other slot"
-	return n.steps(detached, []nodeStep{
-		{"wait for the node", n.waitRolledBack},
-		{"all etcd members are healthy again", n.waitEtcdHealthy},
-		{"health gates", n.healthGates},
-	})
-}
-
-// waitRolledBack waits until the node runs another system than before. The health gates check that
-// it continues to run.
-func (n *nodeUpgrade) waitRolledBack(ctx workflow.Context) error {
-	before := n.in.Seen
-	err := n.waitBooted(ctx, false, plan.Versions{})
-	if runs := n.booted; err == nil && runs.Talos == before.Talos && runsSchematic(runs) == runsSchematic(before) {
-		return runbook.Fail(fault.Unsafe, "%s rebooted and still runs %s: its other slot has the same system or did not start, "+
-			"or the rollback has reverted an installation that was never booted", n.name(), SystemOf(runs))
-	}
-	return err
-}
-
 func runsSchematic(n plan.UpgradeNode) string {
 	if n.Variant != "" {
 		return n.Variant

@@ -190,6 +190,7 @@ func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
 // that it continues to run.
 func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Versions) error {
 	in := activities.WaitBootedInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Want: want}
+	in.Unready = n.in.Work == api.WorkRollback && n.in.Damage.More
 	if already {
 		in.BootID = ""
 	}

@@ -140,6 +140,7 @@ func (r *registry) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOptions)
 // notInApply are activities on existing clusters that TestKillMatrixApply does not need, with their purpose.
 var notInApply = map[string]string{
 	"UpgradeTalosWhole": "for Talos before 1.13, see TestUpgradeOldPath of testsuite/e2e",
+	"CheckRollback":     "for repairs",
 	"RollbackNode":      "for repairs",
 	"RestoreEtcd":       "for repairs, see TestKillMatrixRestore",
 	"ProveEtcdLost":     "for repairs, see TestKillMatrixRestore",
@@ -158,7 +159,7 @@ var notInApply = map[string]string{
 // upgrades are the activities on existing clusters. All others must fire in TestKillMatrix.
 func upgrades() []string {
 	return strings.Fields(`
-		ReadGroup ResolveUpgrade FreezeLeg CommitLeg PlanNetworkChange SettleRecord CheckUpgrade
+		ReadGroup ResolveUpgrade FreezeLeg CommitLeg PlanNetworkChange SettleRecord CheckUpgrade CheckRollback
 		ObserveNodes PullImage PullComponentImages InstallTalos UpgradeTalosWhole RebootNode RollbackNode WaitBooted ApplyMachineConfig StopControlPlanes
 		WaitEtcdGate ForfeitLeadership SnapshotEtcd StoreSnapshot TakeBackup CheckBackup CheckSnapshot PruneBackups ExpireBackups
 		FindBackup ReopenRecord DeleteLostNodes RemoveEtcdMember ProveEtcdLost RestoreEtcd

@@ -113,6 +113,9 @@ func (w *World) restart(m *machine) {
 		}
 		if m.switches {
 			m.system, m.other, m.switches = m.other, m.system, false
+			if !m.readsConfig() {
+				return // Talos starts no service without a config
+			}
 		}
 		m.boots++
 		m.since, m.booted, m.savedNow, m.left = time.Now(), m.saved, false, false

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
 )
 
 // Times of an upgrade.
@@ -114,6 +115,15 @@ func (a machineAPI) Rollback(ctx context.Context, bundle secrets.Value, address 
 		a.w.restart(m)
 		return nil
 	})
+}
+
+// readsConfig reports whether the system of a node knows all of its saved config. Only an older one than before may not.
+func (m *machine) readsConfig() bool {
+	if !plan.Newer(m.other.version, m.system.version) {
+		return true
+	}
+	unknown, err := talos.UnknownTo(secrets.NewValue([]byte(m.saved.text)), m.system.version)
+	return err == nil && len(unknown) == 0
 }
 
 func (a machineAPI) Shutdown(ctx context.Context, bundle secrets.Value, address string) error {
