@@ -1,10 +1,11 @@
 package realtalos
 
 import (
-	"bytes"
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/ichor-project/ichor/testsuite/realtalos/lifecycle"
 )
 
 // errDrive tells of a fault in Talos 1.13.5. Two of its controllers read the config drive:
@@ -21,15 +22,6 @@ const (
 	// boots is how often a machine is started at most.
 	boots = 4
 )
-
-// drivePutAway says whether Talos looks for its machine config, and the config drive was
-// found once and is away: its other controller had it.
-func drivePutAway(console []byte) bool {
-	has := func(s string) bool { return bytes.Contains(console, []byte(s)) }
-	return has("] downloading config {") && !has("machine config loaded successfully") &&
-		bytes.Count(console, []byte("found config disk (config-drive)")) == 1 &&
-		has(`"volume": "platform/config-2/config", "phase": "ready -> closed"`)
-}
 
 func TestDrivePutAway(t *testing.T) {
 	const (
@@ -49,7 +41,7 @@ func TestDrivePutAway(t *testing.T) {
 		found + closed + search + found + closed: false, // its config is bad, or there is none
 		found + closed + search + found + closed + loaded: false,
 	} {
-		if got := drivePutAway([]byte(console)); got != want {
+		if got := lifecycle.DrivePutAway([]byte(console)); got != want {
 			t.Errorf("%v, not %v, after\n%s", got, want, console)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/realtalos/etcdcall"
 	"github.com/ichor-project/ichor/testsuite/realtalos/lifecycle"
 )
 
@@ -101,7 +102,7 @@ func (v *virtual) begins() error {
 	for lost := begun; ; time.Sleep(time.Second) {
 		console, err := os.ReadFile(v.machine.LogFile())
 		now := v.Elapsed()
-		if !drivePutAway(console) {
+		if !lifecycle.DrivePutAway(console) {
 			lost = now
 		}
 		switch {
@@ -134,7 +135,7 @@ func (v *virtual) boot(name string, userData []byte) error {
 	}
 	forward := func(port int) string { return fmt.Sprintf("hostfwd=tcp:%s:%d-:%d", v.address, port, port) }
 	network := strings.Join([]string{
-		"user,id=net,restrict=on", forward(50000), forward(6443), forward(etcdPort),
+		"user,id=net,restrict=on", forward(50000), forward(6443), forward(etcdcall.Port),
 		fmt.Sprintf("guestfwd=tcp:%s-cmd:%s nc %s", registryInside, filepath.Join(v.system, "debian", "usr", "bin", "busybox"),
 			strings.Replace(v.registry, ":", " ", 1)),
 	}, ",")
@@ -219,5 +220,5 @@ func (v *virtual) LoseQuorum(ctx context.Context, c *lifecycle.Cluster) error {
 	if err != nil {
 		return err
 	}
-	return addMember(ctx, v.address, bundle, "https://10.0.2.99:2380")
+	return etcdcall.AddMember(ctx, v.address, bundle, "https://10.0.2.99:2380")
 }

@@ -55,7 +55,7 @@ const callTimeout = 20 * time.Second
 
 // runChecks repeats the checks of a phase until each gets the expected response, because a
 // node needs time to reach its state.
-func (c *Cluster) runChecks(when phase) {
+func (c *Cluster) runChecks(when phase, timeout time.Duration) {
 	c.t.Helper()
 	config, err := c.Config("c1")
 	if err != nil {
@@ -72,7 +72,7 @@ func (c *Cluster) runChecks(when phase) {
 		}
 		var got string
 		for begun := c.env.Elapsed(); ; time.Sleep(c.env.PollInterval()) {
-			if got = result(c.t.Context(), &node{Client: api, config: config}, q); got == q.want || c.env.Elapsed()-begun > c.env.ResponseTimeout() {
+			if got = result(c.t.Context(), &node{Client: api, config: config}, q); got == q.want || c.env.Elapsed()-begun > timeout {
 				break
 			}
 		}

@@ -3,12 +3,13 @@ package lifecycle
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"go.temporal.io/sdk/activity"
+	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/testsuite"
 
@@ -35,29 +36,33 @@ const (
 	nextKubernetes    = "v1.36.3"
 )
 
-// account is the cluster's cloud account, which an Environment implements.
+// account is the cluster's cloud account, which a Site implements.
 var account = cluster.Cloud{Provider: "dev", Zone: "z"}
 
-// Environment runs the machines: one at a time, all with the same address.
-type Environment interface {
-	// Address is the address of the machine API and of the Kubernetes API.
+// Site runs the machines of a Cluster.
+type Site interface {
+	// Address is that of the Kubernetes API.
 	Address() string
-	// Patch is a config patch that only machines of this environment need.
+	// Patch is a config patch that only machines of this site need.
 	Patch() string
+	// Boot starts a machine with an empty disk.
+	Boot(name string, userData []byte) error
+	// Elapsed is the run time of the machines, as far as known without the time in which they waited for a processor.
+	Elapsed() time.Duration
+	// StepTimeout is how much of that time a step may take at most; PollInterval is the time between two looks.
+	StepTimeout() time.Duration
+	PollInterval() time.Duration
+}
+
+// Environment runs one machine at a time: Boot ends the one that there is. All have the same Address.
+type Environment interface {
+	Site
 	// Hardware is the MAC address of the machines, and the size of their disk.
 	Hardware() (mac string, diskBytes uint64)
-	// Boot ends the machine that there is and starts another with an empty disk.
-	Boot(name string, userData []byte) error
 	// LoseQuorum leaves the member of etcd that runs without a majority.
 	LoseQuorum(ctx context.Context, c *Cluster) error
-	// Elapsed is the run time of the machine, without the time in which it waited for a
-	// processor.
-	Elapsed() time.Duration
-	// StepTimeout is how much of that time a step may take at most, Settle a node until it
-	// answers as it will go on to; Poll is the time between two looks.
-	StepTimeout() time.Duration
+	// ResponseTimeout is how long a node may take until it answers as it will go on to.
 	ResponseTimeout() time.Duration
-	PollInterval() time.Duration
 }
 
 // Objects is implemented by an Environment without an API server, in whose etcd objects can be written.
@@ -67,12 +72,14 @@ type Objects interface {
 	Read(ctx context.Context, c *Cluster, key string) (found bool, revision uint64, err error)
 }
 
-// Cluster is a cluster of one control plane, and the worker's activities for it.
+// Cluster is a cluster of control planes, and the worker's activities for it.
 type Cluster struct {
 	t    *testing.T
-	env  Environment
+	env  Site
 	ref  cluster.Ref
 	keep adapter.Store
+	// heartbeat, which may be nil, gets what an activity waits for. An error ends the test.
+	heartbeat func(wire.Observation) error
 
 	cloud     *activities.Cloud
 	talos     *activities.Talos
@@ -84,7 +91,7 @@ type Cluster struct {
 }
 
 // newCluster records a cluster as a provision does, up to its first machine.
-func newCluster(t *testing.T, env Environment) *Cluster {
+func newCluster(t *testing.T, env Site, version string, network cluster.Network) *Cluster {
 	t.Helper()
 	keep := createStore(t)
 	timing := wire.Timing{Poll: env.PollInterval()}
@@ -105,11 +112,10 @@ func newCluster(t *testing.T, env Environment) *Cluster {
 		t.Fatal(err)
 	}
 	spec := cluster.Cluster{Spec: cluster.Spec{
-		Cloud:      account,
-		Talos:      cluster.Talos{Version: TalosVersion, Patches: []cluster.Source{{Ref: patch, SHA256: sum}}},
-		Kubernetes: cluster.Kubernetes{Version: kubernetesVersion},
-		// The network that qemu gives its guests.
-		Network:      cluster.Network{CIDR: "10.0.2.0/24", AdminCIDRs: []string{"10.0.2.0/24", "127.0.0.0/8"}},
+		Cloud:        account,
+		Talos:        cluster.Talos{Version: version, Patches: []cluster.Source{{Ref: patch, SHA256: sum}}},
+		Kubernetes:   cluster.Kubernetes{Version: kubernetesVersion},
+		Network:      network,
 		ControlPlane: cluster.ControlPlane{Replicas: 1, Flavor: "small"},
 	}}.Normalise().Spec
 	frozen, err := images{}.Pin(t.Context(), spec, spec.Talos, "", cloud.Capabilities{})
@@ -227,15 +233,29 @@ func attempt[In, Out any](c *Cluster, f func(context.Context, In) (Out, error), 
 	s.SetLogger(log.NewStructuredLogger(slog.New(slog.DiscardHandler))) // it logs every heartbeat
 	env := s.NewTestActivityEnvironment()
 	env.SetTestTimeout(c.env.StepTimeout() + time.Minute)
+	troubled, abort := context.WithCancelCause(c.t.Context())
+	defer abort(nil)
+	env.SetOnActivityHeartbeatListener(func(_ *activity.Info, details converter.EncodedValues) {
+		var seen wire.Observation
+		if c.heartbeat != nil && details.Get(&seen) == nil {
+			if trouble := c.heartbeat(seen); trouble != nil {
+				abort(trouble)
+			}
+		}
+	})
 	once := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, c.env.StepTimeout())
 		defer cancel()
+		defer context.AfterFunc(troubled, cancel)()
 		out, err = f(ctx, in)
 		return nil
 	}
 	env.RegisterActivity(once)
 	if _, failed := env.ExecuteActivity(once); failed != nil {
 		err = errors.Join(err, failed)
+	}
+	if trouble := context.Cause(troubled); trouble != nil {
+		c.t.Fatal(trouble)
 	}
 	return out, err
 }
@@ -245,10 +265,10 @@ func none[In any](f func(context.Context, In) error) func(context.Context, In) (
 	return func(ctx context.Context, in In) (struct{}, error) { return struct{}{}, f(ctx, in) }
 }
 
-// provider is a cloud account whose machines an Environment runs.
+// provider is a cloud account whose machines a Site runs.
 type provider struct {
 	cloud.Provider
-	env Environment
+	env Site
 }
 
 func (r provider) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
@@ -270,15 +290,21 @@ func (r provider) EnsureMachine(_ context.Context, req cloud.EnsureMachineReques
 	}}, nil
 }
 
+// schematic is the Image Factory's id of the one without extensions.
+const schematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
+
+func installerOf(version string) string {
+	return "factory.talos.dev/openstack-installer/" + schematic + ":" + version
+}
+
 // images is an Image Factory without images to download.
 type images struct{}
 
 func (images) Pin(_ context.Context, spec cluster.Spec, _ cluster.Talos, _ string, _ cloud.Capabilities) (cluster.Pinned, error) {
-	const schematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 	return cluster.Pinned{
 		Contract: "v1.13", TalosVersion: spec.Talos.Version, KubernetesVersion: spec.Kubernetes.Version, Schematic: schematic,
 		Image:          talos.ImageName(schematic, spec.Talos.Version, "openstack", "amd64"),
-		InstallerImage: fmt.Sprintf("factory.talos.dev/openstack-installer/%s:%s", schematic, spec.Talos.Version),
+		InstallerImage: installerOf(spec.Talos.Version),
 	}, nil
 }
 
@@ -290,7 +316,7 @@ func (images) ExtensionLabels(context.Context, string, []string) ([]cluster.Tag,
 	return nil, nil
 }
 
-// noKube is a Kubernetes API without objects.
+// noKube is a Kubernetes API without objects, which calls every node Ready.
 type noKube struct {
 	activities.KubeAPI
 }
@@ -306,7 +332,7 @@ func (noKube) OpenKubeconfig(context.Context, secrets.Value) (activities.KubeAPI
 func (noKube) Nodes(context.Context) ([]cluster.KubeNode, error) { return nil, nil }
 
 func (noKube) GetNode(_ context.Context, name string) (cluster.KubeNode, error) {
-	return cluster.KubeNode{Name: name}, nil
+	return cluster.KubeNode{Name: name, Ready: true}, nil
 }
 
 // WaitVoters returns when exactly these machines vote in etcd: the one at the environment's address, and the peers.

@@ -17,21 +17,21 @@ import (
 )
 
 // readHardware reads the node as that of a pool is read. It repeats that, since the node may be slow or renew its certificate.
-func (c *Cluster) readHardware() {
+func (c *Cluster) readHardware(env Environment) {
 	c.t.Helper()
 	for begun := c.env.Elapsed(); ; time.Sleep(c.env.PollInterval()) {
-		err := c.checkHardware()
+		err := c.checkHardware(env)
 		if err == nil {
 			return
 		}
-		if c.env.Elapsed()-begun > c.env.ResponseTimeout() {
+		if c.env.Elapsed()-begun > env.ResponseTimeout() {
 			c.t.Error(err)
 			return
 		}
 	}
 }
 
-func (c *Cluster) checkHardware() error {
+func (c *Cluster) checkHardware(env Environment) error {
 	ctx, address, api := c.t.Context(), c.env.Address(), talos.Machines{}
 	bundle, err := c.Bundle()
 	if err != nil {
@@ -41,7 +41,7 @@ func (c *Cluster) checkHardware() error {
 	if err != nil {
 		return err
 	}
-	mac, diskBytes := c.env.Hardware()
+	mac, diskBytes := env.Hardware()
 	link, _, _ := h.LinkIn(netip.MustParsePrefix("10.0.2.0/24"))
 	writable := slices.DeleteFunc(slices.Clone(h.Disks), func(d cluster.Disk) bool { return d.ReadOnly })
 	fingerprint, err := c.fingerprint()

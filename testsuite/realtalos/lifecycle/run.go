@@ -1,6 +1,6 @@
 // Package lifecycle runs a Talos node through its lifecycle with the worker's own activities,
 // and checks its responses against those of the real Talos. The same test runs on real Talos
-// and on the simulator.
+// and on the simulator. So do those with three control planes in a Room.
 package lifecycle
 
 import (
@@ -18,17 +18,12 @@ import (
 // lose its quorum and restores it on another machine. It logs the time of each step.
 func Run(t *testing.T, env Environment) {
 	t.Helper()
-	c := newCluster(t, env)
-	begun := time.Now()
-	step := func(what string, work func()) {
-		t.Helper()
-		start := time.Now()
-		work()
-		t.Logf("%6.1fs %6.1fs  %s", time.Since(begun).Seconds(), time.Since(start).Seconds(), what)
-	}
+	// The network that qemu gives its guests.
+	c := newCluster(t, env, TalosVersion, cluster.Network{CIDR: "10.0.2.0/24", AdminCIDRs: []string{"10.0.2.0/24", "127.0.0.0/8"}})
+	step := timed(t)
 	ask := func(when phase) {
 		t.Helper()
-		step("questions "+string(when), func() { c.runChecks(when) })
+		step("questions "+string(when), func() { c.runChecks(when, env.ResponseTimeout()) })
 	}
 	first, second := c.target("c1"), c.target("c2")
 
@@ -43,7 +38,7 @@ func Run(t *testing.T, env Environment) {
 		c.WaitVoters("c1")
 	})
 	ask(running)
-	step("its hardware is read", c.readHardware)
+	step("its hardware is read", func() { c.readHardware(env) })
 
 	step("another config, without a reboot", func() { c.reconfigure() })
 	objects, _ := env.(Objects)
@@ -92,6 +87,17 @@ func Run(t *testing.T, env Environment) {
 				t.Errorf("etcd has revision %d, and had %d before", now, revision)
 			}
 		})
+	}
+}
+
+// timed returns a function that runs a step, and logs when it has ended and how long it took.
+func timed(t *testing.T) func(what string, work func()) {
+	begun := time.Now()
+	return func(what string, work func()) {
+		t.Helper()
+		start := time.Now()
+		work()
+		t.Logf("%6.1fs %6.1fs  %s", time.Since(begun).Seconds(), time.Since(start).Seconds(), what)
 	}
 }
 
