@@ -1,6 +1,7 @@
 package realcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,10 +31,17 @@ const (
 	workloadLabel, workloadTaint = "example.com/workload", "example.com/batch"
 )
 
-// The versions of Talos that assemble has provided; newCluster reads them. The built one is one of the other two.
+// The minor versions of Talos that assemble provides.
+const previousMinor, newestMinor = "1.13", "1.14"
+
+// chosenMinor is that of make's variable TALOS.
+var chosenMinor = cmp.Or(os.Getenv("ICHOR_TEST_TALOS"), newestMinor)
+
+// The versions of the chosenMinor; newCluster reads them. The built one is one of the other two.
 var talosOld, talosNew, talosBuilt string
 
-func talosMinor() string { return talosBuilt[:strings.LastIndex(talosBuilt, ".")] }
+// timePatch is the file for machines without a time server.
+func timePatch(minor string) string { return "time-v" + minor + ".yaml" }
 
 // shelfLife is how long a saved cluster is used. The certificates of the machine API are valid for a day, and the
 // timers that renew them stand still while a machine is saved.
@@ -60,8 +69,8 @@ type cluster struct {
 	kube   *kubernetes.Clientset
 	// patience is the limit of a wait.
 	patience time.Duration
-	// watch ends waits and commands early in a scenario with kine; it is nil in the others.
-	watch *kineWatch
+	// watch ends waits and commands early.
+	watch watch
 }
 
 // newCluster has an empty folder, and runs nothing yet. Only logs and consoles stay in it after the test.
@@ -77,19 +86,15 @@ func newCluster(t *testing.T) *cluster {
 		t: t, began: time.Now(), root: root, dir: dir, patience: patience,
 		machines: vm.Options{System: system, Data: filepath.Join(dir, "devcloud")},
 	}
-	versions, err := os.ReadFile(c.assembled())
-	if err == nil {
-		_, err = fmt.Sscan(string(versions), &talosOld, &talosNew, &talosBuilt)
-	}
-	if err != nil {
-		t.Fatalf("make real-cluster assembles what is missing: %v", err)
-	}
+	c.watch = &consoleWatch{c: c, told: map[string]bool{}}
+	talosOld, talosNew, talosBuilt = c.versions(chosenMinor)
 	c.must(os.RemoveAll(dir))
 	c.must(os.MkdirAll(dir, 0o700))
 	t.Cleanup(func() {
 		c.stop()
 		c.keepOnlyLogs()
 		if t.Failed() {
+			c.showConsoles()
 			t.Logf("logs and consoles are in %s", dir)
 		}
 	})
@@ -109,28 +114,55 @@ func ready(t *testing.T) *cluster {
 	c.connect()
 	c.wantNodes(2, talosOld, kubernetesOld)
 	c.startWorker()
-	c.wantPreflight()
+	c.wantPreflight("--talos", talosNew)
 	return c
 }
 
 // wantPreflight waits until all nodes answer in time. Emulated ones do not for a while after they boot or continue,
 // though their Nodes are Ready.
-func (c *cluster) wantPreflight() {
+func (c *cluster) wantPreflight(upgrade ...string) {
 	c.t.Helper()
 	c.eventually("the pre-flight checks pass", func(context.Context) error {
-		return c.begin("upgrade", name, "--talos", talosNew, "--plan").wait()
+		return c.begin(append([]string{"upgrade", name, "--dry-run"}, upgrade...)...).wait()
 	})
 }
 
-func (c *cluster) assembled() string { return filepath.Join(c.machines.System, "assembled") }
+// assembled is the file that assemble writes at the end of a part.
+func (c *cluster) assembled(part string) string {
+	return filepath.Join(c.machines.System, "assembled-"+part)
+}
 
-func (c *cluster) saved() string { return filepath.Join(c.machines.System, "saved") }
+// versions returns those that machines can boot of a minor version, and the one of them that was built.
+func (c *cluster) versions(minor string) (older, newer, built string) {
+	text, err := os.ReadFile(c.assembled(minor))
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &older, &newer, &built)
+	}
+	if err != nil {
+		c.t.Fatalf("make real-cluster assembles what is missing: %v", err)
+	}
+	return older, newer, built
+}
+
+// minorUpgrade returns the built versions of both minor versions.
+func (c *cluster) minorUpgrade() (from, to string) {
+	_, _, from = c.versions(previousMinor)
+	_, _, to = c.versions(newestMinor)
+	return from, to
+}
+
+func (c *cluster) saved() string { return filepath.Join(c.machines.System, "saved-"+chosenMinor) }
 
 func (c *cluster) haveSaved() bool {
-	system, err := os.Stat(c.assembled())
-	c.must(err)
 	saved, err := os.Stat(filepath.Join(c.saved(), "devcloud", "project.json"))
-	return err == nil && saved.ModTime().After(system.ModTime()) && time.Since(saved.ModTime()) < shelfLife
+	if err != nil || time.Since(saved.ModTime()) >= shelfLife {
+		return false
+	}
+	return !slices.ContainsFunc([]string{chosenMinor, "kubernetes"}, func(part string) bool {
+		system, err := os.Stat(c.assembled(part))
+		c.must(err)
+		return system.ModTime().After(saved.ModTime())
+	})
 }
 
 // save ends the system, and keeps all its state for ready: also the memory of the machines, so that they need no boot.
@@ -257,14 +289,14 @@ const patience = time.Hour
 func (c *cluster) eventually(what string, check func(context.Context) error) {
 	c.t.Helper()
 	for {
-		if err := c.until(what, c.patience, c.watch, check); err == nil || !c.hold(err) {
+		if err := c.until(what, c.patience, c.watch.trouble, check); err == nil || !c.hold(err) {
 			return
 		}
 	}
 }
 
-// until is one attempt of eventually, which ends at a limit or when the watch sees trouble.
-func (c *cluster) until(what string, limit time.Duration, watch *kineWatch, check func(context.Context) error) error {
+// until is one attempt of eventually, which ends at a limit or when there is trouble.
+func (c *cluster) until(what string, limit time.Duration, trouble func() error, check func(context.Context) error) error {
 	c.t.Helper()
 	for last, end := "", time.Now().Add(limit); ; time.Sleep(3 * time.Second) {
 		err := check(c.t.Context())
@@ -278,7 +310,7 @@ func (c *cluster) until(what string, limit time.Duration, watch *kineWatch, chec
 			last = err.Error()
 			c.logf("waiting until %s: %s", what, last)
 		}
-		if err := watch.trouble(); err != nil {
+		if err := trouble(); err != nil {
 			return fmt.Errorf("while waiting until %s: %w", what, err)
 		}
 	}

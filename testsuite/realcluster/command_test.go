@@ -104,7 +104,7 @@ func (c *cluster) hold(failure error) (repeat bool) {
 	c.must(os.WriteFile(filepath.Join(c.dir, "env"), []byte(strings.Join(c.stack.Env(), "\n")+"\n"), 0o600))
 	c.logf("held after: %v", failure)
 	c.logf("to look around: cd %s && nsenter --net --target %d env $(cat env) %s status %s", c.dir, os.Getpid(), c.stack.Program("ichor"), name)
-	c.must(c.until("the test may go on", patience, nil, func(context.Context) error {
+	c.must(c.until("the test may go on", patience, func() error { return nil }, func(context.Context) error {
 		if repeat = os.Remove(filepath.Join(c.dir, "repeat")) == nil; repeat || os.Remove(filepath.Join(c.dir, "next")) == nil {
 			return nil
 		}

@@ -94,17 +94,15 @@ func (c *cluster) writeSpec(cloud string, flags ...string) {
 		args = append(args, "--talos", talosBuilt)
 	}
 	c.ichor(args...)
-	c.edit(initFile, "  talos: {", "  talos: {patches: [{file: offline.yaml}, {file: time-"+talosMinor()+".yaml}], ")
-	c.edit(initFile, "  controlPlane:\n", "  controlPlane:\n    patches: [{file: control-plane-"+talosMinor()+".yaml}]\n")
+	c.edit(initFile, "  talos: {", "  talos: {patches: [{file: offline.yaml}, {file: "+timePatch(chosenMinor)+"}], ")
+	c.edit(initFile, "  controlPlane:\n", "  controlPlane:\n    patches: [{file: control-plane-v"+chosenMinor+".yaml}]\n")
 	c.logf("%s", c.read(initFile))
 }
 
 // prepare creates the cluster of testdata, and saves it.
 func (c *cluster) prepare() {
 	c.install()
-	c.copy(filepath.Join(c.root, "examples", "manifests", "cloudscale-ccm.yaml"), c.dir)
-	c.edit("cluster.yaml", "TALOS_VERSION", talosOld)
-	c.edit("cluster.yaml", "TALOS_MINOR", talosMinor())
+	c.completeSpec(talosOld, timePatch(chosenMinor))
 	c.ichor("apply", "-f", "cluster.yaml", "--yes")
 
 	c.wantSystem(talosOld, kubernetesOld)
@@ -113,6 +111,13 @@ func (c *cluster) prepare() {
 		c.t.Errorf("the worker node lacks the label or the taint of its group: %v, %v", worker.Labels, worker.Spec.Taints)
 	}
 	c.save()
+}
+
+// completeSpec fills in the cluster.yaml of testdata.
+func (c *cluster) completeSpec(talos, timeFile string) {
+	c.copy(filepath.Join(c.root, "examples", "manifests", "cloudscale-ccm.yaml"), c.dir)
+	c.edit("cluster.yaml", "TALOS_VERSION", talos)
+	c.edit("cluster.yaml", "TIME_PATCH", timeFile)
 }
 
 // wantSystem waits until a control plane and a worker node work, and all pods of the system are Ready.

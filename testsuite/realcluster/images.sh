@@ -8,6 +8,7 @@ blob() {
 	digest=sha256:$(sha256sum <"$2" | cut -d ' ' -f 1)
 	printf '{"mediaType":"application/vnd.oci.image.%s","digest":"%s","size":%d}' "$1" "$digest" "$(stat --format %s "$2")"
 	mv "$2" "$out/images/blobs/$digest"
+	echo "$digest" >>"$out/images/blobs-of-$part"
 }
 
 # put FILE PATH copies a file into the next layer; link TARGET PATH adds a symbolic link.
@@ -55,10 +56,17 @@ base_layer() {
 	layer
 }
 
-# cluster_images writes all images but the installers.
+# begin_images removes the blobs that this part has written before, and writes the layer that all parts share.
+begin_images() {
+	touch "$out/images/blobs-of-$part"
+	(cd "$out/images/blobs" && xargs rm -f) <"$out/images/blobs-of-$part"
+	rm "$out/images/blobs-of-$part"
+	base=$(base_layer)
+}
+
+# cluster_images writes the images of Kubernetes and of its pods.
 cluster_images() {
 	local folder name
-	base=$(base_layer)
 	image busybox '"/bin/sh"' "$base"
 	image pause '"/bin/sleep","2000000000"' "$base"
 	for folder in "$out"/kubernetes/v*; do
@@ -69,8 +77,6 @@ cluster_images() {
 			image "$name:${folder##*/}" "\"/usr/local/bin/$name\"" "$base" "$(layer)"
 		done
 	done
-	put "$talos/etcd" usr/local/bin/etcd
-	image etcd '"/usr/local/bin/etcd"' "$base" "$(layer)"
 	put "$programs/coredns" coredns
 	image coredns '"/coredns"' "$(layer)"
 	put "$programs/flanneld" opt/bin/flanneld
@@ -78,6 +84,15 @@ cluster_images() {
 	image flannel '"/opt/bin/flanneld"' "$base" "$(layer)"
 	put "$programs/standin" standin
 	image cloudscale-cloud-controller-manager '"/standin","cloud-controller"' "$(layer)"
+}
+
+# service_images ETCD TAG writes the images of Talos' services on a control plane without Kubernetes.
+service_images() {
+	put "$suite_folder/standin/kubelet" usr/local/bin/kubelet
+	put /dev/null srv/healthz
+	image idle-kubelet '"/usr/local/bin/kubelet"' "$base" "$(layer)"
+	put "$1" usr/local/bin/etcd
+	image "etcd:${2:?Talos names no version of etcd}" '"/usr/local/bin/etcd"' "$base" "$(layer)"
 }
 
 # installer_image NAME:TAG INSTALLER UKI writes the image that the Image Factory would build.

@@ -64,7 +64,7 @@ func TestImport(t *testing.T) {
 func (c *cluster) createByTalosctl() {
 	plane := addressOf(ownPlane)
 	c.talosctl("gen", "config", name, "https://"+plane+":6443", "--kubernetes-version", kubernetesNew, "--install-disk", "/dev/vdb",
-		"--config-patch", "@offline.yaml", "--config-patch", "@time-"+talosMinor()+".yaml", "--config-patch-control-plane", "@control-plane-v1.13.yaml")
+		"--config-patch", "@offline.yaml", "--config-patch", "@"+timePatch(chosenMinor), "--config-patch-control-plane", "@control-plane-v1.13.yaml")
 	c.talosctl("config", "endpoint", plane, "--talosconfig", "talosconfig")
 	c.talosctl("apply-config", "--insecure", "--nodes", plane, "--file", "controlplane.yaml")
 	c.talosctl("apply-config", "--insecure", "--nodes", addressOf(ownWorker), "--file", "worker.yaml")

@@ -155,7 +155,7 @@ func (c *cluster) loseLastWrites(db *postgres.Server, plane stack.Resource) {
 	c.wantConfigMaps("before")
 	// The kubelet kills an API server, too, if its probes fail.
 	c.eventually("kine has logged the restart", func(ctx context.Context) error {
-		switch log, err := c.watch.kineLog(ctx); {
+		switch log, err := c.watch.(*kineWatch).kineLog(ctx); {
 		case err != nil:
 			return err
 		case strings.Contains(log, canary):

@@ -47,7 +47,7 @@ type containerRun struct {
 }
 
 // kineWatch tells early that a control plane will not work with its database. It asks only Talos and PostgreSQL, since the Kubernetes API is
-// then down. A nil watch sees no trouble, and explains nothing.
+// then down.
 type kineWatch struct {
 	c      *cluster
 	db     *postgres.Server
@@ -67,7 +67,7 @@ type kineWatch struct {
 
 // trouble prints what kine has logged since the last look. It returns an error for a crash loop, or if nothing is written for long; once for each.
 func (w *kineWatch) trouble() error {
-	if w == nil || time.Since(w.looked) < lookEvery {
+	if time.Since(w.looked) < lookEvery {
 		return nil
 	}
 	defer func() { w.looked = time.Now() }()
@@ -123,7 +123,7 @@ func (w *kineWatch) follow(ctx context.Context, r containerRun) (problem error) 
 
 // explain prints the ends of the logs of both containers and of the kubelet, and keeps all of them in the folder logs.
 func (w *kineWatch) explain() {
-	if w == nil || w.plane.ID == "" {
+	if w.plane.ID == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(w.c.t.Context(), 3*lookTimeout)

@@ -30,7 +30,7 @@ func withoutCloud(t *testing.T, installed bool) *cluster {
 	t.Helper()
 	c := newCluster(t)
 	var err error
-	c.rack, err = vm.StartRack(c.machines, slog.New(slog.NewTextHandler(t.Output(), nil)), installed, ownMachines...)
+	c.rack, err = vm.StartRack(c.machines, slog.New(slog.NewTextHandler(t.Output(), nil)), talosBuilt, installed, ownMachines...)
 	t.Cleanup(func() {
 		if err := c.rack.Close(); err != nil {
 			t.Error(err)

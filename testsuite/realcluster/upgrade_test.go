@@ -4,14 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
-	"github.com/google/go-cmp/cmp"
 	talos "github.com/siderolabs/talos/pkg/machinery/client"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -20,12 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/ichor-project/ichor/testsuite/stack"
-)
-
-// What Talos prints on the console about an installation.
-const (
-	installationBegan = "starting upgrade: installer_image="
-	installationEnded = "upgrade completed successfully"
 )
 
 // TestUpgradeTalos cancels an upgrade in the drain of the worker node, starts it again, and kills Ichor's worker
@@ -41,18 +30,14 @@ func TestUpgradeTalos(t *testing.T) {
 	c.wantInstalled(plane, 1, talosOld, talosNew)
 	c.wantInstalled(worker, 0, talosOld)
 	c.wantBoot(worker, talosOld, func() { c.powerCycle(worker) })
-	c.wantPreflight()
+	c.wantPreflight("--talos", talosNew)
 
-	c.wantBoot(worker, talosNew, func() {
-		upgrade := c.begin("upgrade", name, "--talos", talosNew)
-		c.killAfterInstallation(upgrade, worker)
-		c.must(upgrade.wait())
-	})
+	c.wantBoot(worker, talosNew, func() { c.killAfterInstallation(worker, "upgrade", name, "--talos", talosNew) })
 	c.wantInstalled(plane, 1, talosOld, talosNew)
 	c.wantInstalled(worker, 1, talosOld, talosNew)
 
 	loaded := c.printed(worker, "BdsDxe: starting")
-	c.wantBoot(worker, talosOld, func() { c.ichor("rollback", name, worker.Name) })
+	c.wantBoot(worker, talosOld, func() { c.ichor("rollback", name, worker.Name, "--other-slot", talosOld) })
 	if c.printed(worker, "BdsDxe: starting") == loaded {
 		// Talos has started the kernel by kexec. The boot loader must choose the same.
 		c.wantBoot(worker, talosOld, func() { c.powerCycle(worker) })
@@ -93,54 +78,6 @@ func (c *cluster) cancelInDrain(node stack.Resource, args ...string) {
 		}
 		return nil
 	})
-}
-
-// killAfterInstallation kills Ichor's worker when a node has installed its new system, and starts another one. The
-// worker is frozen during the installation, so it has not told Temporal the result.
-func (c *cluster) killAfterInstallation(upgrade *command, node stack.Resource) {
-	c.logf("waiting until %s begins to install", node.Name)
-	for end := time.Now().Add(patience); c.printed(node, installationBegan) == 0; time.Sleep(200 * time.Millisecond) {
-		c.must(upgrade.runs())
-		if time.Now().After(end) {
-			c.t.Fatalf("%s installs nothing", node.Name)
-		}
-	}
-	c.must(c.worker.Signal(syscall.SIGSTOP))
-	if c.printed(node, installationEnded) > 0 {
-		c.t.Fatal("the installation has ended before the worker was frozen")
-	}
-	c.eventually(node.Name+" has installed", func(context.Context) error {
-		if c.printed(node, installationEnded) == 0 {
-			return errors.New("its console does not say so")
-		}
-		return nil
-	})
-	c.must(c.worker.Kill())
-	c.logf("the worker is killed")
-	c.startWorker()
-}
-
-// wantInstalled checks how often a server has run an installer, and which systems are on its EFI system partition.
-func (c *cluster) wantInstalled(server stack.Resource, times int, versions ...string) {
-	c.t.Helper()
-	listing, err := c.machines.Run("mdir", "-b", "-i", c.machines.Disk(server.ID)+"@@1M", "::EFI/Linux")
-	c.must(err)
-	var got, want []string
-	for file := range strings.FieldsSeq(listing) {
-		got = append(got, path.Base(file))
-	}
-	slices.Sort(got)
-	for _, v := range versions {
-		want = append(want, "Talos-"+v+".efi")
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		c.t.Errorf("systems of %s (-want +got):\n%s", server.Name, diff)
-	}
-	installations := c.printed(server, installationBegan)
-	if installations != times {
-		c.t.Errorf("%s has installed %d times, want %d", server.Name, installations, times)
-	}
-	c.logf("%s has %v after %d installations", server.Name, got, installations)
 }
 
 // wantBoot checks that an action makes a node boot a version of Talos, and work again.

@@ -60,26 +60,31 @@ $(REAL_CLUSTER)/kubernetes/checked: testsuite/realcluster/kubernetes.sha256
 	done
 	@cd $(@D) && sha256sum --check --quiet $(CURDIR)/$< && touch $(@F)
 
-# The minor version of Talos, and for each one its module, the folder of its programs, and the two versions that machines can boot.
-TALOS ?= 1.14
+# For each minor version of Talos its module, the folder of its programs, and the two versions that machines can boot.
 talos_1.13 := talos $(TOOLBIN) v1.13.5 v1.13.7
 talos_1.14 := talos-newest $(TOOLBIN)/newest v1.14.0 v1.14.1
-talos       = $(talos_$(TALOS))
+# That of the scenarios that stay within one.
+TALOS ?= 1.14
 
-# The system is assembled again for another minor version.
-$(REAL_CLUSTER)/assembled: testsuite/realtalos/system.sh $(addprefix testsuite/realcluster/,assemble images.sh standin/flannel) \
-		$(addprefix $(word 2,$(talos))/,machined talos-init talos-installer etcd) $(addprefix $(TOOLBIN)/,coredns flanneld standin) \
-		$(REAL_CLUSTER)/kubernetes/checked $(if $(wildcard $(REAL_CLUSTER)/disks/$(lastword $(talos))),,FORCE)
-	@printf '%s\n' '  system  Talos $(TALOS) with Kubernetes'
-	@testsuite/realcluster/assemble $(TOOLBIN) $(@D) $(talos)
+# One system has all parts, and each is assembled when a scenario first needs it.
+talos_files := machined talos-init talos-installer etcd
+assembled    = $(addprefix $(REAL_CLUSTER)/assembled-,$(1))
+$(call assembled,1.13): $(addprefix $(TOOLBIN)/,$(talos_files))
+$(call assembled,1.14): $(addprefix $(TOOLBIN)/newest/,$(talos_files))
+$(call assembled,kubernetes): $(addprefix $(TOOLBIN)/,coredns flanneld) $(REAL_CLUSTER)/kubernetes/checked
+$(call assembled,1.13 1.14 kubernetes): $(call assembled,%): testsuite/realtalos/system.sh $(TOOLBIN)/standin \
+		$(addprefix testsuite/realcluster/,assemble images.sh standin/flannel standin/kubelet)
+	@printf '%s\n' '  system  $*'
+	@testsuite/realcluster/assemble $(TOOLBIN) $(@D) $* $(talos_$*)
 
 # SCENARIO is the name of a test without "Test", or several with | between them. It is checked before anything is built.
 scenarios = $(shell sed -n 's/^func Test\([A-Za-z]*\)(t \*testing.T).*/\1/p' testsuite/realcluster/*_test.go)
+chosen    = $(subst |, ,$(SCENARIO))
 ifneq ($(filter real-cluster,$(MAKECMDGOALS)),)
-ifeq ($(talos),)
+ifeq ($(talos_$(TALOS)),)
 $(error there is no Talos $(TALOS) for real machines: use TALOS=1.14 or TALOS=1.13)
 endif
-ifneq ($(if $(SCENARIO),$(filter-out $(scenarios),$(subst |, ,$(SCENARIO))),none),)
+ifneq ($(if $(SCENARIO),$(filter-out $(scenarios),$(chosen)),none),)
 $(error $(if $(SCENARIO),there is no scenario $(SCENARIO),name a scenario): make real-cluster SCENARIO=NAME, with one of \
 	$(sort $(scenarios)). testsuite/realcluster/README.md says what each covers and how long it takes)
 endif
@@ -88,12 +93,25 @@ endif
 # The image of the product is built for each run that needs it, and is no reason to assemble the system again.
 .PHONY: real-cluster-images
 real-cluster-images: IMAGE_ARCH = amd64
-real-cluster-images: $(REAL_CLUSTER)/assembled image-ichor-kine
+real-cluster-images: $(call assembled,kubernetes) image-ichor-kine
 	@testsuite/realcluster/add-image $(BIN)/image/ichor-kine.tar $(REAL_CLUSTER)/images
 
-real-cluster: $(if $(filter Kine,$(subst |, ,$(SCENARIO))),real-cluster-images)
+real-cluster: $(if $(filter Kine,$(chosen)),real-cluster-images)
+
+# Control planes without Kubernetes find each other only by a discovery service. Talos' own client tests it.
+$(TOOLBIN)/discovery: tools/talos/go.mod tools/talos/discovery/main.go
+	$(call build-tool,talos,./discovery)
+
+.PHONY: real-cluster-discovery
+real-cluster-discovery: $(TOOLBIN)/discovery
+	GOWORK=off $(GO) test -C tools/talos -vet=off ./discovery
+
+real-cluster: $(if $(filter %Members,$(chosen)),real-cluster-discovery)
+real-cluster: $(if $(filter UpgradeMinor UpgradeMembers,$(chosen)),$(call assembled,1.13 1.14))
+real-cluster: $(if $(filter-out %Members,$(chosen)),$(call assembled,kubernetes) $(addprefix $(BIN)/,ichor ichor-worker devcloud) \
+	$(addprefix $(TOOLBIN)/,temporal talosctl))
 
 # Not by the runner, which shows the lines of a test only at its end.
 .PHONY: real-cluster
-real-cluster: $(REAL_CLUSTER)/assembled $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(addprefix $(TOOLBIN)/,temporal talosctl) ## The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale TALOS=1.14
-	$(GO) test -vet=off -count=1 -v -timeout 12h -run '^Test($(SCENARIO))$$' ./testsuite/realcluster
+real-cluster: $(call assembled,$(TALOS)) ## The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale TALOS=1.14
+	ICHOR_TEST_TALOS=$(TALOS) $(GO) test -vet=off -count=1 -v -timeout 12h -run '^Test($(SCENARIO))$$' ./testsuite/realcluster

@@ -134,6 +134,9 @@ debian_root() {
 # talos_module PATH FIELD prints what Go knows of a module in tools/$module, by default tools/talos.
 talos_module() { GOWORK=off GOFLAGS=-mod=readonly go list -C "$here/../../tools/${module:-talos}" -m -f "{{.$2}}" "$1"; }
 
+# talos_constant NAME prints a text of that Talos' package constants.
+talos_constant() { sed -n "s/^\t$1 = \"\(.*\)\"\$/\1/p" "$(talos_module github.com/siderolabs/talos/pkg/machinery Dir)/constants/constants.go"; }
+
 # talos_root MACHINED adds Talos' own programs and settings, where its image has them.
 talos_root() {
 	source=$(talos_module github.com/siderolabs/talos Dir)
@@ -164,7 +167,7 @@ talos_root() {
 	else
 		# The hardware database must exist, and Debian's udev cannot replace it. modules.builtin is read below the name of Talos' own kernel.
 		"$run" udevadm hwdb --update --usr --root="$root" 2>/dev/null
-		ln -s "$kernel" "$root/usr/lib/modules/$(sed -n 's/^\tDefaultKernelVersion = "\(.*\)"$/\1/p' "$machinery/constants/constants.go")"
+		ln -s "$kernel" "$root/usr/lib/modules/$(talos_constant DefaultKernelVersion)"
 	fi
 	ln -s ca-certificates.crt "$root/etc/ssl/certs/ca-certificates"
 	for name in etc/pki usr/share/ca-certificates usr/local/share/ca-certificates etc/ca-certificates; do ln -s /etc/ssl "$root/$name"; done

@@ -38,16 +38,18 @@ func (o Own) SystemSerial() string { return fmt.Sprintf("system-%d", o) }
 type Rack struct {
 	host *host
 	dhcp *proc.Process
+	// version is that of Talos.
+	version string
 }
 
 // StartRack boots machines into maintenance mode: from their disks if Talos is installed, or else from the boot medium. It uses the
 // networks of New, so only one of the two can run. Close ends everything, also after an error.
-func StartRack(o Options, log *slog.Logger, installed bool, machines ...Own) (*Rack, error) {
+func StartRack(o Options, log *slog.Logger, version string, installed bool, machines ...Own) (*Rack, error) {
 	h, err := newHost(o, log, http.NotFoundHandler())
 	if err != nil {
 		return &Rack{}, err
 	}
-	r := &Rack{host: h}
+	r := &Rack{host: h, version: version}
 	// There is no load balancer, and a machine may answer at any address.
 	if err := h.ip(fmt.Sprintf("route delete local %s dev public table local", Public)); err != nil {
 		return r, err
@@ -73,13 +75,13 @@ func (r *Rack) add(own Own, installed bool) {
 	m.devices = append(strings.Fields(fmt.Sprintf(`-smbios type=1,serial=machine-%d
 		-drive if=none,id=data,format=raw,cache=unsafe,file=%s -device virtio-blk-pci,drive=data,serial=data-%[1]d
 		-device virtio-blk-pci,drive=disk,serial=%[3]s,bootindex=1 -device virtio-blk-pci,drive=medium,bootindex=2`, own, dataDisk, own.SystemSerial())),
-		"-drive", "if=none,id=medium,format=raw,readonly=on,file="+h.image("medium"))
+		"-drive", "if=none,id=medium,format=raw,readonly=on,file="+h.image("medium-"+r.version))
 	m.fill = func() error {
 		if err := m.writeData(); err != nil {
 			return err
 		}
 		if installed {
-			return m.writeImage("metal")
+			return m.writeImage("metal-" + r.version)
 		}
 		return os.WriteFile(h.Disk(own.UUID()), nil, 0o600)
 	}

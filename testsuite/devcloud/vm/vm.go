@@ -25,12 +25,12 @@ import (
 type Options struct {
 	// System is what testsuite/realcluster/assemble made:
 	//
-	//	run, debian     qemu, its firmware and other programs
-	//	disks/VERSION   a disk for each version of Talos
-	//	disks/metal     a disk for the platform metal
-	//	disks/medium    its boot medium
-	//	images          what the registry serves
-	//	kvm             exists if KVM runs a kernel on this host
+	//	run, debian            qemu, its firmware and other programs
+	//	disks/VERSION          a disk for each version of Talos
+	//	disks/metal-VERSION    a disk for the platform metal, for one version of each minor version
+	//	disks/medium-VERSION   its boot medium
+	//	images                 what the registry serves
+	//	kvm                    exists if KVM runs a kernel on this host
 	System string
 	// Data gets a folder for each machine. Machines that were saved there continue.
 	Data string
@@ -72,7 +72,7 @@ func New(o Options) func(devcloud.Environment) (devcloud.Guests, error) {
 
 // newHost makes the networks, and serves the registry and the API of a cloud in them.
 func newHost(o Options, log *slog.Logger, cloud http.Handler) (*host, error) {
-	if !exists(filepath.Join(o.System, "assembled")) {
+	if !exists(filepath.Join(o.System, "disks")) {
 		return nil, fmt.Errorf("%s has no system: make real-cluster assembles one", o.System)
 	}
 	h := &host{Options: o, kvm: exists(filepath.Join(o.System, "kvm")), log: log}

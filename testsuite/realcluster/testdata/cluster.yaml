@@ -6,7 +6,7 @@ spec:
   talos:
     version: TALOS_VERSION
     contract: v1.13
-    patches: [{file: offline.yaml}, {file: time-TALOS_MINOR.yaml}]
+    patches: [{file: offline.yaml}, {file: TIME_PATCH}]
   kubernetes: {version: v1.33.4}
   network: {cidr: 10.200.0.0/24, adminCIDRs: [10.77.0.1/32]}
   endpoint: {loadBalancer: {}}
