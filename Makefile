@@ -20,7 +20,7 @@ GO      ?= go
 MODULE  := github.com/ichor-project/ichor
 BIN     := bin
 TOOLBIN := $(BIN)/tools
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+VERSION ?= $(shell tools/version)
 
 ## ---------------------------------------------------------------- commands
 

@@ -28,7 +28,7 @@ IMAGES     := ichor-worker ichor-grpcprovider ichor
 IMAGE_ARCH ?= amd64 arm64
 # Only clusters with kine need this one, which has a module of its own.
 ALL_IMAGES := $(IMAGES) ichor-kine
-image_program = $(if $(filter ichor-kine,$(1)),GOWORK=off $(GO) build -C cmd/ichor-kine -ldflags '-s -w' -o $(2) .,$(GO) build $(STAMP) -o $(2) ./cmd/$(1))
+image_program = $(if $(filter ichor-kine,$(1)),GOWORK=off $(GO) build -C cmd/ichor-kine -ldflags '-s -w -X main.version=$(VERSION)' -o $(2) .,$(GO) build $(STAMP) -o $(2) ./cmd/$(1))
 image_description = $(if $(filter ichor,$(1)),Command line of Ichor,Ichor: $(patsubst ichor-%,%,$(1)))
 
 # The time of the commit, not of the build, so that two builds make one image.
@@ -47,8 +47,10 @@ $(ALL_IMAGES:%=image-%): image-%: $(TOOLBIN)/ichor-image
 		$(foreach a,$(IMAGE_ARCH),--program linux/$(a)=$(BIN)/image/linux-$(a)/$* \
 			$(if $(filter ichor-worker,$*),--tool linux/$(a)=$(BIN)/image/linux-$(a)/etcd$(comma)etcdutl)) --out $(BIN)/image/$*.tar
 
-.PHONY: charts
-charts: $(RUNNER) $(IMAGES:%=$(BIN)/%) $(DEPLOY_TOOLS) ## Check the Helm chart by a real kube-apiserver, and package it into bin/charts
+.PHONY: charts chart-archive
+chart-archive: $(TOOLBIN)/helm ## Package the Helm chart into bin/charts
+	$(TOOLBIN)/helm package deploy/charts/ichor --version $(VERSION) --app-version $(VERSION) --destination $(BIN)/charts
+
+charts: chart-archive $(RUNNER) $(IMAGES:%=$(BIN)/%) $(DEPLOY_TOOLS) ## Check the Helm chart by a real kube-apiserver, and package it into bin/charts
 	GOWORK=off $(GO) test -C deploy/image -count=1 ./...
 	$(call suite,./testsuite/deploy)
-	$(TOOLBIN)/helm package deploy/charts/ichor --app-version $(VERSION) --destination $(BIN)/charts

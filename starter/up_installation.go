@@ -94,9 +94,9 @@ func (l *localInstallation) warnIfOutdated(w io.Writer, hasSpec bool) {
 		return
 	}
 	l.warned = true
-	if l.saved.Version != build.Version() {
+	if saved := build.Number(l.saved.Version); saved != build.Version() {
 		fmt.Fprintf(w, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: %s\n",
-			l.saved.Version, build.Version(), remedy.Up())
+			saved, build.Version(), remedy.Up())
 	}
 	if hasSpec {
 		warnOfOtherValues(w, l.saved.Env.Outdated(local.Shell()))

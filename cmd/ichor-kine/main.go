@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -21,13 +22,21 @@ import (
 // retryAfter is the time between two attempts to use the database.
 const retryAfter = time.Second
 
+// version is that of Ichor, which make image names.
+var version = "unknown"
+
 func main() {
 	var s settings
 	flag.StringVar(&s.clusterUID, "cluster-uid", "", "uid of the cluster that the database must name")
 	flag.StringVar(&s.keysFile, "keys", "", "PEM file with the server's certificate, the CA of etcd, and the server's key")
 	flag.StringVar(&s.folder, "folder", "", "folder shared with kube-apiserver, for the socket and the egress file")
 	flag.StringVar(&s.urlFile, "url-file", "", "file with the URL of the database, instead of the variable "+sealedURLVariable)
+	printVersion := flag.Bool("version", false, "print the version and exit")
 	flag.Parse()
+	if *printVersion {
+		fmt.Fprintln(os.Stdout, version)
+		return
+	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, s)
 	cancel()

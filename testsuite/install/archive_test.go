@@ -16,7 +16,7 @@ import (
 )
 
 // version is that of the archive.
-const version = "v0.0.1-test"
+const version = "0.0.1-test"
 
 // TestArchive requires that an archive has all files, and that two builds produce the same one.
 func TestArchive(t *testing.T) {

@@ -45,7 +45,7 @@ func publish(t *testing.T, repository string) {
 	git("init", "--quiet")
 	git("add", "--all")
 	git("commit", "--quiet", "--message=all")
-	git("tag", version)
+	git("tag", "v"+version)
 }
 
 // caches is the environment with which Go uses the machine's caches and the flags of the Makefile. The module

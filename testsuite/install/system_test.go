@@ -53,12 +53,9 @@ func otherCloud() stack.Cloud {
 func wantInstalled(t *testing.T, installed string) {
 	t.Helper()
 	for _, name := range []string{"ichor", "ichor-worker", "ichor-grpcprovider"} {
-		if _, err := os.Stat(filepath.Join(installed, name)); err != nil {
-			t.Fatal(err)
+		if got := run(t, installed, nil, "./"+name, "--version"); !slices.Contains(strings.Fields(got), version) {
+			t.Errorf("%s --version says %q, want %s", name, got, version)
 		}
-	}
-	if got := run(t, installed, nil, "./ichor", "--version"); !strings.Contains(got, version) {
-		t.Errorf("ichor --version says %q, want %s", got, version)
 	}
 }
 

@@ -5,18 +5,22 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/internal/build"
 )
 
 // TestUpdate creates a cluster with ichor up of the newest release. The current ichor up then continues in that folder, with its
-// credentials, store and Temporal database, and adds the console.
+// credentials, store and Temporal database. Until then the current command names the release by its number.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
 	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
 	if len(releases) == 0 {
 		t.Fatal("no released commit is named; the Makefile lists them and builds their programs: make test-install")
 	}
-	s := firstCluster(t, filepath.Join(bin, "released", releases[len(releases)-1]), cloud)
+	newest := releases[len(releases)-1]
+	s := firstCluster(t, filepath.Join(bin, "released", newest), cloud)
 	s.program = filepath.Join(bin, "ichor")
+	s.ichor(0, "was started by ichor "+build.Number(newest)+",", "status", "shop")
 	s.signsIn(s.ichor(0, "restarted", "up"))
 	worker, err := os.Readlink(s.workerFile("exe"))
 	if want, _ := filepath.EvalSymlinks(filepath.Join(bin, "ichor-worker")); err != nil || worker != want {

@@ -2,9 +2,9 @@ apiVersion: v2
 name: ichor
 description: Durable lifecycle of Talos clusters on Temporal, the worker and the Cluster Autoscaler's providers
 type: application
-# Of the chart. The images' version is appVersion, which packaging sets.
-version: 0.1.0
-appVersion: unreleased
+# Both are Source of internal/build/releases.go. appVersion is the default tag of the images.
+version: 0.8.0
+appVersion: "0.8.0"
 kubeVersion: ">=1.28.0-0"
 home: https://github.com/ichor-project/ichor
 sources:
