@@ -22,7 +22,7 @@ clusters fail.`,
 		Args: cobra.NoArgs,
 	}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	c.AddCommand(newFleetShow(a), newFleetPause(a), newFleetResume(a), newFleetApprove(a), newFleetSkip(a), newFleetRelease(a))
+	c.AddCommand(newFleetShow(a), newFleetPause(a), newFleetResume(a), newFleetApprove(a), newFleetSkip(a), newFleetExpedite(a))
 	return c
 }
 
@@ -150,7 +150,7 @@ them. They no longer hold later waves. skip stops no running change, and ends no
 	return c
 }
 
-func newFleetRelease(a *app) *cobra.Command {
+func newFleetExpedite(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "release SOURCE [CLUSTER...]",
 		Short: "Change held clusters now, in an emergency",
@@ -171,7 +171,7 @@ replaces nodes, run ichor plan.`,
 		if *all == (len(args) > 1) {
 			return usageError{errors.New("name the clusters to release, or give --all; one of the two")}
 		}
-		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetRelease, Clusters: args[1:], All: *all})
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetExpedite, Clusters: args[1:], All: *all})
 	}
 	return c
 }

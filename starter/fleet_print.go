@@ -99,7 +99,7 @@ func alike(clusters []ops.FleetCluster, apart bool) (out [][]ops.FleetCluster) {
 			into = &out
 		}
 		i := slices.IndexFunc(*into, func(line []ops.FleetCluster) bool {
-			return line[0].Detail == c.Detail && line[0].Released == c.Released
+			return line[0].Detail == c.Detail && line[0].Expedited == c.Expedited
 		})
 		if i < 0 || apart {
 			i, *into = len(*into), append(*into, nil)
@@ -118,7 +118,7 @@ func lineText(clusters []ops.FleetCluster) string {
 			c.Since = other.Since
 		}
 	}
-	if c.Released {
+	if c.Expedited {
 		parts = append(parts, "released")
 	}
 	if c.Detail != "" {

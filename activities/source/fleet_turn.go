@@ -63,9 +63,9 @@ func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, er
 // also after a run that has failed before it recorded the spec, as it does for an unhealthy cluster.
 func (f turn) keepsPermit(change *SourceChange, run ClusterRun) bool {
 	if change == nil {
-		return run.Running || f.Now().Before(f.c.Retry) && f.isMidway() || f.c.Turn.Released
+		return run.Running || f.Now().Before(f.c.Retry) && f.isMidway() || f.c.Turn.Expedited
 	}
-	return f.c.Turn.Released || f.closedUntil(change.Spec).IsZero()
+	return f.c.Turn.Expedited || f.closedUntil(change.Spec).IsZero()
 }
 
 // isMidway reports whether the record has the wanted spec, or what may be a stage of the upgrade to it.

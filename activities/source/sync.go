@@ -85,7 +85,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	}
 	f := follower{Sources: s, src: src, fleet: status.Fleet, c: &out.Cluster, rec: rec, rev: rev}
 	f.behind = status.Refused != "" || status.Retry.Commit != "" && status.Retry.Commit != status.Head
-	if t := out.Cluster.Turn; status.Unreachable != "" && t.Member() && !t.Released { // its turn may come days after the commit
+	if t := out.Cluster.Turn; status.Unreachable != "" && t.Member() && !t.Expedited { // its turn may come days after the commit
 		f.behind = true
 	}
 	if rec.Phase == cluster.PhaseReleased {

@@ -51,12 +51,12 @@ func (h Halt) Active() bool { return !h.Since.IsZero() }
 
 // Halts reports whether the halt is for a cluster.
 func (f Fleet) Halts(c FollowedCluster) bool {
-	return f.Halt.Active() && !c.Turn.Released && (!f.Halt.Mending || f.Canary != c.Name)
+	return f.Halt.Active() && !c.Turn.Expedited && (!f.Halt.Mending || f.Canary != c.Name)
 }
 
 // Stops reports whether a cluster must not begin, in its turn or not.
 func (f Fleet) Stops(c FollowedCluster) bool {
-	return f.Halts(c) || f.Problem != "" && !c.Turn.Released
+	return f.Halts(c) || f.Problem != "" && !c.Turn.Expedited
 }
 
 // Permits reports whether the source may begin a run for a cluster. It always may without waves.
@@ -88,8 +88,8 @@ type Turn struct {
 	// Approved is the wave for which an operator has approved this spec.
 	Approved string `json:"approved,omitempty"`
 	// Skipped says that an operator has left it out, and Released that one lets it begin whatever else holds it.
-	Skipped  bool `json:"skipped,omitempty"`
-	Released bool `json:"released,omitempty"`
+	Skipped   bool `json:"skipped,omitempty"`
+	Expedited bool `json:"released,omitempty"`
 	// Permit says that a run may begin. It is stored before that, and so are Begun, which says that it has had one since it joined,
 	// and Busy, which takes room in its wave until no operation is seen to run.
 	Permit bool `json:"permit,omitempty"`
@@ -174,8 +174,8 @@ const (
 	FleetApprove FleetAction = "approve"
 	// FleetSkip leaves clusters out of the fleet rollout until their specs change or they are released. It stops no run, and ends no halt.
 	FleetSkip FleetAction = "skip"
-	// FleetRelease lets clusters begin as in a source without waves, also during a halt. Their failures cause no halt.
-	FleetRelease FleetAction = "release"
+	// FleetExpedite lets clusters begin as in a source without waves, also during a halt. Their failures cause no halt.
+	FleetExpedite FleetAction = "release"
 )
 
 // FleetRequest is what an operator wants from the waves of a source.
@@ -189,6 +189,6 @@ type FleetRequest struct {
 	// Wave and Digest are for FleetApprove, which has no effect unless Digest is still that of plan.WaveSummary.
 	Wave   string `json:"wave,omitempty"`
 	Digest string `json:"digest,omitempty"`
-	// Clusters are for FleetSkip and FleetRelease: FollowedCluster.Digest by name. One that has another digest by now is passed over.
+	// Clusters are for FleetSkip and FleetExpedite: FollowedCluster.Digest by name. One that has another digest by now is passed over.
 	Clusters map[string]string `json:"clusters,omitempty"`
 }

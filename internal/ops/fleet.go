@@ -76,8 +76,8 @@ func (v FleetView) order(r FleetRequest, by string) (order fleetOrder, err error
 		order, err = v.approveOrder(r.Wave, r.Seen.Digest)
 	case r.Action == cluster.FleetSkip && len(r.Clusters) > 0:
 		order, err = v.skipOrder(r.Clusters)
-	case r.Action == cluster.FleetRelease && r.All == (len(r.Clusters) == 0):
-		order, err = v.releaseOrder(r.Clusters)
+	case r.Action == cluster.FleetExpedite && r.All == (len(r.Clusters) == 0):
+		order, err = v.expediteOrder(r.Clusters)
 	default:
 		return order, badRequest{fmt.Errorf("%q is no action for waves, or its clusters are missing", r.Action)}
 	}

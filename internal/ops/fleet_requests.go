@@ -188,8 +188,8 @@ func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
 	return v.clustersOrder(op, cluster.FleetSkip, clusters, "Skipped"), err
 }
 
-// releaseOrder releases clusters; without names all that are held and not skipped.
-func (v FleetView) releaseOrder(names []string) (fleetOrder, error) {
+// expediteOrder releases clusters; without names all that are held and not skipped.
+func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
 	op := "release " + cmp.Or(SomeNames(names), "all held clusters")
 	if len(names) == 0 {
 		if names = v.Names(func(c FleetCluster) bool { return c.Stage == plan.FleetHeld }); len(names) == 0 {
@@ -202,7 +202,7 @@ func (v FleetView) releaseOrder(names []string) (fleetOrder, error) {
 		}
 		return ""
 	})
-	order := v.clustersOrder(op, cluster.FleetRelease, clusters, "Released")
+	order := v.clustersOrder(op, cluster.FleetExpedite, clusters, "Released")
 	const regardless = "now, regardless of waves, gates and a halt."
 	order.changes, order.answer = clusters, v.Source
 	order.question = fmt.Sprintf("This changes %s at once and %s They belong to source %q.", Count(len(clusters), "cluster"), regardless, v.Source)

@@ -114,10 +114,10 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 		"none of its clusters waits for an approval":    {refusal(v.approveOrder("staging", "")), ExitConflict},
 		"have changed since they were shown":            {refusal(v.approveOrder("prod", "000000000000")), ExitConflict},
 		`no cluster "tset-000"; did you mean test-000?`: {refusal(v.skipOrder([]string{"prod-100", "tset-000"})), ExitNotFound},
-		"and 190 more": {refusal(v.releaseOrder([]string{""})), ExitNotFound},
+		"and 190 more": {refusal(v.expediteOrder([]string{""})), ExitNotFound},
 		"shop is applied, and not in a fleet rollout":        {refusal(idle.Fleet(t0).skipOrder([]string{"shop"})), ExitConflict},
-		"staging-013 is invalid, not held; nothing was done": {refusal(v.releaseOrder([]string{"prod-100", "staging-013"})), ExitConflict},
-		"source fleet holds none":                            {refusal(idle.Fleet(t0).releaseOrder(nil)), ExitConflict},
+		"staging-013 is invalid, not held; nothing was done": {refusal(v.expediteOrder([]string{"prod-100", "staging-013"})), ExitConflict},
+		"source fleet holds none":                            {refusal(idle.Fleet(t0).expediteOrder(nil)), ExitConflict},
 		"first resume it with: ichor source resume fleet":    {paused.Fleet(t0).refuseWhilePaused(fleetOrder{}), ExitConflict},
 	} {
 		if ExitCode(tc.err) != tc.code || !strings.Contains(fmt.Sprint(tc.err), want) {
@@ -149,7 +149,7 @@ func TestOrdersAreForTheSpecsShown(t *testing.T) {
 	if err != nil || approve.request.Digest != before.Waves[2].Digest || len(approve.changes) != 180 {
 		t.Fatalf("%+v, %v", approve.request, err)
 	}
-	release, err := before.releaseOrder(nil)
+	release, err := before.expediteOrder(nil)
 	if _, skipped := release.request.Clusters["staging-008"]; err != nil || skipped || len(release.request.Clusters) != 186 || release.answer != "fleet" {
 		t.Fatalf("%d clusters, confirmed by %q, %v", len(release.request.Clusters), release.answer, err)
 	}

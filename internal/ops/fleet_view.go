@@ -74,11 +74,11 @@ type FleetCluster struct {
 	Reason cluster.HoldReason  `json:"reason,omitempty"`
 	Detail string              `json:"detail,omitempty"`
 	// Since is when it joined the fleet rollout.
-	Since    time.Time        `json:"since,omitzero"`
-	SoakLeft cluster.Duration `json:"soakLeft,omitempty"`
-	Released bool             `json:"released,omitempty"`
-	Commit   string           `json:"commit,omitempty"`
-	Digest   string           `json:"digest,omitempty"`
+	Since     time.Time        `json:"since,omitzero"`
+	SoakLeft  cluster.Duration `json:"soakLeft,omitempty"`
+	Expedited bool             `json:"released,omitempty"`
+	Commit    string           `json:"commit,omitempty"`
+	Digest    string           `json:"digest,omitempty"`
 
 	// Check is the result of its last check, if that matters now.
 	Check cluster.CheckResult `json:"check,omitempty"`
@@ -143,7 +143,7 @@ func fleetClusterOf(c cluster.FollowedCluster, wave string, in plan.WaveCluster)
 	t := c.Turn
 	out := FleetCluster{
 		Name: c.Name, Wave: wave, Stage: in.Stage, State: c.State, Reason: t.Reason, Detail: c.Message, Since: t.Since, SoakLeft: in.SoakLeft,
-		Released: t.Released, Commit: c.Commit, Digest: c.Digest,
+		Expedited: t.Expedited, Commit: c.Commit, Digest: c.Digest,
 	}
 	if in.Stage != plan.FleetSkipped && (c.State != cluster.FollowHeld || t.Reason == cluster.HoldGates) {
 		out.Check = t.Check.Result

@@ -126,10 +126,10 @@ func GrantFleetRequest(status *cluster.SourceStatus, r cluster.FleetRequest, now
 				}
 			}
 		}
-	case cluster.FleetSkip, cluster.FleetRelease:
+	case cluster.FleetSkip, cluster.FleetExpedite:
 		for i := range status.Clusters {
 			if c := &status.Clusters[i]; c.Digest != "" && r.Clusters[c.Name] == c.Digest {
-				c.Turn.Skipped, c.Turn.Released = r.Action == cluster.FleetSkip && c.Turn.Member(), r.Action == cluster.FleetRelease
+				c.Turn.Skipped, c.Turn.Expedited = r.Action == cluster.FleetSkip && c.Turn.Member(), r.Action == cluster.FleetExpedite
 			}
 		}
 	}

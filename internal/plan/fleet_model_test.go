@@ -227,7 +227,7 @@ func (m *modelFleet) next(fleet cluster.Fleet, f *cluster.FollowedCluster, c *mo
 			return
 		}
 	}
-	if fleet.Permits(*f) && (!t.Member() || t.Released || !c.closed) {
+	if fleet.Permits(*f) && (!t.Member() || t.Expedited || !c.closed) {
 		m.begins(fleet, *f, c)
 		c.runs, c.left, c.ended, c.runID, c.began = f.Digest, 2, "", m.now.String(), m.now
 		c.harmed = c.harmed && f.Turn.Harmed

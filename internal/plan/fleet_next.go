@@ -82,7 +82,7 @@ func haltFor(f *cluster.Fleet, waves []*wave, now time.Time) cluster.Halt {
 		var failed []*cluster.FollowedCluster
 		for _, c := range w.members {
 			switch {
-			case f.Halts(*c) || c.Turn.Skipped || c.Turn.Released:
+			case f.Halts(*c) || c.Turn.Skipped || c.Turn.Expedited:
 			case c.Turn.Check.Result == cluster.CheckRefused:
 				why := fmt.Sprintf("a gate of %s cannot be evaluated: %s", c.Name, c.Turn.Check.Detail)
 				return cluster.Halt{Since: now, Clusters: []string{c.Name}, Reason: why}
@@ -120,7 +120,7 @@ func endOrBegin(status *cluster.SourceStatus, waves []*wave, now time.Time) {
 		slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.Turn.Member() && !c.Turn.Skipped })
 	for _, w := range waves {
 		left = left || slices.ContainsFunc(w.members, func(c *cluster.FollowedCluster) bool {
-			return w.stage(c).holdsLaterWaves() && (!c.Turn.Released || c.State != cluster.FollowApplied)
+			return w.stage(c).holdsLaterWaves() && (!c.Turn.Expedited || c.State != cluster.FollowApplied)
 		})
 	}
 	if left {
@@ -143,7 +143,7 @@ func hold(f *cluster.Fleet, c *cluster.FollowedCluster) {
 	switch {
 	case f.Stops(*c) || t.Skipped || c.State.Settled():
 		t.Permit = false
-	case t.Released && t.Member() && !t.Permit:
+	case t.Expedited && t.Member() && !t.Permit:
 		permit(c)
 	}
 	switch permitted := f.Permits(*c); {
@@ -172,7 +172,7 @@ func takeTurns(f *cluster.Fleet, waves []*wave) {
 	alone := f.Canary == ""
 	for _, w := range waves {
 		alone = alone && !slices.ContainsFunc(w.members, func(c *cluster.FollowedCluster) bool {
-			return c.Turn.Busy && c.Turn.Begun && !c.Turn.Tried && !c.Turn.Skipped && !c.Turn.Released
+			return c.Turn.Busy && c.Turn.Begun && !c.Turn.Tried && !c.Turn.Skipped && !c.Turn.Expedited
 		})
 	}
 	due := true

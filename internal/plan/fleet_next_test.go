@@ -131,7 +131,7 @@ func TestFleetStories(t *testing.T) {
 			m.push("v1", "b0")
 			m.run(20)
 			m.wants(t, "applied applied halted applied applied")
-			m.ask(cluster.FleetRelease, "b0")
+			m.ask(cluster.FleetExpedite, "b0")
 			m.run(1)
 			m.wants(t, "applied applied applying applied applied")
 		},

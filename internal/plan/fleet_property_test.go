@@ -17,7 +17,7 @@ import (
 func (m *modelFleet) begins(fleet cluster.Fleet, f cluster.FollowedCluster, c *modelCluster) {
 	mends := fleet.Halt.By == "" && slices.Contains(fleet.Halt.Clusters, c.name)
 	switch {
-	case f.Turn.Released:
+	case f.Turn.Expedited:
 	case m.lost:
 		m.fatalf("%s begins without waves", c.name)
 	case fleet.Halt.Active() && !mends:
@@ -38,7 +38,7 @@ func (m *modelFleet) judge(s cluster.SourceStatus, before, asked []cluster.Follo
 				m.fatalf("%s leaves the fleet rollout with a change: %+v", c.name, f)
 			}
 			c.queued, c.changed = "", ""
-		case f.State == cluster.FollowApplied || f.Turn.Released:
+		case f.State == cluster.FollowApplied || f.Turn.Expedited:
 			c.queued = ""
 		case f.Turn.Permit && !asked[i].Turn.Permit:
 			if !halt.Mending && before[i].Name != m.stored.Fleet.Canary {
@@ -67,10 +67,10 @@ func (m *modelFleet) judgeOrder(s cluster.SourceStatus, i int) {
 		case !of.Turn.Member() && o.queued == "" || of.Turn.Skipped || failed:
 		case o.wave < c.wave && !c.harmed && (o.invalid || o.has != o.file || !o.soaked()):
 			m.fatalf("%s begins before %s has soaked: %+v", c.name, o.name, *o)
-		case j != i && c.queued != "" && !m.soakedWith[c.queued] && o.changed == c.queued && o.queued == "" && !of.Turn.Released &&
+		case j != i && c.queued != "" && !m.soakedWith[c.queued] && o.changed == c.queued && o.queued == "" && !of.Turn.Expedited &&
 			(o.runs == o.file || of.Turn.Permit) && o.name == s.Fleet.Canary:
 			m.fatalf("%s begins beside the canary %s", c.name, o.name)
-		case o.wave == c.wave && !of.Turn.Released && (o.runs != "" && of.Turn.Begun || of.Turn.Permit):
+		case o.wave == c.wave && !of.Turn.Expedited && (o.runs != "" && of.Turn.Begun || of.Turn.Permit):
 			changing++
 		}
 	}
@@ -102,7 +102,7 @@ func (m *modelFleet) step(t *rapid.T, n int) {
 		func() { m.ask(cluster.FleetResume) },
 		func() { m.ask(cluster.FleetResume) },
 		func() { m.ask(cluster.FleetSkip, c.name) },
-		func() { m.ask(cluster.FleetRelease, c.name) },
+		func() { m.ask(cluster.FleetExpedite, c.name) },
 		m.approveAll,
 		m.approveAll,
 		func() { m.pass(6 * time.Hour) },
@@ -170,7 +170,7 @@ func TestFleetKeepsItsOrder(t *testing.T) {
 			m.approveAll()
 			for _, c := range m.clusters { // harm from before the fleet rollout holds it like any other sickness
 				if turn := m.followed(c.name).Turn; turn.Reason == cluster.HoldGates && c.got.Before(turn.Since) && strings.HasSuffix(c.has, "harms") {
-					m.ask(cluster.FleetRelease, c.name)
+					m.ask(cluster.FleetExpedite, c.name)
 				}
 			}
 		}

@@ -15,7 +15,7 @@ const silentAfter = 30 * time.Minute
 
 // heldText says why a cluster is held, and what people can do about it.
 func heldText(source string, f *cluster.Fleet, c *cluster.FollowedCluster) string {
-	release, skip := remedy.FleetRelease(source, c.Name), remedy.FleetSkip(source, c.Name)
+	release, skip := remedy.FleetExpedite(source, c.Name), remedy.FleetSkip(source, c.Name)
 	switch c.Turn.Reason {
 	case cluster.HoldHalted:
 		return fmt.Sprintf("the fleet rollout is halted; see: %s", remedy.FleetShow(source))

@@ -76,7 +76,7 @@ func (w *wave) stage(c *cluster.FollowedCluster) FleetStage {
 	switch {
 	case t.Skipped:
 		return FleetSkipped
-	case !t.Released && hasFailed(c):
+	case !t.Expedited && hasFailed(c):
 		return FleetFailed
 	case c.State == cluster.FollowHeld:
 		return FleetHeld

@@ -12,5 +12,5 @@ func FleetApprove(source, wave string) Remedy { return ichor("fleet", "approve",
 // FleetSkip lets a fleet rollout go on without a cluster.
 func FleetSkip(source, cluster string) Remedy { return ichor("fleet", "skip", source, cluster) }
 
-// FleetRelease lets a held cluster begin now.
-func FleetRelease(source, cluster string) Remedy { return ichor("fleet", "release", source, cluster) }
+// FleetExpedite lets a held cluster begin now.
+func FleetExpedite(source, cluster string) Remedy { return ichor("fleet", "release", source, cluster) }

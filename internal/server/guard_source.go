@@ -16,7 +16,7 @@ import (
 // fleetActions has what a request for waves needs, and what the trail calls it.
 var fleetActions = map[cluster.FleetAction]access.Action{
 	cluster.FleetPause: access.Pause, cluster.FleetResume: access.Resume, cluster.FleetApprove: access.Approve, cluster.FleetSkip: access.Skip,
-	cluster.FleetRelease: access.Approve,
+	cluster.FleetExpedite: access.Approve,
 }
 
 // checkSource decides a request for a source, or for some of its clusters. A source that does not exist has no clusters.
@@ -70,7 +70,7 @@ func bindFleet(r *ops.FleetRequest, v ops.SourceView) []string {
 			}
 		}
 		return f.Names(func(c ops.FleetCluster) bool { return c.Wave == r.Wave })
-	case cluster.FleetRelease:
+	case cluster.FleetExpedite:
 		held := map[string]string{}
 		for _, c := range f.Clusters {
 			if c.Stage == plan.FleetHeld {

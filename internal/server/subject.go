@@ -29,7 +29,7 @@ type subject struct {
 
 // named returns the clusters that a request for a source names.
 func (s *subject) named() []string {
-	if s.fleet != nil && (s.fleet.Action == cluster.FleetSkip || s.fleet.Action == cluster.FleetRelease) {
+	if s.fleet != nil && (s.fleet.Action == cluster.FleetSkip || s.fleet.Action == cluster.FleetExpedite) {
 		return s.fleet.Clusters
 	}
 	return ops.NonEmpty(s.cluster)

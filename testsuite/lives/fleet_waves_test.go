@@ -84,7 +84,7 @@ func TestFleetGoesInWaves(t *testing.T) {
 
 		f.world.Crash(f.nodes("a1")[0].Name)
 		f.await("it is back", func() bool { return f.nodes("a1")[0].Ready })
-		f.follow("it is skipped", remedy.FleetRelease(fleet, "a1"))
+		f.follow("it is skipped", remedy.FleetExpedite(fleet, "a1"))
 		f.awaitRest()
 		f.wantStatuses("success")
 	})
