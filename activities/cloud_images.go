@@ -149,8 +149,8 @@ func (c *Cloud) ReleaseImage(ctx context.Context, in ReleaseImageInput) error {
 	if err != nil {
 		return err
 	}
-	return attempt.Poll(ctx, "release image "+in.Image.Name, caps.Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, "clean up image "+in.Image.Name, caps.Poll, func(ctx context.Context) (bool, string, error) {
 		done, err := im.ReleaseImage(ctx, in.Image, in.User)
-		return done, "is being released", err
+		return done, "is being cleaned up", err
 	})
 }

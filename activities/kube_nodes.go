@@ -51,7 +51,7 @@ func (k *Kube) HoldNode(ctx context.Context, in HoldNodeInput) error {
 
 // ReleaseNode undoes HoldNode of the same holder. If the node is absent or not held, that is success.
 func (k *Kube) ReleaseNode(ctx context.Context, in NodeWorkInput) error {
-	defer attempt.Heartbeat(ctx, "releasing the node")()
+	defer attempt.Heartbeat(ctx, "returning the node to service")()
 	return k.Clients.onNode(ctx, in, func(ctx context.Context, api KubeAPI) error {
 		return api.ReleaseNode(ctx, in.Target.Node.Name, in.Holder)
 	})

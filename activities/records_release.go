@@ -14,7 +14,7 @@ import (
 // releasable returns Conflict for a cluster that cannot be released.
 func releasable(rec cluster.Record) error {
 	if why := rec.Unreleasable(); why != "" {
-		return fault.New(fault.Conflict, "release the cluster", "%s", why)
+		return fault.New(fault.Conflict, "stop managing the cluster", "%s", why)
 	}
 	return nil
 }
@@ -28,7 +28,7 @@ type ReleaseRecordInput struct {
 // ReleaseRecord sets the phase of a cluster to released. From then on workers refuse all other work on it. Safe to repeat: the first
 // call counts. Errors: Conflict when it cannot be released.
 func (r *Records) ReleaseRecord(ctx context.Context, in ReleaseRecordInput) error {
-	defer attempt.Heartbeat(ctx, "recording the release")()
+	defer attempt.Heartbeat(ctx, "recording the cluster as unmanaged")()
 	claims, err := r.claimsOf(ctx, in.Ref)
 	if err != nil {
 		return err
@@ -60,10 +60,10 @@ type FinishReleaseInput struct {
 // FinishRelease frees the cluster's machines of pools, notes that the release is complete, and returns what the cluster had. It contacts
 // no machine. Safe to repeat. Errors: Conflict unless it is released.
 func (r *Records) FinishRelease(ctx context.Context, in FinishReleaseInput) (cluster.Released, error) {
-	defer attempt.Heartbeat(ctx, "finishing the release")()
+	defer attempt.Heartbeat(ctx, "finishing the handover")()
 	rec, err := SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
 		if rec.Phase != cluster.PhaseReleased {
-			return false, fault.New(fault.Conflict, "finish the release", "cluster %q is %s", in.Ref.Name, rec.Phase)
+			return false, fault.New(fault.Conflict, "finish the handover", "cluster %q is %s", in.Ref.Name, rec.Phase)
 		}
 		rec.Released.Finished = true
 		return true, r.freeClaims(ctx, in.Ref)
@@ -142,7 +142,7 @@ func (l *Locks) StopWorkflows(ctx context.Context, in StopWorkflowsInput) (StopW
 		return out, err
 	}
 	for _, id := range append(ids, plan.Except(listed, append(slices.Clip(ids), cluster.LifecycleID(name), cluster.NoticesID(name)))...) {
-		ran, err := l.Stopper.Terminate(ctx, id, "cluster "+name+" is released")
+		ran, err := l.Stopper.Terminate(ctx, id, "cluster "+name+" is unmanaged")
 		if err != nil {
 			return out, err
 		}

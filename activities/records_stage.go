@@ -201,7 +201,7 @@ func Upgradeable(rec cluster.Record) error {
 	case cluster.PhaseDeleted:
 		return refuse("it was deleted")
 	case cluster.PhaseReleased:
-		return refuse("it was released")
+		return refuse("it is unmanaged")
 	}
 	return refuse("a newer Ichor wrote its record")
 }

@@ -163,7 +163,7 @@ func (u *changeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]st
 		if u.yes {
 			break
 		}
-		text := fmt.Sprintf("The spec no longer has the addon %q of cluster %q: its release will be uninstalled.", name, rec.Ref.Name)
+		text := fmt.Sprintf("The spec no longer has the addon %q of cluster %q: its Helm release will be uninstalled.", name, rec.Ref.Name)
 		if err := a.confirmed("remove addon "+name, text, name); err != nil {
 			return nil, err
 		}

@@ -35,13 +35,13 @@ name. If the store is unreadable, delete says so and uses only the name.
 An imported cluster needs --reset-imported, since Ichor has not installed its machines. An
 unfinished import is only removed from the store.
 
-A released cluster is never deleted. --forget removes its record and keys from the store, which
+An unmanaged cluster is never deleted. --forget removes its record and keys from the store, which
 frees its name. Its machines and backups stay.`,
 		Args: cobra.ExactArgs(1),
 	}
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	volumes := c.Flags().Bool("delete-volumes", false, "also delete persistent volumes, except those with reclaim policy Retain")
-	forget := c.Flags().Bool("forget", false, "remove a released cluster from the store; delete no machine")
+	forget := c.Flags().Bool("forget", false, "remove an unmanaged cluster from the store; delete no machine")
 	imported := c.Flags().Bool("reset-imported", false, "reset the machines of an imported cluster, too")
 	c.MarkFlagsMutuallyExclusive("forget", "delete-volumes")
 	c.RunE = func(cmd *cobra.Command, args []string) error {

@@ -19,9 +19,9 @@ const exportTTL = 365 * 24 * time.Hour
 
 // exportOptions are the flags of ichor export.
 type exportOptions struct {
-	out          string
-	ttl          time.Duration
-	release, yes bool
+	out           string
+	ttl           time.Duration
+	unmanage, yes bool
 }
 
 // exportResult is the answer of ichor export.
@@ -46,24 +46,25 @@ It changes nothing, and needs only the store. Without Temporal, workers or some 
 lists what it could not confirm. It is refused while an operation runs, and while a rotation
 is unfinished.
 
---release then makes Ichor stop managing the cluster: scaling, repair, backups and syncs end.
+--unmanage then makes Ichor stop managing the cluster: scaling, repair, backups and syncs end.
 Nothing is deleted, and the cluster can still be exported. It needs Temporal and a worker, and
 is safe to repeat. Without --out it writes no files.
 
 JSON: cluster, folder, nodes (name, group, role, address, private, cloudID, config) and unknown.
 config is "confirmed" if the node runs the recorded config, "differs" if it runs another,
-and "unknown" if the two could not be compared. With --release, this is the result of
+and "unknown" if the two could not be compared. With --unmanage, this is the result of
 the last event, and release has the result of the workflow ReleaseCluster.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var o exportOptions
 	c.Flags().StringVar(&o.out, "out", "", "the folder to write; it must be new or empty")
 	c.Flags().DurationVar(&o.ttl, "ttl", exportTTL, "how long the exported credentials are valid")
-	c.Flags().BoolVar(&o.release, "release", false, "then stop managing the cluster, and delete nothing")
+	c.Flags().BoolVar(&o.unmanage, "unmanage", false, "then stop managing the cluster, and delete nothing")
+	olderFlag(c, "release", "unmanage")
 	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
-		case o.out == "" && o.release:
+		case o.out == "" && o.unmanage:
 			return releaseCluster(cmd.Context(), a, args[0], nil, o)
 		case o.out == "":
 			return usageError{errors.New("--out is required: the folder to write")}
@@ -74,7 +75,7 @@ the last event, and release has the result of the workflow ReleaseCluster.`,
 		if err := folder.checkEmpty(); err != nil {
 			return err
 		}
-		if o.release {
+		if o.unmanage {
 			return releaseCluster(cmd.Context(), a, args[0], folder, o)
 		}
 		result, err := exportCluster(cmd.Context(), a, args[0], folder, o.ttl)

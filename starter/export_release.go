@@ -19,7 +19,7 @@ import (
 )
 
 // afterRelease is what a source does after a release.
-const afterRelease = "It leaves a released cluster alone; remove the cluster's spec there."
+const afterRelease = "It leaves an unmanaged cluster alone; remove the cluster's spec there."
 
 // releaseCluster exports a cluster, unless folder is nil, and then releases it. Since its groups may scale until they stop, the files are
 // written once more after that.
@@ -43,7 +43,7 @@ func releaseCluster(ctx context.Context, a *app, name string, folder *exportFold
 		}
 		fmt.Fprintf(a.err, "The export is in %s.\n", printable(folder.path))
 	}
-	run, err := a.runs.start(ctx, t, name, api.TypeReleaseCluster, name+": release", "",
+	run, err := a.runs.start(ctx, t, name, api.TypeReleaseCluster, name+": unmanage", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(rec.Phase))}, api.ReleaseInput{Name: name, UID: rec.Ref.UID})
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func releaseCluster(ctx context.Context, a *app, name string, folder *exportFold
 	}
 	if folder != nil {
 		if result, err = exportCluster(ctx, a, name, folder, o.ttl); err != nil {
-			return fmt.Errorf("the cluster is released, but its export could not be updated; export it again to another folder: %w", err)
+			return fmt.Errorf("the cluster is unmanaged, but its export could not be updated; export it again to another folder: %w", err)
 		}
 	}
 	if result.Release = &released; a.isJSON() {
@@ -75,7 +75,7 @@ func confirmRelease(ctx context.Context, a *app, name string, yes bool) (cluster
 	}
 	_ = st.Close() // nothing is buffered
 	if why := rec.Unreleasable(); why != "" {
-		return rec, fault.New(fault.Conflict, "release cluster "+name, "%s", why)
+		return rec, fault.New(fault.Conflict, "stop managing cluster "+name, "%s", why)
 	}
 	a.store.tellOwner(ctx, name, afterRelease)
 	if yes || rec.Phase == cluster.PhaseReleased {
@@ -85,7 +85,7 @@ func confirmRelease(ctx context.Context, a *app, name string, yes bool) (cluster
 	if rec.Spec.UsesKine() {
 		text += " A cluster with kine cannot be imported again."
 	}
-	return rec, a.confirmed("release cluster "+name, text, name)
+	return rec, a.confirmed("stop managing cluster "+name, text, name)
 }
 
 // printReleased lists what a released cluster has, and what it has lost.
@@ -128,9 +128,9 @@ func forgetCluster(ctx context.Context, a *app, name string, yes bool) error {
 	op := "forget cluster " + name
 	switch {
 	case rec.Phase != cluster.PhaseReleased:
-		return fault.New(fault.Conflict, op, "it is in the phase %s, and --forget is only for released clusters; nothing was changed", rec.Phase)
+		return fault.New(fault.Conflict, op, "it is in the phase %s, and --forget is only for unmanaged clusters; nothing was changed", rec.Phase)
 	case !rec.Released.Finished:
-		return fault.New(fault.Conflict, op, "its release has not finished; first run: %s", remedy.FinishRelease(name))
+		return fault.New(fault.Conflict, op, "Ichor has not finished handing it over; first run: %s", remedy.FinishRelease(name))
 	case !yes:
 		text := fmt.Sprintf("This removes the keys of cluster %q from the store, so it can no longer be exported. The cluster keeps running.", name)
 		if err := a.confirmed(op, text, name); err != nil {

@@ -22,7 +22,7 @@ clusters fail.`,
 		Args: cobra.NoArgs,
 	}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	c.AddCommand(newFleetShow(a), newFleetPause(a), newFleetResume(a), newFleetApprove(a), newFleetSkip(a), newFleetExpedite(a))
+	c.AddCommand(newFleetShow(a), newFleetPause(a), newFleetResume(a), newFleetApprove(a), newFleetSkip(a), newFleetExpedite(a), newFleetRelease(a))
 	return c
 }
 
@@ -41,7 +41,7 @@ deletions), failed or skipped.
 JSON: source, file, commit, since, canary, halt (since, reason, clusters, by), troubles (what,
 do), requests (not yet read by a worker), waves (name, state, size, maxParallel, soakLeft,
 needsApproval, digest) and clusters (name, wave, stage, state, reason, detail, since,
-soakLeft, released, commit, digest).`,
+soakLeft, released (true if expedited), commit, digest).`,
 		Args: cobra.ExactArgs(1),
 	}
 	all := c.Flags().Bool("all", false, "print a line for each cluster")
@@ -139,7 +139,7 @@ func newFleetSkip(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "skip SOURCE CLUSTER...",
 		Short: "Let the fleet rollout continue without a cluster",
-		Long: `skip leaves clusters out of the fleet rollout, until their specs change again or you release
+		Long: `skip leaves clusters out of the fleet rollout, until their specs change again or you expedite
 them. They no longer hold later waves. skip stops no running change, and ends no halt.`,
 		Args: cobra.MinimumNArgs(2),
 	}
@@ -152,28 +152,35 @@ them. They no longer hold later waves. skip stops no running change, and ends no
 
 func newFleetExpedite(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "release SOURCE [CLUSTER...]",
+		Use:   "expedite SOURCE [CLUSTER...]",
 		Short: "Change held clusters now, in an emergency",
-		Long: `release prints the changes of held clusters and lets all of them start at once. It ignores the
-order of waves, their soak times, gates, approvals and maxParallel, and a halt. A released
+		Long: `expedite prints the changes of held clusters and lets all of them start at once. It ignores the
+order of waves, their soak times, gates, approvals and maxParallel, and a halt. An expedited
 cluster that fails causes no halt. The limits in its own spec.updates still apply, and
 deletions still need ichor approve.
 
 The printed changes are those of spec fields. To see whether a changed patch reboots or
 replaces nodes, run ichor plan.`,
-		Example: `  ichor fleet release fleet shop-lpg
-  ichor fleet release fleet --all`,
+		Example: `  ichor fleet expedite fleet shop-lpg
+  ichor fleet expedite fleet --all`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	flags, all := newFleetFlags(c), c.Flags().Bool("all", false, "release all held clusters, except skipped ones")
+	flags, all := newFleetFlags(c), c.Flags().Bool("all", false, "expedite all held clusters, except skipped ones")
 	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *all == (len(args) > 1) {
-			return usageError{errors.New("name the clusters to release, or give --all; one of the two")}
+			return usageError{errors.New("name the clusters to expedite, or give --all; one of the two")}
 		}
 		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetExpedite, Clusters: args[1:], All: *all})
 	}
 	return c
+}
+
+// newFleetRelease is the name of expedite in older releases.
+func newFleetRelease(a *app) *cobra.Command {
+	c := newFleetExpedite(a)
+	c.Use, c.Short = "release SOURCE [CLUSTER...]", "Older name of ichor fleet expedite"
+	return olderCommand(c, "fleet expedite")
 }
 
 // control prints the changes that a request allows, has it confirmed, and sends it for exactly these.

@@ -119,7 +119,7 @@ func lineText(clusters []ops.FleetCluster) string {
 		}
 	}
 	if c.Expedited {
-		parts = append(parts, "released")
+		parts = append(parts, "expedited")
 	}
 	if c.Detail != "" {
 		parts = append(parts, c.Detail)

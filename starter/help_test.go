@@ -34,7 +34,9 @@ func TestHelpGroupsEveryCommand(t *testing.T) {
 }
 
 func TestOlderFlagsKeepWorking(t *testing.T) {
-	for _, tc := range []struct{ command, older, newer string }{{"apply", "restore", "reapply"}, {"upgrade", "plan", "dry-run"}} {
+	for _, tc := range []struct{ command, older, newer string }{
+		{"apply", "restore", "reapply"}, {"upgrade", "plan", "dry-run"}, {"export", "release", "unmanage"},
+	} {
 		c, _, err := commandTree().Find([]string{tc.command})
 		if err != nil {
 			t.Fatal(err)
@@ -46,6 +48,14 @@ func TestOlderFlagsKeepWorking(t *testing.T) {
 		if help, _ := ichor(t, exitOK, tc.command, "--help"); strings.Contains(help, "--"+tc.older+" ") || !strings.Contains(help, "--"+tc.newer+" ") {
 			t.Errorf("the help of %s should have only --%s:\n%s", tc.command, tc.newer, help)
 		}
+	}
+}
+
+// TestFleetReleaseIsHidden leaves it to testsuite/lives to use both names on a source.
+func TestFleetReleaseIsHidden(t *testing.T) {
+	help, _ := ichor(t, exitOK, "fleet", "--help")
+	if strings.Contains(help, "release") || !strings.Contains(help, "\n  expedite ") {
+		t.Errorf("the help of fleet should have only expedite:\n%s", help)
 	}
 }
 
@@ -120,7 +130,7 @@ func olderNamesOf(c *cobra.Command) []string {
 	var rows []string
 	row := func(older, newer string) { rows = append(rows, fmt.Sprintf("| `%s` | `%s` |\n", older, newer)) }
 	if newer := c.Annotations[newerName]; newer != "" {
-		row(c.Name(), newer)
+		row(strings.TrimPrefix(c.CommandPath(), "ichor "), newer)
 	}
 	for _, alias := range c.Aliases {
 		row(alias, c.Name())

@@ -165,7 +165,7 @@ func writeLabels(ctx context.Context, st *store.Store, ref cluster.Ref, labels m
 		rec, rev, err := st.Record(ctx, ref.Name)
 		switch {
 		case err != nil || rec.Ref != ref || !takesLabels(rec):
-			return false, cmp.Or[error](err, fault.New(fault.Conflict, "record the labels of cluster "+ref.Name, "it was deleted or released meanwhile"))
+			return false, cmp.Or[error](err, fault.New(fault.Conflict, "record the labels of cluster "+ref.Name, "it was deleted or unmanaged meanwhile"))
 		case !rec.Relabel(labels):
 			return false, nil
 		}

@@ -17,9 +17,9 @@ func newMachinesList(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list [-f FILE]",
 		Short: "Show which cluster has which machine",
-		Long: `list shows the machines that the store knows, each as free, claimed, member, releasing or
-dirty. With -f it adds the pool's machines that were never used. It contacts neither Temporal
-nor the machines, so a free machine may be switched off.
+		Long: `list shows the machines that the store knows, each as free, claimed, member, releasing
+(being reset) or dirty. With -f it adds the pool's machines that were never used. It contacts
+neither Temporal nor the machines, so a free machine may be switched off.
 
 JSON: a list of name, mac, address, state, cluster, group, since and note.`,
 		Args: cobra.NoArgs,

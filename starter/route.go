@@ -18,7 +18,7 @@ var (
 	// servedCommands has the flags with which a command still needs that.
 	servedCommands = map[string][]string{
 		"approve": nil, "audit": nil, "backup": nil, "backups": {"from"}, "cancel": nil, "delete": {"forget"}, "group": nil, "groups": nil,
-		"fleet approve": nil, "fleet pause": nil, "fleet release": nil, "fleet resume": nil, "fleet show": nil, "fleet skip": nil,
+		"fleet approve": nil, "fleet expedite": nil, "fleet pause": nil, "fleet release": nil, "fleet resume": nil, "fleet show": nil, "fleet skip": nil,
 		"kubeconfig": {"ttl"}, "list": nil, "machines list": nil, "pause": nil, "recover": {"from", "file", "take-over"}, "replace": nil,
 		"restore": {"file"}, "resume": nil, "rollback": nil, "rotate": nil, "scale": nil, "skip-node": nil, "snapshot": nil,
 		"source list": nil, "source pause": nil, "source resume": nil, "source show": nil, "status": nil, "talosconfig": {"ttl"}, "watch": nil,

@@ -35,7 +35,7 @@ A request that gets no answer (exit code 7) may still be applied. Repeat it with
 
 JSON: the group's answer. With --wait, the event "result" has request and group.`,
 		Example: `  ichor scale demo/worker --to 5 --wait
-  ichor scale demo/worker --by +2 --reason "release day"
+  ichor scale demo/worker --by +2 --reason "launch day"
   ichor scale demo/worker --delete demo-worker-k3vxa`,
 		Args: cobra.ExactArgs(1),
 	}

@@ -177,7 +177,7 @@ func refuseReleased(op string, rec cluster.Record) error {
 	if rec.Phase != cluster.PhaseReleased {
 		return nil
 	}
-	return fault.New(fault.Conflict, op, "it belongs to a cluster that was released (uid %s), which Ichor does not recover", rec.Ref.UID)
+	return fault.New(fault.Conflict, op, "it belongs to a cluster that is unmanaged (uid %s), which Ichor does not recover", rec.Ref.UID)
 }
 
 // recoveredOwner returns the owner for the copy of a record. last is the record in the store, if any: another source may have

@@ -183,7 +183,7 @@ func (f *follower) released() {
 	}
 	f.c.RunID, f.c.Applying, f.c.Applied, f.c.Removes, f.c.Drift = "", "", "", nil, cluster.FollowedDrift{}
 	f.c.Turn.Busy, f.c.Turn.Pause = false, ""
-	f.set(cluster.FollowRefused, "the cluster was released, so Ichor no longer manages it; remove its spec from the source")
+	f.set(cluster.FollowRefused, "the cluster is unmanaged, so Ichor no longer changes it; remove its spec from the source")
 }
 
 func (f *follower) exists() bool { return f.rec.Ref.Name != "" && f.rec.Phase != cluster.PhaseDeleted }

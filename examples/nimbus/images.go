@@ -74,7 +74,7 @@ func (p *Provider) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user 
 	maps.DeleteFunc(o.Labels, func(k, _ string) bool { return k == cluster.TagImageUser+user.Cluster.UID })
 	switch {
 	case o.Labels[cluster.TagImage] != spec.Name:
-		return false, fault.New(fault.Unsafe, "release image "+spec.Name, "%s has the name and not the label", o.ID)
+		return false, fault.New(fault.Unsafe, "clean up image "+spec.Name, "%s has the name and not the label", o.ID)
 	case len(cloud.ImageUsers(o.Labels)) == 0:
 		err = p.remove(ctx, images, o.ID)
 	default:

@@ -11,7 +11,7 @@ type Fleet struct {
 	File string `json:"file,omitempty"`
 	// Waves are those of the last valid file, with their defaults; empty if there never was one.
 	Waves Waves `json:"waves,omitzero"`
-	// Problem says that the file is missing, wrong or not read yet. Only released clusters begin then.
+	// Problem says that the file is missing, wrong or not read yet. Only expedited clusters begin then.
 	Problem string `json:"problem,omitempty"`
 	// Since is when the fleet rollout began; zero while there is none.
 	Since time.Time `json:"since,omitzero"`
@@ -87,7 +87,7 @@ type Turn struct {
 	Harmed bool `json:"harmed,omitempty"`
 	// Approved is the wave for which an operator has approved this spec.
 	Approved string `json:"approved,omitempty"`
-	// Skipped says that an operator has left it out, and Released that one lets it begin whatever else holds it.
+	// Skipped says that an operator has left it out, and Expedited that one lets it begin whatever else holds it.
 	Skipped   bool `json:"skipped,omitempty"`
 	Expedited bool `json:"released,omitempty"`
 	// Permit says that a run may begin. It is stored before that, and so are Begun, which says that it has had one since it joined,
@@ -172,7 +172,7 @@ const (
 	FleetResume FleetAction = "resume"
 	// FleetApprove approves a wave.
 	FleetApprove FleetAction = "approve"
-	// FleetSkip leaves clusters out of the fleet rollout until their specs change or they are released. It stops no run, and ends no halt.
+	// FleetSkip leaves clusters out of the fleet rollout until their specs change or they are expedited. It stops no run, and ends no halt.
 	FleetSkip FleetAction = "skip"
 	// FleetExpedite lets clusters begin as in a source without waves, also during a halt. Their failures cause no halt.
 	FleetExpedite FleetAction = "release"

@@ -45,7 +45,7 @@ type ReleasedResource struct {
 
 // ReleasedText is the reason why a request for a released cluster is refused.
 func ReleasedText(name string) string {
-	return fmt.Sprintf("cluster %q was released, so Ichor neither changes nor deletes it; to remove its keys from the store and use its name again, run: %s",
+	return fmt.Sprintf("cluster %q is unmanaged, so Ichor neither changes nor deletes it; to remove its keys from the store and use its name again, run: %s",
 		name, remedy.Forget(name))
 }
 
@@ -55,7 +55,7 @@ func (r Record) Unreleasable() string {
 	name := r.Ref.Name
 	switch {
 	case r.Phase != PhaseReady && r.Phase != PhaseReleased:
-		return fmt.Sprintf("cluster %q is in the phase %s, and only a ready one can be released; see: %s", name, r.Phase, remedy.Status(name))
+		return fmt.Sprintf("cluster %q is in the phase %s, and Ichor hands over only a ready one; see: %s", name, r.Phase, remedy.Status(name))
 	case r.Rotation != nil:
 		return fmt.Sprintf("the rotation of the %s has not finished; first run: %s",
 			r.Rotation.Secret, remedy.ContinueRotation(name, string(r.Rotation.Secret)))

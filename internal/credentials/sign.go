@@ -150,7 +150,7 @@ func (s Signer) open(ctx context.Context, ref cluster.Ref, p Person) (rec cluste
 	case rec.Ref != ref || rec.Phase == cluster.PhaseDeleted:
 		return rec, access, fault.New(fault.NotFound, opIssue, "cluster %q was deleted", ref.Name)
 	case rec.Phase == cluster.PhaseReleased:
-		return rec, access, fault.New(fault.Unsafe, opIssue, "cluster %q was released, so Ichor gives no access to it; use the exported credentials", ref.Name)
+		return rec, access, fault.New(fault.Unsafe, opIssue, "cluster %q is unmanaged, so Ichor gives no access to it; use the exported credentials", ref.Name)
 	case rec.Importing():
 		return rec, access, fault.New(fault.NotYet, opIssue, "the import of cluster %q has not finished; see: %s", ref.Name, remedy.Status(ref.Name))
 	case rec.Pinned.Bundle == "":

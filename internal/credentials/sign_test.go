@@ -152,7 +152,7 @@ func TestClustersThatAreRefused(t *testing.T) {
 	}{
 		"was deleted":        {func(r *cluster.Record) { r.Phase = cluster.PhaseDeleted }, fault.NotFound},
 		`"demo" was deleted`: {func(r *cluster.Record) { r.Ref.UID = "later" }, fault.NotFound},
-		"was released":       {func(r *cluster.Record) { r.Phase = cluster.PhaseReleased }, fault.Unsafe},
+		"is unmanaged":       {func(r *cluster.Record) { r.Phase = cluster.PhaseReleased }, fault.Unsafe},
 		"import":             {func(r *cluster.Record) { r.Phase, r.Imported.At = cluster.PhaseCreating, start }, fault.NotYet},
 		"has no CA":          {func(r *cluster.Record) { r.Phase, r.Pinned.Bundle = cluster.PhaseCreating, "" }, fault.NotYet},
 		"creating and has":   {func(r *cluster.Record) { r.Phase, r.Endpoint, r.ControlPlanes = cluster.PhaseCreating, "", nil }, fault.NotYet},

@@ -93,7 +93,7 @@ func (a *adoption) adopt(ctx context.Context) error {
 		}
 	}
 	if err := storage.Init(a.history.store).Create(first); err != nil {
-		return kube.Error("store the release", err)
+		return kube.Error("store the Helm release", err)
 	}
 	return a.history.read()
 }

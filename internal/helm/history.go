@@ -61,7 +61,7 @@ func (h *history) read() error {
 	}
 	all, err := h.store.Query(map[string]string{"name": h.addon.Name, "owner": "helm"})
 	if err != nil && !errors.Is(err, driver.ErrReleaseNotFound) {
-		return kube.Error("read the release", err)
+		return kube.Error("read the Helm release", err)
 	}
 	h.all, h.last = nil, nil
 	for _, r := range all {
@@ -76,7 +76,7 @@ func (h *history) read() error {
 // update stores a revision that exists.
 func (h *history) update(r *release.Release) error {
 	if err := storage.Init(h.store).Update(r); err != nil {
-		return fault.New(fault.Unavailable, "store the release", "%v", err)
+		return fault.New(fault.Unavailable, "store the Helm release", "%v", err)
 	}
 	return nil
 }

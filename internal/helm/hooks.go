@@ -73,7 +73,7 @@ func (t *hookTracker) settleUninstall(ctx context.Context) error {
 // settleHooks stores what has become of the hooks that the last revision had begun, and deletes those that Helm would have deleted.
 func (t *hookTracker) settleHooks(ctx context.Context, await bool) error {
 	if t.history.last.Info.Status.IsPending() && !has(t.history.last, revisionLabel) {
-		return fault.New(fault.Invalid, "change the release",
+		return fault.New(fault.Invalid, "change the Helm release",
 			"helm has begun its revision %d, which is %s; if that has stopped, run: %s", t.history.last.Version, t.history.last.Info.Status,
 			remedy.DropRevision(t.inventory.owner.namespace, t.inventory.owner.name, t.history.last.Version))
 	}

@@ -66,7 +66,7 @@ func (s *session) install() error {
 		return err
 	}
 	if err := s.history.read(); err != nil || !s.history.isCurrent() { // Helm ignores that it could not store the end of an installation
-		return cmp.Or(err, error(fault.New(fault.Unavailable, "store the release", "the Kubernetes API has not taken it")))
+		return cmp.Or(err, error(fault.New(fault.Unavailable, "store the Helm release", "the Kubernetes API has not taken it")))
 	}
 	objects, err := s.inventory.objects(next.Manifest)
 	return cmp.Or(err, s.inventory.manifests.AwaitKinds(s.ctx, objects))

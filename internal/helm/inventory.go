@@ -162,7 +162,7 @@ func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Uns
 		case why != "":
 			inv.log.note(obj, cluster.ChangeLeft, why)
 		case inv.history.last != nil && !inv.owner.isMarked(live):
-			inv.log.note(obj, cluster.ChangeLeft, "it is not marked as an object of this release")
+			inv.log.note(obj, cluster.ChangeLeft, "it is not marked as an object of this Helm release")
 		default:
 			inv.log.note(obj, cluster.ChangeDeleted, "")
 			out = append(out, live)

@@ -42,7 +42,7 @@ func (f fenced) RoundTrip(req *http.Request) (*http.Response, error) {
 	free := req.Method == http.MethodGet || req.URL.Query().Has("dryRun") || strings.HasPrefix(req.URL.Path, "/apis/coordination.k8s.io/")
 	if !free && (e == nil || !e.IsLeader() || e.Check(-leaseMargin) != nil) {
 		f.broken.Store(true)
-		return nil, errors.New("the Lease of the release was not renewed in time")
+		return nil, errors.New("the Lease of the Helm release was not renewed in time")
 	}
 	resp, err := f.next.RoundTrip(req)
 	if err != nil && req.Context().Err() == nil {
@@ -53,7 +53,7 @@ func (f fenced) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // lock takes the Lease of a release, and ends the child if it is lost. Errors: NotYet while another child holds it.
 func (c *child) lock(ctx context.Context, leases coordinationv1.LeasesGetter, f *fence) (unlock func(), err error) {
-	const op = "lock the release"
+	const op = "lock the Helm release"
 	held, ended := make(chan struct{}), make(chan struct{})
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{

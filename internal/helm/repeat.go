@@ -138,7 +138,7 @@ func hookWritesOf(ctx context.Context, api *kube.Client, r *release.Release) (ou
 	}
 	stored, err := api.Secrets(r.Namespace).Get(ctx, fmt.Sprintf("sh.helm.release.v1.%s.v%d", r.Name, r.Version), metav1.GetOptions{})
 	if err != nil {
-		return out, kube.Error("read the release", err)
+		return out, kube.Error("read the Helm release", err)
 	}
 	for _, e := range stored.ManagedFields {
 		if e.Time != nil && e.Time.After(out.until) {

@@ -89,7 +89,7 @@ func (o *NodeObjects) HoldNode(ctx context.Context, name, holder string, cordon 
 // being deleted, stays cordoned, and settings that others changed meanwhile stay as they are. It succeeds when
 // the node does not exist or is not held by this holder. Error: Invalid when the annotation cannot be read.
 func (o *NodeObjects) ReleaseNode(ctx context.Context, name, holder string) error {
-	op := "release node " + name
+	op := "return node " + name + " to service"
 	err := o.changeNode(ctx, op, name, func(n *corev1.Node) (*nodeChange, error) {
 		held, err := heldBy(op, n)
 		if err != nil || held == nil || held.Holder != holder {

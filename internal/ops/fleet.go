@@ -27,7 +27,7 @@ type FleetRequest struct {
 	Action cluster.FleetAction `json:"action"`
 	// Wave is the one to approve.
 	Wave string `json:"wave,omitempty"`
-	// Clusters are those to skip or to release. All releases all that are held instead.
+	// Clusters are those to skip or to expedite. All expedites all that are held instead.
 	Clusters []string `json:"clusters,omitempty"`
 	All      bool     `json:"all,omitempty"`
 	// Detach answers before a worker has read the request.

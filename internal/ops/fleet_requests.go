@@ -188,9 +188,9 @@ func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
 	return v.clustersOrder(op, cluster.FleetSkip, clusters, "Skipped"), err
 }
 
-// expediteOrder releases clusters; without names all that are held and not skipped.
+// expediteOrder expedites clusters; without names all that are held and not skipped.
 func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
-	op := "release " + cmp.Or(SomeNames(names), "all held clusters")
+	op := "expedite " + cmp.Or(SomeNames(names), "all held clusters")
 	if len(names) == 0 {
 		if names = v.Names(func(c FleetCluster) bool { return c.Stage == plan.FleetHeld }); len(names) == 0 {
 			return fleetOrder{op: op}, fault.New(fault.Conflict, op, "source %s holds none; see: %s", v.Source, remedy.FleetShow(v.Source))
@@ -202,7 +202,7 @@ func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
 		}
 		return ""
 	})
-	order := v.clustersOrder(op, cluster.FleetExpedite, clusters, "Released")
+	order := v.clustersOrder(op, cluster.FleetExpedite, clusters, "Expedited")
 	const regardless = "now, regardless of waves, gates and a halt."
 	order.changes, order.answer = clusters, v.Source
 	order.question = fmt.Sprintf("This changes %s at once and %s They belong to source %q.", Count(len(clusters), "cluster"), regardless, v.Source)

@@ -123,7 +123,7 @@ func (s ClusterStatus) phaseText(now time.Time) string {
 		return "unknown (recorded as ready)"
 	}
 	if at := s.record.Released.At; !at.IsZero() {
-		return "released on " + at.Local().Format(time.DateOnly)
+		return "unmanaged since " + at.Local().Format(time.DateOnly)
 	}
 	return string(s.Phase)
 }

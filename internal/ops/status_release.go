@@ -24,7 +24,7 @@ func (s ClusterStatus) releaseProblems() (out []Problem) {
 	switch running := s.Lifecycle != nil && s.Lifecycle.Running; {
 	case s.record.Released.Finished:
 	case !running:
-		out = append(out, Problem{What: "the release has not finished", Do: "continue it with: " + remedy.FinishRelease(s.Cluster.Name)})
+		out = append(out, Problem{What: "Ichor has not finished handing the cluster over", Do: "continue it with: " + remedy.FinishRelease(s.Cluster.Name)})
 	case s.Workers != "":
 		out = append(out, Problem{What: s.Workers})
 	}

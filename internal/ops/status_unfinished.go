@@ -185,7 +185,7 @@ func (s ClusterStatus) leftNodes() []Problem {
 				}
 				out = append(out, Problem{
 					What: fmt.Sprintf("node %s is %s by work that has ended (%s)", h.Node, what, h.Holder),
-					Do:   "release it with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
+					Do:   "return it to service with the cluster's file: " + remedy.ReleaseNodes(remedy.File),
 				})
 			}
 		}

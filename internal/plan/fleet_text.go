@@ -15,14 +15,14 @@ const silentAfter = 30 * time.Minute
 
 // heldText says why a cluster is held, and what people can do about it.
 func heldText(source string, f *cluster.Fleet, c *cluster.FollowedCluster) string {
-	release, skip := remedy.FleetExpedite(source, c.Name), remedy.FleetSkip(source, c.Name)
+	expedite, skip := remedy.FleetExpedite(source, c.Name), remedy.FleetSkip(source, c.Name)
 	switch c.Turn.Reason {
 	case cluster.HoldHalted:
 		return fmt.Sprintf("the fleet rollout is halted; see: %s", remedy.FleetShow(source))
 	case cluster.HoldWaves:
 		return fmt.Sprintf("the file of waves cannot be used; see: %s", remedy.FleetShow(source))
 	case cluster.HoldSkipped:
-		return fmt.Sprintf("it is skipped until its spec changes; to change it now: %s", release)
+		return fmt.Sprintf("it is skipped until its spec changes; to change it now: %s", expedite)
 	case cluster.HoldOrder:
 		return fmt.Sprintf("wave %s waits for earlier waves", c.Wave)
 	case cluster.HoldApproval:
@@ -32,9 +32,9 @@ func heldText(source string, f *cluster.Fleet, c *cluster.FollowedCluster) strin
 	case cluster.HoldRoom:
 		return fmt.Sprintf("wave %s has reached its maxParallel", c.Wave)
 	case cluster.HoldWindow:
-		return fmt.Sprintf("its maintenance window opens at %s; to begin now: %s", c.Turn.Check.Opens.UTC().Format("2006-01-02 15:04 MST"), release)
+		return fmt.Sprintf("its maintenance window opens at %s; to begin now: %s", c.Turn.Check.Opens.UTC().Format("2006-01-02 15:04 MST"), expedite)
 	case cluster.HoldGates: // the change may be what mends it
-		return fmt.Sprintf("%s; to go on without it: %s; to change it anyway: %s", c.Turn.Check.Detail, skip, release)
+		return fmt.Sprintf("%s; to go on without it: %s; to change it anyway: %s", c.Turn.Check.Detail, skip, expedite)
 	case cluster.HoldBusy:
 		return fmt.Sprintf("%s; to go on without it: %s", c.Turn.Check.Detail, skip)
 	}

@@ -12,7 +12,7 @@ import (
 var (
 	addonApplied = fieldRule{effect: EffectNow, staged: true}
 	addonKept    = fieldRule{effect: EffectNow, note: "its objects stay as they are", staged: true}
-	addonRemoved = fieldRule{effect: EffectNow, note: "its release is uninstalled, except namespaces, definitions and volumes", staged: true}
+	addonRemoved = fieldRule{effect: EffectNow, note: "its Helm release is uninstalled, except namespaces, definitions and volumes", staged: true}
 )
 
 // addonPermanent is for permanent addons that only one of two specs has.

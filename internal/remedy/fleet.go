@@ -13,4 +13,6 @@ func FleetApprove(source, wave string) Remedy { return ichor("fleet", "approve",
 func FleetSkip(source, cluster string) Remedy { return ichor("fleet", "skip", source, cluster) }
 
 // FleetExpedite lets a held cluster begin now.
-func FleetExpedite(source, cluster string) Remedy { return ichor("fleet", "release", source, cluster) }
+func FleetExpedite(source, cluster string) Remedy {
+	return ichor("fleet", "expedite", source, cluster)
+}

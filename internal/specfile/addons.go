@@ -136,7 +136,7 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record,
 	a.Chart.SHA256, a.Rendered = sum, from
 	switch { // what an earlier Ichor has rendered takes the place of the chart
 	case err != nil:
-		l.Warnings.Add(field, "its release cannot get its chart: %v", err)
+		l.Warnings.Add(field, "its Helm release cannot get its chart: %v", err)
 		return nil
 	case same && (from.Archive != cluster.Source{} || rec.LacksAddon(a.Name)):
 		return nil

@@ -256,7 +256,7 @@ func (f *fleetLife) follow(problem string, r remedy.Remedy) {
 	p := f.person("fleet", "show", fleet)
 	types := p.Types
 	p.Types = func(words []string) string {
-		if slices.Contains(words, "approve") || slices.Contains(words, "release") {
+		if slices.Contains(words, "approve") || slices.Contains(words, "expedite") {
 			words = append(words, "--yes")
 		}
 		return types(words)

@@ -55,14 +55,14 @@ func (l *life) failsByHand(kind, input, text string) {
 }
 
 func TestRelease(t *testing.T) {
-	const released = "was released"
+	const released = "is unmanaged"
 	withMade(t, "every result is lost once, and nothing takes the cluster back", func(l *life) {
 		l.ichor("backup", demo)
 		orphan, backups := l.world.AddOrphan(l.machines(workers)[0].Name), l.run("backups", demo).out
 		l.must(l.client.TerminateWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", "by hand"))
 		since, resources, folder := len(l.world.Events()), l.world.Resources(), l.t.TempDir()
-		l.says("only for released clusters", "delete", demo, "--forget", "--yes")
-		l.says("confirm with --yes", "export", demo, "--out", folder, "--release")
+		l.says("only for unmanaged clusters", "delete", demo, "--forget", "--yes")
+		l.says("confirm with --yes", "export", demo, "--out", folder, "--unmanage")
 		l.failsByHand(api.TypeReleaseCluster, `{"name":"demo","uid":"other"}`, "a different cluster")
 
 		claims, own := l.world.Observed().Claims(), l.record().Ref
@@ -74,14 +74,14 @@ func TestRelease(t *testing.T) {
 		}
 
 		l.losingResults([]string{"StopWorkflows", "ReleaseRecord", "DeleteSweep", "CopyReleasedRecord", "FinishRelease"}, func() {
-			l.says(orphan, "export", demo, "--out", folder, "--release", "--yes")
+			l.says(orphan, "export", demo, "--out", folder, "--unmanage", "--yes")
 		})
 		if all, err := claims.All(l.t.Context()); err != nil || len(all) != 3 || !all[0].Free() || !all[1].Free() || all[2].Free() {
 			l.t.Errorf("want only the claim of the other cluster, got %+v, %v", all, err)
 		}
 		page := export{Folder: folder}.read(l.t, "README.md")
 		for _, text := range []string{
-			"Ichor has released", l.machines(workers)[0].Name, l.machines(workers)[0].Private + " |", l.record().Released.Resources[0].ID, "default/web",
+			"Ichor stopped managing", l.machines(workers)[0].Name, l.machines(workers)[0].Private + " |", l.record().Released.Resources[0].ID, "default/web",
 			"machine node1 was removed from the cluster but not reset",
 			"node " + orphan + " has the recorded config", // it has the address of another node
 		} {
@@ -110,7 +110,7 @@ func TestRelease(t *testing.T) {
 		l.must(l.client.SignalWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", api.SignalEnd, nil))
 		l.wantLeftAlone(since)
 		l.says(`"health": "ok"`, "status", demo, "-o", "json")
-		l.says("released on", "list")
+		l.says("unmanaged since", "list")
 		l.ichor("kubeconfig", demo)
 		if got := l.record().Schema; got <= 1 {
 			l.t.Errorf("31e08832 reads the schema %d, and would take the cluster for its own", got)
@@ -167,8 +167,8 @@ func TestRelease(t *testing.T) {
 		l.must(l.client.TerminateWorkflow(l.t.Context(), cluster.LifecycleID(demo), "", "by hand"))
 		end()
 		l.world.Heal()
-		l.says("its release has not finished", "delete", demo, "--forget", "--yes")
-		l.follow("the release has not finished", remedy.FinishRelease(demo))
+		l.says("has not finished handing it over", "delete", demo, "--forget", "--yes")
+		l.follow("has not finished handing the cluster over", remedy.FinishRelease(demo))
 		if notes := strings.Join(l.record().Released.Notes, "\n"); !strings.Contains(notes, "was being removed") || !strings.Contains(notes, "did not list") {
 			l.t.Errorf("the notes are %q", notes)
 		}

@@ -221,9 +221,9 @@ func TestObjectsLeaveAReleasedClusterAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.follow()
-	w.wants(metav1.ConditionFalse, reasonRefused, "was released", 1)
+	w.wants(metav1.ConditionFalse, reasonRefused, "is unmanaged", 1)
 	w.apply(w.spec(largerMax), deleteCluster+"=demo")
 	w.follow()
-	w.wants(metav1.ConditionFalse, reasonRefused, "was released", 1)
+	w.wants(metav1.ConditionFalse, reasonRefused, "is unmanaged", 1)
 	w.wantsClusterToStay()
 }

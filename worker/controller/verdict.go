@@ -26,7 +26,7 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return verdict{reason: reason, message: fmt.Sprintf(format, args...), stuck: true}
 	}
 	if is.record.Phase == cluster.PhaseReleased {
-		return stuck(reasonRefused, "the cluster was released, so Ichor no longer manages it; deleting this object leaves the cluster running")
+		return stuck(reasonRefused, "the cluster is unmanaged, so Ichor no longer changes it; deleting this object leaves the cluster running")
 	}
 	const again = "delete this object and apply it again to recreate the cluster"
 	if is.State == cluster.FollowApplied && is.exists() && !is.source.MayChange(is.record, is.FollowedCluster) {

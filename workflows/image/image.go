@@ -19,7 +19,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	if err := runbook.CheckID(ctx, cluster.ImageID(in.Cloud.Provider, in.Account, in.Image.Name), api.TypeHoldImage); err != nil {
 		return api.ImageResult{}, err
 	}
-	if err := runbook.RefuseByHand(ctx, "ichor apply imports images, and ichor delete releases them"); err != nil {
+	if err := runbook.RefuseByHand(ctx, "ichor apply imports images, and ichor delete cleans them up"); err != nil {
 		return api.ImageResult{}, err
 	}
 	d := &runbook.Caller{CloudContext: in.CloudContext, BlocksOnRefusal: true}
@@ -28,7 +28,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	runbook.TellParent(ctx)
 	user := cloud.Owner{Cluster: in.User}
 	if in.Release {
-		return api.ImageResult{}, runbook.Do(ctx, d, d.Waiting("release "+in.Image.Name, d.Timing().Delete), runbook.ACloud.ReleaseImage,
+		return api.ImageResult{}, runbook.Do(ctx, d, d.Waiting("clean up "+in.Image.Name, d.Timing().Delete), runbook.ACloud.ReleaseImage,
 			activities.ReleaseImageInput{Cloud: in.Cloud, Image: in.Image, User: user})
 	}
 	ev := &plan.CreateAttempt{}

@@ -59,7 +59,7 @@ func (d *deletion) steps(ctx workflow.Context) (list, remove, end []runbook.Phas
 		{Name: "end node groups", Do: d.endGroups},
 		{Name: "delete remaining machines", Do: d.machines},
 		{Name: stepResources, Do: d.resources},
-		{Name: "release the image", Do: d.release},
+		{Name: "clean up the image", Do: d.release},
 	}
 	if d.atOnce && workflow.GetVersion(ctx, changeMade, workflow.DefaultVersion, 1) >= 1 {
 		list = []runbook.Phase{{Name: stepListMade, Do: d.listMade}}

@@ -158,7 +158,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 		// This run also rolls back the resources of an earlier one.
 		p.BlocksOnRefusal, p.CreatesPending, p.tables.claimed = true, true, true
 		if p.pinned.Image != "" {
-			p.onRollback("release the image", p.releaseImage)
+			p.onRollback("clean up the image", p.releaseImage)
 		}
 		for _, id := range out.Record.GroupWorkflows {
 			p.endOnRollback(runbook.GroupOf(id))
@@ -210,7 +210,7 @@ func (p *provision) secrets(ctx workflow.Context) error {
 
 // image imports or adopts the cluster's images, each under its own lock.
 func (p *provision) image(ctx workflow.Context) error {
-	p.onRollback("release the image", p.releaseImage)
+	p.onRollback("clean up the image", p.releaseImage)
 	for _, f := range p.pinned.Images() {
 		out, err := runbook.HoldImage(ctx, &p.Caller, runbook.ImageInput(p.Ref(), p.Spec, f, p.CloudContext))
 		if err != nil {

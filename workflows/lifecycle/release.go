@@ -34,10 +34,10 @@ func ReleaseCluster(ctx workflow.Context, in api.ReleaseInput) (api.ReleaseResul
 	change := []runbook.Phase{
 		{Name: "stop scaling and repair", Do: r.unlessReleased(r.stopWorkflows)},
 		{Name: "list the cloud resources", Do: r.unlessReleased(r.listResources)},
-		{Name: "record the release", Do: r.unlessReleased(r.recordRelease)},
+		{Name: "record the cluster as unmanaged", Do: r.unlessReleased(r.recordRelease)},
 		{Name: "end schedules and workflows", Do: r.endWork},
 		{Name: "copy the record to the backups", Do: r.copyRecord},
-		{Name: "finish the release", Do: r.finish},
+		{Name: "finish the handover", Do: r.finish},
 	}
 	if err := r.Begin(ctx, api.TypeReleaseCluster, cluster.Ref{Name: in.Name}, cluster.PhaseReady, slices.Concat(read, change)); err != nil {
 		return api.ReleaseResult{}, err
@@ -52,7 +52,7 @@ func ReleaseCluster(ctx workflow.Context, in api.ReleaseInput) (api.ReleaseResul
 		r.Details(ctx)
 		return api.ReleaseResult{}, err
 	}
-	message := fmt.Sprintf("cluster %q is released: it keeps running, and Ichor no longer manages it", in.Name)
+	message := fmt.Sprintf("cluster %q is unmanaged: it keeps running, and Ichor no longer manages it", in.Name)
 	return api.ReleaseResult{Cluster: r.Ref(), Message: message, Released: r.had}, nil
 }
 
@@ -175,7 +175,7 @@ func (r *release) listResources(ctx workflow.Context) error {
 func (r *release) recordRelease(ctx workflow.Context) error {
 	r.had.At = workflow.Now(ctx).UTC()
 	slices.SortStableFunc(r.had.Nodes, func(a, b cluster.ReleasedNode) int { return cmp.Compare(a.Name, b.Name) })
-	err := runbook.Do(ctx, &r.Caller, r.Short("record the release"), runbook.ARecords.ReleaseRecord,
+	err := runbook.Do(ctx, &r.Caller, r.Short("record the cluster as unmanaged"), runbook.ARecords.ReleaseRecord,
 		activities.ReleaseRecordInput{Ref: r.Ref(), Released: r.had})
 	if err == nil {
 		r.Phase(ctx, cluster.PhaseReleased)
@@ -195,13 +195,13 @@ func (r *release) copyRecord(ctx workflow.Context) error {
 	err := runbook.Do(ctx, &r.Caller, r.briefly("copy the record to the backups"), runbook.ABackups.CopyReleasedRecord,
 		backup.CopyReleasedRecordInput{Ref: r.Ref()})
 	if err != nil {
-		r.later = append(r.later, "the copy of the record beside the backups does not show the release: "+runbook.MessageOf(err))
+		r.later = append(r.later, "the copy of the record beside the backups does not show the handover: "+runbook.MessageOf(err))
 	}
 	return nil
 }
 
 func (r *release) finish(ctx workflow.Context) (err error) {
-	r.had, err = runbook.Call(ctx, &r.Caller, r.Short("finish the release"), runbook.ARecords.FinishRelease, activities.FinishReleaseInput{Ref: r.Ref()})
+	r.had, err = runbook.Call(ctx, &r.Caller, r.Short("finish the handover"), runbook.ARecords.FinishRelease, activities.FinishReleaseInput{Ref: r.Ref()})
 	r.had.Notes = append(r.had.Notes, r.later...)
 	return err
 }

@@ -26,7 +26,7 @@ func (l *Runbook) ReleaseImage(ctx workflow.Context, f cluster.Pinned) error {
 func HoldImage(ctx workflow.Context, d *Caller, in api.ImageInput) (api.ImageResult, error) {
 	summary := "use image " + in.Image.Name
 	if in.Release {
-		summary = "release image " + in.Image.Name
+		summary = "clean up image " + in.Image.Name
 	}
 	id := cluster.ImageID(in.Cloud.Provider, in.Account, in.Image.Name)
 	for {

@@ -140,7 +140,7 @@ func (n *nodeUpgrade) release(ctx workflow.Context) {
 	defer cancel()
 	if n.cordoned {
 		err := n.WithGrace(detached, func(ctx workflow.Context) error {
-			return runbook.Do(ctx, &n.Caller, n.Waiting("release "+n.name(), n.Timing().Bootstrap), runbook.AKube.ReleaseNode, n.work())
+			return runbook.Do(ctx, &n.Caller, n.Waiting("uncordon "+n.name(), n.Timing().Bootstrap), runbook.AKube.ReleaseNode, n.work())
 		})
 		if err != nil {
 			n.note += "; it is still cordoned: " + runbook.MessageOf(err)

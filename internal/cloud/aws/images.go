@@ -273,7 +273,7 @@ func (i *images) GetImage(ctx context.Context, id string) (cloud.Image, error) {
 
 // ReleaseImage implements cloud.Images. It is called until it returns true.
 func (i *images) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cloud.Owner) (bool, error) {
-	op := "release image " + spec.Name
+	op := "clean up image " + spec.Name
 	if spec.Name == "" || user.Cluster.UID == "" {
 		return false, fault.New(fault.Internal, op, "an image needs a name and a user")
 	}

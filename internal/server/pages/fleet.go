@@ -185,8 +185,10 @@ func (f Frame) health(phase cluster.Phase, health string, problems []ops.Problem
 		return badge{toneWait, "Waiting"}
 	case phase == cluster.PhaseFailed:
 		return badge{toneBad, "Failed"}
-	case phase == cluster.PhaseDeleted || phase == cluster.PhaseReleased:
+	case phase == cluster.PhaseDeleted:
 		return f.badge(toneIdle, string(phase))
+	case phase == cluster.PhaseReleased:
+		return f.badge(toneIdle, "unmanaged")
 	case health != ops.StateOK || !f.Current():
 		return badge{toneUnknown, "Unknown"}
 	case phase != cluster.PhaseReady:
@@ -217,7 +219,7 @@ func operationName(l ops.Lifecycle) string {
 	}
 	return cmp.Or(map[string]string{
 		api.TypeProvisionCluster: "Creation", api.TypeApplyCluster: "Change", api.TypeRollingUpgrade: "Upgrade", api.TypeDeleteCluster: "Deletion",
-		api.TypeReleaseCluster: "Release", api.TypeImportCluster: "Import", api.TypeRollbackNode: "Rollback of a node", api.TypeRestoreCluster: "Restore",
+		api.TypeReleaseCluster: "Handover", api.TypeImportCluster: "Import", api.TypeRollbackNode: "Rollback of a node", api.TypeRestoreCluster: "Restore",
 		api.TypeReplaceNode: "Replacement of a node", api.TypeRotateSecrets: "Rotation of secrets",
 	}[kind], l.Type)
 }

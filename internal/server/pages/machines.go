@@ -34,7 +34,7 @@ type machineRow struct {
 // claimBadges has no green: a claim does not say that its machine runs.
 var claimBadges = map[cluster.ClaimState]badge{
 	cluster.ClaimMember: {toneDone, "in use"}, cluster.ClaimFree: {toneIdle, "free"}, cluster.ClaimTaken: {toneBusy, "joining"},
-	cluster.ClaimReleasing: {toneBusy, "releasing"}, cluster.ClaimDirty: {toneBad, "dirty"},
+	cluster.ClaimReleasing: {toneBusy, "resetting"}, cluster.ClaimDirty: {toneBad, "dirty"},
 }
 
 func (p Machines) view() *view {

@@ -124,9 +124,9 @@ func remove(w *world) operation {
 func release(w *world) operation {
 	if w.record().Phase != cluster.PhaseReleased {
 		w.ready()
-		w.ichor("export", name, "--release", "--yes")
+		w.ichor("export", name, "--unmanage", "--yes")
 	}
-	return operation{command: ichor("export", name, "--release")}
+	return operation{command: ichor("export", name, "--unmanage")}
 }
 
 func recoverLost(w *world) operation {
