@@ -47,9 +47,6 @@ func (p Person) Is(user string) bool {
 	return user != "" && (user == p.User() || isAddress(user) && lowerASCII(user) == p.User())
 }
 
-// KubernetesUser is the common name of the person's certificates.
-func (p Person) KubernetesUser() string { return "ichor:user:" + p.User() }
-
 func isAddress(s string) bool {
 	name, domain, _ := strings.Cut(s, "@")
 	return name != "" && domain != "" && !strings.ContainsAny(name+domain, "@ ,;:<>*")

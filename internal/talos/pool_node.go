@@ -228,16 +228,6 @@ func withoutJoining(cfg coreconfig.Provider, contract *coreconfig.VersionContrac
 	return container.New(docs...)
 }
 
-// IsHeld reports whether a config was rendered with RenderRequest.Held. Error: Internal, without content, when it cannot be read.
-func IsHeld(config secrets.Value) (bool, error) {
-	cfg, err := readConfig(config.Reveal())
-	if err != nil {
-		return false, err
-	}
-	node := cfg.K8sNodeConfig()
-	return node != nil && node.SkipNodeRegistration(), nil
-}
-
 // UsesDiscovery reports whether a config names a discovery service. Error: Internal, without content, when it cannot be read.
 func UsesDiscovery(config secrets.Value) (bool, error) {
 	cfg, err := readConfig(config.Reveal())

@@ -133,13 +133,12 @@ func TestHeldNodeJoinsNothing(t *testing.T) {
 		for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
 			req := poolRequest(t, v, role, "wwid:1")
 			for _, req.Held = range []bool{false, true} {
-				data := mustRender(t, req).UserData
-				cfg := load(t, data.Reveal())
-				is, err := IsHeld(data)
+				cfg := load(t, mustRender(t, req).UserData.Reveal())
+				is := cfg.K8sNodeConfig() != nil && cfg.K8sNodeConfig().SkipNodeRegistration()
 				hasNoAddress := strings.Join(cfg.Cluster().Etcd().AdvertisedSubnets(), ",") == noAddress
 				why := validateIn(runtimeMode{metal: true}, cfg)
-				if is != req.Held || err != nil || why != "" || hasNoAddress != (req.Held && role == cluster.RoleControlPlane) {
-					t.Errorf("%s, %s, held %t: %t, %v, etcd is held: %t; %s", v.contract, role, req.Held, is, err, hasNoAddress, why)
+				if is != req.Held || why != "" || hasNoAddress != (req.Held && role == cluster.RoleControlPlane) {
+					t.Errorf("%s, %s, held %t: %t, etcd is held: %t; %s", v.contract, role, req.Held, is, hasNoAddress, why)
 				}
 			}
 		}

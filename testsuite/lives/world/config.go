@@ -60,9 +60,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 		if out.digest, err = c.Digest(text); err != nil {
 			return nil, err
 		}
-		if out.held, err = talos.IsHeld(text); err != nil {
-			return nil, err
-		}
+		out.held = cfg.K8sNodeConfig() != nil && cfg.K8sNodeConfig().SkipNodeRegistration()
 		if out.images, err = c.Images(text); err != nil {
 			return nil, err
 		}
