@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/build"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 )
 
@@ -147,7 +146,7 @@ func loopText(host string, current, released contender) string {
 			"`ichor-grpcprovider`. The bold ratio is the median of the per-round ratios. "+
 			"[Answers to the Cluster Autoscaler](#answers-to-the-cluster-autoscaler)\nhas the duration of a loop.",
 		loopSize.nodes(), loopSize.groups, calls)) +
-		fmt.Sprintf("| What | Current, relative to Ichor %s |\n|---|---|\n", build.Number(baseline)) +
+		"| What | Current, relative to the baseline release |\n|---|---|\n" +
 		fmt.Sprintf("| **One loop** | **%.2f** |\n", median(ratios)) +
 		fmt.Sprintf("| `ichor-grpcprovider` CPU time per loop | %.2f |\n", float64(current.processor)/float64(released.processor)) +
 		fmt.Sprintf("| `Refresh` without a change, median | %.2f (%s against %s) |\n\n",
