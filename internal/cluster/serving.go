@@ -10,6 +10,8 @@ type NodeBoot struct {
 	// StaticPods are the components that its config has it run, by name, each with the annotations in which Talos
 	// names the versions of its config and secrets.
 	StaticPods map[string]map[string]string
+	// Elections are those in which these components take part, by component.
+	Elections map[string]Election
 }
 
 // SystemPod is a static pod of a node, or the pod of a DaemonSet that belongs to the system.
@@ -19,6 +21,8 @@ type SystemPod struct {
 	Static bool
 	// Lacks says why it does not work, by its last status; empty if it does.
 	Lacks string
+	// Exit says how its container has last ended, such as "exit code 1"; empty if it has not.
+	Exit string
 	// Started is when the oldest of its containers started, by the node's clock.
 	Started     time.Time
 	Annotations map[string]string

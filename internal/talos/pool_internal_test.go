@@ -7,10 +7,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
-	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
-	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 )
 
 func TestVolumesToWipe(t *testing.T) {
@@ -52,21 +49,11 @@ func TestVolumesToWipe(t *testing.T) {
 	}
 }
 
-// TestPinnedConnection reboots a machine between the handshake and the first call.
-func TestPinnedConnection(t *testing.T) {
-	t.Parallel()
-	machine, address := nodetest.New(t).Metal("talos-abc", talosnode.Hardware{})
-	answers := func() error {
-		return onPinned(t.Context(), secrets.Value{}, address.String(), func(*system) error { return nil })
-	}
-	nodetest.Eventually(t, "maintenance mode", answers)
-	err := onPinned(t.Context(), secrets.Value{}, address.String(), func(n *system) error {
-		machine.Reboot()
-		nodetest.Eventually(t, "the next boot", answers)
-		_, err := call(t.Context(), n, "send", once, readTimeout, func(ctx context.Context) (any, error) { return n.api.Version(ctx) })
+// PinnedCall opens a pinned connection, and sends a call that is not repeated on it after before has returned.
+func PinnedCall(ctx context.Context, address string, before func()) error {
+	return onPinned(ctx, secrets.Value{}, address, func(n *system) error {
+		before()
+		_, err := call(ctx, n, "send", once, readTimeout, func(ctx context.Context) (any, error) { return n.api.Version(ctx) })
 		return err
 	})
-	if !fault.Is(err, fault.Unavailable) {
-		t.Errorf("got %s: %v", fault.KindOf(err), err)
-	}
 }

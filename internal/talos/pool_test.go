@@ -294,3 +294,18 @@ func TestConfigureRefusals(t *testing.T) {
 		t.Errorf("the disks have %q and %q", data, blank)
 	}
 }
+
+// TestPinnedConnection reboots a machine between the handshake and the first call.
+func TestPinnedConnection(t *testing.T) {
+	t.Parallel()
+	machine, address := nodetest.New(t).Metal("talos-abc", talosnode.Hardware{})
+	answers := func() error { return talos.PinnedCall(t.Context(), address.String(), func() {}) }
+	nodetest.Eventually(t, "maintenance mode", answers)
+	err := talos.PinnedCall(t.Context(), address.String(), func() {
+		machine.Reboot()
+		nodetest.Eventually(t, "the next boot", answers)
+	})
+	if !fault.Is(err, fault.Unavailable) {
+		t.Errorf("got %s: %v", fault.KindOf(err), err)
+	}
+}

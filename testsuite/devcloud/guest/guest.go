@@ -183,8 +183,19 @@ type RunningControlPlane interface {
 	// Restart replaces the API server by one of a new spec, at the same Backend. It returns
 	// when the new one has been started; the old one has ended by then.
 	Restart(spec ControlPlane) error
+	// Campaign sets how the controller manager or scheduler of this node takes part in leader election, and reports whether it is down
+	// after an exit. Another value restarts it, and the zero value ends it.
+	Campaign(component string, c Campaign) (down bool)
 	// Stop ends the processes of this node; data stays with the cluster.
 	Stop()
+}
+
+// Campaign is a process that wants to hold a Lease.
+type Campaign struct {
+	Namespace, Lease string
+	// Version changes when its static pod is restarted.
+	Version       string
+	ExitsAsLeader bool
 }
 
 // Kubelet is what a node's config and hardware say about its kubelet.

@@ -216,6 +216,7 @@ func (b *backend) run(ctx context.Context) {
 	// Controllers do not wait for what the nodes render.
 	b.work.Go(func() { b.persist(ctx, b.applyManifests) })
 	b.work.Go(func() { b.awsController(ctx) })
+	b.work.Go(func() { b.c.elections.publish(ctx, b.clients) })
 	if err := b.cloudController(ctx); err != nil {
 		b.c.log.Error("cloud controller", "error", err)
 	}

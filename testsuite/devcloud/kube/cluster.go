@@ -25,7 +25,8 @@ type cluster struct {
 	log *slog.Logger
 	dir string
 	// wake tells the running backend that an API server became ready or not.
-	wake chan struct{}
+	wake      chan struct{}
+	elections *elections
 
 	// lifecycle serialises starting and stopping; state is below mu, so that it can
 	// be read meanwhile.
@@ -54,7 +55,7 @@ func newCluster(r *Runner, id string) *cluster {
 		r: r, log: r.log.With("cluster", id),
 		// Escaped, a name cannot leave the folder.
 		dir:  filepath.Join(r.opts.DataDir, "etcd-"+url.PathEscape(id)),
-		wake: make(chan struct{}, 1), shared: map[sharing]*apiServer{},
+		wake: make(chan struct{}, 1), shared: map[sharing]*apiServer{}, elections: newElections(r.opts.Clock),
 	}
 }
 
@@ -201,6 +202,7 @@ func (c *cluster) stopNode(cp *controlPlane) error {
 	if at < 0 {
 		return nil
 	}
+	c.elections.leave(cp)
 	if last {
 		c.backend.halt()
 	}

@@ -34,6 +34,8 @@ type component struct {
 	since   time.Time
 	// pulling says that the image is not there yet.
 	pulling bool
+	// down says that it has exited, and waits for its restart.
+	down bool
 }
 
 // componentConfigs are the static pods of a control plane, in the order in which
@@ -212,6 +214,10 @@ func (svc *kubernetesService) staticPods() []guest.StaticPod {
 				constants.AnnotationStaticPodSecretsVersion: c.secrets,
 			},
 		}
+		if c.down {
+			pod.Waiting = "CrashLoopBackOff"
+		}
+
 		if cc.id == k8s.APIServerID {
 			pod.Annotations[constants.AnnotationStaticPodConfigFileVersion] = "1"
 		}
@@ -237,7 +243,7 @@ func command(cc componentConfig) []string {
 // componentReady says whether a static pod passes its readiness probe: the API
 // server answers, the others reach one that does.
 func (svc *kubernetesService) componentReady(kube kubeState, id string, c component) bool {
-	if c.pulling || !kube.quorum || !c.since.IsZero() && !svc.s.elapsed(c.since, staticPodRestart) {
+	if c.pulling || c.down || !kube.quorum || !c.since.IsZero() && !svc.s.elapsed(c.since, staticPodRestart) {
 		return false
 	}
 
@@ -252,7 +258,7 @@ func (svc *kubernetesService) apiServerUp() bool {
 
 	c, ok := kube.components[k8s.APIServerID]
 
-	return kube.control != nil && ok && !c.pulling && (c.since.IsZero() || svc.s.elapsed(c.since, staticPodRestart))
+	return kube.control != nil && ok && !c.pulling && !c.down && (c.since.IsZero() || svc.s.elapsed(c.since, staticPodRestart))
 }
 
 // publishStaticPods publishes the manifests and the state of the static pods.

@@ -81,6 +81,10 @@ func (e *etcdService) reconcile() {
 		return
 	}
 
+	if e.exits(config) {
+		return
+	}
+
 	if data := e.s.node.read().etcd; !data.empty() {
 		e.keep(data)
 

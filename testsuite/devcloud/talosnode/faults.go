@@ -1,6 +1,10 @@
 package talosnode
 
-import "time"
+import (
+	"time"
+
+	"github.com/ichor-project/ichor/testsuite/devcloud/components"
+)
 
 // Faults are what can be wrong with one machine. The zero value is a healthy one. Fields
 // marked "Once" are cleared when they have taken effect.
@@ -38,6 +42,8 @@ type Faults struct {
 	// PodsHang keeps the kubelet from starting and reporting pods, until the fault is cleared. Their
 	// statuses stay as they are, also from before a reboot, and the node is ready.
 	PodsHang bool `json:"podsHang,omitempty"`
+	// Exit makes a component exit.
+	Exit components.Exit `json:"exit,omitzero"`
 	// Isolated cuts the kubelet off from the Kubernetes API. The machine API answers, and
 	// a reboot changes nothing.
 	Isolated bool `json:"isolated,omitempty"`

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
 
@@ -28,6 +30,7 @@ type kubernetesService struct {
 	s       *session
 	state   kubeState      // guarded by the session's mu, like secrets
 	secrets secretsVersion // of the static pods
+	fates   fates          // only the session's loop uses them
 	vip     *listener      // at the shared address, while this node has it; only the session's loop uses it
 }
 
@@ -42,6 +45,7 @@ func (svc *kubernetesService) reconcile() {
 	if config.controlPlane {
 		svc.s.kine.reconcile(config)
 		svc.reconcileControlPlane(config)
+		svc.reconcileExits(config)
 	}
 
 	svc.reconcileKubelet(config)
@@ -257,7 +261,7 @@ func (svc *kubernetesService) reconcileKubelet(config *nodeConfig) {
 		return
 	}
 
-	if faults.KubeletHangs || faults.Isolated {
+	if faults.KubeletHangs || faults.Isolated || svc.fate(config, plan.ComponentKubelet) != components.Runs {
 		svc.silenceKubelet()
 
 		return

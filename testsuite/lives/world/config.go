@@ -32,6 +32,7 @@ type config struct {
 	images    cluster.Images
 	// versions are those of the kubelet and of the static pods, by component.
 	versions      map[string]string
+	elections     map[string]cluster.Election
 	settings      plan.NodeSettings
 	registersWith []cluster.Taint
 	// fixed is the part that Talos 1.13 changes only with a reboot.
@@ -81,6 +82,7 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 				out.kinePod, _ = talos.KinePod(text) // it has one
 			}
 		}
+		out.elections = talos.Elections(cfg)
 		out.readSecrets(cfg)
 		return out, out.readMachine(cfg)
 	})

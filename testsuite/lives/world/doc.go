@@ -24,6 +24,7 @@
 // vendors' limits. Nodes are kinder than Talos:
 //   - Each has its flavor's whole memory, 110 pods and 40 GiB of disk, half of it free, and reserves nothing for the system.
 //   - A reboot stops a node at once; a kubelet gives its pods up to 30 s. A pull never fails.
+//   - Nodes join and pods are replaced also while no controller manager or scheduler leads (components.go). Leases always have their default times.
 //   - Only the mistakes that talosnode.CutsOff knows cut a node off, and its etcd member stays connected. Firewall rules block nobody.
 //   - etcd is always 3.6, its snapshots have 1 MiB, and it removes a member also within five seconds after one has connected.
 //

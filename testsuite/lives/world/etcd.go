@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 )
 
 // learnTime is how long a new member does not vote.
@@ -27,7 +28,7 @@ type etcd struct {
 }
 
 func (e *etcd) has(m *machine) bool    { return slices.Contains(e.members, m) }
-func (e *etcd) runsOn(m *machine) bool { return m.up() && e.has(m) }
+func (e *etcd) runsOn(m *machine) bool { return m.up() && e.has(m) && !m.exits(components.Etcd) }
 
 func (e *etcd) voters() []*machine {
 	return slices.DeleteFunc(slices.Clone(e.members), func(m *machine) bool { return m == e.learner })
@@ -54,7 +55,7 @@ func (w *World) join(e *etcd, m *machine) {
 
 // runEtcd elects, promotes and joins. As etcd does, it takes one learner at a time, and only while all voters are connected.
 func (w *World) runEtcd(m *machine) {
-	if !m.up() || !m.controlPlane() || m.left || m.active.held {
+	if !m.up() || !m.controlPlane() || m.left || m.active.held || m.exits(components.Etcd) {
 		return
 	}
 	if e := m.etcd; e != nil {
@@ -98,6 +99,8 @@ func (a machineAPI) EtcdHealth(ctx context.Context, bundle secrets.Value, addres
 		switch {
 		case !m.controlPlane():
 			return cluster.EtcdHealth{}
+		case m.exits(components.Etcd):
+			return cluster.EtcdHealth{Service: "Waiting"}
 		case e == nil && !m.left:
 			return cluster.EtcdHealth{Service: "Preparing"}
 		case e == nil || !e.has(m):

@@ -31,6 +31,8 @@ const (
 	Tried    Kind = "tried"
 	Cordoned Kind = "cordoned"
 	Evicted  Kind = "evicted"
+	// SteppedDown is the revocation of a Lease that it holds.
+	SteppedDown Kind = "stepped down"
 	// MemberAdded has no caller: control planes join etcd by themselves.
 	MemberAdded   Kind = "joined etcd"
 	MemberRemoved Kind = "left etcd"

@@ -23,6 +23,10 @@ const (
 	CreatesUnanswered Fault = "the cloud does not answer creates"
 	// NoRoute keeps the worker from the private addresses of machines.
 	NoRoute Fault = "the worker has no route to the private network"
+	// OnlyEndpoint keeps the worker from port 6443 of control planes.
+	OnlyEndpoint Fault = "the worker reaches Kubernetes only through the endpoint"
+	// LeasesRefused keeps controller managers and schedulers from leading. They stay ready.
+	LeasesRefused Fault = "a webhook refuses the leases of elections"
 	// BudgetBlocks refuses the eviction of pods that are ready.
 	BudgetBlocks Fault = "the disruption budget allows no eviction"
 	// BudgetIsStuck does the same in a way that the pre-flight can foresee.

@@ -51,7 +51,7 @@ func (k kubeAPI) server() (*machine, error) {
 	const op = "call the Kubernetes API"
 	servers := k.w.behindEndpoint(k.of)
 	if k.address != "" {
-		servers = slices.DeleteFunc(k.w.apiServers(k.of), func(m *machine) bool { return !k.w.reaches(m, k.address) })
+		servers = slices.DeleteFunc(k.w.apiServers(k.of), func(m *machine) bool { return !k.w.reaches(m, k.address) || k.w.faults[OnlyEndpoint] })
 	}
 	if len(servers) == 0 {
 		return nil, fault.New(fault.Unavailable, op, "connection refused")

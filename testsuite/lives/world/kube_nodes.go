@@ -187,7 +187,10 @@ func (k kubeAPI) SetLabels(ctx context.Context, name string, labels []cluster.Ta
 }
 
 func (k kubeAPI) StaticPod(ctx context.Context, node, component string) (out cluster.StaticPod, err error) {
-	err = k.readNode(ctx, node, func(n *nodeObject) { out = cluster.StaticPod{Version: n.config.versions[component], Ready: n.Ready} })
+	err = k.readNode(ctx, node, func(n *nodeObject) {
+		down, _ := k.podState(node, component)
+		out = cluster.StaticPod{Version: n.config.versions[component], Ready: n.Ready && !down}
+	})
 	if err == nil && out.Version == "" {
 		err = fault.New(fault.NotFound, "read the pod of "+component, "%s has none", node)
 	}
@@ -198,7 +201,15 @@ func (k kubeAPI) SystemPods(ctx context.Context, node string) (out []cluster.Sys
 	err = k.readNode(ctx, node, func(n *nodeObject) {
 		out = []cluster.SystemPod{{Of: "DaemonSet kube-system/kube-proxy", Lacks: n.Reason, Started: n.started}}
 		for name, annotations := range n.config.staticPods() {
-			out = append(out, cluster.SystemPod{Of: name, Static: true, Lacks: n.Reason, Started: n.started, Annotations: annotations})
+			pod := cluster.SystemPod{Of: name, Static: true, Lacks: n.Reason, Started: n.started, Annotations: annotations}
+			down, exited := k.podState(node, name)
+			if down {
+				pod.Lacks = "is not ready (CrashLoopBackOff)"
+			}
+			if exited {
+				pod.Exit = "exit code 1"
+			}
+			out = append(out, pod)
 		}
 		out = append(out, n.kinePods()...)
 	})

@@ -58,7 +58,7 @@ func (s *kubeState) setToken(token string, exists bool) {
 // apiServers returns the control planes of a cluster whose API server works.
 func (w *World) apiServers(of cluster.Ref) (out []*machine) {
 	for _, m := range w.planes {
-		if m.cluster() == of && m.services != nil && m.serves() && w.hasStorage(m) {
+		if m.cluster() == of && m.services != nil && m.serves() && !m.exits(plan.ComponentAPIServer) && w.hasStorage(m) {
 			out = append(out, m)
 		}
 	}
@@ -79,6 +79,7 @@ func (w *World) runKubelets() {
 		if i == 0 || m.cluster() != w.machines[i-1].cluster() {
 			servers = w.apiServers(m.cluster())
 		}
+		w.runElections(m, servers)
 		w.runKubelet(m, servers)
 	}
 }
@@ -98,7 +99,8 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 	switch {
 	case m.isCutOff(), m.services != nil && (m.services.held || m.isStalled(n)):
 	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
-	case m.services != nil && (!m.controlPlane() || m.etcd != nil):
+	case m.exits(plan.ComponentKubelet) && time.Since(m.kubeletExited) < nodeGrace:
+	case m.services != nil && !m.exits(plan.ComponentKubelet) && (!m.controlPlane() || m.etcd != nil):
 		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {
 			m.kubeletCA = servers[0].services.kubeCAs[0]
 		}

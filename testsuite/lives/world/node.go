@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // Times of a node.
@@ -22,6 +23,7 @@ const (
 type machine struct {
 	cloud.Machine
 	node
+	programs
 	gone bool
 	// box is set for a machine of a pool. No controller knows such a one.
 	box *box
@@ -77,8 +79,11 @@ func (m *machine) cluster() cluster.Ref { return m.Ref.Owner.Cluster }
 func (m *machine) controlPlane() bool   { return m.Role == cluster.RoleControlPlane }
 func (m *machine) running() bool        { return m.State == cloud.MachineRunning }
 func (m *machine) up() bool             { return !m.since.IsZero() }
-func (m *machine) healthy() bool        { return m.services != nil && !m.services.broken && !m.brokenKubelet }
 func (m *machine) bootID() string       { return m.Ref.ID + "-boot-" + strconv.Itoa(m.boots) }
+
+func (m *machine) healthy() bool {
+	return m.services != nil && !m.services.broken && !m.brokenKubelet && !m.exits(plan.ComponentKubelet)
+}
 
 func (m *machine) of(o cloud.Owner) bool {
 	return m.cluster().UID == o.Cluster.UID && (o.Group == "" || o.Group == m.Ref.Owner.Group)
@@ -102,6 +107,7 @@ func (w *World) halt(m *machine) {
 	}
 	m.life++
 	m.since, m.services, m.installing, m.trial, m.certified = time.Time{}, nil, false, 0, false
+	w.judge(m)
 }
 
 // restart stops a machine, and boots its default slot with the saved config.
@@ -119,6 +125,7 @@ func (w *World) restart(m *machine) {
 		}
 		m.boots++
 		m.since, m.booted, m.savedNow, m.left = time.Now(), m.saved, false, false
+		w.judge(m)
 		w.activate(m, m.saved)
 		w.later(m, bootTimeout, func() {
 			if !m.certified {
@@ -145,5 +152,8 @@ func (m *machine) finds(p *machine) bool {
 func (w *World) activate(m *machine, c *config) {
 	w.componentsNotDown(m, m.active, c)
 	m.active = c
-	w.later(m, serviceTime, func() { m.services = m.active })
+	w.later(m, serviceTime, func() {
+		m.services = m.active
+		w.judge(m)
+	})
 }

@@ -3,6 +3,7 @@ package world
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -17,6 +18,8 @@ type Machine struct {
 	Public, Private string
 	// Alive says that Talos answers, and Ready that its kubelet works and has a Node object.
 	Alive, Ready bool
+	// Exited are its components that are down since they exit, with spaces between.
+	Exited string
 	// Cordoned and Holder are those of the Node object.
 	Cordoned bool
 	Holder   string
@@ -40,6 +43,7 @@ func (w *World) Machines() []Machine {
 			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,
 			Talos: m.system.version, Kubelet: m.active.versions[plan.ComponentKubelet], APIServer: m.active.versions[plan.ComponentAPIServer],
 			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots, MachineToken: m.active.machineToken,
+			Exited: strings.Join(m.exited(), " "),
 		}
 		if n := w.nodeObject(m); n != nil {
 			seen.Ready, seen.Cordoned, seen.Holder = m.healthy(), n.Cordoned, n.Holder

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -108,11 +109,15 @@ func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address str
 		if m.savedNow && m.saved.digest != c.digest {
 			f.NextConfigSHA256 = m.saved.digest
 		}
-		switch {
+		switch down := m.exited(); {
 		case m.services == nil || m.controlPlane() && m.etcd == nil && !m.left:
 			f.Stage, f.Unmet = "booting", []string{"services: not all are running"}
 		case m.controlPlane() && !m.serves():
 			f.Unmet = []string{"services: etcd is not healthy"}
+		case m.exits(plan.ComponentKubelet):
+			f.Unmet = []string{"services: kubelet is not healthy"}
+		case len(down) > 0:
+			f.Unmet = []string{"staticPods: kube-system/" + down[0] + "-" + m.Name + " not ready"}
 		case !m.healthy() || a.w.nodeObject(m) == nil:
 			f.Unmet = []string{"nodeReady: the node is not ready"}
 		}
@@ -131,7 +136,7 @@ func (a machineAPI) Encryption(ctx context.Context, bundle secrets.Value, addres
 
 func (a machineAPI) Boot(ctx context.Context, bundle secrets.Value, address string) (cluster.NodeBoot, error) {
 	return readNode(ctx, a, bundle, address, func(m *machine) cluster.NodeBoot {
-		return cluster.NodeBoot{ID: m.bootID(), Since: m.since, StaticPods: m.active.staticPods()}
+		return cluster.NodeBoot{ID: m.bootID(), Since: m.since, StaticPods: m.active.staticPods(), Elections: m.active.elections}
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
 )
 
@@ -21,6 +22,8 @@ type World struct {
 
 	mu           sync.Mutex
 	faults       map[Fault]bool
+	exits        []components.Exit
+	elections    map[electionKey]*components.Election
 	hangs        hangs
 	cutOff       string
 	callsFrom    string
@@ -67,6 +70,7 @@ func newCloud(t testing.TB) *World {
 	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
 	w.firstCalls, w.drains = map[string]time.Time{}, map[string]drain{}
 	w.databases, w.secrets = map[string]*Database{}, map[secrets.Ref]string{}
+	w.elections = map[electionKey]*components.Election{}
 	w.cloud.speed = 1
 	var err error
 	w.factory, err = factory.New(nil)

@@ -233,6 +233,9 @@ func (k *Kubernetes) Restarts() []guest.ControlPlane {
 	return slices.Clone(k.restarts)
 }
 
+// Campaign implements guest.RunningControlPlane: nobody ever leads.
+func (r *running) Campaign(string, guest.Campaign) bool { return false }
+
 func (r *running) Backend() netip.AddrPort { return r.k.backend }
 func (r *running) Ready() bool             { return true }
 func (r *running) Registered() bool        { return true }

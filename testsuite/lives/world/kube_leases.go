@@ -1,0 +1,66 @@
+package world
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// apiServerRenewal is how often an API server renews its own Lease (IdentityLeaseRenewIntervalPeriod).
+const apiServerRenewal = 10 * time.Second
+
+// RefuseWrites lets the API server of a node stay ready and commit no write, or ends that.
+func (w *World) RefuseWrites(name string, on bool) {
+	w.change(func() {
+		for _, m := range w.planes {
+			if m.Name == name {
+				m.readOnly = on
+			}
+		}
+	})
+}
+
+func (k kubeAPI) CommitWrite(ctx context.Context) error {
+	return k.w.read(ctx, func() error { // it leaves nothing
+		m, err := k.server()
+		if err == nil && m.readOnly {
+			err = fault.New(fault.Unavailable, "create a Lease", "etcdserver: request timed out")
+		}
+		return err
+	})
+}
+
+func (k kubeAPI) Lease(ctx context.Context, name cluster.LeaseName) (out cluster.Lease, err error) {
+	err = k.read(ctx, func(*kubeState) error {
+		if out = k.w.election(k.of, name).Lease(time.Now()); out.Holder == "" {
+			return fault.New(fault.NotFound, "read Lease "+name.String(), "there is none")
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (k kubeAPI) APIServerLease(ctx context.Context, node string) (out cluster.Lease, err error) {
+	err = k.read(ctx, func(*kubeState) error {
+		out = cluster.Lease{Holder: "apiserver_" + node, Duration: time.Hour}
+		if slices.ContainsFunc(k.w.apiServers(k.of), func(m *machine) bool { return m.Name == node && !m.readOnly }) {
+			out.Renewed = time.Now().Truncate(apiServerRenewal)
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (k kubeAPI) RevokeLease(ctx context.Context, name cluster.LeaseName, holder string) error {
+	return k.write(ctx, func(*kubeState) error {
+		e := k.w.election(k.of, name)
+		if l := e.Lease(time.Now()); l.Holder == holder {
+			k.note(ctx, SteppedDown, l.Host())
+			e.Overwrite(time.Now(), cluster.RevokedHolder)
+		}
+		return nil
+	})
+}
