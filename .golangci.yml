@@ -196,7 +196,7 @@ linters:
             - github.com/ichor-project/ichor/internal/secrets$
         catalog:
           list-mode: strict
-          files: ["${config-path}/internal/catalog/**", "${config-path}/internal/preset/**", "!$test"]
+          files: ["${config-path}/internal/catalog/**", "${config-path}/internal/preset/**", "${config-path}/internal/program/**", "!$test"]
           allow:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
@@ -257,6 +257,7 @@ linters:
             - github.com/ichor-project/ichor/internal/download$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/program$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:

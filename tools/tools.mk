@@ -180,6 +180,11 @@ ETCDS := $(TOOLBIN)/etcdutl $(TOOLBIN)/newest/etcdutl
 $(ETCDS): %utl: %
 	@ln -sf etcd $@
 
+# It downloads the source of each version, about 1 GB.
+.PHONY: accepted
+accepted: ## Generate the flags and feature gates that etcd and Kubernetes accept, from their source
+	@GOWORK=off $(GO) run -C tools/accepted . $(CURDIR)/internal/program/accepted.txt
+
 # OpenTofu, for make bench-peers alone.
 $(TOOLBIN)/tofu: tools/opentofu/go.mod
 	$(call build-tool,opentofu,github.com/opentofu/opentofu/cmd/tofu,-X github.com/opentofu/opentofu/version.dev=no)

@@ -65,6 +65,7 @@ var table = []layer{
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
 	{path: "internal/catalog", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/program", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/preset", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
 		path:  "internal/cloud",
