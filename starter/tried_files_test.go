@@ -96,24 +96,24 @@ func TestTriedFeatureGateThatIsGone(t *testing.T) {
 	for _, tc := range []struct{ contract, at, patch, want string }{
 		{
 			"v1.13", "group", `machine: {kubelet: {extraArgs: {no-such-flag: "1"}}}`,
-			"sets the flag no-such-flag, which kubelet does not know, so it would not start",
+			"sets the flag no-such-flag of kubelet, which does not exist, so kubelet would not start",
 		},
 		{
 			"v1.13", "group", `machine: {kubelet: {extraArgs: {max_podz: "1"}}}`,
-			"sets the flag max-podz, which kubelet does not know, so it would not start; did you mean max-pods?",
+			"sets the flag max-podz of kubelet, which does not exist, so kubelet would not start; did you mean max-pods?",
 		},
 		{
 			"v1.13", "controlPlane", "cluster: {apiServer: {extraArgs: {feature-gates: UserNamespacesPodSecurityStandards=true}}}",
-			"sets the feature gate UserNamespacesPodSecurityStandards, which kube-apiserver no longer has since Kubernetes 1.35, so it would not " +
-				"start; remove it",
+			"sets the feature gate UserNamespacesPodSecurityStandards of kube-apiserver, which Kubernetes 1.35 has removed, so kube-apiserver " +
+				"would not start; remove it",
 		},
 		{
 			"v1.14", "talos", "apiVersion: v1alpha1\nkind: KubeletConfig\nconfig: {featureGates: {SidecarContainers: true}}",
-			"sets the feature gate SidecarContainers, which kubelet no longer has since Kubernetes 1.37",
+			"sets the feature gate SidecarContainers of kubelet, which Kubernetes 1.37 has removed",
 		},
 		{
 			"v1.13", "controlPlane", "cluster: {apiServer: {extraArgs: {enable-admission-plugins: NodeRestrict}}}",
-			"sets the admission plugin NodeRestrict, which kube-apiserver does not know",
+			"sets the admission plugin NodeRestrict of kube-apiserver, which does not exist",
 		},
 	} {
 		wantText(t, patched(t, exitInvalid, tc.contract, tc.at, tc.patch), tc.want)

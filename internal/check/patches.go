@@ -2,14 +2,12 @@ package check
 
 import (
 	"bytes"
-	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // checkPatch checks the form of a config patch, and finds settings that Talos accepts and that keep a node
@@ -33,15 +31,12 @@ func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, flaws 
 	if v, why := parse(spec.Talos.Version, ""); why == "" {
 		w.talos = v.Minor
 	}
-	if v, why := parse(spec.Kubernetes.Version, ""); why == "" {
-		w.kubernetes = v.Minor
-	}
 	for _, d := range docs {
 		switch d.Kind {
 		case yaml.MappingNode:
 			w.labels(d)
 			w.taints(d)
-			w.components(d)
+			w.kubeletLabels(d)
 		case yaml.SequenceNode:
 			p.Add(s.Field, "is a list, as JSON patches are, which cannot change configs of several documents; write a strategic merge patch")
 		default:
@@ -58,9 +53,9 @@ func isCloudInit(body []byte) bool {
 // values.
 type patchCheck struct {
 	source cluster.NamedSource
-	// talos and kubernetes are the minor versions of the spec; 0 when they are not valid.
-	talos, kubernetes uint64
-	problems          *cluster.Problems
+	// talos is the minor version of the spec; 0 when it is not valid.
+	talos    uint64
+	problems *cluster.Problems
 }
 
 func (w patchCheck) add(format string, args ...any) { w.problems.Add(w.source.Field, format, args...) }
@@ -102,68 +97,18 @@ func (w patchCheck) taints(d *yaml.Node) {
 		w.talos)
 }
 
-// componentSettings are the places in a machine config that set flags of components of Kubernetes.
-var componentSettings = []struct {
-	name  string
-	older []string
-	kind  string
-}{
-	{plan.ComponentKubelet, []string{"machine", "kubelet"}, "KubeletConfig"},
-	{plan.ComponentAPIServer, []string{"cluster", "apiServer"}, "KubeAPIServerConfig"},
-	{plan.ComponentControllerManager, []string{"cluster", "controllerManager"}, "KubeControllerManagerConfig"},
-	{plan.ComponentScheduler, []string{"cluster", "scheduler"}, "KubeSchedulerConfig"},
-	{"kube-proxy", []string{"cluster", "proxy"}, "KubeProxyConfig"},
-}
-
-// components finds flags, feature gates and admission plugins that a component does not know. The component
-// exits at once with them, and its node never joins.
-func (w patchCheck) components(d *yaml.Node) {
-	for _, c := range componentSettings {
-		args, _ := setting(d, append(slices.Clone(c.older), "extraArgs"), c.kind, "extraArgs")
-		config, _ := setting(d, append(slices.Clone(c.older), "extraConfig"), c.kind, "config")
-		flags := map[string][]string{}
-		for name, value := range pairs(args) {
-			switch value.Kind {
-			case yaml.ScalarNode:
-				flags[name] = []string{value.Value}
-			case yaml.SequenceNode:
-				flags[name] = nil
-				for _, item := range value.Content {
-					flags[name] = append(flags[name], item.Value)
-				}
+// kubeletLabels finds labels that the kubelet refuses in its flag node-labels: it does not start with them.
+func (w patchCheck) kubeletLabels(d *yaml.Node) {
+	args, _ := setting(d, []string{"machine", "kubelet", "extraArgs"}, "KubeletConfig", "extraArgs")
+	var values []string
+	for name, value := range pairs(args) {
+		if name == "node-labels" || name == "node_labels" {
+			values = append(values, value.Value)
+			for _, item := range value.Content {
+				values = append(values, item.Value)
 			}
 		}
-		var gates []string
-		for name := range pairs(nodeAt(config, "featureGates")) {
-			gates = append(gates, name)
-		}
-		for _, n := range plan.StartOptions(flags, gates) {
-			w.startOption(c.name, n)
-		}
-		if c.name == plan.ComponentKubelet {
-			w.kubeletLabels(flags["node-labels"])
-		}
 	}
-}
-
-func (w patchCheck) startOption(component string, n plan.StartOption) {
-	newest := minorNumber(plan.NewestKnownKubernetes)
-	gone, known := n.RemovedIn(component)
-	switch {
-	case w.kubernetes > newest: // this Ichor does not know its names
-	case !known:
-		hint := ""
-		if meant := cluster.Closest(n.Name, n.KnownNames(component)); meant != "" {
-			hint = "; did you mean " + meant + "?"
-		}
-		w.add("sets the %s %s, which %s does not know, so it would not start%s", n.Kind, n.Name, component, hint)
-	case gone != "" && w.kubernetes >= minorNumber(gone):
-		w.add("sets the %s %s, which %s no longer has since Kubernetes %s, so it would not start; remove it", n.Kind, n.Name, component, gone)
-	}
-}
-
-// kubeletLabels finds labels that the kubelet refuses in its flag node-labels: it does not start with them.
-func (w patchCheck) kubeletLabels(values []string) {
 	for pair := range strings.SplitSeq(strings.Join(values, ","), ",") {
 		key, _, _ := strings.Cut(strings.TrimSpace(pair), "=")
 		if why := cluster.ForbiddenLabel(key); why != "" {

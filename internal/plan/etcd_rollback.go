@@ -18,6 +18,15 @@ const firstTalos, lastTalos = 10, 14
 // the last known one, which may refuse a rollback that would work.
 func etcdOf(talos int) int { return etcdMinors[min(max(talos, firstTalos), lastTalos)] }
 
+// EtcdOf returns the minor of etcd in a version of Talos, such as 3.7 for v1.14.1; empty for what is no version.
+func EtcdOf(talos string) string {
+	v, ok := cluster.ParseVersion(talos)
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("3.%d", etcdOf(int(v.Minor)))
+}
+
 // EtcdReadableAfterRollback reports whether a control plane can read its etcd data after it has booted
 // its other slot, and why not. etcd refuses data of a newer minor than its own.
 //

@@ -13,8 +13,39 @@ import (
 // review checks a spec with its documents. Flaws that the cluster has already are among the warnings. The error says that it is not
 // known which those are.
 func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
-	c := l.Cluster
 	l.Documents = r.withWithheld(ctx, l)
+	found, err := r.reviewAlone(ctx, l)
+	if !r.Running {
+		image, _ := r.etcdImage(ctx, l.Cluster, l.Documents) // without the store, the worker decides
+		found.Flaws = append(found.Flaws, image...)
+	}
+	return found, err
+}
+
+// etcdImage finds an image of etcd that cannot read the data of the cluster.
+func (r Reader) etcdImage(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (cluster.Problems, error) {
+	version, field := talos.EtcdOfSpec(c.Spec, documents)
+	if field == "" {
+		return nil, nil
+	}
+	has, err := r.existing(ctx, c.Metadata.Name)
+	if err != nil || has.Metadata.Name == "" {
+		return nil, err
+	}
+	stored, err := r.storedWithFlaws(ctx, has)
+	if err != nil {
+		return nil, err
+	}
+	var out cluster.Problems
+	if why := talos.RefusedEtcdChange(version, has.Spec, stored); why != "" {
+		out.Add(field, "%s", why)
+	}
+	return out, nil
+}
+
+// reviewAlone is review without what depends on the data of etcd.
+func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, error) {
+	c := l.Cluster
 	found := reviewWith(c, l.Documents)
 	if r.Running {
 		return cluster.Review{Problems: found.Problems, Warnings: append(found.Warnings, found.Flaws...)}, nil
@@ -49,15 +80,16 @@ func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Proble
 	if err != nil || len(documents)+len(check.References(c.Spec, check.Options{}).Flaws) == 0 {
 		return nil, err
 	}
+	image, err := r.etcdImage(ctx, c, documents)
 	found := reviewWith(c, documents)
-	if len(found.Flaws) == 0 {
-		return nil, nil
+	if err != nil || len(found.Flaws) == 0 {
+		return image, err
 	}
 	has, err := r.existing(ctx, c.Metadata.Name)
 	if err == nil && has.Metadata.Name != "" {
 		found, err = r.excuse(ctx, c, has, found)
 	}
-	return found.Flaws, err
+	return append(found.Flaws, image...), err
 }
 
 // storedWithFlaws returns the documents of a published spec that can have flaws by their fields, as far as the store has them

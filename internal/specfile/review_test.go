@@ -103,7 +103,7 @@ func TestPatchesGetAroundNoRule(t *testing.T) {
 		{oldTalos, planes, "cluster: {etcd: {extraArgs: {data-dir: s3cr3t}}}", "flag data-dir of etcd", ""},
 		{oldTalos, planes, "cluster: {etcd: {extraArgs: {election-timeout: '5000'}}}", "", ""},
 		{oldTalos, workers, kubelet("extraConfig: {maxPod: 200}"), "did you mean maxPods?", ""},
-		{newTalos, workers, document("KubeletConfig", "config: {somethingNew: 1}"), "", "as far as this Ichor knows"},
+		{newTalos, workers, document("KubeletConfig", "config: {somethingNew: 1}"), "field somethingNew of kubelet, which does not exist", ""},
 		{oldTalos, workers, kubelet("extraConfig: {maxPods: '200'}"), "a whole number without quotes", ""},
 		{oldTalos, workers, kubelet("extraConfig: {systemReserved: {cpu: 1}}"), "with numbers in quotes", ""},
 		{oldTalos, workers, kubelet("extraConfig: {systemReserved: {memory: 1GB}}"), "is not a quantity", ""},

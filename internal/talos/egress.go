@@ -4,13 +4,15 @@ import (
 	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+
+	"github.com/ichor-project/ichor/internal/program"
 )
 
 // mayBypassEtcd reports whether an egress selector may lead the storage connections of a config's API server away from Talos' etcd. Only a
 // selector among the config's own files can show that it does not, such as one for Konnectivity.
 func mayBypassEtcd(cfg coreconfig.Provider) bool {
 	api := cfg.K8sAPIServerConfig()
-	if api == nil || lastValues(asRead(api.ExtraArgs()))[egressFlag] == "" {
+	if api == nil || lastValues(program.AsRead(api.ExtraArgs()))[egressFlag] == "" {
 		return false
 	}
 	files, _ := cfg.Machine().Files() // Talos' type never fails

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/program"
 )
 
 const seeDatastore = "see " + cluster.DatastoreGuide
@@ -23,13 +24,13 @@ func (n *inspection) datastore() {
 		n.flaw("deletes cluster.etcd, without which Talos starts neither etcd nor kube-apiserver; remove that deletion; %s", seeDatastore)
 	}
 	// Talos leaves these to a patch. With config-file, etcd ignores all flags.
-	flags := asRead(n.etcdFlags())
+	flags := program.AsRead(n.etcdFlags())
 	for _, name := range []string{"config-file", "force-new-cluster", "initial-cluster", "initial-cluster-state"} {
 		if _, set := flags[name]; set {
 			n.flaw("sets the flag %s of etcd, but Talos has to decide for each control plane whether it starts etcd or joins it; remove it", name)
 		}
 	}
-	n.overrides(asRead(n.cfg.K8sAPIServerConfig().ExtraArgs())["etcd-servers-overrides"])
+	n.overrides(program.AsRead(n.cfg.K8sAPIServerConfig().ExtraArgs())["etcd-servers-overrides"])
 	if !n.req.Spec.UsesKine() { // changesKine guards the others
 		n.detours()
 	}
@@ -42,7 +43,7 @@ func (n *inspection) detours() {
 	if len(kinePods(n.cfg)) > 0 {
 		n.flaw("adds the static pod %s, which stores outside the cluster's etcd, %s", kinePod, lost)
 	}
-	flag := lastValues(asRead(n.cfg.K8sAPIServerConfig().ExtraArgs()))[egressFlag]
+	flag := lastValues(program.AsRead(n.cfg.K8sAPIServerConfig().ExtraArgs()))[egressFlag]
 	if flag == "" {
 		return
 	}
@@ -77,12 +78,7 @@ func divertsEtcd(file string) bool {
 func (n *inspection) etcdFlags() map[string][]string {
 	out := map[string][]string{}
 	maps.Copy(out, n.cfg.Cluster().Etcd().ExtraArgs())
-	env := map[string]string{}
-	maps.Copy(env, n.cfg.Machine().Env())
-	if e := n.cfg.Environment(); e != nil {
-		maps.Copy(env, e.Variables())
-	}
-	for variable, value := range env {
+	for variable, value := range environment(n.cfg) {
 		if name, ok := strings.CutPrefix(variable, "ETCD_"); ok {
 			out[strings.ToLower(name)] = []string{value}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/program"
 )
 
 // inspectPatches finds what Talos accepts in a config, and what breaks a rule of the spec or fails later on the node. Only
@@ -89,11 +90,15 @@ func (n *inspection) all() {
 	n.ranges()
 	n.ports()
 	n.files()
-	n.deniedFlags()
+	n.refusals()
 	n.datastore()
 	n.podSecurity()
-	if k := n.cfg.K8sKubeletConfig(); k != nil {
-		n.kubeletConfig(k.ExtraConfig())
+}
+
+// refusals finds settings with which etcd or a component of Kubernetes does not work.
+func (n *inspection) refusals() {
+	for _, r := range RefusalsOf(n.cfg, cluster.RunsWith{Talos: n.talos.String(), Kubernetes: n.req.Spec.Kubernetes.Version}) {
+		n.flaw("%s", r)
 	}
 }
 
@@ -103,7 +108,7 @@ func (n *inspection) kubeletSettings() (flags map[string]string, extra map[strin
 	if k == nil {
 		return nil, nil
 	}
-	return lastValues(k.ExtraArgs()), k.ExtraConfig()
+	return lastValues(program.AsRead(k.ExtraArgs())), k.ExtraConfig()
 }
 
 // lastValues returns flags with the value that counts.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+
+	"github.com/ichor-project/ichor/internal/program"
 )
 
 // changesKine names what a patch has changed of the datastore of a base config; empty for nothing, and for a base with etcd.
@@ -34,7 +36,7 @@ func kinePartsOf(cfg coreconfig.Provider) []kinePart {
 	var flags map[string][]string
 	var files, mounts []string
 	if api := cfg.K8sAPIServerConfig(); api != nil {
-		flags = asRead(api.ExtraArgs())
+		flags = program.AsRead(api.ExtraArgs())
 		for _, v := range api.ExtraVolumes() {
 			if mount := path.Join("/", v.MountPath()); mount == kineShared || strings.HasPrefix(mount, kineShared+"/kine") {
 				mounts = append(mounts, mount)

@@ -10,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/program"
 )
 
 // ranges holds the ranges of pods and services against the rules of the spec, and finds addresses outside the private network.
@@ -48,7 +49,7 @@ func (n *inspection) roomForNodes(pods netip.Prefix, mask int) {
 	if !n.onControlPlane() || manager == nil {
 		return
 	}
-	flags := lastValues(manager.ExtraArgs())
+	flags := lastValues(program.AsRead(manager.ExtraArgs()))
 	if own, err := strconv.Atoi(cmp.Or(flags["node-cidr-mask-size-ipv4"], flags["node-cidr-mask-size"])); err == nil {
 		mask = own
 	}
@@ -83,7 +84,7 @@ func (n *inspection) ports() {
 	if n.onControlPlane() {
 		all = append(all, port{constants.DefaultControlPlanePort, "the Kubernetes API", nodes, inside, true},
 			port{constants.TrustdPort, "trustd", nodes, inside, false}, port{constants.EtcdPeerPort, "etcd", nodes, inside, false})
-		if api := n.cfg.K8sAPIServerConfig(); api != nil && (api.APIPort() != constants.DefaultControlPlanePort || otherPort(api.ExtraArgs()["secure-port"])) {
+		if api := n.cfg.K8sAPIServerConfig(); api != nil && (api.APIPort() != constants.DefaultControlPlanePort || otherPort(api.ExtraArgs())) {
 			n.flaw("moves the Kubernetes API from port 6443, to which the endpoint leads; remove that setting")
 		}
 	}
@@ -99,7 +100,9 @@ func (n *inspection) ports() {
 	}
 }
 
-func otherPort(values []string) bool { return len(values) > 0 && values[len(values)-1] != "6443" }
+func otherPort(args map[string][]string) bool {
+	return cmp.Or(lastValues(program.AsRead(args))["secure-port"], "6443") != "6443"
+}
 
 // openTo returns the sources that the firewall lets reach a port of TCP. The default action only counts for ports without a rule.
 func (n *inspection) openTo(port uint16) []netip.Prefix {

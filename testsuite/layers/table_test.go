@@ -87,7 +87,7 @@ var table = []layer{
 	},
 	// The example follows the rules of a cloud's package.
 	{path: "examples/nimbus", may: append([]string{"internal/cloud/httpcall"}, below...), never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/talos", may: below, never: join(temporal, clouds)},
+	{path: "internal/talos", may: append([]string{"internal/program"}, below...), never: join(temporal, clouds)},
 	{path: "internal/kube", may: below, never: join(temporal, clouds)},
 	{path: "internal/check", may: below, never: join(temporal, clouds)},
 	{path: "internal/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},

@@ -29,13 +29,13 @@ func TestUpgradeIsInterrupted(t *testing.T) {
 	)
 }
 
-// removedFeatureGate wants the plan to name the gate that the next Kubernetes has removed, with node, patch and version, and no other.
+// removedFeatureGate wants the plan to name the gate that the next Kubernetes has removed, with patch and version, and no other.
 func (u *upgradeStory) removedFeatureGate() {
 	const gone, known = "UserNamespacesPodSecurityStandards", "UserNamespacesHostNetworkSupport"
 	patch := `{inline: 'cluster: {apiServer: {extraArgs: {feature-gates: "` + gone + "=true," + known + `=true"}}}'}`
-	out := u.command(strings.Replace(u.spec, "'}]}", "'}, "+patch+"]}", 1), exitConflict,
-		"upgrade demo -f - --single-control-plane --plan --kubernetes "+kubernetesVersions[0], u.plane,
-		"the kube-apiserver would not start: its config sets the feature gate "+gone+", which Kubernetes 1.35 has removed (spec.controlPlane.patches[1])")
+	out := u.command(strings.Replace(u.spec, "'}]}", "'}, "+patch+"]}", 1), exitInvalid,
+		"upgrade demo -f - --single-control-plane --plan --kubernetes "+kubernetesVersions[0],
+		"spec.controlPlane.patches[1]: sets the feature gate "+gone+" of kube-apiserver, which Kubernetes 1.35 has removed")
 	if strings.Contains(out, known) {
 		u.t.Fatalf("the plan names %s, which Kubernetes 1.35 knows: %s", known, out)
 	}

@@ -29,15 +29,19 @@ func (u *upgrades) allAtOnce() {
 	spec.Spec.NodeGroups[0].Patches = []cluster.Source{{Inline: goneFlags}}
 	spec.Spec.ControlPlane.Patches = []cluster.Source{{Inline: "cluster:\n  apiServer:\n    extraArgs: {feature-gates: " +
 		"UserNamespacesPodSecurityStandards=true}\n"}}
-	const gone = ", which Kubernetes 1.35 has removed (spec.nodeGroups[0].patches[0]); remove it"
+	const gone = ", which Kubernetes 1.35 has removed"
+	u.Ichor(e2e.Invalid, []string{
+		"spec.nodeGroups[0].patches[0]: sets the flag pod-infra-container-image of kubelet" + gone,
+		"sets the feature gate SizeMemoryBackedVolumes of kubelet" + gone,
+		"sets the feature gate UserNamespacesPodSecurityStandards of kube-apiserver" + gone,
+	}, "upgrade", upgraded, "-f", u.Write(spec), "--kubernetes", e2e.OldKubernetes, "--plan")
+
 	texts := []string{
 		u.workers[0], "has 0 MiB free for images, but this upgrade needs", "free up space",
 		u.workers[1], "its kubelet client certificate expires at", "should have been renewed by",
-		"its config sets the flag pod-infra-container-image" + gone, "its config sets the feature gate SizeMemoryBackedVolumes" + gone,
-		u.cp, "the kube-apiserver would not start: its config sets the feature gate UserNamespacesPodSecurityStandards",
 		"default/frozen", "relax it or add replicas", "--single-control-plane",
 	}
-	u.Ichor(e2e.Conflict, texts, "upgrade", upgraded, "-f", u.Write(spec), "--kubernetes", e2e.OldKubernetes, "--extensions", rounds[0][0], "--plan")
+	u.Ichor(e2e.Conflict, texts, "upgrade", upgraded, "-f", u.Write(u.spec0), "--kubernetes", e2e.OldKubernetes, "--extensions", rounds[0][0], "--plan")
 	u.WantBoots(upgraded, before, 0)
 	u.WantReleased(upgraded)
 
