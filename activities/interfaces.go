@@ -27,6 +27,18 @@ type AddonAPI interface {
 	AddonHealth(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectProblem, error)
 }
 
+// LeaseAPI is the part of KubeAPI for the work of control planes.
+type LeaseAPI interface {
+	// CommitWrite returns nil when the API server has stored an object. It leaves none.
+	CommitWrite(ctx context.Context) error
+	// Lease reads a Lease. Errors: NotFound.
+	Lease(ctx context.Context, name cluster.LeaseName) (cluster.Lease, error)
+	// APIServerLease reads the Lease that the API server of a node renews through itself. Errors: NotFound.
+	APIServerLease(ctx context.Context, node string) (cluster.Lease, error)
+	// RevokeLease makes a leader step down before another one starts. If the Lease has another holder, that is success.
+	RevokeLease(ctx context.Context, name cluster.LeaseName, holder string) error
+}
+
 // Clouds opens cloud accounts. Each account is opened once per process, so that all callers share
 // its rate limit.
 type Clouds interface {
@@ -250,6 +262,7 @@ type Kubernetes interface {
 // KubeAPI is a client of a cluster.
 type KubeAPI interface {
 	AddonAPI
+	LeaseAPI
 	// Ready returns nil when the API serves requests.
 	Ready(ctx context.Context) error
 	EnsureSecret(ctx context.Context, namespace, name, key string, value secrets.Value) error

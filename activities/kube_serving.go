@@ -9,41 +9,53 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // Serving returns why a node is not seen to work in its current boot and with its current config: its Node object, the
-// components of a control plane, and these DaemonSets.
-//
-// Being ready does not show that. Kubernetes keeps the statuses of a node and its pods across a reboot until the
-// kubelet replaces them, and Talos does not miss a static pod that has no status yet.
+// components of a control plane with their work, and these DaemonSets. It waits for the renewal of leases.
 func (k *KubeClients) Serving(ctx context.Context, ref cluster.Ref, t wire.UpgradeTarget, daemonSets []string) (missing string, err error) {
-	_, bundle, err := OpenCluster(ctx, k.Store, ref)
+	rec, bundle, err := OpenCluster(ctx, k.Store, ref)
 	if err != nil {
 		return "", err
 	}
+	boot, missing, err := k.podsServing(ctx, ref, bundle, t, daemonSets)
+	if _, serves := boot.StaticPods[plan.ComponentAPIServer]; err != nil || missing != "" || !serves {
+		return missing, err
+	}
+	return k.workLacks(ctx, rec, bundle, t.Node, boot.Elections)
+}
+
+// podsServing is Serving without the work of a control plane.
+//
+// Being ready does not show that pods work. Kubernetes keeps the statuses of a node and its pods across a reboot until the
+// kubelet replaces them, and Talos does not miss a static pod that has no status yet.
+func (k *KubeClients) podsServing(
+	ctx context.Context, ref cluster.Ref, bundle secrets.Value, t wire.UpgradeTarget, daemonSets []string,
+) (boot cluster.NodeBoot, missing string, err error) {
 	reading, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
-	boot, err := k.Machines.Boot(reading, bundle, t.Node.Address)
-	if err != nil {
-		return "its machine API does not report its current boot", err
+	if boot, err = k.Machines.Boot(reading, bundle, t.Node.Address); err != nil {
+		return boot, "its machine API does not report its current boot", err
 	}
 	node, missing, err := k.NodeReady(ctx, NodeWorkInput{Ref: ref, Target: t})
 	if err != nil || missing != "" {
-		return missing, err
+		return boot, missing, err
 	}
 	if node.BootID != boot.ID {
-		return "its kubelet has not reported since the reboot", nil
+		return boot, "its kubelet has not reported since the reboot", nil
 	}
 	pods, err := k.systemPods(ctx, ref, t.Node.Name)
 	if err != nil {
-		return APISilent, err
+		return boot, APISilent, err
 	}
 	var all []string
 	lacks := podsLack(boot, pods, daemonSets)
 	for _, of := range slices.Sorted(maps.Keys(lacks)) {
 		all = append(all, of+" "+lacks[of])
 	}
-	return strings.Join(all, ", "), nil
+	return boot, strings.Join(all, ", "), nil
 }
 
 // podsLack returns the components and DaemonSets that have no working pod, with the reason of each.
@@ -61,6 +73,8 @@ func podsLack(boot cluster.NodeBoot, pods []cluster.SystemPod, daemonSets []stri
 		}
 		switch {
 		case !component && !slices.Contains(daemonSets, p.Of):
+		case p.Lacks != "" && p.Exit != "":
+			lacks[p.Of] = p.Lacks + " after " + p.Exit
 		case p.Lacks != "":
 			lacks[p.Of] = p.Lacks
 		case p.Started.Before(boot.Since):

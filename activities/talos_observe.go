@@ -26,6 +26,8 @@ type ObserveNodesInput struct {
 	Wanted cluster.Components   `json:"wanted,omitzero"`
 	// Pods asks for the DaemonSets that work on each node.
 	Pods bool `json:"pods,omitempty"`
+	// Leases asks which control planes hold the Lease of the controller manager or the scheduler.
+	Leases bool `json:"leases,omitempty"`
 }
 
 // ObserveNodesResult is the state of nodes, in the order of the input.
@@ -64,6 +66,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		case n.Problem != "":
 		case t.Role == cluster.RoleControlPlane:
 			n.Leader, n.LeftEtcd = a.etcdRole(ctx, bundle, t)
+			n.HoldsLease = in.Leases && unseen == "" && a.Kube.holdsLease(ctx, in.Ref, bundle, t.Node)
 		default:
 			n.EvictFor = evicting(without(taintsOf(r.Rec.Spec, t.Group), f.Taints))
 		}

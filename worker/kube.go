@@ -31,6 +31,7 @@ type kubeClient struct {
 	*kube.NodeObjects
 	*kube.Drainer
 	*kube.Health
+	*kube.ControlPlanes
 	*kube.Compatibility
 	*kube.CloudObjects
 	helm.Releases
@@ -38,7 +39,7 @@ type kubeClient struct {
 
 // compose joins the parts of a client.
 func compose(c *kube.Client, releases helm.Releases) kubeClient {
-	return kubeClient{c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.Compatibility, c.CloudObjects, releases}
+	return kubeClient{c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.ControlPlanes, c.Compatibility, c.CloudObjects, releases}
 }
 
 func open(rec cluster.Record, bundle secrets.Value, node string) (helm.Releases, error) {

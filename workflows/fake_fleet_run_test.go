@@ -139,10 +139,14 @@ func (f *fakeFleet) register(env *testsuite.TestWorkflowEnvironment) {
 		"RollbackNode": f.RollbackNode, "SetKubeSecrets": f.SetKubeSecrets, "PruneManifests": f.PruneManifests,
 		"InstallAddons": f.InstallAddons, "WaitAddons": f.WaitAddons, "PruneAddons": f.PruneAddons,
 		"DiffUpgradeManifests": f.DiffUpgradeManifests, "SyncBootstrapManifests": f.SyncBootstrapManifests, "WaitRollout": f.WaitRollout,
-		"FindDeparted": f.FindDeparted,
+		"FindDeparted": f.FindDeparted, "HandOverLeases": f.HandOverLeases,
 	} {
 		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 	}
+}
+
+func (f *fakeFleet) HandOverLeases(context.Context, activities.HandOverInput) (activities.HandOverResult, error) {
+	return activities.HandOverResult{}, nil
 }
 
 func (f *fakeFleet) FindDeparted(_ context.Context, in watch.FindDepartedInput) (out watch.FindDepartedResult, _ error) {

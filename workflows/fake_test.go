@@ -230,6 +230,10 @@ func (m fakeMachines) Bootstrap(ctx context.Context, bundle secrets.Value, addre
 	return m.w.Bootstrap(ctx, bundle, address)
 }
 
+func (fakeMachines) Boot(context.Context, secrets.Value, string) (cluster.NodeBoot, error) {
+	return cluster.NodeBoot{}, nil
+}
+
 func (m fakeMachines) Facts(_ context.Context, _ secrets.Value, address string) (f cluster.NodeFacts, _ error) {
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
@@ -357,6 +361,12 @@ func (k fakeKube) Nodes(context.Context) ([]cluster.KubeNode, error) {
 	return out, nil
 }
 
+func (fakeKube) GetNode(_ context.Context, name string) (cluster.KubeNode, error) {
+	return cluster.KubeNode{Name: name, Ready: true}, nil
+}
+
+func (fakeKube) SystemPods(context.Context, string) ([]cluster.SystemPod, error) { return nil, nil }
+
 func (k fakeKube) DeleteNode(_ context.Context, n cluster.NodeID) error {
 	k.w.change(func() {
 		k.w.forgotten = append(k.w.forgotten, n.Name)
@@ -432,7 +442,7 @@ func (w *fakeWorld) Publish(_ context.Context, u plan.NoticesUpdate) error {
 func (w *fakeWorld) activities() Activities {
 	t := wire.DefaultTiming()
 	t.Poll = cmp.Or(w.poll, 10*time.Millisecond)
-	kube := &activities.KubeClients{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w}
+	kube := &activities.KubeClients{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w, Machines: fakeMachines{w: w}}
 	etcd := &activities.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t}
 	return Activities{
 		Records:   &activities.Records{Store: fakeStore{w}, Checker: w, Configs: w, Now: time.Now},

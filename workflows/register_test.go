@@ -42,7 +42,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"FindLocalVolumes", "FindObjects",
 		"FindOrphans", "FindOtherNodes", "FindReceivers", "FindUnreadyNodes", "FinishImport", "FinishRelease",
 		"FinishRotation", "FollowCluster", "ForfeitLeadership", "ForgetCluster",
-		"FreezeLeg", "FreezeVersions", "GetEndpointHost", "GetNodeTemplate", "GetPlacementStep", "GetRecord", "HoldNode", "InspectGroup",
+		"FreezeLeg", "FreezeVersions", "GetEndpointHost", "GetNodeTemplate", "GetPlacementStep", "GetRecord", "HandOverLeases", "HoldNode", "InspectGroup",
 		"InstallAddons", "InstallMachine", "InstallTalos", "JoinControlPlane", "KeepTables",
 		"LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned", "MonitorGroups",
 		"ObserveNodes", "OpenAccount", "OpenImport",

@@ -103,6 +103,7 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 		{"flags", c.flags, true},
 		{"time servers", c.timeServers, true},
 		{"Kubernetes", c.kubernetes, true},
+		{"leaders", c.leaders, false},
 	} {
 		if in.OnlyNodes && !step.ofNodes {
 			continue

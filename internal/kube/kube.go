@@ -54,6 +54,7 @@ type Client struct {
 	Health        *Health
 	Compatibility *Compatibility
 	CloudObjects  *CloudObjects
+	ControlPlanes *ControlPlanes
 
 	all       kubernetes.Interface
 	rest      rest.Interface
@@ -136,6 +137,7 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 		Health:        &Health{all: all, nodes: nodes, manifests: manifests, transport: h.Transport},
 		Compatibility: &Compatibility{all: all, rest: disc.RESTClient(), config: cfg},
 		CloudObjects:  &CloudObjects{dynamic: dyn},
+		ControlPlanes: &ControlPlanes{api: all.CoordinationV1()},
 
 		all: all, rest: disc.RESTClient(), config: cfg, discovery: cached,
 	}, nil

@@ -3,6 +3,7 @@ package kube
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -59,6 +60,11 @@ func systemPod(of string, p *corev1.Pod) cluster.SystemPod {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.State.Waiting != nil {
 			why = c.State.Waiting.Reason
+		}
+		if t := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated); t != nil {
+			if out.Exit = fmt.Sprint("exit code ", t.ExitCode); t.Reason != "" && t.Reason != "Error" {
+				out.Exit += ", " + t.Reason
+			}
 		}
 		if r := c.State.Running; r != nil && (out.Started.IsZero() || r.StartedAt.Time.Before(out.Started)) {
 			out.Started = r.StartedAt.Time

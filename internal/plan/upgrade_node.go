@@ -18,6 +18,8 @@ type UpgradeNode struct {
 	Silent bool `json:"silent,omitempty"`
 	// Leader is true for the leader of etcd.
 	Leader bool `json:"leader,omitempty"`
+	// HoldsLease is true for the leader of the controller manager or the scheduler.
+	HoldsLease bool `json:"holdsLease,omitempty"`
 	// LeftEtcd is true for a control plane that says it is no member of etcd.
 	LeftEtcd bool `json:"leftEtcd,omitempty"`
 	// Ready, Stage, Unmet and BootID are what the machine API reports.

@@ -91,19 +91,22 @@ func UnhealthyGroups(nodes []UpgradeNode) []string {
 }
 
 // BrokenFirst sorts the nodes of a rollout for a way back. Control planes stay before workers. Of both, the most broken go first,
-// since the others wait for their health, and those without an answer last, since they block the rollout.
+// since the others wait for their health, and those without an answer last, since they block the rollout. A healthy holder of a lease follows
+// the other healthy ones: it may be the only one that can lead.
 func BrokenFirst(items []RolloutNode, nodes []UpgradeNode) {
 	rank := map[string]int{} // 0 for healthy ones
 	for _, n := range nodes {
 		switch {
 		case n.Problem != "":
-			rank[n.Machine] = 1
+			rank[n.Machine] = 2
 		case n.LeftEtcd:
 			rank[n.Machine] = -3
 		case !n.Ready:
 			rank[n.Machine] = -2
 		case !n.NodeReady:
 			rank[n.Machine] = -1
+		case n.HoldsLease:
+			rank[n.Machine] = 1
 		}
 	}
 	slices.SortStableFunc(items, func(a, b RolloutNode) int {

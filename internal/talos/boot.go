@@ -38,7 +38,7 @@ func (n *system) Boot(ctx context.Context) (cluster.NodeBoot, error) {
 	}
 	if cfg := res.Provider(); imagesOf(cfg).APIServer != "" {
 		manager, scheduler := cfg.K8sControllerManagerConfig(), cfg.K8sSchedulerConfig()
-		out.StaticPods = map[string]map[string]string{}
+		out.StaticPods, out.Elections = map[string]map[string]string{}, Elections(cfg)
 		for name, runs := range map[string]bool{
 			k8s.APIServerID: true, k8s.ControllerManagerID: manager != nil && manager.Enabled(), k8s.SchedulerID: scheduler != nil && scheduler.Enabled(),
 		} {

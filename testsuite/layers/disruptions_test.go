@@ -13,14 +13,14 @@ import (
 
 var (
 	// disruptiveActivities cordon, drain or reboot nodes, restart workloads or delete machines, or have a node group do so.
-	disruptiveActivities = strings.Fields(`ApplyMachineConfig CordonNode DeleteMachine DeleteMachines DrainForWork DrainNode EvictOldPods HoldNode
+	disruptiveActivities = strings.Fields(`ApplyMachineConfig CordonNode DeleteMachine DeleteMachines DrainForWork DrainNode EvictOldPods HandOverLeases HoldNode
 		LeaveControlPlane RebootNode RemoveEtcdMember ReplaceMember RestartClients RestartKine RestartSilentMachine RestoreEtcd RollbackNode
 		StopControlPlanes UpgradeTalosWhole`)
 	// disruptiveMessages are the signals and child workflows that do so.
 	disruptiveMessages = strings.Fields("SignalDeleteNodes SignalEnd SignalSetTarget TypeUpgradeNode UpgradeNode")
 	// disruptiveCalls are the methods of clients that do so.
 	disruptiveCalls = strings.Fields(`CordonForRemoval CordonNode DeleteMachine DrainRound EvictOldPods HoldNode Reboot RemoveMember RestartClients
-		RestartMachine Rollback Shutdown UpgradeWhole`)
+		RestartMachine RevokeLease Rollback Shutdown UpgradeWhole`)
 	// harmlessActivities make such a call, but not for a node that serves.
 	harmlessActivities = map[string]string{
 		"WaitEtcd":      "it reboots a new control plane that runs no etcd",

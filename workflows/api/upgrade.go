@@ -269,6 +269,8 @@ type NodeUpgradeInput struct {
 	CloudContext CloudContext       `json:"site"`
 	// Roll is the id of the workflow that gets the reports.
 	Roll string `json:"roll"`
+	// Last says that it is one of several control planes, and that the others have got the work.
+	Last bool `json:"last,omitempty"`
 	// Damage is set on a way back.
 	Damage Damage `json:"damage,omitzero"`
 }

@@ -44,8 +44,10 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 	if _, err := m.members().WaitVoters(ctx, upgrade.StableTime(*m.strategy)); err != nil {
 		return err
 	}
-	_, err = m.await(ctx, member.Name, runbook.Ready)
-	return err
+	if member, err = m.await(ctx, member.Name, runbook.Ready); err != nil {
+		return err
+	}
+	return m.members().WaitWorking(ctx, member)
 }
 
 // admit notes a new control plane, and adds it to the endpoint and the record.
@@ -126,6 +128,11 @@ func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member
 	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("etcd gate", m.book.Timing().Bootstrap),
 		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
 		return err
+	}
+	if runbook.Since(ctx, runbook.Release2) {
+		if err := x.HandOverLeases(ctx, activities.HandOverInput{Ref: gate.Ref, Nodes: gate.Nodes, Leaving: member.Name}); err != nil {
+			return err
+		}
 	}
 	var machines []string
 	if member.ProviderID != "" {

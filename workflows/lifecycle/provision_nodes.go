@@ -91,8 +91,19 @@ func (p *provision) restartGroups(ctx workflow.Context, ids []string) error {
 }
 
 // nodesReady waits until every node is Ready, has its provider ID and is initialised, except for worker nodes that their
-// groups report as overdue.
-func (p *provision) nodesReady(ctx workflow.Context) error { return p.awaitNodes(ctx, runbook.Ready) }
+// groups report as overdue. Control planes also have to do their work.
+func (p *provision) nodesReady(ctx workflow.Context) error {
+	if err := p.awaitNodes(ctx, runbook.Ready); err != nil {
+		return err
+	}
+	planes := runbook.ControlPlanes{Runbook: &p.Runbook}
+	for _, m := range planes.Members() {
+		if err := planes.WaitWorking(ctx, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func (p *provision) awaitNodes(ctx workflow.Context, ok func(api.MemberStatus) bool) error {
 	names := []string{cluster.ControlPlaneGroup}

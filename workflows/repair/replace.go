@@ -233,8 +233,11 @@ func (p *replacement) nodeReady(ctx workflow.Context) error {
 	if p.result.By == "" {
 		return nil
 	}
-	_, err := p.awaitMember(ctx, p.result.By, runbook.Ready)
-	return err
+	m, err := p.awaitMember(ctx, p.result.By, runbook.Ready)
+	if err != nil {
+		return err
+	}
+	return p.controlPlanes().WaitWorking(ctx, m)
 }
 
 // waitDeleted waits until the group has proof that the old machine is deleted, and deletes its Node

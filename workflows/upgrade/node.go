@@ -78,6 +78,9 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 			return err
 		}
 	}
+	if err := n.handOver(ctx); err != nil {
+		return err
+	}
 	if err := n.step(ctx, "annotate the node", func(ctx workflow.Context) error { return n.cordon(ctx, false) }); err != nil {
 		return err
 	}
@@ -114,6 +117,9 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 	n.keepsAPI = len(n.in.ControlPlanes) == 1 && n.controlPlane() && !n.in.Strategy.SingleControlPlane &&
 		(seen.KeepsAPI || seen.ConfigSHA256 == seen.WantSHA256) && runbook.Since(ctx, runbook.Release1)
 	if err := n.step(ctx, "etcd has quorum without it", n.waitQuorumWithout); err != nil {
+		return err
+	}
+	if err := n.handOver(ctx); err != nil {
 		return err
 	}
 	if err := n.evictForTaints(ctx); err != nil {

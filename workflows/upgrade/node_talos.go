@@ -58,6 +58,9 @@ func (t talosUpgrade) prepare(ctx workflow.Context) (boot func(workflow.Context)
 	if err := t.step(ctx, "etcd has quorum without it", t.waitQuorumWithout); err != nil {
 		return nil, err
 	}
+	if err := t.handOver(ctx); err != nil {
+		return nil, err
+	}
 	boot = func(ctx workflow.Context) error { return t.restart(ctx, t.upgradeWhole, t.want) }
 	drain := t.drain
 	if installsApart(t.in.Seen.Talos) {

@@ -299,10 +299,17 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 		r.start(ctx, n, api.NodeUpgradeInput{
 			Ref: r.book.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.cluster.ControlPlanes(),
 			Strategy: *r.strategy, CloudContext: r.book.CloudContext, Roll: cluster.LifecycleID(r.book.Ref().Name),
-			Components: plan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion),
+			Components: plan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion), Last: r.isLastControlPlane(n),
 		})
 	}
 	return nil
+}
+
+// isLastControlPlane reports whether a node is the only one of several control planes that lacks the work.
+func (r *rollout) isLastControlPlane(n *rollingNode) bool {
+	return n.Role == cluster.RoleControlPlane && len(r.cluster.ControlPlanes()) > 1 && !slices.ContainsFunc(r.course.nodes, func(o *rollingNode) bool {
+		return o != n && o.Role == n.Role && o.State != plan.RolloutDone && o.State != plan.RolloutSkipped
+	})
 }
 
 func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgradeInput) {

@@ -21,7 +21,7 @@ var poolRows = map[string][]string{
 		"FreezeVersions", "GetNodeTemplate", "GetRecord", "InstallMachine", "InstallMachine of control planes", "ListMachines",
 		"ListMachines of control planes", "OpenRecord", "PublishNotices", "ResolveCloud", "UpdateRecord", "UpdateRecord bootstrap machine",
 		"UpdateRecord control planes", "UpdateRecord endpoint", "UpdateRecord group workflows", "WaitEtcd", "WaitKubernetesAPI", "WaitMachineAPI",
-		"WatchGroup", "WatchGroup of control planes",
+		"WaitGates", "WatchGroup", "WatchGroup of control planes",
 	},
 	"giving back": {"CordonNode", "DeleteMachine", "DeleteNode", "DrainNode"},
 	"taking":      {"EnsureMachine", "InstallMachine", "WatchGroup"},

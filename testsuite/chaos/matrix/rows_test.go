@@ -163,7 +163,7 @@ func upgrades() []string {
 		ObserveNodes PullImage PullComponentImages InstallTalos UpgradeTalosWhole RebootNode RollbackNode WaitBooted ApplyMachineConfig StopControlPlanes
 		WaitEtcdGate ForfeitLeadership SnapshotEtcd StoreSnapshot TakeBackup CheckBackup CheckSnapshot PruneBackups ExpireBackups
 		FindBackup ReopenRecord DeleteLostNodes RemoveEtcdMember ProveEtcdLost RestoreEtcd
-		HoldNode ReleaseNode DrainForWork WaitComponent WaitGates SetKubeSecrets ApplyUpgradeManifests PruneManifests
+		HoldNode ReleaseNode DrainForWork WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests
 		DiffUpgradeManifests SyncBootstrapManifests WaitRollout
 		LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)
 }
@@ -190,7 +190,7 @@ func applyRows() []string {
 	// The resource that admits administrators exists, so it is found and changed.
 	out := []string{"EnsureResource " + current.gate + " (look)"}
 	for _, name := range slices.Concat(upgrades(), strings.Fields(`
-		FindHolder EnsureMachine SyncEndpoint UpdateRecord CordonNode DrainNode DeleteNode InstallAddons WaitAddons PruneAddons`)) {
+		FindHolder EnsureMachine SyncEndpoint UpdateRecord CordonNode DrainNode DeleteNode InstallAddons WaitAddons PruneAddons WaitGates`)) {
 		switch variants := upgradeVariants[name]; {
 		case notInApply[name] != "":
 		case variants == nil:

@@ -1,0 +1,178 @@
+package activities
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+const (
+	// apiServerRenewal is twice the interval at which an API server renews its own Lease (IdentityLeaseRenewIntervalPeriod).
+	apiServerRenewal = 20 * time.Second
+	// longestTrial limits how long a leader has to keep its Lease.
+	longestTrial = 5 * time.Minute
+)
+
+// workLacks returns which work of a control plane is not seen to be done: its own API server commits a write, and the elections in
+// which it takes part have a leader that lasts. Ready pods show neither. A controller manager starts its controllers only once it leads.
+func (k *KubeClients) workLacks(
+	ctx context.Context, rec cluster.Record, bundle secrets.Value, node cluster.NodeAddress, elections map[string]cluster.Election,
+) (string, error) {
+	endpoint, err := k.cached(ctx, rec, bundle, "")
+	if err != nil {
+		return APISilent, err
+	}
+	own, err := k.cached(ctx, rec, bundle, node.Address)
+	if err != nil {
+		return APISilent, err
+	}
+	if missing := writeLacks(ctx, own, endpoint, node.Name); missing != "" {
+		return missing, nil
+	}
+	return eachElection(elections, func(component string) (string, error) {
+		seen, err := watchLease(ctx, endpoint, elections[component].Lease)
+		if err != nil {
+			return APISilent, err
+		}
+		return seen.lacks(ctx, endpoint, component), nil
+	})
+}
+
+// writeLacks returns why the API server of a node is not seen to commit a write. Where the worker reaches only the endpoint, or a policy
+// refuses Ichor's write, it is enough that the server renews its own Lease.
+func writeLacks(ctx context.Context, own, endpoint KubeAPI, node string) string {
+	writing, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	defer cancel()
+	refusal := own.CommitWrite(writing)
+	if refusal == nil {
+		return ""
+	}
+	read := func(ctx context.Context) (cluster.Lease, error) { return endpoint.APIServerLease(ctx, node) }
+	if _, renewed, err := awaitRenewal(ctx, read, apiServerRenewal); renewed && err == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s commits no write (%v)", plan.ComponentAPIServer, refusal)
+}
+
+// Leaderless returns the components whose Lease is seen not to be renewed, for longer than an election takes.
+func Leaderless(ctx context.Context, api KubeAPI, elections map[string]cluster.Election) string {
+	missing, _ := eachElection(elections, func(component string) (string, error) {
+		seen, err := watchLease(ctx, api, elections[component].Lease)
+		if err == nil && !seen.renewed {
+			seen, err = watchLease(ctx, api, seen.name)
+		}
+		if err != nil || seen.renewed {
+			return "", err
+		}
+		return seen.lacks(ctx, api, component), nil
+	})
+	return missing
+}
+
+// holdsLease reports whether a control plane is named in the Lease of one of its components; false without an answer.
+func (k *KubeClients) holdsLease(ctx context.Context, ref cluster.Ref, bundle secrets.Value, node cluster.NodeAddress) bool {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	api, _, err := k.API(ctx, ref)
+	if err != nil {
+		return false
+	}
+	boot, _ := k.Machines.Boot(ctx, bundle, node.Address)
+	for _, e := range boot.Elections {
+		if l, err := api.Lease(ctx, e.Lease); err == nil && cluster.IsHostOf(l.Host(), node.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// eachElection calls check for all components at the same time, and joins what they miss.
+func eachElection(elections map[string]cluster.Election, check func(component string) (string, error)) (string, error) {
+	missing := make([]string, len(elections))
+	err := attempt.Each(plan.SortedKeys(elections), func(i int, component string) (err error) {
+		missing[i], err = check(component)
+		return err
+	})
+	return strings.Join(slices.Compact(slices.DeleteFunc(missing, func(s string) bool { return s == "" })), "; "), err
+}
+
+// watchedLease is a Lease after a wait for its renewal; the zero value if there is none.
+type watchedLease struct {
+	cluster.Lease
+	name    cluster.LeaseName
+	renewed bool
+}
+
+// watchLease waits for the renewal of the Lease of an election, at most until it expires.
+func watchLease(ctx context.Context, api KubeAPI, name cluster.LeaseName) (watchedLease, error) {
+	l, renewed, err := awaitRenewal(ctx, func(ctx context.Context) (cluster.Lease, error) { return api.Lease(ctx, name) }, 0)
+	if fault.Is(err, fault.NotFound) {
+		err = nil
+	}
+	return watchedLease{l, name, renewed}, err
+}
+
+// awaitRenewal reads a Lease until its time of renewal changes, for the time patience, or else for its duration. That time is compared
+// with no clock.
+func awaitRenewal(
+	ctx context.Context, get func(context.Context) (cluster.Lease, error), patience time.Duration,
+) (last cluster.Lease, renewed bool, err error) {
+	read := func() (cluster.Lease, error) {
+		ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+		defer cancel()
+		return get(ctx)
+	}
+	first, err := read()
+	last, end := first, time.Now().Add(cmp.Or(patience, first.Duration))
+	for pause := 100 * time.Millisecond; err == nil && last.Renewed.Equal(first.Renewed) && time.Now().Before(end); pause = min(2*pause, time.Second) {
+		select {
+		case <-time.After(pause):
+			last, err = read()
+		case <-ctx.Done():
+			err = fault.Wrap(fault.Unavailable, "wait for the renewal of a Lease", ctx.Err())
+		}
+	}
+	return last, err == nil && !last.Renewed.Equal(first.Renewed), err
+}
+
+// lacks returns why a component has no leader that lasts: one that has kept the Lease for twice its duration.
+func (l watchedLease) lacks(ctx context.Context, api KubeAPI, component string) string {
+	led, need := l.Renewed.Sub(l.Acquired), min(2*l.Duration, longestTrial)
+	switch {
+	case l.Holder == "":
+		return fmt.Sprintf("%s has no leader: nobody holds the Lease %s", component, l.name)
+	case l.Holder == cluster.RevokedHolder:
+		return fmt.Sprintf("%s has no leader: no other node has taken the Lease %s yet", component, l.name)
+	case !l.renewed:
+		return fmt.Sprintf("%s has no leader: that on %s no longer renews the Lease %s%s",
+			component, cmp.Or(l.Host(), l.Holder), l.name, lastExit(ctx, api, l.Host(), component))
+	case led >= 0 && led < need: // a holder whose clock was set back has a negative time
+		return fmt.Sprintf("%s on %s has led for %s of %s", component, cmp.Or(l.Host(), l.Holder), led.Round(time.Second), need)
+	}
+	return ""
+}
+
+// lastExit returns how a component on a node has last ended, in brackets; empty if that is not known.
+func lastExit(ctx context.Context, api KubeAPI, node, component string) string {
+	if node == "" {
+		return ""
+	}
+	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	defer cancel()
+	pods, _ := api.SystemPods(ctx, node) // it only adds to a message
+	for _, p := range pods {
+		if p.Of == component && p.Exit != "" {
+			return " (it ended with " + p.Exit + ")"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,30 @@
+package runbook
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// WaitWorking waits until a new control plane does its work: its API server commits a write, and the controller manager and the
+// scheduler have leaders.
+func (c ControlPlanes) WaitWorking(ctx workflow.Context, m api.MemberStatus) error {
+	if !Since(ctx, Release2) {
+		return nil
+	}
+	return Do(ctx, &c.Caller, c.Waiting("control plane "+m.Name, c.Timing().Joined), AKube.WaitGates,
+		activities.GatesInput{Ref: c.Ref(), Node: m.Name, Target: TargetOf(m)})
+}
+
+// HandOverLeases returns when the cluster is known to have a controller manager and a scheduler without one of its control planes.
+// Errors: NotYet if the others do not keep their leases.
+func (x *Disruption) HandOverLeases(ctx workflow.Context, in activities.HandOverInput) error {
+	opts := x.caller.Waiting("hand over the leases of "+in.Leaving, x.caller.Timing().Joined)
+	out, err := CallDisruptive(ctx, x, opts, AKube.HandOverLeases, in)
+	if err == nil && out.Failure != "" {
+		err = Fail(fault.NotYet, "%s", out.Failure)
+	}
+	return err
+}
