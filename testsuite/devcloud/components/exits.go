@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/talos"
 )
 
 // Etcd is the name of the component; package plan has those of Kubernetes.
@@ -36,9 +37,16 @@ const (
 	ExitsAtStart
 )
 
-// Fates returns those of the components that exit under a version of Talos with a config, which is given parsed and as text.
+// fateOf has the fate of a component with a setting that it refuses. One that Talos does not start looks like one that exits.
+var fateOf = map[cluster.Failure]Fate{cluster.ExitsAtStart: ExitsAtStart, cluster.NotStarted: ExitsAtStart, cluster.ExitsAsLeader: ExitsAsLeader}
+
+// Fates returns those of the components under a version of Talos with a config, which is given parsed and as text: by the settings
+// that the real programs refuse, and by faults.
 func Fates(cfg config.Provider, text []byte, version string, faults ...Exit) map[string]Fate {
 	out := map[string]Fate{}
+	for _, r := range talos.RefusalsOf(cfg, cluster.RunsWith{Talos: version}) {
+		out[r.Component] = max(out[r.Component], fateOf[r.When])
+	}
 	for _, f := range faults {
 		if f.Component == "" || before(version, f.Talos) || before(tagOf(cfg, f.Component), f.Kubernetes) || !bytes.Contains(text, []byte(f.Setting)) {
 			continue

@@ -16,6 +16,8 @@ type Kubernetes struct {
 	// Starts holds the starts of control planes until it is done.
 	Starts sync.WaitGroup
 
+	campaigns sync.Map
+
 	mu       sync.Mutex
 	controls []guest.ControlPlane
 	kubelets []guest.Kubelet
@@ -234,7 +236,19 @@ func (k *Kubernetes) Restarts() []guest.ControlPlane {
 }
 
 // Campaign implements guest.RunningControlPlane: nobody ever leads.
-func (r *running) Campaign(string, guest.Campaign) bool { return false }
+func (r *running) Campaign(component string, c guest.Campaign) bool {
+	r.k.campaigns.Store(r.name+" "+component, c)
+
+	return false
+}
+
+// Campaign returns how a component of a node last took part in leader election.
+func (k *Kubernetes) Campaign(node, component string) guest.Campaign {
+	last, _ := k.campaigns.Load(node + " " + component)
+	c, _ := last.(guest.Campaign)
+
+	return c
+}
 
 func (r *running) Backend() netip.AddrPort { return r.k.backend }
 func (r *running) Ready() bool             { return true }
