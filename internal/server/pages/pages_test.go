@@ -226,3 +226,13 @@ func TestProseMarksCommandsAndTimes(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestSentencesKeepNames(t *testing.T) {
+	for text, want := range map[string]string{
+		"plan": "Plan", "pre-flight": "Pre-flight", "pre-flight checks": "Pre-flight checks", "shop-cp-aaaaa is down": "shop-cp-aaaaa is down", "etcd": "etcd",
+	} {
+		if got := sentence(text); got != want {
+			t.Errorf("sentence(%q) = %q, want %q", text, got, want)
+		}
+	}
+}

@@ -68,7 +68,7 @@ func size(bytes int64) string {
 func sentence(text string) string {
 	word, _, _ := strings.Cut(text, " ")
 	first, n := utf8.DecodeRuneInString(text)
-	if n == 0 || strings.ContainsAny(word, "-./@0123456789") || word == "ichor" || word == "etcd" {
+	if n == 0 || strings.ContainsAny(word, "-./@0123456789") && word != "pre-flight" || word == "ichor" || word == "etcd" {
 		return text
 	}
 	return string(unicode.ToUpper(first)) + text[n:]
