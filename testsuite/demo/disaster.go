@@ -55,7 +55,7 @@ func (d demo) disaster(ctx context.Context) (err error) {
 	if err := d.exhaust(ctx, sys); err != nil {
 		return err
 	}
-	if err := d.ichor(ctx, sys, "provision", "-f", d.spec); err != nil {
+	if err := d.ichor(ctx, sys, "apply", "-f", d.spec, "--yes"); err != nil {
 		return err
 	}
 	if err := d.nodes(ctx, sys); err != nil {

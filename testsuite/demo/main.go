@@ -141,7 +141,7 @@ func (d demo) provision(ctx context.Context, sys *system) error {
 	if d.cloud == ownMachines {
 		return d.fromAddresses(ctx, sys)
 	}
-	return d.create(ctx, sys, "provision", "-f", d.spec)
+	return d.create(ctx, sys, "apply", "-f", d.spec, "--yes")
 }
 
 // create makes the cluster with a command and shows its nodes.

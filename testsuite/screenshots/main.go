@@ -1,4 +1,4 @@
-// Command screenshots makes the pictures of the README: it provisions the demo
+// Command screenshots makes the pictures of the README: it creates the demo
 // cluster on devcloud, with the command on a terminal of its own, and lets
 // headless Chromium take pictures of the terminal and of the Temporal UI. It
 // runs in the root of the repository.
@@ -13,12 +13,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/stack"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func main() { stack.Main("screenshots", run) }
@@ -26,8 +26,9 @@ func main() { stack.Main("screenshots", run) }
 const (
 	// limit bounds the whole run.
 	limit = 20 * time.Minute
-	spec  = "examples/demo.yaml"
-	name  = "demo" // of the cluster in spec
+	name  = "demo"
+	// The cluster is created with a supported Talos, and upgraded to a newer patch.
+	fromTalos, toTalos = "v1.14.0", "v1.14.1"
 	// The terminal's size.
 	columns, rows = 108, 46
 )
@@ -83,7 +84,7 @@ func photograph(ctx context.Context, bin, out string, speed float64, prefix stri
 	}
 	defer func() { err = errors.Join(err, ui.close()) }()
 	s := &session{stack: st, camera: camera{program: program, dir: dir, out: out}, ui: ui.url, ichor: filepath.Join(bin, "ichor")}
-	if err := s.provision(ctx); err != nil {
+	if err := s.create(ctx); err != nil {
 		return fmt.Errorf("%w\n%s", err, st.Tail(15))
 	}
 	if err := s.afterwards(ctx); err != nil {
@@ -100,12 +101,24 @@ type session struct {
 	ichor  string
 }
 
-// provision runs the command on a terminal and takes a picture when the nodes have the most different phases, and
-// one at the end.
-func (s *session) provision(ctx context.Context) error {
+// create runs ichor apply on a terminal, and takes a picture when the nodes have the most different phases.
+func (s *session) create(ctx context.Context) error {
+	root, err := stack.Root()
+	if err != nil {
+		return err
+	}
+	spec, err := stack.Spec(root, name)
+	if err != nil {
+		return err
+	}
+	spec.Spec.Talos.Version = fromTalos
+	file, err := s.stack.WriteSpec(spec)
+	if err != nil {
+		return err
+	}
 	var best []string
 	mixture := 0
-	last, err := watchTerminal(ctx, s.command(ctx, "provision", "-f", spec), func(screen *screen) {
+	_, err = watchTerminal(ctx, s.command(ctx, "apply", "-f", file, "--yes"), func(screen *screen) {
 		if n := informative(screen.text()); n > 0 && n >= mixture {
 			mixture, best = n, screen.html()
 		}
@@ -113,14 +126,12 @@ func (s *session) provision(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if best == nil {
+	// The plan stands above the title of the progress.
+	title := slices.IndexFunc(best, func(line string) bool { return strings.Contains(line, "Cluster "+name+"  ") })
+	if title < 0 {
 		return errors.New("no moment was seen at which nodes were in different phases")
 	}
-	prompt := "ichor provision -f " + spec
-	if err := s.terminal(ctx, "terminal-running", prompt, best); err != nil {
-		return err
-	}
-	return s.terminal(ctx, "terminal-done", prompt, last.html())
+	return s.terminal(ctx, "terminal-running", "ichor apply -f "+name+".yaml --yes", append([]string{"…"}, best[title:]...))
 }
 
 // informative counts the different phases of the nodes while the run continues.
@@ -139,10 +150,6 @@ func informative(text string) int {
 
 // afterwards shows the run in the Temporal UI.
 func (s *session) afterwards(ctx context.Context) error {
-	query := "?query=" + url.QueryEscape(api.AttrCluster.GetName()+`="`+name+`"`)
-	if err := s.shoot(ctx, "temporal-workflows", query, frame{width: 1360, height: 386}); err != nil {
-		return err
-	}
 	if err := s.lifecycle(ctx, "temporal-run", "/user-metadata", frame{width: 1360, height: 1080}); err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (s *session) blockedUpgrade(ctx context.Context) error {
 	}, metav1.CreateOptions{}); err != nil {
 		return err
 	}
-	if out, err := s.command(ctx, "upgrade", name, "--talos", "v1.13.7", "--yes", "--detach").CombinedOutput(); err != nil {
+	if out, err := s.command(ctx, "upgrade", name, "--talos", toTalos, "--yes", "--detach").CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	// The pre-flight would refuse the budget.

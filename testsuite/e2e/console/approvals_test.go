@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -46,6 +47,8 @@ func (w *world) lateApproval() {
 
 // restartDuringUpgrade kills the server, and approves a node directly meanwhile. The page then approves the last one.
 func (w *world) restartDuringUpgrade() {
+	// A worker reads these five minutes after its start. Until then, the picture would call the support of Talos unknown.
+	w.must(w.Store().Versions().PutTalos(w.T.Context(), cluster.TalosReleases{Versions: []string{e2e.OldTalos, e2e.NewTalos}, Read: time.Now()}))
 	p := w.visit(operator, shopPage)
 	p.Wait(button("approve"))
 	w.picture(p, "cluster-upgrade")

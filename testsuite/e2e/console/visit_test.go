@@ -25,7 +25,7 @@ func (w *world) followLink() {
 		w.T.Fatalf("the sign-in ends at %s", at)
 	}
 	p.Wait("#nodes li.ok")
-	w.want("the page", p.Text("main"), e2e.OldTalos, e2e.OldKubernetes, w.NodesOf(shop, cluster.ControlPlaneGroup)[0])
+	w.want("the page", p.Text("main"), e2e.OldTalos, e2e.NewKubernetes, w.NodesOf(shop, cluster.ControlPlaneGroup)[0])
 	w.picture(p, "cluster")
 
 	w.want("the answer", w.press(p, "pause", markup), "Done.")

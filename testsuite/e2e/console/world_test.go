@@ -63,7 +63,7 @@ func start(t *testing.T, workers int) *world {
 	w := &world{System: e2e.Start(t, e2e.Options{}), home: t.TempDir()}
 	w.spec = w.Upgradable(shop, workers)
 	w.spec.Metadata.Labels = map[string]string{"team": "shop", "env": "prod"}
-	w.spec.Spec.NodeGroups[0].Min = 0
+	w.spec.Spec.NodeGroups[0].Min, w.spec.Spec.Kubernetes.Version = 0, e2e.NewKubernetes
 	created := w.Background("apply", "-f", w.Write(w.spec), "--yes")
 
 	var err error
