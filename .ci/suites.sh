@@ -3,7 +3,7 @@
 # except that two tests of whole systems may fail once. CONTRIBUTING.md has the rules.
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # The caller's environment selects no tests.
-unset RUN SKIP SUITES MAKEFLAGS
+unset RUN SKIP SUITES UPDATE MAKEFLAGS
 
 reruns=$(mktemp -d)
 finish() {

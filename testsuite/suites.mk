@@ -70,13 +70,13 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 # The packages below testsuite that can share one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
 E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons console datastore kine)
-SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/released peers-talos standalone provider kine devcloud/machines browser
+SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/guides e2e/released peers-talos standalone provider kine devcloud/machines browser
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
 
 PROGRAMS := $(RUNNER) $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/cluster-autoscaler
 suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-released test-presets \
-	autoscaler-templates test-peers test-peers-aws test-install test-tctl test-devcloud test-drain buttons
+	autoscaler-templates test-peers test-peers-aws test-install test-tctl test-devcloud test-drain buttons guides
 .PHONY: smoke $(suite_targets)
 $(suite_targets): $(PROGRAMS)
 
@@ -121,6 +121,10 @@ e2e: $(if $(filter e2e/datastore,$(E2E)),$(without_kine))
 e2e: $(call with-dex,$(E2E))
 e2e: ## The end-to-end suites, or some as E2E='e2e/apply e2e/backup'; CLOUD=aws
 	$(call suite,$(call below,$(E2E)))
+
+guides: export ICHOR_TEST_UPDATE = $(UPDATE)
+guides: ## The commands of the tutorial and the main guides print what the pages show; UPDATE=1 writes their output into the pages
+	$(call suite,-count=1 ./testsuite/e2e/guides)
 
 demos: ## The demonstrations, with checks of their output; CLOUD=aws
 	$(call suite,./testsuite/demo)

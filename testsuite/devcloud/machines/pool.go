@@ -75,12 +75,13 @@ func (p *pool) list(rw http.ResponseWriter, _ *http.Request) {
 
 func (p *pool) add(rw http.ResponseWriter, r *http.Request) {
 	var in struct {
-		Count int    `json:"count"`
-		Talos string `json:"talos"`
+		Count   int    `json:"count"`
+		Talos   string `json:"talos"`
+		OneDisk bool   `json:"oneDisk"`
 	}
 	err := decode(r, &in)
 	if err == nil {
-		err = p.boot(in.Count, in.Talos)
+		err = p.boot(in.Count, in.Talos, in.OneDisk)
 	}
 	if err != nil {
 		reply(rw, http.StatusBadRequest, detail(err.Error()))
@@ -97,7 +98,7 @@ func (p *pool) address(number int) netip.Addr {
 }
 
 // boot powers on more machines with the ISO of a Talos version. The disk with data comes first, where an installation that names no disk would go.
-func (p *pool) boot(count int, version string) error {
+func (p *pool) boot(count int, version string, oneDisk bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if room := mostMachines - len(p.machines); count < 1 || count > room {
@@ -109,16 +110,21 @@ func (p *pool) boot(count int, version string) error {
 	for range count {
 		n := len(p.machines) + 1
 		m := poolMachine{ID: fmt.Sprintf("00000000-0000-4000-8000-%012d", n), Address: p.address(n), MAC: fmt.Sprintf("52:54:00:00:00:%02x", n)}
-		p.fleet.BootMetal(guest.Server{
-			UUID: m.ID, Name: fmt.Sprint("talos-", n), VCPUs: 4, MemoryMiB: 8 << 10, DiskGiB: 50, Loopback: m.Address, Public: true,
-			Image: guest.Image{Schematic: plainSchematic, TalosVersion: version, Arch: "amd64", Firmware: "uefi"},
-		}, talosnode.Hardware{MACs: []string{m.MAC}, UUID: m.ID, Disks: []talosnode.Disk{
+		disks := []talosnode.Disk{
 			{
 				Name: "sda", Bytes: 500 << 30, Serial: fmt.Sprint("DATA-", n), Transport: "sata", Format: "gpt",
 				Partitions: []talosnode.Partition{{Label: "data", Format: "xfs", Bytes: 499 << 30}},
 			},
 			{Name: "sdb", Bytes: 50 << 30, Serial: fmt.Sprint("BLANK-", n), Transport: "sata"},
-		}})
+		}
+		if oneDisk {
+			disks = disks[1:]
+			disks[0].Name = "sda"
+		}
+		p.fleet.BootMetal(guest.Server{
+			UUID: m.ID, Name: fmt.Sprint("talos-", n), VCPUs: 4, MemoryMiB: 8 << 10, DiskGiB: 50, Loopback: m.Address, Public: true,
+			Image: guest.Image{Schematic: plainSchematic, TalosVersion: version, Arch: "amd64", Firmware: "uefi"},
+		}, talosnode.Hardware{MACs: []string{m.MAC}, UUID: m.ID, Disks: disks})
 		p.machines = append(p.machines, m)
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// TestLifeOfACluster runs the commands of the tutorial, and checks Kubernetes and the
-// cloud after each.
+// TestLifeOfACluster creates, scales and deletes the cluster of the demo, and checks Kubernetes and the
+// cloud after each command.
 func TestLifeOfACluster(t *testing.T) {
 	t.Parallel()
 	s := e2e.Start(t, e2e.Options{})
