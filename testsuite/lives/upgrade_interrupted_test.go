@@ -31,7 +31,7 @@ func TestUpgradeIsInterrupted(t *testing.T) {
 
 // removedFeatureGate wants the plan to name the gate that the next Kubernetes has removed, with patch and version, and no other.
 func (u *upgradeStory) removedFeatureGate() {
-	const gone, known = "UserNamespacesPodSecurityStandards", "UserNamespacesHostNetworkSupport"
+	const gone, known = "UserNamespacesPodSecurityStandards", "UserNamespacesSupport"
 	patch := `{inline: 'cluster: {apiServer: {extraArgs: {feature-gates: "` + gone + "=true," + known + `=true"}}}'}`
 	out := u.command(strings.Replace(u.spec, "'}]}", "'}, "+patch+"]}", 1), exitInvalid,
 		"upgrade demo -f - --single-control-plane --plan --kubernetes "+kubernetesVersions[0],
