@@ -70,7 +70,7 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 # The packages below testsuite that can share one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
 E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons console datastore kine)
-SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/guides e2e/released peers-talos standalone provider kine devcloud/machines browser
+SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/guides e2e/released peers-talos standalone provider programs kine devcloud/machines browser
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
 
@@ -109,6 +109,7 @@ systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
 systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine))
 systems: $(if $(filter kine,$(SUITES)),$(TOOLBIN)/newest/etcdutl)
+systems: $(if $(filter programs,$(SUITES)),$(ETCDS))
 systems: $(call with-dex,$(SUITES))
 systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
 	$(call suite,$(call below,$(SUITES)))

@@ -29,7 +29,7 @@ charts: files tools/crds
 charts image lint: modules deploy/image -test ./...
 systems image real-talos: modules tools/etcd-newest .
 systems: modules tools/dex tool
-real-talos: modules tools/etcd .
+systems real-talos: modules tools/etcd .
 real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
