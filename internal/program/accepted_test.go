@@ -9,7 +9,8 @@ import (
 )
 
 func TestSourcesAreThoseOfTheTools(t *testing.T) {
-	for folder, project := range map[string]string{"etcd": "etcd", "etcd-newest": "etcd", "talos": "talos", "talos-newest": "talos", "kubernetes": "kubernetes"} {
+	for _, folder := range []string{"etcd", "etcd-newest", "kubernetes", "talos", "talos-newest"} {
+		project := strings.TrimSuffix(folder, "-newest")
 		text, err := os.ReadFile("../../tools/" + folder + "/go.mod")
 		if err != nil {
 			t.Fatal(err)

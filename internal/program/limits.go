@@ -76,7 +76,8 @@ func (j *judge) versionFlags() {
 	oldest := max(firstEmulated, minor-mostEmulated)
 	for _, v := range j.list("emulated-version") {
 		if n := minorOf(strings.TrimPrefix(v, "kube=")); n < oldest || n > minor {
-			j.exits(aFlag, "emulated-version", "which Kubernetes "+j.Version+" cannot emulate", fmt.Sprintf("write 1.%d to %s, or remove it", oldest, j.Version))
+			j.exits(aFlag, "emulated-version", "which Kubernetes "+j.Version+" cannot emulate",
+				fmt.Sprintf("write 1.%d to %s, or remove it", oldest, j.Version))
 		}
 	}
 }
