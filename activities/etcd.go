@@ -43,8 +43,9 @@ type EtcdState struct {
 	Voters, Learners []string
 	// Leader is empty unless all members name the same one.
 	Leader string
-	// Alarms are those of all members, sorted.
-	Alarms []string
+	// Alarms describe those of all members, sorted. alarmed is a voter that has reported them.
+	Alarms  []string
+	alarmed string
 	// Split describes how the members' lists of members differ, if they do.
 	Split string
 }
@@ -89,13 +90,20 @@ func ReadEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []wir
 func (v EtcdState) IsDown(name string) bool { return slices.Contains(v.down, name) }
 
 // AskEtcd asks all control planes for the health of etcd, and returns an answer or an error for
-// each.
+// each. A learner gets the lists of a voter that knows it, so that its answer identifies it, too.
 func AskEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []wire.UpgradeTarget) ([]cluster.EtcdHealth, []error) {
 	healths, errs := make([]cluster.EtcdHealth, len(nodes)), make([]error, len(nodes))
 	_ = attempt.Each(nodes, func(i int, t wire.UpgradeTarget) error {
 		healths[i], errs[i] = MemberHealth(ctx, m, bundle, t)
 		return nil
 	})
+	for i, h := range healths {
+		for _, voter := range healths {
+			if _, knows := voter.Member(h.MemberID); h.Learner && h.Leader != 0 && knows && !voter.Learner {
+				healths[i].Members, healths[i].Alarms = slices.Clone(voter.Members), voter.Alarms
+			}
+		}
+	}
 	return healths, errs
 }
 
@@ -114,10 +122,12 @@ func (v *EtcdState) combine() {
 	for _, name := range plan.SortedKeys(v.Seen) {
 		h := v.Seen[name]
 		leaders[h.Leader] = true
-		if h.Leader == 0 && len(h.Members) == 0 {
-			continue // without a leader a member does not list the others
+		if h.Learner || len(h.Members) == 0 {
+			continue // only a voter with a leader lists the others
 		}
-		v.Alarms = append(v.Alarms, h.Alarms...) // each member reports those of all
+		if len(h.Alarms) > len(v.Alarms) { // each reports those of all
+			v.Alarms, v.alarmed = h.AlarmTexts(), name
+		}
 		var voters, learners []string
 		for _, m := range h.Members {
 			byID[m.ID] = m.Name
@@ -141,8 +151,6 @@ func (v *EtcdState) combine() {
 			v.Leader = byID[id]
 		}
 	}
-	slices.Sort(v.Alarms)
-	v.Alarms = slices.Compact(v.Alarms)
 }
 
 // Broken returns the names of members that report errors, except the given one.
@@ -257,7 +265,7 @@ type EtcdGateResult struct {
 }
 
 // WaitEtcdGate returns when etcd has been healthy for the time in.Stable: every control plane is
-// a voter, all agree on the members and on the leader, and there is no alarm. If one is
+// a voter, all agree on the members and on the leader, and there is no alarm; it disarms those of removed members. If one is
 // leaving, it need not be healthy itself, but the others must have quorum without it and
 // their nodes must be ready, since a member runs before the API server on its node does. A broken one
 // does not wait for that, nor for others if etcd loses nothing with it.
@@ -278,7 +286,7 @@ func (e *Etcd) wait(ctx context.Context, in EtcdGateInput, repair func(context.C
 	}
 	hold := attempt.Stable{Need: in.Stable}
 	err = attempt.Poll(ctx, "wait for etcd", e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		v, err := ReadEtcd(ctx, e.Machines, bundle, in.Nodes)
+		v, err := e.readDisarming(ctx, bundle, in.Nodes)
 		missing := ""
 		if err == nil && repair != nil {
 			missing, err = repair(ctx, bundle, v)
@@ -419,11 +427,12 @@ func (v EtcdState) unhealthy(in EtcdGateInput) string {
 	case len(absent) > 0:
 		return "control planes that are not etcd members: " + wire.Listed(absent)
 	case len(v.Learners) > 0:
-		return "learners that do not vote yet: " + wire.Listed(v.Learners) + "; a learner that takes more than ten minutes will not catch up, so replace it"
+		return "learners that do not vote yet: " + wire.Listed(v.Learners) + "; a learner that takes more than ten minutes will not catch up, " +
+			"so cancel this operation and replace it with: " + string(remedy.ReplaceMember(in.Ref.Name, v.Learners[0]))
 	case v.Leader == "":
 		return "the members do not agree on a leader"
 	case len(v.Alarms) > 0:
-		return "alarms: " + strings.Join(v.Alarms, "; ")
+		return v.AlarmText(in.Ref.Name, in.Nodes)
 	}
 	broken := v.Broken(in.Leaving)
 	if len(broken) == 0 {
@@ -433,40 +442,6 @@ func (v EtcdState) unhealthy(in EtcdGateInput) string {
 		broken[i] = v.Errors(name)
 	}
 	return "errors: " + strings.Join(broken, "; ")
-}
-
-// ForfeitLeadership moves the leadership of etcd away from the leaving node, and returns when
-// another one leads. It does nothing on a node that does not lead, and on the only member. It
-// waits while another member is unhealthy or a learner, since Talos might choose that one.
-func (e *Etcd) ForfeitLeadership(ctx context.Context, in EtcdGateInput) error {
-	_, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
-	if err != nil {
-		return err
-	}
-	return attempt.Poll(ctx, "hand over the leadership of "+in.Leaving, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		v, err := ReadEtcd(ctx, e.Machines, bundle, in.Nodes)
-		if err != nil {
-			return false, "", err
-		}
-		own, runs := v.Seen[in.Leaving]
-		switch {
-		case !runs && !slices.Contains(v.down, in.Leaving):
-			return false, in.Leaving + ": " + v.Silent[in.Leaving], nil
-		case !runs || own.Leader != 0 && own.Leader != own.MemberID:
-			return true, "another member is the leader", nil
-		case own.Leader == 0 && in.Broken:
-			return true, "it is not the leader", nil
-		case own.Leader == 0:
-			return false, "there is no leader now", nil
-		case len(own.Members) == 1:
-			return true, "it is the only member", nil
-		}
-		if missing, err := v.gate(in); err != nil || missing != "" {
-			return false, missing, err
-		}
-		err = e.Machines.Forfeit(ctx, bundle, address(in.Nodes, in.Leaving))
-		return false, "leadership transfer requested", err
-	})
 }
 
 // EtcdDown is the reason in EtcdState.Silent for nodes that answer and do not run etcd.

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,8 +32,16 @@ type EtcdLossInput struct {
 	Off []string `json:"off,omitempty"`
 	// MayWork accepts control planes that answer and have a leader, since they are about to be stopped.
 	MayWork bool `json:"mayWork,omitempty"`
+	// MayBeCorrupt counts members whose data may be wrong as lost. The caller must then stop them, see EtcdLoss.
+	MayBeCorrupt bool `json:"mayBeCorrupt,omitempty"`
 	// Pool is set if their machines are to be reset before their replacements are taken from this pool.
 	Pool cluster.Source `json:"pool,omitzero"`
+}
+
+// EtcdLoss is the result of ProveEtcdLost.
+type EtcdLoss struct {
+	// Corrupt says that etcd still has a leader, so that new control planes would join it.
+	Corrupt bool `json:"corrupt,omitempty"`
 }
 
 // ProveEtcdLost returns when every control plane has been proven for a while to have lost
@@ -40,22 +49,25 @@ type EtcdLossInput struct {
 // that its machine is stopped or gone. It reads only. Errors: Unsafe, at once, when a node has
 // a leader or the Kubernetes API is ready, which needs an etcd with quorum; Unsafe, after a
 // while, when a machine runs and does not answer; those of proveReplaceable.
-func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
+func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) (out EtcdLoss, err error) {
 	const op = "verify that etcd is lost"
 	rec, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
 	if err != nil {
-		return err
+		return out, err
 	}
 	var proven, missing time.Time // since when the proof is complete, or not
 	err = attempt.Poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		planes, err := e.etcdPlanes(ctx, rec, bundle, in.Nodes)
+		planes, err := e.etcdPlanes(ctx, rec, bundle, in.Nodes, in.MayBeCorrupt)
 		if err != nil {
 			return false, "", err
 		}
 		proofs := planes.lossProofs(in)
+		out.Corrupt = slices.ContainsFunc(planes.list, func(t etcdPlane) bool { return t.corrupt })
+		// A corrupt etcd answers reads, so that the API is ready.
+		explained := slices.ContainsFunc(planes.list, in.stops) || out.Corrupt && len(planes.silent()) == 0
 		if alive, err := e.kubernetesLives(ctx, rec, in.Nodes); err != nil {
 			return false, "", err
-		} else if alive && !slices.ContainsFunc(planes.list, in.stops) {
+		} else if alive && !explained {
 			proofs = append(proofs, planes.lives(rec))
 		}
 		verdict := fault.Prove(op, proofs...)
@@ -74,9 +86,9 @@ func (e *Etcd) ProveEtcdLost(ctx context.Context, in EtcdLossInput) error {
 		return !proven.IsZero() && time.Since(proven) >= e.Timing.Settle(), planes.String(), nil
 	})
 	if err != nil || in.Pool == (cluster.Source{}) {
-		return err
+		return out, err
 	}
-	return e.proveReplaceable(ctx, rec, in)
+	return out, e.proveReplaceable(ctx, rec, in)
 }
 
 // stops reports whether a control plane works, and is accepted for MayWork.
@@ -92,9 +104,11 @@ func refused(op string, verdict error) error {
 type etcdPlane struct {
 	wire.UpgradeTarget
 	// lost is the answer to whether this control plane has lost etcd. runs means that its
-	// member runs without a leader.
-	lost fault.Answer
-	runs bool
+	// member runs all the same: without a leader, or with data that may be wrong, which corrupt says.
+	lost          fault.Answer
+	runs, corrupt bool
+	// replace is the node that an alarm says to replace, if there is one.
+	replace string
 	// other means that another node with a working etcd answered at this address.
 	other bool
 	// says is the source and its statement, or the error.
@@ -114,8 +128,8 @@ type etcdPlanes struct {
 // etcdPlanes asks the control planes for etcd, and the cloud for the machines of those that do
 // not answer. A machine that runs and does not answer has no answer in the result. Errors:
 // Unauthorized when a running machine answers for another cluster, or the cloud refuses the
-// credential.
-func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secrets.Value, nodes []wire.UpgradeTarget) (etcdPlanes, error) {
+// credential. With corruptIsLost, a member whose data may be wrong counts as lost.
+func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secrets.Value, nodes []wire.UpgradeTarget, corruptIsLost bool) (etcdPlanes, error) {
 	healths, errs := AskEtcd(ctx, e.Machines, bundle, nodes)
 	if err := ctx.Err(); err != nil {
 		return etcdPlanes{}, err
@@ -127,17 +141,10 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 	}
 	for i, t := range nodes {
 		p := etcdPlane{UpgradeTarget: t}
-		switch {
-		case errs[i] != nil:
+		if errs[i] != nil {
 			p.says = errs[i].Error()
-		case !healths[i].Running:
-			p.lost, p.says = fault.Yes, t.Node.Name+" reports that etcd is not running"
-		case healths[i].Leader == 0:
-			p.lost, p.runs, p.says = fault.Yes, true, t.Node.Name+" reports that its etcd member has no leader"
-		case otherMember(healths[i], t) != "", retaken[t.Node.MachineID]:
-			p.other, p.says = true, "another control plane has the address of "+t.Node.Name
-		default:
-			p.lost, p.says = fault.No, t.Node.Name+" has an etcd leader"
+		} else {
+			p.judge(healths[i], retaken[t.Node.MachineID], corruptIsLost)
 		}
 		out.list = append(out.list, p)
 	}
@@ -173,6 +180,25 @@ func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secret
 	return out, nil
 }
 
+// judge notes what the answer at the address of a control plane says.
+func (p *etcdPlane) judge(h cluster.EtcdHealth, retaken, corruptIsLost bool) {
+	switch name := p.Node.Name; {
+	case !h.Running:
+		p.lost, p.says = fault.Yes, name+" reports that etcd is not running"
+	case h.Leader == 0:
+		p.lost, p.runs, p.says = fault.Yes, true, name+" reports that its etcd member has no leader"
+	case otherMember(h, p.UpgradeTarget) != "", retaken:
+		p.other, p.says = true, "another control plane has the address of "+name
+	case corruptIsLost && h.IsCorrupt(h.MemberID):
+		p.lost, p.runs, p.corrupt, p.says = fault.Yes, true, true, name+" reports that its etcd member is corrupt"
+	default:
+		p.lost, p.says = fault.No, name+" has an etcd leader"
+	}
+	if i := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return h.IsCorrupt(m.ID) }); i >= 0 {
+		p.replace = h.Members[i].Name
+	}
+}
+
 // retaken returns the ids of those of some nodes whose machines were given back to a pool. A replacement may have the name and the address of such a one.
 func (e *Etcd) retaken(ctx context.Context, rec cluster.Record, nodes []wire.UpgradeTarget) (map[string]bool, error) {
 	out := map[string]bool{}
@@ -189,8 +215,8 @@ func (e *Etcd) retaken(ctx context.Context, rec cluster.Record, nodes []wire.Upg
 // otherMember returns the name of the member of etcd that has answered, if that is not the node that was asked: a replacement may
 // have got its address.
 func otherMember(h cluster.EtcdHealth, t wire.UpgradeTarget) string {
-	if i := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return m.ID == h.MemberID }); i >= 0 && h.Members[i].Name != t.Node.Name {
-		return h.Members[i].Name
+	if m, _ := h.Member(h.MemberID); m.Name != t.Node.Name {
+		return m.Name
 	}
 	return ""
 }
@@ -288,7 +314,8 @@ func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 	var out []fault.Proof
 	for _, t := range p.list {
 		proof := fault.Proof{Statement: "etcd is lost", Source: t.Node.Name, Answer: t.lost}.
-			Advising("Etcd works, since this node has a leader; replace broken nodes instead, with: %s", remedy.Replace(in.Ref.Name, remedy.Node))
+			Advising("Etcd works, since this node has a leader; replace broken nodes instead, with: %s",
+				remedy.Replace(in.Ref.Name, cmp.Or(t.replace, remedy.Node)))
 		if in.stops(t) {
 			proof.Answer = fault.Yes
 		}
@@ -345,7 +372,7 @@ func (e *Etcd) kubernetesLives(ctx context.Context, rec cluster.Record, nodes []
 // ProveNoEtcd returns nil when each of some control planes reports that it runs no etcd, or the cloud that its machine is off.
 // Errors: those of fault.Prove, and Unauthorized.
 func ProveNoEtcd(ctx context.Context, e *Etcd, op string, rec cluster.Record, bundle secrets.Value, nodes []wire.UpgradeTarget) error {
-	planes, err := e.etcdPlanes(ctx, rec, bundle, nodes)
+	planes, err := e.etcdPlanes(ctx, rec, bundle, nodes, false)
 	if err != nil || len(planes.list) == 0 {
 		return err
 	}

@@ -135,7 +135,7 @@ func TestProveEtcdLost(t *testing.T) {
 			if tc.none {
 				in.Nodes = nil
 			}
-			fixture.WantType(t, fixture.Do(t, s.Activities().ProveEtcdLost, in), tc.want, tc.words...)
+			fixture.WantType(t, proveLost(t, s.Activities(), in), tc.want, tc.words...)
 		})
 	}
 }
@@ -149,8 +149,14 @@ func TestLossOfWhatWasTurnedOff(t *testing.T) {
 		t.Errorf("%d were told to turn off: %v", n, s.Calls)
 	}
 	in := activities.EtcdLossInput{Ref: fixture.Ref, Nodes: fixture.Planes, Off: activities.NodeNames(fixture.Planes[:2])}
-	fixture.WantType(t, fixture.Do(t, u.ProveEtcdLost, in), fault.Unsafe, "demo-cp-3 (192.0.2.3:50000) is unreachable")
+	fixture.WantType(t, proveLost(t, u, in), fault.Unsafe, "demo-cp-3 (192.0.2.3:50000) is unreachable")
 	in.Off = activities.NodeNames(fixture.Planes)
-	fixture.WantType(t, fixture.Do(t, u.ProveEtcdLost, in), "")
+	fixture.WantType(t, proveLost(t, u, in), "")
 	fixture.WantType(t, fixture.Do(t, u.StopControlPlanes, activities.StopControlPlanesInput{Ref: fixture.Ref, Nodes: fixture.Planes}), "")
+}
+
+func proveLost(t *testing.T, u *fixture.Activities, in activities.EtcdLossInput) error {
+	t.Helper()
+	_, err := fixture.Act(t, u.ProveEtcdLost, in)
+	return err
 }

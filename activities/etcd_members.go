@@ -27,57 +27,43 @@ type RemoveEtcdMemberInput struct {
 	New bool `json:"new,omitempty"`
 }
 
-// RemoveEtcdMember removes the member of a control plane from etcd. A member that still answers
+// EtcdRemoval is the state of an etcd that can spare a member.
+type EtcdRemoval struct {
+	// ReadOnly says that an alarm makes etcd reject writes, so that no node can be drained.
+	ReadOnly bool `json:"readOnly,omitempty"`
+}
+
+// PrepareEtcdRemoval returns when RemoveEtcdMember would remove the member. It only disarms the alarms of members that have been removed.
+// Errors: those of RemoveEtcdMember.
+func (e *Etcd) PrepareEtcdRemoval(ctx context.Context, in RemoveEtcdMemberInput) (out EtcdRemoval, err error) {
+	err = e.whileSpared(ctx, in, func(_ context.Context, _ secrets.Value, v EtcdState) (bool, string, error) {
+		out.ReadOnly = len(v.Alarms) > 0
+		return true, "etcd can spare " + in.Name, nil
+	})
+	return out, err
+}
+
+// RemoveEtcdMember removes the member of a control plane from etcd, and disarms its alarm. A voter that still answers
 // is asked to leave, another one is removed by its id through a healthy control plane. An
-// absent member is success. Errors: Unsafe when the others have had no quorum for a while; then
-// etcd has to be restored from a snapshot.
+// absent member is success. Errors: Unsafe when the others have had no quorum or no correct data for a while; then
+// etcd has to be restored from a snapshot. Unsafe, at once, for a working voter while others have an alarm.
 func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) error {
-	const op = "remove a member of etcd"
 	defer attempt.Heartbeat(ctx, "removing "+in.Name+" from etcd")()
-	rec, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
-	if err != nil {
-		return err
-	}
-	var since time.Time // when the others lost quorum
-	return attempt.Poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		v, err := ReadEtcd(ctx, e.Machines, bundle, in.Nodes)
-		if err != nil {
-			return false, "", err
-		}
+	return e.whileSpared(ctx, in, func(ctx context.Context, bundle secrets.Value, v EtcdState) (bool, string, error) {
 		peer, id, found := v.peer(in.Name)
-		if ok, why := v.spares(in); !ok && (found || !in.New) {
-			if since.IsZero() {
-				since = time.Now()
-			}
-			if time.Since(since) < e.Timing.Settle() {
-				return false, why, nil
-			}
-			others := slices.DeleteFunc(slices.Clone(in.Nodes), func(t wire.UpgradeTarget) bool { return t.Node.Name == in.Name })
-			if len(others) == 0 {
-				others = in.Nodes // it is the only control plane, so its own state decides
-			}
-			planes, err := e.etcdPlanes(ctx, rec, bundle, others)
-			if err != nil {
-				return false, why, err
-			}
-			return false, "", refused(op, fault.Prove(op, planes.removalProof(in, why)))
-		}
-		since = time.Time{}
 		switch {
-		case v.Split != "":
-			return false, v.Split, nil
-		case peer == "":
-			return false, "no other control plane is an etcd leader or follower", nil
+		case !found && v.isCorrupt(v.Leader):
+			return false, "the corrupt leader " + v.Leader + " was asked to hand over, since a new member would copy its data",
+				e.Machines.Forfeit(ctx, bundle, address(in.Nodes, v.Leader))
 		case !found:
 			return true, in.Name + " is not a member", nil
-		}
-		if own, alive := v.Seen[in.Name]; alive && own.Leader != 0 {
+		case v.votes(in.Name): // Talos does not learn the id of a learner, which it needs to leave
 			err := e.leave(ctx, bundle, cluster.NodeAddress{Name: in.Name, Address: address(in.Nodes, in.Name)})
 			if err == nil || fault.Is(err, fault.Unsafe) {
 				return false, in.Name + " was asked to leave", err
 			}
 		}
-		err = e.Machines.RemoveMember(ctx, bundle, address(in.Nodes, peer), id)
+		err := e.Machines.RemoveMember(ctx, bundle, address(in.Nodes, peer), id)
 		switch {
 		case fault.Is(err, fault.Ambiguous):
 			err = nil // the next check shows whether it was removed
@@ -90,7 +76,55 @@ func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) e
 	})
 }
 
-// leave identifies the node first, since a learner lists no members by which ReadEtcd could.
+// whileSpared repeats a step until it is done, but only while the others agree on the members and can do without the one to remove.
+func (e *Etcd) whileSpared(ctx context.Context, in RemoveEtcdMemberInput, step func(context.Context, secrets.Value, EtcdState) (bool, string, error)) error {
+	const op = "remove a member of etcd"
+	rec, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
+	if err != nil {
+		return err
+	}
+	var since time.Time // when the others lost quorum
+	return attempt.Poll(ctx, op, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		v, err := e.readDisarming(ctx, bundle, in.Nodes)
+		if err != nil {
+			return false, "", err
+		}
+		if len(v.Alarms) > 0 && v.votes(in.Name) && !v.isBlamed(in.Name) {
+			return false, "", fault.New(fault.Unsafe, op, "%s stays, since %s", in.Name, v.AlarmText(in.Ref.Name, in.Nodes))
+		}
+		peer, _, found := v.peer(in.Name)
+		if ok, why := v.spares(in); !ok && (found || !in.New) {
+			if since.IsZero() {
+				since = time.Now()
+			}
+			if time.Since(since) < e.Timing.Settle() {
+				return false, why, nil
+			}
+			others := slices.DeleteFunc(slices.Clone(in.Nodes), func(t wire.UpgradeTarget) bool { return t.Node.Name == in.Name })
+			if len(others) == 0 {
+				others = in.Nodes // it is the only control plane, so its own state decides
+			}
+			planes, err := e.etcdPlanes(ctx, rec, bundle, others, true)
+			if err != nil {
+				return false, why, err
+			}
+			return false, "", refused(op, fault.Prove(op, planes.removalProof(in, why)))
+		}
+		since = time.Time{}
+		switch {
+		case v.Split != "":
+			return false, v.Split, nil
+		case peer == "":
+			return false, "no other control plane is an etcd leader or follower", nil
+		}
+		return step(ctx, bundle, v)
+	})
+}
+
+// votes reports whether a node answers, and its member is a voter with a leader.
+func (v EtcdState) votes(name string) bool { return v.Seen[name].Leader != 0 && !v.Seen[name].Learner }
+
+// leave identifies the node first, since the call wipes its data.
 func (e *Etcd) leave(ctx context.Context, bundle secrets.Value, node cluster.NodeAddress) error {
 	if err := Identify(ctx, e.Machines, bundle, node); err != nil {
 		return err
@@ -99,7 +133,7 @@ func (e *Etcd) leave(ctx context.Context, bundle secrets.Value, node cluster.Nod
 }
 
 // spares reports whether the others have quorum without the member to remove, and why not. Without a leader
-// the members are not known, and every control plane counts as one.
+// the members are not known, and every control plane counts as one. A corrupt member votes like any other, but one of the others must have correct data.
 func (v EtcdState) spares(in RemoveEtcdMemberInput) (bool, string) {
 	learners, voters, healthy := len(v.Learners), len(v.Voters), v.healthy(in.Name)
 	if slices.Contains(v.Learners, in.Name) {
@@ -108,7 +142,11 @@ func (v EtcdState) spares(in RemoveEtcdMemberInput) (bool, string) {
 	if voters == 0 {
 		voters = len(in.Nodes)
 	}
-	if with := v.healthy(""); in.Alive && with > healthy {
+	isSound := func(name string) bool { return name != in.Name && v.votes(name) && !v.isCorrupt(name) }
+	if slices.ContainsFunc(v.Voters, v.isCorrupt) && !slices.ContainsFunc(v.Voters, isSound) {
+		return false, "no other member of etcd is known to have correct data"
+	}
+	if with := v.healthy(""); (in.Alive || v.isBlamed(in.Name)) && with > healthy {
 		return plan.QuorumAllowsLeaving(voters, with, learners)
 	}
 	return plan.QuorumAllowsRemoval(voters, healthy, learners)
@@ -136,7 +174,7 @@ func (p etcdPlanes) removalProof(in RemoveEtcdMemberInput, why string) fault.Pro
 func (v EtcdState) peer(name string) (peer string, id uint64, found bool) {
 	for _, other := range plan.SortedKeys(v.Seen) {
 		h := v.Seen[other]
-		if other == name || h.Learner || h.Leader == 0 || peer != "" && other != v.Leader {
+		if other == name || !v.votes(other) || peer != "" && other != v.Leader {
 			continue
 		}
 		peer, id, found = other, 0, false
@@ -161,6 +199,40 @@ func nameMembers(members []cluster.EtcdMember, nodes []wire.UpgradeTarget) {
 			members[i].Name = owners[0].Node.Name
 		}
 	}
+}
+
+// ForfeitLeadership moves the leadership of etcd away from the leaving node, and returns when
+// another one leads. It does nothing on a node that does not lead, and on the only member. It
+// waits while another member is unhealthy or a learner, since Talos might choose that one.
+func (e *Etcd) ForfeitLeadership(ctx context.Context, in EtcdGateInput) error {
+	_, bundle, err := OpenCluster(ctx, e.Store, in.Ref)
+	if err != nil {
+		return err
+	}
+	return attempt.Poll(ctx, "hand over the leadership of "+in.Leaving, e.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		v, err := ReadEtcd(ctx, e.Machines, bundle, in.Nodes)
+		if err != nil {
+			return false, "", err
+		}
+		own, runs := v.Seen[in.Leaving]
+		switch {
+		case !runs && !slices.Contains(v.down, in.Leaving):
+			return false, in.Leaving + ": " + v.Silent[in.Leaving], nil
+		case !runs || own.Leader != 0 && own.Leader != own.MemberID:
+			return true, "another member is the leader", nil
+		case own.Leader == 0 && in.Broken:
+			return true, "it is not the leader", nil
+		case own.Leader == 0:
+			return false, "there is no leader now", nil
+		case len(own.Members) == 1:
+			return true, "it is the only member", nil
+		}
+		if missing, err := v.gate(in); err != nil || missing != "" {
+			return false, missing, err
+		}
+		err = e.Machines.Forfeit(ctx, bundle, address(in.Nodes, in.Leaving))
+		return false, "leadership transfer requested", err
+	})
 }
 
 func address(nodes []wire.UpgradeTarget, name string) string {

@@ -63,9 +63,9 @@ func TestWaitEtcdGate(t *testing.T) {
 		}, want: fault.NotYet, words: []string{"learners that do not vote yet: demo-cp-3"}},
 		{name: "alarm", in: activities.EtcdGateInput{Nodes: fixture.Planes}, set: func(s *fixture.Cluster) {
 			for _, n := range s.Nodes {
-				n.Etcd.Alarms = []string{"NOSPACE on member 1 (demo-cp-1)"}
+				n.Etcd.Alarms = []cluster.EtcdAlarm{{Type: cluster.AlarmNoSpace, Member: 1}}
 			}
-		}, want: fault.NotYet, words: []string{"alarms: NOSPACE on member 1 (demo-cp-1)"}},
+		}, want: fault.NotYet, words: []string{"alarm: NOSPACE on member 1 (demo-cp-1)", "talosctl -n 192.0.2.3 etcd defrag"}},
 		{
 			name: "no leader", in: activities.EtcdGateInput{Nodes: fixture.Planes}, set: func(s *fixture.Cluster) { s.Lead(0) }, want: fault.NotYet,
 			words: []string{"no leader"},

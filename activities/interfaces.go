@@ -233,14 +233,16 @@ type Machines interface {
 	// CallsFrom returns the local address from which a node is called, for messages about
 	// firewalls; empty when unknown.
 	CallsFrom(address string) string
-	// EtcdHealth returns the state of a node's member of etcd and, if it has a leader, the list
-	// of members.
+	// EtcdHealth returns the state of a node's member of etcd and, if it votes and has a leader, the
+	// members and alarms.
 	EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error)
 	// Forfeit makes a leader of etcd hand leadership over. Safe to repeat.
 	Forfeit(ctx context.Context, bundle secrets.Value, address string) error
 	// RemoveMember removes a member by its id through a healthy control plane. An absent one is
 	// success.
 	RemoveMember(ctx context.Context, bundle secrets.Value, address string, id uint64) error
+	// DisarmAlarms clears the alarms of all members through a voter. Safe to repeat.
+	DisarmAlarms(ctx context.Context, bundle secrets.Value, address string) error
 	// Leave makes a node leave etcd. If it is no member, that is success.
 	Leave(ctx context.Context, bundle secrets.Value, address string) error
 	// Snapshot streams a snapshot of etcd.

@@ -30,6 +30,9 @@ type replacing struct {
 	breaks string
 	// returns is the name that the new machine has of its own, if it has one.
 	returns string
+	// alarm names a member whose alarm lasts until it is removed. refuses keeps all members in etcd.
+	alarm   string
+	refuses bool
 }
 
 func newReplacing(planes int) *replacing {
@@ -55,11 +58,18 @@ func (r *replacing) did(what string) error {
 	return nil
 }
 
+func (r *replacing) PrepareEtcdRemoval(_ context.Context, in activities.RemoveEtcdMemberInput) (out activities.EtcdRemoval, err error) {
+	if len(in.Nodes) < 3 {
+		return out, fault.New(fault.Unsafe, "remove", "etcd has no quorum; run: ichor restore %s", in.Ref.Name)
+	}
+	return activities.EtcdRemoval{ReadOnly: slices.Contains(r.etcd, r.alarm)}, nil
+}
+
 func (r *replacing) RemoveEtcdMember(_ context.Context, in activities.RemoveEtcdMemberInput) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(in.Nodes) < 3 {
-		return fault.New(fault.Unsafe, "remove", "etcd has no quorum; run: ichor restore %s", in.Ref.Name)
+	if r.refuses {
+		return fault.New(fault.Unsafe, "remove", "etcd has lost its quorum meanwhile")
 	}
 	r.etcd = slices.DeleteFunc(r.etcd, func(n string) bool { return n == in.Name })
 	return r.did("remove " + in.Name)
@@ -162,6 +172,7 @@ func (r *replacing) run(t *testing.T, node string) (api.ReplaceNodeResult, error
 			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "RemoveEtcdMember": r.RemoveEtcdMember, "ReplaceMember": r.ReplaceMember,
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
 			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "CordonNode": r.CordonNode, "DrainNode": r.DrainNode, "RestoreNodes": r.uncordon,
+			"PrepareEtcdRemoval": r.PrepareEtcdRemoval,
 		} {
 			env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 		}
@@ -240,6 +251,28 @@ func TestReplaceControlPlane(t *testing.T) {
 		t.Errorf("again: %+v, %v, %v", out, err, r.log)
 	}
 	r.want(t)
+}
+
+// The endpoint stops forwarding before etcd loses the member. With an alarm, the drain can only come after that.
+func TestOrderOfAReplacement(t *testing.T) {
+	for alarm, want := range map[string][]string{
+		"":           {"cordon demo-cp-01", "drain demo-cp-01", "sync endpoint", "remove demo-cp-01", "replace cp01"},
+		"demo-cp-01": {"sync endpoint", "remove demo-cp-01", "cordon demo-cp-01", "drain demo-cp-01", "replace cp01"},
+	} {
+		r := newReplacing(3)
+		r.alarm = alarm
+		if _, err := r.run(t, "demo-cp-01"); err != nil || !slices.Equal(r.log[:len(want)], want) {
+			t.Errorf("with the alarm of %q: %v, %v", alarm, r.log, err)
+		}
+	}
+}
+
+func TestEndpointKeepsAControlPlaneThatEtcdCannotSpare(t *testing.T) {
+	r := newReplacing(3)
+	r.refuses = true
+	if _, err := r.run(t, "demo-cp-01"); runbook.KindOf(err) != fault.Unsafe || len(r.forwards) != 3 || r.index("uncordon demo-cp-01") < 0 {
+		t.Errorf("the endpoint forwards to %v after %v: %v", r.forwards, r.log, err)
+	}
 }
 
 // The machine that is given back is taken for the replacement, which gets its name after the group has answered.

@@ -147,6 +147,9 @@ func (p *planesFleet) RemoveEtcdMember(_ context.Context, in activities.RemoveEt
 		if ok, why := plan.QuorumAllowsLeaving(len(p.etcd), len(p.etcd), 0); !ok || !in.Alive {
 			p.t.Errorf("%s leaves %v: %s", in.Name, p.etcd, why)
 		}
+		if slices.Contains(p.forwards, p.etcd[i]) && p.record.Spec.Endpoint.Address == "" {
+			p.t.Errorf("%s leaves etcd while it is behind the endpoint", in.Name)
+		}
 		p.node(wire.UpgradeTarget{Node: cluster.NodeAddress{MachineID: p.etcd[i]}}).LeftEtcd = true
 		p.etcd = slices.Delete(p.etcd, i, i+1)
 		p.log = append(p.log, "remove "+in.Name)

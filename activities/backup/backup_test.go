@@ -27,7 +27,7 @@ func TestTakeBackup(t *testing.T) {
 		want       fault.Kind
 	}{
 		"a follower":         {set: func(*fixture.Cluster) {}, from: "demo-cp-1"}, // the second one leads
-		"the other follower": {set: func(s *fixture.Cluster) { s.Nodes["192.0.2.1"].Etcd.Errors = []string{"NOSPACE"} }, from: "demo-cp-3"},
+		"the other follower": {set: func(s *fixture.Cluster) { s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1}) }, from: "demo-cp-3"},
 		"the leader": {set: func(s *fixture.Cluster) {
 			s.Nodes["192.0.2.1"].Err, s.Nodes["192.0.2.3"].Etcd.Learner = silent, true
 		}, from: "demo-cp-2"},

@@ -78,7 +78,7 @@ func (g *snapshotSources) store(ctx context.Context, name string, of *[]wire.Upg
 }
 
 // ask sorts the control planes by the state of their member of etcd: followers without errors, the leader,
-// those with errors and learners. Of those without a leader, the one with the newest data is first.
+// those with errors and learners, corrupt ones. Of those without a leader, the one with the newest data is first.
 func (g *snapshotSources) ask(ctx context.Context) {
 	if g.asked {
 		return
@@ -98,6 +98,8 @@ func (g *snapshotSources) ask(ctx context.Context) {
 		case h.Leader == 0:
 			g.alone, applied[t.Node.Name] = append(g.alone, t), h.Applied
 			continue
+		case h.IsCorrupt(h.MemberID):
+			rank[t.Node.Name] = 3
 		case h.Learner || len(h.Errors) > 0:
 			rank[t.Node.Name] = 2
 		case h.Leader == h.MemberID:

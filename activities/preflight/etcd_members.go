@@ -40,12 +40,16 @@ func (c *findings) strangeMembers(v activities.EtcdState, nodes []wire.UpgradeTa
 	}
 }
 
-// answering returns the addresses of the nodes whose etcd answers.
-func answering(v activities.EtcdState, nodes []wire.UpgradeTarget) (out []string) {
-	for _, t := range nodes {
-		if _, ok := v.Seen[t.Node.Name]; ok {
-			out = append(out, t.Node.Address)
-		}
+// failingMembers reports alarms, and the errors of members. None can be replaced while no member has a leader.
+func (c *findings) failingMembers(v activities.EtcdState, nodes []wire.UpgradeTarget) {
+	if len(v.Alarms) > 0 {
+		c.unhealthy("etcd", "%s", v.AlarmText(c.in.Ref.Name, nodes))
 	}
-	return out
+	for _, name := range v.Broken("") {
+		text := v.Errors(name)
+		if len(v.Voters) > 0 {
+			text += fmt.Sprintf("; replace that control plane with: %s", remedy.ReplaceMember(c.in.Ref.Name, name))
+		}
+		c.unhealthy("etcd", "%s", text)
+	}
 }

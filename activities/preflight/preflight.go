@@ -213,12 +213,7 @@ func (c *findings) etcd(ctx context.Context) {
 			"%s does not vote yet. A learner normally catches up within ten minutes; after that it stops trying, even if restarted, so replace it with: %s",
 			name, remedy.ReplaceMember(c.in.Ref.Name, name))
 	}
-	for _, alarm := range v.Alarms {
-		c.unhealthy("etcd", "%s; resolve its cause, then clear the alarm (for NOSPACE: %s)", alarm, remedy.FreeEtcdSpace(answering(v, nodes)...))
-	}
-	for _, name := range v.Broken("") {
-		c.unhealthy("etcd", "%s; replace that control plane with: %s", v.Errors(name), remedy.ReplaceMember(c.in.Ref.Name, name))
-	}
+	c.failingMembers(v, nodes)
 	if v.Split != "" {
 		c.unhealthy("etcd", "%s; check that the control planes can reach each other, and wait until they agree", v.Split)
 	}

@@ -139,8 +139,8 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 			words: "has no Node object",
 		},
 		{name: "alarm", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
-			s.Nodes["192.0.2.1"].Etcd.Alarms = []string{"NOSPACE on member 1 (demo-cp-1)"}
-		}, field: "etcd", words: "NOSPACE on member 1 (demo-cp-1); resolve its cause"},
+			s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmNoSpace, Member: 1})
+		}, field: "etcd", words: "NOSPACE on member 1 (demo-cp-1); the database has reached its quota"},
 		{
 			name: "member with errors", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) { s.Nodes["192.0.2.3"].Etcd.Errors = []string{"corrupt"} },
 			field: "etcd", words: "demo-cp-3: corrupt; replace that control plane",

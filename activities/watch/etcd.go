@@ -3,6 +3,7 @@ package watch
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"go.temporal.io/sdk/activity"
 
@@ -38,8 +39,13 @@ func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []cluster.EtcdP
 	for _, name := range absent {
 		out = append(out, cluster.EtcdProblem{Node: name})
 	}
+	for _, name := range v.Learners {
+		if slices.Contains(activities.NodeNames(nodes), name) {
+			out = append(out, cluster.EtcdProblem{Node: name, Learner: true})
+		}
+	}
 	for _, alarm := range v.Alarms {
-		out = append(out, cluster.EtcdProblem{Alarm: alarm})
+		out = append(out, cluster.EtcdProblem{Alarm: alarm, Advice: v.AlarmAdvice(rec.Ref.Name, nodes)})
 	}
 	return out
 }

@@ -24,10 +24,12 @@ func TestWatchNodesReadsEtcd(t *testing.T) {
 			}
 		}, nil, []cluster.EtcdProblem{{Node: "demo-cp-3"}}},
 		"an alarm": {func(s *fixture.Cluster) {
-			for _, n := range s.Nodes {
-				n.Etcd.Alarms = []string{"NOSPACE on member 1 (demo-cp-1)"}
-			}
-		}, nil, []cluster.EtcdProblem{{Alarm: "NOSPACE on member 1 (demo-cp-1)"}}},
+			s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1})
+		}, nil, []cluster.EtcdProblem{{
+			Alarm:  "CORRUPT on member 1 (demo-cp-1)",
+			Advice: "the data on demo-cp-1 differs from that of the other members, so replace it with: ichor replace demo demo-cp-1",
+		}}},
+		"a learner": {func(s *fixture.Cluster) { s.Learner(2) }, nil, []cluster.EtcdProblem{{Node: "demo-cp-3", Learner: true}}},
 		"no leader proves nothing": {func(s *fixture.Cluster) {
 			s.Lead(0)
 		}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}},

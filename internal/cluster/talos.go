@@ -102,16 +102,19 @@ type EtcdHealth struct {
 	// Storage is the version of the data, for example "3.6.0"; etcd before 3.6 does not report it.
 	Storage string   `json:"storage,omitempty"`
 	Errors  []string `json:"errors,omitempty"`
-	// Alarms and Members, sorted by name, are not known without a leader.
-	Alarms  []string     `json:"alarms,omitempty"`
+	// Alarms are those of all members, and are not among Errors. They and Members, sorted by name, are not known without a leader, nor to a learner.
+	Alarms  []EtcdAlarm  `json:"alarms,omitempty"`
 	Members []EtcdMember `json:"members,omitempty"`
 }
 
-// EtcdProblem is a problem that healthy members of etcd report: a node that is no member, or an alarm.
+// EtcdProblem is a problem that healthy members of etcd report: a node that is no member or does not vote, or an alarm.
 type EtcdProblem struct {
-	// Node is a control plane that is not among the members.
-	Node  string `json:"node,omitempty"`
-	Alarm string `json:"alarm,omitempty"`
+	// Node is a control plane that is not among the members, or with Learner one that does not vote.
+	Node    string `json:"node,omitempty"`
+	Learner bool   `json:"learner,omitempty"`
+	Alarm   string `json:"alarm,omitempty"`
+	// Advice says what to do about the alarms. Older workers leave it empty.
+	Advice string `json:"advice,omitempty"`
 }
 
 // EtcdMember is a member of etcd.

@@ -75,14 +75,14 @@ func judgeEtcd(planes []Node) (out refusals) {
 			out.add(subject, "its member does not have the node's name; reboot the node, so that etcd learns it")
 		}
 	}
-	seen := planes[max(0, slices.IndexFunc(planes, func(n Node) bool { return n.Etcd.Leader != 0 }))]
+	seen := planes[max(0, slices.IndexFunc(planes, func(n Node) bool { return len(n.Etcd.Members) > 0 }))]
 	for _, m := range seen.Etcd.Members {
 		if !slices.ContainsFunc(planes, func(n Node) bool { return n.Etcd.MemberID == m.ID || n.Name == m.Name }) {
 			out.add("etcd", "its member %s is no node of Kubernetes; if that machine is gone, run: %s",
 				cmp.Or(m.Name, m.Address), remedy.RemoveEtcdMember(seen.Address, m.ID))
 		}
 	}
-	for _, alarm := range seen.Etcd.Alarms {
+	for _, alarm := range seen.Etcd.AlarmTexts() {
 		out.add("etcd", "%s; resolve its cause, then clear the alarm (for NOSPACE: %s)", alarm, remedy.FreeEtcdSpace(addresses...))
 	}
 	return out

@@ -85,7 +85,8 @@ func (s ClusterStatus) problemsOfGroups(now time.Time) []Problem {
 			g.Silent, g.Store, g.Read = time.Time{}, "", time.Time{}
 		}
 		if s.Lifecycle != nil && s.Lifecycle.Running {
-			g.Etcd = nil // the operation may be replacing a member
+			// The operation may be replacing a member. An alarm may be why it waits.
+			g.Etcd = slices.DeleteFunc(slices.Clone(g.Etcd), func(p cluster.EtcdProblem) bool { return p.Alarm == "" })
 		}
 		out = append(out, ownProblems(g, planes, now)...)
 	}

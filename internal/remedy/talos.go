@@ -56,8 +56,11 @@ func FreeEtcdSpace(addresses ...string) Remedy {
 	for _, a := range addresses {
 		steps = append(steps, talosctl(a, "etcd", "defrag"))
 	}
-	return inTurn(append(steps, talosctl(addresses[0], "etcd", "alarm", "disarm"))...)
+	return inTurn(append(steps, DisarmEtcd(addresses[0]))...)
 }
+
+// DisarmEtcd clears all alarms of etcd.
+func DisarmEtcd(address string) Remedy { return talosctl(address, "etcd", "alarm", "disarm") }
 
 // WipeEtcd empties a control plane that has only a part of a snapshot. It keeps its machine config.
 func WipeEtcd(address string) Remedy {

@@ -2,7 +2,6 @@ package talos
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -98,34 +97,42 @@ func (n *etcd) readEtcdStatus(ctx context.Context, h *cluster.EtcdHealth) error 
 		return fault.New(fault.Invalid, op, "the etcd member on %s has no id, so its image runs a server other than etcd, such as kine; "+
 			"remove cluster.etcd.image from the patches; %s", n.address, seeDatastore)
 	}
-	h.MemberID, h.Leader, h.Learner, h.Storage, h.Errors = s.GetMemberId(), s.GetLeader(), s.GetIsLearner(), s.GetStorageVersion(), s.GetErrors()
+	h.MemberID, h.Leader, h.Learner, h.Storage = s.GetMemberId(), s.GetLeader(), s.GetIsLearner(), s.GetStorageVersion()
+	h.Errors = slices.DeleteFunc(s.GetErrors(), isAlarm)
 	if h.Leader == 0 {
 		h.Applied = s.GetRaftAppliedIndex()
 	}
 	return nil
 }
 
-// EtcdAlarms lists the raised alarms, for example "NOSPACE on member 1f (demo-cp-a1b2c)":
-// a person looks for a node. What is no known member has no name.
-func (n *etcd) EtcdAlarms(ctx context.Context, members []cluster.EtcdMember) ([]string, error) {
+// isAlarm reports whether an error in the status of a member is an alarm, which may be that of any member.
+//
+// Vendor text: Status in etcd's v3rpc/maintenance.go prints each as a protocol buffer, for example "memberID:31 alarm:NOSPACE".
+func isAlarm(text string) bool { return strings.Contains(text, "alarm:") }
+
+// EtcdAlarms lists the raised alarms of all members. It needs quorum, and a learner refuses it.
+func (n *etcd) EtcdAlarms(ctx context.Context) ([]cluster.EtcdAlarm, error) {
 	resp, err := call(ctx, n.system, "list etcd alarms", repeatable, readTimeout, func(ctx context.Context) (*machine.EtcdAlarmListResponse, error) {
 		return n.api.EtcdAlarmList(ctx)
 	})
 	if err != nil {
 		return nil, err
 	}
-	var out []string
+	var out []cluster.EtcdAlarm
 	for _, m := range resp.GetMessages() {
 		for _, a := range m.GetMemberAlarms() {
 			if a.GetAlarm() != machine.EtcdMemberAlarm_NONE {
-				text := fmt.Sprintf("%s on member %x", a.GetAlarm(), a.GetMemberId())
-				if i := slices.IndexFunc(members, func(m cluster.EtcdMember) bool { return m.ID == a.GetMemberId() }); i >= 0 && members[i].Name != "" {
-					text += " (" + members[i].Name + ")"
-				}
-				out = append(out, text)
+				out = append(out, cluster.EtcdAlarm{Type: a.GetAlarm().String(), Member: a.GetMemberId()})
 			}
 		}
 	}
-	slices.Sort(out)
 	return out, nil
+}
+
+// EtcdDisarm clears all alarms; Talos cannot clear a single one. Safe to repeat. Errors: Unavailable without quorum, NotYet on a learner.
+func (n *etcd) EtcdDisarm(ctx context.Context) error {
+	_, err := call(ctx, n.system, "disarm etcd alarms", repeatable, writeTimeout, func(ctx context.Context) (*machine.EtcdAlarmDisarmResponse, error) {
+		return n.api.EtcdAlarmDisarm(ctx)
+	})
+	return etcdError(err)
 }

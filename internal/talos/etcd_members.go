@@ -34,13 +34,13 @@ func (n *etcd) EtcdHealth(ctx context.Context) (cluster.EtcdHealth, error) {
 	if err = n.readEtcdStatus(ctx, &out); err != nil {
 		return out, etcdError(err)
 	}
-	if out.Leader == 0 {
+	if out.Leader == 0 || out.Learner { // a learner answers no other call (isRPCSupportedForLearner in etcd's server)
 		return out, nil
 	}
-	if out.Members, err = n.etcdMembers(ctx, true); err != nil {
-		return out, etcdError(err)
+	// In this order, so that a member with an alarm is listed unless it has been removed.
+	if out.Alarms, err = n.EtcdAlarms(ctx); err == nil {
+		out.Members, err = n.etcdMembers(ctx, true)
 	}
-	out.Alarms, err = n.EtcdAlarms(ctx, out.Members)
 	return out, etcdError(err)
 }
 

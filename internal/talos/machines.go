@@ -146,6 +146,11 @@ func (Machines) RemoveMember(ctx context.Context, bundle secrets.Value, address 
 	})
 }
 
+// DisarmAlarms calls Node.EtcdDisarm.
+func (Machines) DisarmAlarms(ctx context.Context, bundle secrets.Value, address string) error {
+	return onNode(ctx, bundle, address, func(n *Node) error { return n.EtcdDisarm(ctx) })
+}
+
 // Leave calls Node.EtcdLeave.
 func (Machines) Leave(ctx context.Context, bundle secrets.Value, address string) error {
 	return onNode(ctx, bundle, address, func(n *Node) error { return n.EtcdLeave(ctx) })
@@ -163,7 +168,7 @@ func (Machines) Recover(ctx context.Context, bundle secrets.Value, address strin
 
 // EtcdHealth asks one node once. It asks the node's own member only
 // and answers below quorum too: Leader is 0 then, and nothing else
-// is known, since Talos refuses lists of members and alarms without a leader. Errors
+// is known, since Talos refuses lists of members and alarms without a leader. A learner has neither list. Errors
 // as of Probe; NotYet in maintenance mode; Invalid when another server runs in place of etcd.
 func (Machines) EtcdHealth(ctx context.Context, bundle secrets.Value, address string) (cluster.EtcdHealth, error) {
 	return askNode(ctx, bundle, address, func(n *Node) (cluster.EtcdHealth, error) { return n.EtcdHealth(ctx) })

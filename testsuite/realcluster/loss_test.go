@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -54,7 +55,7 @@ func TestRestore(t *testing.T) {
 		t.Errorf("ConfigMaps %v, want those from before the backup, also the one that was deleted after it", names)
 	}
 	add(c, maps.Create, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "after"}})
-	if alarms, err := c.dial(c.server(controlPlanes)).EtcdAlarms(t.Context(), nil); err != nil || len(alarms) > 0 {
+	if alarms, err := c.dial(c.server(controlPlanes)).EtcdAlarms(t.Context()); err != nil || len(alarms) > 0 {
 		t.Errorf("the restored etcd has the alarms %v, %v", alarms, err)
 	}
 	c.wantAnswer()
@@ -74,8 +75,8 @@ func (c *cluster) fillEtcd(plane stack.Resource) {
 		if refused == nil {
 			c.t.Fatal("etcd does not have the quota of testdata/control-plane.yaml; run the scenario Create")
 		}
-		alarms, err := node.EtcdAlarms(ctx, nil)
-		if slices.ContainsFunc(alarms, func(a string) bool { return strings.HasPrefix(a, "NOSPACE") }) {
+		alarms, err := node.EtcdAlarms(ctx)
+		if slices.ContainsFunc(alarms, func(a cluster.EtcdAlarm) bool { return a.Type == cluster.AlarmNoSpace }) {
 			return nil
 		}
 		return errors.Join(refused, err)

@@ -200,16 +200,20 @@ func EtcdNotices(name string, problems []cluster.EtcdProblem) []cluster.Notice {
 	var out []cluster.Notice
 	for _, p := range problems {
 		if p.Node != "" {
+			what := " is not a member of etcd"
+			if p.Learner {
+				what = " does not vote in etcd; a learner that takes more than ten minutes will not catch up"
+			}
 			out = append(out, cluster.Notice{
-				ID: "member " + p.Node, Type: cluster.NoticeEtcdMember, What: "control plane " + p.Node + " is not a member of etcd",
+				ID: "member " + p.Node, Type: cluster.NoticeEtcdMember, What: "control plane " + p.Node + what,
 				Means: "etcd has one member less, so it tolerates fewer failures.", Do: remedy.ReplaceMember(name, p.Node), Passing: true,
 			})
 			continue
 		}
 		out = append(out, cluster.Notice{
 			ID: "alarm " + p.Alarm, Type: cluster.NoticeEtcdAlarm, What: "etcd has raised an alarm: " + p.Alarm,
-			Means: "With a NOSPACE alarm, etcd rejects writes.",
-			Do:    "resolve its cause, then clear it; for NOSPACE: " + remedy.FreeEtcdSpace(),
+			Means: "While an alarm is raised, etcd rejects writes.",
+			Do:    cmp.Or(remedy.Remedy(p.Advice), "resolve its cause, then clear it; for NOSPACE: "+remedy.FreeEtcdSpace()),
 		})
 	}
 	return out

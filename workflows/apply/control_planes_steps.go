@@ -9,7 +9,6 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -77,7 +76,7 @@ func (m *membership) await(ctx workflow.Context, name string, ok func(api.Member
 	return member, err
 }
 
-// remove takes a control plane out of etcd, and then deletes its machine and its Node object.
+// remove takes a control plane out of the endpoint and of etcd, and then deletes its machine and its Node object.
 func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id string) error {
 	member, _ := m.book.FindMember(id)
 	former := slices.Contains(m.cluster.FormerMachines(cluster.ControlPlaneGroup), id)
@@ -88,12 +87,11 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 		}
 	}
 	// Even if its node is not ready, it may be a healthy member of etcd, and one of two then has to agree to leave.
-	leaves := func(nodes []wire.UpgradeTarget) error {
-		return runbook.DoDisruptive(ctx, x, m.book.Waiting("remove "+member.Name+" from etcd", m.book.Timing().Bootstrap),
-			runbook.AEtcd.RemoveEtcdMember,
-			activities.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: nodes, Name: member.Name, Alive: true})
+	leaves := func(these runbook.ControlPlanes) error {
+		return these.RemoveFromEtcd(ctx, x, "remove "+member.Name+" from etcd", id,
+			activities.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true})
 	}
-	if err := leaves(m.members().Targets()); err != nil {
+	if err := leaves(m.members()); err != nil {
 		return err
 	}
 	rest := m.members(id)
@@ -111,7 +109,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	}
 	if !serves && member.CloudID != "" {
 		// It had not joined in time, and may have done so just before it was deleted.
-		if err := leaves(rest.Targets()); err != nil {
+		if err := leaves(rest); err != nil {
 			return err
 		}
 	}

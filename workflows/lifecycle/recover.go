@@ -171,7 +171,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 		}
 	}
 	if len(rec.ControlPlanes) > 0 {
-		if err := runbook.Do(ctx, &r.Caller, r.Waiting(stepLost, r.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost,
+		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepLost, r.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost,
 			activities.EtcdLossInput{Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes)}); err != nil {
 			return err
 		}

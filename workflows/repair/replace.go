@@ -26,7 +26,7 @@ const (
 )
 
 // ReplaceNode replaces the machine of a node that is lost or broken. It runs under
-// cluster.LifecycleID, the lock of the cluster. A control plane is drained and removed from etcd first, and
+// cluster.LifecycleID, the lock of the cluster. A control plane is drained, and removed from the endpoint and from etcd first, and
 // only while the other members have quorum. Run again, it continues, and changes nothing when
 // everything is done.
 func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNodeResult, error) {
@@ -191,15 +191,28 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 	if !slices.ContainsFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.Name == p.old.Name }) {
 		nodes = append(nodes, wire.UpgradeTarget{Node: p.old, Group: p.group, Role: cluster.RoleControlPlane})
 	}
+	in := activities.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name}
 	return p.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
 		x := p.Disruption(plan.ForCommand)
-		if err := p.drainControlPlane(ctx, x, nodes); err != nil {
+		postponed, err := p.drainIfWritable(ctx, x, in)
+		if err != nil {
 			return err
 		}
-		return runbook.DoDisruptive(ctx, x, p.Waiting("remove "+p.old.Name+" from etcd", p.Timing().Bootstrap),
-			runbook.AEtcd.RemoveEtcdMember,
-			activities.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name})
+		if err = p.leaveEtcd(ctx, x, in); err == nil && postponed {
+			_, err = p.drainIfWritable(ctx, x, in)
+		}
+		return err
 	})
+}
+
+// leaveEtcd is not cancelled between the endpoint and etcd.
+func (p *replacement) leaveEtcd(ctx workflow.Context, x *runbook.Disruption, in activities.RemoveEtcdMemberInput) error {
+	if runbook.Since(ctx, runbook.Release2) && ctx.Err() == nil {
+		ctx, _ = workflow.NewDisconnectedContext(ctx)
+	}
+	err := p.controlPlanes().RemoveFromEtcd(ctx, x, "remove "+p.old.Name+" from etcd", p.old.MachineID, in)
+	p.outOfEtcd = p.outOfEtcd || err == nil
+	return err
 }
 
 // waitMachine waits until the new machine runs and has an address.

@@ -12,6 +12,18 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// drainIfWritable fails if etcd cannot spare the old control plane, and otherwise drains it. While etcd has an alarm, the Kubernetes API can neither
+// cordon nor evict: then the drain is postponed until the removal of the member has ended the alarm.
+func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruption, in activities.RemoveEtcdMemberInput) (postponed bool, err error) {
+	if runbook.Since(ctx, runbook.Release2) {
+		etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.AEtcd.PrepareEtcdRemoval, in)
+		if err != nil || etcd.ReadOnly {
+			return etcd.ReadOnly, err
+		}
+	}
+	return false, p.drainControlPlane(ctx, x, in.Nodes)
+}
+
 // drainControlPlane evicts the pods of the old control plane if its node is ready. Otherwise it serves none, and a budget must not
 // keep etcd short of a member. It is not drained either while too few others answer for etcd to let it go.
 func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disruption, nodes []wire.UpgradeTarget) error {

@@ -148,19 +148,6 @@ func (s *restoration) readSnapshot(ctx workflow.Context) error {
 	return err
 }
 
-// proveLost fails unless each old control plane has lost etcd.
-func (s *restoration) proveLost(ctx workflow.Context) error {
-	in, err := s.lossInput(ctx)
-	if err != nil {
-		return err
-	}
-	return s.proveLoss(ctx, in)
-}
-
-func (s *restoration) proveLoss(ctx workflow.Context, in activities.EtcdLossInput) error {
-	return runbook.Do(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
-}
-
 // lossInput finds the old control planes, and what their group knows of them.
 func (s *restoration) lossInput(ctx workflow.Context) (in activities.EtcdLossInput, err error) {
 	s.old, s.result.Cluster = s.record.ControlPlanes, s.Ref()

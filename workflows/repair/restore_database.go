@@ -11,10 +11,8 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -168,30 +166,6 @@ func (k *kineRestoration) adopt(ctx workflow.Context) error {
 	k.record.ControlPlanes = rec.ControlPlanes
 	_, err = k.lossInput(ctx)
 	return err
-}
-
-// endEtcd ends the old etcd, which new control planes would join, and with it the API servers, which would write to the restored objects.
-func (k *kineRestoration) endEtcd(ctx workflow.Context) error {
-	stop := k.resetOld
-	if !k.CloudContext.Capabilities.Pool {
-		stop, k.oldKept = k.stopOld, true
-	}
-	if err := stop(ctx); err != nil {
-		return err
-	}
-	in := activities.EtcdLossInput{Ref: k.Ref(), Nodes: k.targets(), Snapshot: k.in.Snapshot.Key, UnreachableIsLost: true}
-	return k.proveLoss(ctx, in)
-}
-
-// resetOld gives the old machines back to their pool. Their group would take the first replacement while the others still have a quorum.
-func (k *kineRestoration) resetOld(ctx workflow.Context) error {
-	machines, err := runbook.Call(ctx, &k.Caller, k.Short("list the machines"), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: k.Spec.Cloud, Owner: k.Owner()})
-	if err != nil {
-		return err
-	}
-	machines = slices.DeleteFunc(machines, func(m cloud.Machine) bool { return !slices.Contains(k.replaced, m.Ref.ID) })
-	return k.DeleteMachines(ctx, k.Disruption(plan.ForRestore), machines, false)
 }
 
 // prepare records the database for the new control planes, and which restore replaces its objects.

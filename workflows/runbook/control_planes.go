@@ -147,3 +147,27 @@ func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (a
 	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+ForStable(stable)), AEtcd.WaitEtcdGate,
 		activities.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable})
 }
+
+// RemoveFromEtcd takes a control plane, which has this machine id, out of the endpoint and then out of etcd: without its member, its API server
+// fails requests but passes the load balancer's check. If etcd cannot spare it or a limit keeps it, the endpoint forwards to it again.
+func (c ControlPlanes) RemoveFromEtcd(ctx workflow.Context, x *Disruption, summary, id string, in activities.RemoveEtcdMemberInput) error {
+	rest := ControlPlanes{Runbook: c.Runbook, Without: append(slices.Clone(c.Without), id)}
+	withdraws := Since(ctx, Release2) && len(rest.Members()) > 0
+	if withdraws {
+		final := x.final
+		if err := x.AdmitDeletion(ctx); err != nil {
+			return err
+		}
+		x.final = final // a pause may come while the cloud is slow
+		if err := rest.SyncEndpoint(ctx); err != nil {
+			return err
+		}
+	}
+	err := DoDisruptive(ctx, x, c.Waiting(summary, c.Timing().Bootstrap), AEtcd.RemoveEtcdMember, in)
+	if withdraws && (KindOf(err) == fault.Unsafe || x.interrupted) {
+		if err := c.SyncEndpoint(ctx); err != nil {
+			c.Note(ctx, "the endpoint may no longer forward to %s: %s", in.Name, MessageOf(err))
+		}
+	}
+	return err
+}

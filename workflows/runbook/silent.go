@@ -105,7 +105,7 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 
 // keepOutOfEtcd removes the member of a silent control plane, if it has one.
 func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, x *Disruption, m api.MemberStatus) error {
-	err := DoDisruptive(ctx, x, c.Waiting("keep "+m.Name+" out of etcd", c.Timing().Bootstrap), AEtcd.RemoveEtcdMember,
+	err := c.RemoveFromEtcd(ctx, x, "keep "+m.Name+" out of etcd", m.ID,
 		activities.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: m.Name, New: true})
 	if KindOf(err) == fault.Unsafe {
 		return FailFor(fault.Unsafe, ReasonOf(err), "%s has joined etcd, but does not answer on %s:50000 (check spec.network.adminCIDRs, "+

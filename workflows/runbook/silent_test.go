@@ -45,6 +45,17 @@ func replacingSilent(t *testing.T, hasEtcd bool, refusal error) (calls []string,
 			calls = append(calls, "delete")
 			return nil
 		}, activity.RegisterOptions{Name: "DeleteMachines"})
+		env.RegisterActivityWithOptions(func(context.Context, activities.ListOwnedInput) (out activities.ListOwnedResult, _ error) {
+			return out, nil
+		}, activity.RegisterOptions{Name: "ListOwned"})
+		env.RegisterActivityWithOptions(func(_ context.Context, in activities.SyncEndpointInput) (out cloud.MembersStatus, _ error) {
+			call := "forward to"
+			for _, m := range in.Members {
+				call += " " + m.Name
+			}
+			calls = append(calls, call)
+			return out, nil
+		}, activity.RegisterOptions{Name: "SyncEndpoint"})
 		env.ExecuteWorkflow(func(ctx workflow.Context) error {
 			c := ControlPlanes{Runbook: &Runbook{Groups: map[string]*GroupView{cluster.ControlPlaneGroup: group}, Inbox: &Inbox{}}}
 			_, err := c.ReplaceSilent(ctx, plane("b"), hasEtcd)
@@ -58,7 +69,7 @@ func replacingSilent(t *testing.T, hasEtcd bool, refusal error) (calls []string,
 // The machine can join etcd until it is deleted. Afterwards its address may be another one's.
 func TestSilentControlPlaneLeavesNoMember(t *testing.T) {
 	for hasEtcd, want := range map[bool][]string{
-		true:  {"remove b, asking [a b]", "replace", "delete", "remove b, asking [a c]"},
+		true:  {"forward to a", "remove b, asking [a b]", "replace", "delete", "forward to a c", "remove b, asking [a c]"},
 		false: {"replace", "delete"},
 	} {
 		got, err := replacingSilent(t, hasEtcd, nil)
@@ -70,7 +81,7 @@ func TestSilentControlPlaneLeavesNoMember(t *testing.T) {
 
 func TestSilentVoterThatIsNeeded(t *testing.T) {
 	calls, err := replacingSilent(t, true, Fail(fault.Unsafe, "1 of 2 members are healthy"))
-	if len(calls) != 1 || KindOf(err) != fault.Unsafe {
+	if !cmp.Equal(calls, []string{"forward to a", "remove b, asking [a b]", "forward to a b"}) || KindOf(err) != fault.Unsafe {
 		t.Errorf("%v after %v", err, calls)
 	}
 	for _, want := range []string{"b.example.com:50000", "1 of 2 members", "adminCIDRs"} {

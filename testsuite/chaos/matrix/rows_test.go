@@ -162,7 +162,7 @@ func upgrades() []string {
 		ReadGroup ResolveUpgrade FreezeLeg CommitLeg PlanNetworkChange SettleRecord CheckUpgrade CheckRollback
 		ObserveNodes PullImage PullComponentImages InstallTalos UpgradeTalosWhole RebootNode RollbackNode WaitBooted ApplyMachineConfig StopControlPlanes
 		WaitEtcdGate ForfeitLeadership SnapshotEtcd StoreSnapshot TakeBackup CheckBackup CheckSnapshot PruneBackups ExpireBackups
-		FindBackup ReopenRecord DeleteLostNodes RemoveEtcdMember ProveEtcdLost RestoreEtcd
+		FindBackup ReopenRecord DeleteLostNodes PrepareEtcdRemoval RemoveEtcdMember ProveEtcdLost RestoreEtcd
 		HoldNode ReleaseNode DrainForWork WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests
 		DiffUpgradeManifests SyncBootstrapManifests WaitRollout
 		LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
@@ -109,7 +108,7 @@ func (a *machineAPI) member(ctx context.Context, what string) (etcdData, error) 
 }
 
 // anyMember returns a running member that this node can ask: its own, or one of
-// the control plane nodes that discovery shows, as Talos' etcd client does.
+// the control plane nodes that discovery shows, as Talos' etcd client does. That passes over learners.
 func (a *machineAPI) anyMember(ctx context.Context, what string) (etcdData, error) {
 	config, err := a.s.controlPlane(what)
 	if err != nil {
@@ -117,18 +116,27 @@ func (a *machineAPI) anyMember(ctx context.Context, what string) (etcdData, erro
 	}
 
 	return a.awaited(ctx, func() etcdData {
-		if data := a.s.etcd.member(); !data.empty() {
-			return data
+		own := a.s.etcd.member()
+		if !own.empty() && !own.learns() {
+			return own
 		}
 
 		for _, p := range a.s.discovery.members(config) {
-			if !p.etcd.empty() && config.etcdCA != nil && p.etcd.cluster.CA() == etcdFingerprint(config) && a.s.discovery.reaches(p, PortEtcdClient) {
+			if !p.etcd.empty() && !p.etcd.learns() && config.etcdCA != nil && p.etcd.cluster.CA() == etcdFingerprint(config) &&
+				a.s.discovery.reaches(p, PortEtcdClient) {
 				return p.etcd
 			}
 		}
 
-		return etcdData{}
+		return own
 	})
+}
+
+// learns reports whether the member is a learner.
+func (d etcdData) learns() bool {
+	m, _ := d.cluster.Member(d.id)
+
+	return m.Learner
 }
 
 // etcdError passes an error of etcd on. Talos wraps them, which costs all but
@@ -154,8 +162,8 @@ func (a *machineAPI) EtcdMemberList(ctx context.Context, in *machine.EtcdMemberL
 	}
 
 	// Also of the own member: Talos demands a leader for every list.
-	if !data.cluster.HasQuorum() {
-		return nil, etcdError("list members", etcdsim.ErrNoLeader)
+	if err := data.cluster.Serves(data.id); err != nil {
+		return nil, etcdError("list members", err)
 	}
 
 	list := &machine.EtcdMembers{}
@@ -215,19 +223,19 @@ func (a *machineAPI) EtcdAlarmList(ctx context.Context, _ *emptypb.Empty) (*mach
 		return nil, err
 	}
 
-	if !data.cluster.HasQuorum() {
-		return nil, etcdError("list alarms", etcdsim.ErrNoLeader)
+	if err := data.cluster.Serves(data.id); err != nil {
+		return nil, etcdError("list alarms", err)
 	}
 
 	return &machine.EtcdAlarmListResponse{Messages: []*machine.EtcdAlarm{{MemberAlarms: alarms(data.cluster.Alarms(false))}}}, nil
 }
 
-func alarms(in map[uint64]string) []*machine.EtcdMemberAlarm {
+func alarms(in []etcdsim.Alarm) []*machine.EtcdMemberAlarm {
 	var out []*machine.EtcdMemberAlarm
 
-	for _, id := range slices.Sorted(maps.Keys(in)) {
+	for _, a := range in {
 		out = append(out, &machine.EtcdMemberAlarm{
-			MemberId: id, Alarm: machine.EtcdMemberAlarm_AlarmType(machine.EtcdMemberAlarm_AlarmType_value[in[id]]),
+			MemberId: a.Member, Alarm: machine.EtcdMemberAlarm_AlarmType(machine.EtcdMemberAlarm_AlarmType_value[a.Type]),
 		})
 	}
 
@@ -241,13 +249,22 @@ func (a *machineAPI) EtcdAlarmDisarm(ctx context.Context, _ *emptypb.Empty) (*ma
 		return nil, err
 	}
 
+	if err := data.cluster.Serves(data.id); err != nil {
+		return nil, etcdError("disarm etcd alarm", err)
+	}
+
 	return &machine.EtcdAlarmDisarmResponse{Messages: []*machine.EtcdAlarmDisarm{{MemberAlarms: alarms(data.cluster.Alarms(true))}}}, nil
 }
 
-// EtcdDefragment implements the machine service. It needs the node's own member, and no quorum.
+// EtcdDefragment implements the machine service. It needs the node's own member as a voter, and no quorum.
 func (a *machineAPI) EtcdDefragment(ctx context.Context, _ *emptypb.Empty) (*machine.EtcdDefragmentResponse, error) {
-	if _, err := a.member(ctx, "defragment"); err != nil {
+	data, err := a.member(ctx, "defragment")
+	if err != nil {
 		return nil, err
+	}
+
+	if data.learns() {
+		return nil, etcdError("defragment", etcdsim.ErrLearner)
 	}
 
 	return &machine.EtcdDefragmentResponse{Messages: []*machine.EtcdDefragment{{}}}, nil
@@ -271,8 +288,13 @@ func (a *machineAPI) EtcdForfeitLeadership(ctx context.Context, _ *machine.EtcdF
 // EtcdLeaveCluster implements the machine service: this node's own member
 // goes and its data with it.
 func (a *machineAPI) EtcdLeaveCluster(ctx context.Context, _ *machine.EtcdLeaveClusterRequest) (*machine.EtcdLeaveClusterResponse, error) {
-	if _, err := a.member(ctx, "leave cluster"); err != nil {
+	data, err := a.member(ctx, "leave cluster")
+	if err != nil {
 		return nil, err
+	}
+
+	if data.learns() { // Talos reads the id of its member with a call that a learner refuses
+		return nil, etcdError("leave cluster", etcdsim.ErrLearner)
 	}
 
 	if err := a.s.etcd.leave(); err != nil {

@@ -26,7 +26,8 @@
 //   - A reboot stops a node at once; a kubelet gives its pods up to 30 s. A pull never fails.
 //   - Nodes join and pods are replaced also while no controller manager or scheduler leads (components.go). Leases always have their default times.
 //   - Only the mistakes that talosnode.CutsOff knows cut a node off, and its etcd member stays connected. Firewall rules block nobody.
-//   - etcd is always 3.6, its snapshots have 1 MiB, and it removes a member also within five seconds after one has connected.
+//   - etcd follows etcdsim, and with an alarm Kubernetes takes no write. It is always 3.6, its snapshots have 1 MiB,
+//     and it removes a member also within five seconds after one has connected.
 //
 // Machines of a pool (pool.go) are called through the product's provider. They have one link, and find their disk by its serial number
 // anywhere in their config; testsuite/devcloud/talosnode evaluates selectors. The shared address of control planes always works.

@@ -2,75 +2,100 @@ package world
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
+	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/etcdsim"
 )
 
 // learnTime is how long a new member does not vote.
 const learnTime = 5 * time.Second
 
-// etcd is one cluster of etcd. A restore starts another one.
+// etcd is one cluster of etcd on machines. A restore starts another one. Its rules are those of etcdsim, which is compared with the real etcd.
 type etcd struct {
-	// members begin with the one that leads if it can.
+	sim *etcdsim.Cluster
+	// members are oldest first. ids also has those that were removed.
 	members []*machine
 	ids     map[*machine]uint64
-	// learner is a member that does not vote; it may be promoted from learned on.
-	learner *machine
+	// learned is the time from which on a learner may be promoted.
 	learned time.Time
-	state   *kubeState
+	// corrupt are the machines with wrong data, and full those whose database has reached its quota.
+	corrupt, full []*machine
+	state         *kubeState
 }
 
 func (e *etcd) has(m *machine) bool    { return slices.Contains(e.members, m) }
 func (e *etcd) runsOn(m *machine) bool { return m.up() && e.has(m) && !m.exits(components.Etcd) }
 
-func (e *etcd) voters() []*machine {
-	return slices.DeleteFunc(slices.Clone(e.members), func(m *machine) bool { return m == e.learner })
+// now returns the cluster with the members alive that run at this moment.
+func (e *etcd) now() *etcdsim.Cluster {
+	for _, m := range e.members {
+		e.sim.SetAlive(e.ids[m], e.runsOn(m))
+	}
+	return e.sim
 }
+
+func (e *etcd) learns(m *machine) bool {
+	member, _ := e.sim.Member(e.ids[m])
+	return member.Learner
+}
+
+func (e *etcd) voters() []*machine { return slices.DeleteFunc(slices.Clone(e.members), e.learns) }
 
 // leader is nil without quorum.
 func (e *etcd) leader() *machine {
-	voters := e.voters()
-	if count(voters, e.runsOn) < plan.Quorum(len(voters)) {
-		return nil
+	id := e.now().Leader()
+	if i := slices.IndexFunc(e.members, func(m *machine) bool { return e.ids[m] == id }); i >= 0 {
+		return e.members[i]
 	}
-	return voters[slices.IndexFunc(voters, e.runsOn)]
+	return nil
 }
 
 // serves reports whether a machine is a voter in an etcd with quorum.
 func (m *machine) serves() bool {
-	return m.etcd != nil && m.etcd.runsOn(m) && m.etcd.learner != m && m.etcd.leader() != nil
+	return m.etcd != nil && m.etcd.runsOn(m) && m.etcd.now().Serves(m.etcd.ids[m]) == nil
 }
 
-func (w *World) join(e *etcd, m *machine) {
-	m.etcd, e.members, e.ids[m] = e, append(e.members, m), uint64(len(e.ids)+1)
+// forgetRemoved drops the members that etcd no longer has.
+func (e *etcd) forgetRemoved() {
+	e.members = slices.DeleteFunc(e.members, func(m *machine) bool {
+		_, has := e.sim.Member(e.ids[m])
+		return !has
+	})
+}
+
+func (w *World) join(e *etcd, m *machine, id uint64) {
+	m.etcd, e.members, e.ids[m] = e, append(e.members, m), id
 	w.note(Caller{}, MemberAdded, m)
 }
 
-// runEtcd elects, promotes and joins. As etcd does, it takes one learner at a time, and only while all voters are connected.
+// runEtcd joins and promotes, as Talos does.
 func (w *World) runEtcd(m *machine) {
 	if !m.up() || !m.controlPlane() || m.left || m.active.held || m.exits(components.Etcd) {
 		return
 	}
 	if e := m.etcd; e != nil {
-		if e.leader() == m {
-			e.members = slices.Insert(slices.DeleteFunc(e.members, func(o *machine) bool { return o == m }), 0, m)
-		}
-		if e.learner == m && e.leader() != nil && !time.Now().Before(e.learned) {
-			e.learner = nil
+		if e.learns(m) && !m.staysLearner && !time.Now().Before(e.learned) {
+			_ = e.now().Promote(e.ids[m]) // the next change tries again
 		}
 		return
 	}
 	for _, peer := range w.machines {
-		if e := peer.etcd; peer.cluster() == m.cluster() && peer.serves() && e.learner == nil && count(e.members, e.runsOn) == len(e.members) {
-			w.join(e, m)
-			e.learner, e.learned = m, time.Now().Add(learnTime)
+		if peer.cluster() != m.cluster() || !peer.serves() {
+			continue
+		}
+		e := peer.etcd
+		id, err := e.now().AddLearner(m.Name, m.Private)
+		if e.forgetRemoved(); err == nil {
+			w.join(e, m, id)
+			w.copiesSoundData(e, m)
+			e.learned, m.staysLearner = time.Now().Add(learnTime), w.faults[LearnersStick]
 			w.after(learnTime, func() {})
 			return
 		}
@@ -79,7 +104,9 @@ func (w *World) runEtcd(m *machine) {
 
 func (w *World) startEtcd(m *machine, state *kubeState) {
 	w.onlyEtcd(m)
-	w.join(&etcd{ids: map[*machine]uint64{}, state: state}, m)
+	sim, id, err := w.etcds.Bootstrap("", m.Name, m.Private, nil)
+	w.must(err)
+	w.join(&etcd{sim: sim, ids: map[*machine]uint64{}, state: state}, m, id)
 }
 
 func (a machineAPI) Bootstrap(ctx context.Context, bundle secrets.Value, address string) error {
@@ -103,41 +130,52 @@ func (a machineAPI) EtcdHealth(ctx context.Context, bundle secrets.Value, addres
 			return cluster.EtcdHealth{Service: "Waiting"}
 		case e == nil && !m.left:
 			return cluster.EtcdHealth{Service: "Preparing"}
-		case e == nil || !e.has(m):
+		case e == nil || !e.runsOn(m):
 			return cluster.EtcdHealth{Service: "Finished"}
 		}
-		h := cluster.EtcdHealth{Running: true, Service: "Running", MemberID: e.ids[m], Leader: e.ids[e.leader()], Learner: e.learner == m, Storage: "3.6.0"}
+		h := cluster.EtcdHealth{Running: true, Service: "Running", MemberID: e.ids[m], Leader: e.now().Leader(), Learner: e.learns(m), Storage: "3.6.0"}
 		if h.Leader == 0 {
-			h.Errors = []string{"etcdserver: no leader"}
+			h.Errors = []string{etcdsim.ErrNoLeader.Error()}
+		}
+		if !m.serves() {
 			return h
 		}
+		for _, alarm := range e.sim.Alarms(false) {
+			h.Alarms = append(h.Alarms, cluster.EtcdAlarm{Type: alarm.Type, Member: alarm.Member})
+		}
 		for _, o := range e.members {
-			h.Members = append(h.Members, cluster.EtcdMember{ID: e.ids[o], Name: o.Name, Address: o.Private, Learner: e.learner == o})
+			h.Members = append(h.Members, cluster.EtcdMember{ID: e.ids[o], Name: o.Name, Address: o.Private, Learner: e.learns(o)})
 		}
 		slices.SortFunc(h.Members, func(a, b cluster.EtcdMember) int { return strings.Compare(a.Name, b.Name) })
 		return h
 	})
 }
 
-// withLeader changes the etcd of a node.
+// withLeader changes the etcd of a node. Its errors get the kinds that the product's client gives them.
 func (a machineAPI) withLeader(ctx context.Context, bundle secrets.Value, address string, f func(*etcd, *machine) error) error {
+	const op = "call etcd"
 	return a.write(ctx, bundle, address, func(m *machine) error {
-		if m.etcd == nil || !m.etcd.has(m) || m.etcd.leader() == nil {
-			return fault.New(fault.Unavailable, "call etcd", "%s has no member with a leader", address)
+		if m.etcd == nil || !m.etcd.runsOn(m) {
+			return fault.New(fault.Unavailable, op, "%s runs no member", address)
 		}
-		return f(m.etcd, m)
+		err := m.etcd.now().Serves(m.etcd.ids[m])
+		if err == nil {
+			err = f(m.etcd, m)
+		}
+		switch {
+		case errors.Is(err, etcdsim.ErrUnhealthy), errors.Is(err, etcdsim.ErrNotEnoughStarted), errors.Is(err, etcdsim.ErrOnlyMember):
+			return fault.Wrap(fault.Unsafe, op, err)
+		case errors.Is(err, etcdsim.ErrLearner), errors.Is(err, etcdsim.ErrBadTransferee):
+			return fault.Wrap(fault.NotYet, op, err)
+		}
+		return fault.Wrap(fault.Unavailable, op, err)
 	})
 }
 
 func (a machineAPI) Forfeit(ctx context.Context, bundle secrets.Value, address string) error {
 	return a.withLeader(ctx, bundle, address, func(e *etcd, m *machine) error {
-		if len(e.members) == 1 {
-			return fault.New(fault.Unsafe, "hand over leadership of etcd", "there is only one member")
-		}
-		if e.leader() == m {
-			e.members = append(e.members[1:], e.members[0])
-		}
-		return nil
+		_, err := e.sim.Forfeit(e.ids[m])
+		return err
 	})
 }
 
@@ -163,15 +201,11 @@ func (a machineAPI) Leave(ctx context.Context, bundle secrets.Value, address str
 	})
 }
 
-// remove refuses, as etcd does, to remove a working voter without which the others would have no quorum.
 func (a machineAPI) remove(ctx context.Context, e *etcd, m *machine) error {
-	if voters := e.voters(); m.serves() && count(voters, e.runsOn)-1 < plan.Quorum(len(voters)-1) {
-		return fault.New(fault.Unsafe, "remove etcd member", "unhealthy cluster")
+	if err := e.sim.Remove(e.ids[m]); err != nil {
+		return err
 	}
-	a.w.note(callerOf(ctx), MemberRemoved, m)
-	e.members = slices.DeleteFunc(e.members, func(o *machine) bool { return o == m })
-	if e.learner == m {
-		e.learner = nil
-	}
+	a.w.notBehindEndpoint(a.w.note(callerOf(ctx), MemberRemoved, m), m)
+	e.forgetRemoved()
 	return nil
 }

@@ -28,6 +28,9 @@ func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address 
 		for _, o := range m.etcd.members {
 			s.Members = append(s.Members, o.Name)
 		}
+		for _, alarm := range m.etcd.sim.Alarms(false) {
+			s.Alarms = append(s.Alarms, alarm.Type)
+		}
 		return nil
 	}); err != nil {
 		return err

@@ -34,6 +34,8 @@ const (
 	// PodsHaveEmptyDirs lets only drains with the option deleteEmptyDir evict them.
 	PodsHaveEmptyDirs Fault = "pods have an emptyDir"
 	GatesFail         Fault = "no health gate holds"
+	// LearnersStick keeps the members of etcd that join meanwhile from ever voting.
+	LearnersStick Fault = "new members of etcd do not catch up"
 	// WebhookFails refuses the deletion of revoked secrets in a restored cluster.
 	WebhookFails Fault = "a webhook does not answer"
 )

@@ -78,7 +78,16 @@ func (k kubeAPI) read(ctx context.Context, f func(*kubeState) error) error {
 
 // write reports a lost answer as Unavailable, since every call of the client may be repeated.
 func (k kubeAPI) write(ctx context.Context, f func(*kubeState) error) error {
-	err := k.w.write(ctx, k.on(f))
+	err := k.w.write(ctx, func() error {
+		m, err := k.server()
+		if err == nil {
+			err = m.rejectsWrites()
+		}
+		if err != nil {
+			return err
+		}
+		return f(m.etcd.state)
+	})
 	if fault.Is(err, fault.Ambiguous) {
 		return fault.Wrap(fault.Unavailable, "call the Kubernetes API", err)
 	}

@@ -86,7 +86,7 @@ func (w *World) runKubelets() {
 
 // runKubelet does for a machine what its kubelet, the scheduler and the controllers of nodes and of the cloud do.
 func (w *World) runKubelet(m *machine, servers []*machine) {
-	if len(servers) == 0 {
+	if len(servers) == 0 || servers[0].rejectsWrites() != nil {
 		return
 	}
 	state := servers[0].etcd.state

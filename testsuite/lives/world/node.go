@@ -69,6 +69,8 @@ type node struct {
 	// etcd is the cluster whose data the node has. left says that it has left one in this boot, and does not join again.
 	etcd *etcd
 	left bool
+	// staysLearner is the fault LearnersStick, which a member keeps.
+	staysLearner bool
 	// kubeletCA is the authority that has signed the kubelet's certificate.
 	kubeletCA string
 	// certified says that it has got the certificate of its machine API in this boot.

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
+	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/etcdsim"
 )
 
 // World is safe for concurrent use. No call waits while holding its lock, since simulated time would stand still.
@@ -37,6 +38,7 @@ type World struct {
 	made         []made
 	images       []*image
 	snapshots    []*kubeState
+	etcds        etcdsim.Registry
 	databases    map[string]*Database // by host
 	secrets      map[secrets.Ref]string
 	repositories map[string]*Repository

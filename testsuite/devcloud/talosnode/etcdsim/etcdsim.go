@@ -19,14 +19,14 @@ import (
 var (
 	// ErrNoLeader says that the cluster is below quorum.
 	ErrNoLeader = errors.New("etcdserver: no leader")
-	// ErrUnhealthy says that a membership change was refused because some
-	// voting member is not connected (strict reconfiguration check).
+	// ErrUnhealthy says that a membership change was refused because too few
+	// voting members are connected (strict reconfiguration check).
 	ErrUnhealthy = errors.New("etcdserver: unhealthy cluster")
 	// ErrTooManyLearners says that another learner is still waiting; etcd
 	// allows one by default.
 	ErrTooManyLearners = errors.New("etcdserver: too many learner members in cluster")
 	// ErrNotEnoughStarted says that a removal would leave the cluster without
-	// quorum.
+	// a voter.
 	ErrNotEnoughStarted = errors.New("etcdserver: re-configuration failed due to not enough started members")
 	// ErrMemberNotFound says that no member has this id.
 	ErrMemberNotFound = errors.New("etcdserver: member not found")
@@ -38,6 +38,16 @@ var (
 	ErrLearnerNotReady = errors.New("etcdserver: can only promote a learner member which is in sync with leader")
 	// ErrOnlyMember says that no other member can take the leadership.
 	ErrOnlyMember = errors.New("cannot forfeit leadership, only one member")
+	// ErrBadTransferee says that the member that is to lead is a learner.
+	ErrBadTransferee = errors.New("etcdserver: bad leader transferee")
+	// ErrTransferTimeout says that the member that is to lead does not run.
+	ErrTransferTimeout = errors.New("context deadline exceeded")
+	// ErrLearner is the answer of a learner to all calls but those for its status and a snapshot.
+	ErrLearner = errors.New("etcdserver: rpc not supported for learner")
+	// ErrCorrupt is the answer to a write while there is an alarm CORRUPT.
+	ErrCorrupt = errors.New("etcdserver: corrupt cluster")
+	// ErrNoSpace is the answer to a write while there is an alarm NOSPACE.
+	ErrNoSpace = errors.New("etcdserver: mvcc: database space exceeded")
 	// ErrBadSnapshot says that bytes are no snapshot, or a damaged one.
 	ErrBadSnapshot = errors.New("snapshot file integrity check failed")
 )
@@ -64,7 +74,7 @@ type Cluster struct {
 	index     uint64
 	nextID    uint64
 	observe   func(quorum.Change)
-	alarms    map[uint64]string
+	alarms    []Alarm
 	// minors are what members run, storage is what their data is of.
 	minors  map[uint64]int
 	storage int
@@ -164,6 +174,31 @@ func (c *Cluster) HasQuorum() bool {
 	return c.quorum()
 }
 
+// Leader returns the id of the leader; 0 without quorum.
+func (c *Cluster) Leader() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.leader
+}
+
+// Serves returns why a running member refuses the calls that need a leader, if it does: lists of members and alarms, and their changes.
+//
+// Source: newUnaryInterceptor in etcd's server/etcdserver/api/v3rpc.
+func (c *Cluster) Serves(id uint64) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	switch m := c.find(id); {
+	case m != nil && m.Learner:
+		return ErrLearner
+	case !c.quorum():
+		return ErrNoLeader
+	}
+
+	return nil
+}
+
 // elect keeps the leader a living voter while there is quorum.
 func (c *Cluster) elect() {
 	if m := c.find(c.leader); m != nil && m.Alive && !m.Learner && c.quorum() {
@@ -249,8 +284,10 @@ func (c *Cluster) Storage() int {
 	return c.storage
 }
 
-// Forfeit hands leadership from id to another voter and returns its name; it
+// Forfeit hands leadership from id to the other member with the lowest id, whatever its state, and returns its name; it
 // returns "" when id does not lead.
+//
+// Source: ForfeitLeadership in Talos' internal/pkg/etcd.
 func (c *Cluster) Forfeit(id uint64) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -267,17 +304,21 @@ func (c *Cluster) Forfeit(id uint64) (string, error) {
 		return "", ErrOnlyMember
 	}
 
-	for _, m := range c.members {
-		if m.ID != id && m.Alive && !m.Learner {
-			c.leader = m.ID
-			c.term++
-			c.changed(true, "%s leads, the leader gave way", m.Name)
+	others := slices.DeleteFunc(slices.Clone(c.members), func(m Member) bool { return m.ID == id })
+	next := slices.MinFunc(others, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 
-			return m.Name, nil
-		}
+	switch {
+	case next.Learner:
+		return "", ErrBadTransferee
+	case !next.Alive:
+		return "", ErrTransferTimeout
 	}
 
-	return "", ErrUnhealthy
+	c.leader = next.ID
+	c.term++
+	c.changed(true, "%s leads, the leader gave way", next.Name)
+
+	return next.Name, nil
 }
 
 // Status is the status of one member.
@@ -286,7 +327,7 @@ type Status struct {
 	Leader uint64
 	Term   uint64
 	Index  uint64
-	// Errors is not empty when the member sees no leader.
+	// Errors say that the member sees no leader, and name the alarms of all members.
 	Errors []string
 }
 
@@ -307,6 +348,10 @@ func (c *Cluster) Status(id uint64) (Status, error) {
 	s := Status{Member: *m, Leader: c.leader, Term: c.term, Index: c.index}
 	if c.leader == 0 {
 		s.Errors = []string{ErrNoLeader.Error()}
+	}
+
+	for _, a := range c.alarms {
+		s.Errors = append(s.Errors, a.String())
 	}
 
 	return s, nil

@@ -61,7 +61,7 @@ func TestRefusals(t *testing.T) {
 			c.SetAlive(ids[1], false)
 
 			return c.Remove(ids[2])
-		}, ErrNotEnoughStarted},
+		}, ErrUnhealthy},
 		{"join while one is dead", 3, func(c *Cluster, ids []uint64) error {
 			c.SetAlive(ids[1], false)
 			_, err := c.AddLearner("new", "")

@@ -25,13 +25,13 @@ func (c *Cluster) AddLearner(name, peerURL string) (uint64, error) {
 		}
 	}
 
-	for _, m := range c.members {
-		switch {
-		case m.Learner:
-			return 0, ErrTooManyLearners
-		case !m.Alive:
-			return 0, ErrUnhealthy
-		}
+	// Source: mayAddMember in etcd's server.
+	if all, alive := c.voters(); all > 1 && alive < (all+1)/2+1 {
+		return 0, ErrUnhealthy
+	}
+
+	if slices.ContainsFunc(c.members, func(m Member) bool { return m.Learner }) {
+		return 0, ErrTooManyLearners
 	}
 
 	id := c.newID()
@@ -93,14 +93,16 @@ func (c *Cluster) remove(id uint64) error {
 			alive--
 		}
 
-		if alive < all/2+1 {
+		switch {
+		case all == 0:
 			return ErrNotEnoughStarted
+		case alive < all/2+1:
+			return ErrUnhealthy
 		}
 	}
 
 	name := m.Name
 	c.members = slices.DeleteFunc(c.members, func(m Member) bool { return m.ID == id })
-	delete(c.alarms, id)
 	c.index++
 	c.elect()
 	c.changed(false, "%s removed", name)

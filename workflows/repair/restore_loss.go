@@ -1,0 +1,55 @@
+package repair
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// proveLost fails unless each old control plane has lost etcd. It ends an etcd that runs with corrupt data.
+func (s *restoration) proveLost(ctx workflow.Context) error {
+	in, err := s.lossInput(ctx)
+	if err != nil {
+		return err
+	}
+	in.MayBeCorrupt = runbook.Since(ctx, runbook.Release2)
+	loss, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
+	if err != nil || !loss.Corrupt {
+		return err
+	}
+	return s.endEtcd(ctx)
+}
+
+func (s *restoration) proveLoss(ctx workflow.Context, in activities.EtcdLossInput) error {
+	_, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
+	return err
+}
+
+// endEtcd ends the old etcd, which new control planes would join, and with it the API servers, which would write to the restored objects.
+func (s *restoration) endEtcd(ctx workflow.Context) error {
+	stop := s.resetOld
+	if !s.CloudContext.Capabilities.Pool {
+		stop, s.oldKept = s.stopOld, true
+	}
+	if err := stop(ctx); err != nil {
+		return err
+	}
+	in := activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), Snapshot: s.in.Snapshot.Key, UnreachableIsLost: true}
+	return s.proveLoss(ctx, in)
+}
+
+// resetOld gives the old machines back to their pool. Their group would take the first replacement while the others still have a quorum.
+func (s *restoration) resetOld(ctx workflow.Context) error {
+	machines, err := runbook.Call(ctx, &s.Caller, s.Short("list the machines"), runbook.ACloud.ListMachines,
+		activities.ListMachinesInput{Cloud: s.Spec.Cloud, Owner: s.Owner()})
+	if err != nil {
+		return err
+	}
+	machines = slices.DeleteFunc(machines, func(m cloud.Machine) bool { return !slices.Contains(s.replaced, m.Ref.ID) })
+	return s.DeleteMachines(ctx, s.Disruption(plan.ForRestore), machines, false)
+}
