@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	ichor "github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -76,7 +76,7 @@ func (c *cluster) fillEtcd(plane stack.Resource) {
 			c.t.Fatal("etcd does not have the quota of testdata/control-plane.yaml; run the scenario Create")
 		}
 		alarms, err := node.EtcdAlarms(ctx)
-		if slices.ContainsFunc(alarms, func(a cluster.EtcdAlarm) bool { return a.Type == cluster.AlarmNoSpace }) {
+		if slices.ContainsFunc(alarms, func(a ichor.EtcdAlarm) bool { return a.Type == ichor.AlarmNoSpace }) {
 			return nil
 		}
 		return errors.Join(refused, err)
