@@ -37,7 +37,7 @@ var cases = []struct {
 }
 
 // atOnce is how many cases run at a time. They mostly wait: etcd changes its members only when they have been connected for five seconds.
-const atOnce = 6
+const atOnce = 10
 
 func TestMembers(t *testing.T) {
 	pki, slots := newPKI(t), make(chan struct{}, atOnce)
