@@ -88,6 +88,8 @@ type life struct {
 	poisoned bool
 	faults   map[world.Fault]bool
 	dead     map[string]bool
+	// alarms says that a random life may have alarms of etcd.
+	alarms bool
 	// pinned are the nodes with local volumes.
 	pinned []string
 	// volumes are the claims that have one in the cloud, and whether it is retained.

@@ -54,6 +54,7 @@ func drawLife(t *testing.T, seed uint64, onPool bool, sum *waveCounts) {
 
 func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *waveCounts) {
 	l := newLife(t, random)
+	l.alarms = hasAlarms(seed)
 	if l.onPool = onPool; seed%wavesEvery == 0 && !onPool {
 		l.waves = newDrawnWaves(l)
 		defer func() { sum.add(l.waves.counts) }()

@@ -52,6 +52,7 @@ var steps = []step{
 	{func(l *life) int { return 1 + when(l.file.limits.window.length > 0, 2) }, (*life).weekPasses},
 	{func(l *life) int { return when(l.steady && !l.onPool, 3) }, (*life).claimVolume},
 
+	{func(l *life) int { return when(l.alarms && !l.poisoned && len(l.dead) == 0, 12) }, (*life).etcdAlarm},
 	{always(1), (*life).backup},
 	{func(l *life) int { return when(l.steady, 4) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},

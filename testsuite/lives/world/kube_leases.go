@@ -29,6 +29,9 @@ func (k kubeAPI) CommitWrite(ctx context.Context) error {
 		if err == nil && m.readOnly {
 			err = fault.New(fault.Unavailable, "create a Lease", "etcdserver: request timed out")
 		}
+		if err == nil {
+			err = m.rejectsWrites()
+		}
 		return err
 	})
 }
