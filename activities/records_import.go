@@ -16,7 +16,7 @@ import (
 // Imports records clusters that run already. It changes no node, and nothing in Kubernetes.
 type Imports struct {
 	Records *Records
-	// Checker refuses no flaws, since the cluster has them already.
+	// Checker refuses no ProblemsIfNew, since the cluster has them already.
 	Checker  Checker
 	Machines Machines
 	Kube     *KubeClients

@@ -79,7 +79,7 @@ func (s *setup) questions(ctx context.Context) error {
 func (s *setup) problemOf(field string) error {
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: s.name}, Spec: s.spec}
 	found := check.Review(c, check.Options{})
-	for _, p := range slices.Concat(found.Problems, found.Flaws) {
+	for _, p := range slices.Concat(found.Problems, found.ProblemsIfNew) {
 		if strings.HasPrefix(p.Field, field) {
 			return errors.New(p.Reason)
 		}

@@ -26,9 +26,9 @@ func (k checker) Check(ctx context.Context, c cluster.Cluster) (cluster.Cluster,
 	if err != nil {
 		return normalised, digest, err
 	}
-	flaws, err := reader.NewFlaws(ctx, c)
+	ifNew, err := reader.NewProblems(ctx, c)
 	if err == nil {
-		err = check.Error(flaws)
+		err = check.Error(ifNew)
 	}
 	if err == nil && controller != nil {
 		_, _, err = k.store.PutBody(ctx, c.Metadata.Name, secrets.NewValue(controller))

@@ -54,7 +54,7 @@ const MaxSpec = 128 << 10
 // only the cloud account knows, such as quotas and flavors, is checked when the cluster is created.
 func Spec(c cluster.Cluster, opt Options) cluster.Problems { return Review(c, opt).Problems }
 
-// Review returns the problems as Spec does, and with them flaws and warnings.
+// Review returns the problems as Spec does, and with them ProblemsIfNew and warnings.
 func Review(c cluster.Cluster, opt Options) cluster.Review {
 	refs := References(c.Spec, opt)
 	p := withPoolRules(c.Spec, opt, append(c.Validate(), refs.Problems...))
@@ -68,15 +68,15 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 	checkUpdates(c.Spec, &p)
 	pool, opt := reviewPool(c, opt, p)
 	p = append(p, pool.Problems...)
-	pool.Flaws = append(pool.Flaws, checkBodies(c, opt, &p)...)
+	pool.ProblemsIfNew = append(pool.ProblemsIfNew, checkBodies(c, opt, &p)...)
 	if size := encodedSize(c, opt.FromTemporal); size > MaxSpec {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}
-	out := cluster.Review{Problems: p, Flaws: append(refs.Flaws, pool.Flaws...)}
+	out := cluster.Review{Problems: p, ProblemsIfNew: append(refs.ProblemsIfNew, pool.ProblemsIfNew...)}
 	out.Add(reviewRelease(c.Spec, p))
 	out.Add(reviewContents(c, opt))
 	out.Add(reviewRendered(c, opt, p))
-	return cluster.Review{Problems: inOrder(out.Problems), Flaws: inOrder(out.Flaws), Warnings: inOrder(out.Warnings)}
+	return cluster.Review{Problems: inOrder(out.Problems), ProblemsIfNew: inOrder(out.ProblemsIfNew), Warnings: inOrder(out.Warnings)}
 }
 
 // Error returns problems as a fault of kind Invalid; nil when there are none.

@@ -21,7 +21,7 @@ func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 			continue
 		}
 		if why := cluster.ForeignFile(opt.Bodies[s.Field]); why != "" {
-			out.Flaws.Add(s.Field, "%s", why)
+			out.ProblemsIfNew.Add(s.Field, "%s", why)
 		}
 		docs, isPatch := patches[s.Field]
 		if body := opt.Bodies[s.Field]; !isPatch && len(body) <= MaxBody && !s.Archive {
@@ -36,7 +36,7 @@ func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 		controller = controller || isPatch && s.Role != cluster.RoleWorker && (docs == nil || slices.ContainsFunc(docs, bringsManifests))
 	}
 	if k, _ := catalog.In(opt.clouds(), c.Spec.Cloud.Provider); k.NeedsController && !controller && c.Spec.CloudControllerManager != cluster.ControllerNone {
-		out.Flaws.Add("spec.manifests", needsController, k.Name)
+		out.ProblemsIfNew.Add("spec.manifests", needsController, k.Name)
 	}
 	return out
 }
@@ -57,7 +57,7 @@ func inlineManifests(field string, d *yaml.Node) cluster.Review {
 			checkManifest("", []byte(text), &found)
 		}
 		if len(found) > 0 {
-			out.Flaws.Add(field, "its inline manifest %s: %s", name, found[0].Reason)
+			out.ProblemsIfNew.Add(field, "its inline manifest %s: %s", name, found[0].Reason)
 		}
 	}
 	if textAt(d, "kind") == "KubeInlineManifestConfig" {
@@ -102,7 +102,7 @@ func placeholders(field string, d *yaml.Node, isPatch bool) cluster.Review {
 			}
 		case n.Kind != yaml.ScalarNode || strings.Contains(n.Value, "\n"):
 		case isPatch && onlyVariable.MatchString(n.Value):
-			out.Flaws.Add(field, "%s is a placeholder that was never filled in: %s", path, remedy)
+			out.ProblemsIfNew.Add(field, "%s is a placeholder that was never filled in: %s", path, remedy)
 		case onlyVariable.MatchString(n.Value), isPatch && mayBeUnfilled.MatchString(n.Value):
 			out.Warnings.Add(field, "%s seems to have a placeholder: %s", path, remedy)
 		case isPatch && (curlyQuotes.MatchString(n.Value) || cluster.Trim(n.Value) != strings.Trim(n.Value, " \t")):

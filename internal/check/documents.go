@@ -17,8 +17,8 @@ import (
 const MaxBody = 8 << 20
 
 // checkBodies checks the digests and the content of the documents that the caller has. Its problems never
-// quote them. It returns their flaws.
-func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) (flaws cluster.Problems) {
+// quote them. It returns their ProblemsIfNew.
+func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) (ifNew cluster.Problems) {
 	for _, s := range opt.sources(c) {
 		body, ok := opt.Bodies[s.Field]
 		if !ok || s.Archive {
@@ -41,10 +41,10 @@ func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) (flaws clu
 		case s.Manifest:
 			checkManifest(s.Field, body, p)
 		default:
-			checkPatch(s, body, c.Spec, p, &flaws)
+			checkPatch(s, body, c.Spec, p, &ifNew)
 		}
 	}
-	return flaws
+	return ifNew
 }
 
 // checkManifest checks that a manifest consists of Kubernetes objects with names.

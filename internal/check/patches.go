@@ -12,7 +12,7 @@ import (
 
 // checkPatch checks the form of a config patch, and finds settings that Talos accepts and that keep a node
 // from working. Settings that Talos does not accept are found by rendering (Options.Patches).
-func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, flaws *cluster.Problems) {
+func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, ifNew *cluster.Problems) {
 	if isCloudInit(body) {
 		p.Add(s.Field, "is cloud-init user data; write a strategic merge patch for Talos")
 		return
@@ -26,7 +26,7 @@ func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, flaws 
 	}
 	w := patchCheck{source: s, problems: p}
 	if spec.Talos.IsPlain() { // an imported cluster may run with such settings
-		w.problems = flaws
+		w.problems = ifNew
 	}
 	if v, why := parse(spec.Talos.Version, ""); why == "" {
 		w.talos = v.Minor

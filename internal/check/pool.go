@@ -99,7 +99,7 @@ func reviewPool(c cluster.Cluster, opt Options, known cluster.Problems) (cluster
 	}
 	for _, m := range pool.Spec.Machines {
 		if vip := c.Spec.Endpoint.VIP; vip != "" && (vip == m.Address || vip == m.StaticAddress) {
-			out.Flaws.Add("spec.endpoint.vip", "is the address of %s in the pool; choose one that no machine has, outside the range of DHCP", m.Name)
+			out.ProblemsIfNew.Add("spec.endpoint.vip", "is the address of %s in the pool; choose one that no machine has, outside the range of DHCP", m.Name)
 		}
 	}
 	out.Problems = known.With(enoughMachines(c.Spec, pool))[len(known):]

@@ -41,14 +41,14 @@ func ReferenceAt(s cluster.Spec, field string) string {
 	return ""
 }
 
-// UsableReference reports whether a reference to a secret has neither a problem nor a flaw.
+// UsableReference reports whether a reference to a secret has no problem, also for a new cluster.
 func UsableReference(ref string) bool {
-	problem, flaw := reviewReference(secrets.Ref(ref))
-	return problem+flaw == ""
+	problem, ifNew := reviewReference(secrets.Ref(ref))
+	return problem+ifNew == ""
 }
 
-// reviewReference says what is wrong with a reference. Flaws are what earlier releases have accepted, and so may be in a record.
-func reviewReference(r secrets.Ref) (problem, flaw string) {
+// reviewReference says what is wrong with a reference. ifNew is what earlier releases have accepted, and so may be in a record.
+func reviewReference(r secrets.Ref) (problem, ifNew string) {
 	switch err := r.Validate(); {
 	case err != nil:
 		return err.Error(), ""
@@ -72,12 +72,12 @@ func References(s cluster.Spec, opt Options) cluster.Review {
 		list = list[1:]
 	}
 	for _, r := range list {
-		switch problem, flaw := reviewReference(secrets.Ref(r.ref)); {
+		switch problem, ifNew := reviewReference(secrets.Ref(r.ref)); {
 		case r.ref == "": // optional, or reported as missing
 		case problem != "":
 			out.Problems.Add(r.field, "%s", problem)
-		case flaw != "":
-			out.Flaws.Add(r.field, "%s", flaw)
+		case ifNew != "":
+			out.ProblemsIfNew.Add(r.field, "%s", ifNew)
 		}
 	}
 	return out

@@ -132,7 +132,7 @@ func reviewRelease(s cluster.Spec, known cluster.Problems) cluster.Review {
 	switch why, never := plan.UnknownKubernetes(s.Kubernetes.Version); {
 	case why == "" || known.Has(field):
 	case never:
-		out.Flaws.Add(field, "%s", why)
+		out.ProblemsIfNew.Add(field, "%s", why)
 	default:
 		out.Warnings.Add(field, "%s", why)
 	}

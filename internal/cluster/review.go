@@ -9,9 +9,9 @@ import (
 type Review struct {
 	// Problems refuse the spec.
 	Problems Problems
-	// Flaws refuse it unless the cluster has them already, since it has to stay operable. They are recognised by their
+	// ProblemsIfNew refuse it unless the cluster has them already, since it has to stay operable. They are recognised by their
 	// reasons, which therefore name no line.
-	Flaws Problems
+	ProblemsIfNew Problems
 	// Warnings refuse nothing.
 	Warnings Problems
 }
@@ -21,7 +21,7 @@ func (r *Review) Add(more Review) {
 	for _, list := range []struct {
 		to   *Problems
 		from Problems
-	}{{&r.Problems, more.Problems}, {&r.Flaws, more.Flaws}, {&r.Warnings, more.Warnings}} {
+	}{{&r.Problems, more.Problems}, {&r.ProblemsIfNew, more.ProblemsIfNew}, {&r.Warnings, more.Warnings}} {
 		for _, p := range list.from {
 			if !slices.Contains(*list.to, p) {
 				*list.to = append(*list.to, p)

@@ -117,17 +117,17 @@ func TestAClusterKeepsItsOverridesAndGetsNoMore(t *testing.T) {
 	wantReasons(t, warnings, "the cluster has it already")
 }
 
-func TestNewFlawsOfAPublishedSpec(t *testing.T) {
+func TestNewProblemsOfAPublishedSpec(t *testing.T) {
 	text := patchedSpec(oldTalos, planes, olderAPIServer("etcd-servers: '"+database+"', tls-min-version: VersionTLS13"))
 	l, _ := Reader{}.Read(t.Context(), []byte(text))
 	r, c := withCluster(t, text), l.WithDigests()
 	finds := func(want ...string) {
 		t.Helper()
-		flaws, err := r.NewFlaws(t.Context(), c)
+		ifNew, err := r.NewProblems(t.Context(), c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantReasons(t, flaws, want...)
+		wantReasons(t, ifNew, want...)
 	}
 	finds()
 	c.Spec.Talos.Version = newTalos
@@ -143,7 +143,7 @@ func TestNewFlawsOfAPublishedSpec(t *testing.T) {
 	r.Stored = func(context.Context, cluster.Source) ([]byte, error) {
 		return nil, fault.New(fault.Unavailable, "read", "no answer")
 	}
-	if _, err := r.NewFlaws(t.Context(), c); !fault.Is(err, fault.Unavailable) {
+	if _, err := r.NewProblems(t.Context(), c); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("without the store: %v", err)
 	}
 }

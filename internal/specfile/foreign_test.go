@@ -85,13 +85,13 @@ func TestPublishedFileOfAnotherTool(t *testing.T) {
 	wantReasons(t, warnings, "the cluster has it already")
 
 	l, _ := Reader{}.Read(t.Context(), []byte(text))
-	if flaws, err := r.NewFlaws(t.Context(), l.WithDigests()); err != nil || len(flaws) > 0 {
-		t.Errorf("for the cluster that has it: %v, %v", flaws, err)
+	if ifNew, err := r.NewProblems(t.Context(), l.WithDigests()); err != nil || len(ifNew) > 0 {
+		t.Errorf("for the cluster that has it: %v, %v", ifNew, err)
 	}
 	r.Record = nil
-	flaws, err := r.NewFlaws(t.Context(), l.WithDigests())
+	ifNew, err := r.NewProblems(t.Context(), l.WithDigests())
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantReasons(t, flaws, "SOPS")
+	wantReasons(t, ifNew, "SOPS")
 }

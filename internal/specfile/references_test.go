@@ -17,10 +17,10 @@ func TestRecordedReferencesStayValid(t *testing.T) {
 		wantReasons(t, problems, reason)
 
 		// The worker accepts the recorded spec, but no new cluster with it.
-		flaws, err := r.NewFlaws(t.Context(), was.WithDigests())
-		wantReasons(t, flaws)
-		flaws, errNew := Reader{}.NewFlaws(t.Context(), was.WithDigests())
-		wantReasons(t, flaws, reason)
+		ifNew, err := r.NewProblems(t.Context(), was.WithDigests())
+		wantReasons(t, ifNew)
+		ifNew, errNew := Reader{}.NewProblems(t.Context(), was.WithDigests())
+		wantReasons(t, ifNew, reason)
 		if err != nil || errNew != nil {
 			t.Error(err, errNew)
 		}

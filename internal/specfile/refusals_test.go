@@ -61,11 +61,11 @@ func TestAnImageOfEtcdHasToReadTheData(t *testing.T) {
 			// The same as the input of a workflow, whose document is in the store, too.
 			l, _ := Reader{}.Read(t.Context(), []byte(text))
 			r.Stored = withCluster(t, patchedSpec(newTalos, planes, tc.has, image(tc.wants))).Stored
-			flaws, err := r.NewFlaws(t.Context(), l.WithDigests())
+			ifNew, err := r.NewProblems(t.Context(), l.WithDigests())
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantReasons(t, flaws, want...)
+			wantReasons(t, ifNew, want...)
 		})
 	}
 }

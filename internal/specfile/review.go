@@ -10,14 +10,14 @@ import (
 	"github.com/ichor-project/ichor/internal/talos"
 )
 
-// review checks a spec with its documents. Flaws that the cluster has already are among the warnings. The error says that it is not
+// review checks a spec with its documents. ProblemsIfNew that the cluster has already are among the warnings. The error says that it is not
 // known which those are.
 func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	l.Documents = r.withWithheld(ctx, l)
 	found, err := r.reviewAlone(ctx, l)
 	if !r.Running {
 		image, _ := r.etcdImage(ctx, l.Cluster, l.Documents) // without the store, the worker decides
-		found.Flaws = append(found.Flaws, image...)
+		found.ProblemsIfNew = append(found.ProblemsIfNew, image...)
 	}
 	return found, err
 }
@@ -32,7 +32,7 @@ func (r Reader) etcdImage(ctx context.Context, c cluster.Cluster, documents map[
 	if err != nil || has.Metadata.Name == "" {
 		return nil, err
 	}
-	stored, err := r.storedWithFlaws(ctx, has)
+	stored, err := r.storedToReview(ctx, has)
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +48,10 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, erro
 	c := l.Cluster
 	found := reviewWith(c, l.Documents)
 	if r.Running {
-		return cluster.Review{Problems: found.Problems, Warnings: append(found.Warnings, found.Flaws...)}, nil
+		return cluster.Review{Problems: found.Problems, Warnings: append(found.Warnings, found.ProblemsIfNew...)}, nil
 	}
 	oneContract := c.Spec.Talos.Contract != "" || cluster.MinorOf(c.Spec.Talos.Version) == talos.FirstContract
-	if len(found.Flaws) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), hasPatches)) {
+	if len(found.ProblemsIfNew) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), hasPatches)) {
 		return found, nil // the store has nothing to add
 	}
 	has, err := r.existing(ctx, c.Metadata.Name)
@@ -64,7 +64,7 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, erro
 		t.Contract = kept
 		found = reviewWith(c, l.Documents)
 	}
-	if len(found.Flaws) == 0 {
+	if len(found.ProblemsIfNew) == 0 {
 		return found, nil
 	}
 	if err != nil || has.Metadata.Name == "" {
@@ -73,28 +73,28 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, erro
 	return r.excuse(ctx, c, has, found)
 }
 
-// NewFlaws returns the flaws in the documents and references of a published spec that its cluster does not have already. Documents that are
+// NewProblems returns the ProblemsIfNew in the documents and references of a published spec that its cluster does not have already. Documents that are
 // missing in the store, or damaged, are left out: the caller names them. Errors are those of the store.
-func (r Reader) NewFlaws(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
-	documents, err := r.storedWithFlaws(ctx, c)
-	if err != nil || len(documents)+len(check.References(c.Spec, check.Options{}).Flaws) == 0 {
+func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
+	documents, err := r.storedToReview(ctx, c)
+	if err != nil || len(documents)+len(check.References(c.Spec, check.Options{}).ProblemsIfNew) == 0 {
 		return nil, err
 	}
 	image, err := r.etcdImage(ctx, c, documents)
 	found := reviewWith(c, documents)
-	if err != nil || len(found.Flaws) == 0 {
+	if err != nil || len(found.ProblemsIfNew) == 0 {
 		return image, err
 	}
 	has, err := r.existing(ctx, c.Metadata.Name)
 	if err == nil && has.Metadata.Name != "" {
 		found, err = r.excuse(ctx, c, has, found)
 	}
-	return append(found.Flaws, image...), err
+	return append(found.ProblemsIfNew, image...), err
 }
 
-// storedWithFlaws returns the documents of a published spec that can have flaws by their fields, as far as the store has them
+// storedToReview returns the documents of a published spec that can have ProblemsIfNew by their fields, as far as the store has them
 // undamaged: its patches, its pool, and files of other tools.
-func (r Reader) storedWithFlaws(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
+func (r Reader) storedToReview(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, s := range c.Sources() {
 		if s.Archive {
@@ -151,15 +151,15 @@ func offerContract(c cluster.Cluster, documents map[string][]byte, problems clus
 	return problems
 }
 
-// excuse makes warnings of the flaws that the same nodes of the cluster have already.
+// excuse makes warnings of the ProblemsIfNew that the same nodes of the cluster have already.
 func (r Reader) excuse(ctx context.Context, c, has cluster.Cluster, found cluster.Review) (cluster.Review, error) {
-	documents, err := r.storedWithFlaws(ctx, has)
+	documents, err := r.storedToReview(ctx, has)
 	if err != nil {
 		return found, err
 	}
-	had := reviewWith(has, documents).Flaws
+	had := reviewWith(has, documents).ProblemsIfNew
 	out := cluster.Review{Problems: found.Problems, Warnings: found.Warnings}
-	for _, f := range found.Flaws {
+	for _, f := range found.ProblemsIfNew {
 		if slices.ContainsFunc(had, func(h cluster.Problem) bool {
 			group := groupOf(has, h.Field)
 			return h.Reason == f.Reason && (group == "" || group == groupOf(c, f.Field)) &&
@@ -167,7 +167,7 @@ func (r Reader) excuse(ctx context.Context, c, has cluster.Cluster, found cluste
 		}) {
 			out.Warnings.Add(f.Field, "%s (accepted, since the cluster has it already)", f.Reason)
 		} else {
-			out.Flaws = append(out.Flaws, f)
+			out.ProblemsIfNew = append(out.ProblemsIfNew, f)
 		}
 	}
 	return out, nil

@@ -38,7 +38,7 @@ type Reader struct {
 	Shared *Shared
 	// SkipUnreachable makes a warning of a document or chart whose host does not answer. The result cannot be published then.
 	SkipUnreachable bool
-	// Running says that specs describe clusters that run as they say, so that their flaws are warnings.
+	// Running says that specs describe clusters that run as they say, so that their ProblemsIfNew are warnings.
 	Running bool
 	// Policy limits what specs may refer to; nil allows everything.
 	Policy *Policy
@@ -83,8 +83,8 @@ func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
 		return l, fmt.Errorf("find out which cloud controller manager the cluster has: %w", err)
 	}
 	found, err := r.review(ctx, l)
-	all := Locate(r.Files, m, first.With(slices.Concat(found.Problems, found.Flaws)))
-	if len(first)+len(found.Flaws) > 0 {
+	all := Locate(r.Files, m, first.With(slices.Concat(found.Problems, found.ProblemsIfNew)))
+	if len(first)+len(found.ProblemsIfNew) > 0 {
 		all = all.ByLine()
 	}
 	if err != nil && len(first)+len(found.Problems) == 0 {

@@ -188,7 +188,7 @@ func wantPatchOfKine(t *testing.T, req RenderRequest, patch, refused string) {
 	review := succeeds[cluster.Review](t)(ValidatePatches("demo", req.Spec, []PatchSet{{Role: req.Role, Patches: req.Patches}}))
 	_, err := Render(req)
 	if refused == "" {
-		if err != nil || len(review.Problems)+len(review.Flaws) > 0 {
+		if err != nil || len(review.Problems)+len(review.ProblemsIfNew) > 0 {
 			t.Errorf("refused: %v, %+v", err, review)
 		}
 		return

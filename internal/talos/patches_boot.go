@@ -23,11 +23,12 @@ func (n *inspection) files() {
 		inVar := strings.HasPrefix(strings.TrimLeft(name, "/"), "var/")
 		switch op := f.Op(); {
 		case !slices.Contains([]string{"create", "overwrite", "append"}, op):
-			n.flaw("machine.files: %s has no op that Talos knows, %s; write create, overwrite or append", name, stops)
+			n.problemIfNew("machine.files: %s has no op that Talos knows, %s; write create, overwrite or append", name, stops)
 		case op != "create" && inVar && !created[name]:
-			n.flaw("machine.files: %s does not exist on a new machine, %s; write op: create", name, stops)
+			n.problemIfNew("machine.files: %s does not exist on a new machine, %s; write op: create", name, stops)
 		case op == "create" && !inVar && path.Dir(name) != constants.ManifestsDirectory && name != "/etc/"+constants.CRICustomizationConfigPart:
-			n.flaw("machine.files: %s is outside /var, where Talos creates no files, %s; move it, or write op: overwrite if Talos has that file", name, stops)
+			n.problemIfNew("machine.files: %s is outside /var, where Talos creates no files, %s; move it, or write op: overwrite if Talos has that file",
+				name, stops)
 		}
 		created[name] = true
 	}
@@ -46,7 +47,8 @@ func (n *inspection) podSecurity() {
 			seen := map[string]int{}
 			for _, e := range entries {
 				if seen[fmt.Sprint(e)]++; seen[fmt.Sprint(e)] == 2 {
-					n.flaw("PodSecurity has %v twice in exemptions.%s, so kube-apiserver would not start; remove it: a patch adds to that list", e, list)
+					n.problemIfNew("PodSecurity has %v twice in exemptions.%s, so kube-apiserver would not start; remove it: a patch adds to that list",
+						e, list)
 				}
 			}
 		}

@@ -21,13 +21,13 @@ func (n *inspection) datastore() {
 		return
 	}
 	if n.cfg.Cluster().Etcd().CA() == nil {
-		n.flaw("deletes cluster.etcd, without which Talos starts neither etcd nor kube-apiserver; remove that deletion; %s", seeDatastore)
+		n.problemIfNew("deletes cluster.etcd, without which Talos starts neither etcd nor kube-apiserver; remove that deletion; %s", seeDatastore)
 	}
 	// Talos leaves these to a patch. With config-file, etcd ignores all flags.
 	flags := program.AsRead(n.etcdFlags())
 	for _, name := range []string{"config-file", "force-new-cluster", "initial-cluster", "initial-cluster-state"} {
 		if _, set := flags[name]; set {
-			n.flaw("sets the flag %s of etcd, but Talos has to decide for each control plane whether it starts etcd or joins it; remove it", name)
+			n.problemIfNew("sets the flag %s of etcd, but Talos has to decide for each control plane whether it starts etcd or joins it; remove it", name)
 		}
 	}
 	n.overrides(program.AsRead(n.cfg.K8sAPIServerConfig().ExtraArgs())["etcd-servers-overrides"])
@@ -41,19 +41,20 @@ func (n *inspection) datastore() {
 func (n *inspection) detours() {
 	const lost = "so backups of etcd would lack the objects; remove it, and create a cluster with datastore: kine for PostgreSQL; " + seeDatastore
 	if len(kinePods(n.cfg)) > 0 {
-		n.flaw("adds the static pod %s, which stores outside the cluster's etcd, %s", kinePod, lost)
+		n.problemIfNew("adds the static pod %s, which stores outside the cluster's etcd, %s", kinePod, lost)
 	}
 	flag := lastValues(program.AsRead(n.cfg.K8sAPIServerConfig().ExtraArgs()))[egressFlag]
 	if flag == "" {
 		return
 	}
 	if strings.HasPrefix(path.Join("/", flag), kineShared+"/") {
-		n.flaw("the flag %s of kube-apiserver names a file in %s, which a pod writes and which may lead away from etcd, %s", egressFlag, kineShared, lost)
+		n.problemIfNew("the flag %s of kube-apiserver names a file in %s, which a pod writes and which may lead away from etcd, %s",
+			egressFlag, kineShared, lost)
 	}
 	files, _ := n.cfg.Machine().Files() // Talos' type never fails
 	for _, f := range files {
 		if divertsEtcd(f.Content()) {
-			n.flaw("machine.files: %s has an egress selection etcd that is not Direct, %s", f.Path(), lost)
+			n.problemIfNew("machine.files: %s has an egress selection etcd that is not Direct, %s", f.Path(), lost)
 		}
 	}
 }
@@ -99,9 +100,9 @@ func (n *inspection) overrides(values []string) {
 		for element := range strings.SplitSeq(list, ",") {
 			switch m := override.FindStringSubmatch(element); {
 			case m == nil:
-				n.flaw("the flag etcd-servers-overrides of kube-apiserver is not a list of GROUP/RESOURCE#URL;URL; write /events#URL, or remove it")
+				n.problemIfNew("the flag etcd-servers-overrides of kube-apiserver is not a list of GROUP/RESOURCE#URL;URL; write /events#URL, or remove it")
 			case m[1] != "/events" && m[1] != "events.k8s.io/events":
-				n.flaw("the flag etcd-servers-overrides stores %s outside the cluster's etcd, so backups would lack them; "+
+				n.problemIfNew("the flag etcd-servers-overrides stores %s outside the cluster's etcd, so backups would lack them; "+
 					"only /events may be stored there; %s", m[1], seeDatastore)
 			}
 		}

@@ -33,10 +33,10 @@ func (req RenderRequest) inspectPatches(base coreconfig.Provider, talos semver.V
 			return cluster.Review{}, wrongField("inspect the machine config", problem.Field, "%s", problem.Message)
 		}
 		now := inspect(cfg, p.Field)
-		found = cluster.Review{Flaws: withFirstFields(now.Flaws, found.Flaws), Warnings: withFirstFields(now.Warnings, found.Warnings)}
+		found = cluster.Review{ProblemsIfNew: withFirstFields(now.ProblemsIfNew, found.ProblemsIfNew), Warnings: withFirstFields(now.Warnings, found.Warnings)}
 	}
 	ofBase := func(p cluster.Problem) bool { return p.Field == "" }
-	return cluster.Review{Flaws: slices.DeleteFunc(found.Flaws, ofBase), Warnings: slices.DeleteFunc(found.Warnings, ofBase)}, nil
+	return cluster.Review{ProblemsIfNew: slices.DeleteFunc(found.ProblemsIfNew, ofBase), Warnings: slices.DeleteFunc(found.Warnings, ofBase)}, nil
 }
 
 // withFirstFields gives problems that are not new the fields that they had before.
@@ -60,7 +60,9 @@ type inspection struct {
 	found cluster.Review
 }
 
-func (n *inspection) flaw(format string, args ...any) { n.found.Flaws.Add(n.field, format, args...) }
+func (n *inspection) problemIfNew(format string, args ...any) {
+	n.found.ProblemsIfNew.Add(n.field, format, args...)
+}
 
 func (n *inspection) warn(format string, args ...any) { n.found.Warnings.Add(n.field, format, args...) }
 
@@ -72,7 +74,7 @@ func (n *inspection) isPlain() bool { return n.req.Spec.Talos.IsPlain() }
 
 func (n *inspection) all() {
 	if n.cfg.Machine() == nil || n.cfg.Machine().Type().IsControlPlane() != n.onControlPlane() {
-		n.flaw("changes machine.type, which follows from spec.controlPlane and spec.nodeGroups; remove it")
+		n.problemIfNew("changes machine.type, which follows from spec.controlPlane and spec.nodeGroups; remove it")
 		return
 	}
 	n.name()
@@ -98,7 +100,7 @@ func (n *inspection) all() {
 // refusals finds settings with which etcd or a component of Kubernetes does not work.
 func (n *inspection) refusals() {
 	for _, r := range RefusalsOf(n.cfg, cluster.RunsWith{Talos: n.talos.String(), Kubernetes: n.req.Spec.Kubernetes.Version}) {
-		n.flaw("%s", r)
+		n.problemIfNew("%s", r)
 	}
 }
 
@@ -132,13 +134,13 @@ func (n *inspection) name() {
 		id, address = "Ichor sets for each node", "the kubelet takes the machine's address in spec.network.cidr; remove it"
 	}
 	if h := hostnameOf(n.cfg); h != "" && (!n.isPlain() || shortName(h) != n.req.NodeName) || flags["hostname-override"] != "" {
-		n.flaw("%s", names)
+		n.problemIfNew("%s", names)
 	}
 	if flags["provider-id"] != "" || extra["providerID"] != nil {
-		n.flaw("sets the kubelet's provider ID, which %s; remove it", id)
+		n.problemIfNew("sets the kubelet's provider ID, which %s; remove it", id)
 	}
 	if !slices.Contains([]string{"", "0.0.0.0", "::"}, flags["node-ip"]) {
-		n.flaw("sets the kubelet's flag node-ip, but %s", address)
+		n.problemIfNew("sets the kubelet's flag node-ip, but %s", address)
 	}
 }
 
@@ -146,7 +148,7 @@ func (n *inspection) name() {
 func (n *inspection) registration() {
 	flags, extra := n.kubeletSettings()
 	if node := n.cfg.K8sNodeConfig(); node != nil && node.SkipNodeRegistration() || flags["register-node"] == "false" || extra["registerNode"] == false {
-		n.flaw("keeps the kubelet from registering its node, for which Ichor waits; remove that setting")
+		n.problemIfNew("keeps the kubelet from registering its node, for which Ichor waits; remove that setting")
 	}
 	provider, given := flags["cloud-provider"]
 	switch external := provider == "external" || !given && n.cfg.Cluster().ExternalCloudProvider().Enabled(); {
@@ -154,11 +156,11 @@ func (n *inspection) registration() {
 	case external && n.onPool():
 		n.warn("turns the external cloud provider on, so no pod runs on a node until a cloud controller manager of your own has initialised it")
 	case !external && !n.onPool():
-		n.flaw("turns the external cloud provider off, so nodes would get no provider ID, by which their machines are found; remove that setting")
+		n.problemIfNew("turns the external cloud provider off, so nodes would get no provider ID, by which their machines are found; remove that setting")
 	}
 	i := slices.IndexFunc(n.req.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.req.Group })
 	if _, given := flags["register-with-taints"]; given && i >= 0 && len(n.req.Spec.NodeGroups[i].Taints) > 0 {
-		n.flaw("the kubelet's flag register-with-taints replaces the taints of node group %s; write all of them into its field taints", n.req.Group)
+		n.problemIfNew("the kubelet's flag register-with-taints replaces the taints of node group %s; write all of them into its field taints", n.req.Group)
 	}
 }
 
@@ -166,7 +168,7 @@ func (n *inspection) registration() {
 func (n *inspection) labels() {
 	node, err := nodeSettings(n.cfg)
 	if fault.Is(err, fault.Invalid) {
-		n.flaw("%s, so the kubelet would not start", fault.MessageOf(err))
+		n.problemIfNew("%s, so the kubelet would not start", fault.MessageOf(err))
 	}
 	labels := map[string]string{}
 	for _, l := range node.Labels {
@@ -177,7 +179,7 @@ func (n *inspection) labels() {
 		delete(labels, "topology.kubernetes.io/zone")
 	}
 	for _, p := range cluster.CheckNode(labels, node.Taints) {
-		n.flaw("%s %s", p.Field, p.Reason)
+		n.problemIfNew("%s %s", p.Field, p.Reason)
 	}
 }
 
@@ -224,7 +226,7 @@ func (n *inspection) disk() {
 	}
 	switch {
 	case !fits(taken):
-		n.flaw("the minSize of volume EPHEMERAL does not fit on the disk of %s, of which Talos' other partitions take %d MiB, "+
+		n.problemIfNew("the minSize of volume EPHEMERAL does not fit on the disk of %s, of which Talos' other partitions take %d MiB, "+
 			"so new nodes would not boot; lower it, or raise diskGiB", g.Name, taken>>20)
 	case amd64 && !fits(uint64(plan.TalosPartitions)):
 		n.warn("the minSize of volume EPHEMERAL fits on the disk of %s only if its image has a single boot loader; otherwise Talos' other "+

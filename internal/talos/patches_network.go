@@ -20,7 +20,7 @@ func (n *inspection) ranges() {
 		own := n.req.Spec.CheckRanges(n.net.pods.String(), n.net.services.String())
 		found := own.With(n.req.Spec.CheckRanges(pods.String(), services.String()))[len(own):]
 		for _, p := range found {
-			n.flaw("replaces the ranges of spec.network, so the same rules apply: %s: %s", p.Field, p.Reason)
+			n.problemIfNew("replaces the ranges of spec.network, so the same rules apply: %s: %s", p.Field, p.Reason)
 		}
 		if len(found) == 0 && pods != n.net.pods {
 			n.roomForNodes(pods, k.NodeCIDRMaskSizeIPv4())
@@ -54,7 +54,7 @@ func (n *inspection) roomForNodes(pods netip.Prefix, mask int) {
 		mask = own
 	}
 	if bits := mask - pods.Bits(); flags["allocate-node-cidrs"] != "false" && (bits < 0 || 1<<min(bits, 20) < n.req.Spec.MaxMachines()) {
-		n.flaw("gives pods the range %s, which is too small for the machines that the spec allows: every node takes a /%d of it", pods, mask)
+		n.problemIfNew("gives pods the range %s, which is too small for the machines that the spec allows: every node takes a /%d of it", pods, mask)
 	}
 }
 
@@ -85,16 +85,16 @@ func (n *inspection) ports() {
 		all = append(all, port{constants.DefaultControlPlanePort, "the Kubernetes API", nodes, inside, true},
 			port{constants.TrustdPort, "trustd", nodes, inside, false}, port{constants.EtcdPeerPort, "etcd", nodes, inside, false})
 		if api := n.cfg.K8sAPIServerConfig(); api != nil && (api.APIPort() != constants.DefaultControlPlanePort || otherPort(api.ExtraArgs())) {
-			n.flaw("moves the Kubernetes API from port 6443, to which the endpoint leads; remove that setting")
+			n.problemIfNew("moves the Kubernetes API from port 6443, to which the endpoint leads; remove that setting")
 		}
 	}
 	for _, p := range all {
 		open := n.openTo(p.number)
 		if p.public && !n.req.Spec.Network.AllowWorld && slices.ContainsFunc(open, cluster.OpenToInternet) {
-			n.flaw("opens %s (port %d) to the whole internet; narrow it, or set spec.network.allowWorld: true if you want that", p.what, p.number)
+			n.problemIfNew("opens %s (port %d) to the whole internet; narrow it, or set spec.network.allowWorld: true if you want that", p.what, p.number)
 		}
 		if len(p.sources) > 0 && !slices.ContainsFunc(open, func(o netip.Prefix) bool { return slices.ContainsFunc(p.sources, o.Overlaps) }) {
-			n.flaw("closes %s (port %d) to %s; leave the firewall rules whose names begin with ichor- as they are, and add rules of your own",
+			n.problemIfNew("closes %s (port %d) to %s; leave the firewall rules whose names begin with ichor- as they are, and add rules of your own",
 				p.what, p.number, p.who)
 		}
 	}
