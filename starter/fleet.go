@@ -179,7 +179,7 @@ replaces nodes, run ichor plan.`,
 // newFleetRelease is the name of expedite in older releases.
 func newFleetRelease(a *app) *cobra.Command {
 	c := newFleetExpedite(a)
-	c.Use, c.Short = "release SOURCE [CLUSTER...]", "Older name of ichor fleet expedite"
+	c.Use = "release SOURCE [CLUSTER...]"
 	return olderCommand(c, "fleet expedite")
 }
 
