@@ -70,6 +70,7 @@ updates:
   # These stand for the versions that Ichor meets, such as the etcd of a Talos. They get security updates only.
   - package-ecosystem: gomod
     directories:
+      - /tools/accepted
       - /tools/cluster-autoscaler
       - /tools/coredns
       - /tools/etcd
