@@ -71,6 +71,8 @@ type Store interface {
 	Object(ctx context.Context, ref cluster.Ref, key string) (secrets.Value, error)
 	// Body reads a file of a cluster's spec (patch, manifest, user data) and checks its digest.
 	Body(ctx context.Context, ref cluster.Ref, key, sha256 string) (secrets.Value, error)
+	// EnsureBody stores such a file under its digest.
+	EnsureBody(ctx context.Context, ref cluster.Ref, body secrets.Value) (cluster.Source, error)
 	// Forget deletes all stored objects of a cluster except its record. Safe to repeat.
 	Forget(ctx context.Context, rec cluster.Record) error
 	// Probe checks that the cluster's part of the store can be written and read.
@@ -350,10 +352,10 @@ type Inspector interface {
 	Authorities(bundle secrets.Value) ([]cluster.Certificate, error)
 	// Node reads the certificates and the disk space of a node. Errors as of Machines.Facts.
 	Node(ctx context.Context, bundle secrets.Value, address string) (cluster.Inspection, error)
-	// Flags returns the flags that a complete machine config sets for components of Kubernetes.
-	Flags(config secrets.Value) ([]cluster.ComponentFlags, error)
-	// RemovedFlags returns the flags that a Kubernetes version between from and to has removed.
-	RemovedFlags(ctx context.Context, from, to string, flags []cluster.ComponentFlags) ([]cluster.RemovedFlag, error)
+	// Refusals returns the settings of a complete machine config with which components of some versions do not work.
+	Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error)
+	// PatchWithout returns a config patch without some settings; nil if it has none of them.
+	PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error)
 	// InstallerBytes returns the download size of an installer image. Errors: those of the registry.
 	InstallerBytes(ctx context.Context, image string) (int64, error)
 }

@@ -300,7 +300,7 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 		addons := slices.DeleteFunc(slices.Clone(rec.FormerAddons), func(f cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, f.ID()) })
 		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.FormerAdmins) || len(due) != len(rec.Due) ||
 			len(manifests) != len(rec.FormerManifests) || len(addons) != len(rec.FormerAddons)
-		if isUnfinished(*rec) && slices.Contains(in.Done, dueGroups) {
+		if IsUnfinished(*rec) && slices.Contains(in.Done, dueGroups) {
 			rec.HealthySettings = provenSettings(*rec, in.Unhealthy)
 		}
 		rec.GroupWorkflows, rec.FormerAdmins, rec.Due, rec.FormerManifests, rec.FormerAddons = groups, admins, due, manifests, addons

@@ -79,7 +79,11 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 				}
 			}
 		}
-		config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, in.Wanted)
+		versions := in.Wanted
+		if in.Stage != nil { // as ApplyMachineConfig renders it
+			versions = plan.KeepNewer(versions, r.Rec.Pinned.KubernetesVersion, n.Components())
+		}
+		config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, versions)
 		if err != nil {
 			return err
 		}

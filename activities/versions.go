@@ -61,6 +61,8 @@ type ResolveUpgradeResult struct {
 	Rules      plan.VersionRules `json:"rules"`
 	// ConfigChanged means that machine configs differ in more than versions.
 	ConfigChanged bool `json:"configChanged,omitempty"`
+	// PatchesMachines means that the pool has other patches for single machines.
+	PatchesMachines bool `json:"patchesMachines,omitempty"`
 	// Changes are the differences between the record's spec and Spec.
 	Changes []plan.SettingChange `json:"changes,omitempty"`
 	// Former are the ids of machines to replace: their flavor, image or zone was taken from their group.
@@ -73,6 +75,8 @@ type ResolveUpgradeResult struct {
 	Trials map[string]string `json:"trials,omitempty"`
 	// Back says how the change takes back an earlier one.
 	Back plan.WayBack `json:"back,omitempty"`
+	// Upgrading says that the record has a stage of Talos or Kubernetes that has not finished.
+	Upgrading bool `json:"upgrading,omitempty"`
 	// Merged says that the strategy of the input is complete after all, since an older CLI has merged it.
 	Merged bool `json:"merged,omitempty"`
 
@@ -135,7 +139,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	out = ResolveUpgradeResult{
 		Record: rec, Spec: spec, SpecDigest: digest, Changes: plan.SettingChanges(rec.Spec, spec),
 		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: formerMachines(rec, spec, machines),
-		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed,
+		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines, Upgrading: isUpgrading(rec),
 		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials, Merged: merged,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {

@@ -21,6 +21,8 @@ type PinStageInput struct {
 	To   plan.Versions `json:"to"`
 	// Record are the versions to record, if To is only for nodes that lag behind.
 	Record plan.Versions `json:"record,omitzero"`
+	// Early says that nodes get the configs of Spec, also with other versions than it has.
+	Early bool `json:"early,omitempty"`
 	// Store asks to store the part that nodes get, so that the work on each of them can refer to it.
 	Store bool `json:"store,omitempty"`
 }
@@ -66,6 +68,9 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (wire.PinnedS
 			return out, err
 		} else if patches { // as all patches, they come with the last versions
 			spec.Cloud.Pool = rec.Spec.Cloud.Pool
+		}
+		if in.Early {
+			spec = plan.WithConfigs(spec, in.Spec)
 		}
 	}
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: in.Ref.Name}, Spec: spec}.Normalise()

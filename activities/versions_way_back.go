@@ -34,8 +34,14 @@ func nodeSettings(s cluster.Spec) map[string]string {
 	return out
 }
 
-// isUnfinished reports whether nodes may lack what a record has.
-func isUnfinished(rec cluster.Record) bool { return slices.Contains(rec.Due, dueGroups) }
+// IsUnfinished reports whether nodes may lack what a record has.
+func IsUnfinished(rec cluster.Record) bool { return slices.Contains(rec.Due, dueGroups) }
+
+// isUpgrading reports whether the unfinished change of a record is one of versions: it has a former image, or renders other manifests
+// from settings that were healthy.
+func isUpgrading(rec cluster.Record) bool {
+	return IsUnfinished(rec) && (len(rec.Former) > 0 || slices.Contains(rec.Due, DueBootstrap) && wayBack(rec, rec.Spec) == plan.Reverts)
+}
 
 // healthySettings returns the HealthySettings of a record's groups. A group that no change has judged counts as healthy with its
 // recorded settings, if those have reached its nodes.
@@ -44,7 +50,7 @@ func healthySettings(rec cluster.Record) map[string][]string {
 	for group, has := range nodeSettings(rec.Spec) {
 		if known, judged := rec.HealthySettings[group]; judged {
 			out[group] = known
-		} else if !isUnfinished(rec) {
+		} else if !IsUnfinished(rec) {
 			out[group] = []string{has}
 		}
 	}
@@ -66,7 +72,7 @@ func provenSettings(rec cluster.Record, unhealthy []string) map[string][]string 
 
 // wayBack returns how a spec takes back an earlier change of a cluster. Groups that come or go have no part in it.
 func wayBack(rec cluster.Record, spec cluster.Spec) plan.WayBack {
-	healthy, wanted, unfinished := healthySettings(rec), nodeSettings(spec), isUnfinished(rec)
+	healthy, wanted, unfinished := healthySettings(rec), nodeSettings(spec), IsUnfinished(rec)
 	var touches, untried, corrects bool
 	for group, has := range nodeSettings(rec.Spec) {
 		want, stays := wanted[group]

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,8 +22,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// idleSpec returns the spec of a run that another file may supersede: a change by a file that people have started, and that is blocked
-// or only waits. It is nil for any other run, and without an answer.
+// idleSpec returns the spec of a run that another file may supersede: a change that people have started, and that is blocked
+// or, if it has a file, only waits. It is nil for any other run, and without an answer.
 func (conn *connection) idleSpec(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *cluster.Spec {
 	if run.RunsAs() != api.TypeRollingUpgrade {
 		return nil
@@ -38,13 +39,16 @@ func (conn *connection) idleSpec(ctx context.Context, t client.Client, name stri
 	if p.Blocked != "" {
 		return spec
 	}
-	if s, err := ops.UpgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits()) {
+	if s, err := ops.UpgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits() && !isOnlyVersions(*spec)) {
 		return spec
 	}
 	return nil
 }
 
-// specByHand returns the spec in the input of a change; nil if it has none, belongs to a source, or cannot be read.
+// isOnlyVersions reports whether a result of specByHand is that of an upgrade without a file.
+func isOnlyVersions(spec cluster.Spec) bool { return spec.Cloud.Provider == "" }
+
+// specByHand returns the spec in the input of a change, or only its versions; nil if it has neither, belongs to a source, or cannot be read.
 func (conn *connection) specByHand(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *cluster.Spec {
 	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 	defer cancel()
@@ -62,6 +66,9 @@ func (conn *connection) specByHand(ctx context.Context, t client.Client, name st
 		if conn.payloads.FromPayloads(input, &in) != nil || in.Problem != "" {
 			return nil
 		}
+		if in.Spec == nil && in.TalosVersion+in.KubernetesVersion != "" {
+			return &cluster.Spec{Talos: cluster.Talos{Version: in.TalosVersion}, Kubernetes: cluster.Kubernetes{Version: in.KubernetesVersion}}
+		}
 		return in.Spec
 	}
 	var in api.ApplyInput
@@ -74,6 +81,9 @@ func (conn *connection) specByHand(ctx context.Context, t client.Client, name st
 // isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
 func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *ops.Lifecycle, wanted cluster.Cluster) bool {
 	spec := conn.idleSpec(ctx, t, wanted.Metadata.Name, run)
+	if spec != nil && isOnlyVersions(*spec) { // a file without its versions is out of date, and no correction
+		return !plan.Newer(spec.Talos.Version, wanted.Spec.Talos.Version) && !plan.Newer(spec.Kubernetes.Version, wanted.Spec.Kubernetes.Version)
+	}
 	return spec != nil && !hasSpec(wanted, *spec)
 }
 
@@ -128,6 +138,27 @@ func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnsw
 		return err
 	}
 	return rc.queue.CheckUnlocked(ctx, t, name)
+}
+
+// supersedeByFile ends an idle run with another spec than that of an upgrade, after a person has confirmed that. Any other run is an error.
+func (u *changeFlags) supersedeByFile(ctx context.Context, a *app, t client.Client, wanted cluster.Cluster, in api.UpgradeInput) error {
+	run, err := a.runs.checkIdle(ctx, t, in.Cluster)
+	if err != nil || run == nil {
+		return err
+	}
+	wanted.Spec = *in.Spec
+	wanted.Spec.Talos.Version = cmp.Or(in.TalosVersion, wanted.Spec.Talos.Version)
+	wanted.Spec.Kubernetes.Version = cmp.Or(in.KubernetesVersion, wanted.Spec.Kubernetes.Version)
+	if !a.temporal.isSupersededBy(ctx, t, run, wanted.Normalise()) {
+		return a.queue.Locked(ctx, t, in.Cluster, run.RunID)
+	}
+	if !u.yes {
+		text := fmt.Sprintf("The running %s of cluster %q has another spec and is blocked or waiting: this upgrade cancels it.", run.Type, in.Cluster)
+		if err := a.confirmed("cancel the running operation", text, in.Cluster); err != nil {
+			return err
+		}
+	}
+	return a.runs.supersede(ctx, t, planAnswer{Cluster: in.Cluster, Supersedes: run.RunID})
 }
 
 // singleRun ends with its run, also if the workflow continues in a new one, which has got no cancellation.

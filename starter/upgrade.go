@@ -34,8 +34,9 @@ Exit codes, also with --dry-run: 3 if the request is invalid, 4 if the upgrade i
 Control a running upgrade with ichor pause, resume, approve, skip-node and cancel.
 
 With -f it applies a whole spec, and asks before it deletes node groups, replaces machines
-for a patch, or locks out this host with new adminCIDRs. Unlike ichor apply, it keeps
-machines above max and does not correct drift of the network, labels and taints.`,
+for a patch, locks out this host with new adminCIDRs, or cancels a blocked or waiting change
+with another spec. Unlike ichor apply, it keeps machines above max and does not correct drift
+of the network, labels and taints.`,
 		Example: `  ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --dry-run
   ichor upgrade demo --talos v1.14.1 --kubernetes v1.37.0 --max-unavailable 10% --canary --soak 30m
   ichor upgrade demo --extensions siderolabs/iscsi-tools,siderolabs/util-linux-tools
@@ -84,10 +85,8 @@ machines above max and does not correct drift of the network, labels and taints.
 			return err
 		}
 		defer t.Close()
-		if !u.plan {
-			if err := a.queue.CheckUnlocked(ctx, t, name); err != nil {
-				return err
-			}
+		if err := u.checkLock(ctx, a, t, name); err != nil {
+			return err
 		}
 		if err := u.consentPatches(ctx, a, t, st, rec, l, in.TalosVersion); err != nil {
 			return err
@@ -95,6 +94,18 @@ machines above max and does not correct drift of the network, labels and taints.
 		return u.start(ctx, a, t, st, rec, l, in)
 	}
 	return c
+}
+
+// checkLock returns an error for a run that is in the way. A file may supersede an idle one.
+func (u *changeFlags) checkLock(ctx context.Context, a *app, t client.Client, name string) (err error) {
+	switch {
+	case u.plan:
+	case u.file == "":
+		err = a.queue.CheckUnlocked(ctx, t, name)
+	default:
+		_, err = a.runs.checkIdle(ctx, t, name)
+	}
+	return err
 }
 
 // start asks for the necessary consent, then starts an upgrade, or only plans it, and shows it until it ends.
@@ -118,6 +129,9 @@ func (u *changeFlags) start(ctx context.Context, a *app, t client.Client, st *st
 		return planUpgrade(ctx, a, t, rec, in)
 	}
 	if l != nil {
+		if err := u.supersedeByFile(ctx, a, t, l.Cluster, in); err != nil {
+			return err
+		}
 		if err := passLabels(ctx, a, t, st, &l.Cluster.Metadata); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 // What does not answer is reported by the check of the nodes.
 func (c *findings) leaders(ctx context.Context) {
 	i := slices.IndexFunc(c.in.Nodes, func(t wire.UpgradeTarget) bool { return t.Role == cluster.RoleControlPlane })
-	raises := slices.ContainsFunc(c.in.Stages, func(s plan.Stage) bool { return s.From.Talos != s.To.Talos || s.From.Kubernetes != s.To.Kubernetes })
+	raises := slices.ContainsFunc(c.in.Stages, plan.Stage.RaisesVersions)
 	if i < 0 || !raises || len(c.out.Problems) > 0 {
 		return
 	}

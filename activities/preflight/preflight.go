@@ -35,6 +35,8 @@ type findings struct {
 	out    CheckUpgradeResult
 	// installers are those that nodes pull during the upgrade, with their sizes.
 	installers []installer
+	// etcdData is the storage version of etcd; empty if it is not known.
+	etcdData string
 }
 
 func (c *findings) problem(field, format string, args ...any) {
@@ -65,6 +67,13 @@ type CheckUpgradeInput struct {
 	Leaving []string `json:"leaving,omitempty"`
 	// Groups are problems of node groups that the caller found.
 	Groups []plan.Refusal `json:"groups,omitempty"`
+	// Runs has the lowest versions that the nodes of each group run.
+	Runs map[string]plan.Versions `json:"runs,omitempty"`
+	// MayReorder says that the caller carries out the Early of the result. Early is that of the calls for other nodes.
+	MayReorder bool               `json:"mayReorder,omitempty"`
+	Early      []plan.EarlyConfig `json:"early,omitempty"`
+	// ConfigsFirst asks for the wanted configs before all stages, unless a version on the way refuses them.
+	ConfigsFirst bool `json:"configsFirst,omitempty"`
 	// OnlyNodes leaves out the checks that depend on neither Nodes nor Drained: a call for other nodes has made them.
 	OnlyNodes bool `json:"onlyNodes,omitempty"`
 }
@@ -73,10 +82,12 @@ type CheckUpgradeInput struct {
 type CheckUpgradeResult struct {
 	Problems []plan.Refusal `json:"problems,omitempty"`
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
+	// Early are the changes of configs with which the stages pass.
+	Early []plan.EarlyConfig `json:"early,omitempty"`
 }
 
 // CheckUpgrade is the pre-flight of an upgrade. It lists all problems at once; a check that fails
-// itself is a problem, too. It changes nothing but one test object in the store.
+// itself is a problem, too. It stores a test object and the patches of early stages, and changes nothing else.
 func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (CheckUpgradeResult, error) {
 	report, stop := attempt.Progress(ctx, "checking before the upgrade")
 	defer stop()
@@ -100,7 +111,7 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 		{"etcd", c.etcd, false},
 		{"store", c.store, false},
 		{"authorities", c.authorities, false},
-		{"flags", c.flags, true},
+		{"configs", c.configs, true},
 		{"time servers", c.timeServers, true},
 		{"Kubernetes", c.kubernetes, true},
 		{"leaders", c.leaders, false},
@@ -194,6 +205,9 @@ func (c *findings) etcd(ctx context.Context) {
 	if err != nil {
 		c.problem("etcd", "cannot be checked: %v; check that the worker's store has this cluster's secrets", err)
 		return
+	}
+	for _, h := range v.Seen {
+		c.etcdData = max(c.etcdData, h.Storage)
 	}
 	c.silentMembers(v, nodes)
 	if len(v.Seen) == 0 {

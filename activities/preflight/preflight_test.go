@@ -102,17 +102,16 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 			s.Inspected.NodeErr["192.0.2.12"] = fault.New(fault.Unavailable, "read", "reset")
 		}, field: "demo-worker-2", words: "cannot be read: read: reset; try again", alone: true},
 		{
-			name: "removed flag", set: func(s *fixture.Cluster, in *CheckUpgradeInput) { patchWorkers(s, in, "kubelet:gone-in-1.36") }, field: "demo-worker-1",
-			words: "the kubelet would not start: its config sets the feature gate gone-in-1.36, which Kubernetes 1.36 has removed " +
-				"(spec.nodeGroups[0].patches[0]); remove it from the spec, and pass",
+			name: "removed flag", set: func(s *fixture.Cluster, in *CheckUpgradeInput) { patchWorkers(s, in, "kubelet:gone-in-1.36") },
+			field: "spec.nodeGroups[0].patches[0]", words: "sets the flag gone-in-1.36 of kubelet, which v1.36.2 refuses, so kubelet would not start",
 		},
 		{name: "removed flag of a control plane", set: func(s *fixture.Cluster, in *CheckUpgradeInput) {
 			in.Last.Spec.ControlPlane.Patches = []cluster.Source{fixture.Source("p", "api")}
 			s.Bodies["p@api"] = "kube-apiserver:gone-in-1.36"
-		}, field: "demo-cp-3", words: "the kube-apiserver would not start"},
+		}, field: "spec.controlPlane.patches[0]", words: "kube-apiserver would not start"},
 		{name: "configs unreadable", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			s.Inspected.FlagsErr = fault.New(fault.Internal, "read config", "no")
-		}, field: "flags", words: "the config of group worker cannot be checked: read config: no", alone: true},
+		}, field: "configs", words: "cannot be checked: read config: no", alone: true},
 		{name: "worker not ready", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) {
 			s.Nodes["192.0.2.11"].Facts.Ready, s.Nodes["192.0.2.11"].Facts.Unmet = false, []string{"services"}
 		}, field: "demo-worker-1", words: "is not ready: stage running, missing services", warning: true},

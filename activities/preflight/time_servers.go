@@ -28,7 +28,7 @@ func (c *findings) timeServers(ctx context.Context) {
 	r := activities.NewRenderer(c.Store, c.Configs, c.rec, c.bundle)
 	pool, err := r.Pool(ctx)
 	if err != nil {
-		return // the check of flags reports what cannot be rendered
+		return // the check of configs reports what cannot be rendered
 	}
 	var nodes []string
 	for _, same := range byKind(c.in.Nodes, pool) {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"time"
 )
 
@@ -186,28 +185,4 @@ type Inspection struct {
 	// images; FreeBytes is -1 when unknown. It is the ephemeral partition, or a volume of its own, which
 	// Talos allows since 1.14.
 	FreeBytes, DiskBytes int64
-}
-
-// ComponentFlags are the settings with which a component of Kubernetes is started beyond its defaults.
-type ComponentFlags struct {
-	// Component is "kubelet", "kube-apiserver", "kube-controller-manager",
-	// "kube-scheduler" or "kube-proxy".
-	Component string
-	// Args are the values of flags by name, without leading dashes.
-	Args map[string][]string
-	// FeatureGates are the names of the feature gates in the kubelet's configuration file, sorted.
-	FeatureGates []string
-}
-
-// RemovedFlag is a setting with which a component is started and that a newer Kubernetes has removed.
-// The component of that version does not start with it.
-type RemovedFlag struct {
-	Component string
-	Kind      string // "flag", "feature gate" or "admission plugin"
-	Name      string
-	Version   string // the first minor without it, for example "1.37"
-}
-
-func (r RemovedFlag) String() string {
-	return fmt.Sprintf("the %s %s, which Kubernetes %s has removed", r.Kind, r.Name, r.Version)
 }

@@ -30,8 +30,7 @@ type Compatibility struct {
 
 // RemovedAPIs returns the APIs in use that Kubernetes version to no longer serves, sorted: those of existing
 // objects, by the tables of go-kubernetes, and those that clients have requested since the API server was
-// started, by its metrics. It also refuses unsupported upgrades. RemovedFlags finds removed settings of
-// components. Error: Invalid when a version cannot be read.
+// started, by its metrics. It also refuses unsupported upgrades. Error: Invalid when a version cannot be read.
 func (c *Compatibility) RemovedAPIs(ctx context.Context, from, to string) ([]plan.Refusal, error) {
 	const op = "check for removed Kubernetes APIs"
 	w, err := findUpgradePath(op, from, to)

@@ -95,6 +95,9 @@ func (s ClusterStatus) leftChange() []Problem {
 		return nil
 	}
 	do := "continue it with: " + remedy.FinishChange(s.Cluster.Name, rec.Ahead.APIServer, rec.Spec.ControlPlane.Replicas == 1)
+	if rec.Ahead.APIServer != "" || len(rec.Former) > 0 {
+		do += "; " + plan.CorrectTheSpec()
+	}
 	return []Problem{{What: "a change has not finished, and no operation is running: " + strings.Join(left, "; "), Do: do}}
 }
 

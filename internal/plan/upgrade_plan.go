@@ -175,8 +175,8 @@ func nodeRefusals(nodes []UpgradeNode, at, to Versions) []Refusal {
 			add(n, RefusedUnknown, "its versions of %s are not known", strings.Join(unknown, ", "))
 		}
 		if len(ahead) > 0 {
-			add(n, RefusedDowngrade, "it runs %s and %s is older: never downgraded; ask for the version that it runs, by --kubernetes or in the file",
-				strings.Join(ahead, ", "), to.Kubernetes)
+			add(n, RefusedDowngrade, "it runs %s and %s is older: never downgraded; ask for the version that it runs, by --kubernetes or in the file; %s",
+				strings.Join(ahead, ", "), to.Kubernetes, CorrectTheSpec())
 		}
 	}
 	return out

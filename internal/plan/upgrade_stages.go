@@ -28,6 +28,8 @@ type Stage struct {
 	To   Versions `json:"to"`
 	// Record is what the record has after it, and so what new machines get, if that differs from To.
 	Record Versions `json:"record,omitzero"`
+	// Early is set if it changes machine configs before nodes have the wanted versions. Its To are then those that it renders them for.
+	Early *EarlyConfig `json:"early,omitempty"`
 	// Reason says why the stage is needed, or why it comes in this order.
 	Reason string `json:"reason,omitempty"`
 }
@@ -42,7 +44,7 @@ func talosStays(has, older string) string {
 // kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
 func kubernetesStays(has string) string {
 	return "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; write " + has +
-		" into spec.kubernetes.version again, or a newer version"
+		" into spec.kubernetes.version again, or a newer version; " + string(CorrectTheSpec())
 }
 
 // PlanStages returns the stages that lead from the running versions to the wanted ones. After each

@@ -19,11 +19,12 @@ const (
 
 // RaisesVersions reports whether a stage of the plan installs a newer Talos or Kubernetes.
 func (p UpgradePlan) RaisesVersions() bool {
-	return slices.ContainsFunc(p.Stages, StagePlan.raisesVersions)
+	return slices.ContainsFunc(p.Stages, StagePlan.RaisesVersions)
 }
 
-func (s StagePlan) raisesVersions() bool {
-	return s.From.Talos != s.To.Talos || s.From.Kubernetes != s.To.Kubernetes
+// RaisesVersions reports whether a stage installs a newer Talos or Kubernetes.
+func (s Stage) RaisesVersions() bool {
+	return s.Early == nil && (s.From.Talos != s.To.Talos || s.From.Kubernetes != s.To.Kubernetes)
 }
 
 // PlanCure plans a way back for a cluster that has the wanted versions recorded, and leaves out the nodes that lag behind them. It
@@ -63,7 +64,7 @@ func machinesOf(nodes []UpgradeNode) (ids []string) {
 func (p UpgradePlan) Then(whole UpgradePlan, behind []string, s UpgradeStrategy) UpgradePlan {
 	p.Stages, p.Unchanged = slices.Clone(p.Stages), whole.Unchanged
 	for _, l := range whole.Stages {
-		if !l.raisesVersions() {
+		if !l.RaisesVersions() {
 			l.Nodes = slices.DeleteFunc(slices.Clone(l.Nodes), func(n RolloutNode) bool { return !slices.Contains(behind, n.Machine) })
 		}
 		if l.Batches = MinBatches(l.Nodes, s); len(l.Nodes) > 0 {

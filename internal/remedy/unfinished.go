@@ -38,3 +38,18 @@ func (r Remedy) Subcommand() string {
 	}
 	return ""
 }
+
+// GiveUpTalos rolls back a node that does not work with its new Talos. A control plane needs the previous version, and the only one consent.
+func GiveUpTalos(cluster, node, previous string, singleControlPlane, cancelFirst bool) Remedy {
+	words := []string{"rollback", cluster, node}
+	if previous != "" {
+		words = append(words, "--other-slot", previous)
+	}
+	if singleControlPlane {
+		words = append(words, "--single-control-plane")
+	}
+	if cancelFirst {
+		return inTurn(Cancel(cluster), ichor(words...))
+	}
+	return ichor(words...)
+}

@@ -51,6 +51,7 @@ var steps = []step{
 	{func(l *life) int { return 2 + when(l.busy(), 2) }, (*life).pinVolume},
 	{func(l *life) int { return 1 + when(l.file.limits.window.length > 0, 2) }, (*life).weekPasses},
 	{func(l *life) int { return when(l.steady && !l.onPool, 3) }, (*life).claimVolume},
+	{mayMeetAnExit, (*life).componentExits},
 
 	{func(l *life) int { return when(l.alarms && !l.poisoned && len(l.dead) == 0, 12) }, (*life).etcdAlarm},
 	{always(1), (*life).backup},

@@ -92,6 +92,12 @@ func (s Store) Body(ctx context.Context, ref cluster.Ref, key, sum string) (secr
 	return body, err
 }
 
+// EnsureBody implements activities.Store.
+func (s Store) EnsureBody(ctx context.Context, ref cluster.Ref, body secrets.Value) (out cluster.Source, err error) {
+	out.Ref, out.SHA256, err = s.PutBody(ctx, ref.Name, body)
+	return out, err
+}
+
 // Forget deletes the bundle and the configs of this uid, and the files of its specs. A later
 // cluster with the same name publishes its own.
 func (s Store) Forget(ctx context.Context, rec cluster.Record) error {

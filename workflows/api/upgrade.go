@@ -93,6 +93,8 @@ type UpgradeState struct {
 	// Behind are the ids of the machines that it leaves out.
 	Cure   plan.WayBack `json:"cure,omitempty"`
 	Behind []string     `json:"behind,omitempty"`
+	// Early are the changes of machine configs that the pre-flight has put before stages of Talos or Kubernetes, until they are done.
+	Early []plan.EarlyConfig `json:"early,omitempty"`
 	// Joins are new groups whose nodes are not ready yet.
 	Joins []string `json:"joins,omitempty"`
 	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.

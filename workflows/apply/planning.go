@@ -193,6 +193,9 @@ func (p *planner) isUnchecked() bool { return !p.state.Begun || p.state.Cure != 
 func (p *planner) complete(ctx workflow.Context) {
 	p.course.Plan.Changes = p.state.Changes
 	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals(ctx)...)
+	if !p.isUnchecked() { // otherwise the pre-flight follows, and finds them anew
+		p.addEarlyConfigs()
+	}
 	for i := range p.course.Plan.Stages {
 		p.course.Plan.Stages[i].Nodes = slices.DeleteFunc(p.course.Plan.Stages[i].Nodes, func(n plan.RolloutNode) bool {
 			return slices.Contains(p.state.Skipped, n.Machine)
@@ -202,6 +205,11 @@ func (p *planner) complete(ctx workflow.Context) {
 		}
 	}
 	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
+}
+
+// addEarlyConfigs adds to the plan the stages that the pre-flight has asked for.
+func (p *planner) addEarlyConfigs() {
+	p.course.Plan = p.course.Plan.WithEarlyConfigs(p.state.Early, activities.VersionsOf(p.cluster.Resolved.Record.Pinned), p.changedNodes(), *p.strategy)
 }
 
 // acceptSkipped drops the refusals for skipped nodes whose state is not known.
@@ -228,14 +236,21 @@ func (p *planner) preflight(ctx workflow.Context) error {
 		return nil
 	}
 	p.state.Unhealthy, p.state.Behind = nil, nil
-	if err := p.check(ctx); err != nil {
+	first, err := p.configsComeFirst(ctx)
+	if err == nil {
+		p.state.Early, err = p.check(ctx, first)
+	}
+	if err != nil {
 		return err
 	}
+	p.addEarlyConfigs()
 	cures, err := p.cureFirst(ctx)
 	if err != nil {
 		return err
 	}
+	cures = cures || p.cureUnderway(ctx)
 	p.acceptUnhealthy()
+	p.adviseWayOut(ctx)
 	switch n := len(p.course.Plan.Refusals); {
 	case n == 0 || p.planOnly:
 	case p.state.Begun:
@@ -251,11 +266,10 @@ func (p *planner) preflight(ctx workflow.Context) error {
 }
 
 // check adds the problems of the cluster to the refusals of the plan, except those of nodes that an operator has skipped since the last.
-func (p *planner) check(ctx workflow.Context) error {
-	var stages []plan.Stage
+// It returns the changes of configs that have to come early.
+func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]plan.EarlyConfig, error) {
 	drained := p.course.Plan.DrainedNodes()
 	for _, l := range p.course.Plan.Stages {
-		stages = append(stages, l.Stage)
 		if p.state.Back == "" { // a way back cures the nodes that it can before a budget blocks it
 			drained = append(drained, l.Rebooted()...)
 		}
@@ -268,11 +282,12 @@ func (p *planner) check(ctx workflow.Context) error {
 	_, leaving := p.members.failedAdditions()
 	out, err := p.book.CheckUpgrade(ctx, p.book.Waiting("pre-flight checks", p.book.Timing().Joined),
 		preflight.CheckUpgradeInput{
-			Ref: p.book.Ref(), Nodes: nodes, Stages: stages, Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
+			Ref: p.book.Ref(), Nodes: nodes, Stages: p.course.Plan.Steps(), Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
 			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,
+			Runs: plan.LowestByGroup(p.cluster.Observed), MayReorder: runbook.Since(ctx, runbook.Release2), ConfigsFirst: configsFirst,
 		})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if !p.state.Begun {
 		p.outcome.warnings = nil
@@ -291,7 +306,7 @@ func (p *planner) check(ctx workflow.Context) error {
 	p.course.Plan.Refusals = slices.DeleteFunc(p.course.Plan.Refusals, func(r plan.Refusal) bool {
 		return p.state.Begun && slices.Contains(p.state.Skipped, p.cluster.FindObserved(r.Field).Machine)
 	})
-	return nil
+	return out.Early, nil
 }
 
 // groupProblems are the problems of groups that prevent an upgrade, which needs leases for their

@@ -79,6 +79,14 @@ func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes [
 	return out.Nodes, err
 }
 
+// SomeLack reports whether one of some nodes is seen to have another config than a stage gives it.
+func (c *Cluster) SomeLack(ctx workflow.Context, stage wire.PinnedStage, nodes []plan.UpgradeNode) (bool, error) {
+	seen, err := c.observe(ctx, &stage, c.Targets(func(m api.MemberStatus) bool {
+		return slices.ContainsFunc(nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID })
+	}))
+	return slices.ContainsFunc(seen, func(n plan.UpgradeNode) bool { return n.Problem == "" && n.ConfigSHA256 != n.WantSHA256 }), err
+}
+
 // ObserveFinal reads the nodes for a plan. Only the final configs tell which machines have to be replaced for a patch.
 func (c *Cluster) ObserveFinal(ctx workflow.Context) (err error) {
 	c.Observed, err = c.Observe(ctx, &c.Final)

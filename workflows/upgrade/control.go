@@ -45,6 +45,8 @@ type Control struct {
 	waitReason string
 	waitUntil  time.Time
 	calendar   calendar
+	// nodeAdvice is the wayOut of the node that was blocked last.
+	nodeAdvice string
 	// idle says that the upgrade is within whileIdle, and stale that it has replaced a node since its plan.
 	idle, stale bool
 	// besideDrains says that the run replaces control planes while drains are blocked. Those of earlier releases refuse that.
@@ -89,6 +91,9 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	runbook.OnSignal(ctx, api.SignalNode, func(ctx workflow.Context, r api.NodeReport) {
 		if n := c.Course.findNode(r.Machine); n != nil && n.State == plan.RolloutRunning {
 			n.Blocked, n.InDrain, n.Note = r.Blocked, r.InDrain, r.Note
+			if n.Blocked {
+				c.findWayOut(ctx, n)
+			}
 			c.Page(ctx)
 		}
 	})
@@ -195,6 +200,8 @@ func aboutStage(stage plan.Stage) question {
 		key = "Talos " + stage.From.Talos + " to " + stage.To.Talos
 	case stage.Kind == plan.StageKubernetes:
 		key = "Kubernetes " + stage.From.Kubernetes + " to " + stage.To.Kubernetes
+	case stage.Early != nil:
+		key = "machine configs before Talos " + stage.Early.Before.Talos + " with Kubernetes " + stage.Early.Before.Kubernetes
 	case stage.Kind == plan.StageConfig:
 		key = "machine configs"
 	}
@@ -312,13 +319,13 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 // WaitForOperator blocks the upgrade until an operator resumes it, which retries failed nodes,
 // skips the failed nodes, or cancels.
 func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
-	seen := c.Book.Resumed
+	seen, skipped := c.Book.Resumed, len(c.State.Skipped)
+	advice := c.wayOut(ctx, c.Course.firstFailed())
 	if failed := c.Course.FailedNodes(); failed != "" {
 		why += " (" + failed + ")"
 	}
-	c.Book.Blocked = fmt.Sprintf("%s — %s to try again, %s to skip a node, or cancel", why, remedy.SendSignal(api.SignalResume), api.SignalSkipNode)
+	c.Book.Blocked = fmt.Sprintf("%s — %s to try again, %s to skip a node, or cancel%s", why, remedy.SendSignal(api.SignalResume), api.SignalSkipNode, advice)
 	c.Page(ctx)
-	skipped := len(c.State.Skipped)
 	err := workflow.Await(ctx, func() bool {
 		// Skipping the last failed node also ends the wait.
 		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.Course.FailedNodes() == ""
@@ -362,7 +369,9 @@ func (c *Control) snapshot() api.Progress {
 	p := c.Book.CurrentProgress()
 	for _, n := range c.Course.nodes {
 		if p.Blocked == "" && n.Blocked {
-			p.Blocked = n.Name + ": " + n.Note
+			if p.Blocked = n.Name + ": " + n.Note; !n.InDrain {
+				p.Blocked += c.nodeAdvice
+			}
 		}
 	}
 	if c.State.Paused && c.Course.running() == 0 && c.replacing() == "" {

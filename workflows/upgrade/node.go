@@ -34,6 +34,8 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	runbook.TellParent(ctx)
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Ref.Name), api.AttrKind.ValueSet("node"))
 	err := n.unlessLeft(ctx, n.leaseAndRun)
+	// The work that broke the node had no API to release it.
+	n.cordoned = n.cordoned || err == nil && in.Damage.Undrained && runbook.Since(ctx, runbook.Release2)
 	n.release(ctx)
 	return n.result(err)
 }
@@ -81,7 +83,7 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 	if err := n.handOver(ctx); err != nil {
 		return err
 	}
-	if err := n.step(ctx, "annotate the node", func(ctx workflow.Context) error { return n.cordon(ctx, false) }); err != nil {
+	if err := n.step(ctx, "annotate the node", n.annotate); err != nil {
 		return err
 	}
 	if err := n.evictForTaints(ctx); err != nil {
@@ -109,6 +111,14 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 		}},
 		{"health gates", n.healthGates},
 	})
+}
+
+// annotate keeps the autoscaler from the node, unless the work is to bring the Kubernetes API back.
+func (n *nodeUpgrade) annotate(ctx workflow.Context) error {
+	if n.in.Damage.Undrained {
+		return nil
+	}
+	return n.cordon(ctx, false)
 }
 
 // config applies a machine config, and reboots the node if the change needs that.

@@ -43,7 +43,7 @@ func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want wire.Pinn
 		return want, err
 	}
 	// A broken control plane may give no snapshot, and the change that is taken back has stored one.
-	if (stage.Kind == plan.StageTalos || stage.Kind == plan.StageKubernetes) && !s.HasBrokenControlPlane() {
+	if stage.Installs() && !s.HasBrokenControlPlane() {
 		err = s.saveOnce(ctx, stage)
 	}
 	return want, err
@@ -58,7 +58,12 @@ func (s *Stages) Run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSta
 	case plan.StageKubernetes:
 		return s.kubernetesStage(ctx, stage, want)
 	case plan.StageConfig:
-		return s.configStage(ctx, stage, want, api.WorkConfig)
+		err := s.configStage(ctx, stage, want, api.WorkConfig)
+		if e := stage.Early; err == nil && e != nil {
+			s.State.Early = slices.DeleteFunc(slices.Clone(s.State.Early), func(o plan.EarlyConfig) bool { return o.Before == e.Before })
+			s.Cluster.Resolved.ConfigChanged = s.Cluster.Resolved.ConfigChanged && !e.Wanted
+		}
+		return err
 	case plan.StageMachines:
 		if err := s.configStage(ctx, stage, want, api.WorkReplace); err != nil {
 			return err
@@ -125,7 +130,7 @@ func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want wi
 func (s *Stages) configStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	r := s.newRollout()
 	record := func(ctx workflow.Context) error { return s.CommitAndApply(ctx, want.Recorded()) }
-	if work == api.WorkConfig && s.needsTrial(ctx) {
+	if wanted := stage.Early == nil || stage.Early.Wanted; work == api.WorkConfig && wanted && s.needsTrial(ctx) {
 		r.trials, r.proven, record = s.Cluster.Resolved.Trials, s.afterTrial(record), s.beforeTrial
 	} else if had := s.Book.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(ctx, had, want.Spec) {
 		r.proven, record = record, func(ctx workflow.Context) error {
@@ -186,7 +191,7 @@ func (s *Stages) ResolveStage(ctx workflow.Context, stage plan.Stage) (wire.Pinn
 // resolve is ResolveStage, which also stores the stage if nodes are to get it.
 func (s *Stages) resolve(ctx workflow.Context, stage plan.Stage, store bool) (wire.PinnedStage, error) {
 	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Store: store})
+		activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Early: stage.Early != nil, Store: store})
 	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil && NeverDown(ctx) {
 		err = runbook.Fail(fault.Unsafe, "a worker of an older release has rendered this stage, and would record the versions of nodes that lag behind; "+
 			"update all workers, then continue the upgrade")
@@ -195,10 +200,10 @@ func (s *Stages) resolve(ctx workflow.Context, stage plan.Stage, store bool) (wi
 }
 
 // stageSpec is the spec during a stage. Config changes that do not come from versions have a stage
-// of their own, the last. Groups are added and removed after it.
+// of their own: the last, unless the pre-flight has put it earlier. Groups are added and removed after it.
 func (s *Stages) stageSpec(stage plan.Stage) cluster.Spec {
 	own := slices.ContainsFunc(s.Course.Plan.Stages, func(l plan.StagePlan) bool { return l.Kind == plan.StageConfig })
-	if !own || stage.Kind == plan.StageConfig || stage.Kind == plan.StageMachines {
+	if stage.Early == nil && (!own || !stage.Installs()) {
 		spec := s.Cluster.withCurrentGroups(s.Cluster.Resolved.Spec)
 		if have := max(s.Book.Spec.ControlPlane.Replicas, len(s.Cluster.ControlPlanes())); s.HasBrokenControlPlane() && have < spec.ControlPlane.Replicas {
 			spec.ControlPlane.Replicas = s.Book.Spec.ControlPlane.Replicas // the others are added later
@@ -207,6 +212,12 @@ func (s *Stages) stageSpec(stage plan.Stage) cluster.Spec {
 	}
 	spec, to := s.Book.Spec, stage.Recorded()
 	spec.NodeGroups = append(slices.Clip(spec.NodeGroups), s.Cluster.RestoredGroups()...)
+	if s.Cluster.Resolved.PatchesMachines {
+		spec.Cloud.Pool = s.Cluster.Resolved.Record.Spec.Cloud.Pool
+	}
+	if spec = stage.Configs(spec, s.Cluster.Resolved.Spec); stage.Early != nil {
+		return spec
+	}
 	spec.Talos.Version, spec.Kubernetes.Version = to.Talos, to.Kubernetes
 	if to.Schematic == s.Cluster.Resolved.Pinned.Schematic {
 		spec.Talos.Schematic, spec.Talos.Extensions = s.Cluster.Resolved.Spec.Talos.Schematic, s.Cluster.Resolved.Spec.Talos.Extensions

@@ -11,9 +11,14 @@ import (
 
 // relax leaves out the checks of a node that cannot hold before others are put back, too.
 func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
+	if r.stage.Early != nil { // the node keeps its system, whichever the record has
+		in.Stage = in.Stage.ForGroup(n.Group)
+		in.Stage.Pinned.TalosVersion, in.Stage.Pinned.Schematic = n.observed.Talos, ""
+	}
 	if r.state.Back == "" {
 		return
 	}
+	in.Components = plan.WithPatchRelease(in.Components, n.observed, r.stage)
 	if isBrokenControlPlane(n.observed) {
 		serves := r.serves || len(r.state.Upgraded) > 0
 		in.Damage = api.Damage{
@@ -23,8 +28,8 @@ func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
 			}),
 		}
 	}
-	// New settings have to prove themselves on the first node.
-	if in.Damage.More || r.state.Back == plan.Reverts {
+	// New settings have to prove themselves on the first node. A new version reaches the control planes before a broken worker node.
+	if in.Damage.More || r.state.Back == plan.Reverts || r.stage.RaisesVersions() {
 		in.Strategy.Gates = HeldGates(r.strategy.Gates, r.state)
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
 )
@@ -44,10 +43,10 @@ func (i inspector) Node(ctx context.Context, bundle secrets.Value, address strin
 	return cluster.Inspection{FreeBytes: f.FreeBytes, DiskBytes: diskBytes}, err
 }
 
-func (inspector) Flags(config secrets.Value) ([]cluster.ComponentFlags, error) {
-	return talos.ReadFlags(config)
+func (inspector) Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error) {
+	return talos.Refusals(config, on)
 }
 
-func (inspector) RemovedFlags(ctx context.Context, from, to string, flags []cluster.ComponentFlags) ([]cluster.RemovedFlag, error) {
-	return kube.RemovedFlags(ctx, from, to, flags)
+func (inspector) PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error) {
+	return talos.PatchWithout(patch, settings)
 }
