@@ -41,6 +41,7 @@ type realAPI struct {
 	*kube.NodeObjects
 	*kube.Drainer
 	*kube.Health
+	*kube.ControlPlanes
 	*kube.Compatibility
 	*kube.CloudObjects
 	helm.Releases
@@ -53,7 +54,7 @@ type oneCluster struct {
 }
 
 func (o oneCluster) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
-	return realAPI{o.c, o.c.Manifests, o.c.NodeObjects, o.c.Drainer, o.c.Health, o.c.Compatibility, o.c.CloudObjects, helm.Releases{API: o.c}}, nil
+	return realAPI{o.c, o.c.Manifests, o.c.NodeObjects, o.c.Drainer, o.c.Health, o.c.ControlPlanes, o.c.Compatibility, o.c.CloudObjects, helm.Releases{API: o.c}}, nil
 }
 
 // advisedWithAPI has a real Kubernetes, with one control plane and one worker node.
