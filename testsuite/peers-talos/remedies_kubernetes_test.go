@@ -54,7 +54,8 @@ type oneCluster struct {
 }
 
 func (o oneCluster) Open(context.Context, cluster.Record, secrets.Value, string) (activities.KubeAPI, error) {
-	return realAPI{o.c, o.c.Manifests, o.c.NodeObjects, o.c.Drainer, o.c.Health, o.c.ControlPlanes, o.c.Compatibility, o.c.CloudObjects, helm.Releases{API: o.c}}, nil
+	c := o.c
+	return realAPI{c, c.Manifests, c.NodeObjects, c.Drainer, c.Health, c.ControlPlanes, c.Compatibility, c.CloudObjects, helm.Releases{API: c}}, nil
 }
 
 // advisedWithAPI has a real Kubernetes, with one control plane and one worker node.
