@@ -139,21 +139,22 @@ func (r *registry) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOptions)
 
 // notInApply are activities on existing clusters that TestKillMatrixApply does not need, with their purpose.
 var notInApply = map[string]string{
-	"UpgradeTalosWhole": "for Talos before 1.13, see TestUpgradeOldPath of testsuite/e2e",
-	"CheckRollback":     "for repairs",
-	"RollbackNode":      "for repairs",
-	"RestoreEtcd":       "for repairs, see TestKillMatrixRestore",
-	"ProveEtcdLost":     "for repairs, see TestKillMatrixRestore",
-	"StopControlPlanes": "for repairs, see TestKillMatrixRestore",
-	"StoreSnapshot":     "for schedules of older releases",
-	"TakeBackup":        "for backups, see TestKillMatrixRestore",
-	"CheckBackup":       "for backups, see TestKillMatrixRestore",
-	"CheckSnapshot":     "for repairs, see TestKillMatrixRestore",
-	"PruneBackups":      "for backups, see TestKillMatrixRestore",
-	"FindBackup":        "for recoveries, see TestRecover of testsuite/e2e",
-	"ReopenRecord":      "for recoveries, see TestRecover of testsuite/e2e",
-	"DeleteLostNodes":   "for recoveries, see TestRecover of testsuite/e2e",
-	"ExpireBackups":     "for backups of deleted clusters, see TestExpireBackups of activities",
+	"UpgradeTalosWhole":  "for Talos before 1.13, see TestUpgradeOldPath of testsuite/e2e",
+	"CheckRollback":      "for repairs",
+	"RollbackNode":       "for repairs",
+	"RestoreEtcd":        "for repairs, see TestKillMatrixRestore",
+	"PrepareEtcdRemoval": "for replacements, see TestEtcdAlarms of testsuite/lives",
+	"ProveEtcdLost":      "for repairs, see TestKillMatrixRestore",
+	"StopControlPlanes":  "for repairs, see TestKillMatrixRestore",
+	"StoreSnapshot":      "for schedules of older releases",
+	"TakeBackup":         "for backups, see TestKillMatrixRestore",
+	"CheckBackup":        "for backups, see TestKillMatrixRestore",
+	"CheckSnapshot":      "for repairs, see TestKillMatrixRestore",
+	"PruneBackups":       "for backups, see TestKillMatrixRestore",
+	"FindBackup":         "for recoveries, see TestRecover of testsuite/e2e",
+	"ReopenRecord":       "for recoveries, see TestRecover of testsuite/e2e",
+	"DeleteLostNodes":    "for recoveries, see TestRecover of testsuite/e2e",
+	"ExpireBackups":      "for backups of deleted clusters, see TestExpireBackups of activities",
 }
 
 // upgrades are the activities on existing clusters. All others must fire in TestKillMatrix.
