@@ -472,6 +472,10 @@ type fakeStore struct{ *fakeWorld }
 
 func (fakeStore) Probe(context.Context, cluster.Ref) error { return nil }
 
+func (fakeStore) EnsureBody(context.Context, cluster.Ref, secrets.Value) (cluster.Source, error) {
+	return cluster.Source{}, nil
+}
+
 func (fakeStore) Stream(context.Context, cluster.Ref, string) (wire.SnapshotResult, error) {
 	return wire.SnapshotResult{}, fault.New(fault.NotFound, "read stream", "there is none")
 }

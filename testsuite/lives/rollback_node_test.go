@@ -138,7 +138,9 @@ func TestImportedClusterIsWarnedOfNTS(t *testing.T) {
 	onForeign(t, world.Foreign{Contract: "v1.13.0", Planes: 1, Patch: plainPatch}, 2, olderTalos, func(f *foreign) {
 		f.does(f.first(demo))
 		f.does(f.second())
-		p := f.person(func() string { return "upgrade demo --single-control-plane --dry-run --talos " + talosVersions[talos114] })
+		p := f.person(func() string {
+			return "upgrade demo --single-control-plane --dry-run --talos " + talosVersions[talos114]
+		})
 		sees := p.Sees
 		p.Sees = func() string { return strings.Join(strings.Fields(sees()), " ") }
 		p.Types = func(words []string) string {
