@@ -2,6 +2,7 @@ package workflows
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,13 +40,12 @@ func TestEndlessWorkflowsTakeUpTheRelease(t *testing.T) {
 			for _, older := range []bool{false, true} {
 				replaced, barred := false, false
 				c.prepare = func(env *testsuite.TestWorkflowEnvironment) {
-					env.OnGetVersion(mock.Anything, workflow.DefaultVersion, workflow.Version(2)).Return(
-						func(_ string, _, newest workflow.Version) workflow.Version { barred = true; return newest }).Maybe()
-					env.OnGetVersion(mock.Anything, workflow.DefaultVersion, workflow.Version(1)).Return(
+					env.OnGetVersion(mock.Anything, workflow.DefaultVersion, mock.Anything).Return(
 						func(change string, _, newest workflow.Version) workflow.Version {
 							if older && (change == "release" || change == "release-of-task-0" && !replaced) {
 								return workflow.DefaultVersion
 							}
+							barred = barred || !strings.HasPrefix(change, "release") && newest == 2
 							return newest
 						})
 				}

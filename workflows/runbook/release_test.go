@@ -16,8 +16,8 @@ import (
 	simulator "github.com/ichor-project/ichor/testsuite/lives/temporal"
 )
 
-// noRelease is that of workers from before the gate, and release2 one of the future.
-const noRelease, release2 = Release(workflow.DefaultVersion), Release1 + 1
+// noRelease is that of workers from before the gate.
+const noRelease = Release(workflow.DefaultVersion)
 
 // tally is what the workflow endless knows.
 type tally struct {
@@ -33,7 +33,7 @@ func endless(code Release) func(workflow.Context, int) error {
 			ctx = learnRelease(ctx, code)
 		}
 		err := workflow.SetQueryHandler(ctx, "tally", func() (tally, error) {
-			return tally{signals, gated && Since(ctx, Release1), gated && Since(ctx, release2)}, nil
+			return tally{signals, gated && Since(ctx, Release1), gated && Since(ctx, Release2)}, nil
 		})
 		ch := workflow.GetSignalChannel(ctx, "count")
 		for err == nil && (!gated || !NewRunDue(ctx)) {
@@ -66,8 +66,8 @@ func TestRunsTakeUpNewerReleases(t *testing.T) {
 		{"a run of the same release stays", []Release{Release1, Release1, Release1}, outcome{tally{3, true, false}, []int{1}}},
 		{"a run from before the gate", []Release{noRelease, noRelease, Release1}, outcome{tally{3, true, false}, []int{1, 1}}},
 		{"the decision replays", []Release{noRelease, Release1, Release1}, outcome{tally{3, true, false}, []int{1, 1}}},
-		{"the next release", []Release{Release1, Release1, release2, release2}, outcome{tally{4, true, true}, []int{2, 1}}},
-		{"the next release replays the decision", []Release{noRelease, Release1, release2}, outcome{tally{3, true, true}, []int{1, 1}}},
+		{"the next release", []Release{Release1, Release1, Release2, Release2}, outcome{tally{4, true, true}, []int{2, 1}}},
+		{"the next release replays the decision", []Release{noRelease, Release1, Release2}, outcome{tally{3, true, true}, []int{1, 1}}},
 		{"a worker from before the gate ignores the marker", []Release{Release1, noRelease, Release1}, outcome{tally{3, true, false}, []int{1}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
