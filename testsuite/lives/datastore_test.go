@@ -19,17 +19,19 @@ import (
 const (
 	databasePassword = "s3cr3t-of-the-database"
 	otherEtcd        = `cluster: {apiServer: {extraArgs: {etcd-servers: "postgres://kine:` + databasePassword + `@db.example.com"}}}`
-	refusedFlag      = "sets the flag etcd-servers of kube-apiserver"
+	// partlyOtherEtcd is refused, too, but a control plane runs with it.
+	partlyOtherEtcd = `cluster: {apiServer: {extraArgs: {etcd-servers-overrides: "/configmaps#https://etcd:` + databasePassword + `@db.example.com"}}}`
+	refusedFlag     = "sets the flag etcd-servers of kube-apiserver"
 )
 
-// withOtherEtcd returns the newest file with otherEtcd as the first patch of the control planes.
-func (l *life) withOtherEtcd() string {
-	return strings.Replace(l.file.String(), "patches: [", "patches: [{inline: '"+otherEtcd+"'}, ", 1)
+// withOtherEtcd returns the newest file with a patch as the first of the control planes.
+func (l *life) withOtherEtcd(patch string) string {
+	return strings.Replace(l.file.String(), "patches: [", "patches: [{inline: '"+patch+"'}, ", 1)
 }
 
 // publishedWithOtherEtcd returns the same as an older release has published it.
-func (l *life) publishedWithOtherEtcd(name string) cluster.Cluster {
-	ref, sum, err := l.world.Observed().PutBody(l.t.Context(), name, secrets.NewValue([]byte(otherEtcd)))
+func (l *life) publishedWithOtherEtcd(name, patch string) cluster.Cluster {
+	ref, sum, err := l.world.Observed().PutBody(l.t.Context(), name, secrets.NewValue([]byte(patch)))
 	l.must(err)
 	var c cluster.Cluster
 	l.must(json.Unmarshal([]byte(l.runWith(strings.Replace(l.file.String(), demo, name, 1), "spec", "publish", "-f", "-").out), &c))
@@ -63,7 +65,7 @@ func TestNoNodeGetsAnotherDatastore(t *testing.T) {
 		}
 		before := l.record().SpecDigest
 		for _, command := range []string{"validate", "plan", "apply --yes", "spec publish", "upgrade demo --yes"} {
-			a := l.runWith(l.withOtherEtcd(), append(strings.Fields(command), "-f", "-")...)
+			a := l.runWith(l.withOtherEtcd(otherEtcd), append(strings.Fields(command), "-f", "-")...)
 			if refused(command, a.out+a.errOut); a.code != exitInvalid {
 				l.t.Fatalf("ichor %s exits with %d", command, a.code)
 			}
@@ -71,13 +73,13 @@ func TestNoNodeGetsAnotherDatastore(t *testing.T) {
 
 		for _, start := range [][2]string{{api.TypeApplyCluster, demo}, {api.TypeProvisionCluster, "second"}} {
 			run, err := l.client.ExecuteWorkflow(l.t.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID(start[1]), TaskQueue: "ichor"},
-				start[0], l.publishedWithOtherEtcd(start[1]))
+				start[0], l.publishedWithOtherEtcd(start[1], otherEtcd))
 			l.must(err)
 			refused(start[0], fmt.Sprint(run.Get(l.t.Context(), nil)))
 		}
 
 		l.addSource(fleet, "--adopt", demo)
-		l.world.Repository(fleet).Commit(map[string]string{"demo.yaml": l.withOtherEtcd()})
+		l.world.Repository(fleet).Commit(map[string]string{"demo.yaml": l.withOtherEtcd(otherEtcd)})
 		l.pass(2 * readEvery)
 		refused("the source", l.run("source", "show", fleet).out)
 
@@ -91,7 +93,7 @@ func TestNoNodeGetsAnotherDatastore(t *testing.T) {
 func TestAClusterWithARefusedPatchIsLookedAfter(t *testing.T) {
 	byHand(t, file{planes: 1, max: 3}, func(l *life) {
 		// What an older release has recorded.
-		c := l.publishedWithOtherEtcd(demo).Normalise()
+		c := l.publishedWithOtherEtcd(demo, partlyOtherEtcd).Normalise()
 		rec, revision, err := l.world.Observed().Record(l.t.Context(), demo)
 		l.must(err)
 		rec.Spec, rec.SpecDigest = c.Spec, c.Digest()
@@ -100,7 +102,7 @@ func TestAClusterWithARefusedPatchIsLookedAfter(t *testing.T) {
 		l.disturb()
 		l.forecast = nil
 
-		kept := l.runWith(l.withOtherEtcd(), "apply", "-f", "-", "--yes")
+		kept := l.runWith(l.withOtherEtcd(partlyOtherEtcd), "apply", "-f", "-", "--yes")
 		if kept.code != 0 || !strings.Contains(kept.out+kept.errOut, "the cluster has it already") || l.nodesWithOtherEtcd() != 1 {
 			l.t.Fatalf("ichor apply exits with %d:\n%s%s", kept.code, kept.out, kept.errOut)
 		}
