@@ -41,6 +41,8 @@ type programs struct {
 	// its API server does not work.
 	campaigns   map[string]campaign
 	campaigning *config
+	// campaignsIn is the cluster of those elections. An import gives it another reference.
+	campaignsIn cluster.Ref
 	// readOnly is the fault of World.RefuseWrites.
 	readOnly bool
 }
@@ -130,14 +132,14 @@ func (w *World) runElections(m *machine, servers []*machine) {
 	if slices.Contains(servers, m) && !w.faults[LeasesRefused] {
 		c = m.services
 	}
-	if c != m.campaigning {
+	if c != m.campaigning || m.cluster() != m.campaignsIn {
 		w.campaign(m, c)
 	}
 }
 
 // campaign starts and stops the components of a node that elect a leader. c is nil for none.
 func (w *World) campaign(m *machine, c *config) {
-	m.campaigning = c
+	m.campaigning, m.campaignsIn = c, m.cluster()
 	for _, name := range []string{plan.ComponentControllerManager, plan.ComponentScheduler} {
 		var next campaign
 		if c != nil && !m.exits(name) {
