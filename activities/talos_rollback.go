@@ -32,7 +32,7 @@ type CheckRollbackResult struct {
 	NoEtcd bool `json:"noEtcd,omitempty"`
 	// Undrained is why a broken node cannot be drained; empty if it can.
 	Undrained string `json:"undrained,omitempty"`
-	// Others are the other control planes that report the same, if the node is a broken one.
+	// Others are the other control planes that report the same and run the same system, if the node is a broken one.
 	Others []string `json:"others,omitempty"`
 }
 
@@ -65,7 +65,11 @@ func (a *Talos) CheckRollback(ctx context.Context, in CheckRollbackInput) (out C
 		out.Undrained = missing
 	}
 	for _, t := range in.ControlPlanes {
-		if t.Node.Name != in.Target.Node.Name && a.condition(ctx, bundle, t).Broken() {
+		if t.Node.Name == in.Target.Node.Name {
+			continue
+		}
+		// One with another system may just have been rolled back, and a second rollback would undo that.
+		if other := a.condition(ctx, bundle, t); other.Broken() && other.Talos == n.Talos && other.Schematic == n.Schematic {
 			out.Others = append(out.Others, t.Node.Name)
 		}
 	}
