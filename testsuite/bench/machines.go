@@ -9,7 +9,7 @@ import (
 // poolCreation is what TestPoolAtSize of testsuite/lives reports.
 type poolCreation struct {
 	ControlPlanes, Workers int
-	Times                  struct{ Install, Reboot, Services, Voter time.Duration }
+	Times                  struct{ Install, Reboot, Services, Voter, Leader time.Duration }
 	Took, CriticalPath     time.Duration
 }
 
@@ -58,10 +58,10 @@ of its workflow, when all nodes are Ready and all members of etcd vote. It shows
 store take no simulated time, and a task of Temporal only milliseconds, so a real installation needs some seconds more.
 
 On the critical path, all machines get their configs at once, install Talos (%s) and reboot (%s). etcd is bootstrapped at that moment. The other control
-planes become voters one by one (%s each), while kubelets and API servers start (%s). These durations are the
+planes become voters one by one (%s each), while kubelets and API servers start (%s) and leaders keep their leases (%s). These durations are the
 [simulator's estimates](../../testsuite/lives/world/doc.go), not measurements of real machines.
 
-`, times.Install, times.Reboot, times.Voter, times.Services) + t.String()
+`, times.Install, times.Reboot, times.Voter, times.Services, times.Leader) + t.String()
 }
 
 // importsText has a column for the runs of each size.

@@ -19,18 +19,19 @@ const (
 	firmwareTime = 30 * time.Second
 )
 
-// PoolTimes are the durations of the steps from maintenance mode to a cluster.
-type PoolTimes struct{ Install, Reboot, Services, Voter time.Duration }
+// PoolTimes are the durations of the steps from maintenance mode to a cluster. Leader is how long the controller manager and the
+// scheduler must have kept their leases before a control plane counts as healthy.
+type PoolTimes struct{ Install, Reboot, Services, Voter, Leader time.Duration }
 
 // TimesOfAPool returns those of this simulator.
 func TimesOfAPool() PoolTimes {
-	return PoolTimes{Install: writeTime, Reboot: firmwareTime + bootTime, Services: serviceTime, Voter: learnTime}
+	return PoolTimes{Install: writeTime, Reboot: firmwareTime + bootTime, Services: serviceTime, Voter: learnTime, Leader: 30 * time.Second}
 }
 
 // CriticalPath is the time of a creation in which all machines get their configs at once, and etcd is bootstrapped as soon as they have
-// rebooted. The other control planes become voters one by one, while kubelets and API servers start.
+// rebooted. The other control planes become voters one by one, while kubelets and API servers start and leaders prove themselves.
 func (t PoolTimes) CriticalPath(controlPlanes int) time.Duration {
-	return t.Install + t.Reboot + max(t.Services, time.Duration(controlPlanes-1)*t.Voter)
+	return t.Install + t.Reboot + max(t.Services+t.Leader, time.Duration(controlPlanes-1)*t.Voter)
 }
 
 // Box is a machine that people own. It begins in maintenance mode, booted from an ISO.
