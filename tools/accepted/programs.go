@@ -27,6 +27,10 @@ func readKubernetes(version string) []fact {
 	for _, name := range []string{"apiextensions-apiserver", "apiserver", "client-go", "cloud-provider", "component-base", "controller-manager"} {
 		modules = append(modules, "k8s.io/"+name+"@v0"+version[1:])
 	}
+	if minorOf(version) >= 37 { // it has the name of a flag of the kubelet
+		const cadvisor = "github.com/google/cadvisor/lib"
+		modules = append(modules, cadvisor+"@v"+required(download(modules[0])["k8s.io/kubernetes"], cadvisor))
+	}
 	s := open(modules...)
 	var out []fact
 	for _, path := range gatePackages {
