@@ -115,7 +115,7 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 
 // annotate keeps the autoscaler from the node, unless the work is to bring the Kubernetes API back.
 func (n *nodeUpgrade) annotate(ctx workflow.Context) error {
-	if n.in.Damage.Undrained {
+	if n.in.Damage.Undrained && runbook.Since(ctx, runbook.Release2) {
 		return nil
 	}
 	return n.cordon(ctx, false)
