@@ -84,6 +84,8 @@ type CheckUpgradeResult struct {
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// Early are the changes of configs with which the stages pass.
 	Early []plan.EarlyConfig `json:"early,omitempty"`
+	// Corrects says that the cluster is unhealthy, and that the change removes a setting with which a component does not run.
+	Corrects bool `json:"corrects,omitempty"`
 }
 
 // CheckUpgrade is the pre-flight of an upgrade. It lists all problems at once; a check that fails
@@ -115,6 +117,7 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 		{"time servers", c.timeServers, true},
 		{"Kubernetes", c.kubernetes, true},
 		{"leaders", c.leaders, false},
+		{"corrections", c.corrections, true},
 	} {
 		if in.OnlyNodes && !step.ofNodes {
 			continue

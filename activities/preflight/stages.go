@@ -23,10 +23,30 @@ func (c *findings) configs(ctx context.Context) {
 	if len(c.in.Stages) == 0 {
 		return
 	}
-	k := &stageCheck{findings: c, recorded: plan.WithConfigs(c.in.Last.Spec, c.rec.Spec)}
-	if err := k.order(ctx); err != nil {
+	if err := c.stageCheck().order(ctx); err != nil {
 		c.problem("configs", "cannot be checked: %v; try again", err)
 	}
+}
+
+// corrections finds out whether a change takes a setting from an unhealthy cluster with which one of its components does not run. An
+// upgrade of an earlier release may have finished with it. Configs that cannot be checked have been reported.
+func (c *findings) corrections(ctx context.Context) {
+	if !c.in.MayReorder || len(c.in.Stages) == 0 || !c.isUnhealthy() || slices.ContainsFunc(c.in.Stages, plan.Stage.RaisesVersions) {
+		return
+	}
+	k := c.stageCheck()
+	if had, err := k.judgeLast(ctx, k.recorded); err == nil && len(had.settings) > 0 {
+		wanted, err := k.judgeLast(ctx, c.in.Last.Spec)
+		c.out.Corrects = err == nil && len(wanted.settings) < len(had.settings)
+	}
+}
+
+func (c *findings) isUnhealthy() bool {
+	return slices.ContainsFunc(c.out.Problems, func(r plan.Refusal) bool { return r.Kind == plan.RefusedUnhealthy })
+}
+
+func (c *findings) stageCheck() *stageCheck {
+	return &stageCheck{findings: c, recorded: plan.WithConfigs(c.in.Last.Spec, c.rec.Spec)}
 }
 
 // stageCheck judges the configs of stages.
@@ -99,8 +119,7 @@ func (k *stageCheck) order(ctx context.Context) error {
 			return err
 		}
 	}
-	unhealthy := slices.ContainsFunc(k.out.Problems, func(r plan.Refusal) bool { return r.Kind == plan.RefusedUnhealthy })
-	if unhealthy && (len(k.out.Early) == 0 || k.out.Early[0].Before != k.in.Stages[0].To) {
+	if k.isUnhealthy() && (len(k.out.Early) == 0 || k.out.Early[0].Before != k.in.Stages[0].To) {
 		k.report(late, "nodes that are not upgraded yet get a correction, too, so this needs two edits: first the spec without this setting, "+
 			"then the whole spec; apply each with: "+string(remedy.ApplyEdited(remedy.File)))
 	}
@@ -109,15 +128,21 @@ func (k *stageCheck) order(ctx context.Context) error {
 
 // judgeWanted judges the wanted configs with the wanted versions. A change that keeps the versions may keep what is refused already.
 func (k *stageCheck) judgeWanted(ctx context.Context) (verdict, error) {
-	final := activities.VersionsOf(k.in.Last.Pinned)
-	last := plan.Stage{Kind: plan.StageConfig, From: final, To: final}
-	v, err := k.judge(ctx, last, k.in.Last.Spec)
+	v, err := k.judgeLast(ctx, k.in.Last.Spec)
 	if err != nil || v.passes() || slices.ContainsFunc(k.in.Stages, plan.Stage.RaisesVersions) {
 		return v, err
 	}
-	had, err := k.judge(ctx, last, k.recorded)
-	v.problems = slices.DeleteFunc(v.problems, func(r plan.Refusal) bool { return slices.Contains(had.problems, r) })
+	had, err := k.judgeLast(ctx, k.recorded)
+	v.problems = slices.DeleteFunc(v.problems, func(r plan.Refusal) bool { // its patch may have another place in the list
+		return slices.ContainsFunc(had.problems, func(h plan.Refusal) bool { return h.Reason == r.Reason })
+	})
 	return v, err
+}
+
+// judgeLast judges the configs of a spec with the wanted versions.
+func (k *stageCheck) judgeLast(ctx context.Context, spec cluster.Spec) (verdict, error) {
+	final := activities.VersionsOf(k.in.Last.Pinned)
+	return k.judge(ctx, plan.Stage{Kind: plan.StageConfig, From: final, To: final}, spec)
 }
 
 // changeBefore adds a change of configs after which a stage passes, if there is one: the wanted configs, or, while the older versions

@@ -289,6 +289,10 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]plan.EarlyCo
 	if err != nil {
 		return nil, err
 	}
+	if out.Corrects && p.state.Back == "" {
+		p.cluster.Resolved.Back = plan.Corrects
+		p.state.Back = p.wayBack()
+	}
 	if !p.state.Begun {
 		p.outcome.warnings = nil
 	}

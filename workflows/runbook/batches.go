@@ -52,7 +52,7 @@ func (d *Caller) CheckUpgrade(ctx workflow.Context, opts workflow.ActivityOption
 		if err != nil {
 			return preflight.CheckUpgradeResult{}, err
 		}
-		in.Early, all.Early = out.Early, out.Early
+		in.Early, all.Early, all.Corrects = out.Early, out.Early, all.Corrects || out.Corrects
 		all.Problems, all.Warnings = append(all.Problems, without(out.Problems, all.Problems)...), append(all.Warnings, without(out.Warnings, all.Warnings)...)
 	}
 	all.Warnings = without(all.Warnings, all.Problems) // a budget is a warning for the batches whose drains it does not hold
