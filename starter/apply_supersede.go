@@ -17,19 +17,20 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// idleSpec returns the spec of a run that another file may supersede: a change that people have started, and that is blocked
+// idleChange returns the change of a run that another file may supersede: a change that people have started, and that is blocked
 // or, if it has a file, only waits. It is nil for any other run, and without an answer.
-func (conn *connection) idleSpec(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *cluster.Spec {
+func (conn *connection) idleChange(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *api.UpgradeInput {
 	if run.RunsAs() != api.TypeRollingUpgrade {
 		return nil
 	}
-	spec := conn.specByHand(ctx, t, name, run)
-	if spec == nil {
+	asked := conn.askedByHand(ctx, t, name, run)
+	if asked == nil {
 		return nil
 	}
 	p, err := ops.ProgressOf(ctx, t, name, run.RunID)
@@ -37,19 +38,16 @@ func (conn *connection) idleSpec(ctx context.Context, t client.Client, name stri
 		return nil
 	}
 	if p.Blocked != "" {
-		return spec
+		return asked
 	}
-	if s, err := ops.UpgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits() && !isOnlyVersions(*spec)) {
-		return spec
+	if s, err := ops.UpgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits() && asked.Spec != nil) {
+		return asked
 	}
 	return nil
 }
 
-// isOnlyVersions reports whether a result of specByHand is that of an upgrade without a file.
-func isOnlyVersions(spec cluster.Spec) bool { return spec.Cloud.Provider == "" }
-
-// specByHand returns the spec in the input of a change, or only its versions; nil if it has neither, belongs to a source, or cannot be read.
-func (conn *connection) specByHand(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *cluster.Spec {
+// askedByHand returns the change in the input of a run; nil if it has neither a spec nor versions, belongs to a source, or cannot be read.
+func (conn *connection) askedByHand(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *api.UpgradeInput {
 	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 	defer cancel()
 	events := t.GetWorkflowHistory(ctx, cluster.LifecycleID(name), run.RunID, false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
@@ -63,28 +61,34 @@ func (conn *connection) specByHand(ctx context.Context, t client.Client, name st
 	input := first.GetWorkflowExecutionStartedEventAttributes().GetInput()
 	if run.Type == api.TypeRollingUpgrade {
 		var in api.UpgradeInput
-		if conn.payloads.FromPayloads(input, &in) != nil || in.Problem != "" {
+		if conn.payloads.FromPayloads(input, &in) != nil || in.Problem != "" || in.Spec == nil && in.TalosVersion+in.KubernetesVersion == "" {
 			return nil
 		}
-		if in.Spec == nil && in.TalosVersion+in.KubernetesVersion != "" {
-			return &cluster.Spec{Talos: cluster.Talos{Version: in.TalosVersion}, Kubernetes: cluster.Kubernetes{Version: in.KubernetesVersion}}
-		}
-		return in.Spec
+		return &in
 	}
 	var in api.ApplyInput
 	if conn.payloads.FromPayloads(input, &in) != nil || in.Problem != "" || in.Origin != nil && in.Origin.Source != "" {
 		return nil
 	}
-	return &in.Spec
+	var asked api.UpgradeInput
+	asked.Spec = &in.Spec
+	return &asked
 }
 
 // isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
 func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *ops.Lifecycle, wanted cluster.Cluster) bool {
-	spec := conn.idleSpec(ctx, t, wanted.Metadata.Name, run)
-	if spec != nil && isOnlyVersions(*spec) { // a file without its versions is out of date, and no correction
-		return !plan.Newer(spec.Talos.Version, wanted.Spec.Talos.Version) && !plan.Newer(spec.Kubernetes.Version, wanted.Spec.Kubernetes.Version)
+	asked := conn.idleChange(ctx, t, wanted.Metadata.Name, run)
+	if asked != nil && asked.Spec == nil { // a file without its versions is out of date, and no correction
+		return !plan.Newer(asked.TalosVersion, wanted.Spec.Talos.Version) && !plan.Newer(asked.KubernetesVersion, wanted.Spec.Kubernetes.Version)
 	}
-	return spec != nil && !hasSpec(wanted, *spec)
+	return asked != nil && !hasSpec(wanted, *asked.Spec) && !hasSpec(wanted, withVersions(*asked))
+}
+
+// withVersions returns the spec of a change with the versions that override its own.
+func withVersions(c api.UpgradeInput) cluster.Spec {
+	spec := *c.Spec
+	spec.Talos.Version, spec.Kubernetes.Version = cmp.Or(c.TalosVersion, spec.Talos.Version), cmp.Or(c.KubernetesVersion, spec.Kubernetes.Version)
+	return spec
 }
 
 // hasSpec reports whether the spec in the input of a run is the wanted one.
@@ -101,7 +105,7 @@ func (rc *runControl) checkIdle(ctx context.Context, t client.Client, name strin
 	if err != nil || run == nil || !run.Running {
 		return nil, err
 	}
-	if rc.temporal.idleSpec(ctx, t, name, run) == nil {
+	if rc.temporal.idleChange(ctx, t, name, run) == nil {
 		return nil, rc.queue.Locked(ctx, t, name, run.RunID)
 	}
 	return run, nil
@@ -141,16 +145,18 @@ func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnsw
 }
 
 // supersedeByFile ends an idle run with another spec than that of an upgrade, after a person has confirmed that. Any other run is an error.
-func (u *changeFlags) supersedeByFile(ctx context.Context, a *app, t client.Client, wanted cluster.Cluster, in api.UpgradeInput) error {
+func (u *changeFlags) supersedeByFile(ctx context.Context, a *app, t client.Client, rec cluster.Record, wanted cluster.Cluster, in api.UpgradeInput) error {
 	run, err := a.runs.checkIdle(ctx, t, in.Cluster)
 	if err != nil || run == nil {
 		return err
 	}
-	wanted.Spec = *in.Spec
-	wanted.Spec.Talos.Version = cmp.Or(in.TalosVersion, wanted.Spec.Talos.Version)
-	wanted.Spec.Kubernetes.Version = cmp.Or(in.KubernetesVersion, wanted.Spec.Kubernetes.Version)
+	wanted.Spec = withVersions(in)
 	if !a.temporal.isSupersededBy(ctx, t, run, wanted.Normalise()) {
 		return a.queue.Locked(ctx, t, in.Cluster, run.RunID)
+	}
+	// An invalid request leaves the run alone. Other refusals may end with it.
+	if _, err := planOnly(ctx, a, t, rec, in); err != nil && (kindOf(err) == fault.Invalid || ctx.Err() != nil) {
+		return err
 	}
 	if !u.yes {
 		text := fmt.Sprintf("The running %s of cluster %q has another spec and is blocked or waiting: this upgrade cancels it.", run.Type, in.Cluster)

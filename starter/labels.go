@@ -54,8 +54,8 @@ func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Rec
 	case run.Type == api.TypeDeleteCluster || run.Type == api.TypeReleaseCluster:
 		return nil, false
 	}
-	if spec := a.temporal.specByHand(ctx, t, rec.Ref.Name, run); spec != nil {
-		return run, hasSpec(wanted, *spec)
+	if asked := a.temporal.askedByHand(ctx, t, rec.Ref.Name, run); asked != nil && asked.Spec != nil {
+		return run, hasSpec(wanted, *asked.Spec)
 	}
 	return run, recorded
 }

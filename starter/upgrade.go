@@ -129,7 +129,7 @@ func (u *changeFlags) start(ctx context.Context, a *app, t client.Client, st *st
 		return planUpgrade(ctx, a, t, rec, in)
 	}
 	if l != nil {
-		if err := u.supersedeByFile(ctx, a, t, l.Cluster, in); err != nil {
+		if err := u.supersedeByFile(ctx, a, t, rec, l.Cluster, in); err != nil {
 			return err
 		}
 		if err := passLabels(ctx, a, t, st, &l.Cluster.Metadata); err != nil {
@@ -233,7 +233,13 @@ func (u *changeFlags) load(ctx context.Context, a *app, name string) (*loaded, e
 	if u.file == "" {
 		return nil, nil
 	}
-	l, err := a.loadSpec(ctx, u.file)
+	data, err := a.openSpec(u.file)
+	if err != nil {
+		return nil, err
+	}
+	reader := a.store.specReader(filesOf(u.file))
+	reader.Kubernetes = versionOf(u.kubernetes)
+	l, err := reader.Read(ctx, data)
 	if err != nil {
 		return nil, err
 	}

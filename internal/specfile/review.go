@@ -15,6 +15,12 @@ import (
 func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 	l.Documents = r.withWithheld(ctx, l)
 	found, err := r.reviewAlone(ctx, l)
+	if r.Kubernetes != "" && len(found.ProblemsIfNew) > 0 { // the worker finds what only that version refuses
+		later := l
+		later.Cluster.Spec.Kubernetes.Version = r.Kubernetes
+		then, _ := r.reviewAlone(ctx, later) // it has the same error
+		found.ProblemsIfNew = slices.DeleteFunc(found.ProblemsIfNew, func(p cluster.Problem) bool { return !slices.Contains(then.ProblemsIfNew, p) })
+	}
 	if !r.Running {
 		image, _ := r.etcdImage(ctx, l.Cluster, l.Documents) // without the store, the worker decides
 		found.ProblemsIfNew = append(found.ProblemsIfNew, image...)

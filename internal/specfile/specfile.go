@@ -40,6 +40,8 @@ type Reader struct {
 	SkipUnreachable bool
 	// Running says that specs describe clusters that run as they say, so that their ProblemsIfNew are warnings.
 	Running bool
+	// Kubernetes, unless empty, is a version that will take the place of that in the spec. What only the latter refuses is no problem.
+	Kubernetes string
 	// Policy limits what specs may refer to; nil allows everything.
 	Policy *Policy
 	// Charts is required for specs with addons.
