@@ -145,7 +145,7 @@ func TestImportedClusterIsWarnedOfNTS(t *testing.T) {
 		p.Sees = func() string { return strings.Join(strings.Fields(sees()), " ") }
 		p.Types = func(words []string) string {
 			patch := strings.Join(words[slices.Index(words, "patch")+1:], " ")
-			f.edit("cluster.yaml", "  talos:\n", "  talos:\n    patches: [{inline: '"+patch+"'}]\n")
+			f.edit("patches/all.yaml", "machine:\n", patch+"\n---\nmachine:\n")
 			f.does("apply --yes --single-control-plane -f " + f.file())
 			return ""
 		}

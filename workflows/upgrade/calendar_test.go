@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
@@ -30,7 +31,7 @@ func TestCalendarGoesByTheHistory(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
-			env.OnGetVersion("release", workflow.DefaultVersion, workflow.Version(1)).Return(c.release).Maybe()
+			env.OnGetVersion("release", workflow.DefaultVersion, mock.Anything).Return(c.release).Maybe()
 			for _, hour := range c.recorded {
 				env.OnSideEffect().Return(plan.Opening{From: at(hour), Until: at(hour + 2)}).Once()
 			}
