@@ -125,7 +125,7 @@ func (v *EtcdState) combine() {
 		if h.Learner || len(h.Members) == 0 {
 			continue // only a voter with a leader lists the others
 		}
-		if len(h.Alarms) > len(v.Alarms) { // each reports those of all
+		if len(h.Alarms) > len(v.Seen[v.alarmed].Alarms) { // each reports those of all
 			v.Alarms, v.alarmed = h.AlarmTexts(), name
 		}
 		var voters, learners []string

@@ -33,10 +33,10 @@ func (v EtcdState) isCorrupt(node string) bool {
 	return answers && v.Seen[v.alarmed].IsCorrupt(own.MemberID)
 }
 
-// isBlamed reports whether the member on a node answers, and an alarm names it.
+// isBlamed reports whether the member on a node answers, and a CORRUPT alarm names it. NOSPACE only names the member that has noticed it.
 func (v EtcdState) isBlamed(node string) bool {
 	own, answers := v.Seen[node]
-	return answers && slices.ContainsFunc(v.Seen[v.alarmed].Alarms, func(a cluster.EtcdAlarm) bool { return a.Member == own.MemberID })
+	return answers && slices.Contains(v.Seen[v.alarmed].Alarms, cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: own.MemberID})
 }
 
 // readDisarming is ReadEtcd for activities that change etcd or wait for it. It disarms the alarms of removed members, which etcd keeps, so that

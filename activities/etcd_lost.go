@@ -32,7 +32,7 @@ type EtcdLossInput struct {
 	Off []string `json:"off,omitempty"`
 	// MayWork accepts control planes that answer and have a leader, since they are about to be stopped.
 	MayWork bool `json:"mayWork,omitempty"`
-	// MayBeCorrupt counts members whose data may be wrong as lost. The caller must then stop them, see EtcdLoss.
+	// MayBeCorrupt counts members as lost if none is known to have correct data. The caller must then stop them, see EtcdLoss.
 	MayBeCorrupt bool `json:"mayBeCorrupt,omitempty"`
 	// Pool is set if their machines are to be reset before their replacements are taken from this pool.
 	Pool cluster.Source `json:"pool,omitzero"`
@@ -128,7 +128,7 @@ type etcdPlanes struct {
 // etcdPlanes asks the control planes for etcd, and the cloud for the machines of those that do
 // not answer. A machine that runs and does not answer has no answer in the result. Errors:
 // Unauthorized when a running machine answers for another cluster, or the cloud refuses the
-// credential. With corruptIsLost, a member whose data may be wrong counts as lost.
+// credential. With corruptIsLost, members count as lost if none is known to have correct data.
 func (e *Etcd) etcdPlanes(ctx context.Context, rec cluster.Record, bundle secrets.Value, nodes []wire.UpgradeTarget, corruptIsLost bool) (etcdPlanes, error) {
 	healths, errs := AskEtcd(ctx, e.Machines, bundle, nodes)
 	if err := ctx.Err(); err != nil {
@@ -189,7 +189,7 @@ func (p *etcdPlane) judge(h cluster.EtcdHealth, retaken, corruptIsLost bool) {
 		p.lost, p.runs, p.says = fault.Yes, true, name+" reports that its etcd member has no leader"
 	case otherMember(h, p.UpgradeTarget) != "", retaken:
 		p.other, p.says = true, "another control plane has the address of "+name
-	case corruptIsLost && h.IsCorrupt(h.MemberID):
+	case corruptIsLost && h.IsCorrupt(h.MemberID) && !h.HasCorrectData():
 		p.lost, p.runs, p.corrupt, p.says = fault.Yes, true, true, name+" reports that its etcd member is corrupt"
 	default:
 		p.lost, p.says = fault.No, name+" has an etcd leader"

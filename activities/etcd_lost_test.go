@@ -160,3 +160,14 @@ func proveLost(t *testing.T, u *fixture.Activities, in activities.EtcdLossInput)
 	_, err := fixture.Act(t, u.ProveEtcdLost, in)
 	return err
 }
+
+// A corrupt member has a leader only with the vote of one whose data is correct.
+func TestCorruptMemberProvesNoLoss(t *testing.T) {
+	s := fixture.New()
+	s.Alarms(cluster.EtcdAlarm{Type: cluster.AlarmCorrupt, Member: 1})
+	s.Silent(fixture.Planes[1])
+	s.Silent(fixture.Planes[2])
+	s.APIReady = false
+	in := activities.EtcdLossInput{Ref: fixture.Ref, Nodes: fixture.Planes, UnreachableIsLost: true, MayBeCorrupt: true}
+	fixture.WantType(t, proveLost(t, s.Activities(), in), fault.Unsafe, "Etcd works", "ichor replace demo demo-cp-1")
+}

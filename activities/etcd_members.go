@@ -46,7 +46,7 @@ func (e *Etcd) PrepareEtcdRemoval(ctx context.Context, in RemoveEtcdMemberInput)
 // RemoveEtcdMember removes the member of a control plane from etcd, and disarms its alarm. A voter that still answers
 // is asked to leave, another one is removed by its id through a healthy control plane. An
 // absent member is success. Errors: Unsafe when the others have had no quorum or no correct data for a while; then
-// etcd has to be restored from a snapshot. Unsafe, at once, for a working voter while others have an alarm.
+// etcd has to be restored from a snapshot. Unsafe, at once, for a working voter during an alarm, unless it is the corrupt one.
 func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) error {
 	defer attempt.Heartbeat(ctx, "removing "+in.Name+" from etcd")()
 	return e.whileSpared(ctx, in, func(ctx context.Context, bundle secrets.Value, v EtcdState) (bool, string, error) {

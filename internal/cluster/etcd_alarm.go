@@ -21,14 +21,26 @@ func (h EtcdHealth) Member(id uint64) (EtcdMember, bool) {
 	return EtcdMember{}, false
 }
 
+// decisive returns the alarms, without CORRUPT for all members if one names a member. A majority had the same data then, and nothing has been
+// written since. etcd repeats the check every minute, and finds no majority as soon as a member of it is away or has restarted.
+func (h EtcdHealth) decisive() []EtcdAlarm {
+	named := slices.ContainsFunc(h.Alarms, func(a EtcdAlarm) bool { return a.Type == AlarmCorrupt && a.Member != 0 })
+	return slices.DeleteFunc(slices.Clone(h.Alarms), func(a EtcdAlarm) bool { return named && a == EtcdAlarm{Type: AlarmCorrupt} })
+}
+
 // IsCorrupt reports whether an alarm says that the data of a member may be wrong.
 func (h EtcdHealth) IsCorrupt(id uint64) bool {
-	return slices.Contains(h.Alarms, EtcdAlarm{AlarmCorrupt, id}) || slices.Contains(h.Alarms, EtcdAlarm{Type: AlarmCorrupt})
+	return slices.ContainsFunc(h.decisive(), func(a EtcdAlarm) bool { return a.Type == AlarmCorrupt && (a.Member == id || a.Member == 0) })
+}
+
+// HasCorrectData reports whether the answer lists a voter that is not corrupt.
+func (h EtcdHealth) HasCorrectData() bool {
+	return slices.ContainsFunc(h.Members, func(m EtcdMember) bool { return !m.Learner && !h.IsCorrupt(m.ID) })
 }
 
 // HasOnlyLeftoverAlarms reports whether there are alarms, and each names a member that has been removed.
 func (h EtcdHealth) HasOnlyLeftoverAlarms() bool {
-	return len(h.Alarms) > 0 && len(h.Members) > 0 && !slices.ContainsFunc(h.Alarms, func(a EtcdAlarm) bool {
+	return len(h.Alarms) > 0 && len(h.Members) > 0 && !slices.ContainsFunc(h.decisive(), func(a EtcdAlarm) bool {
 		_, present := h.Member(a.Member)
 		return present || a.Member == 0
 	})
@@ -36,7 +48,7 @@ func (h EtcdHealth) HasOnlyLeftoverAlarms() bool {
 
 // AlarmTexts describes the alarms, sorted, for example "NOSPACE on member 1f (demo-cp-a1b2c)".
 func (h EtcdHealth) AlarmTexts() (out []string) {
-	for _, a := range h.Alarms {
+	for _, a := range h.decisive() {
 		text := fmt.Sprintf("%s on member %x", a.Type, a.Member)
 		switch m, present := h.Member(a.Member); {
 		case a.Member == 0:

@@ -12,11 +12,10 @@ import (
 // Talos can only disarm all alarms at once, so it never advises that while a member may have wrong data.
 func AlarmAdvice(name string, h cluster.EtcdHealth, addresses []string) string {
 	corrupt := slices.IndexFunc(h.Members, func(m cluster.EtcdMember) bool { return h.IsCorrupt(m.ID) })
-	sound := slices.ContainsFunc(h.Members, func(m cluster.EtcdMember) bool { return !m.Learner && !h.IsCorrupt(m.ID) })
 	switch {
 	case len(h.Alarms) == 0:
 		return ""
-	case corrupt >= 0 && !sound:
+	case corrupt >= 0 && !h.HasCorrectData():
 		return fmt.Sprintf("no member is known to have correct data, so restore a backup with: %s", remedy.Restore(name))
 	case corrupt >= 0:
 		node := h.Members[corrupt].Name

@@ -26,7 +26,7 @@ func TestAlarmAdvice(t *testing.T) {
 		}
 		want := ""
 		switch {
-		case has(0), has(1) && has(2):
+		case has(0) && !has(1) && !has(2) && !has(3) && !has(removed), has(1) && has(2):
 			want = "ichor restore demo"
 		case has(1):
 			want = "ichor replace demo a"

@@ -30,6 +30,10 @@ func (l *life) replacesCorruptMember() {
 	replace := remedy.ReplaceMember(demo, bad)
 	l.ichor("backup", demo)
 	l.world.CorruptEtcd(bad)
+	l.world.Kill(all[2]) // etcd then finds no majority, and raises an alarm for all members, too
+	l.world.CheckEtcd(bad)
+	l.world.Crash(all[2])
+	l.pass(5 * time.Minute)
 	for _, args := range [][]string{
 		{"upgrade", demo, "--talos", talosVersions[1], "--dry-run"}, {"replace", demo, all[0]}, {"restore", demo, "--yes"},
 	} {
@@ -78,7 +82,9 @@ func (l *life) freesSpace() {
 	all := l.names(planes)
 	l.world.FillEtcd(all[0])
 	free := remedy.FreeEtcdSpace(l.planeAddresses()...)
-	l.says(string(free), "replace", demo, all[1])
+	for _, name := range all[:2] {
+		l.says(string(free), "replace", demo, name)
+	}
 	advice.Follow(l.t, l.atPreflight(), "NOSPACE on member", free)
 }
 
@@ -107,9 +113,8 @@ func (l *life) replacesStuckLearner() {
 func (l *life) restoresWithoutMajority() {
 	l.ichor("backup", demo)
 	old := l.names(planes)
-	for _, name := range old[:2] {
-		l.world.CorruptEtcd(name)
-	}
+	l.world.DamageEtcd(old[0])
+	l.world.CorruptEtcd(old[1])
 	since := len(l.world.Events())
 	advice.Follow(l.t, l.atPreflight(), "CORRUPT on all members", remedy.Restore(demo))
 	l.wantGroupOfPlanesWithout(old[2])

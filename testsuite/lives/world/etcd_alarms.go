@@ -23,15 +23,31 @@ func (w *World) onMember(name string, f func(*etcd, *machine)) (found bool) {
 	return found
 }
 
-// CorruptEtcd gives a voter wrong data, and reports whether it is one. The alarm names it if a majority has other data, and else no member.
-func (w *World) CorruptEtcd(name string) bool {
-	return w.onMember(name, func(e *etcd, m *machine) {
-		e.corrupt = append(e.corrupt, m)
-		id := e.ids[m]
-		if len(e.voters()) > 1 && 2*count(e.voters(), e.isCorrupt) >= len(e.voters()) {
-			id = 0
+// CorruptEtcd gives a voter wrong data, and reports whether it is one.
+func (w *World) CorruptEtcd(name string) bool { return w.DamageEtcd(name) && w.CheckEtcd(name) }
+
+// DamageEtcd is CorruptEtcd before etcd has noticed it.
+func (w *World) DamageEtcd(name string) bool {
+	return w.onMember(name, func(e *etcd, m *machine) { e.corrupt = append(e.corrupt, m) })
+}
+
+// CheckEtcd makes the etcd of a voter compare the data of the voters that run. The alarms name the corrupt ones if the others are a majority of all,
+// and else no member.
+//
+// Source: checkPeerHashes in etcd's server/etcdserver.
+func (w *World) CheckEtcd(name string) bool {
+	return w.onMember(name, func(e *etcd, _ *machine) {
+		voters := e.voters()
+		agree := count(voters, func(m *machine) bool { return e.runsOn(m) && !e.isCorrupt(m) })
+		for _, m := range voters {
+			switch {
+			case !e.runsOn(m) || !e.isCorrupt(m):
+			case len(voters) == 1 || 2*agree > len(voters):
+				e.sim.Raise(e.ids[m], etcdsim.Corrupt)
+			default:
+				e.sim.Raise(0, etcdsim.Corrupt)
+			}
 		}
-		e.sim.Raise(id, etcdsim.Corrupt)
 	})
 }
 
