@@ -107,13 +107,6 @@ func AskEtcd(ctx context.Context, m Machines, bundle secrets.Value, nodes []wire
 	return healths, errs
 }
 
-// MemberHealth asks one control plane for the health of etcd.
-func MemberHealth(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.EtcdHealth, error) {
-	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
-	defer cancel()
-	return m.EtcdHealth(ctx, bundle, t.Node.Address)
-}
-
 // combine computes the state of etcd from the answers of its members.
 func (v *EtcdState) combine() {
 	leaders := map[uint64]bool{}
@@ -431,6 +424,8 @@ func (v EtcdState) unhealthy(in EtcdGateInput) string {
 			"so cancel this operation and replace it with: " + string(remedy.ReplaceMember(in.Ref.Name, v.Learners[0]))
 	case v.Leader == "":
 		return "the members do not agree on a leader"
+	case slices.ContainsFunc(v.Voters, v.isCorrupt): // the advice needs the lock of the cluster
+		return "cancel this operation, since " + v.AlarmText(in.Ref.Name, in.Nodes)
 	case len(v.Alarms) > 0:
 		return v.AlarmText(in.Ref.Name, in.Nodes)
 	}

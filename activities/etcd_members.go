@@ -121,6 +121,13 @@ func (e *Etcd) whileSpared(ctx context.Context, in RemoveEtcdMemberInput, step f
 	})
 }
 
+// MemberHealth asks one control plane for the health of etcd.
+func MemberHealth(ctx context.Context, m Machines, bundle secrets.Value, t wire.UpgradeTarget) (cluster.EtcdHealth, error) {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	return m.EtcdHealth(ctx, bundle, t.Node.Address)
+}
+
 // votes reports whether a node answers, and its member is a voter with a leader.
 func (v EtcdState) votes(name string) bool { return v.Seen[name].Leader != 0 && !v.Seen[name].Learner }
 

@@ -16,6 +16,7 @@ func TestEtcdAlarms(t *testing.T) {
 	afterCreation(t, "of three members", file{planes: 3, max: 3}, func(l *life) {
 		l.disturb()
 		l.replacesCorruptMember()
+		l.replacesLostThenCorrupt()
 		l.freesSpace()
 		l.disarmsLeftover()
 		l.replacesStuckLearner()
@@ -62,6 +63,22 @@ func (l *life) replacesCorruptMember() {
 	})
 	l.wantGroupOfPlanesWithout(bad)
 	l.ichor("upgrade", demo, "--talos", talosVersions[1], "--dry-run")
+}
+
+// replacesLostThenCorrupt begins with the lost member, since etcd needs the vote of the corrupt one.
+func (l *life) replacesLostThenCorrupt() {
+	all := l.names(planes)
+	l.world.CorruptEtcd(all[0])
+	l.world.Kill(all[1])
+	l.world.CheckEtcd(all[0])
+	l.floor[planes] = 0
+	l.ichor("replace", demo, all[1], "--detach")
+	l.pass(5 * time.Minute)
+	l.says("cancel this operation, since etcd rejects writes", "status", demo)
+	l.cancel()
+	l.ichor("replace", demo, all[0])
+	l.pass(10 * time.Minute)
+	l.wantGroupOfPlanesWithout(all[0])
 }
 
 // atPreflight is atAlarm for a person who reads the pre-flight, which shows the present state at once.
