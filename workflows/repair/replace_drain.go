@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -31,14 +32,21 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 	if !p.isMember || !runbook.Ready(m) || !runbook.Since(ctx, runbook.Release1) {
 		return nil
 	}
-	seen, err := p.ObserveNodes(ctx, p.Short("read the state of the control planes"), activities.ObserveNodesInput{Ref: p.Ref(), Nodes: nodes})
+	seen, err := p.ObserveNodes(ctx, p.Short("read the state of the control planes"),
+		activities.ObserveNodesInput{Ref: p.Ref(), Nodes: nodes, Leases: runbook.Since(ctx, runbook.Release2)})
 	if err != nil {
 		return err
 	}
 	serves := slices.ContainsFunc(seen.Nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID && n.NodeReady })
+	leads := slices.ContainsFunc(seen.Nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID && n.Works() && n.HoldsLease })
 	others := slices.DeleteFunc(seen.Nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID || n.Problem != "" || n.LeftEtcd })
 	if !serves || len(others) < plan.Quorum(len(nodes)) {
 		return nil
+	}
+	if leads {
+		if err := p.handOver(ctx, x, nodes, others); err != nil {
+			return err
+		}
 	}
 	kube, machines := wire.KubeTarget{Ref: p.Ref()}, []string{m.ProviderID}
 	if m.ProviderID == "" {
@@ -51,6 +59,19 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 	}
 	_, err = runbook.CallDisruptive(ctx, x, p.Waiting("drain "+m.Name, p.Timing().Drain), runbook.AKube.DrainNode,
 		activities.DrainNodeInput{Kube: kube, Name: m.Name, Machines: machines, Group: p.group})
+	return err
+}
+
+// handOver keeps a leader whose work the others that answer cannot take over. Its replacement would be like them, and with a newer etcd on
+// all members, none could be rolled back.
+func (p *replacement) handOver(ctx workflow.Context, x *runbook.Disruption, nodes []wire.UpgradeTarget, others []plan.UpgradeNode) error {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(t wire.UpgradeTarget) bool {
+		return t.Node.Name != p.old.Name && !slices.ContainsFunc(others, func(n plan.UpgradeNode) bool { return n.Name == t.Node.Name })
+	})
+	err := x.HandOverLeases(ctx, activities.HandOverInput{Ref: p.Ref(), Nodes: nodes, Leaving: p.old.Name})
+	if runbook.KindOf(err) == fault.NotYet {
+		return runbook.Fail(fault.Unsafe, "%s. Before you replace it, correct the spec or roll back the other control planes", runbook.MessageOf(err))
+	}
 	return err
 }
 
