@@ -78,8 +78,17 @@ func (u *upgradeStory) configBreaksTheLeader() {
 		u.ichor("cancel", demo, "--detach")
 		u.await("it is cancelled", u.idle)
 	}
+	u.onlyLeaderIsNotReplaced()
 	u.command(u.spec, 0, "apply -f - --yes")
 	u.wantLeaders()
+}
+
+func (u *upgradeStory) onlyLeaderIsNotReplaced() {
+	leader, since := u.world.Leader(demo, manager), len(u.world.Events())
+	said := u.command("", exitConflict, "replace demo "+leader)
+	u.wantTexts(strings.Join(strings.Fields(said), " "), "It works only on "+leader, "correct the spec")
+	u.wantEvents(since, world.Cordoned, 0)
+	u.wantEvents(since, world.MemberRemoved, 0)
 }
 
 func (u *upgradeStory) kubernetesBreaksTheLeader() {
@@ -186,4 +195,16 @@ func (u *upgradeStory) creationHasNoLeader() {
 	u.delete()
 	u.world.SetExits(components.Exit{Component: scheduler, AsLeader: true})
 	u.command(u.spec, 1, "provision -f -", scheduler)
+}
+
+func TestRecoveryNamesAMissingLeader(t *testing.T) {
+	afterCreation(t, "the scheduler exits", file{planes: 1, max: 3}, func(l *life) {
+		l.loseControlPlanes()
+		l.world.SetExits(components.Exit{Component: scheduler, AsLeader: true})
+		a := l.tell("recover", demo, "--yes")
+		if a.code != 0 {
+			l.t.Fatalf("it exits with %d:\n%s%s", a.code, a.out, a.errOut)
+		}
+		l.wantTexts("the result", strings.Join(strings.Fields(a.out), " "), "do not work yet", scheduler)
+	})
 }

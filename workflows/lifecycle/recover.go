@@ -68,6 +68,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)
 	}
+	out.Message += runbook.ControlPlanes{Runbook: &r.Runbook}.NotWorking(ctx)
 	return out, nil
 }
 

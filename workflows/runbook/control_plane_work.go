@@ -1,6 +1,8 @@
 package runbook
 
 import (
+	"time"
+
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
@@ -11,10 +13,29 @@ import (
 // WaitWorking waits until a new control plane does its work: its API server commits a write, and the controller manager and the
 // scheduler have leaders.
 func (c ControlPlanes) WaitWorking(ctx workflow.Context, m api.MemberStatus) error {
+	return c.waitWorking(ctx, m, c.Timing().Joined)
+}
+
+// workingWithin limits the wait of NotWorking. An election and the trial of its winner take about a minute.
+const workingWithin = 3 * time.Minute
+
+// NotWorking is WaitWorking for all members after a restore, and returns a sentence about what is missing; empty if nothing is. That fails no
+// restore, since only a cluster that is back can get a corrected spec.
+func (c ControlPlanes) NotWorking(ctx workflow.Context) string {
+	c.BlocksOnRefusal = false
+	for _, m := range c.Members() {
+		if err := c.waitWorking(ctx, m, min(workingWithin, c.Timing().Joined)); err != nil && ctx.Err() == nil {
+			return ". The control planes do not work yet: " + MessageOf(err)
+		}
+	}
+	return ""
+}
+
+func (c ControlPlanes) waitWorking(ctx workflow.Context, m api.MemberStatus, limit time.Duration) error {
 	if !Since(ctx, Release2) {
 		return nil
 	}
-	return Do(ctx, &c.Caller, c.Waiting("control plane "+m.Name, c.Timing().Joined), AKube.WaitGates,
+	return Do(ctx, &c.Caller, c.Waiting("control plane "+m.Name, limit), AKube.WaitGates,
 		activities.GatesInput{Ref: c.Ref(), Node: m.Name, Target: TargetOf(m)})
 }
 
