@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // TestEndlessWorkflowsTakeUpTheRelease replaces the worker of an idle run, and wakes the run as the new worker does.
@@ -40,14 +41,16 @@ func TestEndlessWorkflowsTakeUpTheRelease(t *testing.T) {
 			for _, older := range []bool{false, true} {
 				replaced, barred := false, false
 				c.prepare = func(env *testsuite.TestWorkflowEnvironment) {
-					env.OnGetVersion(mock.Anything, workflow.DefaultVersion, mock.Anything).Return(
-						func(change string, _, newest workflow.Version) workflow.Version {
-							if older && (change == "release" || change == "release-of-task-0" && !replaced) {
-								return workflow.DefaultVersion
-							}
-							barred = barred || !strings.HasPrefix(change, "release") && newest == 2
-							return newest
-						})
+					answer := func(change string, _, newest workflow.Version) workflow.Version {
+						if older && (change == "release" || change == "release-of-task-0" && !replaced) {
+							return workflow.DefaultVersion
+						}
+						barred = barred || !strings.HasPrefix(change, "release") && newest == 2
+						return newest
+					}
+					for newest := range workflow.Version(runbook.Release2) {
+						env.OnGetVersion(mock.Anything, workflow.DefaultVersion, newest+1).Return(answer).Maybe()
+					}
 				}
 				replace := func(*testsuite.TestWorkflowEnvironment, *outcome) { replaced = true }
 				got := c.run(t, payloadOf(c.input), slices.Concat(c.wake, []delivery{replace})...)

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // A workflow goes by the openings in its history, here of a worker that has Zurich elsewhere, and records one for each.
@@ -31,7 +31,7 @@ func TestCalendarGoesByTheHistory(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
-			env.OnGetVersion("release", workflow.DefaultVersion, mock.Anything).Return(c.release).Maybe()
+			env.OnGetVersion("release", workflow.DefaultVersion, workflow.Version(runbook.Release2)).Return(c.release).Maybe()
 			for _, hour := range c.recorded {
 				env.OnSideEffect().Return(plan.Opening{From: at(hour), Until: at(hour + 2)}).Once()
 			}
