@@ -99,23 +99,27 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		if n.ConfigSHA256 == n.WantSHA256 { // a node that has another one staged would lose it at its next boot
 			n.ConfigSHA256 = cmp.Or(f.NextConfigSHA256, n.ConfigSHA256)
 		}
-		n.Schematic = countedSchematic(r.Rec, n)
-		// A node is up to date with its group's own image, or with one that is equivalent in this
-		// cloud.
-		cloud, _ := catalog.Named(r.Rec.Spec.Cloud.Provider)
-		switch serves := cloud.Serves(n.Schematic, r.Rec.Pinned.ForGroup(t.Group).Schematic); {
-		case n.Schematic == r.Rec.Pinned.Schematic:
-			n.LacksVariant = !serves
-		case serves:
-			n.Variant, n.Schematic = n.Schematic, r.Rec.Pinned.Schematic
-		}
-		out.Nodes[i] = n
+		out.Nodes[i] = withCountedSchematic(r.Rec, n)
 		return nil
 	})
 	if err != nil {
 		return ObserveNodesResult{}, err
 	}
 	return out, nil
+}
+
+// withCountedSchematic returns a node with the schematic by which it is compared. It is up to date with its group's own image, or with
+// one that is equivalent in this cloud.
+func withCountedSchematic(rec cluster.Record, n plan.UpgradeNode) plan.UpgradeNode {
+	n.Schematic = countedSchematic(rec, n)
+	cloud, _ := catalog.Named(rec.Spec.Cloud.Provider)
+	switch serves := cloud.Serves(n.Schematic, rec.Pinned.ForGroup(n.Group).Schematic); {
+	case n.Schematic == rec.Pinned.Schematic:
+		n.LacksVariant = !serves
+	case serves:
+		n.Variant, n.Schematic = n.Schematic, rec.Pinned.Schematic
+	}
+	return n
 }
 
 // observe reads the state of one node. An error becomes its Problem.

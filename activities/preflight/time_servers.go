@@ -43,6 +43,7 @@ func (c *findings) timeServers(ctx context.Context) {
 	}
 	if len(nodes) > 0 {
 		c.warning("time", "the configs of %s name no time server. Unless DHCP names one, Talos 1.14 uses NTS, which needs TCP port 4460 to the internet; "+
-			"without it, etcd and the kubelet do not start. To keep plain NTP, %s, and apply that before the upgrade", wire.Listed(nodes), remedy.NameTimeServer())
+			"without it, etcd and the kubelet do not start. To keep plain NTP, %s, and apply that before the upgrade",
+			wire.Listed(nodes), remedy.NameTimeServer())
 	}
 }

@@ -25,7 +25,8 @@ func TestUnknownTo(t *testing.T) {
 		{"DHCPv4Config", "name: eth0\nignoreRoutes: true", "ignoreRoutes"},
 		{"ResolverConfig", "nameservers: [{address: 192.0.2.1}]", ""},
 		{
-			"ResolverConfig", "hostDNS: {enabled: true}\nnameservers: [{address: 192.0.2.1}, {address: 192.0.2.2, protocol: DoT, tlsServerName: dns.example.com}]",
+			"ResolverConfig",
+			"hostDNS: {enabled: true}\nnameservers: [{address: 192.0.2.1}, {address: 192.0.2.2, protocol: DoT, tlsServerName: dns.example.com}]",
 			"hostDNS nameservers.protocol nameservers.tlsServerName",
 		},
 		{"UserVolumeConfig", volume + "filesystem: {type: ext4}\nmount: {disableAccessTime: true}", ""},

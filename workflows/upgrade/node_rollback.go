@@ -103,7 +103,8 @@ func (r *nodeRollback) report() string {
 		parts = append(parts, r.drainNote)
 	}
 	if others := r.found.Others; len(others) > 0 {
-		parts = append(parts, fmt.Sprintf("its health was not checked, since other control planes are broken (%s); if their upgrade is the cause, go on with: %s",
+		parts = append(parts, fmt.Sprintf(
+			"its health was not checked, since other control planes are broken (%s); if their upgrade is the cause, go on with: %s",
 			wire.Listed(others), remedy.RollBack(r.in.Ref.Name, others[0])))
 	}
 	return strings.Join(parts, "; ")

@@ -90,11 +90,7 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 		return
 	}
 	state := servers[0].etcd.state
-	for _, server := range servers {
-		if _, made := state.tokens[server.services.bootstrapToken]; !made {
-			state.setToken(server.services.bootstrapToken, true)
-		}
-	}
+	state.makeTokensOf(servers)
 	n := state.nodes[m.Name]
 	switch {
 	case m.isCutOff(), m.services != nil && (m.services.held || m.isStalled(n)):
@@ -114,6 +110,15 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 		delete(state.nodes, m.Name)
 	default:
 		n.Ready, n.Reason = false, "NodeStatusUnknown: Kubelet stopped posting node status."
+	}
+}
+
+// makeTokensOf creates the bootstrap tokens of control planes, each once.
+func (s *kubeState) makeTokensOf(servers []*machine) {
+	for _, server := range servers {
+		if _, made := s.tokens[server.services.bootstrapToken]; !made {
+			s.setToken(server.services.bootstrapToken, true)
+		}
 	}
 }
 

@@ -145,7 +145,7 @@ func corruptLeader(p *planes) {
 	_, err := p.proveLost()
 	p.fails(err, fault.Unsafe, advice)
 	p.until("it can be spared, but not drained", func() error {
-		out, err := act(p, patience, p.on.PrepareEtcdRemoval, p.removal(bad))
+		out, err := act(patience, p.on.PrepareEtcdRemoval, p.removal(bad))
 		return holds(out.ReadOnly, err)
 	})
 
@@ -233,7 +233,7 @@ func upgradeAndRollback(p *planes) {
 	}
 	p.stores("3.6.0")
 	p.until("the rollback is allowed", func() error {
-		_, err := act(p, patience, p.on.WaitEtcdGate, back)
+		_, err := act(patience, p.on.WaitEtcdGate, back)
 		return err
 	})
 	p.restarts(0, older)
@@ -244,7 +244,7 @@ func upgradeAndRollback(p *planes) {
 		p.healthy()
 	}
 	p.stores("3.7.0")
-	_, err := act(p, patience, p.on.WaitEtcdGate, back)
+	_, err := act(patience, p.on.WaitEtcdGate, back)
 	p.fails(err, fault.Unsafe, "demo-cp-1 would lose its etcd")
 	p.restarts(0, older)
 	p.until("the older etcd ends", func() error { return holds(!p.etcd.runs(0), "it runs") })

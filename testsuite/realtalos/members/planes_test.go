@@ -103,7 +103,7 @@ func (p *planes) drop(node int) {
 }
 
 // act runs an activity with a time limit.
-func act[In, Out any](p *planes, limit time.Duration, f func(context.Context, In) (Out, error), in In) (out Out, err error) {
+func act[In, Out any](limit time.Duration, f func(context.Context, In) (Out, error), in In) (out Out, err error) {
 	var suite testsuite.WorkflowTestSuite
 	suite.SetLogger(log.NewStructuredLogger(slog.New(slog.DiscardHandler)))
 	env := suite.NewTestActivityEnvironment()
@@ -120,7 +120,7 @@ func act[In, Out any](p *planes, limit time.Duration, f func(context.Context, In
 }
 
 func (p *planes) do(f func(context.Context, activities.RemoveEtcdMemberInput) error, in activities.RemoveEtcdMemberInput) error {
-	_, err := act(p, patience, func(ctx context.Context, in activities.RemoveEtcdMemberInput) (struct{}, error) {
+	_, err := act(patience, func(ctx context.Context, in activities.RemoveEtcdMemberInput) (struct{}, error) {
 		return struct{}{}, f(ctx, in)
 	}, in)
 	return err
@@ -164,7 +164,7 @@ func (p *planes) fails(err error, kind fault.Kind, words ...string) {
 
 func (p *planes) read() activities.EtcdState {
 	p.t.Helper()
-	v, err := act(p, patience, func(ctx context.Context, nodes []wire.UpgradeTarget) (activities.EtcdState, error) {
+	v, err := act(patience, func(ctx context.Context, nodes []wire.UpgradeTarget) (activities.EtcdState, error) {
 		return activities.ReadEtcd(ctx, p.on.Machines, p.pki.bundle, nodes)
 	}, p.targets())
 	must(p.t, err)
@@ -200,7 +200,7 @@ func (p *planes) leader() (node int) {
 // healthy requires that the gate opens, and that etcd then takes a write.
 func (p *planes) healthy() {
 	p.t.Helper()
-	out, err := act(p, patience, p.on.WaitEtcdGate, activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
+	out, err := act(patience, p.on.WaitEtcdGate, activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
 	if want := slices.Sorted(slices.Values(activities.NodeNames(p.targets()))); err != nil || !slices.Equal(out.Voters, want) {
 		p.t.Fatalf("the voters are %v, want %v: %v", out.Voters, want, err)
 	}
@@ -218,7 +218,7 @@ func (p *planes) waits(words ...string) {
 	limit := poll
 	p.until(fmt.Sprintf("the gate says %q", words), func() error {
 		limit += poll // a busy machine needs longer for one check
-		_, err := act(p, limit, p.on.WaitEtcdGate, activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
+		_, err := act(limit, p.on.WaitEtcdGate, activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
 		if err == nil {
 			p.t.Fatal("the gate is open")
 		}
@@ -254,7 +254,7 @@ func (p *planes) removes(node int) {
 func (p *planes) forfeits(node int) {
 	p.t.Helper()
 	in := activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets(), Leaving: name(node)}
-	_, err := act(p, patience, func(ctx context.Context, in activities.EtcdGateInput) (struct{}, error) {
+	_, err := act(patience, func(ctx context.Context, in activities.EtcdGateInput) (struct{}, error) {
 		return struct{}{}, p.on.ForfeitLeadership(ctx, in)
 	}, in)
 	if err != nil || p.leader() == node {
@@ -263,7 +263,7 @@ func (p *planes) forfeits(node int) {
 }
 
 func (p *planes) proveLost() (activities.EtcdLoss, error) {
-	return act(p, patience, p.on.ProveEtcdLost, activities.EtcdLossInput{Ref: p.ref, Nodes: p.targets(), MayBeCorrupt: true})
+	return act(patience, p.on.ProveEtcdLost, activities.EtcdLossInput{Ref: p.ref, Nodes: p.targets(), MayBeCorrupt: true})
 }
 
 // joins does what Talos does on a node without data, except for the promotion.
