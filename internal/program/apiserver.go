@@ -8,9 +8,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// The source of these rules is pkg/kubeapiserver/options of Kubernetes.
+// apiServerJudge has the rules of kube-apiserver alone. Their source is pkg/kubeapiserver/options of Kubernetes.
+type apiServerJudge struct{ *judge }
 
-func (j *judge) admission() {
+func (j apiServerJudge) admission() {
 	const kind = "admission plugin"
 	enabled, disabled := j.list("enable-admission-plugins"), j.list("disable-admission-plugins")
 	for _, name := range slices.Concat(enabled, disabled) {
@@ -21,7 +22,7 @@ func (j *judge) admission() {
 	j.excludes(cluster.ExitsAtStart, "admission-control", "enable-admission-plugins", "use the flag enable-admission-plugins instead")
 }
 
-func (j *judge) authentication() {
+func (j apiServerJudge) authentication() {
 	const file = "authentication-config"
 	inFile := "write that setting into the authentication config, which is the document KubeAuthenticationConfig since the contract v1.14"
 	for _, flag := range slices.Sorted(maps.Keys(j.given)) {
@@ -49,7 +50,7 @@ func (j *judge) authentication() {
 	}
 }
 
-func (j *judge) authorization() {
+func (j apiServerJudge) authorization() {
 	const mode = "authorization-mode"
 	if j.Preset["authorization-config"] != "" {
 		// Talos leaves its file out for these flags, but does not recognise them with underscores.

@@ -55,9 +55,10 @@ func (s Start) Refused() []cluster.RefusedSetting {
 	case Etcd:
 		j.etcd()
 	case APIServer:
-		j.admission()
-		j.authentication()
-		j.authorization()
+		own := apiServerJudge{&j}
+		own.admission()
+		own.authentication()
+		own.authorization()
 	case ControllerManager:
 		j.election()
 		j.controllers()

@@ -22,14 +22,17 @@ func (r Reader) review(ctx context.Context, l Loaded) (cluster.Review, error) {
 		found.ProblemsIfNew = slices.DeleteFunc(found.ProblemsIfNew, func(p cluster.Problem) bool { return !slices.Contains(then.ProblemsIfNew, p) })
 	}
 	if !r.Running {
-		image, _ := r.etcdImage(ctx, l.Cluster, l.Documents) // without the store, the worker decides
+		image, _ := storedReview{r}.etcdImage(ctx, l.Cluster, l.Documents) // without the store, the worker decides
 		found.ProblemsIfNew = append(found.ProblemsIfNew, image...)
 	}
 	return found, err
 }
 
+// storedReview is the part of a review that reads what the store has of a cluster.
+type storedReview struct{ Reader }
+
 // etcdImage finds an image of etcd that cannot read the data of the cluster.
-func (r Reader) etcdImage(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (cluster.Problems, error) {
+func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (cluster.Problems, error) {
 	version, field := talos.EtcdOfSpec(c.Spec, documents)
 	if field == "" {
 		return nil, nil
@@ -76,31 +79,31 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, erro
 	if err != nil || has.Metadata.Name == "" {
 		return found, err
 	}
-	return r.excuse(ctx, c, has, found)
+	return storedReview{r}.excuse(ctx, c, has, found)
 }
 
 // NewProblems returns the ProblemsIfNew in the documents and references of a published spec that its cluster does not have already. Documents that are
 // missing in the store, or damaged, are left out: the caller names them. Errors are those of the store.
 func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
-	documents, err := r.storedToReview(ctx, c)
+	documents, err := storedReview{r}.storedToReview(ctx, c)
 	if err != nil || len(documents)+len(check.References(c.Spec, check.Options{}).ProblemsIfNew) == 0 {
 		return nil, err
 	}
-	image, err := r.etcdImage(ctx, c, documents)
+	image, err := storedReview{r}.etcdImage(ctx, c, documents)
 	found := reviewWith(c, documents)
 	if err != nil || len(found.ProblemsIfNew) == 0 {
 		return image, err
 	}
 	has, err := r.existing(ctx, c.Metadata.Name)
 	if err == nil && has.Metadata.Name != "" {
-		found, err = r.excuse(ctx, c, has, found)
+		found, err = storedReview{r}.excuse(ctx, c, has, found)
 	}
 	return append(found.ProblemsIfNew, image...), err
 }
 
 // storedToReview returns the documents of a published spec that can have ProblemsIfNew by their fields, as far as the store has them
 // undamaged: its patches, its pool, and files of other tools.
-func (r Reader) storedToReview(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
+func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, s := range c.Sources() {
 		if s.Archive {
@@ -158,7 +161,7 @@ func offerContract(c cluster.Cluster, documents map[string][]byte, problems clus
 }
 
 // excuse makes warnings of the ProblemsIfNew that the same nodes of the cluster have already.
-func (r Reader) excuse(ctx context.Context, c, has cluster.Cluster, found cluster.Review) (cluster.Review, error) {
+func (r storedReview) excuse(ctx context.Context, c, has cluster.Cluster, found cluster.Review) (cluster.Review, error) {
 	documents, err := r.storedToReview(ctx, has)
 	if err != nil {
 		return found, err

@@ -92,7 +92,7 @@ func (c *Control) Handle(ctx workflow.Context) error {
 		if n := c.Course.findNode(r.Machine); n != nil && n.State == plan.RolloutRunning {
 			n.Blocked, n.InDrain, n.Note = r.Blocked, r.InDrain, r.Note
 			if n.Blocked {
-				c.findWayOut(ctx, n)
+				adviser{c}.findWayOut(ctx, n)
 			}
 			c.Page(ctx)
 		}
@@ -320,7 +320,7 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 // skips the failed nodes, or cancels.
 func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
 	seen, skipped := c.Book.Resumed, len(c.State.Skipped)
-	advice := c.wayOut(ctx, c.Course.firstFailed())
+	advice := adviser{c}.wayOut(ctx, c.Course.firstFailed())
 	if failed := c.Course.FailedNodes(); failed != "" {
 		why += " (" + failed + ")"
 	}

@@ -12,9 +12,12 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// adviser tells people how to get on with a run that has stopped.
+type adviser struct{ *Control }
+
 // wayOut returns the end of the message of a run that has stopped: how to get on if a new version does not work. It is empty where
 // that cannot be the cause. n is the node that has stopped the run, or nil. For Talos it reads what the nodes run now.
-func (c *Control) wayOut(ctx workflow.Context, n *rollingNode) string {
+func (c adviser) wayOut(ctx workflow.Context, n *rollingNode) string {
 	if c.Course.stage >= len(c.Course.Plan.Stages) || !runbook.Since(ctx, runbook.Release2) {
 		return ""
 	}
@@ -34,7 +37,7 @@ func (c *Control) wayOut(ctx workflow.Context, n *rollingNode) string {
 }
 
 // findWayOut notes the wayOut for a node that is blocked, beside the work on the others.
-func (c *Control) findWayOut(ctx workflow.Context, n *rollingNode) {
+func (c adviser) findWayOut(ctx workflow.Context, n *rollingNode) {
 	c.nodeAdvice = ""
 	workflow.GoNamed(ctx, "way out", func(ctx workflow.Context) {
 		if c.nodeAdvice = c.wayOut(ctx, n); c.nodeAdvice != "" {
