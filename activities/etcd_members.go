@@ -57,6 +57,9 @@ func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) e
 				e.Machines.Forfeit(ctx, bundle, address(in.Nodes, v.Leader))
 		case !found:
 			return true, in.Name + " is not a member", nil
+		case v.Leader == in.Name && len(v.Voters) == 2:
+			// A leader may stop before the other one learns that its removal is committed. That one then waits for its vote for ever.
+			return false, in.Name + " was asked to hand over before it leaves", e.Machines.Forfeit(ctx, bundle, address(in.Nodes, in.Name))
 		case v.votes(in.Name): // Talos does not learn the id of a learner, which it needs to leave
 			err := e.leave(ctx, bundle, cluster.NodeAddress{Name: in.Name, Address: address(in.Nodes, in.Name)})
 			if err == nil || fault.Is(err, fault.Unsafe) {

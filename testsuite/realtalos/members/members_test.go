@@ -88,12 +88,13 @@ func leadershipAndRemoval(p *planes) {
 	p.drop(second)
 	p.healthy()
 
-	// Of two, one may only leave if it is known to work.
-	in := p.removal(p.nodes[0])
+	// Of two, one may only leave if it is known to work. The leader hands over first.
+	leaving := p.leader()
+	in := p.removal(leaving)
 	p.fails(p.do(p.on.RemoveEtcdMember, in), fault.Unsafe, "1 of 2 members are healthy")
 	in.Alive = true
 	p.until("one of two leaves", func() error { return p.do(p.on.RemoveEtcdMember, in) })
-	p.drop(p.nodes[0])
+	p.drop(leaving)
 	p.healthy()
 	last := p.nodes[0]
 	p.fails(p.do(p.on.RemoveEtcdMember, p.removal(last)), fault.Unsafe, "It is the only control plane")
