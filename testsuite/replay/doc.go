@@ -35,11 +35,14 @@
 //	release1-leave a ready control plane that is drained and replaced, a cluster that is released, and one of talosctl that is imported
 //	release1-nodes a group that leaves its nodes to the monitor, and runs of that, from TestMonitorOfNodes of testsuite/e2e/repair;
 //	               the scenario nodes records such runs, too
+//	release2       the scenario update, with the released commit e5e22c8a and runs of runbook.Release2
+//	release2-repair, release2-upgrade
+//	               those scenarios, in which control planes leave the endpoint before etcd and have to keep their leases
 //	running        waiting runs of the released commit f8892d5; see released
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:
 //
-//	go run ./testsuite/replay/record -what SCENARIO -out testsuite/replay/histories/release1-SCENARIO
+//	go run ./testsuite/replay/record -what SCENARIO -out testsuite/replay/histories/release2-SCENARIO
 //
 // Until the release, a later change may outdate these folders: record them again. Those of released commits never change.
 // The scenarios are apply, drift, upgrade, phases (in the folder of upgrade), repair, rotate, nodes, max, typos, ahead,
@@ -47,7 +50,7 @@
 // Each replaces only its own histories:
 //
 //	go run ./testsuite/replay/record -what phases
-//	go run ./testsuite/replay/record -what silent -out testsuite/replay/histories/release1
+//	go run ./testsuite/replay/record -what silent -out testsuite/replay/histories/release2
 //	ICHOR_TEST_CLOUD=aws go run ./testsuite/replay/record -what elsewhere -out testsuite/replay/histories/elsewhere
 //
 // The flag -programs records the other side of a gate, with the programs of a released commit:
@@ -57,5 +60,5 @@
 //
 // The scenario update begins with those programs, and ends with the current ones:
 //
-//	go run ./testsuite/replay/record -what update -programs bin/released/31e08832 -out testsuite/replay/histories/release1
+//	go run ./testsuite/replay/record -what update -programs bin/released/e5e22c8a -out testsuite/replay/histories/release2
 package replay

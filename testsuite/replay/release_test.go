@@ -16,6 +16,9 @@ func TestUpdateIsRecorded(t *testing.T) {
 		"release1/group-older": {TakesUp: true, Continues: true},
 		"release1/group-next":  {Follows: true},
 		"release1/delete":      {Follows: true},
+		"release2/group-older": {Follows: true, TakesUp: true, Continues: true}, // it follows Release1
+		"release2/group-next":  {Follows: true},
+		"release2/delete":      {Follows: true},
 	}
 	have := map[string]decisions{}
 	for _, h := range histories(t) {
