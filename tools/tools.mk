@@ -14,12 +14,17 @@ kube_ldflags := -X $(kube_stamp).gitVersion=v$(kubernetes_version) \
 light := $(foreach module,k8s.io/kubernetes k8s.io/apiserver k8s.io/apiextensions-apiserver k8s.io/kube-aggregator \
 	go.temporal.io/server,-gcflags='$(module)/...=-l -dwarf=false')
 
+# Modules with versions of their own share no compiled package of Kubernetes with the product, so that holds for more of theirs.
+own_versions := talos-newest cluster-autoscaler tctl
+lighter      := -gcflags='github.com/...=-dwarf=false' \
+	$(foreach module,k8s.io sigs.k8s.io go.temporal.io github.com/aws,-gcflags='$(module)/...=-l -dwarf=false')
+
 # build-tool MODULE PACKAGE [LDFLAGS]: a binary from the module tools/MODULE. Unlike go build, go run keeps what it has linked in
 # the build cache, so another clone only copies it. install replaces a symbolic link, and does not write through it.
 define build-tool
 @mkdir -p $(@D)
 @printf '%s\n' '  tool    $(@F)$(if $(wildcard $@),,: the first time takes minutes)'
-@GOWORK=off $(GO) run -C tools/$(1) $(VERBOSE) $(light) -ldflags '-s -w $(3)' -exec install $(2) $(abspath $@)
+@GOWORK=off $(GO) run -C tools/$(1) $(VERBOSE) $(if $(filter $(1),$(own_versions)),$(lighter),$(light)) -ldflags '-s -w $(3)' -exec install $(2) $(abspath $@)
 endef
 
 ## ---------------------------------------------------------------- Temporal and Kubernetes
