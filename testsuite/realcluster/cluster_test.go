@@ -51,7 +51,7 @@ const shelfLife = 12 * time.Hour
 var settings = map[string]string{
 	"ICHOR_BOOTSTRAP_DEADLINE": "2h", "ICHOR_JOINED_DEADLINE": "2h", "ICHOR_PROVISION_DEADLINE": "4h", "ICHOR_DRAIN_DEADLINE": "1h",
 	"ICHOR_POLL": "5s", "ICHOR_SETTLE": "6s", "ICHOR_ABSENCE_WINDOW": "12s", "ICHOR_SNAPSHOT_EVERY": "off",
-	"ICHOR_BOOT_DEADLINE": "5m",
+	"ICHOR_BOOT_DEADLINE": "8m",
 }
 
 // cluster is a running system: Temporal, devcloud with its machines, and a worker.

@@ -97,8 +97,11 @@ func (h *host) add(s guest.Server) *machine {
 func (h *host) Boot(s guest.Server) guest.Guest {
 	m := h.add(s)
 	m.fill = func() error { return errors.Join(m.writeDrive(), m.writeImage(s.Image.TalosVersion)) }
-	m.devices = strings.Fields(`-device virtio-blk-pci,drive=disk,bootindex=1
-		-blockdev driver=vvfat,node-name=drive,floppy=on,read-only=on,label=config-2,dir=` + drive + ` -device virtio-blk-pci,drive=drive`)
+	// Two controllers of Talos read the config drive, and the second hangs if it comes just as the first has finished. With a drive that is
+	// fast beside an emulated processor, most first boots do. At the pace of a CD-ROM, their reads overlap.
+	m.devices = strings.Fields(`-device virtio-blk-pci,drive=disk,bootindex=1 -object throttle-group,id=slow,x-iops-read=5
+		-blockdev driver=vvfat,node-name=files,floppy=on,read-only=on,label=config-2,dir=` + drive + `
+		-blockdev driver=throttle,node-name=drive,read-only=on,throttle-group=slow,file=files -device virtio-blk-pci,drive=drive`)
 	m.PowerOn()
 	return m
 }
