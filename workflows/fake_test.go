@@ -453,7 +453,7 @@ func (w *fakeWorld) activities() Activities {
 		Kube:      &activities.Kube{Clients: kube, Timing: t},
 		Manifests: &activities.Manifests{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
 		Addons:    &addons.Addons{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
-		Drift:     &drift.Drift{Store: fakeStore{w}, Clouds: w, Kube: kube, Secrets: w},
+		Drift:     &drift.Drift{Store: fakeStore{w}, Clouds: w, Kube: kube, Secrets: w, Machines: fakeMachines{w: w}},
 		Snapshots: &backup.Snapshots{Store: fakeStore{w}, Machines: fakeMachines{w: w}},
 		Restores:  &backup.Restores{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Etcd: etcd, Timing: t},
 		Locks:     &activities.Locks{Runs: w},

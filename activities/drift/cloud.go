@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // CompareCloudInput names a cluster, with the machines that its groups have.
@@ -37,6 +38,14 @@ type CompareCloudResult struct {
 	Members bool `json:"members,omitempty"`
 	// Gone are the machines of node groups that were deleted without Ichor.
 	Gone []plan.GroupMachine `json:"gone,omitempty"`
+	// LeftEtcd names the control planes that stay out of the endpoint, as after an interrupted replacement. Their API servers
+	// would pass the check of a load balancer, and fail requests.
+	LeftEtcd []string `json:"leftEtcd,omitempty"`
+}
+
+// Serving returns the control planes to which the endpoint has to forward.
+func (r CompareCloudResult) Serving(planes []cloud.Member) []cloud.Member {
+	return slices.DeleteFunc(slices.Clone(planes), func(m cloud.Member) bool { return slices.Contains(r.LeftEtcd, m.Name) })
 }
 
 // CompareCloud compares the machines and resources of a cluster in the cloud with its record and its groups. It changes
@@ -44,7 +53,7 @@ type CompareCloudResult struct {
 func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (CompareCloudResult, error) {
 	defer attempt.Heartbeat(ctx, "comparing the cloud with the record")()
 	var out CompareCloudResult
-	rec, _, err := activities.OpenCluster(ctx, d.Store, in.Ref)
+	rec, bundle, err := activities.OpenCluster(ctx, d.Store, in.Ref)
 	if err != nil {
 		return out, err
 	}
@@ -76,8 +85,18 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	if !ok {
 		return out, nil
 	}
-	err = (&networkComparison{infra: infra, rec: rec, out: &out}).run(ctx, in.ControlPlanes)
+	left := func() []string { return d.leftEtcd(ctx, rec, bundle) }
+	err = (&networkComparison{infra: infra, rec: rec, out: &out, leftEtcd: left}).run(ctx, in.ControlPlanes)
 	return out, err
+}
+
+// leftEtcd returns the control planes of a record that the members of etcd do not list.
+func (d *Drift) leftEtcd(ctx context.Context, rec cluster.Record, bundle secrets.Value) (absent []string) {
+	nodes := activities.ControlPlanes(rec.ControlPlanes)
+	if etcd, err := activities.ReadEtcd(ctx, d.Machines, bundle, nodes); err == nil && len(etcd.Voters) > 0 {
+		_, absent = etcd.Compare(activities.NodeNames(nodes))
+	}
+	return absent
 }
 
 // networkComparison compares the resources of a cluster with those that its record needs.
@@ -85,6 +104,8 @@ type networkComparison struct {
 	infra cloud.Infrastructure
 	rec   cluster.Record
 	out   *CompareCloudResult
+	// leftEtcd reads CompareCloudResult.LeftEtcd.
+	leftEtcd func() []string
 }
 
 func (n *networkComparison) owner() cloud.Owner { return cloud.Owner{Cluster: n.rec.Ref} }
@@ -122,10 +143,24 @@ func (n *networkComparison) run(ctx context.Context, planes []cloud.Member) erro
 		}
 	}
 	if compares && spec.LoadBalancer != nil && len(planes) > 0 {
-		found, err := comparer.CompareMembers(ctx, cloud.SyncMembersRequest{Owner: n.owner(), Have: n.out.Have, Members: planes})
-		n.out.Members = n.add(ctx, "load balancer", found, err)
+		n.members(ctx, comparer, planes)
 	}
 	return ctx.Err()
+}
+
+// members compares those of the load balancer. etcd is asked only if they differ.
+func (n *networkComparison) members(ctx context.Context, comparer cloud.Comparer, planes []cloud.Member) {
+	compare := func() ([]cloud.Deviation, error) {
+		return comparer.CompareMembers(ctx, cloud.SyncMembersRequest{Owner: n.owner(), Have: n.out.Have, Members: n.out.Serving(planes)})
+	}
+	found, err := compare()
+	if len(found) > 0 {
+		if left := n.leftEtcd(); len(left) > 0 && len(left) < len(planes) {
+			n.out.LeftEtcd = left
+			found, err = compare()
+		}
+	}
+	n.out.Members = n.add(ctx, "load balancer", found, err)
 }
 
 // addExisting looks for a resource that existed before the cluster, which no list shows.

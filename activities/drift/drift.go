@@ -11,7 +11,7 @@ type Drift struct {
 	Clouds  activities.Clouds
 	Kube    *activities.KubeClients
 	Secrets secrets.Resolver
-	// Machines and Configs are for the manifests that control planes render.
+	// Machines and Configs are for the manifests that control planes render, and for the members of etcd.
 	Machines activities.Machines
 	Configs  activities.MachineConfigs
 }

@@ -77,8 +77,9 @@ func (a *application) correctNetwork(ctx workflow.Context, in drift.CompareCloud
 		return nil
 	}
 	a.corrected = append(a.corrected, "load balancer")
+	req := cloud.SyncMembersRequest{Owner: a.Owner(), Have: have, Members: found.Serving(in.ControlPlanes)}
 	_, err := runbook.Call(ctx, &a.Caller, a.Waiting("sync endpoint members", a.Timing().Running), runbook.ACloud.SyncEndpoint,
-		activities.SyncEndpointInput{Cloud: in.Cloud, SyncMembersRequest: cloud.SyncMembersRequest{Owner: a.Owner(), Have: have, Members: in.ControlPlanes}})
+		activities.SyncEndpointInput{Cloud: in.Cloud, SyncMembersRequest: req})
 	return runbook.Failed("load balancer", err)
 }
 
