@@ -38,7 +38,9 @@ func (p *Provider) Recover(ctx context.Context, owner cloud.Owner, copied []clus
 	errs := make([]error, len(claims))
 	concurrently(len(claims), func(i int) {
 		c := claims[i]
-		if _, wiped := p.locate(ctx, secrets.Value{}, pool, c); wiped && c.State == cluster.ClaimMember { // only maintenance mode needs no keys
+		// Nothing continues an installation that only the copy knows of.
+		abandoned := c.Revision == 0 && c.State == cluster.ClaimTaken && time.Since(c.Use.Sent) >= settle
+		if _, wiped := p.locate(ctx, secrets.Value{}, pool, c); wiped && (c.State == cluster.ClaimMember || abandoned) { // only maintenance mode needs no keys
 			c = c.Freed(time.Now())
 		}
 		if c.Revision == 0 && (c.State == cluster.ClaimReleasing || c.State == cluster.ClaimDirty) {
