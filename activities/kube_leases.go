@@ -20,6 +20,8 @@ const (
 	apiServerRenewal = 20 * time.Second
 	// longestTrial limits how long a leader has to keep its Lease.
 	longestTrial = 5 * time.Minute
+	// leaderRenewal is three times the interval at which a leader renews its Lease (the default of --leader-elect-retry-period).
+	leaderRenewal = 6 * time.Second
 )
 
 // workLacks returns which work of a control plane is not seen to be done: its own API server commits a write, and the elections in
@@ -76,6 +78,34 @@ func Leaderless(ctx context.Context, api KubeAPI, elections map[string]cluster.E
 		return seen.lacks(ctx, api, component), nil
 	})
 	return missing
+}
+
+// LostLeaders returns the components whose Lease has long expired, sorted. It waits only for such a Lease, whose holder may have a slow clock.
+// A component stays among the known ones without an answer, and until a leader has lasted: one that exits takes the Lease at each start.
+func LostLeaders(ctx context.Context, api KubeAPI, elections map[string]cluster.Election, known []string) (out []string) {
+	components := plan.SortedKeys(elections)
+	lost := make([]bool, len(components))
+	_ = attempt.Each(components, func(i int, component string) error {
+		lost[i] = slices.Contains(known, component)
+		get := func(ctx context.Context) (cluster.Lease, error) { return api.Lease(ctx, elections[component].Lease) }
+		reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+		defer cancel()
+		l, err := get(reading)
+		renewed := time.Since(l.Renewed) < 3*l.Duration
+		if err == nil && !renewed {
+			l, renewed, err = awaitRenewal(ctx, get, leaderRenewal)
+		}
+		if err == nil {
+			lost[i] = !renewed || lost[i] && watchedLease{Lease: l, renewed: true}.lacks(ctx, api, component) != ""
+		}
+		return err
+	})
+	for i, component := range components {
+		if lost[i] {
+			out = append(out, component)
+		}
+	}
+	return out
 }
 
 // holdsLease reports whether a control plane is named in the Lease of one of its components; false without an answer.

@@ -28,3 +28,27 @@ func (c *findings) leaders(ctx context.Context) {
 		}
 	}
 }
+
+// mayCureLeader reports whether the control planes get other patches while a controller manager or a scheduler keeps exiting on a healthy etcd.
+// Settings that have once passed the health gates can be the cause.
+func (c *findings) mayCureLeader(ctx context.Context) bool {
+	digests := func(s cluster.Spec) (out []string) {
+		for _, p := range s.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
+			out = append(out, p.Source.SHA256)
+		}
+		return out
+	}
+	ofEtcd := func(r plan.Refusal) bool { return r.Field == "etcd" }
+	if c.in.OnlyNodes || slices.Equal(digests(c.rec.Spec), digests(c.in.Last.Spec)) || slices.ContainsFunc(c.out.Problems, ofEtcd) {
+		return false
+	}
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	api, _, err := c.Kube.API(ctx, c.in.Ref)
+	return err == nil && slices.ContainsFunc(c.unready, func(node string) bool {
+		pods, _ := api.SystemPods(ctx, node) // without an answer, the change is refused
+		return slices.ContainsFunc(pods, func(p cluster.SystemPod) bool {
+			return (p.Of == plan.ComponentControllerManager || p.Of == plan.ComponentScheduler) && p.Lacks != "" && p.Exit != ""
+		})
+	})
+}

@@ -37,6 +37,8 @@ type findings struct {
 	installers []installer
 	// etcdData is the storage version of etcd; empty if it is not known.
 	etcdData string
+	// unready are the control planes that say so themselves.
+	unready []string
 }
 
 func (c *findings) problem(field, format string, args ...any) {
@@ -84,7 +86,7 @@ type CheckUpgradeResult struct {
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// Early are the changes of configs with which the stages pass.
 	Early []plan.EarlyConfig `json:"early,omitempty"`
-	// Corrects says that the cluster is unhealthy, and that the change removes a setting with which a component does not run.
+	// Corrects says that the cluster is unhealthy, and that the change may cure a component that does not run.
 	Corrects bool `json:"corrects,omitempty"`
 }
 
@@ -164,7 +166,7 @@ func (c *findings) nodes(ctx context.Context) {
 		if f.Stage != "running" || !f.Ready {
 			report := c.warning
 			if t.Role == cluster.RoleControlPlane {
-				report = c.unhealthy
+				report, c.unready = c.unhealthy, append(c.unready, name)
 			}
 			report(name, "is not ready: stage %s, missing %s; wait until it is, or find the cause (%s)", f.Stage, wire.Listed(f.Unmet),
 				remedy.Services(t.Node.Address))

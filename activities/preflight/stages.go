@@ -38,6 +38,8 @@ func (c *findings) corrections(ctx context.Context) {
 	if had, err := k.judgeLast(ctx, k.recorded); err == nil && len(had.settings) > 0 {
 		wanted, err := k.judgeLast(ctx, c.in.Last.Spec)
 		c.out.Corrects = err == nil && len(wanted.settings) < len(had.settings)
+	} else {
+		c.out.Corrects = c.mayCureLeader(ctx)
 	}
 }
 

@@ -20,9 +20,9 @@ func (in WatchNodesInput) isEtcdsTurn(ctx context.Context) bool {
 }
 
 // seeEtcd returns the problems of etcd on which its members agree. It returns the known ones while they do not answer, have no
-// leader or differ: that proves nothing.
+// leader or differ: that proves nothing. The end of a problem is looked for at each read.
 func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []cluster.EtcdProblem {
-	if !in.Etcd || !in.isEtcdsTurn(ctx) {
+	if !in.Etcd || len(in.Known.Etcd) == 0 && !in.isEtcdsTurn(ctx) {
 		return in.Known.Etcd
 	}
 	rec, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, in.Cluster)

@@ -29,7 +29,8 @@ func TestWatchNodesReadsEtcd(t *testing.T) {
 			Alarm:  "CORRUPT on member 1 (demo-cp-1)",
 			Advice: "the data on demo-cp-1 differs from that of the other members, so replace it with: ichor replace demo demo-cp-1",
 		}}},
-		"a learner": {func(s *fixture.Cluster) { s.Learner(2) }, nil, []cluster.EtcdProblem{{Node: "demo-cp-3", Learner: true}}},
+		"a learner":                       {func(s *fixture.Cluster) { s.Learner(2) }, nil, []cluster.EtcdProblem{{Node: "demo-cp-3", Learner: true}}},
+		"it has ended, between two turns": {func(*fixture.Cluster) {}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}, nil},
 		"no leader proves nothing": {func(s *fixture.Cluster) {
 			s.Lead(0)
 		}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}, []cluster.EtcdProblem{{Node: "demo-cp-3"}}},
@@ -42,6 +43,7 @@ func TestWatchNodesReadsEtcd(t *testing.T) {
 			tc.change(s)
 			w := &Watch{Kube: s.Activities().Clients, Timing: fixture.Quick}
 			got, err := fixture.Act(t, func(ctx context.Context, in WatchNodesInput) ([]cluster.EtcdProblem, error) {
+				in.read = 1 + int32(len(tc.known))
 				return w.seeEtcd(ctx, in), nil
 			},
 				WatchNodesInput{Cluster: s.Rec.Ref, Etcd: true, Known: NodesSeen{Etcd: tc.known}})

@@ -61,6 +61,8 @@ type NodesSeen struct {
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 	// Etcd are the problems of etcd, as far as it was read.
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Leaderless are the components of Kubernetes that have no leader, for control planes.
+	Leaderless []string `json:"leaderless,omitempty"`
 	// Database is the state of that of a cluster with kine, for control planes.
 	Database cluster.DatabaseHealth `json:"database,omitzero"`
 	// Backups says that etcd is not backed up any more.
@@ -79,7 +81,7 @@ type NodesSeen struct {
 func (s NodesSeen) same(o NodesSeen) bool {
 	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
 		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() && sameHealth(s.Database, o.Database) &&
-		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds))
+		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds) && slices.Equal(s.Leaderless, o.Leaderless))
 }
 
 // sameHealth ignores the text of the error, which may differ each time.
@@ -88,7 +90,7 @@ func sameHealth(a, b cluster.DatabaseHealth) bool {
 }
 
 // WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input
-// asks for one read only. It reads Kubernetes, the etcd of control planes, the age of its backups, the database of a cluster with kine,
+// asks for one read only. It reads Kubernetes, the etcd and the leaders of control planes, the age of backups, the database of a cluster with kine,
 // and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
@@ -200,6 +202,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 	}
 	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes), Receivers: receivers}
 	out.Database = w.seeDatabase(ctx, in, false)
+	out.Leaderless = w.seeLeaders(ctx, in, api, out)
 	for _, name := range in.Nodes {
 		if !ready[in.Prefix+name] && !ready[name] {
 			out.Down = append(out.Down, name)

@@ -41,6 +41,7 @@ const (
 	NoticeKubernetes    NoticeType = "KubernetesSilent"
 	NoticeEtcdMember    NoticeType = "EtcdMemberMissing"
 	NoticeEtcdAlarm     NoticeType = "EtcdAlarm"
+	NoticeLeader        NoticeType = "LeaderMissing"
 	NoticeDatabase      NoticeType = "DatabaseUnavailable"
 	NoticeWentBack      NoticeType = "DatabaseWentBack"
 	NoticeAPIServer     NoticeType = "APIServerDown"

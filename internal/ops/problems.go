@@ -82,7 +82,7 @@ func (s ClusterStatus) problemsOfGroups(now time.Time) []Problem {
 			out = append(out, nodesUnreadable(g))
 		}
 		if !g.Silent.IsZero() {
-			g.Silent, g.Store, g.Read = time.Time{}, "", time.Time{}
+			g.Silent, g.Store, g.Read, g.Leaderless = time.Time{}, "", time.Time{}, nil
 		}
 		if s.Lifecycle != nil && s.Lifecycle.Running {
 			// The operation may be replacing a member. An alarm may be why it waits.
@@ -274,7 +274,7 @@ func ownProblems(s, planes api.GroupStatus, now time.Time) []Problem {
 			others = append(others, m)
 		}
 	}
-	for _, n := range api.EtcdNotices(s.Cluster.Name, s.Etcd) {
+	for _, n := range append(api.EtcdNotices(s.Cluster.Name, s.Etcd), api.LeaderNotices(s)...) {
 		out = append(out, Problem{What: n.What, Do: n.Do})
 	}
 	s.Members = others

@@ -197,14 +197,38 @@ func (u *upgradeStory) creationHasNoLeader() {
 	u.command(u.spec, 1, "provision -f -", scheduler)
 }
 
-func TestRecoveryNamesAMissingLeader(t *testing.T) {
+func TestMissingLeaderIsNamed(t *testing.T) {
 	afterCreation(t, "the scheduler exits", file{planes: 1, max: 3}, func(l *life) {
-		l.loseControlPlanes()
-		l.world.SetExits(components.Exit{Component: scheduler, AsLeader: true})
-		a := l.tell("recover", demo, "--yes")
-		if a.code != 0 {
-			l.t.Fatalf("it exits with %d:\n%s%s", a.code, a.out, a.errOut)
+		const problem = scheduler + " has no leader"
+		l.disturb()
+		l.world.SetExits(components.Exit{Component: scheduler, Setting: l.file.settings(planes)[0], AsLeader: true})
+		l.await("the status of the idle cluster says so", func() bool { return strings.Contains(l.run("status", demo).out, problem) })
+		for range 24 { // it takes the Lease at each start
+			l.pass(15 * time.Second)
+			l.says(problem, "status", demo)
 		}
-		l.wantTexts("the result", strings.Join(strings.Fields(a.out), " "), "do not work yet", scheduler)
+		f := l.file
+		f.sysctl++
+		l.applyNow(f)
+		l.pass(2 * time.Minute)
+		if status := l.run("status", demo).out; strings.Contains(status, problem) {
+			l.t.Fatalf("after the correction:\n%s", status)
+		}
+
+		l.world.SetExits(components.Exit{Component: scheduler, AsLeader: true})
+		l.ichor("backup", demo)
+		l.floor[planes] = 0
+		l.world.Vanish(l.names(planes)[0])
+		l.endsWithoutLeader("restore")
+		l.loseControlPlanes()
+		l.endsWithoutLeader("recover")
 	})
+}
+
+func (l *life) endsWithoutLeader(command string) {
+	a := l.tell(command, demo, "--yes")
+	if a.code != 0 {
+		l.t.Fatalf("ichor %s exits with %d:\n%s%s", command, a.code, a.out, a.errOut)
+	}
+	l.wantTexts("the result", strings.Join(strings.Fields(a.out), " "), "do not work yet", scheduler)
 }

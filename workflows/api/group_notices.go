@@ -39,7 +39,7 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 	out = append(out, groupWaitNotices(s, standing)...)
 	if s.Role == cluster.RoleControlPlane {
 		return slices.Concat(out, planeNotices(s, standing), silenceNotices(s, standing), EtcdNotices(name, s.Etcd),
-			DatabaseNotices(s, standing), WentBackNotices(s))
+			LeaderNotices(s), DatabaseNotices(s, standing), WentBackNotices(s))
 	}
 	return append(append(out, nodeNotices(s, standing)...), growthNotices(s, slices.Contains(standing, noticeGrowth), now)...)
 }
@@ -214,6 +214,23 @@ func EtcdNotices(name string, problems []cluster.EtcdProblem) []cluster.Notice {
 			ID: "alarm " + p.Alarm, Type: cluster.NoticeEtcdAlarm, What: "etcd has raised an alarm: " + p.Alarm,
 			Means: "While an alarm is raised, etcd rejects writes.",
 			Do:    cmp.Or(remedy.Remedy(p.Advice), "resolve its cause, then clear it; for NOSPACE: "+remedy.FreeEtcdSpace()),
+		})
+	}
+	return out
+}
+
+// LeaderNotices tell of a controller manager or a scheduler without a leader.
+func LeaderNotices(s GroupStatus) []cluster.Notice {
+	var out []cluster.Notice
+	for _, component := range s.Leaderless {
+		means := "Pods keep running, but failed ones are not replaced, and nodes that fail still count as Ready."
+		if component == plan.ComponentScheduler {
+			means = "Pods keep running, but new ones are not scheduled."
+		}
+		out = append(out, cluster.Notice{
+			ID: "leader " + component, Type: cluster.NoticeLeader, What: component + " has no leader", Means: means, Passing: true,
+			Do: "the logs of its pods in kube-system have the cause; if that is a config patch, correct it, and commit it or run: " +
+				remedy.ApplyEdited(remedy.File),
 		})
 	}
 	return out

@@ -59,6 +59,10 @@ func TestGroupNotices(t *testing.T) {
 			s.Members[0].NotReady, s.Members[0].Note = since, "the machine was stopped"
 		}, []string{"ControlPlaneDown: control plane demo-0 is down: the machine was stopped → start the machines that are stopped; " +
 			"if they are lost: ichor restore demo"}},
+		"no leader": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Leaderless = []string{"kube-scheduler"} }, []string{
+			"LeaderMissing: kube-scheduler has no leader → the logs of its pods in kube-system have the cause; " +
+				"if that is a config patch, correct it, and commit it or run: ichor apply -f FILE",
+		}},
 		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE"}} }, []string{
 			"EtcdMemberMissing: control plane demo-2 is not a member of etcd → ichor replace demo demo-2",
 			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it; for NOSPACE: " +

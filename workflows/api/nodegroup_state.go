@@ -137,6 +137,8 @@ type GroupState struct {
 	// Silent is GroupStatus.Silent, and Etcd GroupStatus.Etcd.
 	Silent time.Time             `json:"silent,omitzero"`
 	Etcd   []cluster.EtcdProblem `json:"etcd,omitempty"`
+	// Leaderless is GroupStatus.Leaderless.
+	Leaderless []string `json:"leaderless,omitempty"`
 	// Database is GroupStatus.Database.
 	Database cluster.DatabaseHealth `json:"database,omitzero"`
 	// Store is GroupStatus.Store. Receivers are those that the cluster's spec had last; only the control planes' group knows them.

@@ -74,7 +74,7 @@ func (p *planner) acceptUnhealthy() {
 			left = append(left, r)
 			continue
 		}
-		r.Reason = "accepted, because this change reverts an earlier one: " + r.Reason
+		r.Reason = "accepted, because this change reverts or corrects an earlier one: " + r.Reason
 		p.outcome.warnings, p.state.Unhealthy = append(p.outcome.warnings, r), append(p.state.Unhealthy, r.Field)
 	}
 	p.course.Plan.Refusals = left

@@ -117,7 +117,7 @@ func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 	if w.nodeStatus == nil {
 		w.nodeStatus = &watch.NodesSeen{
 			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers,
-			Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds, Database: w.state.Database,
+			Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds, Database: w.state.Database, Leaderless: w.state.Leaderless,
 		}
 		for _, m := range w.state.Members {
 			if !m.NotReady.IsZero() {
@@ -136,7 +136,7 @@ func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 // API cannot be read, it requests a comparison with the cloud.
 func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesInput, out watch.NodesSeen) {
 	now, log := workflow.Now(ctx), workflow.GetLogger(ctx)
-	w.nodeStatus, w.state.Etcd, w.state.Backups, w.state.Database = &out, out.Etcd, out.Backups, out.Database
+	w.nodeStatus, w.state.Etcd, w.state.Backups, w.state.Database, w.state.Leaderless = &out, out.Etcd, out.Backups, out.Database, out.Leaderless
 	w.noteStore(ctx, out)
 	switch {
 	case out.Silent && w.state.Silent.IsZero():

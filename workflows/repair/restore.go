@@ -70,6 +70,9 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return api.RestoreResult{}, err
 	}
 	err := s.run(ctx, steps)
+	if err == nil {
+		s.result.Message += s.controlPlanes().NotWorking(ctx)
+	}
 	return s.result, s.finish(ctx, s.withOldMachines(err))
 }
 
