@@ -24,15 +24,20 @@ func TestTutorial(t *testing.T) {
 	env := []string{"HOME=" + dir, "PATH=" + withTools(), "GOGC=" + os.Getenv("GOGC")}
 	follow(t, pages.Reader{Dir: dir, Env: env, Instead: map[string]func() string{
 		"make demo": func() (out string) {
+			log := filepath.Join(dir, "demo.log")
 			demo, err := proc.Start(proc.Spec{
-				Name: "the demo", Path: program, Args: []string{"up", "--tied"}, Dir: dir, Env: env, Log: filepath.Join(dir, "demo.log"), Grace: time.Minute,
+				Name: "the demo", Path: program, Args: []string{"up", "--tied"}, Dir: dir, Env: env, Log: log, Grace: time.Minute,
 			})
 			must(t, err)
 			t.Cleanup(func() { must(t, demo.Stop()) })
 			ctx, cancel := context.WithTimeout(t.Context(), stack.Patience)
 			defer cancel()
 			must(t, demo.WaitReady(ctx, time.Second, func(context.Context) error {
-				if out = demo.Tail(1000); !strings.Contains(out, "Ctrl-C stops everything") {
+				printed, err := os.ReadFile(log)
+				if err != nil {
+					return err
+				}
+				if out = string(printed); !strings.Contains(out, "Ctrl-C stops everything") {
 					return errors.New("it has not created the cluster")
 				}
 				return nil
