@@ -16,9 +16,6 @@ import (
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// electLeaders has leases that outlast a restart of the API server. After its own restart, a component waits for as long.
-const electLeaders = `leader-elect: "true", leader-elect-lease-duration: 60s, leader-elect-renew-deadline: 50s`
-
 // refusedPatch is the entry of the spec with the refusedFlags.
 const refusedPatch = ", {file: refused-by-v1.14.yaml}"
 
@@ -31,10 +28,7 @@ func TestUpgradeMinor(t *testing.T) {
 	c.patience = 20 * time.Minute
 	from, to := c.minorUpgrade()
 	c.completeSpec(from, timePatch(newestMinor))
-	c.edit("cluster.yaml", "{file: control-plane-v1.13.yaml}", "{file: control-plane-v1.13.yaml}"+refusedPatch)
-	for range 2 {
-		c.edit("control-plane-v1.13.yaml", `leader-elect: "false"`, electLeaders)
-	}
+	c.edit("cluster.yaml", "{file: control-plane-v1.13.yaml}", "{file: control-plane-v1.13.yaml}, {file: elect-leaders.yaml}"+refusedPatch)
 	c.copy(c.dir+"/cluster.yaml", c.dir+"/next.yaml")
 	c.edit("next.yaml", from, to)
 	c.edit("next.yaml", refusedPatch, "")

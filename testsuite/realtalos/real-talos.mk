@@ -108,8 +108,8 @@ real-cluster-discovery: $(TOOLBIN)/discovery
 
 real-cluster: $(if $(filter %Members,$(chosen)),real-cluster-discovery)
 real-cluster: $(if $(filter UpgradeMinor UpgradeMembers,$(chosen)),$(call assembled,1.13 1.14))
-real-cluster: $(if $(filter-out %Members,$(chosen)),$(call assembled,kubernetes) $(addprefix $(BIN)/,ichor ichor-worker devcloud) \
-	$(addprefix $(TOOLBIN)/,temporal talosctl))
+real-cluster: $(if $(filter-out %Members,$(chosen)),$(call assembled,kubernetes) $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(TOOLBIN)/temporal)
+real-cluster: $(if $(filter Import,$(chosen)),$(TOOLBIN)/talosctl)
 
 # Not by the runner, which shows the lines of a test only at its end.
 .PHONY: real-cluster
