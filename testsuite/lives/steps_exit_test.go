@@ -20,6 +20,9 @@ func mayMeetAnExit(l *life) int {
 // componentExits gives the cluster a version with which a component exits, for a setting that no check knows. People do what Ichor advises.
 func (l *life) componentExits() {
 	l.heal()
+	if status, _ := l.source(); status.Rewritten { // until then the source takes no commit
+		l.ichor("source", "resume", fleet, "--commit", l.head)
+	}
 	former, f := l.file, l.file
 	exit := components.Exit{
 		Component: oneOf(l, plan.ComponentAPIServer, plan.ComponentControllerManager, plan.ComponentScheduler, plan.ComponentKubelet),
