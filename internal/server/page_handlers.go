@@ -135,7 +135,7 @@ func (v *visit) cluster(ctx context.Context) (ui.Page, error) {
 		page.Backups, page.BackupsUnread = backups.Own, unread
 		drift, unread := partOf(v, v.loop.driftOf(ctx, ref))
 		page.Drift, page.DriftUnread = drift.Drift, unread
-		page.Standing, _ = partOf(v, v.loop.standingOf(ctx, ref.Name)) // the page then says nothing about support
+		page.Standing, _ = partOf(v, v.loop.standingOf(ctx, s.value)) // the page then says nothing about support
 	}
 	trail, unread := partOf(v, v.loop.trailOf(ctx, ref.Name))
 	visible := audit.VisibleTo(v.Rights, func(_, uid string) (map[string]string, bool) { return s.value.Labels, uid == ref.UID && uid != "" })

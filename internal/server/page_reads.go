@@ -103,9 +103,10 @@ func (l *loop) statusEvery(ctx context.Context, name string, every time.Duration
 	}})
 }
 
-func (l *loop) standingOf(ctx context.Context, name string) sample[plan.Standing] {
-	return l.standing.get(ctx, l.s, query[plan.Standing]{name, slowEvery, func(ctx context.Context) (plan.Standing, error) {
-		return l.s.service.Standing(ctx, name)
+func (l *loop) standingOf(ctx context.Context, s ops.ClusterStatus) sample[plan.Standing] {
+	key := s.Cluster.UID + s.Talos + s.Kubernetes // a new version never shows with the support of the one before
+	return l.standing.get(ctx, l.s, query[plan.Standing]{key, slowEvery, func(ctx context.Context) (plan.Standing, error) {
+		return l.s.service.Standing(ctx, s.Cluster.Name)
 	}})
 }
 

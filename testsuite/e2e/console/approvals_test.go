@@ -51,7 +51,7 @@ func (w *world) restartDuringUpgrade() {
 	w.must(w.Store().Versions().PutTalos(w.T.Context(), cluster.TalosReleases{Versions: []string{e2e.OldTalos, e2e.NewTalos}, Read: time.Now()}))
 	p := w.visit(operator, shopPage)
 	p.Wait(button("approve"))
-	// A supported Talos has no note. The server shows that of an earlier visit for 30 seconds.
+	// A supported Talos has no note.
 	p.WaitUntil(`document.querySelector("#facts dd").innerText.trim() === "` + e2e.NewTalos + `"`)
 	w.picture(p, "cluster-upgrade")
 	browser.Evaluate[int](p, `document.styleSheets[0].insertRule("#trail {display: none}")`) // it has the markup of the first step
