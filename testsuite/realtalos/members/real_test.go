@@ -24,6 +24,9 @@ import (
 // quota is that of each member, in bytes.
 const quota = 2 << 20
 
+// valueSize is that of each write. The writes that only check health must stay far below the quota.
+const valueSize = quota / 128
+
 // programs are by minor version.
 var programs = map[int]string{older: "../../../bin/tools/etcd", newest: "../../../bin/tools/newest/etcd"}
 
@@ -264,7 +267,7 @@ func (e *realEtcd) disarm(ctx context.Context, node int) error {
 
 func (e *realEtcd) fill(ctx context.Context, node int) (err error) {
 	for err == nil {
-		err = e.send(ctx, node, "kv/put", object{"key": []byte("filler"), "value": make([]byte, quota/16)})
+		err = e.send(ctx, node, "kv/put", object{"key": []byte("filler"), "value": make([]byte, valueSize)})
 	}
 	if !says(err, "database space exceeded") {
 		return err
@@ -282,5 +285,5 @@ func (e *realEtcd) defragment(ctx context.Context, node int) error {
 
 // write is as large as those of fill, so that it needs the space that they have left.
 func (e *realEtcd) write(ctx context.Context, node int) error {
-	return e.send(ctx, node, "kv/put", object{"key": []byte("probe"), "value": make([]byte, quota/16)})
+	return e.send(ctx, node, "kv/put", object{"key": []byte("probe"), "value": make([]byte, valueSize)})
 }
