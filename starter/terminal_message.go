@@ -10,10 +10,15 @@ import (
 const resultWidth = 100
 
 // printMessage prints the message of a result, which is one line in JSON and in the Temporal UI, with a line for each statement.
+// The line break replaces the punctuation, which would be copied with a command.
 func printMessage(out io.Writer, message string) {
 	indent := ""
-	for _, statement := range splitAfterAny(sentence(strings.TrimSpace(printable(message))), "; ", ". ") {
-		for _, line := range foldStatement(strings.TrimSuffix(statement, ";")) {
+	statements := splitAfterAny(sentence(strings.TrimSpace(printable(message))), "; ", ". ")
+	for i, statement := range statements {
+		if i < len(statements)-1 {
+			statement = statement[:len(statement)-1]
+		}
+		for _, line := range foldStatement(statement) {
 			fmt.Fprintln(out, indent+line)
 			indent = "  "
 		}

@@ -16,7 +16,8 @@ func TestResultsAreShortLines(t *testing.T) {
 		want    []string
 	}{
 		"short":    {`cluster "demo": 3 nodes were upgraded`, []string{`Cluster "demo": 3 nodes were upgraded`}},
-		"brackets": {`a is "b; c" (d; e); f. G`, []string{`A is "b; c" (d; e)`, "  f.", "  G"}},
+		"brackets": {`a is "b; c" (d; e); f. G`, []string{`A is "b; c" (d; e)`, "  f", "  G"}},
+		"commands": {"run: ichor apply -f .; or: ichor status demo. Or: ls .", []string{"Run: ichor apply -f .", "  or: ichor status demo", "  Or: ls ."}},
 		"escapes":  {"a\x1b[2J\nb", []string{"A [2J b"}},
 		"backup": {
 			`a backup of cluster "demo" is stored and verified: ` + key + " (412 objects, 900 KiB, from demo-cp-7hq2c; its etcd has no leader)",

@@ -27,7 +27,7 @@ func TestRecoveryGoesOnWithoutASurvivorThatLeaves(t *testing.T) {
 			l.t.Fatalf("%v have got a config, want one of %v: %+v", l.configured(since), all, <-ended)
 		}
 		l.dies(leaves, l.world.Vanish)
-		if a := <-ended; a.code != 0 || !strings.Contains(a.out, "nor scales down "+all[stays]+".") {
+		if a := <-ended; a.code != 0 || !strings.Contains(a.out, "nor scales down "+all[stays]+"\n") {
 			l.t.Fatalf("exit code %d, want 0 and only %s as a survivor:\n%s%s", a.code, all[stays], a.out, a.errOut)
 		}
 		l.await("the cluster is healthy", func() bool { return l.unhealthy() == "" })
