@@ -152,6 +152,19 @@ func TestRecoverBringsLeftWorkersBack(t *testing.T) {
 	}
 }
 
+func TestRecoverTellsOfAnUnfinishedChange(t *testing.T) {
+	for _, ahead := range []string{"", "v1.37.0"} {
+		l := leftWorker{fakeWorld: newFakeWorld()}
+		provisionDemo(t, l.fakeWorld, nil)
+		l.record.Ahead.APIServer, l.silent = ahead, func(cloud.Machine) bool { return false }
+		out, err := l.recover(t)
+		_, advice, tells := strings.Cut(out.Message, "A change is not finished")
+		if err != nil || tells != (ahead != "") || tells && !strings.Contains(advice, "ichor upgrade demo --kubernetes "+ahead) {
+			t.Errorf("during an upgrade to %q: %s, %v", ahead, out.Message, err)
+		}
+	}
+}
+
 // A cluster that is half deleted stays so: who recovers it learns at once what to type.
 func TestRecoverOfAHalfDeletedClusterFailsAtOnce(t *testing.T) {
 	l := leftWorker{fakeWorld: newFakeWorld()}

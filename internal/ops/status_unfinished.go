@@ -94,11 +94,7 @@ func (s ClusterStatus) leftChange() []Problem {
 	if len(left) == 0 {
 		return nil
 	}
-	do := "continue it with: " + remedy.FinishChange(s.Cluster.Name, rec.Ahead.APIServer, rec.Spec.ControlPlane.Replicas == 1)
-	if rec.Ahead.APIServer != "" || len(rec.Former) > 0 {
-		do += "; " + plan.CorrectTheSpec()
-	}
-	return []Problem{{What: "a change has not finished, and no operation is running: " + strings.Join(left, "; "), Do: do}}
+	return []Problem{{What: "a change has not finished, and no operation is running: " + strings.Join(left, "; "), Do: plan.ContinueChange(rec)}}
 }
 
 // controlPlanes returns the members of the control planes' group that are not being deleted. It reports whether the group has

@@ -56,6 +56,15 @@ func WithPatchRelease(keeps cluster.Components, n UpgradeNode, s Stage) cluster.
 	return keeps
 }
 
+// ContinueChange says how to finish what UnfinishedChange lists.
+func ContinueChange(rec cluster.Record) remedy.Remedy {
+	do := "continue it with: " + remedy.FinishChange(rec.Ref.Name, rec.Ahead.APIServer, rec.Spec.ControlPlane.Replicas == 1)
+	if rec.Ahead.APIServer != "" || len(rec.Former) > 0 {
+		do += "; " + CorrectTheSpec()
+	}
+	return do
+}
+
 // CorrectTheSpec is the way out of every upgrade whose new version does not work.
 func CorrectTheSpec() remedy.Remedy {
 	return "if the new version does not work, correct the spec's config patches or write a newer patch release, and commit it or run: " +

@@ -64,7 +64,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if r.backup.Outdated {
 		out.Message += ". The store had an older record, so the spec and secrets come from the copy kept with the backups"
 	}
-	out.Message += r.rotations + r.addonText() + r.left.Text(r.backup.Record)
+	out.Message += r.rotations + r.addonText() + runbook.UnfinishedText(r.backup.Record) + r.left.Text(r.backup.Record)
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)
 	}

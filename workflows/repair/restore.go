@@ -103,7 +103,9 @@ func (s *restoration) restoredText() string {
 }
 
 // leftText says what is left for people to do. It follows a sentence.
-func (s *restoration) leftText() string { return s.rotations + s.missingText() + s.left.Text(s.record) }
+func (s *restoration) leftText() string {
+	return s.rotations + s.missingText() + runbook.UnfinishedText(s.record) + s.left.Text(s.record)
+}
 
 // restoration is a running RestoreCluster.
 type restoration struct {
