@@ -24,7 +24,7 @@ func TestUpgradeReplacesMachines(t *testing.T) {
 	f.tellAll()
 	f.wanted = largerWorkers
 	out, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil)
-	if want := "2 nodes were upgraded; spec.nodeGroups[worker].flavor is flex-8-2, it was flex-4-2"; err != nil || !strings.Contains(out.Message, want) {
+	if want := "2 nodes were replaced; spec.nodeGroups[worker].flavor is flex-8-2, it was flex-4-2"; err != nil || !strings.Contains(out.Message, want) {
 		t.Fatalf("%q, %v", out.Message, err)
 	}
 	f.wantOrder(t, "commit v1.13.9 v1.35.2", "replace demo-worker-00", "replace demo-worker-01")

@@ -52,7 +52,7 @@ func (s *applyStory) replacesFiveWorkers() {
 	s.spec.Spec.NodeGroups[0].Flavor = flavors[1]
 	s.watched(func() {
 		least = min(least, len(slices.DeleteFunc(s.machines(workers), func(m world.Machine) bool { return !m.Ready || m.Cordoned })))
-	}, "apply -f - --yes --max-unavailable 3", "spec.nodeGroups[worker].flavor: ", "replaces 5 machines; the data on", "5 nodes were upgraded")
+	}, "apply -f - --yes --max-unavailable 3", "spec.nodeGroups[worker].flavor: ", "replaces 5 machines; the data on", "5 nodes were replaced")
 	if least < 5 {
 		s.t.Errorf("only %d of 5 nodes were usable all the time", least)
 	}

@@ -115,6 +115,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	}
 	if former && !slices.Contains(m.state.Upgraded, id) {
 		m.state.Upgraded = append(m.state.Upgraded, id)
+		m.course.Replaced++
 	}
 	return rest.DeleteNodeObject(ctx, runbook.AddressOf(member))
 }

@@ -114,10 +114,14 @@ func (r *reporter) skippedText() string {
 }
 
 func (r *reporter) upgradedText() string {
-	if n := len(r.state.Upgraded); n != 1 {
-		return fmt.Sprintf("%d nodes were upgraded", n)
+	n, done := len(r.state.Upgraded), "upgraded"
+	if n > 0 && n == r.course.Replaced {
+		done = "replaced"
 	}
-	return "1 node was upgraded"
+	if n != 1 {
+		return fmt.Sprintf("%d nodes were %s", n, done)
+	}
+	return "1 node was " + done
 }
 
 // planText says what the upgrade would do.

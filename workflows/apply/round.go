@@ -96,6 +96,9 @@ func (r *round) runStage(ctx workflow.Context) error {
 	if err == nil {
 		r.course.Done++
 	}
+	if stage.Kind == plan.StageMachines {
+		r.course.Replaced += len(r.state.Upgraded) - before
+	}
 	if stage.Kind == plan.StageConfig {
 		r.course.Reconfigured += len(r.state.Upgraded) - before
 	} else {

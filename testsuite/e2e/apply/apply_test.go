@@ -115,7 +115,7 @@ func anotherZone(e *e2e.Edited) {
 	e.WantNodes(changed, 4)
 	before := e.MachinesOf(changed)
 	e.Save(was)
-	e.Apply([]string{"those in " + zone, "1 node was upgraded"})
+	e.Apply([]string{"those in " + zone, "1 node was replaced"})
 	after := e.MachinesOf(changed)
 	for name, m := range before {
 		if stays := after[name].ID == m.ID; stays == (m.Zone == zone) {
