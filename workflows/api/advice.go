@@ -75,12 +75,17 @@ func GrowthFailure(s GroupStatus) *Failure {
 	return s.Failure
 }
 
+// GroupFile says where the settings of a group are changed.
+func GroupFile(standalone bool) remedy.Remedy {
+	if standalone {
+		return "the provider's file"
+	}
+	return "the cluster's file, then: " + remedy.ApplyEdited(remedy.File)
+}
+
 // GrowthAdvice says what to do about a group that cannot create its machines.
 func GrowthAdvice(s GroupStatus) remedy.Remedy {
-	retry, file := remedy.ResumeGroup(s.Cluster.Name, s.Group), "the cluster's file, then: "+remedy.ApplyEdited(remedy.File)
-	if s.Standalone {
-		file = "the provider's file"
-	}
+	retry, file := remedy.ResumeGroup(s.Cluster.Name, s.Group), GroupFile(s.Standalone)
 	why := GrowthFailure(s)
 	var do remedy.Remedy
 	switch {

@@ -140,14 +140,14 @@ func (q *requests) validateFields(op string, req api.ScaleRequest, asked bool) e
 			return runbook.Fail(fault.Invalid, "delta: %d is not between 1 and %d", req.Delta, maxPerRequest)
 		}
 		if op == api.SignalIncreaseSize && asked && q.targetSize()+req.Delta > q.in.Max {
-			return runbook.Fail(fault.Invalid, "delta: %d more than the current %d would exceed the group's max of %d", req.Delta, q.targetSize(), q.in.Max)
+			return q.beyondLimits("delta: %d more than the current %d would exceed the group's max of %d", req.Delta, q.targetSize(), q.in.Max)
 		}
 	case api.SignalSetTarget:
 		switch {
 		case req.Target == nil:
 			return runbook.Fail(fault.Invalid, "target: is required")
 		case *req.Target < q.in.Min || *req.Target > q.in.Max:
-			return runbook.Fail(fault.Invalid, "target: %d is outside of the group's min %d and max %d", *req.Target, q.in.Min, q.in.Max)
+			return q.beyondLimits("target: %d is outside of the group's min %d and max %d", *req.Target, q.in.Min, q.in.Max)
 		}
 	case api.SignalDeleteNodes:
 		return q.validateDeleteNodes(req, asked)
@@ -179,9 +179,14 @@ func (q *requests) validateDeleteNodes(req api.ScaleRequest, asked bool) error {
 		}
 	}
 	if left := q.targetSize() - len(leave); req.Origin != api.OriginAutoscaler && left < q.in.Min {
-		return runbook.Fail(fault.Invalid, "nodes: %d would be left, fewer than the group's min of %d", left, q.in.Min)
+		return q.beyondLimits("nodes: %d would be left, fewer than the group's min of %d", left, q.in.Min)
 	}
 	return nil
+}
+
+// beyondLimits refuses a request that the group's min or max forbids.
+func (q *requests) beyondLimits(format string, args ...any) error {
+	return runbook.Fail(fault.Invalid, "%s; change that limit in %s", fmt.Sprintf(format, args...), api.GroupFile(q.in.Standalone != nil))
 }
 
 func reasonOrNone(s string) string { return cmp.Or(s, "no reason given") }
