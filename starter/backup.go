@@ -170,7 +170,7 @@ func checkText(b cluster.StoredBackup) string {
 	case p.Refused != "":
 		return out + ", but failed its restore test: " + p.Refused
 	case p.Untested != "":
-		return out + ", but not tested: " + p.Untested
+		return out + "; restore test skipped: " + p.Untested
 	case !p.Started.IsZero():
 		return out + ", passed its restore test"
 	}

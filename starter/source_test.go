@@ -264,6 +264,7 @@ func TestWrongSettingsOfSources(t *testing.T) {
 		flags []string
 	}{
 		{"--repository must be a URL", nil},
+		{"--repository must be a URL on a Git server", []string{"--repository", "file:///srv/fleet"}},
 		{"--repository must not contain a password", []string{"--repository", "https://ann:hunter2@git.example.com/fleet"}},
 		{"http is for servers on 127.0.0.1 only", []string{"--repository", "http://git.example.com/fleet"}},
 		{"--login is required with SSH", []string{"--repository", "git@git.example.com:fleet"}},

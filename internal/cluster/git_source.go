@@ -286,7 +286,7 @@ func badRepository(s GitSource) string {
 	}
 	u, err := url.Parse(s.Repository)
 	if err != nil || u.Host == "" || u.Path == "" {
-		return "must be a URL, such as https://github.com/example/fleet or git@github.com:example/fleet"
+		return "must be a URL on a Git server, such as https://github.com/example/fleet or git@github.com:example/fleet"
 	}
 	if _, has := u.User.Password(); has {
 		return "must not contain a password; store it and pass a reference to it with --login"

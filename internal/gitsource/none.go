@@ -8,7 +8,8 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-var errLeftOut = fault.New(fault.Invalid, "read the repository", "this worker was built without Git; build it without the tag slim")
+var errLeftOut = fault.New(fault.Invalid, "read the repository",
+	"this worker was built without Git, for a first demo; to replace it, see docs/guides/install.md")
 
 // Head refuses.
 func (b Branch) Head(context.Context) (string, error) { return "", errLeftOut }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -36,9 +37,11 @@ var examples = map[string]map[string]string{
 	},
 }
 
+const usage = "usage: ichor-demo up|autoscale|upgrade|apply|disaster|fleet|kill-worker|down|serve [flags]; ichor-demo up --help lists the flags"
+
 func run(ctx context.Context, args []string) error {
-	if len(args) == 0 {
-		return errors.New("usage: ichor-demo up|autoscale|upgrade|apply|disaster|fleet|kill-worker|down|serve [flags]")
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+		return errors.New(usage)
 	}
 	root, err := os.Getwd()
 	if err != nil {
@@ -94,7 +97,7 @@ func run(ctx context.Context, args []string) error {
 	case "serve":
 		return d.serve(ctx)
 	}
-	return fmt.Errorf("unknown command %q", args[0])
+	return fmt.Errorf("unknown command %q; %s", args[0], usage)
 }
 
 // up provisions the demo cluster. On a terminal, or if the system is tied to it, it waits for a signal and then stops
