@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -58,11 +59,20 @@ is an administrator until they expire.
 
 After ichor login it has personal credentials of one hour, with the rights of your role. A
 kubeconfig renews them by calling ichor; a talosconfig needs the role admin, and must be
-created again.`,
+created again.
+
+With --write, the credentials become the current context of the file. Other contexts stay,
+but comments do not. The name gets a number if the file uses it for credentials that are
+not from Ichor, or that are valid for more than a day longer.`,
 		Args: cobra.ExactArgs(1),
 	}
 	ttl := c.Flags().Duration("ttl", defaultTTL, "how long an administrator's credentials are valid")
-	file := c.Flags().String("write", "", "write to this file (mode 0600) instead of standard output")
+	file := credentialsFile{kind: c.Name(), merge: credentials.MergeKubeconfig}
+	if authority == cluster.TalosCA {
+		file.merge = credentials.MergeTalosconfig
+	}
+	c.Flags().StringVar(&file.path, "write", "", "merge into this file (mode 0600) instead of writing to standard output")
+	c.Flags().BoolVar(&file.force, "force", false, "with --write, replace a file that cannot be merged")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *ttl <= 0 {
 			return usageError{errors.New("--ttl must be positive")}
@@ -87,11 +97,11 @@ created again.`,
 		if err != nil {
 			return err
 		}
-		if *file == "" {
+		if file.path == "" {
 			_, err := a.out.Write(v.Reveal())
 			return err
 		}
-		return writePrivate(*file, v)
+		return file.add(v, a.err)
 	}
 	return c
 }

@@ -50,7 +50,7 @@ func personalKubeconfig(ctx context.Context, a *app, name string) (secrets.Value
 	if c.Retiring {
 		warnOfRotation(a.err, cluster.KubernetesCA)
 	}
-	args := []string{"credential", name, "--server", r.server.URL(), "--uid", c.Cluster.UID}
+	args := credentials.PluginArgs(cluster.Ref{Name: name, UID: c.Cluster.UID}, r.server.URL())
 	if a.cfg.file != "" {
 		file, err := filepath.Abs(a.cfg.file)
 		if err != nil {

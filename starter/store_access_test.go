@@ -212,7 +212,7 @@ func TestCredentialsAreMintedAndExpire(t *testing.T) {
 	}
 
 	file := filepath.Join(t.TempDir(), "talosconfig")
-	if err := os.WriteFile(file, []byte("old"), 0o644); err != nil {
+	if err := os.WriteFile(file, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	out, _ = ichor(t, exitOK, "talosconfig", "demo", "--write", file)

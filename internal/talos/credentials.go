@@ -34,6 +34,23 @@ func (a Access) validate(op string) error {
 	return nil
 }
 
+// administrator returns a client certificate for the user "ichor:admin" in a group, with its key.
+func (a Access) administrator(op string, signer *x509.PEMEncodedCertificateAndKey, group string) (*x509.PEMEncodedCertificateAndKey, error) {
+	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(signer)
+	if err != nil {
+		return nil, fault.New(fault.Internal, op, "the bundle's CA cannot be read")
+	}
+	pair, err := x509.NewKeyPair(ca,
+		x509.CommonName("ichor:admin"), x509.Organization(group),
+		x509.NotBefore(a.Now.Add(-clockSkew)), x509.NotAfter(a.Now.Add(a.TTL)),
+		x509.KeyUsage(stdx509.KeyUsageDigitalSignature),
+		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
+	if err != nil {
+		return nil, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
+	}
+	return x509.NewCertificateAndKeyFromKeyPair(pair), nil
+}
+
 // Talosconfig returns a talosconfig with role os:admin. Endpoints are addresses
 // of control planes without port: a routing target with a port is refused by
 // the machine API. Nodes is the default for `talosctl --nodes` and may be empty.
@@ -46,9 +63,9 @@ func Talosconfig(a Access, endpoints, nodes []string) (secrets.Value, error) {
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	cert, err := b.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), a.TTL+clockSkew)
+	cert, err := a.administrator(op, b.Certs.OS, string(role.Admin))
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
+		return secrets.Value{}, err
 	}
 	return EncodeTalosconfig(a.Cluster, endpoints, nodes, b.Certs.OS.Crt, cert.Crt, secrets.NewValue(cert.Key))
 }
@@ -81,20 +98,10 @@ func Kubeconfig(a Access, endpoint string) (secrets.Value, error) {
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.Certs.K8s)
+	id, err := a.administrator(op, b.Certs.K8s, adminGroup)
 	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's Kubernetes CA cannot be read")
+		return secrets.Value{}, err
 	}
-	start := a.Now.Add(-clockSkew)
-	pair, err := x509.NewKeyPair(ca,
-		x509.CommonName("ichor:admin"), x509.Organization(adminGroup),
-		x509.NotBefore(start), x509.NotAfter(a.Now.Add(a.TTL)),
-		x509.KeyUsage(stdx509.KeyUsageDigitalSignature),
-		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
-	if err != nil {
-		return secrets.Value{}, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
-	}
-	id := x509.NewCertificateAndKeyFromKeyPair(pair)
 	out, err := yaml.Marshal(newKubeconfig(a.Cluster, endpoint, b.Certs.K8s.Crt, id.Crt, id.Key))
 	if err != nil {
 		return secrets.Value{}, fault.New(fault.Internal, op, "the kubeconfig cannot be encoded")
