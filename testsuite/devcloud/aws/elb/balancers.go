@@ -173,7 +173,7 @@ func (s *Service) checkBalancer(in *createLoadBalancer) error {
 	return checkTags(in.Tags)
 }
 
-// attachSubnets gives a balancer an interface in each subnet, all or none.
+// attachSubnets gives a balancer an interface in each subnet in which it has none, all or none.
 func (s *Service) attachSubnets(b *balancer, ids []string) error {
 	known := s.account.Consistent().Subnets()
 	var chosen []account.Subnet
@@ -191,7 +191,7 @@ func (s *Service) attachSubnets(b *balancer, ids []string) error {
 				return query.Refuse("InvalidConfigurationRequest", "All subnets must belong to the same VPC: '%s'", o.VPC)
 			}
 		}
-		if n.Free < freeAddresses {
+		if n.Free < freeAddresses && !b.serves(n.Zone) {
 			return query.Refuse("InvalidSubnet", "Not enough IP space available in %s. ELB requires at least %d free IP addresses in each subnet.", id,
 				freeAddresses)
 		}
@@ -202,13 +202,15 @@ func (s *Service) attachSubnets(b *balancer, ids []string) error {
 	if public && !slices.ContainsFunc(s.account.Consistent().InternetGateways(), func(g account.InternetGateway) bool { return g.VPC == b.vpc }) {
 		return query.Refuse("InvalidSubnet", "VPC %s has no internet gateway", b.vpc)
 	}
-	for _, n := range chosen {
+	had := len(b.interfaces)
+	for _, n := range slices.DeleteFunc(chosen, func(n account.Subnet) bool { return b.serves(n.Zone) }) {
 		i, err := s.account.Network.CreateInterface(account.InterfaceSpec{
 			Subnet: n.ID, Public: public, Groups: b.groups, Loopback: b.address,
 			Description: "ELB " + b.arn[strings.Index(b.arn, "net/"):],
 		})
 		if err != nil {
-			s.release(b)
+			s.release(&balancer{interfaces: b.interfaces[had:]})
+			b.interfaces = b.interfaces[:had]
 			return translate(err)
 		}
 		b.address = i.Loopback
@@ -319,6 +321,31 @@ func (s *Service) deleteLoadBalancer(_ faults.Override, in ofBalancer) (none, er
 		s.account.Note("load_balancer_is_gone", b.arn)
 	})
 	return none{}, nil
+}
+
+type setSubnets struct {
+	LoadBalancerArn string
+	Subnets         []string
+}
+
+type zonesXML struct {
+	AvailabilityZones []zoneXML `xml:"AvailabilityZones>member"`
+}
+
+// setSubnets enables more zones.
+func (s *Service) setSubnets(_ faults.Override, in setSubnets) (zonesXML, error) {
+	b, err := s.balancer(in.LoadBalancerArn)
+	if err != nil {
+		return zonesXML{}, err
+	}
+	if slices.ContainsFunc(b.subnets(), func(id string) bool { return !slices.Contains(in.Subnets, id) }) {
+		return zonesXML{}, invalid("devcloud cannot remove a subnet from a load balancer")
+	}
+	if err := s.attachSubnets(b, in.Subnets); err != nil {
+		return zonesXML{}, err
+	}
+	s.account.Note("SetSubnets", b.arn)
+	return zonesXML{b.xml().AvailabilityZones}, nil
 }
 
 type setSecurityGroups struct {

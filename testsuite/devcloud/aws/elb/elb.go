@@ -180,6 +180,7 @@ func (s *Service) Server() *query.Server {
 	on(s, out, "ModifyLoadBalancerAttributes", s.modifyLoadBalancerAttributes)
 	on(s, out, "DescribeLoadBalancerAttributes", s.describeLoadBalancerAttributes)
 	on(s, out, "SetSecurityGroups", s.setSecurityGroups)
+	on(s, out, "SetSubnets", s.setSubnets)
 	on(s, out, "CreateTargetGroup", s.targetGroups.create)
 	on(s, out, "DescribeTargetGroups", s.targetGroups.describe)
 	on(s, out, "ModifyTargetGroup", s.targetGroups.modify)
