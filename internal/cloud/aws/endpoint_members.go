@@ -63,6 +63,9 @@ func (e *endpoint) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest
 		good, absent, stale = sortTargets(have, req.Members)
 	}
 	st := cloud.MembersStatus{Total: len(good), Healthy: countHealthy(good)}
+	if err := e.enableZones(ctx, req, good); err != nil {
+		return st, err
+	}
 	if len(absent) > 0 {
 		return st, fault.New(fault.NotYet, op, "%d of %d members are listed", len(good), len(req.Members))
 	}
@@ -88,14 +91,18 @@ func (e *endpoint) CompareMembers(ctx context.Context, req cloud.SyncMembersRequ
 		return nil, err
 	}
 	var out []cloud.Deviation
-	_, absent, stale := sortTargets(have, req.Members)
+	good, absent, stale := sortTargets(have, req.Members)
 	for _, t := range absent {
 		out = append(out, cloud.Deviation{Text: "does not forward to the control plane " + t.address})
 	}
 	for _, t := range stale {
 		out = append(out, cloud.Deviation{Text: fmt.Sprintf("forwards to %s:%d, which is no control plane", t.address, t.port)})
 	}
-	return out, nil
+	missing, _, err := e.missingZones(ctx, req, good)
+	for _, s := range missing {
+		out = append(out, cloud.Deviation{Text: "lacks the zone " + s.Zone + ", so it does not forward to the control planes there"})
+	}
+	return out, err
 }
 
 func (e *endpoint) targets(ctx context.Context, group string) ([]target, error) {

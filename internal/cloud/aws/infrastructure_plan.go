@@ -140,8 +140,8 @@ func networkSteps(spec cloud.InfrastructureSpec, zones []string) ([]cloud.Step, 
 	return steps, nil
 }
 
-// existingSteps has all subnets of the spec, also those in zones without machines: the load balancer serves only the zones in
-// which it was created.
+// existingSteps has all subnets of the spec, also those in zones without machines: the load balancer gets
+// none of them later.
 func existingSteps(e *cluster.ExistingNetwork, zones []string) ([]cloud.Step, error) {
 	const op = "plan infrastructure"
 	subnets := e.Subnets

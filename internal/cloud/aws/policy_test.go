@@ -119,6 +119,7 @@ func testPolicy(t *testing.T) {
 	c.build(t, spec)
 	// The rule for a removed range is revoked.
 	spec.AllowedCIDRs = []string{"192.0.2.0/24"}
+	spec.Zones = append(spec.Zones, "eu-central-1c")
 	have := c.build(t, spec)
 	step, err := p.PlacementStep(testOwner, zone, 0)
 	if err != nil {
@@ -145,7 +146,7 @@ func testPolicy(t *testing.T) {
 		}
 		return result.Machine != nil, err
 	})
-	for _, members := range [][]cloud.Member{{{MachineID: "m1", Name: made.Name, Address: made.Private}}, nil} {
+	for _, members := range [][]cloud.Member{{{MachineID: "m1", Name: made.Name, Address: made.Private}, {Name: "in-zone-c", Address: "10.100.64.10"}}, nil} {
 		eventually(t, "members", func() (bool, error) {
 			_, err := p.SyncMembers(t.Context(), cloud.SyncMembersRequest{Owner: testOwner, Have: have, Members: members})
 			return err == nil, err

@@ -23,6 +23,8 @@ func explainRestriction(action string, f *fault.Error) {
 		f.Remedy = remedy.ChooseFreeFlavor()
 	case action == "CreateLoadBalancer" && f.Code == "OperationNotPermitted":
 		f.Remedy = remedy.AllowLoadBalancers()
+	case action == "SetSubnets" && f.Code == "AccessDenied": // the policy of 0.7.0 lacks it
+		f.Remedy = remedy.AttachWorkerPolicy()
 	default:
 		return
 	}
