@@ -10,7 +10,6 @@ const (
 var (
 	CompleteNode        = (*Completion).node
 	Lacks               = (*Cloud).lacks
-	FormerMachines      = formerMachines
 	GoAhead             = goAhead
 	IDOf                = idOf
 	NoteFormer          = noteFormer

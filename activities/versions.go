@@ -138,7 +138,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	}
 	out = ResolveUpgradeResult{
 		Record: rec, Spec: spec, SpecDigest: digest, Changes: plan.SettingChanges(rec.Spec, spec),
-		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: formerMachines(rec, spec, machines),
+		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: FormerMachines(rec, spec, machines),
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines, Upgrading: isUpgrading(rec),
 		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials, Merged: merged,
 	}

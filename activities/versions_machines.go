@@ -11,10 +11,10 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
-// formerMachines returns the ids of the machines to replace: those of a flavor or an image, or in a zone, that the
+// FormerMachines returns the ids of the machines to replace: those of a flavor or an image, or in a zone, that the
 // change takes from their group, or that an earlier one has taken and the record says is due. It takes the word of the
 // cloud, which also knows machines that a group has adopted.
-func formerMachines(rec cluster.Record, want cluster.Spec, machines []cloud.Machine) []string {
+func FormerMachines(rec cluster.Record, want cluster.Spec, machines []cloud.Machine) []string {
 	withdrawn := plan.Withdrawn(rec.Spec, want)
 	for _, due := range rec.Due {
 		if what, ok := strings.CutPrefix(due, dueReplace); ok {

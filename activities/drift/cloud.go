@@ -75,6 +75,10 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	for i, m := range machines {
 		listed[i] = plan.CloudMachine{ID: m.Ref.ID, Flavor: m.Flavor, Zone: m.Zone, Stopped: m.State == cloud.MachineStopped}
 	}
+	former := activities.FormerMachines(rec, rec.Spec, machines) // groups do not know the zones of their machines
+	for i, m := range in.Members {
+		in.Members[i].Former = m.Former || slices.Contains(former, m.ID)
+	}
 	out.Differences = plan.MachineDrift(rec.Ref.Name, rec.Spec, in.Groups, in.Members, listed)
 	for _, m := range in.Members {
 		if m.Joined && m.Group != cluster.ControlPlaneGroup && !slices.ContainsFunc(listed, func(l plan.CloudMachine) bool { return l.ID == m.ID }) {

@@ -216,9 +216,13 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 		case m.Former:
 			d.What = "its machine has former settings of its group"
 			d.Blocks, d.Remedy = true, RemedyApply
-		case !MayHave(s, m.Group, machines[i].Flavor, ""): // people resize machines; zones may have applied to new ones only
+		case !MayHave(s, m.Group, machines[i].Flavor, ""): // people resize machines
 			d.What = fmt.Sprintf("its machine is a %s, which its group does not have", machines[i].Flavor)
 			d.Remedy = remedy.Renew(name, m.Name)
+		// The zones of node groups may have applied to new machines only.
+		case m.Group == cluster.ControlPlaneGroup && !s.Cloud.HasPool() && !MayHave(s, m.Group, "", machines[i].Zone):
+			d.What = fmt.Sprintf("its machine is in the zone %s, which the control planes do not have", machines[i].Zone)
+			d.Remedy, d.Tolerated = remedy.MoveControlPlane(append(zonesOf(asGroup(s.ControlPlane)), machines[i].Zone)), true
 		default:
 			continue
 		}

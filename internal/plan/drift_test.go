@@ -106,6 +106,9 @@ func TestMachineDrift(t *testing.T) {
 		"stopped and resized": {member, []CloudMachine{there[0], {ID: "w1", Stopped: true}, {ID: "w2", Flavor: "large", Zone: "z1"}}, []string{
 			"node w1: its machine was stopped", "node w2: its machine is a large, which its group does not have",
 		}},
+		"in another zone": {member, []CloudMachine{{ID: "c", Zone: "z2"}, there[1], there[2]}, []string{
+			"node c: its machine is in the zone z2, which the control planes do not have",
+		}},
 		"still being made": {append(slices.Clone(member), GroupMachine{ID: "w3", Group: "web"}), there, nil},
 		"needed and not joined": {[]GroupMachine{{ID: "c", Group: cluster.ControlPlaneGroup}, member[1], {ID: "w3", Group: "web"}}, there, []string{
 			"group cp: 0 joined control planes instead of 1", "group web: 1 machine, fewer than its min of 2",

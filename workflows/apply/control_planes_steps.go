@@ -46,7 +46,10 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 	if member, err = m.await(ctx, member.Name, runbook.Ready); err != nil {
 		return err
 	}
-	return m.members().WaitWorking(ctx, member)
+	if err = m.members().WaitWorking(ctx, member); err == nil {
+		m.added++
+	}
+	return err
 }
 
 // admit notes a new control plane, and adds it to the endpoint and the record.
@@ -113,6 +116,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 			return err
 		}
 	}
+	m.removed++
 	if former && !slices.Contains(m.state.Upgraded, id) {
 		m.state.Upgraded = append(m.state.Upgraded, id)
 		m.course.Replaced++

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.temporal.io/sdk/temporal"
@@ -87,15 +88,26 @@ func (r *reporter) doneText() string {
 	if n := r.course.Reconfigured; n > 0 && n == len(r.state.Upgraded) {
 		done[0] = upgrade.Count(n, "node") + " got a new machine config"
 	}
-	if kine := kineText(r.state); kine != "" && len(r.state.Upgraded) == 0 {
-		done[0] = kine
-	} else if kine != "" {
-		done = append(done, kine)
+	planes := slices.DeleteFunc([]string{r.resizedText(), kineText(r.state)}, func(text string) bool { return text == "" })
+	if len(planes) > 0 && len(r.state.Upgraded) == 0 {
+		done = nil
 	}
+	done = append(done, planes...)
 	for _, c := range r.state.Changes {
 		done = append(done, c.String())
 	}
 	return strings.Join(append(done, r.outcome.others...), "; ")
+}
+
+// resizedText says how this run has changed the number of control planes; empty if it has not.
+func (r *reporter) resizedText() string {
+	switch more := r.members.added - r.members.removed; {
+	case more > 0:
+		return "added " + upgrade.Count(more, "control plane")
+	case more < 0:
+		return "removed " + upgrade.Count(-more, "control plane")
+	}
+	return ""
 }
 
 func (r *reporter) skippedNames() []string {

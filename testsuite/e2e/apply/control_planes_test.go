@@ -1,8 +1,6 @@
 package apply
 
 import (
-	"slices"
-
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 )
@@ -31,10 +29,9 @@ func threeToOne(e *e2e.Edited) {
 	e.WantNothingToDo()
 }
 
-// planeInAnotherZone moves the only control plane to a zone in which it is not.
+// planeInAnotherZone moves the only control plane to a zone in which the cluster has no subnet, and its load balancer no interface.
 func planeInAnotherZone(e *e2e.Edited) {
-	was := e.ZonesOf(changed, cluster.ControlPlaneGroup)
-	zone := e.Provider.Zones[slices.IndexFunc(e.Provider.Zones, func(z string) bool { return was[z] == 0 })]
+	zone := e.Provider.Region + "c"
 	e.ResetQuorum()
 	e.Edit(func(s *cluster.Spec) { s.ControlPlane.Zone, s.ControlPlane.Zones = "", []string{zone} })
 	e.Apply([]string{"spec.controlPlane.zones is " + zone})

@@ -14,6 +14,7 @@ type Machine struct {
 	ID, CloudID, Name, Group, Flavor string
 	Cluster                          cluster.Ref
 	ControlPlane, EtcdMember         bool
+	Zone                             string
 	// Public is empty for a private node.
 	Public, Private string
 	// Alive says that Talos answers, and Ready that its kubelet works and has a Node object.
@@ -39,7 +40,7 @@ func (w *World) Machines() []Machine {
 	var out []Machine
 	for _, m := range slices.DeleteFunc(w.existing(), w.isWrittenOff) {
 		seen := Machine{
-			ID: m.Ref.ID, CloudID: m.Ref.Cloud, Name: m.Name, Group: m.Ref.Owner.Group, Flavor: m.Flavor, Cluster: m.cluster(),
+			ID: m.Ref.ID, CloudID: m.Ref.Cloud, Name: m.Name, Group: m.Ref.Owner.Group, Flavor: m.Flavor, Zone: m.Zone, Cluster: m.cluster(),
 			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,
 			Talos: m.system.version, Kubelet: m.active.versions[plan.ComponentKubelet], APIServer: m.active.versions[plan.ComponentAPIServer],
 			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots, MachineToken: m.active.machineToken,
