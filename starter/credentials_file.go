@@ -21,7 +21,7 @@ const maxCredentialsFile = 16 << 20
 // credentialsFile is the file of --write.
 type credentialsFile struct {
 	path string
-	// kind is kubeconfig or talosconfig. force allows to replace a file of another kind.
+	// kind is kubeconfig or talosconfig. force allows to drop unknown fields, and to replace a file of another kind.
 	kind  string
 	force bool
 	merge func(file, added secrets.Value) (credentials.Merged, error)
@@ -51,9 +51,11 @@ func (f credentialsFile) add(v secrets.Value, notes io.Writer) error {
 		return writePrivate(name, v)
 	case other:
 		return fault.New(fault.Conflict, "write "+f.path,
-			"the file is not a valid %s, or has unknown fields; correct it, give --write another file, or add --force to replace all its content", f.kind)
+			"the file is not a valid %s; correct it, give --write another file, or add --force to replace all its content", f.kind)
 	case err != nil:
 		return err
+	case merged.Drops != nil && !f.force:
+		return fault.New(fault.Conflict, "write "+f.path, "%s; correct that, or add --force to merge without it", printable(merged.Drops.Error()))
 	}
 	if err = writePrivate(name, merged.File); err == nil && merged.Context != merged.Wanted {
 		fmt.Fprintf(notes, "The current context is %s, since the file has other entries with the names of %s.\n", merged.Context, merged.Wanted)

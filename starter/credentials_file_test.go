@@ -136,6 +136,12 @@ func TestCredentialsReplaceOtherFilesOnlyByForce(t *testing.T) {
 			ichor(t, exitOK, kind, "demo", "--write", file, "--force")
 			ichor(t, exitOK, kind, "demo", "--write", file)
 		}
+		file := usersFile(t, own+"Contexts: a\n")
+		_, refusal := ichor(t, exitConflict, kind, "demo", "--write", file)
+		ichor(t, exitOK, kind, "demo", "--write", file, "--force")
+		if now, _ := os.ReadFile(file); !strings.Contains(string(now), "only-copy") || !strings.Contains(refusal, "Contexts") {
+			t.Errorf("the %s has lost a context for an unknown field, or that is not named: %s", kind, refusal)
+		}
 		ichor(t, exitOK, kind, "demo", "--write", filepath.Join(t.TempDir(), "new", "config"))
 		ichor(t, exitUsage, kind, "demo", "--write", t.TempDir(), "--force")
 	}

@@ -72,7 +72,7 @@ not from Ichor, or that are valid for more than a day longer.`,
 		file.merge = credentials.MergeTalosconfig
 	}
 	c.Flags().StringVar(&file.path, "write", "", "merge into this file (mode 0600) instead of writing to standard output")
-	c.Flags().BoolVar(&file.force, "force", false, "with --write, replace a file that cannot be merged")
+	c.Flags().BoolVar(&file.force, "force", false, "with --write, drop unknown fields of the file, or replace a file of another kind")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *ttl <= 0 {
 			return usageError{errors.New("--ttl must be positive")}

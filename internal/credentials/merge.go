@@ -2,6 +2,7 @@ package credentials
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
@@ -14,6 +15,7 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"go.yaml.in/yaml/v4"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd"
 	kubeconfig "k8s.io/client-go/tools/clientcmd/api"
 	v1 "k8s.io/client-go/tools/clientcmd/api/v1"
@@ -23,7 +25,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// ErrOtherFile says that a file has content which a merge would lose. It has no cause, since parsers quote their input.
+// ErrOtherFile says that a file is of another kind, or cannot be read. It has no cause, since parsers quote their input.
 var ErrOtherFile = errors.New("the file has other content")
 
 // Merged is a file to which a context was added.
@@ -31,13 +33,20 @@ type Merged struct {
 	File secrets.Value
 	// Context is the current one. It has a number at its end if the file uses the Wanted name for other credentials.
 	Context, Wanted string
+	// Drops names what File lacks because the clients ignore it, without values.
+	Drops error
 }
 
 // MergeKubeconfig adds the only context of a kubeconfig to a file, and makes it the current one. It replaces only credentials that Ichor
 // has issued, and keeps the namespace and the proxy that were set for them. Errors: ErrOtherFile.
 func MergeKubeconfig(file, added secrets.Value) (Merged, error) {
 	all, err := clientcmd.Load(file.Reveal())
-	if err != nil || !isOneMapping(file) || kubeyaml.UnmarshalStrict(file.Reveal(), &v1.Config{}) != nil {
+	var fields map[string]any
+	if err != nil || kubeyaml.Unmarshal(file.Reveal(), &fields) != nil {
+		return Merged{}, ErrOtherFile
+	}
+	drops := cmp.Or(checkOneMapping(file), runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(fields, &v1.Config{}, true))
+	if drops != nil && kubeconfig.IsConfigEmpty(all) {
 		return Merged{}, ErrOtherFile
 	}
 	one, err := clientcmd.Load(added.Reveal())
@@ -66,7 +75,7 @@ func MergeKubeconfig(file, added secrets.Value) (Merged, error) {
 	}
 	all.Contexts[all.CurrentContext], all.Clusters[entry.Cluster], all.AuthInfos[entry.AuthInfo] = entry, server, user
 	text, err := clientcmd.Write(*all)
-	return Merged{File: secrets.NewValue(text), Context: all.CurrentContext, Wanted: wanted}, err
+	return Merged{File: secrets.NewValue(text), Context: all.CurrentContext, Wanted: wanted, Drops: drops}, err
 }
 
 // mayPoint reports whether a cluster's entry can get a server without a change for the contexts of others. One that the user has
@@ -109,9 +118,11 @@ func isOwnUser(u *kubeconfig.AuthInfo) bool {
 // same CA without a name, as releases before 0.8.0 have issued.
 func MergeTalosconfig(file, added secrets.Value) (Merged, error) {
 	var all clientconfig.Config
+	err := yaml.NewDecoder(bytes.NewReader(file.Reveal())).Decode(&all) // FromBytes panics on an empty context
 	strict := yaml.NewDecoder(bytes.NewReader(file.Reveal()))
 	strict.KnownFields(true)
-	if !isOneMapping(file) || strict.Decode(&all) != nil {
+	drops := cmp.Or(checkOneMapping(file), strict.Decode(&clientconfig.Config{}))
+	if err != nil || drops != nil && len(all.Contexts) == 0 {
 		return Merged{}, ErrOtherFile
 	}
 	one, err := clientconfig.FromBytes(added.Reveal())
@@ -138,7 +149,7 @@ func MergeTalosconfig(file, added secrets.Value) (Merged, error) {
 	delete(all.Contexts, name)
 	all.Merge(&clientconfig.Config{Context: name, Contexts: map[string]*clientconfig.Context{name: entry}})
 	text, err := all.Bytes()
-	return Merged{File: secrets.NewValue(text), Context: name, Wanted: wanted}, err
+	return Merged{File: secrets.NewValue(text), Context: name, Wanted: wanted, Drops: drops}, err
 }
 
 func contextCertificate(c *clientconfig.Context) *x509.Certificate {
@@ -174,16 +185,18 @@ func firstSuffix(usable func(string) bool) string {
 	return suffix
 }
 
-// isOneMapping reports whether a file has one YAML document, apart from empty ones after it. The clients' parsers ignore all but the first.
-func isOneMapping(file secrets.Value) bool {
+// checkOneMapping fails unless a file has one YAML document, apart from empty ones after it. The clients' parsers ignore all but the first.
+func checkOneMapping(file secrets.Value) error {
 	documents := yaml.NewDecoder(bytes.NewReader(file.Reveal()))
 	for n := 0; ; n++ {
 		var fields map[string]any
-		if err := documents.Decode(&fields); err != nil {
-			return n > 0 && errors.Is(err, io.EOF)
-		}
-		if (fields != nil) != (n == 0) {
-			return false
+		switch err := documents.Decode(&fields); {
+		case n == 0 && err != nil:
+			return errors.New("a key is given twice") // or the file has no config at all
+		case errors.Is(err, io.EOF):
+			return nil
+		case n > 0 && (err != nil || fields != nil):
+			return errors.New("a second document follows")
 		}
 	}
 }
