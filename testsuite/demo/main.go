@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -52,10 +53,7 @@ func run(ctx context.Context, args []string) error {
 	fs.Float64Var(&d.speed, "speed", 20, "how many times faster than real time the cloud runs")
 	fs.StringVar(&d.cloud, "cloud", "cloudscale", "the provider of the cluster: cloudscale, aws, or with up also machines")
 	fs.StringVar(&d.spec, "spec", "", "the cluster to provision; by default the example for the cloud")
-	bins := os.Getenv("ICHOR_BIN")
-	if bins == "" {
-		bins = filepath.Join(root, "bin")
-	}
+	bins := cmp.Or(os.Getenv("ICHOR_BIN"), filepath.Join(root, "bin"))
 	fs.StringVar(&d.bins, "bin", bins, "folder with the programs")
 	fs.StringVar(&d.worker, "worker", "", "the program of the worker; by default ichor-worker in the folder with the programs")
 	fs.BoolVar(&d.building, "building", false, "begin while Kubernetes is still being compiled")
