@@ -237,7 +237,8 @@ func TestBeyondMax(t *testing.T) {
 		},
 		5 * time.Hour: end(demoRef),
 	})
-	if refused == nil || !strings.Contains(refused.Error(), "min 0 and max 3; change that limit in the cluster's file, then: ichor apply") {
+	const refusal = "outside of the group's min 0 and max 3; change that limit in the cluster's file, then: ichor apply"
+	if refused == nil || !strings.Contains(refused.Error(), refusal) {
 		t.Errorf("refused: %v", refused)
 	}
 	if w.calls["create machine"] != 3 {
