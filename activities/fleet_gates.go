@@ -25,11 +25,12 @@ const verdictSize = 600
 var gravity = []cluster.GateState{cluster.GatesHold, cluster.GatesUnanswered, cluster.GatesFail, cluster.GatesRefused}
 
 // AskGates asks the built-in gate of a cluster and the given ones, once and all at the same time. The built-in gate holds while the Kubernetes
-// API answers and no node that was Ready is not. It is for use within an activity, changes nothing, and sends no heartbeat.
+// API answers, no node that was Ready is not, and no group lacks nodes. It is for use within an activity,
+// changes nothing, and sends no heartbeat.
 func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []cluster.Gate) cluster.GateVerdict {
 	ctx, cancel := context.WithTimeout(ctx, AskGatesTimeout)
 	defer cancel()
-	api, _, err := k.API(ctx, of)
+	api, rec, err := k.API(ctx, of)
 	if err != nil { // the cluster has not been asked
 		return cluster.GateVerdict{State: cluster.GatesUnanswered, Message: verdictText("the gates cannot be asked: " + err.Error())}
 	}
@@ -37,7 +38,7 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 	verdicts := make([]cluster.GateVerdict, len(all))
 	_ = attempt.Each(all, func(i int, g cluster.Gate) error { // it returns only the errors of this function
 		if i == 0 {
-			verdicts[i] = verdictOf(ctx, g, nodesHold(ctx, api))
+			verdicts[i] = verdictOf(ctx, g, k.nodesHold(ctx, api, rec))
 		} else {
 			verdicts[i] = verdictOf(ctx, g, k.GateHolds(ctx, api, of, g))
 		}
@@ -68,8 +69,8 @@ func verdictText(text string) string {
 	return fault.Clip(strings.Join(strings.Fields(text), " "), verdictSize)
 }
 
-// nodesHold is the built-in gate. Errors: NotYet when it does not hold; RateLimited.
-func nodesHold(ctx context.Context, api KubeAPI) error {
+// nodesHold is the built-in gate. Errors: NotYet when it does not hold; RateLimited, Unavailable.
+func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, nodesTimeout)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
@@ -89,6 +90,52 @@ func nodesHold(ctx context.Context, api KubeAPI) error {
 		return fault.New(fault.NotYet, "", "node %s%s is not Ready: %s", lost[0].Name, others, lost[0].Reason)
 	case !slices.ContainsFunc(nodes, func(n cluster.KubeNode) bool { return n.Ready }):
 		return fault.New(fault.NotYet, "", "no node is Ready")
+	}
+	return k.groupsHold(ctx, rec, nodes)
+}
+
+// groupsHold looks for nodes that are missing. Without the workflows of groups, as after the loss of Temporal, only their sum is known.
+func (k *KubeClients) groupsHold(ctx context.Context, rec cluster.Record, nodes []cluster.KubeNode) error {
+	ready, sum := map[string]bool{}, 0
+	for _, n := range nodes {
+		if n.Ready {
+			ready[n.Name] = true
+		}
+	}
+	var unanswered error
+	for _, g := range append([]cluster.NodeGroup{{Name: cluster.ControlPlaneGroup, Min: rec.Spec.ControlPlane.Replicas}}, rec.Spec.NodeGroups...) {
+		if sum += g.Min; k.Groups == nil {
+			continue
+		}
+		switch state, err := k.Groups.GroupState(ctx, rec.Ref, g.Name); {
+		case err == nil:
+			if err := groupHolds(g, state, ready); err != nil {
+				return err
+			}
+		case !fault.Is(err, fault.NotFound):
+			unanswered = fault.New(fault.Unavailable, "", "%v", err)
+		}
+	}
+	if len(ready) < sum {
+		return fault.New(fault.NotYet, "", "%d of at least %d nodes are Ready", len(ready), sum)
+	}
+	return unanswered
+}
+
+// memberFailed is api.MemberFailed.
+const memberFailed = "failed"
+
+func groupHolds(g cluster.NodeGroup, state GroupState, ready map[string]bool) error {
+	n := 0
+	for _, m := range slices.Concat(state.Members, state.Leaving) {
+		if ready[m.Name] {
+			n++
+		} else if m.Phase == memberFailed && !m.Kept {
+			return fault.New(fault.NotYet, "", "machine %s has failed: %s", m.Name, m.Note)
+		}
+	}
+	if n < g.Min {
+		return fault.New(fault.NotYet, "", "%d of at least %d nodes of group %s are Ready", n, g.Min, g.Name)
 	}
 	return nil
 }

@@ -116,3 +116,43 @@ func TestAskPrometheusGates(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// workerState answers for the group worker. No other group's workflow runs.
+type workerState struct {
+	members []activities.GroupMember
+	err     error
+}
+
+func (w workerState) GroupState(_ context.Context, _ cluster.Ref, group string) (activities.GroupState, error) {
+	if group != "worker" {
+		return activities.GroupState{}, fault.New(fault.NotFound, "read", "it does not run")
+	}
+	return activities.GroupState{Members: w.members}, w.err
+}
+
+func TestGateCountsNodes(t *testing.T) {
+	beside := func(phase string) workerState {
+		return workerState{members: []activities.GroupMember{{Name: "one", Phase: "ready"}, {Name: "two", Phase: phase}}}
+	}
+	for name, c := range map[string]struct {
+		min   int
+		group workerState
+		state cluster.GateState
+	}{
+		"it grows above its min":      {1, beside("creating"), cluster.GatesHold},
+		"it is below its min":         {2, beside("creating"), cluster.GatesFail},
+		"a Node object is gone":       {2, beside("ready"), cluster.GatesFail},
+		"a machine has failed":        {1, beside("failed"), cluster.GatesFail},
+		"it does not answer":          {1, workerState{err: fault.New(fault.NotYet, "read", "later")}, cluster.GatesUnanswered},
+		"no workflow runs":            {1, workerState{err: fault.New(fault.NotFound, "read", "none")}, cluster.GatesHold},
+		"and the sum lacks some, too": {50, workerState{err: fault.New(fault.NotFound, "read", "none")}, cluster.GatesFail},
+	} {
+		s := fixture.New()
+		s.Rec.Spec.NodeGroups[0].Min, s.ObjectsOf["one"] = c.min, &cluster.KubeNode{Name: "one", Ready: true}
+		k := s.Activities().Clients
+		k.Groups = c.group
+		if got := askGates(t, k); got.State != c.state {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

@@ -20,7 +20,9 @@ type Groups struct {
 	// Replacements may be nil where no member is replaced.
 	Replacements GroupReplacements
 	States       GroupStates
-	Timing       wire.Timing
+	// Paused is that of Locks, and may be nil, too.
+	Paused func(ctx context.Context, workflowID string) (bool, error)
+	Timing wire.Timing
 }
 
 // ReplaceInput names a member to replace by a new machine.
@@ -29,6 +31,8 @@ type ReplaceInput struct {
 	Group string      `json:"group"`
 	// Machine is the machine id of the member; for a control plane its name is accepted, too.
 	Machine string `json:"machine"`
+	// Pausable says that a pause of the cluster's change holds up the deletion. WaitReplaced then ends with the reason fault.Paused.
+	Pausable bool `json:"pausable,omitempty"`
 	// Out means that a control plane has been removed from etcd, so that its machine can be deleted
 	// at once.
 	Out bool `json:"out,omitempty"`
@@ -124,8 +128,12 @@ func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceRes
 // with what it waits for, when the time is over; Unsafe, with the reason LocalVolumes, when the group keeps the member.
 func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 	const op = "wait for the replacement"
-	return attempt.Poll(ctx, op, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	paused, checks := false, 0
+	err := attempt.Poll(ctx, op, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		p, err := g.Replacements.Progress(ctx, in)
+		if checks++; in.Pausable && g.Paused != nil && !paused && checks%checksPerPause == 1 {
+			paused, _ = g.Paused(ctx, cluster.LifecycleID(in.Ref.Name)) // it is asked again
+		}
 		if err == nil && p.Spared {
 			err = &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: p.Failed}
 		}
@@ -138,7 +146,14 @@ func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 		}
 		return err == nil && p.Done, p.Note, err
 	})
+	if paused && fault.Is(err, fault.NotYet, fault.Unavailable) {
+		return &fault.Error{Kind: fault.Unsafe, Reason: fault.Paused, Message: "the change was paused, so the wait begins again"}
+	}
+	return err
 }
+
+// checksPerPause is how many checks of a replacement share one question for a pause.
+const checksPerPause = 10
 
 // JoinControlPlane adds a machine to the control planes, or tries one again, and returns its name. Safe to
 // repeat. Errors: NotFound; Conflict when the group is paused or being deleted.

@@ -41,7 +41,7 @@ deletions), failed or skipped.
 JSON: source, file, commit, since, canary, halt (since, reason, clusters, by), troubles (what,
 do), requests (not yet read by a worker), waves (name, state, size, maxParallel, soakLeft,
 needsApproval, digest) and clusters (name, wave, stage, state, reason, detail, since,
-soakLeft, released (true if expedited), commit, digest).`,
+soakLeft, released (true if expedited), commit, digest, failure).`,
 		Args: cobra.ExactArgs(1),
 	}
 	all := c.Flags().Bool("all", false, "print a line for each cluster")
@@ -95,7 +95,8 @@ func newFleetResume(a *app) *cobra.Command {
 		Short: "End a halt, and continue the upgrades that it paused",
 		Long: `resume ends a halt, whether a failure or ichor fleet pause caused it, and retries failed clusters.
 A cluster that still fails halts the source again, unless you skip it first. Clusters that you
-paused with ichor pause stay paused.
+paused with ichor pause stay paused. So do skipped ones, and those whose change a commit has
+reverted for all held clusters.
 
 To undo ichor source pause, use ichor source resume.`,
 		Args: cobra.ExactArgs(1),
@@ -140,7 +141,8 @@ func newFleetSkip(a *app) *cobra.Command {
 		Use:   "skip SOURCE CLUSTER...",
 		Short: "Let the fleet rollout continue without a cluster",
 		Long: `skip leaves clusters out of the fleet rollout, until their specs change again or you expedite
-them. They no longer hold later waves. skip stops no running change, and ends no halt.`,
+them. They no longer hold later waves. skip stops no running change, and ends no halt. A change
+that a halt has paused stays paused.`,
 		Args: cobra.MinimumNArgs(2),
 	}
 	flags := newFleetFlags(c)

@@ -54,7 +54,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, temporal), newBackupStores(c, st), sys.Configs
 	resolver, files, factory, machines := sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
 	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
-	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}}
+	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}, Groups: groups{temporal}}
 	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	databases := &activities.DatabaseClients{Databases: sys.Databases, Store: kept, Secrets: resolver, Configs: adapter.Kine{}}
 	kube.Databases = databases
@@ -100,8 +100,10 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Preflight: &preflight.Preflight{
 			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: sys.Inspect, Now: time.Now,
 		},
-		Groups: &activities.Groups{Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Timing: c.Timing},
-		Locks:  &activities.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal}},
+		Groups: &activities.Groups{
+			Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Paused: runs{temporal}.changeIsPaused, Timing: c.Timing,
+		},
+		Locks: &activities.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal}},
 		Rotations: &rotate.Rotations{
 			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
 		},

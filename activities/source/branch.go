@@ -69,9 +69,13 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 		status.Warnings = append(found.Warnings[:maxWarnings], fmt.Sprintf("and %d more", more))
 	}
 	noteWaves(&status.Fleet, found)
+	if err := noteChanges(ctx, s.Store, src, status, found.Files); err != nil {
+		return err
+	}
 	if err := s.compareFiles(ctx, src, status, found.Files); err != nil {
 		return err
 	}
+	noteBases(src, status, found.Files)
 	s.recordCommit(ctx, src, *status, found.Signer)
 	return nil
 }

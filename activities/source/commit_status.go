@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -21,7 +22,7 @@ const (
 	longestText = 140
 )
 
-// commitStatus returns what the commit should say about a cluster. Success means that the cluster is as its file says.
+// commitStatus returns what the commit should say about a cluster. Success means that the cluster is as its file says, and has not failed in a wave.
 func commitStatus(c cluster.FollowedCluster) cluster.CommitStatus {
 	// Files whose cluster has no readable name cannot be mistaken for one: they end with .yaml, .yml or .json.
 	out := cluster.CommitStatus{Commit: c.Changed, Context: "ichor/" + cmp.Or(c.Name, c.File)}
@@ -44,6 +45,8 @@ func commitStatus(c cluster.FollowedCluster) cluster.CommitStatus {
 		if c.Turn.Reason == cluster.HoldHalted || c.Turn.Reason == cluster.HoldSkipped {
 			text += ": " + string(c.Turn.Reason)
 		}
+	case c.State != cluster.FollowFailed && plan.FailsCommit(c):
+		out.State, text = cluster.CommitFailure, "failed in wave "+c.Wave
 	case c.Message != "":
 		text += ": " + oneLine(c.Message)
 	}

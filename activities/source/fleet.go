@@ -58,8 +58,8 @@ func grantFleet(status *cluster.SourceStatus, requests map[string]cluster.Source
 // isDue reports whether a run of its source has to look at a cluster. It does not for one that is only held.
 func isDue(f cluster.Fleet, c cluster.FollowedCluster, now time.Time) bool {
 	t := c.Turn
-	pauses := t.Pause == cluster.HaltPauseDue || t.Pause != "" && !f.Halts(c)
-	return isUnderway(c) || DriftDue(c, now) || t.Ask || t.Busy || pauses
+	pauses := t.Pause == cluster.HaltPauseDue || t.Pause != "" && !f.Pauses(c)
+	return isUnderway(c) || DriftDue(c, now) || t.Ask || t.Busy || pauses || plan.HealthDue(c, now)
 }
 
 // isUnderway reports whether a cluster is on its way to its spec, or may be so after the next look.

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,11 +16,12 @@ import (
 var (
 	noticeStates = map[cluster.NoticeType]cluster.FollowState{
 		cluster.NoticeFleetHalted: "halted", cluster.NoticeFleetSilent: "unanswered", cluster.NoticeFleetWaves: cluster.FollowInvalid,
-		cluster.NoticeApproval: cluster.FollowApproval,
+		cluster.NoticeApproval: cluster.FollowApproval, cluster.NoticeFleetFailed: cluster.FollowFailed,
 	}
 	noticeEnds = map[cluster.NoticeType]string{
 		cluster.NoticeFleetHalted: "the halt has ended", cluster.NoticeFleetSilent: "no gate is without an answer any more",
 		cluster.NoticeFleetWaves: "its waves can be used again", cluster.NoticeApproval: "no wave waits for an approval any more",
+		cluster.NoticeFleetFailed: "has recovered, or is tried again",
 	}
 )
 
@@ -34,13 +36,13 @@ type noticeChange struct {
 func noticeChanges(standing []plan.FleetNotice, told []cluster.ToldNotice) []noticeChange {
 	var out []noticeChange
 	for _, t := range told {
-		if !slices.ContainsFunc(standing, func(n plan.FleetNotice) bool { return n.Type == t.Type }) {
+		if !slices.ContainsFunc(standing, func(n plan.FleetNotice) bool { return n.Replaces(t) }) {
 			out = append(out, noticeChange{was: t})
 		}
 	}
 	for _, n := range standing {
 		change := noticeChange{is: n}
-		if i := slices.IndexFunc(told, func(t cluster.ToldNotice) bool { return t.Type == n.Type }); i >= 0 {
+		if i := slices.IndexFunc(told, n.Replaces); i >= 0 {
 			change.was = told[i]
 		}
 		if change.was.ID != n.ID {
@@ -68,8 +70,11 @@ func fleetNews(src cluster.GitSource, status cluster.SourceStatus, now time.Time
 		if c.is.Do != "" {
 			m.Text += "\n→ " + string(c.is.Do)
 		}
+		if cmp.Or(c.is.Type, c.was.Type) == cluster.NoticeFleetFailed {
+			m.Cluster = cmp.Or(c.is.Cluster, c.was.Cluster)
+		}
 		if c.is.Type == "" {
-			m.Notice, m.State, m.Text = c.was.Type, "resolved", fmt.Sprintf("Source %s: %s", src.Name, noticeEnds[c.was.Type])
+			m.Notice, m.State, m.Text = c.was.Type, "resolved", fmt.Sprintf("Source %s: %s", src.Name, strings.TrimSpace(m.Cluster+" "+noticeEnds[c.was.Type]))
 		}
 		out = append(out, news{m, func(s *cluster.SourceStatus) { s.Fleet.Posted = c.toldAfter(s.Fleet.Posted) }})
 	}

@@ -35,18 +35,22 @@ func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, er
 	if c.State == cluster.FollowHeld {
 		held, c.State, c.Message = c.Message, cluster.FollowWaiting, ""
 	}
+	ran := c.State == cluster.FollowApplying
 	change, err := f.next(ctx, run)
 	switch permitted := f.fleet.Permits(*c); {
 	case err != nil || permitted && !t.Member():
 		return change, err
 	case c.State == cluster.FollowApplying && run.Blocked != "" && t.Member():
-		f.note(cluster.CheckFails, "its run is blocked: "+run.Blocked)
+		f.noteBlocked(run)
 		return nil, nil
 	case c.State != cluster.FollowWaiting || c.RunID != "":
-		t.Check, t.Failing, t.Ask = cluster.TurnCheck{}, 0, c.State == cluster.FollowApplied && t.Member() && !t.Skipped
+		if ran {
+			t.Failure = "" // it is not blocked any more
+		}
+		t.Check, t.Ask = cluster.TurnCheck{}, c.State == cluster.FollowApplied && t.Member() && !t.Skipped
 		return nil, nil
 	case permitted && f.keepsPermit(change, run):
-		if t.Check, t.Failing = (cluster.TurnCheck{}), 0; change != nil {
+		if t.Check, t.Failure = (cluster.TurnCheck{}), ""; change != nil {
 			t.Had = cmp.Or(t.Had, f.rec.SpecDigest)
 		}
 		return change, nil
@@ -57,6 +61,15 @@ func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, er
 		f.checkBefore(ctx, change, why)
 	}
 	return nil, nil
+}
+
+// noteBlocked counts a blocked run as a failure, unless it could not go on anyway.
+func (f turn) noteBlocked(run ClusterRun) {
+	if run.Paused {
+		f.note(cluster.CheckBusy, "its run is paused")
+		return
+	}
+	f.note(cluster.CheckFails, "its run is blocked: "+run.Blocked)
 }
 
 // keepsPermit reports whether a cluster begins now, or is in the middle of its change. One that has to wait gives its room to others,
@@ -97,7 +110,7 @@ func (f turn) checkBefore(ctx context.Context, change *SourceChange, why string)
 	case f.c.Turn.Begun || f.rec.Phase != cluster.PhaseReady: // the spec may be what mends it
 		f.note(cluster.CheckHolds, "")
 	default:
-		f.askGates(ctx)
+		plan.NoteCheck(f.fleet, f.c, f.askGates(ctx))
 	}
 }
 
@@ -111,7 +124,18 @@ func (f turn) checkAfter(ctx context.Context, run ClusterRun) {
 	case f.rec.SpecDigest != f.c.Digest:
 		f.note(cluster.CheckBusy, fmt.Sprintf("it was changed by hand, and does not soak; to go on without it: %s", remedy.FleetSkip(f.src.Name, f.c.Name)))
 	default:
-		f.askGates(ctx)
+		plan.NoteCheck(f.fleet, f.c, f.askGates(ctx))
+	}
+}
+
+// checkHeld notes how a cluster is that waits for its next spec, and has an earlier one of the fleet rollout.
+func (f turn) checkHeld(ctx context.Context, run ClusterRun) {
+	switch {
+	case !plan.HealthDue(*f.c, f.Now()):
+	case f.rec.Phase != cluster.PhaseReady || !f.owns() || run.Running && !run.Upkeep:
+		plan.NoteHealth(f.c, cluster.TurnCheck{At: f.Now().UTC(), Result: cluster.CheckBusy})
+	default:
+		plan.NoteHealth(f.c, f.askGates(ctx))
 	}
 }
 
@@ -120,9 +144,9 @@ var checkResults = map[cluster.GateState]cluster.CheckResult{
 	cluster.GatesHold: cluster.CheckHolds, cluster.GatesFail: cluster.CheckFails, cluster.GatesRefused: cluster.CheckRefused,
 }
 
-func (f turn) askGates(ctx context.Context) {
+func (f turn) askGates(ctx context.Context) cluster.TurnCheck {
 	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
-	f.note(cmp.Or(checkResults[v.State], cluster.CheckSilent), v.Message)
+	return cluster.TurnCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], cluster.CheckSilent), Detail: v.Message}
 }
 
 func (f turn) note(result cluster.CheckResult, detail string) {
@@ -134,7 +158,7 @@ type haltPause struct{ *follower }
 
 // follow pauses the cluster's upgrade for a halt, or ends that pause after it. It asks in each run until it sees the effect.
 func (p haltPause) follow(ctx context.Context, run ClusterRun) error {
-	t, halted := &p.c.Turn, p.fleet.Halts(*p.c)
+	t, halted := &p.c.Turn, p.fleet.Pauses(*p.c)
 	switch {
 	case t.Pause == "" || halted && t.Pause == cluster.HaltPauseMade:
 	case !halted:

@@ -26,7 +26,7 @@ func findRecovered(ctx context.Context, store SourceStore, src cluster.GitSource
 			c.State, c.Message = cluster.FollowApplied, ""
 		default:
 			if c.State, c.Message, c.Applied = cluster.FollowWaiting, "", ""; src.Waves != "" {
-				c.Turn = cluster.Turn{Since: now, From: rec.SpecDigest, Change: c.Commit, Pause: c.Turn.Pause}
+				c.Turn = cluster.Turn{Since: now, From: rec.SpecDigest, Change: c.Digest, Pause: c.Turn.Pause}
 				status.Fleet.Since = cmp.Or(status.Fleet.Since, now)
 			}
 		}

@@ -29,6 +29,8 @@ type SourceStore interface {
 	DeleteObject(ctx context.Context, key string) error
 	SourceSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error)
 	PutSourceSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error
+	StartingSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error)
+	PutStartingSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error
 }
 
 // Repositories reads Git repositories.
@@ -67,6 +69,8 @@ type SpecFile struct {
 	Problem string
 	// Warnings are those of a valid spec.
 	Warnings cluster.Problems
+	// Bases is a digest of its bases and of the files that these name; empty if it has none.
+	Bases string
 	// New says that there is no cluster of this name.
 	New bool
 }
@@ -108,8 +112,8 @@ type ClusterRun struct {
 	Replaces bool
 }
 
-// Idle reports whether a running operation does nothing now, so that a newer spec may take its place.
-func (r ClusterRun) Idle() bool { return (r.Blocked != "" || r.Waits) && !r.Replaces }
+// Idle reports whether a running operation begins nothing now, so that a newer spec may take its place.
+func (r ClusterRun) Idle() bool { return (r.Blocked != "" || r.Waits || r.Paused) && !r.Replaces }
 
 // isRunningFor reports whether it runs, and a source has started it.
 func (r ClusterRun) isRunningFor(src cluster.GitSource) bool {

@@ -122,6 +122,7 @@ func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowCluste
 	if t.Ask && c.State == cluster.FollowApplied {
 		turn{f}.checkAfter(ctx, run)
 	}
+	turn{f}.checkHeld(ctx, run)
 	if t.Ask = false; drifts {
 		return f.drift(ctx, run, out)
 	}

@@ -42,7 +42,11 @@ type Halt struct {
 	Clusters []string `json:"clusters,omitempty"`
 	// By is the person who has asked for it, also if it stood already. Only a request ends it then.
 	By string `json:"by,omitempty"`
-	// Mending says that a commit has changed one of Clusters. That is Fleet.Canary now: it goes on, and its soak ends the halt.
+	// Cause has the edits that may have caused it, in the form of Turn.Change. If it is empty, any edit may have.
+	Cause string `json:"cause,omitempty"`
+	// Reverted says that a commit has taken Cause from all clusters that had not begun.
+	Reverted bool `json:"reverted,omitempty"`
+	// Mending says that no cluster would get Cause any more, and that one of Clusters has a newer spec, whose soak ends the halt.
 	Mending bool `json:"mending,omitempty"`
 }
 
@@ -51,7 +55,12 @@ func (h Halt) Active() bool { return !h.Since.IsZero() }
 
 // Halts reports whether the halt is for a cluster.
 func (f Fleet) Halts(c FollowedCluster) bool {
-	return f.Halt.Active() && !c.Turn.Expedited && (!f.Halt.Mending || f.Canary != c.Name)
+	return f.Halt.Active() && !c.Turn.Expedited && !c.Turn.Mends
+}
+
+// Pauses reports whether the pause of a halt stands for a cluster. The change of a skipped one stays paused after the halt.
+func (f Fleet) Pauses(c FollowedCluster) bool {
+	return f.Halts(c) || c.Turn.Skipped && c.Turn.Pause != "" && c.RunID != ""
 }
 
 // Stops reports whether a cluster must not begin, in its turn or not.
@@ -69,7 +78,7 @@ func (w Waves) WaveOf(labels map[string]string) int {
 	return slices.IndexFunc(w.Waves, func(wave Wave) bool { return hasLabels(labels, wave.Labels) })
 }
 
-// Turn is the part of a cluster in a fleet rollout. A new spec resets all but Since, From, Change, Tried, Begun, Harmed, Busy and Pause.
+// Turn is the part of a cluster in a fleet rollout.
 type Turn struct {
 	// Since is when it joined a fleet rollout, so a held cluster waits since then. It is zero for one that is in none, which
 	// only a halt or a problem of the waves holds. A skipped cluster keeps it after the end of the rollout.
@@ -80,11 +89,16 @@ type Turn struct {
 	From string `json:"from,omitempty"`
 	// Had is the digest in its record before the first run for this spec.
 	Had string `json:"had,omitempty"`
-	// Change identifies the commits that have changed it together with others, and Tried says that a cluster has soaked with them.
+	// Change identifies the edits from the spec From to the wanted one, see plan.ChangeOf. Tried says that a cluster has soaked with exactly these.
 	Change string `json:"change,omitempty"`
 	Tried  bool   `json:"tried,omitempty"`
-	// Harmed says that it has failed with the spec before this one, so it does not wait for earlier waves.
+	// Has is the last Change with which it has begun, and Good the last earlier one with which it has soaked.
+	Has  string `json:"has,omitempty"`
+	Good string `json:"good,omitempty"`
+	// Harmed says that it fails with Has, and that the wanted spec may fix that. So it does not wait for earlier waves.
 	Harmed bool `json:"harmed,omitempty"`
+	// Mends says that it goes on during the halt: its spec is a revert, or may fix the failure.
+	Mends bool `json:"mends,omitempty"`
 	// Approved is the wave for which an operator has approved this spec.
 	Approved string `json:"approved,omitempty"`
 	// Skipped says that an operator has left it out, and Expedited that one lets it begin whatever else holds it.
@@ -98,10 +112,14 @@ type Turn struct {
 	// Ask says that this run of the source checks it, and Check is the last answer.
 	Ask   bool      `json:"ask,omitempty"`
 	Check TurnCheck `json:"check,omitzero"`
-	// Soaked is the watched time in which it has had its spec and its gates have held. It stops at the soak of its wave.
+	// Health is the last answer of its gates while it is held, and still has an earlier spec of the fleet rollout.
+	Health TurnCheck `json:"health,omitzero"`
+	// Soaked is the watched time in which it has had its spec, since a gate last failed. It stops at the soak of its wave.
 	Soaked Duration `json:"soaked,omitempty"`
-	// Failing is the watched time for which its run has been blocked, or a gate has failed after the change.
+	// Failing adds up the watched times in which its run was blocked, or a gate failed after the change. Failure is the last cause, until
+	// the cluster has recovered.
 	Failing Duration `json:"failing,omitempty"`
+	Failure string   `json:"failure,omitempty"`
 	// Pause says how far the halt is with pausing its upgrade.
 	Pause HaltPause `json:"pause,omitempty"`
 }

@@ -149,6 +149,8 @@ type FollowedCluster struct {
 	// Wave is the one that its labels select, if the source has waves, and Turn its part in a fleet rollout.
 	Wave string `json:"wave,omitempty"`
 	Turn Turn   `json:"turn,omitzero"`
+	// Bases identifies the bases of the last valid file, if the source has waves.
+	Bases string `json:"bases,omitempty"`
 	// Held is the state that returns with the same spec, while the file is invalid or missing.
 	Held HeldState `json:"held,omitzero"`
 	// Commit is the one in which the file got its meaning, and Digest that of the spec.

@@ -49,6 +49,7 @@ const (
 	NoticeStore         NoticeType = "StoreUnavailable"
 	NoticeRepairStopped NoticeType = "RepairStopped"
 	NoticeFleetHalted   NoticeType = "FleetHalted"
+	NoticeFleetFailed   NoticeType = "FleetClusterFailed"
 	NoticeFleetSilent   NoticeType = "FleetGateSilent"
 	NoticeFleetWaves    NoticeType = "FleetWavesInvalid"
 	NoticeTest          NoticeType = "Test"

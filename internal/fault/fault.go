@@ -91,6 +91,8 @@ const (
 	Unhealthy Reason = "Unhealthy"
 	// LocalVolumes says that a machine is not deleted, since the data of PersistentVolumes may be on its disk.
 	LocalVolumes Reason = "LocalVolumes"
+	// Paused says that a pause has held up what a step waits for, so that its time limit begins again.
+	Paused Reason = "Paused"
 	// NoCredentials says that a source of credentials does not answer and never has, so that there may be none.
 	NoCredentials Reason = "NoCredentials"
 	// GroupNotRunning says that the workflow of a node group was not found, which tells nothing about its machines.

@@ -64,9 +64,26 @@ func (v FleetView) resumeOrder() (fleetOrder, error) {
 		if after.Halt.Active() {
 			return "", fault.New(fault.Conflict, order.op, "%s", haltProblem(v.Source, after.status.Fleet).What)
 		}
-		return fmt.Sprintf("The halt of source %s has ended; watch the waves with: %s", v.Source, remedy.FleetShow(v.Source)), nil
+		return fmt.Sprintf("%sThe halt of source %s has ended; watch the waves with: %s", after.runningText(), v.Source, remedy.FleetShow(v.Source)), nil
 	}
 	return order, nil
+}
+
+// runningText says in lines which changes go on after a halt, and which do not.
+func (v FleetView) runningText() (text string) {
+	running := func(skipped bool) []string {
+		return v.Names(func(c FleetCluster) bool {
+			return c.State == cluster.FollowApplying && skipped == (c.Stage == plan.FleetSkipped)
+		})
+	}
+	if names := running(false); len(names) > 0 {
+		text = fmt.Sprintf("The changes of %s continue with their remaining nodes, unless you have paused them.\n", SomeNames(names))
+	}
+	if names := running(true); len(names) > 0 {
+		text += fmt.Sprintf("The changes of %s stay paused, since they were skipped, or reverted for the held clusters; to finish one: %s\n",
+			SomeNames(names), remedy.FleetExpedite(v.Source, names[0]))
+	}
+	return text
 }
 
 // approveOrder approves the specs that a wave has now. Unless digest is empty, they must be the ones that it begins.
@@ -197,7 +214,8 @@ func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
 		}
 	}
 	clusters, err := v.chosen(op, names, func(c FleetCluster) string {
-		if halted := c.Stage == plan.FleetChanging && v.Halt.Active(); c.State != cluster.FollowHeld && !halted {
+		halted := c.Stage == plan.FleetChanging && v.Halt.Active() || c.Stage == plan.FleetSkipped && c.State == cluster.FollowApplying
+		if c.State != cluster.FollowHeld && !halted {
 			return "is " + string(c.State) + ", not held"
 		}
 		return ""

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -82,6 +83,8 @@ type FleetCluster struct {
 
 	// Check is the result of its last check, if that matters now.
 	Check cluster.CheckResult `json:"check,omitempty"`
+	// Failure says why it has failed by its gates or a blocked run, until it has recovered.
+	Failure string `json:"failure,omitempty"`
 }
 
 // ReadFleet reads the fleet of a source. Errors: Conflict for a source without waves.
@@ -143,14 +146,20 @@ func fleetClusterOf(c cluster.FollowedCluster, wave string, in plan.WaveCluster)
 	t := c.Turn
 	out := FleetCluster{
 		Name: c.Name, Wave: wave, Stage: in.Stage, State: c.State, Reason: t.Reason, Detail: c.Message, Since: t.Since, SoakLeft: in.SoakLeft,
-		Expedited: t.Expedited, Commit: c.Commit, Digest: c.Digest,
+		Expedited: t.Expedited, Commit: c.Commit, Digest: c.Digest, Failure: plan.FleetFailure(c),
 	}
 	if in.Stage != plan.FleetSkipped && (c.State != cluster.FollowHeld || t.Reason == cluster.HoldGates) {
 		out.Check = t.Check.Result
 	}
 	switch {
+	case c.State == cluster.FollowApplied && t.Check.Detail == "" && t.Failure != "" && in.Stage != plan.FleetDone:
+		out.Detail = "its gates pass again, and have to for a whole soak; the last failure: " + t.Failure
+	case c.State == cluster.FollowApplied && t.Check.Detail == "" && plan.FailsCommit(c):
+		out.Detail = "it has failed and recovered, and still counts against the failureBudget"
 	case c.State == cluster.FollowApplied:
 		out.Detail = t.Check.Detail
+	case c.State == cluster.FollowHeld && t.Health.Result == cluster.CheckFails:
+		out.Detail = fmt.Sprintf("it is unhealthy with its previous spec (%s); %s", t.Failure, c.Message)
 	case in.Stage == plan.FleetStuck:
 		out.Detail = fmt.Sprintf("%s: %s", c.State, c.Message)
 	}
@@ -204,12 +213,12 @@ func haltProblem(source string, f cluster.Fleet) Problem {
 		}
 	case h.Mending:
 		return Problem{
-			What: what, Do: remedy.Remedy("a newer commit has changed "+f.Canary+", whose soak ends the halt; to continue without waiting: ") + resume,
+			What: what, Do: remedy.Remedy("a newer commit has changed "+cmp.Or(f.Canary, h.Clusters[0])+", whose soak ends the halt; to continue without waiting: ") + resume,
 			Actions: end,
 		}
 	}
 	return Problem{
-		What: what, Do: "revert or fix the change in Git; or, if the change is not the cause, continue with: " + resume,
+		What: what, Do: "revert or fix the change in Git, in all its fields and for all clusters; or, if what is left is harmless, continue with: " + resume,
 		Actions: end,
 	}
 }
@@ -217,6 +226,11 @@ func haltProblem(source string, f cluster.Fleet) Problem {
 // waveProblems say what the wave whose turn it is needs from an operator.
 func (v FleetView) waveProblems() (out []Problem) {
 	for _, w := range v.Waves {
+		if names := v.Names(func(c FleetCluster) bool {
+			return c.Wave == w.Name && c.Failure != "" && !slices.Contains(v.Halt.Clusters, c.Name)
+		}); len(names) > 0 {
+			out = append(out, Problem{What: SomeNames(names) + " failed in wave " + w.Name, Do: afterFailure(v.Source)})
+		}
 		if w.State == plan.WaveWaiting {
 			continue
 		}
@@ -236,6 +250,27 @@ func (v FleetView) waveProblems() (out []Problem) {
 		}
 	}
 	return out
+}
+
+func afterFailure(source string) remedy.Remedy {
+	return "if the change is the cause, revert or fix it in Git; see: " + remedy.FleetShow(source)
+}
+
+// failedInWave returns the problem of a cluster whose gates have failed after a change. A blocked run has its own.
+func failedInWave(source string, c FleetCluster) []Problem {
+	if c.Failure == "" || c.State == cluster.FollowApplying {
+		return nil
+	}
+	return []Problem{{What: "it has failed in wave " + c.Wave + ": " + c.Failure, Do: afterFailure(source)}}
+}
+
+// listedOwner has what a list shows of the owner of a cluster; nil if that is nothing.
+func listedOwner(f cluster.Following) *Owner {
+	c := fleetClusterOf(f.Cluster, f.Cluster.Wave, plan.WaveCluster{})
+	if c.Failure == "" {
+		return nil
+	}
+	return &Owner{Owner: cluster.Owner{Source: f.Source.Name}, State: c.State, Turn: &ClusterTurn{problems: failedInWave(f.Source.Name, c)}, source: f.Source}
 }
 
 // Names returns those of some of the clusters.
@@ -287,6 +322,8 @@ func turnOf(src cluster.GitSource, status cluster.SourceStatus, name string, now
 	switch {
 	case slices.Contains(v.Halt.Clusters, name):
 		t.problems = []Problem{haltProblem(src.Name, status.Fleet)}
+	case t.Failure != "":
+		t.problems = failedInWave(src.Name, t.FleetCluster)
 	case t.Reason == cluster.HoldGates:
 		t.problems = []Problem{{What: "its change is held: " + t.Detail}}
 	case t.Unhealthy() && t.State == cluster.FollowApplied: // a run has its own problems

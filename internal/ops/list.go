@@ -41,6 +41,7 @@ type ListedCluster struct {
 	Overview *Overview `json:"overview,omitempty"`
 
 	record cluster.Record
+	owner  *Owner
 }
 
 // problemsListed limits the problems in a row.
@@ -139,8 +140,8 @@ func rowsOf(ctx context.Context, st *store.Store, records []store.Summary) []Lis
 			Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt, Labels: r.Record.Labels, record: r.Record,
 			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
 			Standing:       plan.StandingOf(r.Record, following[r.Ref.Name], talos, now),
-			WaitsForPerson: following[r.Ref.Name].Cluster.State == cluster.FollowApproval,
-			PhaseText:      ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
+			WaitsForPerson: following[r.Ref.Name].Cluster.State == cluster.FollowApproval, owner: listedOwner(following[r.Ref.Name]),
+			PhaseText: ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
 		}
 		if r.Phase.Managed() {
 			i.Health = StateUnknown // until Temporal has answered
@@ -184,7 +185,7 @@ func (a reader) withProblems(ctx context.Context, st *store.Store, items []Liste
 		wg.Go(func() {
 			defer func() { <-free }()
 			s := stateOf(i.Name, i.record)
-			s.brief = true
+			s.brief, s.Owner = true, i.owner
 			s.query(ctx, a.queue, t, st, foreign)
 			s.Conclude(time.Now())
 			i.setProblems(s.Problems)

@@ -9,29 +9,46 @@ import (
 )
 
 // NoteFleetChanges brings the turns of a source with waves up to the files that it has just read. before are its clusters before that.
+// A cluster with a new spec has its Turn.Change already.
 func NoteFleetChanges(status *cluster.SourceStatus, before []cluster.FollowedCluster, now time.Time) {
-	was := map[string]cluster.FollowedCluster{}
+	was, underway := map[string]cluster.FollowedCluster{}, map[string]bool{}
 	for _, c := range before {
+		if hadTurn(c) {
+			c.Turn.Has = c.Turn.Change
+		}
 		was[c.Name] = c
+		for _, e := range editsBeyond(c.Turn.Change, "") {
+			underway[e] = true
+		}
 	}
-	// A file that breaks counts, too: its repair would bring the change of a base to its cluster alone, and out of turn.
+	several := changesSeveral(status, was)
+	for i := range status.Clusters {
+		c := &status.Clusters[i]
+		old := was[c.Name]
+		if c.Turn.Has = old.Turn.Has; c.Digest != old.Digest {
+			shared := several || c.Bases != old.Bases || slices.ContainsFunc(editsBeyond(c.Turn.Change, old.Turn.Change), func(e string) bool { return underway[e] })
+			noteNewSpec(status, c, old, shared && wasCreated(*c, old), now)
+			continue
+		}
+		if c.Turn.Change = old.Turn.Change; several && lacksFile(c) && wasCreated(*c, old) && (!c.Turn.Begun || c.State == cluster.FollowMissing) {
+			join(c, old, now)
+			c.Turn.Begun = false // it stays held after the end of the fleet rollout, until its file returns
+		}
+	}
+	if h := &status.Fleet.Halt; len(h.Clusters) > 0 {
+		h.Reverted = (h.Reverted || spreadsCause(*h, before)) && !spreadsCause(*h, status.Clusters)
+	}
+}
+
+// changesSeveral counts a file that breaks, too: its repair would bring the change of a base to its cluster alone, and out of turn.
+func changesSeveral(status *cluster.SourceStatus, was map[string]cluster.FollowedCluster) bool {
 	changed := 0
 	for _, c := range status.Clusters {
 		if old := was[c.Name]; wasCreated(c, old) && (c.Digest != old.Digest || c.State == cluster.FollowInvalid && old.State != c.State) {
 			changed++
 		}
 	}
-	together := changed > 1
-	for i := range status.Clusters {
-		c := &status.Clusters[i]
-		switch old := was[c.Name]; {
-		case c.Digest != old.Digest:
-			noteNewSpec(status, c, old, together && wasCreated(*c, old), now)
-		case together && lacksFile(c) && wasCreated(*c, old) && (!c.Turn.Begun || c.State == cluster.FollowMissing):
-			join(c, old, status.Commit.ID, now)
-			c.Turn.Begun = false // it stays held after the end of the fleet rollout, until its file returns
-		}
-	}
+	return changed > 1
 }
 
 // lacksFile reports whether it is not known what the bases make of a cluster's file.
@@ -44,39 +61,66 @@ func wasCreated(c, old cluster.FollowedCluster) bool {
 	return c.Digest != "" && !c.New && old.State != cluster.FollowDeleted
 }
 
-// join puts a cluster into the fleet rollout, for a commit that changes several.
-func join(c *cluster.FollowedCluster, old cluster.FollowedCluster, commit string, now time.Time) {
+// join puts a cluster into the fleet rollout.
+func join(c *cluster.FollowedCluster, old cluster.FollowedCluster, now time.Time) {
 	t := &c.Turn
-	switch {
-	case !t.Member():
+	if !t.Member() {
 		t.Since, t.From = now, old.Digest
-	case !t.Tried: // only a cluster with both changes proves them
-		commit = cluster.Digest([]byte(t.Change + commit))
 	}
-	t.Change, t.Tried, t.Busy = commit, false, t.Busy || c.RunID != ""
+	t.Busy = t.Busy || c.RunID != ""
 }
 
-// noteNewSpec lets a cluster start over. together says that others change with it.
-func noteNewSpec(status *cluster.SourceStatus, c *cluster.FollowedCluster, old cluster.FollowedCluster, together bool, now time.Time) {
+// noteNewSpec lets a cluster start over. shared says that the change is not one of this cluster alone.
+func noteNewSpec(status *cluster.SourceStatus, c *cluster.FollowedCluster, old cluster.FollowedCluster, shared bool, now time.Time) {
 	f, t := &status.Fleet, old.Turn
-	c.Turn = cluster.Turn{Since: t.Since, From: t.From, Change: t.Change, Tried: t.Tried, Begun: t.Begun, Busy: t.Busy, Pause: t.Pause}
-	c.Turn.Harmed = t.Begun && hasFailed(&old) || t.Harmed && !hadTurn(old)
 	_, caused := slices.BinarySearch(f.Halt.Clusters, c.Name)
+	startOver(f, c, old, caused)
 	switch {
-	case caused && f.Halt.By == "" && (!f.Halt.Mending || f.Canary == c.Name):
-		join(c, old, status.Commit.ID, now)
-		f.Halt.Mending, f.Canary = true, c.Name
-	case together:
-		join(c, old, status.Commit.ID, now)
+	case caused && f.Halt.By == "" && (f.Canary == c.Name || !canaryMends(status)):
+		join(c, old, now)
+		c.Turn.Mends, f.Canary = true, c.Name
+	case shared:
+		join(c, old, now)
 		if f.Canary == c.Name { // the commit may have changed an earlier wave, too
 			f.Canary = ""
 		}
-	case f.Since.IsZero() && (t.Skipped || old.State != cluster.FollowMissing): // it was skipped by a fleet rollout that has ended
+	case f.Since.IsZero() && (t.Skipped || old.State != cluster.FollowMissing): // it is left from a fleet rollout that has ended
 		c.Turn = cluster.Turn{Pause: t.Pause}
-	case t.Member() && hadTurn(old):
+	case !t.Member():
+		c.Turn.Change = ""
+	case hadTurn(old):
 		permit(c)
 	}
 }
+
+// canaryMends reports whether a failed cluster tries a newer spec already.
+func canaryMends(status *cluster.SourceStatus) bool {
+	f := status.Fleet
+	return slices.Contains(f.Halt.Clusters, f.Canary) &&
+		slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.Name == f.Canary && c.Turn.Mends })
+}
+
+// startOver keeps of a turn what does not depend on the wanted spec. caused says that the cluster has caused the halt.
+func startOver(f *cluster.Fleet, c *cluster.FollowedCluster, old cluster.FollowedCluster, caused bool) {
+	t, was := &c.Turn, old.Turn
+	*t = cluster.Turn{
+		Since: was.Since, From: was.From, Change: t.Change, Has: was.Has, Good: was.Good, Begun: was.Begun, Busy: was.Busy, Pause: was.Pause,
+		Health: was.Health, Failing: was.Failing, Failure: was.Failure,
+	}
+	unwell := was.Failure != "" || hasFailed(&old)
+	if n := f.Waves.WaveOf(old.Labels); n >= 0 && !unwell && (&wave{Wave: f.Waves.Waves[n], now: was.Check.At}).proves(&old) {
+		t.Good = was.Change
+	}
+	t.Harmed = was.Begun && (caused || unwell && takesBack(*t)) || was.Harmed && !hadTurn(old)
+	t.Tried = isReverted(c)
+	t.Mends = t.Tried && f.Halt.Active()
+}
+
+// takesBack reports whether the wanted spec of a cluster lacks an edit that the cluster has got.
+func takesBack(t cluster.Turn) bool { return len(editsBeyond(t.Has, t.Change)) > 0 }
+
+// isReverted reports whether a changed cluster is to get the spec that it had before the fleet rollout. That needs no canary.
+func isReverted(c *cluster.FollowedCluster) bool { return c.Turn.Begun && c.Digest == c.Turn.From }
 
 // hadTurn reports whether a member has begun with its spec, so that an edit of it alone brings no held change along.
 func hadTurn(c cluster.FollowedCluster) bool {
@@ -93,7 +137,8 @@ func permit(c *cluster.FollowedCluster) {
 		c.State, c.Message = cluster.FollowWaiting, ""
 	}
 	t := &c.Turn
-	t.Permit, t.Begun, t.Busy, t.Check, t.Failing, c.Applied = true, true, true, cluster.TurnCheck{}, 0, ""
+	t.Permit, t.Begun, t.Busy, c.Applied = true, true, true, ""
+	t.Check, t.Health, t.Failing, t.Failure = cluster.TurnCheck{}, cluster.TurnCheck{}, 0, ""
 }
 
 // ReturnPermit holds a cluster that does not begin now, and has no run. recorded is the digest of its recorded spec. If its permit has
@@ -101,9 +146,9 @@ func permit(c *cluster.FollowedCluster) {
 func ReturnPermit(f cluster.Fleet, c *cluster.FollowedCluster, recorded string) {
 	t := &c.Turn
 	if t.Permit && recorded == t.From && c.Digest != t.From && !f.Halt.Active() {
-		t.Begun = false
+		t.Begun, t.Has, t.Failing, t.Failure = false, "", 0, ""
 	}
-	t.Permit, t.Failing, t.Had, c.State = false, 0, "", cluster.FollowHeld
+	t.Permit, t.Had, c.State = false, "", cluster.FollowHeld
 }
 
 // GrantFleetRequest does what an operator wants from the waves of a source.
@@ -131,23 +176,6 @@ func GrantFleetRequest(status *cluster.SourceStatus, r cluster.FleetRequest, now
 			if c := &status.Clusters[i]; c.Digest != "" && r.Clusters[c.Name] == c.Digest {
 				c.Turn.Skipped, c.Turn.Expedited = r.Action == cluster.FleetSkip && c.Turn.Member(), r.Action == cluster.FleetExpedite
 			}
-		}
-	}
-}
-
-// resumeFleet ends a halt, and gives the clusters that have failed another chance.
-func resumeFleet(status *cluster.SourceStatus) {
-	status.Fleet.Halt = cluster.Halt{}
-	for i := range status.Clusters {
-		c := &status.Clusters[i]
-		if !c.Turn.Member() || c.Turn.Skipped {
-			continue
-		}
-		if c.Turn.Failing = 0; c.Turn.Check.Result == cluster.CheckRefused {
-			c.Turn.Check = cluster.TurnCheck{}
-		}
-		if c.State == cluster.FollowFailed {
-			c.State, c.Message, c.Reported, c.Failures, c.Retry = cluster.FollowWaiting, "", "", 0, time.Time{}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +20,7 @@ type modelFleet struct {
 	commit   string
 	// lost says that the repository has no valid file of waves.
 	lost bool
-	// soakedWith has the commits with whose change a cluster has soaked.
+	// soakedWith has the specs with which a cluster has soaked.
 	soakedWith map[string]bool
 }
 
@@ -38,12 +39,23 @@ type modelCluster struct {
 	left        int
 	// began is when its last run began, and got when that for the spec that it has did.
 	began, got time.Time
-	// queued is the commit that has changed it together with others, until it has had its turn. changed keeps it afterwards.
-	queued, changed string
+	// queued is the commit that has changed it together with others, until it has had its turn.
+	queued string
 	// harmed says that it had failed when its file changed, and may not have got the new spec yet.
 	harmed bool
 	// healthy counts the checks that have found it well with the spec of its file.
 	healthy int
+}
+
+// modelChange has an edit for each part of a spec that another lacks. Commas separate them, and the first letter is the field.
+func modelChange(was, want string) string {
+	var edits []string
+	for part := range strings.SplitSeq(want, ",") {
+		if !slices.Contains(strings.Split(was, ","), part) {
+			edits = append(edits, edit(part[:1], "=", part))
+		}
+	}
+	return changeWith(edits)
 }
 
 const modelSoak = 3 * time.Minute
@@ -156,7 +168,8 @@ func (m *modelFleet) read(s *cluster.SourceStatus) {
 				if f.Applied != f.Digest && (c.runs != "" || c.has == f.Digest) { // a start was not stored
 					f.Applied = ""
 				}
-				c.harmed = c.harmed || f.State == cluster.FollowFailed || time.Duration(f.Turn.Failing) >= failsAfter
+				c.harmed = c.harmed || f.State == cluster.FollowFailed || f.Turn.Failing > 0 || f.Turn.Failure != ""
+				f.Turn.Change = modelChange(cmp.Or(f.Turn.From, f.Digest), c.file)
 			}
 			if f.Digest, f.State = c.file, cluster.FollowWaiting; f.Applied == c.file && f.RunID == "" {
 				f.State = cluster.FollowApplied
@@ -165,12 +178,7 @@ func (m *modelFleet) read(s *cluster.SourceStatus) {
 	}
 	for _, c := range changed {
 		if len(changed) > 1 {
-			c.queued, c.changed = m.commit, m.commit
-		}
-	}
-	for i, c := range m.clusters {
-		if c.invalid && len(changed) > 1 && !s.Clusters[i].Turn.Begun { // its repair brings the change of the base
-			c.changed = m.commit
+			c.queued = m.commit
 		}
 	}
 }
@@ -191,11 +199,18 @@ func (m *modelFleet) followCluster(fleet cluster.Fleet, f *cluster.FollowedClust
 	t.Busy = t.Busy && (running || t.Permit && !f.State.Settled())
 	if t.Ask && f.State == cluster.FollowApplied {
 		m.note(fleet, f, c.gates())
+		if c.gates() == cluster.CheckFails && !c.soaked() {
+			c.healthy = 0
+		}
 		if c.gates() == cluster.CheckHolds && c.has == f.Digest {
 			if c.healthy++; c.soaked() {
-				m.soakedWith[c.changed] = true
+				m.soakedWith[c.has] = true
 			}
 		}
+	}
+	if HealthDue(*f, m.now) && !running {
+		NoteHealth(f, cluster.TurnCheck{At: m.now, Result: c.gates()})
+		c.harmed = c.harmed || c.gates() == cluster.CheckFails
 	}
 }
 
@@ -217,7 +232,7 @@ func (m *modelFleet) next(fleet cluster.Fleet, f *cluster.FollowedCluster, c *mo
 		return
 	case f.RunID != "":
 		known := f.RunID == c.runID && f.Applying == f.Digest && c.ended == f.Digest
-		f.RunID, f.State, t.Check, t.Failing = "", cluster.FollowWaiting, cluster.TurnCheck{}, 0
+		f.RunID, f.State, t.Check, t.Failure = "", cluster.FollowWaiting, cluster.TurnCheck{}, ""
 		if known && strings.HasSuffix(c.ended, "fails") {
 			f.State = cluster.FollowFailed
 			return

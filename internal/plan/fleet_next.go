@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -21,9 +20,8 @@ func AdvanceFleet(source string, status *cluster.SourceStatus, now time.Time) {
 	}
 	waves := wavesOf(status, now)
 	noteTried(f, waves)
-	if halt := haltFor(f, waves, now); halt.Active() {
-		f.Halt = halt
-	}
+	endHalt(status, waves)
+	noteHalt(status, waves, now)
 	endOrBegin(status, waves, now)
 	for i := range status.Clusters {
 		hold(f, &status.Clusters[i])
@@ -43,6 +41,8 @@ func settle(f *cluster.Fleet, c *cluster.FollowedCluster) {
 	if n := f.Waves.WaveOf(c.Labels); n >= 0 && c.Name != "" {
 		c.Wave = f.Waves.Waves[n].Name
 	}
+	// Releases up to 0.7.0 have stored only Mending.
+	t.Mends = f.Halt.Active() && f.Halt.By == "" && (t.Mends || f.Halt.Mending && f.Canary == c.Name)
 	applied := c.State == cluster.FollowApplied
 	reverted := t.Member() && !t.Begun && (applied || c.Digest == t.From && !lacksFile(c))
 	if f.File == "" || reverted || !t.Member() && applied || c.State == cluster.FollowDeleted {
@@ -50,16 +50,15 @@ func settle(f *cluster.Fleet, c *cluster.FollowedCluster) {
 	}
 }
 
-// noteTried notes the changes with which a cluster has soaked. The soak of the canary ends its part, and the halt that it mends.
+// noteTried notes the changes with which a cluster has soaked. The soak of the canary ends its part.
 func noteTried(f *cluster.Fleet, waves []*wave) {
-	tried, canary := map[string]bool{}, FleetOutside
+	tried, trying := map[string]bool{}, false
 	for _, w := range waves {
 		for _, c := range w.members {
-			if w.stage(c) == FleetDone {
-				tried[c.Turn.Change] = true
-			}
-			if c.Name == f.Canary && (c.Turn.Begun || f.Halt.Mending) {
-				canary = w.stage(c)
+			if t := c.Turn; w.proves(c) {
+				tried[t.Change] = true
+			} else if c.Name == f.Canary {
+				trying = (t.Begun || t.Mends) && !t.Skipped
 			}
 		}
 	}
@@ -68,49 +67,9 @@ func noteTried(f *cluster.Fleet, waves []*wave) {
 			c.Turn.Tried = c.Turn.Tried || tried[c.Turn.Change]
 		}
 	}
-	if canary == FleetDone && f.Halt.Mending {
-		f.Halt = cluster.Halt{}
+	if !trying {
+		f.Canary = ""
 	}
-	if canary == FleetDone || canary == FleetSkipped || canary == FleetOutside {
-		f.Canary, f.Halt.Mending = "", false
-	}
-}
-
-// haltFor returns the halt that failures call for, if any. During a halt only the cluster that mends it can cause another.
-func haltFor(f *cluster.Fleet, waves []*wave, now time.Time) cluster.Halt {
-	for _, w := range waves {
-		var failed []*cluster.FollowedCluster
-		for _, c := range w.members {
-			switch {
-			case f.Halts(*c) || c.Turn.Skipped || c.Turn.Expedited:
-			case c.Turn.Check.Result == cluster.CheckRefused:
-				why := fmt.Sprintf("a gate of %s cannot be evaluated: %s", c.Name, c.Turn.Check.Detail)
-				return cluster.Halt{Since: now, Clusters: []string{c.Name}, Reason: why}
-			case w.stage(c) != FleetFailed:
-			case c.Name == f.Canary:
-				return cluster.Halt{Since: now, Clusters: []string{c.Name}, Reason: fmt.Sprintf("the canary %s has failed: %s", c.Name, failure(c))}
-			default:
-				failed = append(failed, c)
-			}
-		}
-		if len(failed) > w.FailureBudget {
-			out := cluster.Halt{Since: now}
-			for _, c := range failed {
-				out.Clusters = append(out.Clusters, c.Name)
-			}
-			out.Reason = fmt.Sprintf("%d of wave %s failed, and its failureBudget is %d; %s: %s",
-				len(failed), w.Name, w.FailureBudget, failed[0].Name, failure(failed[0]))
-			return out
-		}
-	}
-	return cluster.Halt{}
-}
-
-func failure(c *cluster.FollowedCluster) string {
-	if c.State == cluster.FollowFailed {
-		return c.Message
-	}
-	return c.Turn.Check.Detail
 }
 
 // endOrBegin ends the fleet rollout when no cluster is left to change or to watch, and notes its beginning otherwise.
@@ -129,12 +88,17 @@ func endOrBegin(status *cluster.SourceStatus, waves []*wave, now time.Time) {
 	}
 	f.Since, f.Canary = time.Time{}, ""
 	for i := range status.Clusters {
-		// What was skipped stays held, and a cluster whose file is away must not come back with a change that it has not had.
-		c := &status.Clusters[i]
-		if stays := c.Turn.Skipped && c.State != cluster.FollowApplied || c.State == cluster.FollowMissing && !c.Turn.Begun; c.Turn.Member() && !stays {
+		if c := &status.Clusters[i]; c.Turn.Member() && !outlastsRollout(*c) {
 			c.Turn = cluster.Turn{Pause: c.Turn.Pause}
 		}
 	}
+}
+
+// outlastsRollout reports whether a cluster keeps its turn. What was skipped stays held, a cluster whose file is away must not come back with
+// a change that it has not had, and a failure stays visible.
+func outlastsRollout(c cluster.FollowedCluster) bool {
+	return c.Turn.Skipped && c.State != cluster.FollowApplied || c.State == cluster.FollowMissing && !c.Turn.Begun ||
+		c.State == cluster.FollowFailed && !c.Turn.Expedited || FleetFailure(c) != ""
 }
 
 // hold withdraws the permit of a cluster that must not use it, and holds one that waits without a permit.
@@ -175,45 +139,55 @@ func takeTurns(f *cluster.Fleet, waves []*wave) {
 			return c.Turn.Busy && c.Turn.Begun && !c.Turn.Tried && !c.Turn.Skipped && !c.Turn.Expedited
 		})
 	}
-	due := true
-	for _, w := range waves {
-		var next []*cluster.FollowedCluster
-		for _, c := range w.members {
-			t := &c.Turn
-			switch {
-			case c.State == cluster.FollowApplied && !t.Skipped:
-				t.Ask = w.stage(c) != FleetDone || w.now.Sub(t.Check.At) >= recheckAfter
-			case c.State != cluster.FollowHeld || t.Reason != "":
-			case !due && c.Name != f.Canary && !t.Harmed:
-				t.Reason = cluster.HoldOrder
-			case w.lacksApproval(c):
-				t.Reason = cluster.HoldApproval
-			case t.Check.Result == cluster.CheckWindow && w.now.Before(t.Check.Opens):
-				t.Reason = cluster.HoldWindow
-			default:
-				next = append(next, c)
-			}
-		}
-		alone = w.admit(f, next, alone)
-		due = due && w.finished()
+	due, harmed, next := true, false, make([][]*cluster.FollowedCluster, len(waves))
+	for i, w := range waves {
+		next[i], due = w.inTurn(f, due), due && w.finished()
+		harmed = harmed || slices.ContainsFunc(next[i], func(c *cluster.FollowedCluster) bool {
+			return c.Turn.Harmed && !c.Turn.Tried && c.Turn.Check.Result != cluster.CheckBusy
+		})
+	}
+	for i, w := range waves {
+		alone = w.admit(f, next[i], alone, harmed)
 	}
 }
 
+// inTurn returns the held clusters of a wave whose turn it is, and says why the others wait. due says that earlier waves have finished.
+func (w *wave) inTurn(f *cluster.Fleet, due bool) (next []*cluster.FollowedCluster) {
+	for _, c := range w.members {
+		t := &c.Turn
+		switch {
+		case c.State == cluster.FollowApplied && (!t.Skipped || FleetFailure(*c) != ""):
+			t.Ask = w.stage(c) != FleetDone || w.now.Sub(t.Check.At) >= recheckAfter
+		case c.State != cluster.FollowHeld || t.Reason != "":
+		case !due && c.Name != f.Canary && !t.Harmed && !isReverted(c):
+			t.Reason = cluster.HoldOrder
+		case w.lacksApproval(c):
+			t.Reason = cluster.HoldApproval
+		case t.Check.Result == cluster.CheckWindow && w.now.Before(t.Check.Opens):
+			t.Reason = cluster.HoldWindow
+		default:
+			next = append(next, c)
+		}
+	}
+	return next
+}
+
 // admit lets some clusters of a wave begin that wait only for the canary, for room or for their own check. alone says that one
-// may become the canary, and so does the result.
-func (w *wave) admit(f *cluster.Fleet, next []*cluster.FollowedCluster, alone bool) bool {
-	// Those that have been changed before come first, and then those whose check is oldest, so that each is checked in time.
+// may become the canary, and so does the result. harmed says that it has to be a harmed one.
+func (w *wave) admit(f *cluster.Fleet, next []*cluster.FollowedCluster, alone, harmed bool) bool {
+	// Harmed ones and those that have been changed before come first, and then those whose check is oldest, so that each is checked in time.
 	first := func(c *cluster.FollowedCluster) bool { return c.Turn.Begun && c.Turn.Check.At.IsZero() || w.isReady(c) }
 	slices.SortStableFunc(next, func(a, b *cluster.FollowedCluster) int {
-		return cmp.Or(trueFirst(first(a), first(b)), trueFirst(first(a) && a.Turn.Begun, first(b) && b.Turn.Begun), compareChecks(w, a, b))
+		return cmp.Or(trueFirst(first(a), first(b)), trueFirst(first(a) && a.Turn.Harmed, first(b) && b.Turn.Harmed),
+			trueFirst(first(a) && a.Turn.Begun, first(b) && b.Turn.Begun), compareChecks(w, a, b))
 	})
 	room, asked := w.room(), 0
 	for _, c := range next {
 		t, canary := &c.Turn, c.Name == f.Canary
 		switch {
-		case !t.Tried && !canary && !alone:
+		case !t.Tried && !canary && (!alone || harmed && !t.Harmed):
 			t.Reason = cluster.HoldCanary
-		case room <= 0 && (!canary || !f.Halt.Mending): // paused upgrades keep their room
+		case room <= 0 && (!canary || !t.Mends): // paused upgrades keep their room
 			t.Reason = cluster.HoldRoom
 		case w.isReady(c):
 			permit(c)

@@ -151,10 +151,8 @@ func TestFleetStories(t *testing.T) {
 			m.wants(t, "done done failed failed halted")
 			m.clusters[2].sick, m.clusters[3].sick = false, false
 			m.push("v0")
-			m.run(13)
-			if b1, a1 := m.clusters[3], m.clusters[1]; b1.has != "v0" || a1.soaked() {
-				t.Fatalf("b1 is %+v, and a1 %+v", *b1, *a1)
-			}
+			m.run(4)
+			m.wants(t, "soaking room soaking soaking applied")
 		},
 		"a change that silences the gates goes no further": func(t *testing.T, m *modelFleet) {
 			m.reachesLastWave()
@@ -165,7 +163,8 @@ func TestFleetStories(t *testing.T) {
 		"a later commit does not prove an earlier one": func(t *testing.T, m *modelFleet) {
 			m.push("v1", "b0", "b1", "b2")
 			m.run(1)
-			m.push("v2")
+			m.push("v0,w1", "a0", "a1")
+			m.push("v1,w1", "b0", "b1", "b2")
 			m.run(15)
 			m.approveAll()
 			m.run(2)

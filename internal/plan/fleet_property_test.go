@@ -15,7 +15,7 @@ import (
 
 // begins judges the start of a run.
 func (m *modelFleet) begins(fleet cluster.Fleet, f cluster.FollowedCluster, c *modelCluster) {
-	mends := fleet.Halt.By == "" && slices.Contains(fleet.Halt.Clusters, c.name)
+	mends := fleet.Halt.By == "" && (slices.Contains(fleet.Halt.Clusters, c.name) || f.Digest == f.Turn.From)
 	switch {
 	case f.Turn.Expedited:
 	case m.lost:
@@ -37,11 +37,11 @@ func (m *modelFleet) judge(s cluster.SourceStatus, before, asked []cluster.Follo
 			if f.State != cluster.FollowApplied && f.Digest != asked[i].Turn.From && !before[i].Turn.Skipped && !asked[i].Turn.Skipped && f.Digest != c.has {
 				m.fatalf("%s leaves the fleet rollout with a change: %+v", c.name, f)
 			}
-			c.queued, c.changed = "", ""
+			c.queued = ""
 		case f.State == cluster.FollowApplied || f.Turn.Expedited:
 			c.queued = ""
 		case f.Turn.Permit && !asked[i].Turn.Permit:
-			if !halt.Mending && before[i].Name != m.stored.Fleet.Canary {
+			if !halt.Active() && before[i].Name != m.stored.Fleet.Canary {
 				m.judgeOrder(s, i)
 			}
 			c.queued = ""
@@ -59,16 +59,16 @@ func (m *modelFleet) judgeOrder(s cluster.SourceStatus, i int) {
 	if w.Approve && f.Turn.Approved != w.Name && f.Digest != f.Turn.From {
 		m.fatalf("%s begins without an approval", c.name)
 	}
-	changing := 0
+	changing, reverts := 0, f.Digest == f.Turn.From
+	untried := !reverts && !m.soakedWith[f.Digest]
 	for j, o := range m.clusters {
 		of := s.Clusters[j]
 		failed := of.State == cluster.FollowFailed || time.Duration(of.Turn.Failing) >= failsAfter
 		switch {
 		case !of.Turn.Member() && o.queued == "" || of.Turn.Skipped || failed:
-		case o.wave < c.wave && !c.harmed && (o.invalid || o.has != o.file || !o.soaked()):
+		case o.wave < c.wave && !c.harmed && !reverts && (o.invalid || o.has != o.file || !o.soaked()):
 			m.fatalf("%s begins before %s has soaked: %+v", c.name, o.name, *o)
-		case j != i && c.queued != "" && !m.soakedWith[c.queued] && o.changed == c.queued && o.queued == "" && !of.Turn.Expedited &&
-			(o.runs == o.file || of.Turn.Permit) && o.name == s.Fleet.Canary:
+		case j != i && untried && o.name == s.Fleet.Canary:
 			m.fatalf("%s begins beside the canary %s", c.name, o.name)
 		case o.wave == c.wave && !of.Turn.Expedited && (o.runs != "" && of.Turn.Begun || of.Turn.Permit):
 			changing++
@@ -77,7 +77,7 @@ func (m *modelFleet) judgeOrder(s cluster.SourceStatus, i int) {
 	if limit, _, _ := amount(w.MaxParallel); changing > limit {
 		m.fatalf("with %s, %d clusters of wave %s change at once", c.name, changing, w.Name)
 	}
-	if c.queued != "" && !m.soakedWith[c.queued] && !f.Turn.Tried && s.Fleet.Canary != c.name {
+	if untried && s.Fleet.Canary != c.name {
 		m.fatalf("%s tries a change, and is not the canary", c.name)
 	}
 }
@@ -157,6 +157,7 @@ func TestFleetKeepsItsOrder(t *testing.T) {
 		m.run(1)
 		last, halt := rapid.SampledFrom([]string{"v0", "fixed"}).Draw(t, "last"), m.stored.Fleet.Halt
 		mends := halt.By == "" && slices.ContainsFunc(halt.Clusters, func(name string) bool { return m.followed(name).Digest != last })
+		mends = mends && halt.Cause != "" && !strings.Contains(halt.Cause, modelChange("", last)) // or else the revert itself has failed
 		for _, c := range m.clusters {
 			c.sick, c.silent, c.closed = false, false, false
 		}

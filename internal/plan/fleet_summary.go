@@ -18,7 +18,7 @@ const (
 	FleetSoaking  FleetStage = "soaking"  // also after its soak, unless its gates have held lately
 	FleetDone     FleetStage = "done"
 	FleetStuck    FleetStage = "stuck"  // invalid, refused, stopped, or its deletions wait for an approval
-	FleetFailed   FleetStage = "failed" // it counts against the budget of its wave
+	FleetFailed   FleetStage = "failed" // until it has recovered; it counts against the budget of its wave even then
 	FleetSkipped  FleetStage = "skipped"
 )
 

@@ -41,8 +41,8 @@ func heldText(source string, f *cluster.Fleet, c *cluster.FollowedCluster) strin
 	return "it is its turn, and it is being checked"
 }
 
-// FleetNotice is a notice about the waves of a source. A fleet has one of each type at most, since its clusters often share their
-// receivers. Those of Cluster get it; it is empty if only the source's webhook does.
+// FleetNotice is a notice about the waves of a source. A fleet has one for each failed cluster, and of other types one at most, since its
+// clusters often share their receivers. Those of Cluster get it; it is empty if only the source's webhook does.
 type FleetNotice struct {
 	cluster.Notice
 	Cluster string
@@ -71,6 +71,9 @@ func FleetNotices(source string, status cluster.SourceStatus, now time.Time) []F
 			}})
 		}
 		for _, c := range w.members {
+			if FleetFailure(*c) != "" && c.State != cluster.FollowApplying { // a blocked run has its own
+				out = append(out, failureNotice(source, c))
+			}
 			if check := c.Turn.Check; !c.Turn.Skipped && check.Result == cluster.CheckSilent && check.At.Sub(check.Since) >= silentAfter {
 				silent = append(silent, c)
 			}
@@ -87,6 +90,18 @@ func FleetNotices(source string, status cluster.SourceStatus, now time.Time) []F
 	return out
 }
 
+func failureNotice(source string, c *cluster.FollowedCluster) FleetNotice {
+	return FleetNotice{Cluster: c.Name, Notice: cluster.Notice{
+		ID: "failed", Type: cluster.NoticeFleetFailed, What: fmt.Sprintf("%s has failed in wave %s of source %s: %s", c.Name, c.Wave, source, c.Turn.Failure),
+		Means: "Within the wave's failureBudget, the rollout continues. If the change is the cause, revert or fix it in Git.", Do: remedy.FleetShow(source),
+	}}
+}
+
+// Replaces reports whether the notice takes the place of an earlier one.
+func (n FleetNotice) Replaces(told cluster.ToldNotice) bool {
+	return n.Type == told.Type && (n.Type != cluster.NoticeFleetFailed || n.Cluster == told.Cluster)
+}
+
 func haltNotice(source string, h cluster.Halt) FleetNotice {
 	out := FleetNotice{Notice: cluster.Notice{
 		ID: h.Since.UTC().Format(time.RFC3339Nano), Type: cluster.NoticeFleetHalted, Since: h.Since, Do: remedy.FleetResume(source),
@@ -95,7 +110,7 @@ func haltNotice(source string, h cluster.Halt) FleetNotice {
 	}}
 	if len(h.Clusters) > 0 {
 		out.Cluster, out.What = h.Clusters[0], fmt.Sprintf("the fleet rollout of source %s is halted, since %s", source, h.Reason)
-		out.Means += fmt.Sprintf(" Revert or correct the commit, and %s gets that first. To leave it out instead, run %s before you resume. "+
+		out.Means += fmt.Sprintf(" Revert or correct the change for all clusters, and %s gets that first. To leave it out instead, run %s before you resume. "+
 			"If a gate is wrong, correct it and resume.",
 			out.Cluster, remedy.FleetSkip(source, out.Cluster))
 	}

@@ -10,7 +10,7 @@ import (
 
 // Times of a fleet rollout.
 const (
-	// failsAfter is how long a run is blocked or a gate fails before its cluster has failed. The checks of five minutes may be a few
+	// failsAfter is how long a run is blocked or a gate fails, in all, before its cluster has failed. The checks of five minutes may be a few
 	// seconds less apart.
 	failsAfter = 5*time.Minute - 10*time.Second
 	// watchSpan is the most time that one check accounts for. They are a minute apart, and a longer gap was not watched.
@@ -76,7 +76,7 @@ func (w *wave) stage(c *cluster.FollowedCluster) FleetStage {
 	switch {
 	case t.Skipped:
 		return FleetSkipped
-	case !t.Expedited && hasFailed(c):
+	case !t.Expedited && (c.State == cluster.FollowFailed || FleetFailure(*c) != "" && hadTurn(*c)):
 		return FleetFailed
 	case c.State == cluster.FollowHeld:
 		return FleetHeld
@@ -90,8 +90,9 @@ func (w *wave) stage(c *cluster.FollowedCluster) FleetStage {
 	return FleetSoaking
 }
 
-func hasFailed(c *cluster.FollowedCluster) bool {
-	return c.State == cluster.FollowFailed || time.Duration(c.Turn.Failing) >= failsAfter
+// proves reports whether a member has soaked with its change, and has not failed with it.
+func (w *wave) proves(c *cluster.FollowedCluster) bool {
+	return w.stage(c) == FleetDone && !hasFailed(c)
 }
 
 func (s FleetStage) holdsLaterWaves() bool {
@@ -131,23 +132,4 @@ func (w *wave) digest() string {
 		lines = append(lines, c.Name+" "+c.Digest)
 	}
 	return cluster.Digest([]byte(strings.Join(lines, "\n")))
-}
-
-// NoteCheck notes in a cluster of a fleet what a check has found. The time since the check before counts as soak or as failure,
-// if both found the same.
-func NoteCheck(f cluster.Fleet, c *cluster.FollowedCluster, check cluster.TurnCheck) {
-	t := &c.Turn
-	var watched cluster.Duration
-	if check.Since = check.At; check.Result == t.Check.Result {
-		check.Since, watched = t.Check.Since, cluster.Duration(min(max(check.At.Sub(t.Check.At), 0), watchSpan))
-	}
-	t.Check, t.Ask = check, false
-	switch n := f.Waves.WaveOf(c.Labels); {
-	case n < 0 || c.State == cluster.FollowHeld:
-	case check.Result == cluster.CheckFails:
-		t.Failing += watched
-	case check.Result == cluster.CheckHolds:
-		soak := (&wave{Wave: f.Waves.Waves[n]}).soak()
-		t.Failing, t.Soaked = 0, max(t.Soaked, min(t.Soaked+watched, soak))
-	}
 }

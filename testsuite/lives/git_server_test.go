@@ -49,6 +49,12 @@ func (g *gitStatuses) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusCreated, Body: http.NoBody}, nil
 }
 
+func (g *gitStatuses) of(commit, cluster string) string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.last[commit]["ichor/"+cluster]
+}
+
 // show reports whether a commit has a state for these clusters, and none for others.
 func (g *gitStatuses) show(commit, state string, clusters []string) bool {
 	g.mu.Lock()

@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -66,6 +67,9 @@ var steps = []step{
 	{withWaves(func(w *drawnWaves) int { return when(!w.file.harms, 18) }), (*life).harmBase},
 	{withWaves(func(w *drawnWaves) int { return when(w.file.base > 0, 4+when(w.file.harms, 25)) }), (*life).revertBase},
 	{withWaves(func(w *drawnWaves) int { return 6 + when(w.halt().Active(), 20) }), (*life).editSibling},
+	{withWaves(func(w *drawnWaves) int { return when(!w.halt().Active() && w.file.wave == lastWave, 20) }), (*life).revertCanary},
+	{withWaves(func(w *drawnWaves) int { return when(!w.halt().Active(), 15) }), (*life).flapCanary},
+	{withWaves(func(w *drawnWaves) int { return when(slices.Contains(w.halt().Clusters, early), 80) }), (*life).commitDuringHalt},
 	{withWaves(func(w *drawnWaves) int { return 3 + when(w.underway(), 8) }), (*life).pauseFleet},
 	{withWaves(func(w *drawnWaves) int { return when(w.halt().Active(), 20) }), (*life).resumeFleet},
 	{withWaves(func(w *drawnWaves) int { return when(w.lacksApproval(), 25) }), (*life).approveWave},

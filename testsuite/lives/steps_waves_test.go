@@ -48,6 +48,8 @@ type drawnWaves struct {
 	// own has a value in the file of each sibling, and earlier is the last harmless value of the base before the present one.
 	own     map[string]int
 	earlier int
+	// pinned says that the file of early has the earlier value in place of the base's.
+	pinned bool
 	// helped is when people last looked at the waves to put things right.
 	helped time.Time
 }
@@ -84,6 +86,14 @@ func (w *drawnWaves) commit(push func(map[string]string) string, files map[strin
 			files[name+".yaml"] = member{env: w.waveOf(name), sysctl: w.own[name]}.text(name) + bases
 		}
 		specs[name] = wanted{base, files[name+".yaml"]}
+	}
+	if w.pinned = w.pinned && w.specs[w.head][demo].base == base; w.pinned {
+		pin := shared{value: w.earlier}
+		specs[early] = wanted{pin, files[early+".yaml"]}
+		files[early+".yaml"] = strings.Replace(files[early+".yaml"], "talos: {", "talos: {"+pin.patches()+", ", 1) + "without: [spec.talos.patches]\n"
+	}
+	for i := range w.halts {
+		w.halts[i].takenBack = w.halts[i].takenBack || base != w.halts[i].base
 	}
 	read := w.status().Commit.ID == w.head
 	if !read || w.specs[w.head][demo].base != base {
@@ -157,11 +167,14 @@ func (l *life) harmBase() {
 }
 
 func (l *life) editSibling() {
-	name := oneOf(l, early, late)
-	l.say("The file of %s is edited.", name)
-	l.waves.own[name]++
-	l.commit(l.world.Repository(fleet).Commit)
+	l.waves.edit(oneOf(l, early, late))
 	l.pass(2 * time.Minute)
+}
+
+func (w *drawnWaves) edit(sibling string) {
+	w.say("The file of %s is edited.", sibling)
+	w.own[sibling]++
+	w.life.commit(w.world.Repository(fleet).Commit)
 }
 
 func (l *life) pauseFleet() {
@@ -228,8 +241,10 @@ func (w *drawnWaves) help() {
 	if len(w.held(cluster.HoldApproval)) > 0 {
 		w.approveWave()
 	}
-	for _, name := range w.held(cluster.HoldGates, cluster.HoldSkipped) {
-		w.release(name)
+	for _, c := range w.status().Clusters {
+		if c.Turn.Reason == cluster.HoldGates || c.Turn.Skipped && (c.State == cluster.FollowHeld || c.State == cluster.FollowApplying) {
+			w.release(c.Name)
+		}
 	}
 	if slices.Contains(w.held(cluster.HoldBusy), demo) && w.idle() && w.record().Pause.Active() {
 		w.ichor("resume", demo)
@@ -249,7 +264,7 @@ func (w *drawnWaves) finish() {
 	})
 	for _, m := range w.world.Machines() {
 		own := m.Cluster.Name == demo || strings.Contains(m.Config, fmt.Sprint(262144+w.own[m.Cluster.Name]))
-		if m.Ready && !m.Cordoned && (!own || !strings.Contains(m.Config, w.file.shared().setting())) {
+		if m.Ready && !m.Cordoned && (!own || !strings.Contains(m.Config, w.specs[w.head][m.Cluster.Name].base.setting())) {
 			w.t.Fatalf("the fleet rollout has ended, and %s lacks its file:\n%s", m.Name, m.Config)
 		}
 	}

@@ -34,6 +34,9 @@ type start struct {
 type halt struct {
 	span
 	failed string
+	// base is that of its time, and takenBack says that a commit has had another since.
+	base      shared
+	takenBack bool
 }
 
 // turns is what the invariants of waves know.
@@ -56,13 +59,18 @@ type turns struct {
 	merged bool
 	// failing are the clusters whose gate fails.
 	failing map[string]bool
-	counts  waveCounts
+	// outages are the times in which the gate of a cluster fails, whatever its spec is.
+	outages map[string][]span
+	// withoutEarly has the bases that the file of early has taken back.
+	withoutEarly map[shared]bool
+	counts       waveCounts
 }
 
 func newTurns() turns {
 	return turns{
 		specs: map[string]map[string]wanted{}, starts: map[string][]*start{}, open: map[string]*start{}, approvedBases: map[shared]bool{},
 		released: map[string]wanted{}, excused: map[string]bool{}, unwell: map[string]bool{}, failing: map[string]bool{}, counts: waveCounts{lives: 1},
+		outages: map[string][]span{}, withoutEarly: map[shared]bool{},
 	}
 }
 
@@ -74,7 +82,7 @@ func (c *waveCounts) add(o waveCounts) {
 }
 
 func (c waveCounts) String() string {
-	return fmt.Sprintf("%d lives had waves, with %d halts by hand and %d by a harmful commit; %d starts were checked against halts, "+
+	return fmt.Sprintf("%d lives had waves, with %d halts by hand and %d by a failure; %d starts were checked against halts, "+
 		"%d of them for their turn, %d of these in the last wave", c.lives, c.pauses, c.failures, c.starts, c.inTurn, c.behindWaves)
 }
 
@@ -94,7 +102,7 @@ func (w *drawnWaves) rest() {
 
 func (w *drawnWaves) haltBy(failed string) {
 	w.say("  no change may begin from now on")
-	w.halts = append(w.halts, halt{span{from: time.Now()}, failed})
+	w.halts = append(w.halts, halt{span: span{from: time.Now()}, failed: failed, base: w.file.shared()})
 	w.counts.pauses += when(failed == "", 1)
 	w.counts.failures += when(failed != "", 1)
 }
@@ -104,10 +112,12 @@ func (w *drawnWaves) endHalts() {
 	w.halts, w.shown = nil, cluster.Halt{}
 }
 
+func (w *drawnWaves) lastStart(name string) *start { return w.starts[name][len(w.starts[name])-1] }
+
 // harmed returns a cluster at rest that has got the newest spec in its turn, and whose gate fails for that; empty if there is none.
 func (w *drawnWaves) harmed() string {
 	for _, name := range wavesClusters {
-		s := w.starts[name][len(w.starts[name])-1]
+		s := w.lastStart(name)
 		calm := name != demo || w.latest().RunID == s.runID && len(w.dead) == 0 && !w.poisoned
 		if s.completed && s.wanted == w.specs[w.head][name] && w.failing[name] && calm && !w.excused[name] && w.released[name] != s.wanted {
 			return name
@@ -145,7 +155,7 @@ func (w *drawnWaves) check() {
 		name := strings.Split(r.ID, "/")[1]
 		s := &start{span: span{from: r.Started}, wanted: w.specs[in.Origin.Commit][name]}
 		if began.GetContinuedExecutionRunId() != "" {
-			s = w.starts[name][len(w.starts[name])-1]
+			s = w.lastStart(name)
 		} else {
 			w.diary = append(w.diary, entry{s.from, fmt.Sprintf("    %s begins with the base %+v", name, s.base)})
 			if why := w.judgeStart(name, s, before); why != "" {
@@ -162,7 +172,7 @@ func (w *drawnWaves) watchNodes() {
 	failing := map[string]bool{}
 	for _, m := range w.world.Machines() {
 		name := m.Cluster.Name
-		failing[name] = failing[name] || strings.Contains(m.Config, harm)
+		failing[name] = failing[name] || strings.Contains(m.Config, harm) || slices.ContainsFunc(w.outages[name], func(o span) bool { return o.has(time.Now()) })
 		w.unwell[name] = w.unwell[name] || failing[name] || !m.Ready || name == demo && len(w.dead) > 0
 	}
 	for _, name := range wavesClusters {
@@ -192,18 +202,30 @@ func (w *drawnWaves) judgeStart(name string, s *start, shown cluster.Halt) strin
 		return ""
 	}
 	w.counts.starts++
-	for _, h := range w.halts {
-		if h.has(s.from) && h.failed != name && (h.failed == "" || !w.mendedSince(h.failed, h.from, s.from)) {
-			return "during a halt"
-		}
+	first := w.lastStart(name).base != s.base
+	// A spec that a cluster has had before is a revert, which only a halt by hand holds.
+	reverts := slices.ContainsFunc(earlier, func(o *start) bool { return o.wanted == s.wanted })
+	if slices.ContainsFunc(w.halts, func(h halt) bool { return w.forbids(h, name, s, reverts) }) {
+		return "during a halt"
 	}
-	if shown.Active() && shown.Since.Equal(w.shown.Since) && !slices.Contains(shown.Clusters, name) {
+	if shown.Active() && shown.Since.Equal(w.shown.Since) && !slices.Contains(shown.Clusters, name) && (!reverts || shown.By != "") {
 		return "while the source says that it is halted"
 	}
-	if earlier[len(earlier)-1].base == s.base || w.excused[name] { // an edit of one cluster may begin at once
+	if pins := name == early && w.pinned && s.base != w.file.shared(); !first || reverts || pins || w.excused[name] { // an edit of one cluster may begin at once
 		return ""
 	}
 	return w.judgeTurn(name, s)
+}
+
+// forbids reports whether a halt forbids a start. After a failure, no further cluster gets its base while that stays in Git.
+func (w *drawnWaves) forbids(h halt, name string, s *start, reverts bool) bool {
+	switch {
+	case !h.has(s.from) || h.failed == name:
+		return false
+	case h.failed == "", !h.takenBack && s.base == h.base && w.lastStart(name).base != s.base && !w.excused[name]:
+		return true
+	}
+	return !reverts && !w.mendedSince(h.failed, h.from, s.from)
 }
 
 // judgeTurn judges the first start of a cluster with another base. One that has failed gets its fix before earlier waves.
@@ -216,9 +238,8 @@ func (w *drawnWaves) judgeTurn(name string, s *start) string {
 	}
 	tried := slices.ContainsFunc(wavesClusters, func(other string) bool { return w.soaked(other, s.base, s.from) })
 	for _, other := range wavesClusters {
-		all := w.starts[other]
-		switch o := all[len(all)-1]; {
-		case other == name || w.excused[other]:
+		switch o := w.lastStart(other); {
+		case other == name || w.excused[other] || other == early && w.withoutEarly[s.base]:
 		case last && w.waveOf(other) == firstWave && !w.unwell[name] && !w.soaked(other, s.base, s.from):
 			return "before " + other + " of an earlier wave has soaked"
 		case !tried && !w.merged && o.base == s.base && w.released[other].base != s.base && (o.completed || o.to.IsZero()):
@@ -234,7 +255,7 @@ func (w *drawnWaves) soaked(name string, base shared, at time.Time) bool {
 		if s.base != base {
 			break
 		}
-		if s.hasSoaked(at) {
+		if w.hasSoaked(name, s, at) {
 			return true
 		}
 	}
@@ -243,9 +264,16 @@ func (w *drawnWaves) soaked(name string, base shared, at time.Time) bool {
 
 // mendedSince reports whether a cluster has got a harmless spec after one time, and has soaked with it at another.
 func (w *drawnWaves) mendedSince(name string, since, at time.Time) bool {
-	return slices.ContainsFunc(w.starts[name], func(s *start) bool { return s.from.After(since) && s.hasSoaked(at) })
+	return slices.ContainsFunc(w.starts[name], func(s *start) bool { return s.from.After(since) && w.hasSoaked(name, s, at) })
 }
 
-func (s *start) hasSoaked(at time.Time) bool {
-	return s.completed && !s.base.harms && at.Sub(s.to) >= drawnSoak
+// hasSoaked reports whether the gate of a cluster has passed for a whole soak between a start and a time.
+func (w *drawnWaves) hasSoaked(name string, s *start, at time.Time) bool {
+	from := s.to
+	for _, o := range w.outages[name] {
+		if o.to.After(from) && o.from.Sub(from) < drawnSoak {
+			from = o.to
+		}
+	}
+	return s.completed && !s.base.harms && at.Sub(from) >= drawnSoak
 }

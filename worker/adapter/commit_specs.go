@@ -109,7 +109,10 @@ func (c *commitSpecs) check(ctx context.Context, st *specStore, files openedFile
 	limited, cancel := context.WithCancel(ctx) // a deadline would shorten the time of downloads
 	defer cancel()
 	defer time.AfterFunc(specTimeout, cancel).Stop()
-	out.File, out.Unread, err = c.spec(limited, st, specfile.Beside(files, path.Dir(name)), name, data)
+	folder := specfile.Beside(files, path.Dir(name))
+	if out.File, out.Unread, err = c.spec(limited, st, folder, name, data); err == nil && out.File.Problem == "" {
+		out.File.Bases = basesDigest(folder, data)
+	}
 	if err != nil && limited.Err() != nil && ctx.Err() == nil && !st.failed {
 		problem := fmt.Sprintf("its documents and charts were not downloaded and rendered within %s", specTimeout)
 		return specResult{File: source.SpecFile{Path: name, Problem: problem}, Unread: true}, nil

@@ -35,3 +35,13 @@ func (s Store) SourceSpec(ctx context.Context, src cluster.GitSource, clusterNam
 func (s Store) PutSourceSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
 	return s.Sources().PutSpec(ctx, src, spec)
 }
+
+// StartingSpec implements source.SourceStore.
+func (s Store) StartingSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error) {
+	return s.Sources().StartingSpec(ctx, src, clusterName)
+}
+
+// PutStartingSpec implements source.SourceStore.
+func (s Store) PutStartingSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
+	return s.Sources().PutStartingSpec(ctx, src, spec)
+}

@@ -234,10 +234,16 @@ func (d *Caller) retry() *temporal.RetryPolicy {
 }
 
 // WithRetries repeats f until it succeeds or fails with an error that no retry can change. When f has
-// used up its time, block waits until an operator resumes the workflow.
+// used up its time, block waits until an operator resumes the workflow. A time in which f was paused does not count.
 func WithRetries(ctx workflow.Context, f func(workflow.Context) error, block func(ctx workflow.Context, why string) error) error {
 	for {
 		err := f(ctx)
+		if ReasonOf(err) == fault.Paused {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			continue
+		}
 		if kind := KindOf(err); kind != fault.NotYet && kind != fault.Ambiguous && kind != fault.Unavailable || ctx.Err() != nil {
 			return err
 		}

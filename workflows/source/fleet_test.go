@@ -274,3 +274,21 @@ func TestLostStartOfARun(t *testing.T) {
 		t.Errorf("cancelled: %q", w.cancelled)
 	}
 }
+
+// A worker stores the specs of a commit, and dies before it stores the status. The next one still knows that both have the same change.
+func TestChangeIsKnownAfterALostStatus(t *testing.T) {
+	w := withWaves(t, "a", "b")
+	status := w.status()
+	w.push("c2", files([]string{"a", "b"}, larger)...)
+	w.minutes(1)
+	change := w.followed("a").Turn.Change
+	if err := w.st.PutSourceStatus(t.Context(), w.stored(), status); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"a", "b"} {
+		w.edits(name, func(r *cluster.Record) { r.Spec.NodeGroups[0].Flavor = "by-hand" })
+	}
+	if w.minutes(1); change == "" || w.followed("a").Turn.Change != change || w.followed("b").Turn.Change != change {
+		t.Errorf("the change was %q: %+v", change, w.status().Clusters)
+	}
+}

@@ -209,6 +209,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		return err
 	}
 	n.note = "a new machine was requested; the group continues the replacement"
+	in.Pausable = runbook.Since(ctx, runbook.Release2)
 	limit := n.Timing().Joined + DrainLimit(n.in.Strategy, n.Timing())
 	return n.steps(ctx, []nodeStep{
 		{"wait until the old machine is replaced", func(ctx workflow.Context) error {

@@ -19,6 +19,7 @@ const (
 	statusObject   = "status"
 	requestsFolder = "requests"
 	specsFolder    = "specs"
+	startsFolder   = "starting-specs"
 )
 
 // Sources are the Git sources in a store, with their status, requests and specs.
@@ -129,6 +130,16 @@ func (s Sources) Spec(ctx context.Context, src cluster.GitSource, clusterName st
 // PutSpec writes the spec that a source has for a cluster. Its documents are references.
 func (s Sources) PutSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
 	return s.writeJSON(ctx, ownKey(src, specsFolder, spec.Metadata.Name), spec)
+}
+
+// StartingSpec reads the spec that a cluster had before its last change in a source with waves.
+func (s Sources) StartingSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error) {
+	return readJSON[cluster.Cluster](ctx, s.store, ownKey(src, startsFolder, clusterName))
+}
+
+// PutStartingSpec writes that spec. It is only compared, so its documents need not stay.
+func (s Sources) PutStartingSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
+	return s.writeJSON(ctx, ownKey(src, startsFolder, spec.Metadata.Name), spec)
 }
 
 func readJSON[T any](ctx context.Context, s *Store, key string) (T, error) {

@@ -1,0 +1,95 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preset"
+)
+
+// noteChanges notes for plan.NoteFleetChanges what the files of a source with waves change. It comes before their specs are stored.
+func noteChanges(ctx context.Context, store SourceStore, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile) error {
+	valid := validFiles(src, files)
+	for i := range status.Clusters {
+		c := &status.Clusters[i]
+		f, has := valid[c.Name]
+		if !has || c.Digest == "" || f.Spec.Digest() == c.Digest {
+			continue
+		}
+		from := cmp.Or(c.Turn.From, c.Digest)
+		switch was, known, err := startingSpec(ctx, store, src, c.Name, from); {
+		case err != nil:
+			return err
+		case f.Spec.Digest() == from:
+			c.Turn.Change = ""
+		case known:
+			c.Turn.Change = plan.ChangeOf(was, withoutNewPresetValues(was, f.Spec))
+		default:
+			c.Turn.Change = f.Spec.Digest() // no other cluster proves it
+		}
+	}
+	return nil
+}
+
+// noteBases notes the bases of each cluster of a source with waves.
+func noteBases(src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile) {
+	valid := validFiles(src, files)
+	for i, c := range status.Clusters {
+		if f, has := valid[c.Name]; has && c.State != cluster.FollowInvalid {
+			status.Clusters[i].Bases = f.Bases
+		}
+	}
+}
+
+// validFiles returns files by their clusters; none without waves.
+func validFiles(src cluster.GitSource, files []SpecFile) map[string]SpecFile {
+	out := map[string]SpecFile{}
+	for _, f := range files {
+		if f.Problem == "" && src.Waves != "" {
+			out[f.Spec.Metadata.Name] = f
+		}
+	}
+	return out
+}
+
+// startingSpec returns the spec with which a cluster has joined a fleet rollout. It keeps a copy, since the next spec takes its place before
+// the status is stored. A recovered cluster, and one that has joined under an older release, may have it in its record.
+func startingSpec(ctx context.Context, store SourceStore, src cluster.GitSource, name, digest string) (cluster.Cluster, bool, error) {
+	recorded := func(ctx context.Context, _ cluster.GitSource, name string) (cluster.Cluster, error) {
+		rec, _, err := store.Record(ctx, name)
+		return cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: name}, Spec: rec.Spec}, err
+	}
+	for i, read := range []func(context.Context, cluster.GitSource, string) (cluster.Cluster, error){store.StartingSpec, store.SourceSpec, recorded} {
+		switch spec, err := read(ctx, src, name); {
+		case fault.Is(err, fault.NotFound, fault.Invalid), err == nil && spec.Digest() != digest:
+		case err != nil || i == 0:
+			return spec, err == nil, err
+		default:
+			return spec, true, store.PutStartingSpec(ctx, src, spec)
+		}
+	}
+	return cluster.Cluster{}, false, nil
+}
+
+// withoutNewPresetValues lets the name of an added preset stand for its values, which have the name and the networks of each cluster.
+func withoutNewPresetValues(was, want cluster.Cluster) cluster.Cluster {
+	want.Spec.Addons = slices.Clone(want.Spec.Addons)
+	for i, a := range want.Spec.Addons {
+		if a.Rendered.Preset == "" || slices.ContainsFunc(was.Spec.Addons, func(old cluster.Addon) bool { return old.Name == a.Name }) {
+			continue
+		}
+		p := preset.All()[a.Rendered.Preset]
+		own := len(p.Addon.Values)
+		for _, v := range p.CloudValues {
+			if v.Cloud == want.Spec.Cloud.Provider {
+				own++
+			}
+		}
+		want.Spec.Addons[i].Values = a.Values[min(own, len(a.Values)):]
+	}
+	return want
+}

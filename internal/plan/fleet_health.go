@@ -1,0 +1,85 @@
+package plan
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// NoteCheck notes in a cluster of a fleet what a check has found. The time between two that pass counts as soak. One that fails restarts the
+// soak, and after its end only if the cluster has failed.
+func NoteCheck(f cluster.Fleet, c *cluster.FollowedCluster, check cluster.TurnCheck) {
+	t, last := &c.Turn, c.Turn.Check
+	t.Check, t.Ask = inARow(last, check), false
+	n := f.Waves.WaveOf(c.Labels)
+	if n < 0 || c.State == cluster.FollowHeld {
+		return
+	}
+	failed := failedLongEnough(*t)
+	addFailure(t, last, check)
+	soak := (&wave{Wave: f.Waves.Waves[n]}).soak()
+	switch {
+	case failedLongEnough(*t) && !failed, check.Result == cluster.CheckFails && (failed || t.Soaked < soak):
+		t.Soaked = 0
+	case check.Result == cluster.CheckHolds && last.Result == cluster.CheckHolds:
+		if t.Soaked = max(t.Soaked, min(t.Soaked+watched(last, check), soak)); t.Soaked >= soak {
+			t.Failure = ""
+		}
+	}
+}
+
+// HealthDue reports whether the gates of a held cluster are to be asked, since it has an earlier spec of the same fleet rollout.
+func HealthDue(c cluster.FollowedCluster, now time.Time) bool {
+	t := c.Turn
+	return c.State == cluster.FollowHeld && t.Begun && !t.Skipped && (t.Failure != "" || now.Sub(t.Health.At) >= recheckAfter)
+}
+
+// NoteHealth notes the answer for HealthDue.
+func NoteHealth(c *cluster.FollowedCluster, check cluster.TurnCheck) {
+	t := &c.Turn
+	addFailure(t, t.Health, check)
+	if t.Health = inARow(t.Health, check); check.Result == cluster.CheckHolds && check.At.Sub(t.Health.Since) >= recheckAfter {
+		t.Failure = ""
+	}
+	t.Harmed = t.Harmed || check.Result == cluster.CheckFails && takesBack(*t)
+}
+
+func inARow(last, check cluster.TurnCheck) cluster.TurnCheck {
+	if check.Since = check.At; check.Result == last.Result {
+		check.Since = last.Since
+	}
+	return check
+}
+
+func watched(last, check cluster.TurnCheck) cluster.Duration {
+	return cluster.Duration(min(max(check.At.Sub(last.At), 0), watchSpan))
+}
+
+// addFailure counts the time after each check that has failed.
+func addFailure(t *cluster.Turn, last, check cluster.TurnCheck) {
+	if last.Result == cluster.CheckFails {
+		t.Failing += watched(last, check)
+	}
+	if check.Result == cluster.CheckFails {
+		t.Failure = cmp.Or(check.Detail, "a gate fails")
+	}
+}
+
+func failedLongEnough(t cluster.Turn) bool { return time.Duration(t.Failing) >= failsAfter }
+
+// hasFailed reports whether a cluster counts against the budget of its wave. It does after a recovery, too, but not while it waits for a fix.
+func hasFailed(c *cluster.FollowedCluster) bool {
+	return c.State == cluster.FollowFailed || failedLongEnough(c.Turn) && (!c.Turn.Harmed || hadTurn(*c))
+}
+
+// FleetFailure says why a cluster has failed in a fleet rollout, by its gates or a blocked run. It is empty once the cluster has recovered.
+func FleetFailure(c cluster.FollowedCluster) string {
+	if !failedLongEnough(c.Turn) || isGone(&c) {
+		return ""
+	}
+	return c.Turn.Failure
+}
+
+// FailsCommit reports whether a cluster has failed with the spec that its file has now, also if it has recovered since.
+func FailsCommit(c cluster.FollowedCluster) bool { return hasFailed(&c) && hadTurn(c) }
