@@ -38,7 +38,6 @@ const (
 	Skip        Action = "skip"
 	Scale       Action = "scale"
 	Backup      Action = "backup"
-	Replace     Action = "replace"
 
 	ApproveDeletion Action = "approve-deletion"
 	Delete          Action = "delete"
@@ -46,6 +45,9 @@ const (
 	Recover         Action = "recover"
 	Rotate          Action = "rotate"
 	Rollback        Action = "rollback"
+	Replace         Action = "replace"
+	// DeleteNodes is a Scale that may delete local volumes. The trail calls it Scale.
+	DeleteNodes Action = "delete-nodes"
 )
 
 // Actions that no role on a cluster allows. Rights.CheckSignOut decides about the second.
@@ -58,9 +60,9 @@ var needs = map[Action]Role{
 	View: Viewer, Kubeconfig: Viewer,
 
 	PlanConfigs: Operator, Pause: Operator, Resume: Operator, Cancel: Operator, Approve: Operator, Skip: Operator,
-	Scale: Operator, Backup: Operator, Replace: Operator,
+	Scale: Operator, Backup: Operator,
 
-	ApproveDeletion: Admin, Delete: Admin, Restore: Admin, Recover: Admin, Rotate: Admin, Rollback: Admin,
+	ApproveDeletion: Admin, Delete: Admin, Restore: Admin, Recover: Admin, Rotate: Admin, Rollback: Admin, Replace: Admin, DeleteNodes: Admin,
 	// Even Talos' role os:reader reads the bootstrap token and inline manifests.
 	Talosconfig: Admin,
 }

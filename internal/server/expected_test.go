@@ -88,7 +88,6 @@ var expected = []expectation{
 	{"POST /api/v1/scale", `{"group": "NAME/worker", "to": 2}`, operators},
 	{"POST /api/v1/pause-group", aGroup, operators},
 	{"POST /api/v1/resume-group", aGroup, operators},
-	{"POST /api/v1/replace", aNode, operators},
 	{"POST /api/v1/backup", aCluster, operators},
 	{"POST /api/v1/pause-source", aSource, operators},
 	{"POST /api/v1/pause-source", `{"source": "NAME-git", "cluster": "NAME"}`, operators},
@@ -114,6 +113,9 @@ var expected = []expectation{
 	{"POST /api/v1/describe-rotation", aCluster, admins},
 	{"POST /api/v1/rotate", aCluster, admins},
 	{"POST /api/v1/rollback", aNode, admins},
+	{"POST /api/v1/replace", aNode, admins},
+	{"POST /api/v1/scale", `{"group": "NAME/worker", "to": 0, "force": true}`, admins},
+	{"POST /api/v1/scale", `{"group": "NAME/worker", "delete": ["n1"]}`, admins},
 
 	{"GET /static/{file}", "", anybody},
 	{"GET /{$}", "", members},

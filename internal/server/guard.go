@@ -41,6 +41,9 @@ func through[R, A any](ctx context.Context, g *guard, name string, method func(c
 	if err == nil && rt.needs == access.PlanConfigs { // it starts a run that asks every node
 		err = g.mayChangeNow()
 	}
+	if err == nil {
+		err = g.checkLoss(ctx, rt, &request, on)
+	}
 	var f filter
 	if err == nil {
 		f, err = g.filter(ctx, map[scope]time.Duration{onCluster: directoryAge}[rt.on])
@@ -77,6 +80,8 @@ type target struct {
 	access.Cluster
 	// uid is empty without a record.
 	uid string
+	// record is empty for a request to a source.
+	record cluster.Record
 }
 
 // check decides whether the person may use a route for a subject.
@@ -112,7 +117,7 @@ func (g *guard) checkCluster(ctx context.Context, needs access.Action, name stri
 	if fault.Is(err, fault.NotFound) {
 		err = nil
 	}
-	on := target{access.Cluster{Name: name, Labels: rec.Labels}, rec.Ref.UID}
+	on := target{access.Cluster{Name: name, Labels: rec.Labels}, rec.Ref.UID, rec}
 	return on, cmp.Or(g.rights.Check(needs, on.Cluster), err)
 }
 

@@ -27,7 +27,7 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 	}
 	src, names := d.sources[sub.source], sub.named()
 	if len(names) == 1 {
-		on = target{d.cluster(names[0]), d.clusters[names[0]].uid}
+		on = target{Cluster: d.cluster(names[0]), uid: d.clusters[names[0]].uid}
 	}
 	if err := g.rights.CheckFleet(access.View, d.all(src.affects)); err != nil {
 		return on, err
