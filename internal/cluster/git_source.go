@@ -144,8 +144,9 @@ type FollowedCluster struct {
 	File    string      `json:"file"`
 	State   FollowState `json:"state"`
 	Message string      `json:"message,omitempty"`
-	// Labels are those of the last valid file.
-	Labels map[string]string `json:"labels,omitempty"`
+	// Labels are those of the last valid file, and Labelled is the commit in which the source first read them; older workers note none.
+	Labels   map[string]string `json:"labels,omitempty"`
+	Labelled string            `json:"labelled,omitempty"`
 	// Wave is the one that its labels select, if the source has waves, and Turn its part in a fleet rollout.
 	Wave string `json:"wave,omitempty"`
 	Turn Turn   `json:"turn,omitzero"`

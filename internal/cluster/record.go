@@ -33,6 +33,8 @@ type Record struct {
 	SpecDigest string `json:"specDigest"`
 	// Labels are those of the spec's metadata. They are written apart from Spec, so they may be those of a newer one.
 	Labels map[string]string `json:"labels,omitempty"`
+	// Relabels counts how often workers have changed the labels. By it the audit trail tells the next change from a repeated attempt.
+	Relabels int `json:"relabels,omitempty"`
 	// Owner is the source that may change the cluster.
 	Owner Owner `json:"owner,omitzero"`
 	// Pinned holds what was resolved once, at creation.
