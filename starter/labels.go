@@ -153,7 +153,8 @@ func recordLabels(ctx context.Context, a *app, st *store.Store, rec cluster.Reco
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		pairs = append(pairs, key+"="+labels[key])
 	}
-	err = a.store.trail.do(ctx, audit.Entry{Action: actionLabel, Cluster: rec.Ref.Name, Detail: cmp.Or(strings.Join(pairs, ","), "no labels")}, func() error {
+	entry := audit.Entry{Action: audit.Label, Cluster: rec.Ref.Name, NewLabels: labels, Detail: cmp.Or(strings.Join(pairs, ","), "no labels")}
+	err = a.store.trail.do(ctx, entry, func() error {
 		changed, err = writeLabels(ctx, st, rec.Ref, labels)
 		return err
 	})

@@ -18,7 +18,6 @@ import (
 
 // The actions that only direct commands have, besides those of their runs. The trail stores their texts.
 const (
-	actionLabel         access.Action = "label"
 	actionPublish       access.Action = "publish"
 	actionExport        access.Action = "export"
 	actionForget        access.Action = "forget"

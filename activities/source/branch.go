@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -72,9 +73,11 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 	if err := noteChanges(ctx, s.Store, src, status, found.Files); err != nil {
 		return err
 	}
-	if err := s.compareFiles(ctx, src, status, found.Files); err != nil {
+	before := slices.Clone(status.Clusters)
+	if err := s.compareFiles(withCause(ctx, Cause{src.Name, found.Commit, found.Signer}), src, status, found.Files); err != nil {
 		return err
 	}
+	noteLabelled(status, before)
 	noteBases(src, status, found.Files)
 	s.recordCommit(ctx, src, *status, found.Signer)
 	return nil

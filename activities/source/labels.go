@@ -58,13 +58,26 @@ func relabel(ctx context.Context, st SourceStore, src cluster.GitSource, c clust
 	}
 }
 
+// noteLabelled notes the commit of a status for the clusters whose files had other labels before.
+func noteLabelled(status *cluster.SourceStatus, before []cluster.FollowedCluster) {
+	had := map[string]map[string]string{}
+	for _, c := range before {
+		had[c.Name] = c.Labels
+	}
+	for i, c := range status.Clusters {
+		if !maps.Equal(had[c.Name], c.Labels) {
+			status.Clusters[i].Labelled = status.Commit.ID
+		}
+	}
+}
+
 // restoreLabels labels a cluster that was created or recovered after its file was read. It removes none: older workers drop the labels
 // from the status.
 func restoreLabels(ctx context.Context, f *follower) (err error) {
 	if len(f.c.Labels) == 0 || !f.owns() || maps.Equal(f.rec.Labels, f.c.Labels) {
 		return nil
 	}
-	if err = relabel(ctx, f.Store, f.src, *f.c); err == nil {
+	if err = relabel(withCause(ctx, labelsCause(f.src, *f.c)), f.Store, f.src, *f.c); err == nil {
 		f.rec, f.rev, err = f.Store.Record(ctx, f.c.Name)
 	}
 	return err

@@ -75,7 +75,7 @@ func (f *follower) writeOwner(ctx context.Context, owner cluster.Owner) error {
 	rec := f.rec
 	rec.Owner = owner
 	rec.Relabel(f.c.Labels)
-	rev, err := f.Store.PutRecord(ctx, rec, f.rev)
+	rev, err := f.Store.PutRecord(withCause(ctx, labelsCause(f.src, *f.c)), rec, f.rev)
 	if err == nil {
 		f.rec, f.rev = rec, rev
 	}

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -34,9 +35,36 @@ type StartedRun struct {
 	Corrects bool
 }
 
-// recordCommit keeps the author and the signer of a commit that has changed specs. With waves, their runs begin many commits later.
+// Cause is the commit for which a source writes a record. Of one that was read earlier it has only the id; RecordCommit has got the rest.
+type Cause struct {
+	Source string
+	Commit cluster.GitCommit
+	Signer string
+}
+
+type causeKey struct{}
+
+func withCause(ctx context.Context, c Cause) context.Context {
+	return context.WithValue(ctx, causeKey{}, c)
+}
+
+// CauseOf tells SourceStore.PutRecord whom to name in the trail for new labels or a new owner.
+func CauseOf(ctx context.Context) Cause {
+	c, _ := ctx.Value(causeKey{}).(Cause)
+	return c
+}
+
+// labelsCause is that of labels which a cluster gets after its file was read.
+func labelsCause(src cluster.GitSource, c cluster.FollowedCluster) Cause {
+	return Cause{Source: src.Name, Commit: cluster.GitCommit{ID: cmp.Or(c.Labelled, c.Commit)}}
+}
+
+// recordCommit keeps the author and the signer of a commit that has changed specs or labels. With waves, their runs begin many commits later.
 func (s *Sources) recordCommit(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus, signer string) {
-	if s.Trail == nil || !slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.Commit == status.Commit.ID }) {
+	changed := func(c cluster.FollowedCluster) bool {
+		return c.Commit == status.Commit.ID || c.Labelled == status.Commit.ID
+	}
+	if s.Trail == nil || !slices.ContainsFunc(status.Clusters, changed) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, trailTimeout)

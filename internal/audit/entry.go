@@ -19,6 +19,12 @@ const (
 	MaxText = 1024
 )
 
+// Actions that change who has access to a cluster. The trail stores their texts.
+const (
+	Label access.Action = "label"
+	Adopt access.Action = "adopt"
+)
+
 // Via is the way by which an action came.
 type Via string
 
@@ -86,8 +92,10 @@ type Entry struct {
 	UID     string `json:"uid,omitempty"`
 	// Labels are those of the cluster at that time. They decide who sees the entry after a deletion.
 	Labels map[string]string `json:"labels,omitempty"`
-	Source string            `json:"source,omitempty"`
-	Origin Origin            `json:"origin,omitzero"`
+	// NewLabels are those that a Label gives the cluster. Detail may be too short for them.
+	NewLabels map[string]string `json:"newLabels,omitempty"`
+	Source    string            `json:"source,omitempty"`
+	Origin    Origin            `json:"origin,omitzero"`
 	// Detail has the arguments: a node, a group and its size, the groups and the expiry of a certificate.
 	Detail string `json:"detail,omitempty"`
 	Reason string `json:"reason,omitempty"`
@@ -147,15 +155,19 @@ func (e Entry) bounded() Entry {
 		*name = plain(*name, MaxName)
 	}
 	e.Detail, e.Reason, e.Result = plain(e.Detail, MaxText), plain(e.Reason, MaxText), e.clipped()
-	labels := e.Labels
-	e.Labels = nil
-	if len(labels) > 0 {
-		e.Labels = map[string]string{}
-	}
-	for _, key := range slices.Sorted(maps.Keys(labels))[:min(len(labels), cluster.MaxLabels)] {
-		e.Labels[plain(key, MaxName)] = plain(labels[key], MaxName)
-	}
+	e.Labels, e.NewLabels = boundedLabels(e.Labels), boundedLabels(e.NewLabels)
 	return e
+}
+
+func boundedLabels(labels map[string]string) map[string]string {
+	if len(labels) == 0 {
+		return nil
+	}
+	out := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(labels))[:min(len(labels), cluster.MaxLabels)] {
+		out[plain(key, MaxName)] = plain(labels[key], MaxName)
+	}
+	return out
 }
 
 func (r Result) clipped() Result {

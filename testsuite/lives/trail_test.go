@@ -47,13 +47,14 @@ func TestDirectCommandsAndSourcesAreInTheTrail(t *testing.T) {
 			if e.Actor.Verified || e.Actor.Via == audit.ViaSource && (e.Origin.Commit != head || e.Origin.Author == "") {
 				t.Errorf("the entry %+v is verified, or lacks its commit", e)
 			}
-			started[e.Run.RunID] = e.Run.Started
+			started[e.Run.RunID] = started[e.Run.RunID] || e.Run.Started
 			got = append(got, fmt.Sprint(e.Actor.Via, " ", e.Action, " ", e.Cluster, " ", e.Outcome))
 		}
 		want := []string{
 			"direct apply demo done", "direct talosconfig demo done", "direct pause demo done", "direct resume demo done", "direct backup demo done",
 			"direct upgrade demo done", "direct export demo done", "direct label demo done", "direct approve-deletion demo failed",
 			"direct add-source  done", "source commit  done", "source apply demo done", "direct remove-source  done", "direct delete demo done",
+			"temporal label demo done", "source adopt demo done",
 		}
 		// Entries of the same instant have no order.
 		if diff := cmp.Diff(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got))); diff != "" {

@@ -34,12 +34,6 @@ func (s Store) Names(ctx context.Context) ([]string, error) {
 	return out, err
 }
 
-// PutRecord implements activities.Store.
-func (s Store) PutRecord(ctx context.Context, rec cluster.Record, expect int64) (int64, error) {
-	rev, err := s.Store.PutRecord(ctx, rec, store.Revision(expect))
-	return int64(rev), err
-}
-
 // EnsureBundle implements activities.Store.
 func (s Store) EnsureBundle(ctx context.Context, ref cluster.Ref, create func() (secrets.Value, error)) (string, error) {
 	key, _, err := s.Store.EnsureBundle(ctx, ref, create)

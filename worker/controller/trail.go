@@ -52,12 +52,31 @@ func (s Sources) RecordRun(ctx context.Context, name string, run source.StartedR
 	return s.recordStart(ctx, name, e, run.RunID)
 }
 
-// recordStart writes the entry of a run that a source has started. The run is its key.
-func (s Sources) recordStart(ctx context.Context, name string, e audit.Entry, runID string) error {
-	e.Actor, e.Source, e.RequestID = audit.FromSource(name), name, runID
+// PutRecord implements source.SourceStore. A change of access is in the trail as that of the source, with its commit or its object.
+func (s Sources) PutRecord(ctx context.Context, rec cluster.Record, expect int64) (int64, error) {
+	return s.PutRecordAs(ctx, rec, expect, func(e *audit.Entry) error {
+		c := source.CauseOf(ctx)
+		if s.attribute(e, c.Source); isObject(c.Source) {
+			return nil
+		}
+		commit, err := s.commitEntry(ctx, c.Source, audit.Origin{Commit: c.Commit.ID, Author: c.Commit.Author, Signer: c.Signer})
+		e.Origin = commit.Origin
+		return err
+	})
+}
+
+// attribute makes a source the actor of an entry.
+func (s Sources) attribute(e *audit.Entry, name string) {
+	e.Actor, e.Source = audit.FromSource(name), name
 	if object, ok := strings.CutPrefix(name, objectSource); ok {
 		e.Origin.Object = s.settings.Namespace + "/" + object
 	}
+}
+
+// recordStart writes the entry of a run that a source has started. The run is its key.
+func (s Sources) recordStart(ctx context.Context, name string, e audit.Entry, runID string) error {
+	s.attribute(&e, name)
+	e.RequestID = runID
 	trail := s.trail()
 	e, err := trail.Begin(ctx, e)
 	if err != nil {
