@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -60,7 +61,7 @@ func TestHolderKeepsFormerGrants(t *testing.T) {
 	want := func(reloads int, role access.Role, broken bool) {
 		t.Helper()
 		for range reloads {
-			h.Reload()
+			must(t, h.Reload(t.Context(), func(context.Context, string, access.File) error { return nil }))
 		}
 		if got := h.For(member("shop")).Role(shop); got != role || (h.Problem() != nil) != broken {
 			t.Fatalf("role %q, problem %v; want %q, %v", got, h.Problem(), role, broken)

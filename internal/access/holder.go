@@ -13,8 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
-// reloadInterval is how often Watch reads the file.
-const reloadInterval = 2 * time.Second
+// ReloadInterval is the time between two calls of Holder.Reload.
+const ReloadInterval = 2 * time.Second
 
 // Read reads and checks an access file. Errors: Invalid with the path, around cluster.Problems if the file could be read.
 func Read(path string) (File, error) { return readFile(path).decode(path) }
@@ -93,17 +93,44 @@ func (h *Holder) Problem() error {
 	return h.problem
 }
 
+// Recorder writes to the audit trail that a file takes effect. digest is its SHA-256.
+type Recorder func(ctx context.Context, digest string, f File) error
+
+// Record passes the file that Open has read to a recorder. Call it before Reload.
+func (h *Holder) Record(ctx context.Context, record Recorder) error {
+	if h == nil {
+		return nil
+	}
+	return record(ctx, h.decoded.digest(), h.file)
+}
+
+func (r reading) digest() string { return cluster.Digest([]byte(r.text)) }
+
 // Reload reads the file. A change takes effect when two calls in a row have read it: half of a file that is being written may be valid, and
-// lack a selector.
-func (h *Holder) Reload() {
+// lack a selector. It returns the error of record, after which the former grants hold and the next call tries again.
+func (h *Holder) Reload(ctx context.Context, record Recorder) error {
+	if h == nil {
+		return nil
+	}
 	h.reloading.Lock()
 	defer h.reloading.Unlock()
 	r, before := readFile(h.path), h.last
 	if h.last = r; r != before || r == h.decoded {
-		return
+		return nil
+	}
+	f, err := r.decode(h.path)
+	if err == nil {
+		if err := record(ctx, r.digest(), f); err != nil {
+			return err
+		}
 	}
 	h.decoded = r
-	f, err := r.decode(h.path)
+	h.take(f, err)
+	return nil
+}
+
+// take puts a file into effect, or notes that it is broken.
+func (h *Holder) take(f File, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
@@ -113,18 +140,4 @@ func (h *Holder) Reload() {
 	}
 	h.file, h.problem = f, nil
 	h.log.Info("read the access file again", "file", h.path, "grants", len(f.Grants))
-}
-
-// Watch calls Reload until the context ends.
-func (h *Holder) Watch(ctx context.Context) {
-	ticker := time.NewTicker(reloadInterval)
-	defer ticker.Stop()
-	for h != nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			h.Reload()
-		}
-	}
 }

@@ -17,10 +17,12 @@ import (
 //	audit/DATE/TIME-ID-TAG.OUTCOME  its Result, with done or failed
 //	audit-ids/ID                    the first Entry with this ID, which fixes the time for all repetitions
 //	audit-days/TAG/DATE             the day has entries of that cluster; the tag "all" is for any entry
+//	audit-grants/VERSION            the digest of the grants that servers have put into effect
 const (
 	entriesFolder = "audit/"
 	idsFolder     = "audit-ids/"
 	daysFolder    = "audit-days/"
+	grantsFolder  = "audit-grants/"
 	allTag        = "all"
 	dateLayout    = "2006-01-02"
 	timeLayout    = dateLayout + "/150405.000000000"

@@ -81,7 +81,7 @@ func TestRequestsStayWithTheCheckedCluster(t *testing.T) {
 
 func TestWrongRequests(t *testing.T) {
 	inWorld(t, func(w *world) {
-		root := w.member("root")
+		root, before := w.member("root"), w.objects("audit/")
 		for _, tc := range []struct {
 			status           int
 			name, body, want string
@@ -104,7 +104,7 @@ func TestWrongRequests(t *testing.T) {
 		} {
 			root.Wants(tc.status, tc.name, tc.body, tc.want)
 		}
-		if n := w.objects("audit/"); n != 0 {
+		if n := w.objects("audit/") - before; n != 0 {
 			w.t.Errorf("wrong requests have written %d entries", n)
 		}
 	})
@@ -187,11 +187,12 @@ func TestLimits(t *testing.T) {
 		}
 
 		// People without a grant share their room in the trail, and have none of anybody else's.
+		before := w.objects("audit/")
 		for i := range 60 {
 			people.SignIn(w.t, w, w.store, fmt.Sprint("guest", i)).Wants(http.StatusNotFound, "pause", `{"cluster": "shop"}`)
 		}
 		w.member("viewer").Wants(http.StatusForbidden, "pause", `{"cluster": "shop"}`)
-		if n := w.objects("audit/"); n != 51 {
+		if n := w.objects("audit/") - before; n != 51 {
 			w.t.Errorf("the trail has %d entries, want 51", n)
 		}
 		operator := w.member("operator")

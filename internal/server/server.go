@@ -64,7 +64,8 @@ type Server struct {
 	endReading, endChanging context.CancelFunc
 }
 
-// New checks a configuration. It contacts neither Temporal nor the issuer. Errors: Invalid.
+// New checks a configuration, and writes a changed access file to the trail. It contacts neither Temporal nor the issuer. Errors: Invalid,
+// and those of the store.
 func New(c Config) (*Server, error) {
 	s := &Server{c: c, log: cmp.Or(c.Log, slog.New(slog.DiscardHandler)), limits: newLimits(), table: map[string]route{}}
 	s.trail = audit.New(c.Store, s.log, time.Now)
@@ -82,6 +83,9 @@ func New(c Config) (*Server, error) {
 	}
 	if s.site, err = url.Parse(strings.TrimSuffix(c.URL, "/")); err != nil {
 		return nil, fault.Wrap(fault.Invalid, "check the server's URL", err)
+	}
+	if err := c.Access.Record(context.Background(), s.recordAccess); err != nil {
+		return nil, err
 	}
 	s.reading, s.endReading = context.WithCancel(context.Background())
 	s.changing, s.endChanging = context.WithCancel(context.Background())

@@ -26,7 +26,7 @@ func (s *Server) Run(ctx context.Context) {
 	defer s.endReading()
 	o := &observer{s: s}
 	var all sync.WaitGroup
-	all.Go(func() { s.c.Access.Watch(ctx) })
+	all.Go(func() { s.every(ctx, access.ReloadInterval, "put the changed access file into effect", s.reloadAccess) })
 	all.Go(func() { s.pages.run(ctx) })
 	all.Go(func() { s.every(ctx, probeEvery, "reach Temporal", s.temporal.probe) })
 	all.Go(func() { s.every(ctx, time.Minute, "reach the issuer", s.signin.Ready) })

@@ -31,9 +31,10 @@ const grants = `grants:
 // world is a server without Temporal, and with the clusters shop and bank of two teams. The sources shop-git and bank-git follow one each.
 type world struct {
 	*server.Server
-	t          *testing.T
-	store      *store.Store
-	accessFile string
+	t           *testing.T
+	store       *store.Store
+	accessFile  string
+	storeFolder string
 }
 
 // inWorld runs a test in simulated time.
@@ -41,9 +42,9 @@ func inWorld(t *testing.T, test func(w *world)) { withTemporal(t, nil, test) }
 
 func withTemporal(t *testing.T, temporal client.Client, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, accessFile: filepath.Join(t.TempDir(), "access.yaml")}
+		w := &world{t: t, accessFile: filepath.Join(t.TempDir(), "access.yaml"), storeFolder: filepath.Join(t.TempDir(), "store")}
 		var err error
-		w.store, err = store.Create(t.Context(), store.Options{URL: "file://" + t.TempDir() + "/store"})
+		w.store, err = store.Create(t.Context(), store.Options{URL: "file://" + w.storeFolder})
 		w.must(err)
 		defer func() { w.must(w.store.Close()) }()
 		for name, team := range map[string]string{"shop": "a", "bank": "b"} {

@@ -1,0 +1,29 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/ops"
+)
+
+// recordAccessTimeout ends an attempt that hangs, since a revoked grant waits for the next.
+const recordAccessTimeout = time.Minute
+
+func (s *Server) reloadAccess(ctx context.Context) error {
+	return s.c.Access.Reload(ctx, s.recordAccess)
+}
+
+// recordAccess is an access.Recorder. The issuer and its claim decide whom the grants mean.
+func (s *Server) recordAccess(ctx context.Context, digest string, f access.File) error {
+	ctx, cancel := context.WithTimeout(ctx, recordAccessTimeout)
+	defer cancel()
+	detail := details("sha256 "+digest, ops.Count(len(f.Grants), "grant"), part("issuer", s.c.Issuer), part("client", s.c.ClientID),
+		part("groups claim", s.c.GroupsClaim))
+	if err := s.trail.RecordGrants(ctx, detail); err != nil {
+		return fmt.Errorf("the access file needs an entry in the audit trail; check that the server can write to its store: %w", err)
+	}
+	return nil
+}
