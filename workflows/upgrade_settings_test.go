@@ -29,7 +29,7 @@ func TestUpgradeAsksForConsentForControlPlanesOnly(t *testing.T) {
 			f := newFleet(1, 1, v13, v13)
 			f.asksConsent, f.nodes[tc.behind].ConfigSHA256 = true, "other"
 			out, err := f.run(t, api.UpgradeInput{Cluster: "demo", PlanOnly: true}, nil)
-			if err != nil || len(out.Plan.Stages) != 1 || len(out.Plan.Refusals) > 0 != tc.asks {
+			if refused := runbook.KindOf(err) == fault.Unsafe; refused != tc.asks || !refused && (err != nil || len(out.Plan.Stages) != 1) {
 				t.Errorf("%+v, %v", out, err)
 			}
 		})

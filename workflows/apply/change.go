@@ -80,7 +80,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	c.planner = &planner{
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages,
 		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
-		override: overrideOf(ctx, in),
+		override: overrideOf(ctx, in), failsIfRefused: failsIfRefused(ctx),
 	}
 	c.database = &database{
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, planner: c.planner, outcome: out,
@@ -109,7 +109,7 @@ func (c *change) run(ctx workflow.Context, all phases) (api.UpgradeResult, error
 	if err := c.control.Handle(ctx); err != nil {
 		return api.UpgradeResult{}, err
 	}
-	err := c.loop(ctx, all)
+	err := c.planner.verdict(c.loop(ctx, all))
 	if err == nil {
 		c.control.Holds.Succeeded()
 	}

@@ -4,6 +4,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // PlanCluster plans an upgrade as RollingUpgrade does with planOnly. It needs no lock, so it also answers
@@ -19,5 +21,19 @@ func PlanCluster(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResult, 
 	if err := c.begin(ctx, api.TypePlanCluster, all); err != nil {
 		return api.UpgradeResult{}, err
 	}
-	return c.reporter.finish(ctx, all.run(ctx, c.book, planning))
+	return c.reporter.finish(ctx, c.planner.verdict(all.run(ctx, c.book, planning)))
+}
+
+// failsIfRefused reports whether a plan with refusals fails, so that a pipeline stops. Commands of every release read the whole result
+// instead, and set the exit code themselves. They start their runs with a kind, so ask before the run sets its own.
+func failsIfRefused(ctx workflow.Context) bool {
+	return runbook.Since(ctx, runbook.Release2) && !workflow.GetTypedSearchAttributes(ctx).ContainsKey(api.AttrKind)
+}
+
+// verdict returns the error of a run, or else that of a plan whose refusals are all collected.
+func (p *planner) verdict(err error) error {
+	if n := len(p.course.Plan.Refusals); err == nil && p.planOnly && p.failsIfRefused && n > 0 {
+		return p.refuse(upgrade.Count(n, "problem") + ", nothing was changed: ")
+	}
+	return err
 }

@@ -45,8 +45,8 @@ type planner struct {
 	change wire.UpgradeChange
 	// override is what the input says about the strategy.
 	override plan.StrategyOverride
-	// planOnly says that refusals are a part of the result, and no error.
-	planOnly bool
+	// planOnly says that refusals are collected to the end of the plan. They are a part of its result, unless failsIfRefused.
+	planOnly, failsIfRefused bool
 	// driftOnly refuses every stage. Nodes differ for a reason that the comparison of a source has not seen, such as a rollback since then.
 	driftOnly bool
 }
