@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
@@ -112,14 +113,24 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 // one that is equivalent in this cloud.
 func withCountedSchematic(rec cluster.Record, n plan.UpgradeNode) plan.UpgradeNode {
 	n.Schematic = countedSchematic(rec, n)
-	cloud, _ := catalog.Named(rec.Spec.Cloud.Provider)
-	switch serves := cloud.Serves(n.Schematic, rec.Pinned.ForGroup(n.Group).Schematic); {
+	switch serves := servesGroup(rec, n); {
 	case n.Schematic == rec.Pinned.Schematic:
 		n.LacksVariant = !serves
 	case serves:
 		n.Variant, n.Schematic = n.Schematic, rec.Pinned.Schematic
 	}
 	return n
+}
+
+// servesGroup reports whether a node's schematic is right for its group. Another one than the recorded can be so only in a cluster of an
+// early release, whose record has no Repair, and not while the cluster is being upgraded away from it.
+func servesGroup(rec cluster.Record, n plan.UpgradeNode) bool {
+	want := rec.Pinned.ForGroup(n.Group).Schematic
+	if rec.Repair != "" || slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Schematic == n.Schematic }) {
+		return n.Schematic == want
+	}
+	cloud, _ := catalog.Named(rec.Spec.Cloud.Provider)
+	return cloud.Serves(n.Schematic, want)
 }
 
 // observe reads the state of one node. An error becomes its Problem.

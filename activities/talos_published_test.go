@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
-// On AWS, a cluster without extensions in its record may run published images, which have one. Its
+// On AWS, an old cluster without extensions in its record may run published images, which have one. Its
 // nodes count as up to date. This is not so on other clouds or with other extensions.
 func TestNodesOfPublishedImages(t *testing.T) {
 	const plain = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"

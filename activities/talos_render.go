@@ -52,7 +52,9 @@ func OpenRenderer(ctx context.Context, s Store, configs MachineConfigs, ref clus
 			return nil, bundle, err
 		}
 		rec.FormerAdmins = formerAdmins(rec, stage.Spec) // the stage may not be recorded yet
+		was := rec.Pinned
 		rec.Spec, rec.SpecDigest, rec.Pinned = stage.Spec, stage.SpecDigest, stage.Pinned
+		noteFormer(&rec, was)
 	}
 	return NewRenderer(s, configs, rec, bundle), bundle, nil
 }
