@@ -1,6 +1,7 @@
 package cloudtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,9 +21,11 @@ var errKilled = errors.New("killed")
 
 // drive creates a resource as the workflows do: with one request in each attempt, and a second
 // request only after a proof of absence, unless the cloud deduplicates creates. try is one attempt.
+// After waitTimeout it returns the last error.
 func drive[T any](ctx context.Context, c cloud.Capabilities, try func(ctx context.Context, create bool) (*T, error)) (*T, error) {
 	var ev plan.CreateAttempt
-	for {
+	last := errors.New("the provider returned nothing")
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -33,6 +36,7 @@ func drive[T any](ctx context.Context, c cloud.Capabilities, try func(ctx contex
 		case plan.Lookup:
 			began := time.Now()
 			found, err := try(ctx, false)
+			last = cmp.Or(err, last)
 			switch {
 			case err != nil && !isTemporary(err):
 				return nil, err
@@ -46,6 +50,7 @@ func drive[T any](ctx context.Context, c cloud.Capabilities, try func(ctx contex
 		case plan.Create:
 			ev = plan.CreateAttempt{Unanswered: true, SentAt: time.Now()}
 			made, err := try(ctx, true)
+			last = cmp.Or(err, last)
 			switch {
 			case err == nil && made != nil:
 				return made, nil
@@ -53,6 +58,7 @@ func drive[T any](ctx context.Context, c cloud.Capabilities, try func(ctx contex
 				return nil, err
 			case err == nil, errors.Is(err, errKilled), fault.Is(err, fault.Ambiguous, fault.Internal):
 				ev.SentAt = time.Now()
+				pause(ctx, waitPoll)
 			case isTemporary(err): // it was not created
 				ev = plan.CreateAttempt{}
 				pause(ctx, max(c.Poll, fault.RetryAfter(err)))
@@ -61,6 +67,7 @@ func drive[T any](ctx context.Context, c cloud.Capabilities, try func(ctx contex
 			}
 		}
 	}
+	return nil, fmt.Errorf("not created after %s: %w", waitTimeout, last)
 }
 
 // dedupes reports whether the cloud deduplicates creates of a T.

@@ -99,9 +99,7 @@ func testSchedules(t *testing.T, h Harness) {
 func endsWithOne(t *testing.T, w Cloud, id string, kills int) {
 	t.Helper()
 	spec := w.Machine(owner("u-"+id), id)
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	defer cancel()
-	m, err := drive(ctx, settings(t, w), func(ctx context.Context, create bool) (*cloud.Machine, error) {
+	m, err := drive(t.Context(), settings(t, w), func(ctx context.Context, create bool) (*cloud.Machine, error) {
 		m, err := ensureMachine(w.Open(t), w, spec)(ctx, create)
 		if create && kills > 0 {
 			kills--
