@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -296,10 +297,8 @@ func (c *testCloud) ResourceCounts(uid string) map[string]int {
 	}
 	used := map[string]bool{} // snapshots of images
 	marked := func(id string) {
-		for _, t := range c.account.Tags(id) {
-			if t.Key == cluster.TagImageUser+uid {
-				out["image"]++
-			}
+		if slices.Contains(c.taggedUsers(id), uid) {
+			out["image"]++
 		}
 	}
 	for _, x := range v.Images() {

@@ -47,7 +47,7 @@ type snapshot struct {
 }
 
 func (s *snapshot) image() cloud.Image {
-	im := cloud.Image{ID: s.id, Name: s.tags[cluster.TagImage], State: cloud.ImageImporting, Users: cloud.ImageUsers(s.tags)}
+	im := cloud.Image{ID: s.id, Name: s.tags[cluster.TagImage], State: cloud.ImageImporting, Users: usersOf(s.tags)}
 	if s.state == types.SnapshotStateError {
 		im.State, im.Message = cloud.ImageFailed, s.message
 	}
@@ -178,14 +178,15 @@ func (i *images) register(ctx context.Context, s *snapshot) (cloud.Image, error)
 	}
 	if n := slices.IndexFunc(images, func(a ami) bool { return a.snapshot == s.id }); n >= 0 {
 		// Users that were added during the registration are in the tags of the snapshot only.
-		im := images[n]
-		users := map[string]string{}
-		for k, v := range s.tags {
-			if strings.HasPrefix(k, cluster.TagImageUser) {
-				users[k] = v
-			}
+		var late []cluster.Ref
+		for _, uid := range usersOf(s.tags) {
+			late = append(late, cluster.Ref{Name: s.tags[cluster.TagImageUser+uid], UID: uid})
 		}
-		return im.Image, i.tagImage(ctx, &im.Image, im.tags, users, im.ID)
+		im, err := withUsers(ctx, images[n].Image, images[n].users(i.account), late...)
+		if err != nil {
+			return cloud.Image{}, err
+		}
+		return *im, nil
 	}
 	tags := map[string]string{}
 	for k, v := range s.tags {

@@ -3,7 +3,6 @@ package aws
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -40,6 +39,8 @@ type ami struct {
 	snapshot string // of its root volume
 	created  string
 	tags     map[string]string
+	// snapshotTags are set by imported only.
+	snapshotTags map[string]string
 }
 
 // images finds, imports and releases the images of machines. It owns the uploads to the snapshots
@@ -105,22 +106,15 @@ func (i *images) findImage(ctx context.Context, req cloud.EnsureImageRequest) (c
 	if err != nil {
 		return result, err
 	}
-	user := map[string]string{cluster.TagImageUser + req.User.Cluster.UID: req.User.Cluster.Name}
 	if len(images) > 0 {
-		im := images[0]
-		if err := i.tagImage(ctx, &im.Image, im.tags, user, im.ID, im.snapshot); err != nil {
-			return result, err
-		}
-		result.Image = &im.Image
-		return result, nil
+		result.Image, err = withUsers(ctx, images[0].Image, images[0].users(i.account), req.User.Cluster)
+		return result, err
 	}
 	for n, s := range snapshots {
 		if n == 0 {
-			im := s.image()
-			if err := i.tagImage(ctx, &im, s.tags, user, s.id); err != nil {
+			if result.Image, err = withUsers(ctx, s.image(), s.users(i.account), req.User.Cluster); err != nil {
 				return result, err
 			}
-			result.Image = &im
 			continue
 		}
 		i.log.WarnContext(ctx, "removing a duplicate snapshot", "image", req.Spec.Name, "kept", snapshots[0].id, "duplicate", s.id)
@@ -168,6 +162,12 @@ func (i *images) imported(ctx context.Context, op string, f types.Filter) ([]ami
 		return nil, nil, err
 	}
 	slices.SortFunc(images, compareImages)
+	for n := range images {
+		a := &images[n]
+		if s := slices.IndexFunc(snapshots, func(s snapshot) bool { return s.id == a.snapshot }); s >= 0 {
+			a.snapshotTags, a.Users = snapshots[s].tags, usersOf(a.tags, snapshots[s].tags)
+		}
+	}
 	snapshots = slices.DeleteFunc(snapshots, func(s snapshot) bool {
 		return slices.ContainsFunc(images, func(a ami) bool { return a.snapshot == s.id })
 	})
@@ -175,29 +175,15 @@ func (i *images) imported(ctx context.Context, op string, f types.Filter) ([]ami
 	return images, snapshots, nil
 }
 
-// tagImage adds tags to an image and its snapshot.
-func (i *images) tagImage(ctx context.Context, im *cloud.Image, have, add map[string]string, ids ...string) error {
-	if cloud.MissingTags(add, have) == "" {
-		return nil
+// withUsers adds users to an image.
+func withUsers(ctx context.Context, im cloud.Image, users *imageUsers, add ...cluster.Ref) (*cloud.Image, error) {
+	for _, user := range add {
+		if err := users.add(ctx, user); err != nil {
+			return nil, err
+		}
 	}
-	err := change(ctx, i.calls, "tag image "+im.Name, i.ec2.CreateTags, &ec2.CreateTagsInput{Resources: notEmpty(ids), Tags: ec2Tags(add)})
-	if err != nil {
-		return err
-	}
-	have = maps.Clone(have)
-	maps.Copy(have, add)
-	im.Users = cloud.ImageUsers(have)
-	return nil
-}
-
-// untagImage removes a user's tag from an image and its snapshot.
-func (i *images) untagImage(ctx context.Context, name, key string, ids ...string) error {
-	return change(ctx, i.calls, "untag image "+name, i.ec2.DeleteTags,
-		&ec2.DeleteTagsInput{Resources: notEmpty(ids), Tags: []types.Tag{{Key: sdk.String(key)}}})
-}
-
-func notEmpty(ids []string) []string {
-	return slices.DeleteFunc(ids, func(id string) bool { return id == "" })
+	im.Users = users.uids()
+	return &im, nil
 }
 
 func (i *images) describeImages(ctx context.Context, op string, in *ec2.DescribeImagesInput) ([]ami, error) {
@@ -224,7 +210,7 @@ func amiOf(i *types.Image) ami {
 	tags := tagMap(i.Tags)
 	out := ami{
 		Image: cloud.Image{
-			ID: sdk.ToString(i.ImageId), Name: cmp.Or(tags[cluster.TagImage], sdk.ToString(i.Name)), State: imageState(i.State), Users: cloud.ImageUsers(tags),
+			ID: sdk.ToString(i.ImageId), Name: cmp.Or(tags[cluster.TagImage], sdk.ToString(i.Name)), State: imageState(i.State), Users: usersOf(tags),
 		},
 		created: sdk.ToString(i.CreationDate), tags: tags,
 	}
@@ -281,42 +267,30 @@ func (i *images) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cl
 	if err != nil {
 		return false, err
 	}
-	key := cluster.TagImageUser + user.Cluster.UID
-	// A snapshot without any user is the rest of an image that was deregistered.
-	release := func(tags map[string]string) bool { return tags[key] != "" || len(cloud.ImageUsers(tags)) == 0 }
-	released := true
+	uid, released := user.Cluster.UID, true
+	release := func(users *imageUsers, image, snapshot string, remove func() error) error {
+		uids := users.uids()
+		// A snapshot without any user is the rest of an image that was deregistered.
+		if len(uids) > 0 && !slices.Contains(uids, uid) {
+			return nil
+		}
+		released = false // until a read shows it
+		if len(uids) > 1 {
+			return users.drop(ctx, uid)
+		}
+		if used, err := i.usedByOthers(ctx, op, uid, image, snapshot); used || err != nil {
+			return err // the next call removes the tag only
+		}
+		return remove()
+	}
 	for _, a := range images {
-		switch {
-		case !release(a.tags):
-		case len(a.Users) > 1:
-			if err := i.untagImage(ctx, a.Name, key, a.ID, a.snapshot); err != nil {
-				return false, err
-			}
-		default:
-			released = false // until it is not listed any more
-			if used, err := i.usedByOthers(ctx, op, key, a.ID, a.snapshot); used || err != nil {
-				return false, err // the next call removes the tag only
-			}
-			if err := i.removeImage(ctx, &a); err != nil {
-				return false, err
-			}
+		if err := release(a.users(i.account), a.ID, a.snapshot, func() error { return i.removeImage(ctx, &a) }); err != nil {
+			return false, err
 		}
 	}
 	for _, s := range snapshots {
-		switch {
-		case !release(s.tags):
-		case len(cloud.ImageUsers(s.tags)) > 1:
-			if err := i.untagImage(ctx, spec.Name, key, s.id); err != nil {
-				return false, err
-			}
-		default:
-			released = false
-			if used, err := i.usedByOthers(ctx, op, key, "", s.id); used || err != nil {
-				return false, err
-			}
-			if err := i.deleteSnapshot(ctx, s.id); err != nil {
-				return false, err
-			}
+		if err := release(s.users(i.account), "", s.id, func() error { return i.deleteSnapshot(ctx, s.id) }); err != nil {
+			return false, err
 		}
 	}
 	return released, nil
@@ -324,7 +298,7 @@ func (i *images) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cl
 
 // usedByOthers reads an image and its snapshot again before they are removed. Since they were
 // listed, another cluster may have started to use them.
-func (i *images) usedByOthers(ctx context.Context, op, key, image, snapshot string) (bool, error) {
+func (i *images) usedByOthers(ctx context.Context, op, uid, image, snapshot string) (bool, error) {
 	var users []string
 	if image != "" {
 		found, err := i.describeImages(ctx, op, &ec2.DescribeImagesInput{ImageIds: []string{image}})
@@ -341,10 +315,10 @@ func (i *images) usedByOthers(ctx context.Context, op, key, image, snapshot stri
 			return false, err
 		}
 		for _, s := range found {
-			users = append(users, cloud.ImageUsers(s.tags)...)
+			users = append(users, usersOf(s.tags)...)
 		}
 	}
-	return slices.ContainsFunc(users, func(u string) bool { return cluster.TagImageUser+u != key }), nil
+	return slices.ContainsFunc(users, func(u string) bool { return u != uid }), nil
 }
 
 // removeImage removes an image and its snapshot.
@@ -367,7 +341,7 @@ func (i *images) ListImages(ctx context.Context, user cloud.Owner) ([]cloud.Imag
 	if user.Cluster.UID == "" {
 		return nil, fault.New(fault.Internal, "list images", "the user has no cluster uid")
 	}
-	images, snapshots, err := i.imported(httpcall.WithReadRetries(ctx), "list images", filter("tag-key", cluster.TagImageUser+user.Cluster.UID))
+	images, snapshots, err := i.imported(httpcall.WithReadRetries(ctx), "list images", filter("tag-key", cluster.TagImage))
 	if err != nil {
 		return nil, err
 	}
@@ -378,6 +352,7 @@ func (i *images) ListImages(ctx context.Context, user cloud.Owner) ([]cloud.Imag
 	for _, s := range snapshots {
 		out = append(out, s.image())
 	}
+	out = slices.DeleteFunc(out, func(im cloud.Image) bool { return !slices.Contains(im.Users, user.Cluster.UID) })
 	slices.SortFunc(out, func(a, b cloud.Image) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})

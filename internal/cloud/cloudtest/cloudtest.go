@@ -180,6 +180,7 @@ func Run(t *testing.T, h Harness) {
 		{"Members", testMembers},
 		{"PublishedImages", testPublished},
 		{"Images", testImages},
+		{"SixtyUsersOfOneImage", testSixtyUsers},
 		{"ImageLostReply", testImageLost},
 		{"ImageFails", testImageFails},
 	} {

@@ -128,13 +128,7 @@ func testImages(t *testing.T, w Cloud) {
 	wantCount(t, w, "u1", "image", 0)
 	release(spec, two)
 	wantCount(t, w, "u2", "image", 0)
-	until(t, "the image is gone", func() (bool, error) {
-		_, err := p.GetImage(t.Context(), first.ID)
-		if fault.Is(err, fault.NotFound) {
-			return true, nil
-		}
-		return false, err
-	})
+	wantImageGone(t, p, first.ID)
 }
 
 func testImageLost(t *testing.T, w Cloud) {
