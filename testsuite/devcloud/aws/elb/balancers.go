@@ -332,18 +332,32 @@ type zonesXML struct {
 	AvailabilityZones []zoneXML `xml:"AvailabilityZones>member"`
 }
 
-// setSubnets enables more zones.
+// setSubnets replaces the subnets (SDK, SetSubnets).
 func (s *Service) setSubnets(_ faults.Override, in setSubnets) (zonesXML, error) {
 	b, err := s.balancer(in.LoadBalancerArn)
 	if err != nil {
 		return zonesXML{}, err
 	}
-	if slices.ContainsFunc(b.subnets(), func(id string) bool { return !slices.Contains(in.Subnets, id) }) {
-		return zonesXML{}, invalid("devcloud cannot remove a subnet from a load balancer")
+	if len(in.Subnets) == 0 {
+		return zonesXML{}, invalid("At least one subnet must be specified")
+	}
+	if slices.ContainsFunc(s.account.Consistent().Subnets(), func(n account.Subnet) bool {
+		return slices.Contains(in.Subnets, n.ID) && b.serves(n.Zone) && !slices.Contains(b.subnets(), n.ID)
+	}) {
+		return zonesXML{}, invalid("devcloud cannot exchange the subnet of a zone")
 	}
 	if err := s.attachSubnets(b, in.Subnets); err != nil {
 		return zonesXML{}, err
 	}
+	var kept []zoneInterface
+	for _, p := range b.interfaces {
+		if slices.Contains(in.Subnets, p.subnet) {
+			kept = append(kept, p)
+		} else {
+			s.account.Network.DeleteInterface(p.eni)
+		}
+	}
+	b.interfaces = kept
 	s.account.Note("SetSubnets", b.arn)
 	return zonesXML{b.xml().AvailabilityZones}, nil
 }
