@@ -1,7 +1,5 @@
 package remedy
 
-import "strconv"
-
 func aws(words ...string) Remedy { return "aws " + command(words...) }
 
 // AttachWorkerPolicy gives the worker's credentials the permissions that they lack.
@@ -45,8 +43,7 @@ func GivePublicAddresses(region, subnet string) Remedy {
 
 // RaiseQuota requests a higher quota of vCPUs.
 func RaiseQuota(region, code string, vcpus int) Remedy {
-	return aws("service-quotas", "request-service-quota-increase", "--region", region, "--service-code", "ec2", "--quota-code", code,
-		"--desired-value", strconv.Itoa(vcpus))
+	return RaiseServiceQuota(region, "ec2", code, vcpus)
 }
 
 // ChooseFreeFlavor suits an account on the Free plan. Of the types that are eligible for it, only these two suit a control plane.

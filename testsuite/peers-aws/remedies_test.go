@@ -132,6 +132,8 @@ func TestAdvisedCommands(t *testing.T) {
 	v := o.account.Consistent()
 	vpc, err := v.CreateVPC("10.7.0.0/16", nil)
 	o.must(err)
+	o.set(func(s *account.Settings) { s.VPCs = 1 })
+	advice.Follow(t, o.checks(cloud.Needs{}), "quota for VPCs", remedy.RaiseServiceQuota(account.Region, "vpc", "L-F678F1CE", 2))
 	subnet, err := v.CreateSubnet(vpc.ID, "10.7.1.0/24", "eu-central-1a", nil)
 	o.must(err)
 	gateway := v.CreateInternetGateway(nil)

@@ -34,7 +34,8 @@ type accountCheck struct {
 // exist that the first load balancer and the first spot machine need, whether the account may
 // create load balancers, nor whether there is capacity.
 func (c *accountCheck) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud.AccountProblem, error) {
-	if _, err := c.Account(ctx); err != nil {
+	id, err := c.Account(ctx)
+	if err != nil {
 		return nil, err
 	}
 	flavors, err := c.flavors.Flavors(ctx)
@@ -52,6 +53,7 @@ func (c *accountCheck) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud
 		func() ([]cloud.AccountProblem, error) { return c.checkNetwork(ctx, n) },
 		func() ([]cloud.AccountProblem, error) { return c.checkMachines(ctx, n.Machines, flavors) },
 		func() ([]cloud.AccountProblem, error) { return c.checkQuotas(ctx, n, flavors) },
+		func() ([]cloud.AccountProblem, error) { return c.checkResourceQuotas(ctx, n, id) },
 	} {
 		problems, err := check()
 		if err != nil {

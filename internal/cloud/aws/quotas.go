@@ -97,7 +97,7 @@ func (c *accountCheck) checkQuotas(ctx context.Context, n cloud.Needs, flavors [
 	}
 	var out []cloud.AccountProblem
 	for _, d := range wanted {
-		limit, known, err := c.limit(ctx, d.code)
+		limit, known, err := c.limit(ctx, "ec2", d.code)
 		if err != nil {
 			return nil, err
 		}
@@ -120,9 +120,9 @@ func (c *accountCheck) checkQuotas(ctx context.Context, n cloud.Needs, flavors [
 }
 
 // limit reads a quota. It is not known if the account does not return it to this caller.
-func (c *accountCheck) limit(ctx context.Context, code string) (vcpus int, known bool, err error) {
+func (c *accountCheck) limit(ctx context.Context, service, code string) (value int, known bool, err error) {
 	out, err := read(ctx, c.calls, "read quota "+code, c.quotas.GetServiceQuota,
-		&servicequotas.GetServiceQuotaInput{ServiceCode: sdk.String("ec2"), QuotaCode: sdk.String(code)})
+		&servicequotas.GetServiceQuotaInput{ServiceCode: sdk.String(service), QuotaCode: sdk.String(code)})
 	switch {
 	case notReadable(err):
 		return 0, false, nil
@@ -150,9 +150,7 @@ func (c *accountCheck) vcpusInUse(ctx context.Context, needs cloud.Needs, flavor
 	for n := range running {
 		i := &running[n]
 		q, known := quotaOf(string(i.InstanceType), i.InstanceLifecycle == types.InstanceLifecycleTypeSpot)
-		tags := tagMap(i.Tags)
-		own := tags[tagCluster] != "" && tags[clusterTag(needs.Infrastructure.Owner.Cluster.Name)] != "" // a spec has no uid
-		if !known || own && !needs.Exists {
+		if !known || belongsTo(needs, tagMap(i.Tags)) && !needs.Exists {
 			continue
 		}
 		if f := slices.IndexFunc(flavors, func(f cloud.Flavor) bool { return f.Name == string(i.InstanceType) }); f >= 0 {

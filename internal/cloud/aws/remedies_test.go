@@ -110,26 +110,7 @@ func testAdviceWithoutLoadBalancers(t *testing.T) {
 		c.account.SetSettings(s)
 	}
 	allow(false)
-	p, spec := c.open(t), c.Infrastructure(testOwner)
-	steps, err := p.PlanInfrastructure(spec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	req := cloud.EnsureResourceRequest{Owner: spec.Owner, Create: true}
-	for _, req.Step = range steps {
-		if req.Step.Kind == "load-balancer" {
-			break
-		}
-		req.Have = append(req.Have, c.ensure(t, req))
-	}
-	advice.Follow(t, advice.Person{
-		Sees: func() string { return fmt.Sprint(p.EnsureResource(t.Context(), req)) },
-		Types: func([]string) string {
-			allow(true)
-			c.ensure(t, req)
-			return ""
-		},
-	}, "OperationNotPermitted", remedy.AllowLoadBalancers())
+	advice.Follow(t, c.creating(t, "load-balancer", func() { allow(true) }), "OperationNotPermitted", remedy.AllowLoadBalancers())
 }
 
 // clearing returns a person who reads the deviations, removes what is in the way with do, and lets Ichor correct the rest.

@@ -2,6 +2,7 @@ package aws
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/fault"
@@ -16,9 +17,12 @@ func excludedByFreePlan(err error) bool {
 	return ok && f.Code == "InvalidParameterCombination" && strings.Contains(f.Message, "instance type is not eligible for Free Tier")
 }
 
-// explainRestriction adds the remedy to an error that is a restriction of new accounts.
+// explainRestriction adds the remedy to an error that is a restriction of the account.
 func explainRestriction(action string, f *fault.Error) {
+	quota := slices.IndexFunc(resourceQuotas, func(q resourceQuota) bool { return q.refusal == f.Code })
 	switch {
+	case quota >= 0:
+		f.Remedy = remedy.AskForQuota(resourceQuotas[quota].service, resourceQuotas[quota].code)
 	case excludedByFreePlan(f):
 		f.Remedy = remedy.ChooseFreeFlavor()
 	case action == "CreateLoadBalancer" && f.Code == "OperationNotPermitted":

@@ -30,7 +30,7 @@ func (c *Cloud) registerJSON(mux *http.ServeMux, in *faults.Injector, path strin
 	mux.Handle(path+"/", in.WrapAs(handler, c.account.Latencies().API, cannedBlock))
 }
 
-// quota answers GetServiceQuota and RequestServiceQuotaIncrease for the vCPUs of EC2. It grants each increase at once.
+// quota answers GetServiceQuota and RequestServiceQuotaIncrease. It grants each increase at once.
 func (c *Cloud) quota(r *http.Request) (int, any) {
 	refuse := func(code, message string) (int, any) {
 		return http.StatusBadRequest, map[string]string{"__type": code, "Message": message}
@@ -59,17 +59,15 @@ func (c *Cloud) quota(r *http.Request) (int, any) {
 	if c.refuses(key, needs) {
 		return refuse("AccessDeniedException", "You are not authorized to perform: "+needs[0].Action)
 	}
-	settings := c.account.Settings()
-	value, ok := settings.Quota(ask.QuotaCode)
-	if !ok || ask.ServiceCode != "ec2" {
+	value, set := c.quotaOf(ask.ServiceCode, ask.QuotaCode)
+	if set == nil {
 		return refuse("NoSuchResourceException", "The request failed because the specified quota does not exist.")
 	}
 	if action == increase {
 		if ask.DesiredValue <= float64(value) {
 			return refuse("IllegalArgumentException", "The desired value must be greater than the current one.")
 		}
-		settings.SetQuota(ask.QuotaCode, int(ask.DesiredValue))
-		c.account.SetSettings(settings)
+		set(int(ask.DesiredValue))
 		return http.StatusOK, map[string]any{"RequestedQuota": map[string]any{
 			"ServiceCode": ask.ServiceCode, "QuotaCode": ask.QuotaCode, "DesiredValue": ask.DesiredValue, "Status": "PENDING", "Unit": "None",
 		}}
@@ -77,4 +75,27 @@ func (c *Cloud) quota(r *http.Request) (int, any) {
 	return http.StatusOK, map[string]any{"Quota": map[string]any{
 		"ServiceCode": ask.ServiceCode, "QuotaCode": ask.QuotaCode, "Value": float64(value), "Adjustable": true, "Unit": "None",
 	}}
+}
+
+// quotaOf returns a quota and a function that changes it, which is nil if there is no such limit.
+func (c *Cloud) quotaOf(service, code string) (value int, set func(int)) {
+	settings, limits := c.account.Settings(), c.balancing.Limits()
+	if vcpus, ok := settings.Quota(code); ok && service == "ec2" {
+		return vcpus, func(n int) {
+			settings.SetQuota(code, n)
+			c.account.SetSettings(settings)
+		}
+	}
+	limit := map[string]*int{
+		"vpc/L-F678F1CE": &settings.VPCs, "vpc/L-A4707A72": &settings.VPCs,
+		"elasticloadbalancing/L-69A177A2": &limits.LoadBalancers, "elasticloadbalancing/L-B22855CB": &limits.TargetGroups,
+	}[service+"/"+code]
+	if limit == nil || *limit == 0 {
+		return 0, nil
+	}
+	return *limit, func(n int) {
+		*limit = n
+		c.account.SetSettings(settings)
+		c.balancing.SetLimits(limits)
+	}
 }

@@ -154,6 +154,9 @@ func (a *api) gateways(to map[string]query.Action) {
 		if err != nil {
 			return nil, err
 		}
+		if n := a.account.Settings().VPCs; n > 0 && len(a.account.Consistent().InternetGateways()) >= n {
+			return nil, query.Refuse("InternetGatewayLimitExceeded", "The maximum number of internet gateways has been reached.")
+		}
 		return struct {
 			Gateway gateway `xml:"internetGateway"`
 		}{a.gateway(v.CreateInternetGateway(tags))}, nil

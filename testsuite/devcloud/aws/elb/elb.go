@@ -140,6 +140,13 @@ func (s *Service) later(d time.Duration, f func()) {
 	})
 }
 
+// Limits returns the quotas.
+func (s *Service) Limits() Limits {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.limits
+}
+
 // SetLimits replaces the quotas.
 func (s *Service) SetLimits(l Limits) {
 	s.mu.Lock()
