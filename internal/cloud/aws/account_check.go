@@ -201,8 +201,8 @@ func problemOf(d dryRun, answer error) (p cloud.AccountProblem, err error) {
 	case fault.Is(answer, fault.Unauthorized):
 		p.Problem = "the credentials lack permission to create " + d.creates + " (ec2:" + d.action + ")"
 		p.Remedy = remedy.AttachWorkerPolicy()
-		if d.profile != "" && !strings.HasPrefix(lastPart(d.profile), "ichor-") {
-			p.Remedy += "; it allows iam:PassRole only for roles named ichor-*, so add the role of the instance profile " + remedy.Remedy(d.profile)
+		if d.profile != "" { // its name says nothing about that of its role
+			p.Remedy += "; it allows iam:PassRole only for roles named ichor-*; otherwise add the role of the instance profile " + remedy.Remedy(d.profile)
 		}
 		p.Remedy += "; AWS answered: " + remedy.Remedy(answer.Error()) // an organization's policy or a blocked account has the same effect
 	case fault.Is(answer, fault.NotYet) && d.profile != "" && code == "InvalidParameterValue":

@@ -69,7 +69,7 @@ func (r *machineRoles) HasPolicy(ctx context.Context, role, policy string) (bool
 		err := r.call(ctx, httpcall.Read, op, &page, "ListAttachedRolePolicies", "RoleName", lastPart(role), "Marker", next)
 		switch {
 		case fault.Is(err, fault.Unauthorized):
-			return false, refused(op, "ListAttachedRolePolicies", remedy.AttachWorkerPolicy(), err)
+			return false, refused(op, "ListAttachedRolePolicies", permitting(role), err)
 		case err != nil:
 			return false, err
 		case slices.Contains(page.Policies, policyARN(role, policy)):
@@ -87,7 +87,7 @@ func (r *machineRoles) AttachPolicy(ctx context.Context, role, policy string) er
 	err := r.call(ctx, httpcall.Change, op, nil, "AttachRolePolicy", "RoleName", lastPart(role), "PolicyArn", policyARN(role, policy))
 	switch {
 	case fault.Is(err, fault.Unauthorized):
-		return refused(op, "AttachRolePolicy", remedy.AttachWorkerPolicy(), err)
+		return refused(op, "AttachRolePolicy", permitting(role), err)
 	case codeOf(err) == codeNoneSuch && strings.HasPrefix(policy, cloud.OwnPolicy):
 		return fault.New(fault.Invalid, op, "the account has no such policy; create it from the document that docs/guides/aws.md names: %s",
 			remedy.CreatePolicy(policy))
@@ -106,6 +106,14 @@ func (r *machineRoles) DetachPolicy(ctx context.Context, role, policy string) er
 		return refused(op, "DetachRolePolicy", "run: "+remedy.DetachPolicy(lastPart(role), arn), err)
 	}
 	return err
+}
+
+// permitting returns how the worker gets permissions on a role. The documented policy covers neither other names nor paths.
+func permitting(role string) remedy.Remedy {
+	if strings.Contains(role, ":role/ichor-") {
+		return remedy.AttachWorkerPolicy()
+	}
+	return remedy.AllowRole(role)
 }
 
 // refused names the right that the worker lacks, and what to do about it.
