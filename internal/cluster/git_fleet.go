@@ -95,6 +95,8 @@ type Turn struct {
 	// Has is the last Change with which it has begun, and Good the last earlier one with which it has soaked.
 	Has  string `json:"has,omitempty"`
 	Good string `json:"good,omitempty"`
+	// Reverts says that the wanted spec takes it back to Good.
+	Reverts bool `json:"reverts,omitempty"`
 	// Harmed says that it fails with Has, and that the wanted spec may fix that. So it does not wait for earlier waves.
 	Harmed bool `json:"harmed,omitempty"`
 	// Mends says that it goes on during the halt: its spec is a revert, or may fix the failure.
@@ -104,6 +106,8 @@ type Turn struct {
 	// Skipped says that an operator has left it out, and Expedited that one lets it begin whatever else holds it.
 	Skipped   bool `json:"skipped,omitempty"`
 	Expedited bool `json:"released,omitempty"`
+	// Midway says that it was skipped in the middle of a change. It stays skipped with any spec that would finish that.
+	Midway bool `json:"midway,omitempty"`
 	// Permit says that a run may begin. It is stored before that, and so are Begun, which says that it has had one since it joined,
 	// and Busy, which takes room in its wave until no operation is seen to run.
 	Permit bool `json:"permit,omitempty"`

@@ -76,6 +76,7 @@ func noteNewSpec(status *cluster.SourceStatus, c *cluster.FollowedCluster, old c
 	_, caused := slices.BinarySearch(f.Halt.Clusters, c.Name)
 	startOver(f, c, old, caused)
 	switch {
+	case c.Turn.Midway:
 	case caused && f.Halt.By == "" && (f.Canary == c.Name || !canaryMends(status)):
 		join(c, old, now)
 		c.Turn.Mends, f.Canary = true, c.Name
@@ -84,7 +85,7 @@ func noteNewSpec(status *cluster.SourceStatus, c *cluster.FollowedCluster, old c
 		if f.Canary == c.Name { // the commit may have changed an earlier wave, too
 			f.Canary = ""
 		}
-	case f.Since.IsZero() && (t.Skipped || old.State != cluster.FollowMissing): // it is left from a fleet rollout that has ended
+	case f.Since.IsZero() && (t.Skipped || old.State != cluster.FollowMissing && FleetFailure(old) == ""): // it is left from a fleet rollout that has ended
 		c.Turn = cluster.Turn{Pause: t.Pause}
 	case !t.Member():
 		c.Turn.Change = ""
@@ -111,16 +112,26 @@ func startOver(f *cluster.Fleet, c *cluster.FollowedCluster, old cluster.Followe
 	if n := f.Waves.WaveOf(old.Labels); n >= 0 && !unwell && (&wave{Wave: f.Waves.Waves[n], now: was.Check.At}).proves(&old) {
 		t.Good = was.Change
 	}
-	t.Harmed = was.Begun && (caused || unwell && takesBack(*t)) || was.Harmed && !hadTurn(old)
-	t.Tried = isReverted(c)
-	t.Mends = t.Tried && f.Halt.Active()
+	t.Reverts = t.Good != "" && t.Change == t.Good && takesBack(*t)
+	t.Harmed = was.Begun && (caused || unwell && mayFix(*t, old.State == cluster.FollowFailed || FleetFailure(old) != "")) || was.Harmed && !hadTurn(old)
+	t.Mends = isReverted(c) && f.Halt.Active()
+	t.Midway = was.Midway && !takesBack(*t)
+	t.Skipped = t.Midway
+}
+
+// mayFix reports whether an unhealthy cluster gets its wanted spec first. One that has not failed yet is no canary for new values.
+func mayFix(t cluster.Turn, failed bool) bool {
+	return takesBack(t) && (failed || t.Reverts || len(editsBeyond(t.Change, t.Has)) == 0)
 }
 
 // takesBack reports whether the wanted spec of a cluster lacks an edit that the cluster has got.
 func takesBack(t cluster.Turn) bool { return len(editsBeyond(t.Has, t.Change)) > 0 }
 
-// isReverted reports whether a changed cluster is to get the spec that it had before the fleet rollout. That needs no canary.
-func isReverted(c *cluster.FollowedCluster) bool { return c.Turn.Begun && c.Digest == c.Turn.From }
+// isReverted reports whether a changed cluster is to get the spec that it had before the fleet rollout, or has soaked with.
+// That needs no canary.
+func isReverted(c *cluster.FollowedCluster) bool {
+	return c.Turn.Begun && (c.Digest == c.Turn.From || c.Turn.Reverts)
+}
 
 // hadTurn reports whether a member has begun with its spec, so that an edit of it alone brings no held change along.
 func hadTurn(c cluster.FollowedCluster) bool {

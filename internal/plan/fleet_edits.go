@@ -61,7 +61,7 @@ func editsOf(field string, was, want any) []string {
 		return editsByKey(field+"[%s]", itemsByName(had), itemsByName(has))
 	case len(had)+len(has) > 0 && (strings.HasSuffix(field, ".patches") || strings.HasSuffix(field, ".values")):
 		return documentEdits(field, had, has)
-	case strings.HasSuffix(field, "]") && (was == nil || want == nil), len(before)+len(after) == 0: // a whole item is one edit
+	case strings.HasSuffix(field, "]") && want == nil, len(before)+len(after) == 0: // a removed item is one edit
 		return []string{edit(field, "=", want)}
 	}
 	return editsByKey(field+".%s", before, after)
@@ -117,9 +117,22 @@ func edit(field, sign string, value any) string {
 	return cluster.Digest([]byte(field))[:6] + sign + cluster.Digest(text)[:12]
 }
 
+// allEdits returns the edits of a change, with replaced documents as removed ones.
+func allEdits(change string) []string { return strings.Fields(strings.ReplaceAll(change, "~", "=")) }
+
+// changeSince returns what a change adds to an earlier one, or the change itself if it lacks a part of that.
+func changeSince(earlier, change string) string {
+	had, edits := strings.Fields(earlier), strings.Fields(change)
+	added := slices.DeleteFunc(slices.Clone(edits), func(e string) bool { return slices.Contains(had, e) })
+	if len(added) == 0 || len(added)+len(had) != len(edits) {
+		return change
+	}
+	return changeWith(added)
+}
+
 // editsBeyond returns the edits of a change that another lacks.
 func editsBeyond(change, other string) []string {
-	has := strings.Fields(other)
+	has := allEdits(other)
 	return slices.DeleteFunc(strings.Fields(change), func(e string) bool { return strings.Contains(e, "~") || slices.Contains(has, e) })
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// noteHalt halts a source if failures call for it. Reverts go on, unless one of them has failed.
+// noteHalt halts a source if failures call for it. Reverts go on; after one of them has failed, only for harmed clusters.
 func noteHalt(status *cluster.SourceStatus, waves []*wave, now time.Time) {
 	f := &status.Fleet
 	failed, reason := haltFor(f, waves)
@@ -24,7 +24,8 @@ func noteHalt(status *cluster.SourceStatus, waves []*wave, now time.Time) {
 	f.Halt = h
 	reverts := !slices.ContainsFunc(failed, isReverted)
 	for i := range status.Clusters {
-		status.Clusters[i].Turn.Mends = reverts && isReverted(&status.Clusters[i])
+		c := &status.Clusters[i]
+		c.Turn.Mends = isReverted(c) && (reverts || c.Turn.Harmed && c.State != cluster.FollowApplied && !slices.Contains(failed, c))
 	}
 }
 
@@ -95,7 +96,11 @@ func awaitsCause(h cluster.Halt, c cluster.FollowedCluster) bool {
 	if c.Turn.Skipped || c.Turn.Expedited || c.Turn.Mends || c.State == cluster.FollowApplied || isGone(&c) {
 		return false
 	}
-	return slices.ContainsFunc(editsBeyond(c.Turn.Change, ""), func(e string) bool {
+	return hasCause(h, c.Turn) || c.Turn.Member() && lacksFile(&c)
+}
+
+func hasCause(h cluster.Halt, t cluster.Turn) bool {
+	return slices.ContainsFunc(allEdits(t.Change), func(e string) bool {
 		_, known := fieldOfEdit(e)
 		return !known || h.Cause == "" || strings.Contains(h.Cause, e)
 	})
@@ -106,7 +111,8 @@ func spreadsCause(h cluster.Halt, clusters []cluster.FollowedCluster) bool {
 	return slices.ContainsFunc(clusters, func(c cluster.FollowedCluster) bool { return !c.Turn.Begun && awaitsCause(h, c) })
 }
 
-// endHalt ends a halt whose cause no cluster would get any more, once a failed cluster has soaked with a newer spec.
+// endHalt ends a halt whose cause no cluster would get any more, once a failed cluster has soaked with a newer spec. That may keep the
+// cause only after a revert for the held clusters, as it must for a version.
 func endHalt(status *cluster.SourceStatus, waves []*wave) {
 	h := &status.Fleet.Halt
 	if h.Mending = false; !h.Active() || slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return awaitsCause(*h, c) }) {
@@ -114,7 +120,7 @@ func endHalt(status *cluster.SourceStatus, waves []*wave) {
 	}
 	for _, w := range waves {
 		for _, c := range w.members {
-			if !c.Turn.Mends || c.Turn.Skipped || !slices.Contains(h.Clusters, c.Name) {
+			if !c.Turn.Mends || c.Turn.Skipped || !slices.Contains(h.Clusters, c.Name) || hasCause(*h, c.Turn) && !h.Reverted {
 				continue
 			}
 			if h.Mending = true; w.proves(c) {

@@ -42,7 +42,7 @@ func NoteHealth(c *cluster.FollowedCluster, check cluster.TurnCheck) {
 	if t.Health = inARow(t.Health, check); check.Result == cluster.CheckHolds && check.At.Sub(t.Health.Since) >= recheckAfter {
 		t.Failure = ""
 	}
-	t.Harmed = t.Harmed || check.Result == cluster.CheckFails && takesBack(*t)
+	t.Harmed = t.Harmed || check.Result == cluster.CheckFails && mayFix(*t, failedLongEnough(*t))
 }
 
 func inARow(last, check cluster.TurnCheck) cluster.TurnCheck {

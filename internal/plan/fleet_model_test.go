@@ -20,8 +20,6 @@ type modelFleet struct {
 	commit   string
 	// lost says that the repository has no valid file of waves.
 	lost bool
-	// soakedWith has the specs with which a cluster has soaked.
-	soakedWith map[string]bool
 }
 
 // modelCluster is a cluster with its file. Specs are named by their digests: the run of one that ends with "fails" does, that of
@@ -45,6 +43,8 @@ type modelCluster struct {
 	harmed bool
 	// healthy counts the checks that have found it well with the spec of its file.
 	healthy int
+	// soakedWith has the specs with which it has soaked.
+	soakedWith []string
 }
 
 // modelChange has an edit for each part of a spec that another lacks. Commas separate them, and the first letter is the field.
@@ -62,7 +62,7 @@ const modelSoak = 3 * time.Minute
 
 // newModelFleet returns clusters that have the spec v0. Their names begin with the letter of their wave.
 func newModelFleet(fatalf func(string, ...any), waves []cluster.Wave, names ...string) *modelFleet {
-	m := &modelFleet{fatalf: fatalf, now: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC), soakedWith: map[string]bool{}}
+	m := &modelFleet{fatalf: fatalf, now: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)}
 	for i := range waves {
 		waves[i].Soak = new(cluster.Duration(modelSoak))
 		if i < len(waves)-1 {
@@ -204,7 +204,7 @@ func (m *modelFleet) followCluster(fleet cluster.Fleet, f *cluster.FollowedClust
 		}
 		if c.gates() == cluster.CheckHolds && c.has == f.Digest {
 			if c.healthy++; c.soaked() {
-				m.soakedWith[c.has] = true
+				c.soakedWith = slices.Compact(append(c.soakedWith, c.has))
 			}
 		}
 	}
@@ -276,3 +276,8 @@ func (c *modelCluster) gates() cluster.CheckResult {
 
 // soaked reports whether it has been seen well so often that it can have soaked, however much time has passed.
 func (c *modelCluster) soaked() bool { return time.Duration(c.healthy-1)*watchSpan >= modelSoak }
+
+// hasSoaked reports whether any cluster has soaked with a spec.
+func (m *modelFleet) hasSoaked(spec string) bool {
+	return slices.ContainsFunc(m.clusters, func(c *modelCluster) bool { return slices.Contains(c.soakedWith, spec) })
+}

@@ -43,6 +43,7 @@ func settle(f *cluster.Fleet, c *cluster.FollowedCluster) {
 	}
 	// Releases up to 0.7.0 have stored only Mending.
 	t.Mends = f.Halt.Active() && f.Halt.By == "" && (t.Mends || f.Halt.Mending && f.Canary == c.Name)
+	t.Midway = t.Skipped && (t.Midway || t.Pause != "" && c.RunID != "")
 	applied := c.State == cluster.FollowApplied
 	reverted := t.Member() && !t.Begun && (applied || c.Digest == t.From && !lacksFile(c))
 	if f.File == "" || reverted || !t.Member() && applied || c.State == cluster.FollowDeleted {
@@ -50,26 +51,34 @@ func settle(f *cluster.Fleet, c *cluster.FollowedCluster) {
 	}
 }
 
-// noteTried notes the changes with which a cluster has soaked. The soak of the canary ends its part.
+// noteTried notes the changes with which a cluster has soaked. For clusters that still wait, the proof ends when no such cluster is left:
+// all have failed, or have another spec. The soak of the canary ends its part.
 func noteTried(f *cluster.Fleet, waves []*wave) {
-	tried, trying := map[string]bool{}, false
+	proven, stands, trying := map[string]bool{}, map[string]bool{}, false
 	for _, w := range waves {
 		for _, c := range w.members {
-			if t := c.Turn; w.proves(c) {
-				tried[t.Change] = true
-			} else if c.Name == f.Canary {
-				trying = (t.Begun || t.Mends) && !t.Skipped
-			}
+			t := c.Turn
+			proven[t.Change] = proven[t.Change] || w.proves(c)
+			stands[t.Change] = stands[t.Change] || c.State == cluster.FollowApplied && t.Soaked >= w.soak() && !hasFailed(c)
+			trying = trying || c.Name == f.Canary && w.tries(c)
 		}
 	}
 	for _, w := range waves {
 		for _, c := range w.members {
-			c.Turn.Tried = c.Turn.Tried || tried[c.Turn.Change]
+			t := &c.Turn
+			in := func(changes map[string]bool) bool { return changes[t.Change] || changes[changeSince(t.Has, t.Change)] }
+			t.Tried = in(proven) || isReverted(c) || t.Tried && (in(stands) || hadTurn(*c))
 		}
 	}
 	if !trying {
 		f.Canary = ""
 	}
+}
+
+// tries reports whether the canary is still at its change. An expedited one that has failed and recovered proves nothing, and halts nothing.
+func (w *wave) tries(c *cluster.FollowedCluster) bool {
+	t := c.Turn
+	return (t.Begun || t.Mends) && !t.Skipped && !w.proves(c) && (!t.Expedited || w.stage(c) != FleetDone)
 }
 
 // endOrBegin ends the fleet rollout when no cluster is left to change or to watch, and notes its beginning otherwise.

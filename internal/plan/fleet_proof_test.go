@@ -123,14 +123,10 @@ func TestWhatProvesAChange(t *testing.T) {
 }
 
 func TestFailuresOfChangedClusters(t *testing.T) {
-	reachesB := func(m *modelFleet) {
-		m.push("v1")
-		m.run(11)
-	}
 	runFleetStories(t, map[string]func(*testing.T, *modelFleet){
 		"one that has recovered still counts": func(t *testing.T, m *modelFleet) {
-			reachesB(m)
-			m.clusters[1].sick, m.clusters[2].silent = true, true
+			m.failsInWaveB(0, "b0")
+			m.clusters[2].silent = true
 			m.run(7)
 			m.clusters[1].sick = false
 			m.run(6)
@@ -141,26 +137,20 @@ func TestFailuresOfChangedClusters(t *testing.T) {
 			}
 		},
 		"an unrelated commit hides none": func(t *testing.T, m *modelFleet) {
-			reachesB(m)
-			m.clusters[1].sick, m.clusters[2].sick = true, true
-			m.run(2)
+			m.failsInWaveB(2, "b0", "b1")
 			m.push("v1,w1")
 			if m.run(6); strings.Join(m.stored.Fleet.Halt.Clusters, " ") != "b0 b1" {
 				t.Fatalf("%+v", m.stored.Fleet.Halt)
 			}
 		},
-		"a quick fix goes to the failing one first": func(t *testing.T, m *modelFleet) {
-			reachesB(m)
-			m.clusters[2].sick = true
-			m.run(2)
+		"a fix goes to the failed one first": func(t *testing.T, m *modelFleet) {
+			m.failsInWaveB(7, "b1")
 			m.push("v2")
 			m.run(2)
 			m.wants(t, "canary order changing")
 		},
 		"a revert after the rollout reaches the failed one": func(t *testing.T, m *modelFleet) {
-			reachesB(m)
-			m.clusters[2].sick = true
-			m.run(20)
+			m.failsInWaveB(20, "b1")
 			m.wants(t, "applied applied failed")
 			m.push("v0")
 			m.run(2)

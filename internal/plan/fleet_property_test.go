@@ -15,7 +15,7 @@ import (
 
 // begins judges the start of a run.
 func (m *modelFleet) begins(fleet cluster.Fleet, f cluster.FollowedCluster, c *modelCluster) {
-	mends := fleet.Halt.By == "" && (slices.Contains(fleet.Halt.Clusters, c.name) || f.Digest == f.Turn.From)
+	mends := fleet.Halt.By == "" && (slices.Contains(fleet.Halt.Clusters, c.name) || f.Digest == f.Turn.From || slices.Contains(c.soakedWith, f.Digest))
 	switch {
 	case f.Turn.Expedited:
 	case m.lost:
@@ -56,11 +56,11 @@ func (m *modelFleet) judge(s cluster.SourceStatus, before, asked []cluster.Follo
 func (m *modelFleet) judgeOrder(s cluster.SourceStatus, i int) {
 	c, f := m.clusters[i], s.Clusters[i]
 	w := s.Fleet.Waves.Waves[s.Fleet.Waves.WaveOf(f.Labels)]
-	if w.Approve && f.Turn.Approved != w.Name && f.Digest != f.Turn.From {
+	reverts := f.Digest == f.Turn.From || slices.Contains(c.soakedWith, f.Digest)
+	if w.Approve && f.Turn.Approved != w.Name && !reverts {
 		m.fatalf("%s begins without an approval", c.name)
 	}
-	changing, reverts := 0, f.Digest == f.Turn.From
-	untried := !reverts && !m.soakedWith[f.Digest]
+	changing, untried := 0, !reverts && !m.hasSoaked(f.Digest)
 	for j, o := range m.clusters {
 		of := s.Clusters[j]
 		failed := of.State == cluster.FollowFailed || time.Duration(of.Turn.Failing) >= failsAfter

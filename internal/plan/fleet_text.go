@@ -22,6 +22,9 @@ func heldText(source string, f *cluster.Fleet, c *cluster.FollowedCluster) strin
 	case cluster.HoldWaves:
 		return fmt.Sprintf("the file of waves cannot be used; see: %s", remedy.FleetShow(source))
 	case cluster.HoldSkipped:
+		if c.Turn.Midway {
+			return fmt.Sprintf("it is skipped until its unfinished change is reverted or replaced; to finish that now: %s", expedite)
+		}
 		return fmt.Sprintf("it is skipped until its spec changes; to change it now: %s", expedite)
 	case cluster.HoldOrder:
 		return fmt.Sprintf("wave %s waits for earlier waves", c.Wave)

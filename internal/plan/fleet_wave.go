@@ -122,7 +122,7 @@ func (w *wave) room() int {
 
 // lacksApproval reports whether a member waits for the approval of the wave. The way back to its earlier spec needs none.
 func (w *wave) lacksApproval(c *cluster.FollowedCluster) bool {
-	return w.Approve && w.stage(c) == FleetHeld && c.Turn.Approved != w.Name && c.Digest != c.Turn.From
+	return w.Approve && w.stage(c) == FleetHeld && c.Turn.Approved != w.Name && c.Digest != c.Turn.From && !c.Turn.Reverts
 }
 
 // digest identifies the specs of its members.

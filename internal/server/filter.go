@@ -173,6 +173,7 @@ func (f filter) name(name string) string {
 }
 
 func (f filter) halt(h cluster.Halt) cluster.Halt {
+	h.Cause = "" // its digests are of the values of any cluster
 	if slices.ContainsFunc(h.Clusters, f.hides) {
 		h.Reason, h.Clusters = hiddenHalt, without(h.Clusters, f.hides)
 	}

@@ -78,6 +78,8 @@ func TestABadVersionReachesNoFurtherNode(t *testing.T) {
 		if a := f.run("fleet", "resume", fleet); !strings.Contains(a.out, "b stay paused") || !strings.Contains(a.out, string(remedy.FleetExpedite(fleet, "b"))) {
 			f.t.Errorf("%+v", a)
 		}
+		f.pass(6 * time.Minute)
+		f.push("An unrelated edit of b.", func(m *member) { m.addon++ }, "b")
 		if f.pass(8 * time.Minute); upgraded() != before || before == 3 {
 			f.t.Fatalf("b went from %d to %d nodes with the bad version", before, upgraded())
 		}
