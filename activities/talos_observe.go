@@ -122,11 +122,13 @@ func withCountedSchematic(rec cluster.Record, n plan.UpgradeNode) plan.UpgradeNo
 	return n
 }
 
-// servesGroup reports whether a node's schematic is right for its group. Another one than the recorded can be so only in a cluster of an
-// early release, whose record has no Repair, and not while the cluster is being upgraded away from it.
+// servesGroup reports whether a node's schematic is right for its group. Another one than the recorded can be so in a group that names
+// its image, or in a cluster of an early release, whose record has no Repair, unless that is being upgraded away from it.
 func servesGroup(rec cluster.Record, n plan.UpgradeNode) bool {
 	want := rec.Pinned.ForGroup(n.Group).Schematic
-	if rec.Repair != "" || slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Schematic == n.Schematic }) {
+	named := slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.Group && g.Image != "" })
+	left := slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Schematic == n.Schematic })
+	if !named && (rec.Repair != "" || left) {
 		return n.Schematic == want
 	}
 	cloud, _ := catalog.Named(rec.Spec.Cloud.Provider)
