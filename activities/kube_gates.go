@@ -138,10 +138,9 @@ const gateTimeout = drainTimeout
 func (k *KubeClients) GateHolds(ctx context.Context, api KubeAPI, of cluster.Ref, g plan.Gate) error {
 	ctx, cancel := attempt.Within(ctx, gateTimeout)
 	defer cancel()
-	if g.Prometheus == nil {
+	if g = g.For(of.Name); g.Prometheus == nil {
 		return api.Gate(ctx, g)
 	}
-	g.Prometheus = new(g.Prometheus.For(of.Name))
 	var token secrets.Value
 	if ref := secrets.Ref(g.Prometheus.Token); ref != "" {
 		var err error

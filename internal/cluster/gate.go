@@ -45,11 +45,16 @@ type PrometheusGate struct {
 // prometheusQueryPath is that of instant queries in Prometheus' HTTP API.
 const prometheusQueryPath = "/api/v1/query"
 
-// For returns the gate for the cluster with a name.
-func (p PrometheusGate) For(name string) PrometheusGate {
+// For returns the gate for the cluster with a name. An expression stays as it is: it may look for a variable named CLUSTER_NAME.
+func (g Gate) For(name string) Gate {
 	replace := strings.NewReplacer("CLUSTER_NAME", name).Replace
-	p.URL, p.Query = replace(p.URL), replace(p.Query)
-	return p
+	g.URL, g.Namespace, g.ObjectName, g.Selector = replace(g.URL), replace(g.Namespace), replace(g.ObjectName), replace(g.Selector)
+	if g.Prometheus != nil {
+		p := *g.Prometheus
+		p.Service, p.URL, p.Query = replace(p.Service), replace(p.URL), replace(p.Query)
+		g.Prometheus = &p
+	}
+	return g
 }
 
 // QueryURL returns where the query is sent; empty for a Service.

@@ -69,6 +69,8 @@ type prometheusAnswer struct {
 	ErrorType string   `json:"errorType"`
 	Error     string   `json:"error"`
 	Warnings  []string `json:"warnings"`
+	// IsPartial is set by a VictoriaMetrics cluster of which a storage node has not answered.
+	IsPartial bool `json:"isPartial"`
 
 	Kind    string `json:"kind"`
 	Message string `json:"message"`

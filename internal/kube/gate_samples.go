@@ -50,6 +50,8 @@ func (q prometheusQuery) judge(answer prometheusAnswer) error {
 	case len(failing) > 0:
 		some := strings.Join(failing[:min(len(failing), gateSamples)], "; ")
 		return q.fail(fault.NotYet, "%d of %d samples do not pass: %s", len(failing), len(samples), some)
+	case answer.IsPartial:
+		return q.fail(fault.Unavailable, "%s marks its result as partial; check its storage nodes", q.server())
 	case incomplete >= 0:
 		return q.fail(fault.Unavailable, "the result of %s may be incomplete: %s", q.server(), q.quote(answer.Warnings[incomplete]))
 	case len(samples) == 0:

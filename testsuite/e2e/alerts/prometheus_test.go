@@ -17,7 +17,7 @@ func TestGatesWithRealPrometheus(t *testing.T) {
 	server := prometheus.Start(t)
 	ask := func(path, query string, kind fault.Kind, says string) {
 		t.Helper()
-		q := cluster.PrometheusGate{URL: server.URL + path, Query: query, Min: new(0.0), Max: new(0.01)}.For("demo")
+		q := *cluster.Gate{Prometheus: &cluster.PrometheusGate{URL: server.URL + path, Query: query, Min: new(0.0), Max: new(0.01)}}.For("demo").Prometheus
 		err := new(kube.Health).PrometheusGate(t.Context(), cluster.Gate{Name: "errors", Prometheus: &q}, secrets.Value{})
 		if fault.KindOf(err) != kind || err != nil && !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %q: %v\nwant %q: %s", query, fault.KindOf(err), err, kind, says)
