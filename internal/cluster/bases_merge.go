@@ -51,6 +51,7 @@ var pinned = map[reflect.Type][]string{
 
 // guarded has the types with a secret: the field that names a server, and the one with the secret for it.
 var guarded = map[reflect.Type]struct{ server, secret string }{
+	reflect.TypeFor[Cloud]():          {"provider", "credentials"},
 	reflect.TypeFor[Chart]():          {"repository", "login"},
 	reflect.TypeFor[PrometheusGate](): {"url", "token"},
 }

@@ -98,6 +98,14 @@ func TestBasesAreMerged(t *testing.T) {
 				"updates: {gates: [{name: g, prometheus: {url: v}}]}}",
 		},
 		{
+			name: "credentials go with their provider", base: "cloud: {provider: aws, zone: z, credentials: c}", own: "cloud: {provider: cloudscale}",
+			want: "cloud: {provider: cloudscale, zone: z}",
+		},
+		{
+			name: "and stay with it", base: "cloud: {provider: aws, credentials: c}", own: "cloud: {provider: aws, zone: z}",
+			want: "cloud: {provider: aws, zone: z, credentials: c}",
+		},
+		{
 			name: "without the last field", base: "{backup: {every: 2h, keep: {daily: 30}}, endpoint: {loadBalancer: {flavor: f}}}",
 			without: "spec.backup.keep.daily, spec.endpoint.loadBalancer.flavor",
 			own:     "network: {cidr: c}", want: "{backup: {every: 2h}, endpoint: {loadBalancer: {}}, network: {cidr: c}}",
