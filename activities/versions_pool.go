@@ -26,7 +26,7 @@ func ReadPool(ctx context.Context, s Store, ref cluster.Ref, c cluster.Cloud) (c
 	if err != nil {
 		return cluster.Pool{}, err
 	}
-	pool, err := cluster.DecodePool(body.Reveal())
+	pool, err := cluster.DecodeStoredPool(body.Reveal())
 	for _, m := range pool.Spec.Machines {
 		if i := slices.IndexFunc(m.Patches, func(s cluster.Source) bool { return s.Inline == "" }); i >= 0 {
 			return cluster.Pool{}, fault.New(fault.Invalid, op, "%s was not stored with the pool", m.PatchField(i))

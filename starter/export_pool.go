@@ -35,7 +35,7 @@ func (e *clusterExport) ownPatches(ctx context.Context, name string) ([]cluster.
 		if err != nil {
 			return nil, err
 		}
-		pool, err := cluster.DecodePool(body.Reveal())
+		pool, err := cluster.DecodeStoredPool(body.Reveal())
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, "read the pool", err)
 		}

@@ -64,5 +64,5 @@ func (a storeAccess) poolOf(ctx context.Context, l loaded) (pool cluster.Pool, e
 	if err != nil {
 		return pool, err
 	}
-	return cluster.DecodePool(body)
+	return cluster.DecodeStoredPool(body)
 }

@@ -36,7 +36,7 @@ func (s *poolStore) Pool(ctx context.Context, src cluster.Source) (cluster.Pool,
 	if err != nil {
 		return cluster.Pool{}, fault.Wrap(fault.KindOf(err), "read spec.cloud.pool", err)
 	}
-	pool, err := cluster.DecodePool(body.Reveal())
+	pool, err := cluster.DecodeStoredPool(body.Reveal())
 	if err != nil {
 		return pool, fault.Wrap(fault.Invalid, "read spec.cloud.pool", err)
 	}

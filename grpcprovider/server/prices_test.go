@@ -157,7 +157,7 @@ func TestTypedPrices(t *testing.T) {
 		{"decimal comma", "flavors:\n  flex-4-2: 0,11\n", "flavors.flex-4-2 (line 2): has a comma; write a decimal point: 0.11"},
 		{
 			"decimal comma between braces", "flavors: {flex-4-2: 0,11}\n",
-			"flavors.11 (line 1): is empty; write a number, with a point and no comma, for example 0.11",
+			"flavors.flex-4-2 (line 1): has a comma, which ends the number; write a decimal point",
 		},
 		{"currency", "flavors:\n  flex-4-2: CHF 0.11\n", "flavors.flex-4-2 (line 2): must be a number, not text"},
 		{"nothing behind the colon", "flavors:\n  flex-4-2:\n", "flavors.flex-4-2 (line 2): is empty; write a number"},

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -241,10 +242,11 @@ func (t *temporal) take(h *history, e *historypb.HistoryEvent) {
 // requestOf decodes a signal as the group does.
 func requestOf(name string, payload converter.RawValue) (req api.ScaleRequest, problem string) {
 	if name != api.SignalEnd {
-		return api.Decode[api.ScaleRequest](payload, false)
+		req, problem = api.Decode[api.ScaleRequest](payload, false)
+		return req, cmp.Or(problem, api.Dropped[api.ScaleRequest](payload))
 	}
 	end, problem := api.Decode[api.EndGroup](payload, false)
-	return api.ScaleRequest{RequestID: end.RequestID, Cluster: end.Cluster}, problem
+	return api.ScaleRequest{RequestID: end.RequestID, Cluster: end.Cluster}, cmp.Or(problem, api.Dropped[api.EndGroup](payload))
 }
 
 // signalTimeout limits one attempt to send a signal. It is about a hundred times the usual time, and

@@ -93,7 +93,7 @@ func reviewPool(c cluster.Cluster, opt Options, known cluster.Problems) (cluster
 	if !ok || known.Has(cluster.PoolField) {
 		return out, opt
 	}
-	pool, err := cluster.DecodePool(body)
+	pool, err := cluster.DecodeStoredPool(body)
 	if err != nil {
 		return cluster.Review{Problems: PoolProblems(c.Spec.Cloud.Pool.File, err)}, opt
 	}

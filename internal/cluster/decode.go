@@ -20,7 +20,7 @@ const maxNodes = 100_000
 
 // Decode reads a spec from YAML or JSON. It accepts common variants with a clear meaning: UTF-16 with a
 // byte-order mark, a version without v, yes for true, no-break spaces. Unknown fields, repeated keys,
-// placeholders and a second document are problems. All problems are returned at once, as Problems with
+// Slips, placeholders and a second document are problems. All problems are returned at once, as Problems with
 // path and line. They never contain values, since an inline document may hold secrets.
 //
 // The positions can be used even when there are problems. They are empty when nothing could be read.
@@ -39,7 +39,16 @@ func DecodeInto(data []byte, out any) (Positions, error) {
 	return d.lines, d.problems.Err()
 }
 
-func decodeData(data []byte, out any) *decoder {
+// DecodeStored is DecodeInto for what an earlier release may have accepted: a stored document, or an input in a history. It ignores Slips
+// and empty fields as those releases did, so that the result stays the same.
+func DecodeStored(data []byte, out any) (Positions, error) {
+	d := decodeAs(data, out, true)
+	return d.lines, d.problems.Err()
+}
+
+func decodeData(data []byte, out any) *decoder { return decodeAs(data, out, false) }
+
+func decodeAs(data []byte, out any, stored bool) *decoder {
 	if len(data) > MaxDocument {
 		return &decoder{problems: Problems{{Reason: fmt.Sprintf("the document has %d bytes; the limit is %d", len(data), MaxDocument)}}}
 	}
@@ -50,11 +59,11 @@ func decodeData(data []byte, out any) *decoder {
 	target := reflect.ValueOf(out).Elem()
 	fresh := reflect.New(target.Type()).Elem()
 	fresh.Set(target)
-	d := decodeText(text, target)
+	d := decodeText(text, target, stored)
 	// No-break and similar spaces in the indentation or before a value are read as ordinary ones.
 	if len(d.problems) > 0 {
 		if plain, changed := plainSpaces(text); changed {
-			if again := decodeText(plain, fresh); len(again.problems) < len(d.problems) {
+			if again := decodeText(plain, fresh, stored); len(again.problems) < len(d.problems) {
 				target.Set(fresh)
 				d = again
 			}
@@ -64,11 +73,17 @@ func decodeData(data []byte, out any) *decoder {
 }
 
 // decodeText reads one text into out and collects the problems.
-func decodeText(text []byte, out reflect.Value) *decoder {
+func decodeText(text []byte, out reflect.Value, stored bool) *decoder {
 	d := newDecoder()
+	d.kind, d.stored = out.Type(), stored
 	root, extra, err := parse(text)
 	if d.root = root; root != nil {
+		slips := slipFinder{text: text}
+		if !stored {
+			slips.walk("", root)
+		}
 		d.value("", root, out)
+		d.problems = d.problems.With(append(slips.misread, slips.repeated...))
 	}
 	d.problems = append(d.problems, extra...)
 	if err != nil {

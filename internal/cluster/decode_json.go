@@ -72,7 +72,7 @@ func (r *jsonReader) next() (*yaml.Node, error) {
 			n.Value = "true"
 		}
 	default:
-		n.Tag = "!!null"
+		n.Tag, n.Value = "!!null", "null"
 	}
 	return n, nil
 }

@@ -83,7 +83,8 @@ var versionStart = regexp.MustCompile(`^[vV]?[0-9]`)
 var (
 	digits    = regexp.MustCompile(`^[0-9]+$`)
 	zeros     = regexp.MustCompile(`^([0-9]+)\.(0+)$`)
-	withUnit  = regexp.MustCompile(`^([0-9]+)[ \x{a0}]?(?:([KMGT])i?B?|%)$`)
+	withUnit  = regexp.MustCompile(`^([0-9]+)[ \x{a0}]?([KMGT])i?B?$`)
+	sizeField = regexp.MustCompile(`([KMGT])i?B$`)
 	thousands = regexp.MustCompile(`^[0-9]{1,3}(?:[,.'’_ \x{a0}\x{202f}][0-9]{3})+$`)
 	comma     = regexp.MustCompile(`^([0-9]+),([0-9]+)$`)
 	notDigits = regexp.MustCompile(`[^0-9]`)
@@ -107,23 +108,26 @@ func readInt(n *yaml.Node, path string) (int, string) {
 	switch {
 	case thousands.MatchString(s):
 		return 0, "must be a whole number without separators; write " + notDigits.ReplaceAllString(s, "") + " if that is meant"
+	case strings.HasSuffix(s, "%") && hintOf(s) == "":
+		return 0, "must be a whole number; this field takes no percentage"
 	case withUnit.MatchString(s):
-		return 0, "must be a whole number without a unit; write " + inUnitOf(path, s)
+		return 0, "must be a whole number without a unit" + inUnitOf(path, s)
 	}
 	return 0, "must be a whole number, not " + kindName(n) + hintOf(s)
 }
 
-// inUnitOf returns the number of a text that matches withUnit. For a field such as memoryMiB it is converted, and rounded up.
+// inUnitOf advises the number for a text that matches withUnit, converted for a field such as memoryMiB and rounded up. Other fields get no
+// advice, since the number alone would mean something else.
 func inUnitOf(path, text string) string {
 	const prefixes = "KMGT"
 	m := withUnit.FindStringSubmatch(text)
-	field, isSize := strings.CutSuffix(path, "iB")
-	if !isSize || m[2] == "" {
-		return m[1]
+	field := sizeField.FindStringSubmatch(path)
+	if field == nil {
+		return ""
 	}
 	number, _ := strconv.ParseFloat(m[1], 64) // it has only digits
-	steps := strings.Index(prefixes, m[2]) - strings.Index(prefixes, field[len(field)-1:])
-	return strconv.FormatFloat(math.Ceil(math.Ldexp(number, 10*steps)), 'f', 0, 64)
+	steps := strings.Index(prefixes, m[2]) - strings.Index(prefixes, field[1])
+	return "; write " + strconv.FormatFloat(math.Ceil(math.Ldexp(number, 10*steps)), 'f', 0, 64)
 }
 
 func readFloat(n *yaml.Node) (float64, string) {

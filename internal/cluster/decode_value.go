@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -29,6 +30,11 @@ type decoder struct {
 	// root is the document. files has the bases from which the nodes of a merged one come.
 	root  *yaml.Node
 	files map[*yaml.Node]string
+	// kind is the type of the document, and names has all its fields once they are needed.
+	kind  reflect.Type
+	names map[string]bool
+	// stored is set for DecodeStored.
+	stored bool
 }
 
 func newDecoder() *decoder { return &decoder{lines: Positions{}, budget: maxNodes} }
@@ -106,6 +112,9 @@ func (d *decoder) structure(path string, n *yaml.Node, out reflect.Value) {
 		if !ok {
 			return
 		}
+		if !d.stored && isLeftOut(v) && slices.Contains(safeguards[out.Type()], key) {
+			d.fail(JoinField(path, key), k, "has no value; write one, or remove the field")
+		}
 		d.text = field.text
 		d.value(JoinField(path, key), v, field.value)
 		d.text = around
@@ -125,7 +134,9 @@ func (d *decoder) unknownField(path, key string, k, v *yaml.Node, fields map[str
 	case oddCharacter(key) != "":
 		d.fail(JoinField(path, key), k, "unknown field: the name has %s", oddCharacter(key))
 	case meant == "" && isEmpty(v):
-		// Tools of Kubernetes add empty fields, such as status.
+		if why := d.whyNotIgnored(path, key, v, fields); why != "" {
+			d.fail(JoinField(path, key), k, "%s", why)
+		}
 	case path == "" && (key == basesField || key == withoutField) && hasClusterSpec(fields):
 		d.fail(key, k, "%s", basesNeedFile)
 	default:
@@ -187,8 +198,12 @@ func (d *decoder) mapping(path string, n *yaml.Node, f func(key string, k, v *ya
 			continue
 		}
 		key := Trim(k.Value)
+		if name, _, joined := strings.Cut(key, ":"); joined && !d.stored && isNull(v) && !isLeftOut(v) { // a tool has converted {a:b}
+			d.fail(JoinField(path, name), k, `has its value in its name; was a space missing after the colon? If the name is right, write "" as its value`)
+			continue
+		}
 		if first, ok := seen[key]; ok {
-			d.fail(JoinField(path, key), k, "is given twice, first in line %d", first)
+			d.fail(JoinField(path, key), k, givenTwice, first)
 			continue
 		}
 		seen[key] = k.Line

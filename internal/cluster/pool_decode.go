@@ -25,12 +25,20 @@ func DecodePool(body []byte) (Pool, error) {
 }
 
 // DecodePoolAt is DecodePool with the lines of the fields.
-func DecodePoolAt(body []byte) (Pool, Positions, error) {
+func DecodePoolAt(body []byte) (Pool, Positions, error) { return decodePool(body, DecodeInto) }
+
+// DecodeStoredPool is DecodePool for a pool that may come from the store; see DecodeStored.
+func DecodeStoredPool(body []byte) (Pool, error) {
+	p, _, err := decodePool(body, DecodeStored)
+	return p, err
+}
+
+func decodePool(body []byte, decode func([]byte, any) (Positions, error)) (Pool, Positions, error) {
 	if why := ForeignFile(body); why != "" {
 		return Pool{}, nil, Problems{{Reason: why}}
 	}
 	var p Pool
-	pos, err := DecodeInto(body, &p)
+	pos, err := decode(body, &p)
 	problems, _ := errors.AsType[Problems](err)
 	switch n := len(p.Spec.Machines); {
 	case n > MaxPoolMachines:

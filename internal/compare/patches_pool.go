@@ -21,7 +21,7 @@ func Pools(ctx context.Context, was, want cluster.Spec, from Existing) (had, get
 		if err != nil {
 			return cluster.Pool{}, err
 		}
-		pool, err := cluster.DecodePool(body.Reveal())
+		pool, err := cluster.DecodeStoredPool(body.Reveal())
 		return pool, fault.Wrap(fault.Invalid, "read the pool", err)
 	}
 	if had, err = read(was.Cloud); err != nil || was.Cloud.Pool.SHA256 == want.Cloud.Pool.SHA256 {

@@ -40,7 +40,7 @@ func (s *Service) Pools(ctx context.Context) (Pools, error) {
 		body, err := st.GetBody(ctx, rec.Spec.Cloud.Pool.Ref, rec.Spec.Cloud.Pool.SHA256)
 		if err != nil {
 			w.fail("the pool of %s cannot be read: %v", rec.Ref.Name, err)
-		} else if pools[rec.Ref.Name], err = cluster.DecodePool(body.Reveal()); err != nil {
+		} else if pools[rec.Ref.Name], err = cluster.DecodeStoredPool(body.Reveal()); err != nil {
 			w.fail("the pool of %s is not valid for this release", rec.Ref.Name) // the error may quote its patches
 		}
 	}

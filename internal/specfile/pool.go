@@ -55,7 +55,7 @@ func (r Reader) storedPool(ctx context.Context, l *Loaded) cluster.Problems {
 		l.Unread = l.Unread || err != nil
 		return cluster.Problems{{Field: cluster.PoolField, Reason: "cannot be read from the store, so its addresses cannot be checked; use file or inline"}}
 	}
-	pool, err := cluster.DecodePool(body)
+	pool, err := cluster.DecodeStoredPool(body)
 	return check.PoolProblems("", cmp.Or(err, r.Policy.checkPool(pool).Err()))
 }
 

@@ -45,7 +45,7 @@ func endpointSources(host string) []string {
 // PatchSets are the kinds of nodes of a spec, the control plane first, with the
 // patches of each as far as bodies, by field path, has them. If it has the pool, machines with patches are kinds, too.
 func PatchSets(spec cluster.Spec, bodies map[string][]byte) []PatchSet {
-	pool, _ := cluster.DecodePool(bodies[cluster.PoolField]) // none, or checked elsewhere
+	pool, _ := cluster.DecodeStoredPool(bodies[cluster.PoolField]) // none, or checked elsewhere
 	var out []PatchSet
 	for _, k := range spec.NodeKinds(pool) {
 		set := PatchSet{Role: k.Role, Group: k.Group, Machine: k.Machine.Name}

@@ -68,9 +68,10 @@ type SpecOrigin struct {
 	Author     string `json:"author,omitempty" text:"verbatim"`
 }
 
-// UnmarshalJSON decodes as strictly as the CLI does and remembers every problem, by field and without
-// values.
-func (in *ApplyInput) UnmarshalJSON(b []byte) error {
+// UnmarshalJSON remembers every problem, by field and without values. Together with Dropped it is as strict as the CLI.
+func (in *ApplyInput) UnmarshalJSON(b []byte) error { return in.decode(b, cluster.DecodeStored) }
+
+func (in *ApplyInput) decode(b []byte, into func([]byte, any) (cluster.Positions, error)) error {
 	type plain ApplyInput
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(b, &fields) == nil && len(fields["state"]) > 0 { // an earlier run has written it
@@ -85,7 +86,7 @@ func (in *ApplyInput) UnmarshalJSON(b []byte) error {
 		}
 		b = rest
 	}
-	written, err := cluster.DecodeInto(b, (*plain)(in))
+	written, err := into(b, (*plain)(in))
 	if err == nil {
 		err = emptyFields(in.Spec, written)
 	}

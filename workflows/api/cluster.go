@@ -64,10 +64,10 @@ type ProvisionInput struct {
 	Problem string `json:"-"`
 }
 
-// UnmarshalJSON decodes as strictly as the CLI does and remembers every problem,
-// by field and without values.
+// UnmarshalJSON remembers every problem, by field and without values. Together with Dropped it is as strict as the CLI.
 func (in *ProvisionInput) UnmarshalJSON(b []byte) error {
-	c, written, err := cluster.Decode(b)
+	var c cluster.Cluster
+	written, err := cluster.DecodeStored(b, &c)
 	if err == nil {
 		err = emptyFields(c.Spec, written)
 	}

@@ -31,7 +31,7 @@ func clearedIn(input []byte) []string {
 		return nil
 	}
 	var s plan.UpgradeStrategy
-	written, _ := cluster.DecodeInto(in.Strategy, &s)
+	written, _ := cluster.DecodeStored(in.Strategy, &s)
 	return plan.ClearedFields(s, written)
 }
 

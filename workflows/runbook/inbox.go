@@ -63,6 +63,9 @@ func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset
 		} else if earlier.Payload() != nil {
 			problem = "it must be one JSON object, not several"
 		}
+		if problem == "" && !startedByIchor(ctx) {
+			problem = dropped[In](ctx, input)
+		}
 		if problem != "" && (b.Strict(ctx) || api.DecodeLoosely(input, &in) != nil) {
 			return none, Fail(fault.Invalid, "the input of %s is not valid: %s; nothing was changed", info.WorkflowType.Name, problem)
 		}

@@ -1,6 +1,8 @@
 package runbook
 
 import (
+	"cmp"
+
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/workflow"
 
@@ -23,10 +25,18 @@ func (r *signalReader[T]) read(ctx workflow.Context, payload converter.RawValue)
 		return r.readAsBefore(payload)
 	}
 	r.rest = nil
-	if problem != "" {
+	if problem = cmp.Or(problem, dropped[T](ctx, payload)); problem != "" {
 		inbox.Refuse(ctx, r.signal, api.EnvelopeOf(payload).RequestID, problem)
 	}
 	return message, problem == ""
+}
+
+// dropped is api.Dropped, except in the runs of releases that accepted such payloads.
+func dropped[T any](ctx workflow.Context, payload converter.RawValue) string {
+	if problem := api.Dropped[T](payload); problem != "" && Since(ctx, Release2) {
+		return problem
+	}
+	return ""
 }
 
 // readAsBefore replays what an older worker has made of a message.
@@ -104,6 +114,7 @@ func OnUpdate[In, Out any](ctx workflow.Context, name string, apply func(workflo
 			return Fail(fault.Conflict, "the workflow was reset; nothing was changed, so send the request again if it is still wanted")
 		}
 		in, problem := api.Decode[In](payload, false)
+		problem = cmp.Or(problem, api.Dropped[In](payload))
 		if second.Payload() != nil {
 			problem = "the payload must be one JSON object, not several"
 		}

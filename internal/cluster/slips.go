@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// mostSlips limits the slips of a free-form document, since one mistake may be in every line.
+const mostSlips = 20
+
+// Slips finds typing errors that are valid YAML and lose a value, in documents of any form, such as patches and the values of charts.
+// misread has what YAML takes for something else, as in {replicas:3}, and repeated the keys that are given twice. The problems have paths
+// and lines, but no values. What is not YAML has none.
+func Slips(body []byte) (misread, repeated Problems) {
+	text, bad := Text(body)
+	if bad != nil {
+		return nil, nil
+	}
+	f := slipFinder{text: text, untyped: true}
+	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var doc yaml.Node
+		if dec.Decode(&doc) != nil {
+			return f.misread[:min(len(f.misread), mostSlips)], f.repeated[:min(len(f.repeated), mostSlips)]
+		}
+		for _, root := range doc.Content {
+			f.walk("", root)
+		}
+	}
+}
+
+// slipFinder compares the nodes of a document with its text.
+type slipFinder struct {
+	text []byte
+	// untyped says that no decoder knows where a mapping belongs.
+	untyped bool
+	// lines are those of the text, once they are needed. The parser counts columns in characters.
+	lines             [][]rune
+	misread, repeated Problems
+}
+
+// walk follows no alias. It removes keys without a colon from the tree: they may be secrets, which later problems would have in their paths.
+func (f *slipFinder) walk(path string, n *yaml.Node) {
+	switch n.Kind {
+	case yaml.MappingNode:
+		f.mapping(path, n)
+	case yaml.SequenceNode:
+		for i, item := range n.Content {
+			if f.swallowsItem(item) {
+				f.add(index(path, i), item.Line+1, "continues with the next item, which is indented too far; put the dashes below each other")
+			}
+			f.walk(index(path, i), item)
+		}
+	case yaml.ScalarNode:
+		if typed := f.from(n, 0); len(typed) > 2 && string(typed[:2]) == "! " && !strings.ContainsRune(`"'|>`, typed[2]) {
+			f.add(path, n.Line, `begins with !, which YAML drops; put the value in quotes: "! …"`)
+		}
+	}
+}
+
+func (f *slipFinder) add(path string, line int, reason string) {
+	f.misread = append(f.misread, Problem{Field: path, Line: line, Reason: reason})
+}
+
+func (f *slipFinder) mapping(path string, n *yaml.Node) {
+	seen := map[string]int{}
+	var kept []*yaml.Node
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		k, v := n.Content[i], n.Content[i+1]
+		if n.Style&yaml.FlowStyle != 0 && k.Kind == yaml.ScalarNode && isLeftOut(v) && !f.hasColon(k) {
+			field, why := bareKey(path, k.Value, kept)
+			f.add(field, k.Line, why)
+			continue
+		}
+		kept = append(kept, k, v)
+		if k.Kind != yaml.ScalarNode || k.ShortTag() == "!!merge" {
+			f.walk(path, v)
+			continue
+		}
+		field := JoinField(path, Trim(k.Value))
+		if first, twice := seen[k.Value]; twice {
+			f.repeated = append(f.repeated, Problem{Field: field, Line: k.Line, Reason: fmt.Sprintf(givenTwice, first)})
+		} else {
+			seen[k.Value] = k.Line
+		}
+		if f.untyped && meansMapping(k, v) {
+			f.add(field, v.Line, "a space is missing after the colon; if this is one text, put it in quotes")
+		}
+		f.walk(field, v)
+	}
+	n.Content = kept
+}
+
+var (
+	// onlyPair matches tag:1.2, but no URL, ARN or image with a path, which formatters move to a line of their own.
+	onlyPair = regexp.MustCompile(`^[A-Za-z][-\w.]*:[^\s/:][^:]*$`)
+	// ofLabels matches the keys below which names have a slash.
+	ofLabels = regexp.MustCompile(`(?i)(?:labels|annotations|selector)$`)
+)
+
+// meansMapping reports whether a text in the line below its key is a mapping of one pair, without the space after the colon.
+func meansMapping(k, v *yaml.Node) bool {
+	return v.Kind == yaml.ScalarNode && v.Style == 0 && v.Line > k.Line &&
+		(onlyPair.MatchString(v.Value) || ofLabels.MatchString(k.Value) && strings.Contains(v.Value, ":"))
+}
+
+const givenTwice = "is given twice, first in line %d"
+
+// isLeftOut reports whether nothing is typed for a value, not even null.
+func isLeftOut(n *yaml.Node) bool { return isNull(n) && n.Value == "" }
+
+// lineBreaks are those that the parser counts beside \n.
+var lineBreaks = strings.NewReplacer("\u0085", "\n", "\u2028", "\n", "\u2029", "\n")
+
+// from returns the rest of a node's line, after some characters of the node and the spaces that follow. Nodes of JSON have none.
+func (f *slipFinder) from(n *yaml.Node, skip int) []rune {
+	if n.Column < 1 {
+		return nil
+	}
+	if f.lines == nil {
+		for line := range strings.SplitSeq(lineBreaks.Replace(string(f.text)), "\n") {
+			f.lines = append(f.lines, []rune(line))
+		}
+	}
+	if n.Line < 1 || n.Line > len(f.lines) {
+		return nil
+	}
+	rest := f.lines[n.Line-1]
+	rest = rest[min(n.Column-1+skip, len(rest)):]
+	for len(rest) > 0 && (rest[0] == ' ' || rest[0] == '\t') {
+		rest = rest[1:]
+	}
+	return rest
+}
+
+// hasColon tells {a: } from {a}, for which the parser makes the same nodes.
+func (f *slipFinder) hasColon(key *yaml.Node) bool {
+	width := utf8.RuneCountInString(key.Value)
+	if key.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
+		width += len(`""`)
+	}
+	rest := f.from(key, width)
+	return len(rest) > 0 && rest[0] == ':'
+}
+
+// swallowsItem reports whether an item of one word goes on in the next line with a dash.
+func (f *slipFinder) swallowsItem(item *yaml.Node) bool {
+	word, rest, _ := strings.Cut(item.Value, " ")
+	return item.Style == 0 && item.Column > 0 && strings.HasPrefix(rest, "- ") && len(f.from(item, utf8.RuneCountInString(word))) == 0
+}
+
+// joinedPair matches a name and the character that parts it from its value.
+var joinedPair = regexp.MustCompile(`^([A-Za-z][-\w./]*) *([:= ])`)
+
+// bareKey names the likely slip behind a key without a colon, which follows some keys and values.
+func bareKey(path, key string, before []*yaml.Node) (field, why string) {
+	if odd := oddCharacter(key); odd != "" {
+		return path, "has " + odd
+	}
+	if m := joinedPair.FindStringSubmatch(key); m != nil {
+		return JoinField(path, m[1]), map[string]string{
+			":": "a space is missing after the colon",
+			"=": "has = between name and value; write a colon and a space",
+			" ": "a colon is missing after the name; or, if the comma before it is part of a value, put that value in quotes",
+		}[m[2]]
+	}
+	if len(before) == 0 {
+		return path, `begins with a word that has no colon; write NAME: VALUE, or NAME: "" for an empty value`
+	}
+	field = JoinField(path, Trim(before[len(before)-2].Value))
+	if digits.MatchString(strings.TrimPrefix(before[len(before)-1].Value, "-")) && strings.IndexAny(key, "0123456789") == 0 {
+		return field, "has a comma, which ends the number; write a decimal point, and no separator of thousands"
+	}
+	return field, "is followed by a word that has no colon; write NAME: VALUE, or put a value with a comma in quotes"
+}
