@@ -254,6 +254,7 @@ linters:
             - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
             - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/gatecel$
             - github.com/ichor-project/ichor/internal/download$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
@@ -311,7 +312,7 @@ linters:
           deny: *outside
         check:
           list-mode: lax
-          files: ["${config-path}/internal/check/**", "!$test"]
+          files: ["${config-path}/internal/check/**", "${config-path}/internal/gatecel/**", "!$test"]
           allow: *below
           deny: *outside
         compare:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -72,7 +73,7 @@ func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() clus
 	for _, r := range plan.CheckStrategy(merged.Strategy, names) {
 		found.Add(strings.TrimPrefix(r.Field, "strategy."), "%s", r.Reason)
 	}
-	found = pos.Locate(found)
+	found = pos.Locate(found.With(check.Gates("gates", out.Gates)))
 	if len(problems) > 0 {
 		found = problems.With(found).ByLine()
 	}

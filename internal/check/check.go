@@ -72,7 +72,7 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 	if size := encodedSize(c, opt.FromTemporal); size > MaxSpec {
 		p.Add("spec", "has %d bytes as JSON; the limit is %d; move documents into files", size, MaxSpec)
 	}
-	out := cluster.Review{Problems: p, ProblemsIfNew: append(refs.ProblemsIfNew, pool.ProblemsIfNew...)}
+	out := cluster.Review{Problems: p, ProblemsIfNew: slices.Concat(refs.ProblemsIfNew, pool.ProblemsIfNew, GatesOf(c.Spec))}
 	out.Add(reviewRelease(c.Spec, p))
 	out.Add(reviewContents(c, opt))
 	out.Add(reviewRendered(c, opt, p))

@@ -16,7 +16,7 @@ var (
 	secretReference   = regexp.MustCompile(`^(env:[^:/]+|file:/.+|kube:[^/]+/[^#]+#.+|store:secrets/.+)$`)
 )
 
-// CheckGates returns all problems of a list of gates, whose path is field. Expressions and queries are judged when they are evaluated.
+// CheckGates returns all problems of a list of gates, whose path is field. check.Gates adds expressions and selectors; Prometheus judges queries.
 func CheckGates(field string, gates []Gate) Problems {
 	var p Problems
 	for i, g := range gates {

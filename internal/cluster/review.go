@@ -10,7 +10,7 @@ type Review struct {
 	// Problems refuse the spec.
 	Problems Problems
 	// ProblemsIfNew refuse it unless the cluster has them already, since it has to stay operable. They are recognised by their
-	// reasons, which therefore name no line.
+	// reasons, so one that names a line is new again when an edit moves that line.
 	ProblemsIfNew Problems
 	// Warnings refuse nothing.
 	Warnings Problems

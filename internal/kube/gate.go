@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/google/cel-go/cel"
-	"github.com/google/cel-go/ext"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -16,20 +15,12 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gatecel"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
-const (
-	// gateCost bounds one evaluation, in CEL's own units: as much as Kubernetes
-	// allows one expression of an admission policy
-	// (k8s.io/apiserver/pkg/apis/cel.PerCallLimit).
-	gateCost = 1_000_000
-	// gateLength bounds the text of an expression, in bytes; cost counts only
-	// what runs.
-	gateLength = 16 << 10
-	// gateNames is how many objects a message names.
-	gateNames = 5
-)
+// gateNames is how many objects a message names.
+const gateNames = 5
 
 // Gate evaluates a user's health gate. It is nil when the gate holds: an
 // expression is true for each selected object, or a URL answers as wanted. A
@@ -48,9 +39,9 @@ func (h *Health) Gate(ctx context.Context, g plan.Gate) error {
 	case g.Expression == "" || g.Resource == "":
 		return fault.New(fault.Invalid, op, "it needs a resource and an expression, or a URL")
 	}
-	program, err := compile(op, g.Expression)
+	program, err := gatecel.Compile(g.Expression)
 	if err != nil {
-		return err
+		return fault.New(fault.Invalid, op, "the expression %v", err)
 	}
 	objects, err := h.selected(ctx, op, g)
 	if err != nil {
@@ -78,29 +69,6 @@ func (h *Health) Gate(ctx context.Context, g plan.Gate) error {
 		names += fmt.Sprintf(" and %d more", more)
 	}
 	return fault.New(fault.NotYet, op, "%d of %d objects do not pass: %s", len(failing), len(objects), names)
-}
-
-// compile checks an expression over `object`.
-func compile(op, expression string) (cel.Program, error) {
-	if len(expression) > gateLength {
-		return nil, fault.New(fault.Invalid, op, "the expression is longer than %d bytes", gateLength)
-	}
-	env, err := cel.NewEnv(cel.Variable("object", cel.DynType), cel.OptionalTypes(), ext.Strings(), ext.Lists(), ext.Sets(), ext.Math())
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, op, err)
-	}
-	ast, issues := env.Compile(expression)
-	if issues.Err() != nil {
-		return nil, fault.New(fault.Invalid, op, "the expression does not compile: %s", issues.Err())
-	}
-	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
-		return nil, fault.New(fault.Invalid, op, "the expression returns %s, not true or false", t)
-	}
-	program, err := env.Program(ast, cel.CostLimit(gateCost), cel.InterruptCheckFrequency(1000))
-	if err != nil {
-		return nil, fault.New(fault.Invalid, op, "the expression cannot be run: %s", err)
-	}
-	return program, nil
 }
 
 // isAbsentField reports whether an expression asks for a field that an object does not have

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gatecel"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
@@ -122,7 +123,7 @@ func TestGateExpressions(t *testing.T) {
 			with(full, "[1,2,3,4,5,6,7,8,9,10].all(a, "+strings.Repeat("[1,2,3,4,5,6,7,8,9,10].all(b, ", 7)+"a+b < 100"+strings.Repeat(")", 8)),
 			fault.Invalid, "cost limit",
 		},
-		{"too long", with(full, strings.Repeat(" ", gateLength)+"true"), fault.Invalid, "longer than"},
+		{"too long", with(full, strings.Repeat(" ", gatecel.MaxLength)+"true"), fault.Invalid, "longer than"},
 		{"a secret in the reason", with(secret, "int(object.data.k) == 1"), fault.Invalid, "not repeated"},
 		{"a secret not in the answer", with(secret, `object.data.k == ""`), fault.NotYet, "web/s"},
 		{"no such resource", plan.Gate{Resource: "apps/v1/deployment", Expression: "true"}, fault.Invalid, "serves no deployment in apps/v1"},
@@ -150,7 +151,7 @@ func TestGateExpressions(t *testing.T) {
 }
 
 func TestGateStopsWithItsCaller(t *testing.T) {
-	program, err := compile("gate g",
+	program, err := gatecel.Compile(
 		"[1,2,3,4,5,6,7,8,9,10].all(a, [1,2,3,4,5,6,7,8,9,10].all(b, [1,2,3,4,5,6,7,8,9,10].all(c, [1,2,3,4,5,6,7,8,9,10].all(d, a+b+c+d < 100))))")
 	if err != nil {
 		t.Fatal(err)

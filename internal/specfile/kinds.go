@@ -30,7 +30,7 @@ func noSpec(c cluster.Cluster, pos cluster.Positions) string {
 	if why := ownKinds[c.Kind]; why != "" {
 		return why
 	}
-	foreign := c.APIVersion != "" && !strings.HasPrefix(c.APIVersion, "ichor.dev/")
+	foreign := c.APIVersion != "" && isForeignVersion(c.APIVersion)
 	if _, has := pos["spec"]; c.Kind == cluster.Kind || has && !foreign {
 		return ""
 	}
@@ -43,8 +43,13 @@ func noSpec(c cluster.Cluster, pos cluster.Positions) string {
 	return why
 }
 
+// isForeignVersion reports whether an apiVersion is not Ichor's, not even with a typing error. Folders and sources skip such files.
+func isForeignVersion(version string) bool {
+	return !strings.HasPrefix(version, "ichor.dev/") && cluster.Closest(version, map[string]bool{cluster.APIVersion: true}) == ""
+}
+
 // specVersion finds the first line of a spec in a file that cannot be decoded.
-var specVersion = regexp.MustCompile(`(?m)^[\s{]*"?apiVersion"?\s*:\s*["']?ichor\.dev/`)
+var specVersion = regexp.MustCompile(`(?m)^[\s{]*(?:"?apiVersion"?\s*:\s*["']?ichor\.dev/|apiV\S*\s.{0,2}chor\.dev/)`)
 
 // kindField finds kinds in a file that cannot be decoded. The first group is what precedes the field in its line.
 var kindField = regexp.MustCompile(`(?m)^([^#\n]*?)\bkind["']?[\s\p{Z}]*[:=][\s\p{Z}]*["'“‘]?(\w+)`)
@@ -76,7 +81,7 @@ func KindOf(data []byte) string {
 		kind = writtenKind(text)
 	}
 	switch meant := cluster.Closest(strings.Trim(kind, "“”‘’"), ownKinds); {
-	case hasVersion && !strings.HasPrefix(c.APIVersion, "ichor.dev/"):
+	case hasVersion && isForeignVersion(c.APIVersion):
 		return ""
 	case ownKinds[kind] != "":
 		return kind

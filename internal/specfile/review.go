@@ -82,11 +82,11 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, erro
 	return storedReview{r}.excuse(ctx, c, has, found)
 }
 
-// NewProblems returns the ProblemsIfNew in the documents and references of a published spec that its cluster does not have already. Documents that are
-// missing in the store, or damaged, are left out: the caller names them. Errors are those of the store.
+// NewProblems returns the ProblemsIfNew in the documents, gates and references of a published spec that its cluster does not have already. Documents
+// that are missing in the store, or damaged, are left out: the caller names them. Errors are those of the store.
 func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (cluster.Problems, error) {
 	documents, err := storedReview{r}.storedToReview(ctx, c)
-	if err != nil || len(documents)+len(check.References(c.Spec, check.Options{}).ProblemsIfNew) == 0 {
+	if err != nil || len(documents)+len(check.References(c.Spec, check.Options{}).ProblemsIfNew)+len(check.GatesOf(c.Spec)) == 0 {
 		return nil, err
 	}
 	image, err := storedReview{r}.etcdImage(ctx, c, documents)
@@ -102,7 +102,7 @@ func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (cluster.Pro
 }
 
 // storedToReview returns the documents of a published spec that can have ProblemsIfNew by their fields, as far as the store has them
-// undamaged: its patches, its pool, and files of other tools.
+// undamaged: its patches, its pool, files of other tools, and those with slips.
 func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, s := range c.Sources() {
@@ -113,7 +113,7 @@ func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (ma
 		if err != nil {
 			return nil, err
 		}
-		if body != nil && (hasPatches(s) || cluster.ForeignFile(body) != "") {
+		if body != nil && (hasPatches(s) || cluster.ForeignFile(body) != "" || len(check.Slips(s, body).ProblemsIfNew) > 0) {
 			out[s.Field] = body
 		}
 	}

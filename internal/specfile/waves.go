@@ -1,6 +1,7 @@
 package specfile
 
 import (
+	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -12,7 +13,7 @@ func (r Reader) Waves(data []byte) (cluster.Waves, error) {
 	if len(pos) == 0 {
 		return cluster.Waves{}, problems
 	}
-	if problems = problems.With(plan.CheckWaves(w)).With(r.Policy.CheckGates("gates", w.Gates)); len(problems) > 0 {
+	if problems = problems.With(plan.CheckWaves(w)).With(check.Gates("gates", w.Gates)).With(r.Policy.CheckGates("gates", w.Gates)); len(problems) > 0 {
 		return cluster.Waves{}, pos.Locate(problems).ByLine()
 	}
 	return w, nil

@@ -85,8 +85,14 @@ func TestMistakesInWaves(t *testing.T) {
 		"budget":           {"Budget: 1", "Budget: -1", []string{"waves[2].failureBudget (line 6): must not be negative"}},
 		"gate, no name":    {"name: shop, ", "", []string{"gates[0].name (line 8): is required"}},
 		"gate elsewhere":   {"shop.example.com", "example.org", []string{"gates[0].url (line 8): is a URL that specs from here may not refer to"}},
-		"too many waves":   {"waves:\n", "waves:\n" + many(48, "{name: w%d}"), []string{"waves (line 3): has 51 waves; the limit is 50"}},
-		"too many gates":   {"gates:\n", "gates:\n" + many(20, "{name: g%d}"), []string{"gates (line 7): has 21 gates; the limit is 20"}},
+		"budget as 10%":    {"Budget: 1", "Budget: 10%", []string{"waves[2].failureBudget (line 6): must be a whole number; this field takes no percentage"}},
+		"no space":         {"approve: true", "approve:true", []string{"waves[2].approve (line 6): a space is missing"}},
+		"gate, no CEL": {
+			"gates:\n", "gates:\n  - {name: a, resource: v1/pods, expression: object.a = 1, selector: 'app: shop'}\n",
+			[]string{"gates[0].expression (line 8): does not compile", "gates[0].selector (line 8): must be a label selector"},
+		},
+		"too many waves": {"waves:\n", "waves:\n" + many(48, "{name: w%d}"), []string{"waves (line 3): has 51 waves; the limit is 50"}},
+		"too many gates": {"gates:\n", "gates:\n" + many(20, "{name: g%d}"), []string{"gates (line 7): has 21 gates; the limit is 20"}},
 		"all at once": {
 			"soak: 24h, maxParallel: 2}\n  - {name: rest", "soak: long, maxParallel: 0}\n  - {name: test",
 			[]string{"waves[1].soak (line 5)", "waves[1].maxParallel (line 5)", "waves[2].name (line 6)"},

@@ -65,6 +65,7 @@ var table = []layer{
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
 	{path: "internal/catalog", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/gatecel", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/program", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/preset", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
@@ -88,8 +89,8 @@ var table = []layer{
 	// The example follows the rules of a cloud's package.
 	{path: "examples/nimbus", may: append([]string{"internal/cloud/httpcall"}, below...), never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/talos", may: append([]string{"internal/program"}, below...), never: join(temporal, clouds)},
-	{path: "internal/kube", may: below, never: join(temporal, clouds)},
-	{path: "internal/check", may: below, never: join(temporal, clouds)},
+	{path: "internal/kube", may: append([]string{"internal/gatecel"}, below...), never: join(temporal, clouds)},
+	{path: "internal/check", may: append([]string{"internal/gatecel"}, below...), never: join(temporal, clouds)},
 	{path: "internal/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/postgres", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/etcd", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
