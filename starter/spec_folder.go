@@ -30,6 +30,8 @@ const (
 type specFolder struct {
 	specs        []folderSpec
 	bases, waves []string
+	// wavesText has the content of each of waves.
+	wavesText [][]byte
 	// unread are symbolic links and other special files with the names of specs.
 	unread []string
 	wrong  folderProblems
@@ -139,7 +141,7 @@ func (f *specFolder) add(file string) error {
 	case cluster.BaseKind:
 		f.bases = append(f.bases, file)
 	case cluster.WavesKind:
-		f.waves = append(f.waves, file)
+		f.waves, f.wavesText = append(f.waves, file), append(f.wavesText, data)
 	case cluster.Kind:
 		_, pos, _ := cluster.Decode(data) // its problems come later
 		f.specs = append(f.specs, folderSpec{file: file, nameLine: pos.Line("metadata.name")})
@@ -151,6 +153,22 @@ func (f *specFolder) add(file string) error {
 	problems, _ := errors.AsType[cluster.Problems](found) // there are no other errors
 	f.wrong.add(file, "", problems)
 	return nil
+}
+
+// emptyWaves warns of the waves that get none of the clusters of a valid folder.
+func (f *specFolder) emptyWaves() (out []plan.Refusal) {
+	var labels []map[string]string
+	for _, s := range f.specs {
+		labels = append(labels, s.Cluster.Metadata.Labels)
+	}
+	for i, text := range f.wavesText {
+		w, pos, _ := cluster.DecodeWaves(text)
+		for _, p := range pos.Locate(w.Unmatched(labels)) {
+			p.File = f.waves[i]
+			out = append(out, plan.Refusal{Reason: p.String()})
+		}
+	}
+	return out
 }
 
 func (f *specFolder) printUnread(out io.Writer) {

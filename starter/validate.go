@@ -98,15 +98,17 @@ func validateFolder(ctx context.Context, a *app, folder string) error {
 	}
 	if a.isJSON() {
 		return a.printJSON(struct {
-			Valid    bool     `json:"valid"`
-			Clusters []valid  `json:"clusters"`
-			Bases    []string `json:"bases,omitempty"`
-			Waves    []string `json:"waves,omitempty"`
-			Unread   []string `json:"unread,omitempty"`
-		}{true, clusters, f.bases, f.waves, f.unread})
+			Valid    bool           `json:"valid"`
+			Clusters []valid        `json:"clusters"`
+			Bases    []string       `json:"bases,omitempty"`
+			Waves    []string       `json:"waves,omitempty"`
+			Unread   []string       `json:"unread,omitempty"`
+			Warnings []plan.Refusal `json:"warnings,omitempty"`
+		}{true, clusters, f.bases, f.waves, f.unread, f.emptyWaves()})
 	}
 	fmt.Fprintf(a.out, "%s is valid: %s, %s, %s of waves\n", folder, count(len(clusters), "cluster"), count(len(f.bases), "base"), count(len(f.waves), "file"))
 	warnings.print(a.out, "Warnings")
+	printRefusals(a.out, "Warnings about waves", f.emptyWaves())
 	f.printUnread(a.out)
 	return nil
 }

@@ -18,6 +18,8 @@ const (
 	fetchTimeout = 5 * time.Minute
 	// maxWarnings keeps the status of a source small.
 	maxWarnings = 20
+	// rules is raised by a release that refuses files which earlier ones have misread. Each source then checks its commit once more.
+	rules = 1
 )
 
 // readBranch reads the newest commit. With again it also reads one that it knows, since the settings may have changed.
@@ -38,7 +40,7 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 		if s.Now().Before(status.Retry.After) {
 			return nil
 		}
-	case head == status.Head:
+	case head == status.Head && status.Rules >= rules:
 		status.Unreachable, status.Since, status.Retry = "", time.Time{}, cluster.CommitRetry{}
 		return nil
 	}
@@ -54,33 +56,49 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 		s.unreachable(status, err)
 		return nil
 	}
+	onlyCheck := !again && status.Rules < rules && found.Commit.ID == status.Commit.ID
 	status.Unreachable, status.Since = "", time.Time{}
 	status.Head, status.Refused, status.Rewritten = cmp.Or(found.Commit.ID, head), found.Refused, found.Rewritten
 	if found.Unread {
 		s.readLater(status, found.Commit.ID)
 	} else {
-		status.Retry = cluster.CommitRetry{}
+		status.Retry, status.Rules = cluster.CommitRetry{}, rules
 	}
 	if found.Refused != "" {
 		return nil
 	}
 	status.Commit, status.Accepted = found.Commit, ""
-	status.Warnings = found.Warnings
-	if more := len(found.Warnings) - maxWarnings; more > 0 {
-		status.Warnings = append(found.Warnings[:maxWarnings], fmt.Sprintf("and %d more", more))
-	}
 	noteWaves(&status.Fleet, found)
 	if err := noteChanges(ctx, s.Store, src, status, found.Files); err != nil {
 		return err
 	}
 	before := slices.Clone(status.Clusters)
-	if err := s.compareFiles(withCause(ctx, Cause{src.Name, found.Commit, found.Signer}), src, status, found.Files); err != nil {
+	if err := s.compareFiles(withCause(ctx, Cause{src.Name, found.Commit, found.Signer}), src, status, found.Files, onlyCheck); err != nil {
 		return err
 	}
 	noteLabelled(status, before)
 	noteBases(src, status, found.Files)
+	noteWarnings(status, found.Warnings)
 	s.recordCommit(ctx, src, *status, found.Signer)
 	return nil
+}
+
+// noteWarnings notes the waves without clusters, and then the warnings of the files.
+func noteWarnings(status *cluster.SourceStatus, ofFiles []string) {
+	var labels []map[string]string
+	for _, c := range status.Clusters {
+		if c.State != cluster.FollowMissing {
+			labels = append(labels, c.Labels)
+		}
+	}
+	var all []string
+	for _, p := range status.Fleet.Waves.Unmatched(labels) {
+		all = append(all, status.Fleet.File+": "+p.String())
+	}
+	if all = append(all, ofFiles...); len(all) > maxWarnings {
+		all = append(all[:maxWarnings], fmt.Sprintf("and %d more", len(all)-maxWarnings))
+	}
+	status.Warnings = all
 }
 
 func (s *Sources) head(ctx context.Context, src cluster.GitSource) (string, error) {

@@ -13,8 +13,9 @@ import (
 )
 
 // compareFiles brings the clusters of a status up to the files of its commit. Clusters whose specs have changed wait
-// to be applied. A file that is gone or wrong changes no cluster.
-func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile) error {
+// to be applied. A file that is gone or wrong changes no cluster. With onlyCheck, neither does one that stays valid: an update of
+// Ichor, whose presets may differ, starts no change by itself.
+func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile, onlyCheck bool) error {
 	paths := map[string][]string{} // by cluster
 	for _, f := range files {
 		paths[f.Spec.Metadata.Name] = append(paths[f.Spec.Metadata.Name], f.Path)
@@ -34,6 +35,9 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 		}
 		c := followed(status, f, present)
 		present[nameOrFile(*c)] = true
+		if onlyCheck && f.Problem == "" && c.Digest != "" && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
+			continue
+		}
 		if err := s.compareFile(ctx, src, status.Commit.ID, c, f); err != nil {
 			return err
 		}

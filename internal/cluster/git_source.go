@@ -74,6 +74,8 @@ type SourceStatus struct {
 	// Head is the newest commit that was read, and Refused says why it is not followed.
 	Head    string `json:"head,omitempty"`
 	Refused string `json:"refused,omitempty"`
+	// Rules is the edition of the checks with which Head was read; 0 up to 0.7.0.
+	Rules int `json:"rules,omitempty"`
 	// Rewritten says that it is refused since it does not follow Commit.
 	Rewritten bool `json:"rewritten,omitempty"`
 	// Accepted is a commit of rewritten history from which an operator lets the source go on.

@@ -117,6 +117,17 @@ func (w Waves) badSelection(i int) string {
 	return ""
 }
 
+// Unmatched returns a warning for each wave with labels that gets none of the clusters, which are given by their labels.
+func (w Waves) Unmatched(clusters []map[string]string) (out Problems) {
+	for i, wave := range w.Waves {
+		if len(clusters) > 0 && len(wave.Labels) > 0 && !slices.ContainsFunc(clusters, func(labels map[string]string) bool { return w.WaveOf(labels) == i }) {
+			out.Add(index("waves", i)+".labels",
+				"no cluster is in wave %s, so later waves begin without it; compare its labels with the clusters' metadata.labels", wave.Name)
+		}
+	}
+	return out
+}
+
 // hasLabels reports whether all wanted labels are among some.
 func hasLabels(some, wanted map[string]string) bool {
 	for _, key := range slices.Sorted(maps.Keys(wanted)) {

@@ -298,6 +298,9 @@ func (o *Owner) readTurn(ctx context.Context, st *store.Store, name string) erro
 		return nil
 	}
 	status, err := st.Sources().Status(ctx, o.source)
+	if status.Head != "" {
+		o.wavesProblem = status.Fleet.Problem
+	}
 	o.Turn = turnOf(o.source, status, name, time.Now())
 	return err
 }

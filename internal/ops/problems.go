@@ -68,7 +68,7 @@ func (s ClusterStatus) problems(now time.Time) []Problem {
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
-	return append(out, s.problemsOfGroups(now)...)
+	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.refusedFiles(), s.slips)
 }
 
 // problemsOfGroups begins with what concerns all groups alike.

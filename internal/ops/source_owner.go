@@ -23,6 +23,8 @@ type Owner struct {
 	source cluster.GitSource
 	// run is that of the source, if its outcome is not known yet.
 	run string
+	// message explains State. wavesProblem is that of a file of waves which the source has read; only ichor status sets it.
+	message, wavesProblem string
 }
 
 func (o Owner) String() string {
@@ -45,6 +47,7 @@ func ownerOf(ctx context.Context, st *store.Store, rec cluster.Record) (*Owner, 
 	c := f.Cluster
 	return &Owner{
 		Owner: rec.Owner, File: c.File, State: c.State, Paused: f.Source.Pauses(c.Name), Actions: sourceActions(f.Source, c), source: f.Source, run: c.RunID,
+		message: c.Message,
 	}, nil
 }
 

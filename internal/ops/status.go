@@ -93,6 +93,8 @@ type ClusterStatus struct {
 	cutOff []Problem
 	// unmet is what the last run has left, if that was an apply.
 	unmet []Problem
+	// slips are those of its stored documents.
+	slips []Problem
 	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
 	misplaced StrandedRuns
 }
@@ -120,6 +122,7 @@ func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, erro
 			return s, missing
 		}
 		s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
+		readSlips(ctx, st, &s)
 		s.Conclude(time.Now())
 		return s, nil
 	}
@@ -142,6 +145,7 @@ func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, erro
 	}
 	s.QueryWork(ctx, t, a.in.Payloads())
 	s.queryBackups(ctx, t)
+	readSlips(ctx, st, &s)
 	s.Survivors = s.survivors()
 	s.Conclude(time.Now())
 	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {

@@ -1,0 +1,59 @@
+package ops
+
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+// readSlips notes the typing errors with which an earlier release has stored the pool, patches and chart values of a cluster. Manifests
+// are too large to read for each status; a plan warns of theirs.
+func readSlips(ctx context.Context, st *store.Store, status *ClusterStatus) {
+	do := "correct it, then run: " + remedy.ApplyEdited(remedy.File)
+	if status.Owner != nil {
+		do = "correct it in the cluster's source"
+	}
+	c := cluster.Cluster{Spec: status.record.Spec}
+	for _, s := range c.Sources() {
+		if s.Manifest || s.Archive || status.Phase != cluster.PhaseReady {
+			continue
+		}
+		body, err := st.GetBody(ctx, s.Source.Ref, s.Source.SHA256)
+		if fault.Is(err, fault.NotFound, fault.Invalid) {
+			continue // the operations that need it say so
+		}
+		if err != nil {
+			status.Unknown = append(status.Unknown, "its documents: "+err.Error())
+			return
+		}
+		if found := slipsIn(s, body.Reveal()); found != nil {
+			status.slips = append(status.slips, Problem{What: "a setting in " + s.Field + " has no effect: " + found.Error(), Do: do})
+		}
+	}
+}
+
+func slipsIn(s cluster.NamedSource, body []byte) error {
+	if !s.Pool {
+		misread, repeated := cluster.Slips(body)
+		return append(misread, repeated...).Err()
+	}
+	_, err := cluster.DecodeInto(body, new(cluster.Pool))
+	return err
+}
+
+// refusedFiles names the files for which a source does not change its cluster.
+func (o *Owner) refusedFiles() (out []Problem) {
+	if o == nil {
+		return nil
+	}
+	if o.State == cluster.FollowInvalid {
+		out = append(out, Problem{What: "the cluster keeps its last spec until " + o.File + " is corrected: " + o.message})
+	}
+	if o.wavesProblem != "" {
+		out = append(out, Problem{What: "no change starts until the file of waves is corrected: " + o.wavesProblem})
+	}
+	return out
+}
