@@ -70,7 +70,10 @@ func wordsOf(a ops.Action) words {
 			"Pause changes", "Pause changes of " + a.Cluster, "Nodes in progress are finished. No change starts on another node until you resume.", "Pause now",
 		},
 		ops.ActionResume: {"Resume", "Resume " + a.Cluster, "This ends a pause, and retries what is blocked.", "Resume now"},
-		ops.ActionCancel: {"Cancel operation", "Cancel the operation on " + a.Cluster, "It stops at its next safe point.", "Cancel operation"},
+		ops.ActionCancel: {
+			"Cancel operation", "Cancel the operation on " + a.Cluster,
+			"It stops at its next safe point. A canceled creation deletes the cluster, unless its spec has onFailure: keep.", "Cancel operation",
+		},
 		ops.ActionApprove: {
 			"Approve", "Approve the next step on " + a.Cluster, "This approves " + a.Seen.Asks + ", and no later step.", "Approve step",
 		},
