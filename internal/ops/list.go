@@ -185,7 +185,8 @@ func (a reader) withProblems(ctx context.Context, st *store.Store, items []Liste
 		wg.Go(func() {
 			defer func() { <-free }()
 			s := stateOf(i.Name, i.record)
-			s.brief, s.Owner = true, i.owner
+			s.brief, s.cli = true, a.in.TemporalCLI()
+			s.Owner = i.owner
 			s.query(ctx, a.queue, t, st, foreign)
 			s.Conclude(time.Now())
 			i.setProblems(s.Problems)

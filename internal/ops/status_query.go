@@ -73,7 +73,7 @@ func readRecordAfter(ctx context.Context, st *store.Store, l Lifecycle, s *Clust
 	}
 	if rec, _, err := st.Record(ctx, s.Cluster.Name); err == nil {
 		now := stateOf(s.Cluster.Name, rec)
-		now.Owner, now.Backup, now.Unknown, now.brief = s.Owner, s.Backup, s.Unknown, s.brief
+		now.Owner, now.Backup, now.Unknown, now.brief, now.cli = s.Owner, s.Backup, s.Unknown, s.brief, s.cli
 		*s = now
 	}
 }
