@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -40,7 +41,17 @@ func slipsIn(s cluster.NamedSource, body []byte) error {
 		misread, repeated := cluster.Slips(body)
 		return append(misread, repeated...).Err()
 	}
-	_, err := cluster.DecodeInto(body, new(cluster.Pool))
+	var pool cluster.Pool
+	_, err := cluster.DecodeInto(body, &pool)
+	found, _ := errors.AsType[cluster.Problems](err)
+	for _, m := range pool.Spec.Machines {
+		for i, patch := range m.Patches {
+			if err := slipsIn(cluster.NamedSource{}, []byte(patch.Inline)); err != nil {
+				found.Add(m.PatchField(i), "%v", err)
+				return found // many machines may share the patch
+			}
+		}
+	}
 	return err
 }
 
