@@ -58,8 +58,16 @@ func (f *slipFinder) walk(path string, n *yaml.Node) {
 	case yaml.ScalarNode:
 		if typed := f.from(n, 0); len(typed) > 2 && string(typed[:2]) == "! " && !strings.ContainsRune(`"'|>`, typed[2]) {
 			f.add(path, n.Line, `begins with !, which YAML drops; put the value in quotes: "! …"`)
+		} else if f.onlyMark(n) {
+			f.add(path, n.Line, "begins with & or !, so YAML reads an empty value; put the value in quotes")
 		}
 	}
+}
+
+// onlyMark reports whether a whole value, such as a password, was read as a tag or as an anchor that nothing uses. Decoders refuse tags themselves.
+func (f *slipFinder) onlyMark(n *yaml.Node) bool {
+	return isLeftOut(n) && n.Anchor != "" && !bytes.Contains(f.text, []byte("*"+n.Anchor)) ||
+		f.untyped && n.Value == "" && n.Style == yaml.TaggedStyle && !strings.HasPrefix(n.ShortTag(), "!!")
 }
 
 func (f *slipFinder) add(path string, line int, reason string) {

@@ -56,6 +56,14 @@ func TestReallyEmptyFieldsAreAccepted(t *testing.T) {
 	}
 }
 
+func TestAValueThatIsReadAsAMarkIsASlip(t *testing.T) {
+	for doc, want := range map[string]int{"a: &hunter2": 1, "a: !hunter2": 1, "a: &x\nb: *x": 0, "a: &x ''": 0, "a: &x\n  b: 1": 0, "a: !!str": 0} {
+		if got, _ := Slips([]byte(doc)); len(got) != want || strings.Contains(fmt.Sprint(got), "hunter2") {
+			t.Errorf("%q: got %v, want %d", doc, got, want)
+		}
+	}
+}
+
 func TestAdviceForAUnitKeepsTheAmount(t *testing.T) {
 	for doc, want := range map[string]string{"budget: 10%": "takes no percentage", "budget: 1K": "without a unit", "sizeGB: 1T": "write 1024"} {
 		_, err := DecodeInto([]byte(doc), &struct {
