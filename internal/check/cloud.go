@@ -182,6 +182,9 @@ func (k cloudLimits) machines(s cluster.Spec, p *cluster.Problems) {
 		if g.Spot && !k.Spot {
 			p.Add(at("spec.nodeGroups", i)+".spot", "%s has no spot instances; remove it", k.Name)
 		}
+		if len(g.Networks) > 0 && k.hasZoneSubnets() {
+			p.Add(at("spec.nodeGroups", i)+".networks", "machines of %s are in one network; remove it", k.Name)
+		}
 	}
 }
 
