@@ -205,6 +205,19 @@ type Machine struct {
 	CreatedAt time.Time `json:"createdAt"`
 	// Note says what a machine waits for that does not run, if the provider knows.
 	Note string `json:"note,omitempty"`
+	// Details are for comparisons within an activity. They stay out of histories, which hold lists of hundreds of machines.
+	Details MachineDetails `json:"-"`
+}
+
+// MachineDetails are further settings of a machine, as the cloud shows them. A provider may leave them out.
+type MachineDetails struct {
+	// DiskGiB is the size of the root volume; 0 if it is not known.
+	DiskGiB int
+	// Known says that the provider has set the following fields.
+	Known                  bool
+	Spot, InPlacementGroup bool
+	// Networks are the ids of its networks, in lower case and with spaces between. They may be left out if MachineSpec.Networks are refused.
+	Networks string
 }
 
 // Flavor is a size of machines.

@@ -26,6 +26,7 @@ type instance struct {
 	state                   types.InstanceStateName
 	launched                time.Time
 	tags                    map[string]string
+	details                 cloud.MachineDetails
 }
 
 func instanceOf(i *types.Instance) instance {
@@ -33,9 +34,11 @@ func instanceOf(i *types.Instance) instance {
 		id: sdk.ToString(i.InstanceId), flavor: string(i.InstanceType), image: sdk.ToString(i.ImageId),
 		public: sdk.ToString(i.PublicIpAddress), private: sdk.ToString(i.PrivateIpAddress),
 		token: sdk.ToString(i.ClientToken), launched: sdk.ToTime(i.LaunchTime), tags: tagMap(i.Tags),
+		details: cloud.MachineDetails{Known: true, Spot: i.InstanceLifecycle == types.InstanceLifecycleTypeSpot},
 	}
 	if i.Placement != nil {
 		out.zone = sdk.ToString(i.Placement.AvailabilityZone)
+		out.details.InPlacementGroup = sdk.ToString(i.Placement.GroupName) != ""
 	}
 	if i.State != nil {
 		out.state = i.State.Name
@@ -73,7 +76,7 @@ func (i *instance) machine() cloud.Machine {
 		Ref:  cloud.RefOf(i.tags, i.id),
 		Name: i.tags[tagName], ProviderID: facts.Specifics.ProviderIDPrefix() + i.zone + "/" + i.id, Role: cluster.Role(i.tags[cluster.TagRole]),
 		Zone: i.zone, Flavor: i.flavor, ImageID: i.image, State: stateOf(i.state),
-		Public: i.public, Private: i.private, CreatedAt: i.launched,
+		Public: i.public, Private: i.private, CreatedAt: i.launched, Details: i.details,
 	}
 }
 

@@ -323,7 +323,7 @@ func machineOf(s *sdk.Server) cloud.Machine {
 		Ref:  cloud.RefOf(s.Tags, s.UUID),
 		Name: s.Name, ProviderID: facts.Specifics.ProviderIDPrefix() + s.UUID, Role: cluster.Role(s.Tags[cluster.TagRole]),
 		Zone: s.Zone.Slug, Flavor: s.Flavor.Slug, ImageID: s.Tags[cluster.TagImage],
-		State: stateOf(s.Status), CreatedAt: s.CreatedAt,
+		State: stateOf(s.Status), CreatedAt: s.CreatedAt, Details: detailsOf(s),
 	}
 	for _, version := range []int{4, 6} {
 		for _, i := range s.Interfaces {
@@ -339,6 +339,21 @@ func machineOf(s *sdk.Server) cloud.Machine {
 		}
 	}
 	return m
+}
+
+// detailsOf takes the first volume for the root volume, as the vendor's Terraform provider does.
+func detailsOf(s *sdk.Server) cloud.MachineDetails {
+	out := cloud.MachineDetails{Known: true, InPlacementGroup: len(s.ServerGroups) > 0}
+	if len(s.Volumes) > 0 {
+		out.DiskGiB = s.Volumes[0].SizeGB
+	}
+	for _, i := range s.Interfaces {
+		out.Networks += i.Network.UUID + " "
+		if i.Type == "public" { // a request may name it so
+			out.Networks += "public "
+		}
+	}
+	return out
 }
 
 // stateOf converts the API's statuses, which the vendor's Cluster API provider lists. "changing" is

@@ -156,6 +156,9 @@ func testInfrastructure(t *testing.T, w Cloud) {
 	if m.Private == "" {
 		t.Error("a machine in a private subnet has no private address")
 	}
+	if m.Details.Known && m.Details.InPlacementGroup != (spec.PlacementGroup != "") {
+		t.Errorf("a machine in the placement group %q has %+v", spec.PlacementGroup, m.Details)
+	}
 	remove(t, w.Open(t), m.Ref)
 	tearDown(t, w, o)
 	if n := total(w.ResourceCounts("u2")); n != len(steps) {

@@ -68,6 +68,10 @@ func testAdopt(t *testing.T, w Cloud) {
 		Name: spec.Name, ProviderID: m.ProviderID, Role: spec.Role,
 		Zone: spec.Zone, Flavor: spec.Flavor, ImageID: spec.ImageID,
 		State: m.State, Public: m.Public, Private: m.Private, CreatedAt: m.CreatedAt,
+		Details: cloud.MachineDetails{Known: m.Details.Known, Networks: m.Details.Networks},
+	}
+	if m.Details.DiskGiB != 0 {
+		want.Details.DiskGiB = spec.DiskGiB
 	}
 	if p.Capabilities().Pool { // the machine had its name before, and may wait for its config
 		want.Name, want.Note = m.Name, m.Note
