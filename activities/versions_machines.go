@@ -22,12 +22,31 @@ func FormerMachines(rec cluster.Record, want cluster.Spec, machines []cloud.Mach
 		}
 	}
 	var out []string
+	var planes []cloud.Machine
 	for _, m := range machines {
 		if plan.IsFormer(want, withdrawn, plan.MachineTraits{Group: m.Ref.Owner.Group, Flavor: m.Flavor, Zone: m.Zone, Image: m.ImageID}) {
 			out = append(out, m.Ref.ID)
+		} else if m.Ref.Owner.Group == cluster.ControlPlaneGroup && m.State != cloud.MachineDeleting {
+			planes = append(planes, m)
 		}
 	}
+	if slices.Contains(withdrawn, plan.WithdrawnSpread) {
+		out = append(out, crowded(want.ControlPlane, planes)...)
+	}
 	return plan.SortedSet(out)
+}
+
+// crowded returns the ids of the control planes that have to leave their zones. The newest stay, since they may have other new settings.
+func crowded(want cluster.ControlPlane, planes []cloud.Machine) (ids []string) {
+	slices.SortStableFunc(planes, func(a, b cloud.Machine) int { return b.CreatedAt.Compare(a.CreatedAt) })
+	zones := make([]string, len(planes))
+	for i, m := range planes {
+		zones[i] = m.Zone
+	}
+	for _, i := range plan.Crowded(want, zones) {
+		ids = append(ids, planes[i].Ref.ID)
+	}
+	return ids
 }
 
 func nodeGroup(s cluster.Spec, name string) (cluster.NodeGroup, bool) {

@@ -3,6 +3,7 @@ package drift
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -73,7 +74,7 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	}
 	listed := make([]plan.CloudMachine, len(machines))
 	for i, m := range machines {
-		listed[i] = plan.CloudMachine{ID: m.Ref.ID, Flavor: m.Flavor, Zone: m.Zone, Stopped: m.State == cloud.MachineStopped}
+		listed[i] = shown(m, rec.Spec.Cloud)
 	}
 	former := activities.FormerMachines(rec, rec.Spec, machines) // groups do not know the zones of their machines
 	for i, m := range in.Members {
@@ -92,6 +93,18 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	left := func() []string { return d.leftEtcd(ctx, rec, bundle) }
 	err = (&networkComparison{infra: infra, rec: rec, out: &out, leftEtcd: left}).run(ctx, in.ControlPlanes)
 	return out, err
+}
+
+// shown returns what a cloud shows of a machine. A pool only repeats the zone that a group has asked for, or that an import has assumed.
+func shown(m cloud.Machine, c cluster.Cloud) plan.CloudMachine {
+	if c.HasPool() {
+		m.Zone = ""
+	}
+	d := m.Details
+	return plan.CloudMachine{
+		ID: m.Ref.ID, Flavor: m.Flavor, Zone: m.Zone, Image: m.ImageID, DiskGiB: d.DiskGiB, Stopped: m.State == cloud.MachineStopped,
+		Detailed: d.Known, Spot: d.Spot, AntiAffinity: d.InPlacementGroup, Networks: strings.Fields(d.Networks),
+	}
 }
 
 // leftEtcd returns the control planes of a record that the members of etcd do not list.
@@ -139,14 +152,14 @@ func (n *networkComparison) run(ctx context.Context, planes []cloud.Member) erro
 		case brought:
 		case i < 0:
 			n.missing(s, spec.LoadBalancer != nil)
-		case compares:
+		case compares && plan.CheckNetwork.Applies():
 			found, err := comparer.CompareResource(ctx, cloud.EnsureResourceRequest{Owner: n.owner(), Step: s, Have: n.out.Have}, n.out.Have[i])
 			if n.add(ctx, s.Title, found, err) {
 				n.out.Steps = append(n.out.Steps, s)
 			}
 		}
 	}
-	if compares && spec.LoadBalancer != nil && len(planes) > 0 {
+	if compares && plan.CheckEndpoint.Applies() && spec.LoadBalancer != nil && len(planes) > 0 {
 		n.members(ctx, comparer, planes)
 	}
 	return ctx.Err()

@@ -54,15 +54,19 @@ func (d *Drift) CompareObjects(ctx context.Context, in CompareObjectsInput) (Com
 		}
 	}
 	for _, m := range rec.Spec.Manifests {
-		c.manifest(ctx, m)
+		if plan.CheckManifests.Applies() {
+			c.manifest(ctx, m)
+		}
 	}
 	for _, a := range rec.Spec.Addons {
-		if !rec.LacksAddon(a.Name) { // that is a difference of its own
+		if plan.CheckAddons.Applies() && !rec.LacksAddon(a.Name) { // that is a difference of its own
 			c.addon(ctx, a)
 		}
 	}
 	for _, s := range rec.Spec.Secrets {
-		c.secret(ctx, s)
+		if plan.CheckSecrets.Applies() {
+			c.secret(ctx, s)
+		}
 	}
 	c.bootstrap(ctx, in)
 	return c.out, ctx.Err()

@@ -168,7 +168,7 @@ func TestEffectsOnControlPlanes(t *testing.T) {
 		"another disk":    {func(c *cluster.ControlPlane) { c.DiskGiB = 80 }, "diskGiB replace 3 "},
 		"shared hosts":    {func(c *cluster.ControlPlane) { c.AntiAffinity = new(bool) }, "antiAffinity replace 3 "},
 		"another zone":    {func(c *cluster.ControlPlane) { c.Zone = "rma1" }, "zone replace 3 "},
-		"one more zone":   {func(c *cluster.ControlPlane) { c.Zones = []string{"lpg1", "rma1"} }, "zones new-machines - "},
+		"one more zone":   {func(c *cluster.ControlPlane) { c.Zones = []string{"lpg1", "rma1"} }, "zones replace - those beyond an even share of their zone"},
 		"only other ones": {func(c *cluster.ControlPlane) { c.Zones = []string{"rma1", "rma2"} }, "zones replace 3 "},
 	} {
 		want := recordedSpec()
@@ -188,7 +188,7 @@ func TestEffectsOnControlPlanes(t *testing.T) {
 	was, want := recordedSpec(), recordedSpec()
 	was.ControlPlane.Zones, want.ControlPlane.Zones = []string{"a", "b", "c"}, []string{"a", "b"}
 	got := ChangedFields(was, want, map[string]int{cluster.ControlPlaneGroup: 3})
-	if len(got) != 1 || got[0].Effect != EffectReplace || got[0].Machines != nil || got[0].Note != "those in c" {
+	if len(got) != 1 || got[0].Effect != EffectReplace || got[0].Machines != nil || got[0].Note != "those in c, and those beyond an even share of their zone" {
 		t.Errorf("one zone less: %+v", got)
 	}
 }

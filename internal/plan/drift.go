@@ -32,6 +32,9 @@ type Difference struct {
 	Reboots bool `json:"reboots,omitempty"`
 	// Manifest names the one of spec.manifests whose object has other values.
 	Manifest string `json:"manifest,omitempty"`
+	// Check and Group say which setting of which group the cloud shows with another value.
+	Check Check  `json:"check,omitempty"`
+	Group string `json:"group,omitempty"`
 }
 
 func (d Difference) String() string { return d.Where + ": " + d.What }
@@ -62,36 +65,10 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 		return nil
 	}
 	var out []Difference
-	add := func(what, have, want, flag string) {
-		d := Difference{Where: "node " + n.Name, What: fmt.Sprintf("%s %s instead of %s", what, have, want), Remedy: RemedyApply, Blocks: true}
-		switch {
-		case want == "" || have == want:
-			return
-		case have == "":
-			d.What = fmt.Sprintf("%s has no known version, and is to have %s", what, want)
-		case Newer(have, want):
-			d.Remedy = "nothing is downgraded; bring all nodes to it with: " + remedy.RecordVersion(name, flag, have)
+	for _, c := range nodeChecks {
+		if c.Applies() {
+			out = c.add(out, name, n, want)
 		}
-		out = append(out, d)
-	}
-	add("Talos", n.Talos, want.Talos, "talos")
-	for _, c := range Components(n.Role) {
-		add(c, n.component(c), want.Kubernetes, "kubernetes")
-	}
-	if n.Talos == want.Talos && want.Schematic != "" && n.Schematic != want.Schematic {
-		out = append(out, Difference{
-			Where: "node " + n.Name, What: fmt.Sprintf("schematic %.12s instead of %.12s", n.Schematic, want.Schematic), Remedy: RemedyApply, Blocks: true,
-		})
-	}
-	if n.LacksVariant {
-		out = append(out, Difference{Where: "node " + n.Name, What: "lacks the schematic of its group", Remedy: RemedyApply, Blocks: true})
-	}
-	config := Difference{Where: "node " + n.Name, What: "another machine config", Remedy: RemedyApply, Blocks: true, Reboots: n.NeedsReboot}
-	if n.NeedsReboot {
-		config.What += "; the recorded one needs a reboot"
-	}
-	if n.NeedsReboot || len(out) == 0 && n.ConfigSHA256 != n.WantSHA256 { // another version alone makes another config
-		out = append(out, config)
 	}
 	if n.Removal {
 		d := Difference{Where: "node " + n.Name, What: "is cordoned for a removal that has not finished", Remedy: RemedyApply, Blocks: true}
@@ -102,6 +79,58 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 		out = append(out, d)
 	}
 	return out
+}
+
+// nodeChecks add to the differences that were found on a node of the cluster with a name.
+var nodeChecks = []struct {
+	Check
+	add func(found []Difference, name string, n UpgradeNode, want Versions) []Difference
+}{
+	{CheckTalos, func(found []Difference, name string, n UpgradeNode, want Versions) []Difference {
+		return append(found, versionDrift(n, "Talos", n.Talos, want.Talos, remedy.RecordVersion(name, "talos", n.Talos))...)
+	}},
+	{CheckKubernetes, func(found []Difference, name string, n UpgradeNode, want Versions) []Difference {
+		for _, c := range Components(n.Role) {
+			found = append(found, versionDrift(n, c, n.component(c), want.Kubernetes, remedy.RecordVersion(name, "kubernetes", n.component(c)))...)
+		}
+		return found
+	}},
+	{CheckSchematic, func(found []Difference, _ string, n UpgradeNode, want Versions) []Difference {
+		if n.Talos == want.Talos && want.Schematic != "" && n.Schematic != want.Schematic {
+			found = append(found, nodeDiffers(n, fmt.Sprintf("schematic %.12s instead of %.12s", n.Schematic, want.Schematic)))
+		}
+		if n.LacksVariant {
+			found = append(found, nodeDiffers(n, "lacks the schematic of its group"))
+		}
+		return found
+	}},
+	{CheckConfig, func(found []Difference, _ string, n UpgradeNode, _ Versions) []Difference {
+		d := nodeDiffers(n, "another machine config")
+		if d.Reboots = n.NeedsReboot; d.Reboots {
+			d.What += "; the recorded one needs a reboot"
+		}
+		if d.Reboots || len(found) == 0 && n.ConfigSHA256 != n.WantSHA256 { // another version alone makes another config
+			found = append(found, d)
+		}
+		return found
+	}},
+}
+
+func nodeDiffers(n UpgradeNode, what string) Difference {
+	return Difference{Where: "node " + n.Name, What: what, Remedy: RemedyApply, Blocks: true}
+}
+
+func versionDrift(n UpgradeNode, what, have, want string, ifNewer remedy.Remedy) []Difference {
+	d := nodeDiffers(n, fmt.Sprintf("%s %s instead of %s", what, have, want))
+	switch {
+	case want == "" || have == want:
+		return nil
+	case have == "":
+		d.What = fmt.Sprintf("%s has no known version, and is to have %s", what, want)
+	case Newer(have, want):
+		d.Remedy = "nothing is downgraded; bring all nodes to it with: " + ifNewer
+	}
+	return []Difference{d}
 }
 
 // DataIsLost is what people have to know before machines are replaced.
@@ -154,13 +183,13 @@ func MissingNodeSettings(s cluster.Spec, group string, labels map[string]string,
 	}
 	var missing []cluster.Tag
 	for key, value := range wanted {
-		if have, ok := labels[key]; !ok || have != value {
+		if have, ok := labels[key]; CheckLabels.Applies() && (!ok || have != value) {
 			missing = append(missing, cluster.Tag{Key: key, Value: value})
 		}
 	}
 	slices.SortFunc(missing, func(a, b cluster.Tag) int { return strings.Compare(a.Key, b.Key) })
 	return missing, slices.DeleteFunc(slices.Clone(wantedTaints), func(t cluster.Taint) bool {
-		return slices.Contains(taints, t) || isStartupTaint(t.Key)
+		return !CheckTaints.Applies() || slices.Contains(taints, t) || isStartupTaint(t.Key)
 	})
 }
 
@@ -173,90 +202,6 @@ func isStartupTaint(key string) bool {
 	}
 	return strings.Contains(name, "not-ready") || strings.Contains(name, "uninitialized") ||
 		prefix == "startup-taint.cluster-autoscaler.kubernetes.io" || prefix == "ignore-taint.cluster-autoscaler.kubernetes.io"
-}
-
-// GroupMachine is a machine as its group knows it.
-type GroupMachine struct {
-	ID    string `json:"id"`
-	Name  string `json:"name"`
-	Group string `json:"group"`
-	// Joined says that it has been a node. Former says that it was made of other settings than its group has.
-	Joined bool `json:"joined,omitempty"`
-	Former bool `json:"former,omitempty"`
-}
-
-// CloudMachine is a machine as the cloud lists it.
-type CloudMachine struct {
-	ID, Flavor, Zone string
-	Stopped          bool
-}
-
-// MachineDrift compares the machines of a cluster's groups with a complete list of the cloud's, and their number with
-// the spec.
-func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupMachine, machines []CloudMachine) []Difference {
-	var out []Difference
-	size, joined := map[string]int{}, map[string]int{}
-	for _, m := range members {
-		if size[m.Group]++; m.Joined {
-			joined[m.Group]++
-		}
-		d := Difference{Where: "node " + m.Name, Remedy: remedy.Replace(name, m.Name)}
-		i := slices.IndexFunc(machines, func(c CloudMachine) bool { return c.ID == m.ID })
-		switch {
-		case !m.Joined:
-			continue // it is being made, or the group says why not
-		case i < 0:
-			d.What = "its machine was deleted"
-			if m.Group != cluster.ControlPlaneGroup {
-				d.Correctable, d.Remedy = true, "its group replaces it soon; at once: "+RemedyApply
-			}
-		case machines[i].Stopped:
-			d.What = "its machine was stopped"
-			d.Remedy = "start it in the cloud, or: " + d.Remedy
-		case m.Former:
-			d.What = "its machine has former settings of its group"
-			d.Blocks, d.Remedy = true, RemedyApply
-		case !MayHave(s, m.Group, machines[i].Flavor, ""): // people resize machines
-			d.What = fmt.Sprintf("its machine is a %s, which its group does not have", machines[i].Flavor)
-			d.Remedy = remedy.Renew(name, m.Name)
-		// The zones of node groups may have applied to new machines only.
-		case m.Group == cluster.ControlPlaneGroup && !s.Cloud.HasPool() && !MayHave(s, m.Group, "", machines[i].Zone):
-			d.What = fmt.Sprintf("its machine is in the zone %s, which the control planes do not have", machines[i].Zone)
-			d.Remedy, d.Tolerated = remedy.MoveControlPlane(append(zonesOf(asGroup(s.ControlPlane)), machines[i].Zone)), true
-		default:
-			continue
-		}
-		out = append(out, d)
-	}
-	for _, g := range groups {
-		out = append(out, sizeDrift(name, s, g, size[g], joined[g])...)
-	}
-	return out
-}
-
-// sizeDrift compares the number of machines of a group with the spec. Only those that have joined count towards its min.
-func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Difference {
-	d := Difference{Where: "group " + group, Remedy: RemedyApply}
-	g, _ := groupNamed(s, group)
-	switch want := s.ControlPlane.Replicas; {
-	case group == cluster.ControlPlaneGroup && size > want:
-		d.What, d.Blocks = fmt.Sprintf("%s instead of %d", countOf(size, "control plane"), want), true
-		d.Remedy = RemedyApply + ", which asks before it deletes any"
-	case group == cluster.ControlPlaneGroup && size != want:
-		d.What, d.Correctable = fmt.Sprintf("%s instead of %d", countOf(size, "control plane"), want), true
-	case group == cluster.ControlPlaneGroup && joined < want:
-		d.What, d.Remedy = fmt.Sprintf("%s instead of %d", countOf(joined, "joined control plane"), want), "see: "+remedy.Status(name)
-	case group == cluster.ControlPlaneGroup:
-		return nil
-	case size > g.Max:
-		d.What, d.Remedy = fmt.Sprintf("%s, more than its max of %d", countOf(size, "machine"), g.Max), RemedyApply+", which asks before it deletes any"
-	case joined < g.Min:
-		d.What = fmt.Sprintf("%s, fewer than its min of %d", countOf(joined, "machine"), g.Min)
-		d.Remedy = "its group creates them; if it cannot, see why: " + remedy.Status(name)
-	default:
-		return nil
-	}
-	return []Difference{d}
 }
 
 // CurrentAdvice returns a text with the current flag in place of RemedyRestore.

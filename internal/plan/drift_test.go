@@ -107,7 +107,7 @@ func TestMachineDrift(t *testing.T) {
 			"node w1: its machine was stopped", "node w2: its machine is a large, which its group does not have",
 		}},
 		"in another zone": {member, []CloudMachine{{ID: "c", Zone: "z2"}, there[1], there[2]}, []string{
-			"node c: its machine is in the zone z2, which the control planes do not have",
+			"node c: its machine is in the zone z2, which its group does not have",
 		}},
 		"still being made": {append(slices.Clone(member), GroupMachine{ID: "w3", Group: "web"}), there, nil},
 		"needed and not joined": {[]GroupMachine{{ID: "c", Group: cluster.ControlPlaneGroup}, member[1], {ID: "w3", Group: "web"}}, there, []string{

@@ -26,6 +26,9 @@ func Withdrawn(was, want cluster.Spec) []string {
 		}
 	}
 	compare(cluster.ControlPlaneGroup, asGroup(was.ControlPlane), asGroup(want.ControlPlane))
+	if spreads(was, want) {
+		out = append(out, WithdrawnSpread)
+	}
 	for _, g := range want.NodeGroups {
 		if old, ok := groupNamed(was, g.Name); ok {
 			compare(g.Name, old, g)

@@ -10,7 +10,7 @@ import (
 
 // Rules for addons.
 var (
-	addonApplied = fieldRule{effect: EffectNow, staged: true}
+	addonApplied = fieldRule{effect: EffectNow, seen: by(CheckAddons), staged: true}
 	addonKept    = fieldRule{effect: EffectNow, note: "its objects stay as they are", staged: true}
 	addonRemoved = fieldRule{effect: EffectNow, note: "its Helm release is uninstalled, except namespaces, definitions and volumes", staged: true}
 )

@@ -187,7 +187,26 @@ type difference struct {
 //workflowcheck:ignore The checker cannot see that reflection only reads the two values.
 func compareSpecs(was, want cluster.Spec) []difference {
 	was, want = alike(was, want)
-	return compareFields(difference{SettingChange: SettingChange{Field: "spec"}, path: "spec"}, reflect.ValueOf(was), reflect.ValueOf(want))
+	out := compareFields(difference{SettingChange: SettingChange{Field: "spec"}, path: "spec"}, reflect.ValueOf(was), reflect.ValueOf(want))
+	for i, d := range out {
+		out[i] = d.within(was, want)
+	}
+	return out
+}
+
+// within completes a difference whose effect depends on other fields.
+func (d difference) within(was, want cluster.Spec) difference {
+	const crowded = "those beyond an even share of their zone"
+	switch {
+	case slices.Contains(d.rule.seen, CheckAntiAffinity) && was.Cloud.HasPool():
+		d.rule = fieldRule{effect: EffectRefused, note: "it has no effect on a pool, whose machines would be erased for nothing; keep the previous value"}
+	case !slices.Contains(d.rule.seen, CheckSpread) || !spreads(was, want):
+	case d.partial:
+		d.rule.note += ", and " + crowded
+	case d.rule.effect == EffectNewMachines:
+		d.partial, d.rule.effect, d.rule.note = true, EffectReplace, crowded
+	}
+	return d
 }
 
 // alike returns both specs with defaults, so that equal settings are equal. Where the wanted spec gives no

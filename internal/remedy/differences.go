@@ -1,13 +1,12 @@
 package remedy
 
-import "strings"
-
 // CorrectDrift makes nodes, groups and cloud resources as the spec says.
 func CorrectDrift(file string) Remedy { return ichor("apply", "-f", file) }
 
-// MoveControlPlane replaces one in a zone that the spec lacks. The zones include that one: only a zone that a change removes is left.
-func MoveControlPlane(zones []string) Remedy {
-	return Remedy("apply the spec with controlPlane.zones: [" + strings.Join(zones, ", ") + "], and then again as it is now")
+// RenewControlPlanes replaces those that differ from the spec where Renew cannot, since a change adds the new one first and chooses its zone.
+// The setting, such as "flavor: small", is one that they have.
+func RenewControlPlanes(setting string) Remedy {
+	return Remedy("apply the spec with controlPlane." + setting + ", and then again as it is now")
 }
 
 // Reapply applies manifests and addons again whose objects differ, although the spec has not changed.

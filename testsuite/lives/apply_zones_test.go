@@ -44,6 +44,9 @@ func (s *applyStory) movesMisplacedControlPlane(is, recorded string) {
 	rec.Spec.ControlPlane.Zone = recorded
 	_, err = s.world.Observed().PutRecord(s.t.Context(), rec, revision)
 	s.must(err)
+	s.spec.Spec.ControlPlane.Zone = recorded
+	s.wantEffects(effects{}, func() { s.command(1, "apply -f - --yes", "its machine is in the zone "+is, "and then again") })
+	s.spec.Spec.ControlPlane.Zone = ""
 	p := s.person("status", demo, "--drift")
 	p.Types = func([]string) string {
 		for _, zones := range [][]string{{recorded, is}, {recorded}} {
@@ -52,5 +55,5 @@ func (s *applyStory) movesMisplacedControlPlane(is, recorded string) {
 		}
 		return ""
 	}
-	advice.Follow(s.t, p, "its machine is in the zone "+is, remedy.MoveControlPlane([]string{recorded, is}))
+	advice.Follow(s.t, p, "its machine is in the zone "+is, remedy.RenewControlPlanes("zones: ["+recorded+", "+is+"]"))
 }

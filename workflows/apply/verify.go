@@ -41,6 +41,9 @@ func (a *application) verify(ctx workflow.Context) error {
 		if out.Differences = a.withChangedBack(found.Differences); err != nil {
 			out.Unknown = []string{"the whole cluster: " + runbook.MessageOf(err)}
 		}
+		if runbook.Since(ctx, runbook.Release2) {
+			out.Differences = plan.DemandChanged(out.Differences, out.Plan.Changes)
+		}
 		if n == 1 {
 			a.retryFirstMachines(ctx, found.Groups.Failed)
 			if a.awaitOverdue(ctx, found.Groups) {

@@ -53,7 +53,9 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 			remedy.Status(in.Cluster))
 	}
 	c.rec, c.out.Cluster, c.out.Want = rec, rec.Ref, activities.VersionsOf(rec.Pinned)
-	c.unfinished()
+	if plan.CheckRecord.Applies() {
+		c.unfinished()
+	}
 	limited, stop := c.limit(ctx)
 	defer stop()
 	if c.AnsweredGroups, err = runbook.ReadAllGroups(limited, &c.Caller, rec); err != nil {
@@ -63,7 +65,7 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 	c.out.Groups = c.AnsweredGroups
 	c.groups()
 	compares := []func(workflow.Context) part{c.cloud, c.nodes, c.objects}
-	if rec.Spec.UsesKine() { // no run of an older release has such a cluster
+	if rec.Spec.UsesKine() && plan.CheckDatabase.Applies() { // no run of an older release has such a cluster
 		compares = append(compares, c.database)
 	}
 	parts := make([]part, len(compares))
