@@ -194,6 +194,8 @@ func (c *Cloud) WaitResource(ctx context.Context, in WaitResourceInput) (cloud.R
 type SyncEndpointInput struct {
 	Cloud cluster.Cloud `json:"cloud"`
 	cloud.SyncMembersRequest
+	// HealthyBy, if set, is until when the call waits for a healthy one. The result says whether there is one.
+	HealthyBy time.Time `json:"healthyBy,omitzero"`
 }
 
 // SyncEndpoint makes the load balancer forward to exactly these control planes.
@@ -202,8 +204,16 @@ func (c *Cloud) SyncEndpoint(ctx context.Context, in SyncEndpointInput) (cloud.M
 	if err != nil {
 		return cloud.MembersStatus{}, err
 	}
-	defer attempt.Heartbeat(ctx, "syncing endpoint members")()
-	return infra.SyncMembers(ctx, in.SyncMembersRequest)
+	if in.HealthyBy.IsZero() {
+		defer attempt.Heartbeat(ctx, "syncing endpoint members")()
+		return infra.SyncMembers(ctx, in.SyncMembersRequest)
+	}
+	var out cloud.MembersStatus
+	err = attempt.Poll(ctx, "sync endpoint members", c.Timing.Poll, func(ctx context.Context) (done bool, saw string, err error) {
+		out, err = infra.SyncMembers(ctx, in.SyncMembersRequest)
+		return out.Healthy > 0 || time.Now().After(in.HealthyBy), "waiting for a healthy control plane behind the load balancer", err
+	})
+	return out, err
 }
 
 // EndpointInput lists the resources that were created.

@@ -70,6 +70,10 @@ type UpgradeState struct {
 	Approved []string `json:"approved,omitempty"`
 	// Upgraded are the upgraded machines, in order. Rounds counts the iterations over the cluster.
 	Upgraded []string `json:"upgraded,omitempty"`
+	// Did says what has happened to machines, for the report.
+	Did Deeds `json:"did,omitempty"`
+	// Applied are the names of the applied manifests, except the built-in one.
+	Applied []string `json:"applied,omitempty"`
 	// Replaced are the names of machines that replaced upgraded ones.
 	Replaced []string `json:"replaced,omitempty"`
 	Rounds   int      `json:"rounds,omitempty"`

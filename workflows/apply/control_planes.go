@@ -39,8 +39,6 @@ type membership struct {
 	// nodes were read.
 	joined  int
 	changed bool
-	// added counts the machines that this run has seen working, and removed those that it has deleted.
-	added, removed int
 	// forwards are the machine ids of the control planes to which a load balancer of people's own forwards.
 	forwards []string
 }

@@ -47,7 +47,7 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 		return err
 	}
 	if err = m.members().WaitWorking(ctx, member); err == nil {
-		m.added++
+		m.state.Did.Note(api.DidAdd, member.ID)
 	}
 	return err
 }
@@ -94,7 +94,9 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 		return these.RemoveFromEtcd(ctx, x, "remove "+member.Name+" from etcd", id,
 			activities.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true})
 	}
-	if err := leaves(m.members()); err != nil {
+	all := m.members()
+	all.NeedsHealthy = serves && !m.cluster.FindObserved(id).LeftEtcd
+	if err := leaves(all); err != nil {
 		return err
 	}
 	rest := m.members(id)
@@ -116,10 +118,9 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 			return err
 		}
 	}
-	m.removed++
+	m.state.Did.Note(api.DidRemove, id)
 	if former && !slices.Contains(m.state.Upgraded, id) {
 		m.state.Upgraded = append(m.state.Upgraded, id)
-		m.course.Replaced++
 	}
 	return rest.DeleteNodeObject(ctx, runbook.AddressOf(member))
 }

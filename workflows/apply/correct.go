@@ -78,8 +78,8 @@ func (a *application) correctNetwork(ctx workflow.Context, in drift.CompareCloud
 	}
 	a.corrected = append(a.corrected, "load balancer")
 	req := cloud.SyncMembersRequest{Owner: a.Owner(), Have: have, Members: found.Serving(in.ControlPlanes)}
-	_, err := runbook.Call(ctx, &a.Caller, a.Waiting("sync endpoint members", a.Timing().Running), runbook.ACloud.SyncEndpoint,
-		activities.SyncEndpointInput{Cloud: in.Cloud, SyncMembersRequest: req})
+	// The pre-flight needs the endpoint. If no member gets healthy, the change may be the cure.
+	_, err := runbook.SyncMembers(ctx, &a.Caller, activities.SyncEndpointInput{Cloud: in.Cloud, SyncMembersRequest: req}, !a.lacksAPI)
 	return runbook.Failed("load balancer", err)
 }
 

@@ -94,6 +94,11 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 	if err == nil {
 		m.applied, m.covered = append(m.applied, out.Applied...), append(m.covered, out.Covered...)
 	}
+	for _, of := range m.cluster.Resolved.Record.Spec.Manifests {
+		if slices.Contains(out.Applied, of.Name) && !of.IsBuiltin() && !slices.Contains(m.state.Applied, of.Name) {
+			m.state.Applied = append(m.state.Applied, of.Name)
+		}
+	}
 	return err
 }
 

@@ -1,8 +1,8 @@
 package apply
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"go.temporal.io/sdk/temporal"
@@ -81,33 +81,36 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 
 // doneText says what a successful upgrade has done.
 func (r *reporter) doneText() string {
-	done := []string{r.upgradedText()}
-	if len(r.state.Upgraded) == 0 && len(r.state.Changes)+len(r.outcome.others) > 0 {
-		done[0] = "no node had to change"
+	done := []string{cmp.Or(deedsText(r.state), "no node had to change")}
+	for _, name := range r.state.Applied {
+		done = append(done, "manifest "+name+" applied")
 	}
-	if n := r.course.Reconfigured; n > 0 && n == len(r.state.Upgraded) {
-		done[0] = upgrade.Count(n, "node") + " got a new machine config"
-	}
-	planes := slices.DeleteFunc([]string{r.resizedText(), kineText(r.state)}, func(text string) bool { return text == "" })
-	if len(planes) > 0 && len(r.state.Upgraded) == 0 {
-		done = nil
-	}
-	done = append(done, planes...)
 	for _, c := range r.state.Changes {
 		done = append(done, c.String())
 	}
 	return strings.Join(append(done, r.outcome.others...), "; ")
 }
 
-// resizedText says how this run has changed the number of control planes; empty if it has not.
-func (r *reporter) resizedText() string {
-	switch more := r.members.added - r.members.removed; {
-	case more > 0:
-		return "added " + upgrade.Count(more, "control plane")
-	case more < 0:
-		return "removed " + upgrade.Count(-more, "control plane")
+// deedsText says what all runs of a change have done to machines; empty if nothing.
+func deedsText(s *api.UpgradeState) string {
+	var out []string
+	tally := s.Tally()
+	say := func(deed api.Deed, one, several string) {
+		if n := tally[deed]; n == 1 {
+			out = append(out, one)
+		} else if n > 1 {
+			out = append(out, fmt.Sprintf(several, n))
+		}
 	}
-	return ""
+	say(api.DidUpgrade, "1 node was upgraded", "%d nodes were upgraded")
+	say(api.DidReconfigure, "1 node got a new machine config", "%d nodes got a new machine config")
+	say(api.DidReplace, "1 node was replaced", "%d nodes were replaced")
+	say(api.DidAdd, "added 1 control plane", "added %d control planes")
+	say(api.DidRemove, "removed 1 control plane", "removed %d control planes")
+	if kine := kineText(s); kine != "" {
+		out = append(out, kine)
+	}
+	return strings.Join(out, "; ")
 }
 
 func (r *reporter) skippedNames() []string {
@@ -123,17 +126,6 @@ func (r *reporter) skippedText() string {
 		return ""
 	}
 	return "; skipped: " + strings.Join(r.skippedNames(), ", ")
-}
-
-func (r *reporter) upgradedText() string {
-	n, done := len(r.state.Upgraded), "upgraded"
-	if n > 0 && n == r.course.Replaced {
-		done = "replaced"
-	}
-	if n != 1 {
-		return fmt.Sprintf("%d nodes were %s", n, done)
-	}
-	return "1 node was " + done
 }
 
 // planText says what the upgrade would do.
@@ -167,10 +159,7 @@ func (r *reporter) report() string {
 	for _, l := range r.course.Plan.Stages[r.course.Done:] {
 		left = append(left, upgrade.DescribeStage(l.Stage))
 	}
-	out := r.upgradedText()
-	if kine := kineText(r.state); kine != "" {
-		out += "; " + kine
-	}
+	out := cmp.Or(deedsText(r.state), "0 nodes were upgraded")
 	if failed := r.course.FailedNodes(); failed != "" {
 		out += "; failed: " + failed
 	}

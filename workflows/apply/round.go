@@ -81,7 +81,6 @@ func (r *round) replaceMachines(ctx workflow.Context) error {
 // runStage runs the next stage, and then applies Talos' bootstrap manifests.
 func (r *round) runStage(ctx workflow.Context) error {
 	stage, step := r.course.Enter(r.state.Rounds)
-	before := len(r.state.Upgraded)
 	err := r.book.Step(ctx, step, func(ctx workflow.Context) error {
 		want, err := r.stages.Prepare(ctx, stage)
 		if err != nil {
@@ -95,14 +94,6 @@ func (r *round) runStage(ctx workflow.Context) error {
 	})
 	if err == nil {
 		r.course.Done++
-	}
-	if stage.Kind == plan.StageMachines {
-		r.course.Replaced += len(r.state.Upgraded) - before
-	}
-	if stage.Kind == plan.StageConfig {
-		r.course.Reconfigured += len(r.state.Upgraded) - before
-	} else {
-		r.course.Reconfigured = 0
 	}
 	return err
 }

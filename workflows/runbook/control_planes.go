@@ -21,6 +21,8 @@ type ControlPlanes struct {
 	*Runbook
 	// Without are the ids of machines that do not count, since others have replaced them or they leave.
 	Without []string
+	// NeedsHealthy lets one of them leave only when the load balancer reports another as healthy. A repair cannot wait for that.
+	NeedsHealthy bool
 }
 
 // Members are the control planes that have an address and are not being deleted, sorted by name.
@@ -107,7 +109,9 @@ func isOfOldText(f api.Failure, name string) bool { return strings.HasPrefix(f.M
 
 // SyncEndpoint makes the cluster's load balancer forward to the members. People keep one of their own up
 // to date themselves.
-func (c ControlPlanes) SyncEndpoint(ctx workflow.Context) error {
+func (c ControlPlanes) SyncEndpoint(ctx workflow.Context) error { return c.syncEndpoint(ctx, false) }
+
+func (c ControlPlanes) syncEndpoint(ctx workflow.Context, healthy bool) error {
 	if c.Spec.Endpoint.Address != "" {
 		return nil
 	}
@@ -122,10 +126,24 @@ func (c ControlPlanes) SyncEndpoint(ctx workflow.Context) error {
 	if len(req.Members) == 0 {
 		return Fail(fault.Internal, "no control plane has an address")
 	}
-	_, err = Call(ctx, &c.Caller, c.Waiting("sync endpoint members", c.Timing().Running), ACloud.SyncEndpoint,
-		activities.SyncEndpointInput{Cloud: c.Spec.Cloud, SyncMembersRequest: req})
+	status, err := SyncMembers(ctx, &c.Caller, activities.SyncEndpointInput{Cloud: c.Spec.Cloud, SyncMembersRequest: req}, healthy)
+	if err == nil && healthy && status.Total > 0 && status.Healthy == 0 {
+		return Fail(fault.Unsafe, "the load balancer reports no other control plane as healthy; check that its health checks reach port 6443")
+	}
 	return err
 }
+
+// SyncMembers sets the members of a load balancer. With healthy, it also gives them time to pass its health check.
+func SyncMembers(ctx workflow.Context, d *Caller, in activities.SyncEndpointInput, healthy bool) (cloud.MembersStatus, error) {
+	limit := d.Timing().Running
+	if healthy {
+		in.HealthyBy, limit = workflow.Now(ctx).Add(min(limit, healthyWithin)), limit+min(limit, healthyWithin)
+	}
+	return Call(ctx, d, d.Waiting("sync endpoint members", limit), ACloud.SyncEndpoint, in)
+}
+
+// healthyWithin is a guess at how long a load balancer needs to register and check a member.
+const healthyWithin = 6 * time.Minute
 
 // Record records the members, and returns the record. BootstrapMachine stays in it even if that machine is
 // deleted: it prevents a second bootstrap of etcd.
@@ -149,21 +167,22 @@ func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (a
 }
 
 // RemoveFromEtcd takes a control plane, which has this machine id, out of the endpoint and then out of etcd: without its member, its API server
-// fails requests but passes the load balancer's check. If etcd cannot spare it or a limit keeps it, the endpoint forwards to it again.
+// fails requests but passes the load balancer's check. If etcd or the endpoint cannot spare it, or a limit keeps it, the endpoint forwards to it again.
 func (c ControlPlanes) RemoveFromEtcd(ctx workflow.Context, x *Disruption, summary, id string, in activities.RemoveEtcdMemberInput) error {
 	rest := ControlPlanes{Runbook: c.Runbook, Without: append(slices.Clone(c.Without), id)}
 	withdraws := Since(ctx, Release2) && len(rest.Members()) > 0
+	var err error
 	if withdraws {
 		final := x.final
 		if err := x.AdmitDeletion(ctx); err != nil {
 			return err
 		}
 		x.final = final // a pause may come while the cloud is slow
-		if err := rest.SyncEndpoint(ctx); err != nil {
-			return err
-		}
+		err = rest.syncEndpoint(ctx, c.NeedsHealthy)
 	}
-	err := DoDisruptive(ctx, x, c.Waiting(summary, c.Timing().Bootstrap), AEtcd.RemoveEtcdMember, in)
+	if err == nil {
+		err = DoDisruptive(ctx, x, c.Waiting(summary, c.Timing().Bootstrap), AEtcd.RemoveEtcdMember, in)
+	}
 	if withdraws && (KindOf(err) == fault.Unsafe || x.interrupted) {
 		if err := c.SyncEndpoint(ctx); err != nil {
 			c.Note(ctx, "the endpoint may no longer forward to %s: %s", in.Name, MessageOf(err))

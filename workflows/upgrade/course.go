@@ -18,10 +18,6 @@ type Course struct {
 	stage    int    // index into Plan.Stages
 	stepName string // of the stage under way
 	work     api.NodeWork
-	// Reconfigured counts the nodes that this run has changed by their machine config alone.
-	Reconfigured int
-	// Replaced counts those that it has replaced, because their machines had former settings.
-	Replaced int
 	// nodes are those of the current rollout, and changed says that it has to look at them again.
 	nodes   []*rollingNode
 	changed bool

@@ -348,6 +348,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 
 // upgraded counts a node once, also if its machine was replaced.
 func (r *rollout) upgraded(n *rollingNode, by string) {
+	r.state.Did.Note(api.DeedOf(r.stage.Kind), n.Machine)
 	if !slices.Contains(r.state.Upgraded, n.Machine) && !slices.Contains(r.state.Replaced, n.Name) {
 		r.state.Upgraded = append(r.state.Upgraded, n.Machine)
 	}
