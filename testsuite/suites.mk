@@ -203,6 +203,10 @@ CLUSTERS ?= 200
 test-fleet: $(RUNNER) ## A commit goes through the waves of CLUSTERS=200 simulated clusters; make test has four
 	$(call suite,-run '^TestLargeFleet$$' ./testsuite/lives,CLUSTERS=$(CLUSTERS))
 
+.PHONY: test-fields
+test-fields: $(RUNNER) ## Change each field of the spec on each simulated provider, and undo it; make test has five cases
+	$(call suite,-run '^TestFields$$' ./testsuite/lives,FIELDS=all)
+
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl ## Generate the configs of exports again with the real talosctl
 	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/talos)

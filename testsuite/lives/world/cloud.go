@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // cloudState is what the cloud has besides machines, resources and images.
@@ -21,6 +22,10 @@ type cloudState struct {
 	disturb func(request) cloudtest.Effect
 	// misplaced are the machines in another zone than the requested one.
 	misplaced []*machine
+	// revoked is a reference to credentials that it refuses, and soldOut a flavor or zone without capacity.
+	revoked, soldOut string
+	// checkTime is how long a load balancer needs to find a new member healthy.
+	checkTime time.Duration
 }
 
 // scaled returns a time of the cloud at its speed.
@@ -54,6 +59,12 @@ var _ interface {
 } = account{}
 
 func (a account) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, string, error) {
+	a.w.mu.Lock()
+	revoked := a.w.cloud.revoked
+	a.w.mu.Unlock()
+	if revoked != "" && c.Credentials == revoked {
+		return nil, "", fault.New(fault.Unauthorized, "open the account", "the credentials were revoked")
+	}
 	if c.Provider == "aws" {
 		return a.of(amazon()), "aws", nil
 	}
@@ -72,12 +83,16 @@ var flavors = []cloud.Flavor{
 	{Name: "flex-16-8", VCPUs: 8, MemoryMiB: 16 << 10, Arch: "amd64"},
 	{Name: "flex-4-2", VCPUs: 2, MemoryMiB: 4 << 10, Arch: "amd64"},
 	{Name: "flex-8-4", VCPUs: 4, MemoryMiB: 8 << 10, Arch: "amd64"},
+	{Name: "t3.large", VCPUs: 2, MemoryMiB: 8 << 10, Arch: "amd64"},
 	{Name: "t3.medium", VCPUs: 2, MemoryMiB: 4 << 10, Arch: "amd64"},
 }
 
 func (a account) Flavors(ctx context.Context) (out []cloud.Flavor, err error) {
 	err = a.read(ctx, func() error {
 		out = slices.DeleteFunc(slices.Clone(flavors), func(f cloud.Flavor) bool { return !strings.HasPrefix(f.Name, a.vendor.flavors) })
+		for i := range out {
+			out[i].Zones = a.vendor.zones
+		}
 		return nil
 	})
 	return out, err

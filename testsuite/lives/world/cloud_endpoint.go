@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -23,7 +24,9 @@ func (a account) EndpointHost(have []cloud.Resource) string { return a.vendor.En
 // behindEndpoint returns the control planes that serve the endpoint of a cluster.
 func (w *World) behindEndpoint(of cluster.Ref) []*machine {
 	lb := w.resource(of.UID, endpointKey)
-	return slices.DeleteFunc(w.apiServers(of), func(m *machine) bool { return lb != nil && !slices.Contains(lb.members, m.Ref.ID) })
+	return slices.DeleteFunc(w.apiServers(of), func(m *machine) bool {
+		return lb != nil && (!slices.Contains(lb.members, m.Ref.ID) || time.Now().Before(lb.checked[m.Ref.ID]))
+	})
 }
 
 func memberIDs(req cloud.SyncMembersRequest) (ids []string) {
@@ -56,11 +59,17 @@ func (a account) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest) 
 	healthy := 0
 	read := func(lb *resource) {
 		up := a.w.behindEndpoint(req.Owner.Cluster)
+		if a.w.faults[HealthChecksFail] {
+			up = nil
+		}
 		have, healthy = lb.members, len(up)
 		out = cloud.MembersStatus{Total: len(want), Healthy: count(up, func(m *machine) bool { return slices.Contains(want, m.Ref.ID) })}
 	}
 	if err = a.withBalancer(ctx, a.read, pool, read); err == nil && len(missingFrom(have, want)) > 0 {
 		err = a.withBalancer(ctx, a.write, pool, func(lb *resource) {
+			for _, id := range missingFrom(lb.members, want) {
+				lb.checked[id] = time.Now().Add(a.w.cloud.checkTime)
+			}
 			lb.members = slices.Sorted(slices.Values(append(missingFrom(lb.members, want), lb.members...)))
 			read(lb)
 		})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -33,7 +34,11 @@ type listed struct {
 
 // shown returns a machine as a read shows it. cloudscale.ch has one status for machines that are created and that are deleted.
 func (m *machine) shown() cloud.Machine {
-	out := m.Machine
+	out, b := m.Machine, m.built
+	out.Details = cloud.MachineDetails{Known: true, Spot: b.Spot, InPlacementGroup: b.Placed, Networks: b.Networks}
+	if !m.hidesDisk {
+		out.Details.DiskGiB = b.DiskGiB
+	}
 	if out.State == cloud.MachineDeleting {
 		out.State = cloud.MachineCreating
 	}
@@ -161,7 +166,7 @@ func (a account) create(ctx context.Context, op string, req cloud.EnsureMachineR
 		case cloudtest.WrongZone:
 			m.Zone, a.w.cloud.misplaced = "elsewhere", append(a.w.cloud.misplaced, m)
 		}
-		made = m.Machine
+		made = m.shown()
 		a.w.after(a.w.scaled(takes), func() { a.w.add(by, m) })
 		return nil
 	})
@@ -182,6 +187,12 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 	if image == nil {
 		return nil, noImage(op)
 	}
+	if out := a.w.cloud.soldOut; out != "" && (s.Flavor == out || s.Zone == out) {
+		return nil, fault.New(fault.Capacity, op, "%s is sold out", out)
+	}
+	if len(s.Networks) > 0 && a.vendor.isAWS {
+		return nil, fault.New(fault.Invalid, op, "machines of this cloud are attached to subnets, not to networks")
+	}
 	first, err := a.w.configs.parse(a.vendor.unpack(req.UserData))
 	if err != nil {
 		first = noConfig
@@ -198,7 +209,12 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 			Role: s.Role, Zone: s.Zone, Flavor: s.Flavor, ImageID: s.ImageID, State: cloud.MachineCreating, CreatedAt: time.Now(),
 			Public: public, Private: fmt.Sprintf("10.0.%d.%d", n/254, 1+n%254),
 		},
-		node: node{system: image.system, first: first, booted: first, active: first, saved: first, pulled: map[string]bool{}},
+		built: Built{
+			DiskGiB: s.DiskGiB, Spot: s.Spot, Placed: s.PlacementGroup != "" && !a.w.faults[PlacementIgnored],
+			Networks: strings.Join(s.Networks, " "), Tags: fmt.Sprint(s.Tags),
+		},
+		hidesDisk: a.vendor.isAWS,
+		node:      node{system: image.system, first: first, booted: first, active: first, saved: first, pulled: map[string]bool{}},
 	}, nil
 }
 

@@ -29,6 +29,8 @@ type resource struct {
 	Kind string
 	// members are the ids of the machines to which a load balancer forwards, and allowed the ranges that a listener admits.
 	members, allowed []string
+	// checked is from when members can be healthy, by their ids.
+	checked map[string]time.Time
 }
 
 // existingSubnet is there before all clusters, for specs with an existing network.
@@ -144,7 +146,7 @@ func (k resourceKind) create(ctx context.Context, req cloud.EnsureResourceReques
 		case k.name == cloud.KindSubnet:
 			out.Attributes = []cluster.Tag{{Key: inventory.AttrCIDR, Value: s.Param(inventory.ParamCIDR)}}
 		}
-		w.resources = append(w.resources, &resource{item: out, Kind: k.name, allowed: ranges(s, paramAllowed)})
+		w.resources = append(w.resources, &resource{item: out, Kind: k.name, allowed: ranges(s, paramAllowed), checked: map[string]time.Time{}})
 		return nil
 	})
 	return out, err

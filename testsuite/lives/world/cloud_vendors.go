@@ -31,6 +31,9 @@ type vendor struct {
 	resources *inventory.Inventory[struct{}]
 	// pool is the kind that has the members of a load balancer, and flavors begins the names of its flavors.
 	pool, flavors string
+	isAWS         bool
+	// zones are those that its flavors name.
+	zones []string
 }
 
 // unpack returns user data as Talos reads it on this platform. What cannot be unpacked stays as it is.
@@ -61,7 +64,10 @@ var (
 		if err != nil {
 			panic(err)
 		}
-		return &vendor{planner: p, resources: withoutRequests(p.Inventory), pool: "target-group", flavors: "t3."}
+		return &vendor{
+			planner: p, resources: withoutRequests(p.Inventory), pool: "target-group", flavors: "t3.", isAWS: true,
+			zones: []string{"eu-central-1a", "eu-central-1b", "eu-central-1c"},
+		}
 	})
 )
 

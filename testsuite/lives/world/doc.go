@@ -13,8 +13,8 @@
 //   - A machine needs no network or placement group that exists. Placement groups have no limit, and subnets never run out of
 //     addresses.
 //   - Resources, also a load balancer, are ready at once and gone at once. Reads are never outdated.
-//   - A member of a load balancer is healthy as soon as its API server works. Members are known by machine, not by address, and
-//     one request adds or removes several.
+//   - A member of a load balancer is healthy as soon as its API server works, unless SetCheckTime delays that. Members are known by
+//     machine, not by address, and one request adds or removes several.
 //   - The ranges of a listener block nobody, and the addresses of nodes are not added to them.
 //   - Kubernetes answers at its endpoint even if the load balancer is gone.
 //   - The URL of an image may have any format, duplicate images are not removed, and two users never overwrite each other's tags.

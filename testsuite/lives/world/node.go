@@ -25,6 +25,10 @@ type machine struct {
 	node
 	programs
 	gone bool
+	// built has the settings that the cloud has given it beyond those of Machine.
+	built Built
+	// hidesDisk says that lists lack the size of its disk, as DescribeInstances does.
+	hidesDisk bool
 	// box is set for a machine of a pool. No controller knows such a one.
 	box *box
 	// hangs is in how many of its next boots it hangs.

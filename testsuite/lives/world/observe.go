@@ -31,6 +31,16 @@ type Machine struct {
 	Boots                          int
 	// MachineToken is that of Config.
 	MachineToken string
+	// Schematic is that of its system, and Image the one of which it was made.
+	Schematic, Image string
+	Built
+}
+
+// Built has further settings of a machine in the cloud. Placed says that it is in a placement group.
+type Built struct {
+	DiskGiB        int
+	Spot, Placed   bool
+	Networks, Tags string
 }
 
 // Machines returns the machines of all clusters, oldest first.
@@ -44,7 +54,7 @@ func (w *World) Machines() []Machine {
 			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,
 			Talos: m.system.version, Kubelet: m.active.versions[plan.ComponentKubelet], APIServer: m.active.versions[plan.ComponentAPIServer],
 			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots, MachineToken: m.active.machineToken,
-			Exited: strings.Join(m.exited(), " "),
+			Exited: strings.Join(m.exited(), " "), Schematic: m.system.schematic, Image: m.ImageID, Built: m.built,
 		}
 		if n := w.nodeObject(m); n != nil {
 			seen.Ready, seen.Cordoned, seen.Holder = m.healthy(), n.Cordoned, n.Holder

@@ -1,0 +1,121 @@
+package lives
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+)
+
+// fieldCase is a change of one field. Lists of providers have spaces between.
+type fieldCase struct {
+	field, to string
+	// flags are further ones of ichor init, and from has lines for initial.set, without which the change is not possible or not visible.
+	flags, from string
+	// also has lines that must change with the field. prepare comes before the change.
+	also    string
+	prepare func(*initial)
+	// refused are the providers that lack the field. With only, the case is for no others. On quick, make test runs it.
+	refused, only, quick string
+	// says is a text of the result, beside the numbers of nodes.
+	says string
+	// has reports whether the world has the change.
+	has func(*initial) bool
+	// acts takes its place for a field that decides what Ichor does later: it gives the occasion, and looks.
+	acts func(*initial) bool
+	// undo takes the change back, which must be drift with a text, except on the providers that are blind to it.
+	undo         world.Layer
+	drift, blind string
+}
+
+// TestFields changes each changeable field on each provider, and judges by the world. It runs a few cases unless FIELDS=all is set.
+func TestFields(t *testing.T) {
+	cases, fields := fieldCases(), plan.ChangeableFields()
+	for field, checks := range fields {
+		if len(checks) == 0 {
+			t.Errorf("say in internal/plan/spec_fields.go how spec.%s is seen", field)
+		}
+		covers := func(c fieldCase) bool {
+			return c.field == field && c.only == "" && (c.undo != 0 || slices.Contains(checks, plan.CheckRecord) || c.blind != "")
+		}
+		if !slices.ContainsFunc(cases, covers) {
+			t.Errorf("no case changes spec.%s on all providers, and undoes that", field)
+		}
+	}
+	for _, p := range []initCloud{initCloudscale, initAWS, initPool} {
+		for _, c := range cases {
+			if c.quick == p.name || os.Getenv("FIELDS") == "all" && (c.only == "" || strings.Contains(c.only, p.name)) {
+				t.Run(p.name+"/"+strings.ReplaceAll(c.field, "[]", ""), func(t *testing.T) { fromInit(t, p, c.flags, c.tell) })
+			}
+		}
+	}
+}
+
+func (c fieldCase) tell(s *initial) {
+	refused := strings.Contains(c.refused, s.cloud.name)
+	s.set(c.from)
+	s.exits(0, applyInitial)
+	if c.prepare != nil {
+		c.prepare(s)
+	}
+	if !refused && c.has != nil && c.has(s) {
+		s.t.Fatal("the world has it before the change")
+	}
+	undo, before, events := s.world.Remember(), s.of(""), len(s.world.Events())
+	s.set(c.field + ": " + c.to + "\n" + c.also)
+	if refused {
+		s.exits(exitInvalid, applyInitial, c.field[strings.LastIndex(c.field, ".")+1:])
+		if did := s.world.Events()[events:]; len(did) > 0 {
+			s.t.Fatalf("it is refused after %v", did)
+		}
+		return
+	}
+	s.wantSummary(s.exits(0, applyInitial, c.says), before)
+	if c.has != nil && !c.has(s) {
+		s.t.Fatal("apply has succeeded, and the world lacks the change")
+	}
+	s.wantNoDrift()
+	if c.has == nil && !c.acts(s) {
+		s.t.Fatal("Ichor does not act by the new value")
+	}
+	if c.undo == 0 || strings.Contains(c.blind, s.cloud.name) {
+		return
+	}
+	if undo(c.undo); c.has(s) {
+		s.t.Fatal("the change is not undone")
+	}
+	if s.correctsDrift(c.drift); !c.has(s) {
+		s.t.Fatal("no drift is left, and the world lacks the change")
+	}
+}
+
+// wantSummary wants the result of a change to count what has happened to the machines from before it, and nothing else.
+func (s *initial) wantSummary(out string, before []world.Machine) {
+	s.t.Helper()
+	const replaced, upgraded, configured = "replaced", "upgraded", "a new machine config"
+	did, now := map[string]int{}, s.of("")
+	for _, was := range before {
+		switch i := slices.IndexFunc(now, func(m world.Machine) bool { return m.ID == was.ID }); {
+		case i < 0:
+			did[replaced]++
+		case now[i].Talos != was.Talos || now[i].Schematic != was.Schematic || now[i].Kubelet != was.Kubelet:
+			did[upgraded]++
+		case now[i].Config != was.Config && !strings.Contains(out, "kine has new settings on"):
+			did[configured]++
+		}
+	}
+	did[replaced] -= max(len(before)-len(now), 0)
+	_, summary, _ := strings.Cut(out, `Cluster "demo": `)
+	plain := strings.NewReplacer("nodes were", "node", "node was", "node", "nodes got", "node", "node got", "node").Replace(summary)
+	for _, deed := range []string{replaced, upgraded, configured} {
+		n := did[deed]
+		if summary == "" || strings.Contains(plain, fmt.Sprint(n, " node ", deed)) != (n > 0) || n == 0 && strings.Contains(plain, "node "+deed) {
+			s.t.Errorf("the world has seen %v, and the result is:\n%s", did, out)
+			return
+		}
+	}
+}
