@@ -123,8 +123,11 @@ func printUpgrade(out io.Writer, s api.UpgradeStatus, now time.Time) error {
 
 // upgradeLine is an upgrade on one line.
 func upgradeLine(s api.UpgradeStatus) string {
-	if s.Stage == 0 || s.Stage > len(s.Plan.Stages) {
+	if s.Stage == 0 {
 		return "nothing was changed yet"
+	}
+	if s.Stage > len(s.Plan.Stages) { // a change of control planes has no stage
+		return "in progress"
 	}
 	text := fmt.Sprintf("stage %d of %d, %s", s.Stage, len(s.Plan.Stages), stageText(s.Plan.Stages[s.Stage-1].Stage))
 	if count := ops.RolloutCount(s.Nodes); count != "" {

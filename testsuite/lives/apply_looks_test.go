@@ -62,6 +62,7 @@ func TestControlPlaneStaysUntilAnotherIsHealthy(t *testing.T) {
 		if m := s.of(planes)[0]; m.ID != old.ID || !s.serves(m) || !strings.Contains(s.run("status", demo).out, "no other control plane as healthy") {
 			s.t.Fatal("it has left, or status does not say why it stays")
 		}
+		s.exits(0, "status demo", "Upgrade: in progress")
 		s.world.Heal()
 		s.exits(0, "resume demo")
 		s.exits(0, "watch demo", "1 node was replaced")
