@@ -212,8 +212,9 @@ func haltProblem(source string, f cluster.Fleet) Problem {
 			Actions: end,
 		}
 	case h.Mending:
+		mended := cmp.Or(f.Canary, h.Clusters[0])
 		return Problem{
-			What: what, Do: remedy.Remedy("a newer commit has changed "+cmp.Or(f.Canary, h.Clusters[0])+", whose soak ends the halt; to continue without waiting: ") + resume,
+			What: what, Do: remedy.Remedy("a newer commit has changed "+mended+", whose soak ends the halt; to continue without waiting: ") + resume,
 			Actions: end,
 		}
 	}

@@ -26,7 +26,8 @@ func NoteFleetChanges(status *cluster.SourceStatus, before []cluster.FollowedClu
 		c := &status.Clusters[i]
 		old := was[c.Name]
 		if c.Turn.Has = old.Turn.Has; c.Digest != old.Digest {
-			shared := several || c.Bases != old.Bases || slices.ContainsFunc(editsBeyond(c.Turn.Change, old.Turn.Change), func(e string) bool { return underway[e] })
+			shared := several || c.Bases != old.Bases ||
+				slices.ContainsFunc(editsBeyond(c.Turn.Change, old.Turn.Change), func(e string) bool { return underway[e] })
 			noteNewSpec(status, c, old, shared && wasCreated(*c, old), now)
 			continue
 		}

@@ -75,7 +75,8 @@ func TestABadVersionReachesNoFurtherNode(t *testing.T) {
 		before := upgraded()
 		f.push("The version is reverted, and stays pinned for a and b.", func(m *member) { m.talos-- }, "c")
 		f.ichor("fleet", "skip", fleet, "a")
-		if a := f.run("fleet", "resume", fleet); !strings.Contains(a.out, "b stay paused") || !strings.Contains(a.out, string(remedy.FleetExpedite(fleet, "b"))) {
+		a := f.run("fleet", "resume", fleet)
+		if !strings.Contains(a.out, "b stay paused") || !strings.Contains(a.out, string(remedy.FleetExpedite(fleet, "b"))) {
 			f.t.Errorf("%+v", a)
 		}
 		f.pass(6 * time.Minute)

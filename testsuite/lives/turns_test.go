@@ -172,7 +172,8 @@ func (w *drawnWaves) watchNodes() {
 	failing := map[string]bool{}
 	for _, m := range w.world.Machines() {
 		name := m.Cluster.Name
-		failing[name] = failing[name] || strings.Contains(m.Config, harm) || slices.ContainsFunc(w.outages[name], func(o span) bool { return o.has(time.Now()) })
+		failing[name] = failing[name] || strings.Contains(m.Config, harm) ||
+			slices.ContainsFunc(w.outages[name], func(o span) bool { return o.has(time.Now()) })
 		w.unwell[name] = w.unwell[name] || failing[name] || !m.Ready || name == demo && len(w.dead) > 0
 	}
 	for _, name := range wavesClusters {
@@ -211,7 +212,8 @@ func (w *drawnWaves) judgeStart(name string, s *start, shown cluster.Halt) strin
 	if shown.Active() && shown.Since.Equal(w.shown.Since) && !slices.Contains(shown.Clusters, name) && (!reverts || shown.By != "") {
 		return "while the source says that it is halted"
 	}
-	if pins := name == early && w.pinned && s.base != w.file.shared(); !first || reverts || pins || w.excused[name] { // an edit of one cluster may begin at once
+	pins := name == early && w.pinned && s.base != w.file.shared()
+	if !first || reverts || pins || w.excused[name] { // an edit of one cluster may begin at once
 		return ""
 	}
 	return w.judgeTurn(name, s)
