@@ -29,12 +29,16 @@ type killer struct {
 	// due asks for a kill, and dead is set from then on until the next worker starts.
 	due  chan struct{}
 	dead atomic.Bool
+	// updating counts the updates on their way. A kill for another cluster would take their reply, and they are not sent again.
+	updating atomic.Int32
 
 	mu sync.Mutex
 	// done has the stages at which each moment had its kill, and tasks the activities of the source by their tokens.
 	done  map[string][]string
 	tasks map[string]string
 }
+
+const updateCall = "calls UpdateWorkflowExecution"
 
 // killedAtEachStep runs a story with a killer, whose moments must include these.
 func (f *fleetLife) killedAtEachStep(moments []string, story func()) {
@@ -84,7 +88,8 @@ func (k *killer) kills(moment string) bool {
 	stages := k.f.stages()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !slices.Contains(k.done[moment], stages) && k.dead.CompareAndSwap(false, true) {
+	free := k.updating.Load() == 0 || strings.HasSuffix(moment, updateCall)
+	if free && !slices.Contains(k.done[moment], stages) && k.dead.CompareAndSwap(false, true) {
 		k.done[moment] = append(k.done[moment], stages)
 		k.due <- struct{}{}
 	}
@@ -110,6 +115,10 @@ func (k *killer) write(ctx context.Context, key string, after bool) {
 func (k *killer) call(ctx context.Context, method string, in, out any, c *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	killed := status.Error(codes.Canceled, "the worker is killed")
 	what := k.describe(ctx, path.Base(method), in)
+	if strings.HasSuffix(what, updateCall) {
+		k.updating.Add(1)
+		defer k.updating.Add(-1)
+	}
 	if k.dead.Load() || what != "" && k.kills("before "+what) {
 		return killed
 	}
