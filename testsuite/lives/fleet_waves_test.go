@@ -72,7 +72,7 @@ func TestFleetGoesInWaves(t *testing.T) {
 
 		f.world.Kill(f.nodes("a1")[0].Name)
 		f.members["b"].env = "prod"
-		f.push("One cluster is unreachable, another moves to the last wave, and all get the same patch.", func(m *member) { m.sysctl = 9 })
+		f.push("One cluster is unreachable, another moves to the last wave, and all get an addon.", func(m *member) { m.addon++ })
 		f.reaches("gates done order order order order")
 		f.wantBegun("a2")
 		f.follow("to go on without it", remedy.FleetSkip(fleet, "a1"))
