@@ -15,6 +15,12 @@ type Comparer interface {
 	CompareMembers(ctx context.Context, req SyncMembersRequest) ([]Deviation, error)
 }
 
+// DiskSizer is implemented by clouds whose list of machines lacks the sizes of disks.
+type DiskSizer interface {
+	// SetDiskSizes sets Details.DiskGiB of listed machines. It stays 0 for those whose root volume the cloud does not show.
+	SetDiskSizes(ctx context.Context, machines []Machine) error
+}
+
 // Deviation is a setting of a resource that is not as wanted.
 type Deviation struct {
 	// Text describes it, beginning with a verb: "does not admit 192.0.2.0/24".

@@ -95,6 +95,7 @@ var (
 	_ cloud.Provider       = (*Provider)(nil)
 	_ cloud.Infrastructure = (*Provider)(nil)
 	_ cloud.Comparer       = (*Provider)(nil)
+	_ cloud.DiskSizer      = (*Provider)(nil)
 	_ cloud.Cleaner        = (*Provider)(nil)
 	_ cloud.NodeLabels     = (*Provider)(nil)
 	_ cloud.AccountLabels  = (*Provider)(nil)

@@ -2,10 +2,14 @@ package aws
 
 import (
 	"context"
+	"slices"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 )
 
 // volumes are orphans: they carry the tags of a machine and are attached to none. Other
@@ -25,4 +29,29 @@ func (m *machines) volumes() kind {
 		return remove(ctx, m.calls, kindVolume, m.ec2.DeleteVolume, &ec2.DeleteVolumeInput{VolumeId: sdk.String(i.ID)})
 	}
 	return k
+}
+
+// SetDiskSizes implements cloud.DiskSizer. The disk of a machine is the volume at the device whose size its launch has set.
+func (m *machines) SetDiskSizes(ctx context.Context, all []cloud.Machine) error {
+	ctx = httpcall.WithReadRetries(ctx)
+	for some := range slices.Chunk(all, maxFilter-1) { // the limit is for all filters of a request together
+		var ids []string
+		for _, machine := range some {
+			ids = append(ids, machine.Ref.Cloud)
+		}
+		in := &ec2.DescribeVolumesInput{Filters: []types.Filter{filter("attachment.instance-id", ids...), filter("attachment.device", rootDevice)}}
+		found, err := pages(ctx, m.calls, "list the volumes of instances", m.ec2.DescribeVolumes, in, &in.NextToken,
+			func(out *ec2.DescribeVolumesOutput) ([]types.Volume, *string) { return out.Volumes, out.NextToken })
+		if err != nil {
+			return err
+		}
+		for _, v := range found {
+			for _, a := range v.Attachments {
+				if i := slices.Index(ids, sdk.ToString(a.InstanceId)); i >= 0 {
+					some[i].Details.DiskGiB = int(sdk.ToInt32(v.Size))
+				}
+			}
+		}
+	}
+	return nil
 }

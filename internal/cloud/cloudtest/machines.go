@@ -104,6 +104,21 @@ func testAdopt(t *testing.T, w Cloud) {
 		now, err := p.GetMachine(t.Context(), m.Ref)
 		return now.State == cloud.MachineRunning && now.Public+now.Private != "", err
 	})
+	if m.Details.Known {
+		wantDisk(t, p, spec)
+	}
+}
+
+// wantDisk waits until the cloud shows the disk of the only machine of its owner.
+func wantDisk(t *testing.T, p cloud.Provider, spec cloud.MachineSpec) {
+	t.Helper()
+	until(t, "the cloud shows the size of the disk", func() (bool, error) {
+		all, err := p.ListMachines(t.Context(), spec.Owner)
+		if sizer, ok := p.(cloud.DiskSizer); ok && err == nil {
+			err = sizer.SetDiskSizes(t.Context(), all)
+		}
+		return len(all) == 1 && all[0].Details.DiskGiB == spec.DiskGiB, err
+	})
 }
 
 func testReadOnly(t *testing.T, w Cloud) {

@@ -56,6 +56,7 @@ var _ interface {
 	cloud.Images
 	cloud.Infrastructure
 	cloud.Comparer
+	cloud.DiskSizer
 } = account{}
 
 func (a account) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, string, error) {

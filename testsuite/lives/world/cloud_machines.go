@@ -63,6 +63,21 @@ func (a account) list(ctx context.Context, owner cloud.Owner) (out []listed, err
 	return out, err
 }
 
+// SetDiskSizes makes a request only where lists lack them.
+func (a account) SetDiskSizes(ctx context.Context, machines []cloud.Machine) error {
+	if !a.vendor.isAWS {
+		return nil
+	}
+	return a.read(ctx, func() error {
+		for _, m := range a.w.existing() {
+			if i := slices.IndexFunc(machines, func(of cloud.Machine) bool { return of.Ref == m.Ref }); i >= 0 {
+				machines[i].Details.DiskGiB = m.built.DiskGiB
+			}
+		}
+		return nil
+	})
+}
+
 // find lists the machines with an identity, oldest first.
 func (a account) find(ctx context.Context, ref cloud.MachineRef) ([]listed, error) {
 	if ref.ID == "" {
