@@ -58,6 +58,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		keepDocuments(rec, in.Spec)
 		rec.HealthySettings = healthySettings(*rec)
 		rec.Due = plan.SortedSet(slices.Concat(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in), dueRendering(*rec, in)))
+		rec.Unverified = plan.SortedSet(slices.Concat(rec.Unverified, plan.Unverified(rec.Spec, in.Spec)))
 		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
@@ -272,6 +273,9 @@ type SettleRecordInput struct {
 	Admins []string `json:"admins,omitempty"`
 	// Done are entries of the record's Due.
 	Done []string `json:"done,omitempty"`
+	// Verified are removed from the record's Unverified, and Unverified are added.
+	Verified   []string `json:"verified,omitempty"`
+	Unverified []string `json:"unverified,omitempty"`
 	// Unhealthy are the groups with a node that is not known to work. A change that Done finishes has not proven their settings.
 	Unhealthy []string `json:"unhealthy,omitempty"`
 	// Pruned are the digests of former manifests whose objects are deleted.
@@ -298,13 +302,14 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 		admins, due := plan.Except(rec.FormerAdmins, in.Admins), plan.Except(rec.Due, in.Done)
 		manifests := slices.DeleteFunc(slices.Clone(rec.FormerManifests), func(m cluster.Manifest) bool { return slices.Contains(in.Pruned, m.SHA256) })
 		addons := slices.DeleteFunc(slices.Clone(rec.FormerAddons), func(f cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, f.ID()) })
+		unverified := plan.SortedSet(slices.Concat(plan.Except(rec.Unverified, in.Verified), in.Unverified))
 		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.FormerAdmins) || len(due) != len(rec.Due) ||
-			len(manifests) != len(rec.FormerManifests) || len(addons) != len(rec.FormerAddons)
+			len(manifests) != len(rec.FormerManifests) || len(addons) != len(rec.FormerAddons) || !slices.Equal(unverified, rec.Unverified)
 		if IsUnfinished(*rec) && slices.Contains(in.Done, dueGroups) {
 			rec.HealthySettings = provenSettings(*rec, in.Unhealthy)
 		}
 		rec.GroupWorkflows, rec.FormerAdmins, rec.Due, rec.FormerManifests, rec.FormerAddons = groups, admins, due, manifests, addons
-		rec.FormerDrains = cluster.FormerDrains(*rec, rec.Spec)
+		rec.FormerDrains, rec.Unverified = cluster.FormerDrains(*rec, rec.Spec), unverified
 		return changed, nil
 	})
 }

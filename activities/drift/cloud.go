@@ -72,6 +72,11 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	if err != nil {
 		return out, err
 	}
+	if sizer, ok := p.(cloud.DiskSizer); ok {
+		if err := sizer.SetDiskSizes(ctx, machines); err != nil {
+			out.Unknown = append(out.Unknown, "the disks of machines: "+err.Error())
+		}
+	}
 	listed := make([]plan.CloudMachine, len(machines))
 	for i, m := range machines {
 		listed[i] = shown(m, rec.Spec.Cloud)
@@ -152,14 +157,14 @@ func (n *networkComparison) run(ctx context.Context, planes []cloud.Member) erro
 		case brought:
 		case i < 0:
 			n.missing(s, spec.LoadBalancer != nil)
-		case compares && plan.CheckNetwork.Applies():
+		case compares:
 			found, err := comparer.CompareResource(ctx, cloud.EnsureResourceRequest{Owner: n.owner(), Step: s, Have: n.out.Have}, n.out.Have[i])
-			if n.add(ctx, s.Title, found, err) {
+			if n.add(ctx, plan.CheckNetwork, s.Title, found, err) {
 				n.out.Steps = append(n.out.Steps, s)
 			}
 		}
 	}
-	if compares && plan.CheckEndpoint.Applies() && spec.LoadBalancer != nil && len(planes) > 0 {
+	if compares && spec.LoadBalancer != nil && len(planes) > 0 {
 		n.members(ctx, comparer, planes)
 	}
 	return ctx.Err()
@@ -177,7 +182,7 @@ func (n *networkComparison) members(ctx context.Context, comparer cloud.Comparer
 			found, err = compare()
 		}
 	}
-	n.out.Members = n.add(ctx, "load balancer", found, err)
+	n.out.Members = n.add(ctx, plan.CheckEndpoint, "load balancer", found, err)
 }
 
 // addExisting looks for a resource that existed before the cluster, which no list shows.
@@ -199,7 +204,7 @@ func (n *networkComparison) addExisting(ctx context.Context, s cloud.Step) (bool
 // missing adds a resource that was deleted. One that only needs others is made again; another load balancer would have
 // another address, and another network none of the machines.
 func (n *networkComparison) missing(s cloud.Step, balanced bool) {
-	d := plan.Difference{Where: s.Title, What: "was deleted", Remedy: remedy.SecondCluster}
+	d := plan.Difference{Where: s.Title, What: "was deleted", Remedy: remedy.SecondCluster, Check: plan.CheckNetwork}
 	if len(s.Needs) > 0 && (!balanced || n.infra.EndpointHost(n.out.Have) != "") {
 		d.Remedy, d.Correctable = plan.RemedyApply, true
 		n.out.Steps = append(n.out.Steps, s)
@@ -208,12 +213,12 @@ func (n *networkComparison) missing(s cloud.Step, balanced bool) {
 }
 
 // add adds what a comparison has found, and reports whether the provider can correct some of it.
-func (n *networkComparison) add(ctx context.Context, where string, found []cloud.Deviation, err error) (corrects bool) {
+func (n *networkComparison) add(ctx context.Context, by plan.Check, where string, found []cloud.Deviation, err error) (corrects bool) {
 	if err != nil && ctx.Err() == nil {
 		n.out.Unknown = append(n.out.Unknown, where+": "+err.Error())
 	}
 	for _, f := range found {
-		d := plan.Difference{Where: where, What: f.Text, Remedy: f.ByHand}
+		d := plan.Difference{Where: where, What: f.Text, Remedy: f.ByHand, Check: by}
 		if f.ByHand == "" {
 			d.Remedy, d.Correctable, corrects = plan.RemedyApply, true, true
 		}

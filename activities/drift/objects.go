@@ -54,19 +54,15 @@ func (d *Drift) CompareObjects(ctx context.Context, in CompareObjectsInput) (Com
 		}
 	}
 	for _, m := range rec.Spec.Manifests {
-		if plan.CheckManifests.Applies() {
-			c.manifest(ctx, m)
-		}
+		c.manifest(ctx, m)
 	}
 	for _, a := range rec.Spec.Addons {
-		if plan.CheckAddons.Applies() && !rec.LacksAddon(a.Name) { // that is a difference of its own
+		if !rec.LacksAddon(a.Name) { // that is a difference of its own
 			c.addon(ctx, a)
 		}
 	}
 	for _, s := range rec.Spec.Secrets {
-		if plan.CheckSecrets.Applies() {
-			c.secret(ctx, s)
-		}
+		c.secret(ctx, s)
 	}
 	c.bootstrap(ctx, in)
 	return c.out, ctx.Err()
@@ -110,7 +106,7 @@ func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 	if err != nil {
 		c.unknown(name, err)
 	}
-	c.objects(name+", ", plan.Difference{Remedy: plan.RemedyRestore, Manifest: m.Name}, changes)
+	c.objects(name+", ", plan.Difference{Remedy: plan.RemedyRestore, Manifest: m.Name, Check: plan.CheckManifests}, changes)
 }
 
 // addon is manifest for the release of an addon.
@@ -123,7 +119,7 @@ func (c *objectComparison) addon(ctx context.Context, a cluster.Addon) {
 	if err != nil {
 		c.unknown("addon "+a.Name, err)
 	}
-	c.objects("addon "+a.Name+", ", plan.Difference{Remedy: plan.RemedyRestore}, changes)
+	c.objects("addon "+a.Name+", ", plan.Difference{Remedy: plan.RemedyRestore, Check: plan.CheckAddons}, changes)
 }
 
 // objects adds the objects that would be created or changed. Controllers set fields, and delete Jobs and Pods that have ended.
@@ -166,7 +162,7 @@ func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 		return
 	}
 	for _, o := range changes {
-		d := plan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: plan.RemedyRestore}
+		d := plan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: plan.RemedyRestore, Check: plan.CheckSecrets}
 		if o.Change == cluster.ChangeChanged {
 			d.What, d.Tolerated = "has another value of "+s.Key, true
 		}

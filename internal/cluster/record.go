@@ -85,6 +85,9 @@ type Record struct {
 	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced; see DueRenewal, too. "bootstrap-manifests"
 	// have to be applied as Talos renders them. An upgrade that was stopped leaves it to the next one.
 	Due []string `json:"due,omitempty"`
+	// Unverified has "GROUP/CHECK" for each setting of machines that was changed, until a comparison has found the cluster to be as its
+	// spec says. Until then a machine without that setting fails each apply.
+	Unverified []string `json:"unverified,omitempty"`
 	// HealthySettings has for each group short digests of the settings with which its nodes were healthy, the latest first. A group
 	// without an entry has not been judged; one with an empty entry has never been seen healthy.
 	HealthySettings map[string][]string `json:"healthySettings,omitempty"`

@@ -32,8 +32,9 @@ type Difference struct {
 	Reboots bool `json:"reboots,omitempty"`
 	// Manifest names the one of spec.manifests whose object has other values.
 	Manifest string `json:"manifest,omitempty"`
-	// Check and Group say which setting of which group the cloud shows with another value.
-	Check Check  `json:"check,omitempty"`
+	// Check is the one that has found it; empty if it is about no field of the spec.
+	Check Check `json:"check,omitempty"`
+	// Group is the one whose machines the cloud shows with other settings.
 	Group string `json:"group,omitempty"`
 }
 
@@ -66,8 +67,10 @@ func NodeDrift(name string, n UpgradeNode, want Versions) []Difference {
 	}
 	var out []Difference
 	for _, c := range nodeChecks {
-		if c.Applies() {
-			out = c.add(out, name, n, want)
+		before := len(out)
+		out = c.add(out, name, n, want)
+		for i := range out[before:] {
+			out[before+i].Check = c.Check
 		}
 	}
 	if n.Removal {
@@ -141,7 +144,7 @@ func LackingDrift(rec cluster.Record, n UpgradeNode) []Difference {
 	if len(n.Lacks) == 0 {
 		return nil
 	}
-	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + DataIsLost}
+	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + DataIsLost, Check: CheckConfig}
 	if slices.Contains(rec.Due, cluster.DueRenewal(n.Group)) {
 		d.Remedy, d.Blocks, d.Replaces = RemedyApply, true, true
 	} else {
@@ -156,11 +159,13 @@ func NodeObjectDrift(node string, s cluster.Spec, group string, labels map[strin
 	var out []Difference
 	missingLabels, missingTaints := MissingNodeSettings(s, group, labels, taints)
 	for _, l := range missingLabels {
-		out = append(out, Difference{Where: "node " + node, What: "lacks the label " + l.Key + "=" + l.Value, Remedy: RemedyApply, Correctable: true})
+		out = append(out, Difference{
+			Where: "node " + node, What: "lacks the label " + l.Key + "=" + l.Value, Remedy: RemedyApply, Correctable: true, Check: CheckLabels,
+		})
 	}
 	for _, t := range missingTaints {
 		text := taintsText([]cluster.Taint{t})
-		d := Difference{Where: "node " + node, What: "lacks the taint " + text, Remedy: RemedyApply, Correctable: true}
+		d := Difference{Where: "node " + node, What: "lacks the taint " + text, Remedy: RemedyApply, Correctable: true, Check: CheckTaints}
 		if !IsRestored(t) {
 			d.Correctable, d.Tolerated, d.Remedy = false, true, "unless a controller has removed it: "+remedy.Taint(node, text)
 		}
@@ -183,13 +188,13 @@ func MissingNodeSettings(s cluster.Spec, group string, labels map[string]string,
 	}
 	var missing []cluster.Tag
 	for key, value := range wanted {
-		if have, ok := labels[key]; CheckLabels.Applies() && (!ok || have != value) {
+		if have, ok := labels[key]; !ok || have != value {
 			missing = append(missing, cluster.Tag{Key: key, Value: value})
 		}
 	}
 	slices.SortFunc(missing, func(a, b cluster.Tag) int { return strings.Compare(a.Key, b.Key) })
 	return missing, slices.DeleteFunc(slices.Clone(wantedTaints), func(t cluster.Taint) bool {
-		return !CheckTaints.Applies() || slices.Contains(taints, t) || isStartupTaint(t.Key)
+		return slices.Contains(taints, t) || isStartupTaint(t.Key)
 	})
 }
 

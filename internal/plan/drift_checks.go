@@ -3,12 +3,10 @@ package plan
 import (
 	"maps"
 	"slices"
-	"strings"
-
-	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// Check is a way to see whether a cluster has the value of a field. The rules in spec_fields.go name those of each field. The names are stored.
+// Check is a way to see whether a cluster has the value of a field. The rules in spec_fields.go name those of each field, and
+// each Difference the one that has found it. The names are stored.
 type Check string
 
 // Checks at the cloud.
@@ -61,28 +59,4 @@ func ChangeableFields() map[string][]Check {
 		}
 	}
 	return out
-}
-
-var namedChecks = slices.Concat(slices.Collect(maps.Values(ChangeableFields()))...)
-
-// Applies reports whether a field is seen by the check. Comparisons make no other.
-func (c Check) Applies() bool { return slices.Contains(namedChecks, c) }
-
-// DemandChanged tolerates none of the differences that the checks of changed fields have found in the groups of these fields. Older
-// differences fail no unrelated change, but a change is done only when the machines have it.
-func DemandChanged(all []Difference, changes []SettingChange) []Difference {
-	all = slices.Clone(all)
-	for _, c := range changes {
-		key, group := strings.TrimPrefix(c.Field, "spec."), cluster.ControlPlaneGroup
-		if rest, ok := strings.CutPrefix(key, "nodeGroups["); ok {
-			group, rest, _ = strings.Cut(rest, "]")
-			key = "nodeGroups[]" + rest
-		}
-		for i, d := range all {
-			if d.Group == group && (key == "nodeGroups[]" || slices.Contains(fieldRules[key].seen, d.Check)) {
-				all[i].Tolerated = false
-			}
-		}
-	}
-	return all
 }

@@ -46,7 +46,7 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 		case !m.Joined:
 			continue // it is being made, or the group says why not
 		case i < 0:
-			d.What = "its machine was deleted"
+			d.What, d.Check = "its machine was deleted", CheckSize
 			if m.Group != cluster.ControlPlaneGroup {
 				d.Correctable, d.Remedy = true, "its group replaces it soon; at once: "+RemedyApply
 			}
@@ -65,15 +65,10 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 		}
 		out = append(out, d)
 	}
-	if CheckSize.Applies() {
-		for _, g := range groups {
-			out = append(out, sizeDrift(name, s, g, size[g], joined[g])...)
-		}
+	for _, g := range groups {
+		out = append(out, sizeDrift(name, s, g, size[g], joined[g])...)
 	}
-	if CheckSpread.Applies() {
-		out = append(out, spreadDrift(s.ControlPlane, planeZones)...)
-	}
-	return out
+	return append(out, spreadDrift(s.ControlPlane, planeZones)...)
 }
 
 // machineChecks compare a machine with its group. They return whether it differs, what it is, and the setting by which control planes would be so.
@@ -128,13 +123,13 @@ func settingsDrift(name string, s cluster.Spec, member GroupMachine, m CloudMach
 	}
 	for _, c := range machineChecks {
 		differs, what, setting := c.look(g, m)
-		if !differs || !c.Applies() {
+		if !differs {
 			continue
 		}
 		moves := plane && c.Check == CheckZone
 		d := Difference{
 			Where: "node " + member.Name, What: "its machine " + what, Remedy: remedy.Renew(name, member.Name),
-			Check: c.Check, Group: member.Group, Tolerated: c.Check != CheckFlavor && !moves,
+			Check: c.Check, Group: member.Group, Tolerated: slices.Contains(lenient, c.Check) && !moves,
 		}
 		if moves || plane && s.ControlPlane.Replicas == 1 && setting != "" {
 			d.Remedy = remedy.RenewControlPlanes(setting)
@@ -146,7 +141,7 @@ func settingsDrift(name string, s cluster.Spec, member GroupMachine, m CloudMach
 
 // sizeDrift compares the number of machines of a group with the spec. Only those that have joined count towards its min.
 func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Difference {
-	d := Difference{Where: "group " + group, Remedy: RemedyApply}
+	d := Difference{Where: "group " + group, Remedy: RemedyApply, Check: CheckSize}
 	g, _ := groupNamed(s, group)
 	switch want := s.ControlPlane.Replicas; {
 	case group == cluster.ControlPlaneGroup && size > want:

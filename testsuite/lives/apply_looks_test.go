@@ -9,19 +9,47 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
-// A change fails if the cloud does not show it afterwards. What is left fails no later change, and replaces no machine unasked.
+const unplaced = "its machine is not in a placement group"
+
+// Each apply fails until the cloud shows a change. Drift after that fails no unrelated change, and replaces no machine unasked.
 func TestApplyEndsByLooking(t *testing.T) {
 	fromInit(t, initCloudscale, "", func(s *initial) {
-		const lacks = "its machine is not in a placement group"
+		s.set("nodeGroups[].antiAffinity: false")
+		s.exits(0, applyInitial)
+		undo := s.world.Remember()
+		s.world.Set(world.PlacementIgnored, true)
+		s.set("nodeGroups[].antiAffinity: true")
+		s.exits(1, applyInitial, unplaced)
+		s.world.Heal()
+		s.exits(1, applyInitial, unplaced, "ichor replace demo "+s.of(general)[0].Name)
+		s.correctsDrift(unplaced)
+		s.exits(0, applyInitial)
+		undo(world.InCloud)
+		s.set("nodeGroups[].max: 7")
+		s.exits(0, applyInitial, "no node had to change", "ichor replace demo "+s.of(general)[0].Name)
+	})
+}
+
+// The run that has recorded a change never looks. The next one has nothing to record, and has to look for it.
+func TestAnInterruptedChangeIsVerified(t *testing.T) {
+	fromInit(t, initCloudscale, "", func(s *initial) {
 		s.set("nodeGroups[].antiAffinity: false")
 		s.exits(0, applyInitial)
 		s.world.Set(world.PlacementIgnored, true)
 		s.set("nodeGroups[].antiAffinity: true")
-		s.exits(1, applyInitial, lacks)
-		s.world.Heal()
-		s.set("nodeGroups[].max: 7")
-		s.exits(0, applyInitial, "no node had to change", "ichor replace demo "+s.of(general)[0].Name)
-		s.correctsDrift(lacks)
+		s.exits(0, applyInitial+" --detach")
+		s.await("one is added", func() bool { return len(s.of(general)) == 2 })
+		s.exits(0, "cancel demo")
+		s.await("it has ended", func() bool { return !s.busy() })
+		s.exits(1, applyInitial, unplaced)
+	})
+}
+
+func TestACreationIsVerified(t *testing.T) {
+	fromInit(t, initCloudscale, "", func(s *initial) {
+		s.world.Set(world.PlacementIgnored, true)
+		s.exits(1, applyInitial, unplaced)
+		s.exits(1, applyInitial, unplaced)
 	})
 }
 

@@ -18,6 +18,7 @@ const (
 	swapPatch   = `machine: {sysctls: {vm.swappiness: "17"}}`
 	swapPatches = "[{inline: '" + swapPatch + "'}]"
 	otherConfig = "another machine config"
+	ownImage    = "ami-0123456789abcdef0"
 )
 
 func fieldCases() []fieldCase {
@@ -63,7 +64,7 @@ func machineCases(prefix, group string) []fieldCase {
 			has: onAll(group, func(s *initial, m world.Machine) bool { return m.Flavor == s.cloud.flavor && s.serves(m) }),
 		},
 		{
-			field: prefix + "diskGiB", to: "80", refused: "machines", undo: world.InCloud, drift: "50 GiB instead of 80", blind: "aws", quick: "cloudscale",
+			field: prefix + "diskGiB", to: "80", refused: "machines", undo: world.InCloud, drift: "50 GiB instead of 80", quick: "aws",
 			has: onAll(group, func(_ *initial, m world.Machine) bool { return m.DiskGiB == 80 }),
 		},
 		{field: prefix + "zone", to: "ZONE", refused: "cloudscale", has: moved, undo: world.InCloud, drift: "is in the zone", blind: "machines"},
@@ -151,9 +152,22 @@ func groupCases() []fieldCase {
 		// A machine that others add is no member of the group.
 		{field: prefix + "max", from: prefix + "max: 2\n" + prefix + "count: 2", to: "1", also: prefix + "count: null", has: hasSize(general, 1), blind: "all"},
 		{
-			field: prefix + "image", to: "ami-0123456789abcdef0", refused: "machines", undo: world.InCloud, drift: "has the image",
-			prepare: func(s *initial) { s.world.CopyImage("ami-0123456789abcdef0") },
-			has:     onAll(general, func(_ *initial, m world.Machine) bool { return m.Image == "ami-0123456789abcdef0" }),
+			field: prefix + "image", to: ownImage, refused: "machines", undo: world.InCloud, drift: "has the image",
+			prepare: func(s *initial) { s.world.CopyImage(ownImage) },
+			has:     onAll(general, func(_ *initial, m world.Machine) bool { return m.Image == ownImage }),
+		},
+		{
+			field: prefix + "image", to: "null", only: "cloudscale aws",
+			prepare: func(s *initial) {
+				s.world.CopyImage(ownImage)
+				s.set(prefix + "image: " + ownImage)
+				s.exits(0, applyInitial)
+			},
+			has: onAll(general, func(_ *initial, m world.Machine) bool { return m.Image != ownImage }),
+		},
+		{
+			field: prefix + "networks", from: prefix + "networks: [storage]", to: "null", only: "cloudscale",
+			has: onAll(general, func(_ *initial, m world.Machine) bool { return m.Networks == "" }),
 		},
 		{
 			field: prefix + "networks", to: "[storage]", refused: "aws machines", undo: world.InCloud, drift: "is not in the network storage", quick: "aws",

@@ -177,8 +177,8 @@ func (s *initial) wantNoDrift() {
 	}
 }
 
-// correctsDrift wants a difference with a text, carries out its remedy, and wants none left.
-func (s *initial) correctsDrift(text string) {
+// correctsDrift wants a difference with a text, carries out its remedy, and wants none left. It returns the check that has found it.
+func (s *initial) correctsDrift(text string) plan.Check {
 	s.t.Helper()
 	found := s.drift().Differences
 	i := slices.IndexFunc(found, func(d plan.Difference) bool { return strings.Contains(d.String(), text) })
@@ -198,4 +198,5 @@ func (s *initial) correctsDrift(text string) {
 		s.exits(0, applyInitial)
 	}
 	s.wantNoDrift()
+	return found[i].Check
 }

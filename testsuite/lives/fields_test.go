@@ -88,7 +88,10 @@ func (c fieldCase) tell(s *initial) {
 	if undo(c.undo); c.has(s) {
 		s.t.Fatal("the change is not undone")
 	}
-	if s.correctsDrift(c.drift); !c.has(s) {
+	if by, row := s.correctsDrift(c.drift), plan.ChangeableFields()[c.field]; !slices.Contains(row, by) {
+		s.t.Errorf("the check %q has found it, and internal/plan/spec_fields.go names %v", by, row)
+	}
+	if !c.has(s) {
 		s.t.Fatal("no drift is left, and the world lacks the change")
 	}
 }

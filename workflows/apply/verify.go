@@ -41,8 +41,10 @@ func (a *application) verify(ctx workflow.Context) error {
 		if out.Differences = a.withChangedBack(found.Differences); err != nil {
 			out.Unknown = []string{"the whole cluster: " + runbook.MessageOf(err)}
 		}
-		if runbook.Since(ctx, runbook.Release2) {
-			out.Differences = plan.DemandChanged(out.Differences, out.Plan.Changes)
+		var ignored []string
+		if runbook.Since(ctx, runbook.Release2) && out.Created {
+			ignored = plan.UnverifiedAtCreation(out.Differences)
+			out.Differences = plan.Demand(out.Differences, ignored)
 		}
 		if n == 1 {
 			a.retryFirstMachines(ctx, found.Groups.Failed)
@@ -51,12 +53,21 @@ func (a *application) verify(ctx workflow.Context) error {
 			}
 		}
 		if out.IsMet() {
+			a.recordVerdict(ctx, activities.SettleRecordInput{Verified: found.Unverified})
 			return nil
 		}
 		if n == comparisons || !a.settle(ctx, found, n) {
+			a.recordVerdict(ctx, activities.SettleRecordInput{Unverified: ignored})
 			reportUnmet(out)
 			return ctx.Err()
 		}
+	}
+}
+
+// recordVerdict tells later runs which settings of machines they have to demand. An error does not change the verdict of this one.
+func (a *application) recordVerdict(ctx workflow.Context, in activities.SettleRecordInput) {
+	if in.Ref = a.Ref(); len(in.Verified)+len(in.Unverified) > 0 && runbook.Since(ctx, runbook.Release2) {
+		_, _ = runbook.Call(ctx, &a.Caller, a.Short("record what was verified"), runbook.ARecords.SettleRecord, in)
 	}
 }
 

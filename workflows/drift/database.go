@@ -18,6 +18,7 @@ func (c *check) database(ctx workflow.Context) (out part) {
 	for _, change := range found.Changes {
 		out.found = append(out.found, plan.Difference{
 			Where: change.Field, What: "its value has changed from " + change.From + " to " + change.To, Remedy: plan.RemedyApply, Blocks: true,
+			Check: plan.CheckDatabase,
 		})
 	}
 	if p := found.Problem; p != nil {

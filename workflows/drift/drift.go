@@ -39,6 +39,8 @@ type Comparison struct {
 	Gone []plan.GroupMachine
 	// Harmless are the entries of Unknown that fail no change: machines that are no nodes, and tolerated differences that are not listed.
 	Harmless []string
+	// Unverified is that of the record.
+	Unverified []string
 }
 
 // Compare is CheckDrift as a part of another workflow.
@@ -53,9 +55,8 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 			remedy.Status(in.Cluster))
 	}
 	c.rec, c.out.Cluster, c.out.Want = rec, rec.Ref, activities.VersionsOf(rec.Pinned)
-	if plan.CheckRecord.Applies() {
-		c.unfinished()
-	}
+	c.out.Unverified = rec.Unverified
+	c.unfinished()
 	limited, stop := c.limit(ctx)
 	defer stop()
 	if c.AnsweredGroups, err = runbook.ReadAllGroups(limited, &c.Caller, rec); err != nil {
@@ -65,7 +66,7 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 	c.out.Groups = c.AnsweredGroups
 	c.groups()
 	compares := []func(workflow.Context) part{c.cloud, c.nodes, c.objects}
-	if rec.Spec.UsesKine() && plan.CheckDatabase.Applies() { // no run of an older release has such a cluster
+	if rec.Spec.UsesKine() { // no run of an older release has such a cluster
 		compares = append(compares, c.database)
 	}
 	parts := make([]part, len(compares))
@@ -82,6 +83,7 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 		c.out.Differences = append(c.out.Differences, p.found...)
 		c.out.Unknown = append(c.out.Unknown, p.unknown...)
 	}
+	c.out.Differences = plan.Demand(c.out.Differences, rec.Unverified)
 	c.out.Message = fmt.Sprintf("cluster %q: %d differences, %d not known", in.Cluster, len(c.out.Differences), len(c.out.Unknown))
 	return c.out, ctx.Err()
 }
@@ -133,7 +135,9 @@ func failed(what string, err error) part {
 // unfinished lists what an interrupted change has left, according to the record.
 func (c *check) unfinished() {
 	add := func(what string) {
-		c.out.Differences = append(c.out.Differences, plan.Difference{Where: "the last change", What: what, Remedy: plan.RemedyApply, Blocks: true})
+		c.out.Differences = append(c.out.Differences, plan.Difference{
+			Where: "the last change", What: what, Remedy: plan.RemedyApply, Blocks: true, Check: plan.CheckRecord,
+		})
 	}
 	if due := c.rec.Due; len(due) > 0 {
 		add("has not finished: " + strings.Join(due, ", "))

@@ -1,0 +1,48 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+func TestUnverified(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*cluster.Spec)
+		want   []string
+	}{
+		"no setting of machines": {func(s *cluster.Spec) { s.NodeGroups[0].Max, s.NodeGroups[0].Labels = 9, nil }, nil},
+		"a flavor always counts": {func(s *cluster.Spec) { s.NodeGroups[0].Flavor = "large" }, nil},
+		"a removed group":        {func(s *cluster.Spec) { s.NodeGroups = nil }, nil},
+		"disk and spot":          {func(s *cluster.Spec) { s.ControlPlane.DiskGiB, s.NodeGroups[0].Spot = 99, true }, []string{"cp/disk", "web/spot"}},
+		"zones of control planes": {
+			func(s *cluster.Spec) { s.ControlPlane.Zones = []string{"z1", "z2"} }, []string{"cp/spread", "cp/zone"},
+		},
+		"a new group": {
+			func(s *cluster.Spec) { s.NodeGroups[0].Name = "db" }, []string{"db/anti-affinity", "db/disk", "db/image", "db/networks", "db/spot", "db/zone"},
+		},
+	} {
+		want := driftSpec()
+		tc.change(&want)
+		if diff := cmp.Diff(tc.want, Unverified(driftSpec(), want)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestDemand(t *testing.T) {
+	disk := Difference{Group: "web", Check: CheckDisk, Tolerated: true}
+	all := []Difference{
+		disk, {Group: "db", Check: CheckDisk, Tolerated: true}, {Group: "web", Check: CheckSpot, Tolerated: true},
+		{Group: cluster.ControlPlaneGroup, Check: CheckSpread, Tolerated: true}, {Check: CheckManifests, Tolerated: true},
+	}
+	disk.Tolerated = false
+	if diff := cmp.Diff([]Difference{disk}, Unmet(Demand(all, []string{"web/disk"}))); diff != "" {
+		t.Errorf("unmet (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff([]string{"db/disk", "web/disk", "web/spot"}, UnverifiedAtCreation(all)); diff != "" {
+		t.Errorf("at a creation (-want +got):\n%s", diff)
+	}
+}
