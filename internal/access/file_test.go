@@ -90,3 +90,49 @@ func TestHolderKeepsFormerGrants(t *testing.T) {
 	write("grants: []")
 	want(2, "", false)
 }
+
+func TestOnlyWhatBothFilesAllowHoldsWithoutAnEntry(t *testing.T) {
+	const (
+		admin   = "{groups: [shop], role: admin, kubernetesGroups: [a, b]}"
+		auditor = "{groups: [shop], role: auditor}"
+		team    = "{groups: [shop], role: operator, labels: {team: shop}, kubernetesGroups: [b, c]}"
+	)
+	rights := func(r access.Rights) string {
+		return fmt.Sprint(r.Any(), r.Role(shop), r.Role(bank), r.MayOnAll(access.View), r.MayOnAll(access.Pause), r.SeesWholeTrail(), r.KubernetesGroups(shop))
+	}
+	of := func(grant string) string {
+		f, err := access.Decode([]byte("grants: [" + grant + "]"))
+		must(t, err)
+		return rights(f.For(member("shop")))
+	}
+	for _, tc := range [][3]string{{admin, "", ""}, {admin, auditor, auditor}, {admin, team, strings.Replace(team, "[b, c]", "[b]", 1)}} {
+		for _, files := range [][2]string{{tc[0], tc[1]}, {tc[1], tc[0]}} {
+			path := filepath.Join(t.TempDir(), "access.yaml")
+			write := func(grant string) { must(t, os.WriteFile(path, []byte("grants: ["+grant+"]"), 0o600)) }
+			write(files[0])
+			h, err := access.Open(path, slog.New(slog.DiscardHandler))
+			must(t, err)
+			want := func(when, grant string) {
+				if got := rights(h.For(member("shop"))); got != of(grant) {
+					t.Errorf("from %q to %q, %s: %s, want %s", files[0], files[1], when, got, of(grant))
+				}
+			}
+			reload := func(answer error) {
+				for range 2 {
+					_ = h.Reload(t.Context(), func(context.Context, string, access.File) error { // it returns the answer
+						want("while the entry is written", tc[2])
+						return answer
+					})
+				}
+			}
+			write(files[1])
+			reload(os.ErrPermission)
+			want("without an entry", tc[2])
+			write("{broken")
+			reload(os.ErrPermission)
+			want("after a broken file", tc[2])
+			reload(nil)
+			want("with an entry", files[1])
+		}
+	}
+}

@@ -60,7 +60,14 @@ type Holder struct {
 
 	mu      sync.RWMutex
 	file    File
+	next    *unrecorded
 	problem error
+}
+
+// unrecorded is a valid file that waits for its entry in the audit trail.
+type unrecorded struct {
+	File
+	digest string
 }
 
 // Open reads an access file, which must be valid. Errors are those of Read.
@@ -80,7 +87,11 @@ func (h *Holder) For(p Person) Rights {
 	}
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	return h.file.For(p)
+	r := h.file.For(p)
+	if h.next != nil {
+		r.limit = new(h.next.For(p))
+	}
+	return r
 }
 
 // Problem says that the file is broken and the former grants hold; nil otherwise. It quotes nothing of the file, so anyone may see it.
@@ -107,7 +118,8 @@ func (h *Holder) Record(ctx context.Context, record Recorder) error {
 func (r reading) digest() string { return cluster.Digest([]byte(r.text)) }
 
 // Reload reads the file. A change takes effect when two calls in a row have read it: half of a file that is being written may be valid, and
-// lack a selector. It returns the error of record, after which the former grants hold and the next call tries again.
+// lack a selector. Until record has succeeded, only what both files allow is allowed. It returns the error of record, and the next call
+// tries again.
 func (h *Holder) Reload(ctx context.Context, record Recorder) error {
 	if h == nil {
 		return nil
@@ -115,22 +127,26 @@ func (h *Holder) Reload(ctx context.Context, record Recorder) error {
 	h.reloading.Lock()
 	defer h.reloading.Unlock()
 	r, before := readFile(h.path), h.last
-	if h.last = r; r != before || r == h.decoded {
+	if h.last = r; r == before && r != h.decoded {
+		h.take(r)
+	}
+	if h.next == nil {
 		return nil
 	}
-	f, err := r.decode(h.path)
-	if err == nil {
-		if err := record(ctx, r.digest(), f); err != nil {
-			return err
-		}
+	if err := record(ctx, h.next.digest, h.next.File); err != nil {
+		return err
 	}
-	h.decoded = r
-	h.take(f, err)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.file, h.next = h.next.File, nil
+	h.log.Info("read the access file again", "file", h.path, "grants", len(h.file.Grants))
 	return nil
 }
 
-// take puts a file into effect, or notes that it is broken.
-func (h *Holder) take(f File, err error) {
+// take makes a file the next, or notes that it is broken.
+func (h *Holder) take(r reading) {
+	h.decoded = r
+	f, err := r.decode(h.path)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
@@ -138,6 +154,5 @@ func (h *Holder) take(f File, err error) {
 		h.log.Error("the access file is broken, so the former grants hold", "error", err)
 		return
 	}
-	h.file, h.problem = f, nil
-	h.log.Info("read the access file again", "file", h.path, "grants", len(f.Grants))
+	h.next, h.problem = &unrecorded{f, r.digest()}, nil
 }

@@ -24,6 +24,13 @@ type Cluster struct {
 type Rights struct {
 	person Person
 	grants []Grant
+	// limit has the person's grants in a second file, which must allow the same; nil without one.
+	limit *Rights
+}
+
+// has reports whether a grant of each file passes a test.
+func (r Rights) has(test func(Grant) bool) bool {
+	return slices.ContainsFunc(r.grants, test) && (r.limit == nil || r.limit.has(test))
 }
 
 // For returns the rights of a person.
@@ -61,7 +68,7 @@ func (g Grant) selects(c Cluster) bool {
 func (r Rights) Person() Person { return r.person }
 
 // Any reports whether the person has a grant.
-func (r Rights) Any() bool { return len(r.grants) > 0 }
+func (r Rights) Any() bool { return r.has(func(Grant) bool { return true }) }
 
 // Role returns the highest role on a cluster; empty if there is none.
 func (r Rights) Role(c Cluster) (role Role) {
@@ -69,6 +76,9 @@ func (r Rights) Role(c Cluster) (role Role) {
 		if ranks[g.Role] > ranks[role] && g.selects(c) {
 			role = g.Role
 		}
+	}
+	if r.limit != nil && ranks[r.limit.Role(c)] < ranks[role] {
+		return r.limit.Role(c)
 	}
 	return role
 }
@@ -81,7 +91,7 @@ func (r Rights) Sees(c Cluster) bool { return r.May(View, c) }
 
 // MayOnAll reports whether the person may do an action on every cluster, also on future ones. What belongs to no cluster needs this.
 func (r Rights) MayOnAll(a Action) bool {
-	return slices.ContainsFunc(r.grants, func(g Grant) bool { return g.selectsAll() && g.Role.Allows(a) })
+	return r.has(func(g Grant) bool { return g.selectsAll() && g.Role.Allows(a) })
 }
 
 // NoCluster is the answer for a cluster that the person may not see. The server must give the same for one that does not exist.
@@ -139,7 +149,7 @@ func (r Rights) CheckSignOut(user string) error {
 
 // SeesWholeTrail is true for auditors, and for administrators of all clusters.
 func (r Rights) SeesWholeTrail() bool {
-	return r.MayOnAll(Delete) || slices.ContainsFunc(r.grants, func(g Grant) bool { return g.Role == Auditor })
+	return r.has(func(g Grant) bool { return g.Role == Auditor || g.Role == Admin && g.selectsAll() })
 }
 
 // SeesEntry decides about an entry of the trail, by its cluster and the Person.ID of its author. Of entries without a cluster, such as
@@ -161,8 +171,8 @@ func (r Rights) KubernetesGroups(c Cluster) []string {
 		out[0] = AdminsGroup
 	}
 	for _, g := range r.grants {
-		if g.selects(c) {
-			for _, name := range g.KubernetesGroups {
+		for _, name := range g.KubernetesGroups {
+			if r.has(func(g Grant) bool { return g.selects(c) && slices.Contains(g.KubernetesGroups, name) }) {
 				out = append(out, GroupPrefix+name)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 )
 
-// recordAccessTimeout ends an attempt that hangs, since a revoked grant waits for the next.
+// recordAccessTimeout ends an attempt that hangs, since the file is not read meanwhile.
 const recordAccessTimeout = time.Minute
 
 func (s *Server) reloadAccess(ctx context.Context) error {
@@ -23,7 +23,7 @@ func (s *Server) recordAccess(ctx context.Context, digest string, f access.File)
 	detail := details("sha256 "+digest, ops.Count(len(f.Grants), "grant"), part("issuer", s.c.Issuer), part("client", s.c.ClientID),
 		part("groups claim", s.c.GroupsClaim))
 	if err := s.trail.RecordGrants(ctx, detail); err != nil {
-		return fmt.Errorf("the access file needs an entry in the audit trail; check that the server can write to its store: %w", err)
+		return fmt.Errorf("new grants need an entry in the audit trail; check that the server can write to its store: %w", err)
 	}
 	return nil
 }

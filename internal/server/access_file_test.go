@@ -49,6 +49,9 @@ func TestAccessFilesAreInTheTrail(t *testing.T) {
 		if startAnother() == nil {
 			w.t.Error("a server has started with grants that the trail lacks")
 		}
+		edit("grants: []", http.StatusNotFound)
+		auditor.Wants(http.StatusNotFound, "status", `{"cluster": "shop"}`)
+		edit(more, http.StatusNotFound)
 		w.must(os.Remove(entries))
 		w.must(os.Rename(entries+"-away", entries))
 		edit(more, http.StatusOK)
