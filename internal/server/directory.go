@@ -20,6 +20,7 @@ const directoryAge = 5 * time.Second
 type directory struct {
 	// clusters are those with a record, also deleted ones, and those that a source has yet to create.
 	clusters map[string]listed
+	records  map[string]cluster.Record
 	sources  map[string]listedSource
 	// awaitingApproval are the clusters whose deletions wait for one.
 	awaitingApproval []string
@@ -112,13 +113,13 @@ func readStore(ctx context.Context, st *store.Store) (directory, error) {
 // directoryOf takes the labels of a cluster from its record, and those of a free name from its files. It fails if the store has not
 // answered for a record: without its labels, the cluster would vanish for its people.
 func directoryOf(summaries []store.Summary, views []ops.SourceView) (directory, error) {
-	d, records := directory{clusters: map[string]listed{}, sources: map[string]listedSource{}}, map[string]cluster.Record{}
+	d := directory{clusters: map[string]listed{}, records: map[string]cluster.Record{}, sources: map[string]listedSource{}}
 	files := planned{}
 	for _, s := range summaries {
 		if fault.Is(s.Err, fault.Unavailable, fault.RateLimited) {
 			return directory{}, s.Err
 		}
-		d.clusters[s.Ref.Name], records[s.Ref.Name] = listed{s.Ref.UID, s.Record.Labels}, s.Record
+		d.clusters[s.Ref.Name], d.records[s.Ref.Name] = listed{s.Ref.UID, s.Record.Labels}, s.Record
 	}
 	for _, v := range views {
 		src := listedSource{view: v}
@@ -126,7 +127,7 @@ func directoryOf(summaries []store.Summary, views []ops.SourceView) (directory, 
 			if c.Name == "" {
 				continue
 			}
-			rec, recorded := records[c.Name]
+			rec, recorded := d.records[c.Name]
 			if !recorded || rec.Phase == cluster.PhaseDeleted {
 				files.add(c, rec)
 			}

@@ -22,6 +22,8 @@ type guard struct {
 	rights access.Rights
 	// direct checks nothing. Its author is the person.
 	direct ops.API
+	// shown is set while a page asks which buttons to offer. The guard then decides by it, and sends and records nothing.
+	shown *directory
 }
 
 func (g *guard) actor() audit.Actor { return audit.Verified(g.rights.Person()) }
@@ -29,6 +31,9 @@ func (g *guard) actor() audit.Actor { return audit.Verified(g.rights.Person()) }
 // through makes a call as the row of its method allows.
 func through[R, A any](ctx context.Context, g *guard, name string, method func(context.Context, R) (A, error), request R) (out A, err error) {
 	rt, sub := g.s.table["POST "+remote.PathOf(name)], subjectOf(&request)
+	if g.shown != nil {
+		return out, g.offer(ctx, rt, &sub, &request)
+	}
 	on, err := g.check(ctx, rt, &sub)
 	e := audit.Entry{
 		Actor: g.actor(), Action: cmp.Or(sub.action, rt.records), Cluster: on.Name, UID: on.uid, Labels: on.Labels, Source: sub.source, Detail: sub.detail,
@@ -110,7 +115,7 @@ func (g *guard) checkCluster(ctx context.Context, needs access.Action, name stri
 	if err := ops.ValidName(name); err != nil {
 		return target{}, err
 	}
-	rec, _, err := g.s.c.Store.Record(ctx, name)
+	rec, err := g.record(ctx, name)
 	if fault.Is(err, fault.Unavailable, fault.Unauthorized, fault.RateLimited) {
 		return target{}, g.s.storeFault(err)
 	}
@@ -119,6 +124,21 @@ func (g *guard) checkCluster(ctx context.Context, needs access.Action, name stri
 	}
 	on := target{access.Cluster{Name: name, Labels: rec.Labels}, rec.Ref.UID, rec}
 	return on, cmp.Or(g.rights.Check(needs, on.Cluster), err)
+}
+
+func (g *guard) record(ctx context.Context, name string) (cluster.Record, error) {
+	if g.shown != nil {
+		return g.shown.records[name], nil
+	}
+	rec, _, err := g.s.c.Store.Record(ctx, name)
+	return rec, err
+}
+
+func (g *guard) directory(ctx context.Context) (directory, error) {
+	if g.shown != nil {
+		return *g.shown, nil
+	}
+	return g.s.directories.read(ctx, 0)
 }
 
 // filter returns the person's filter, by a directory of at most an age.
@@ -203,7 +223,7 @@ func (s *Server) storeFault(err error) error {
 // approveDeletions lets operators approve upgrades: ichor approve first asks for deletions, which only administrators may approve.
 func (g *guard) approveDeletions(ctx context.Context, r ops.DeletionsRequest) (ops.SourceReply, error) {
 	if _, err := g.checkCluster(ctx, access.View, r.Cluster); r.IfAny && err == nil {
-		d, err := g.s.directories.read(ctx, 0)
+		d, err := g.directory(ctx)
 		if err != nil || !slices.Contains(d.awaitingApproval, r.Cluster) {
 			return ops.SourceReply{}, g.s.storeFault(err)
 		}

@@ -21,7 +21,7 @@ var fleetActions = map[cluster.FleetAction]access.Action{
 
 // checkSource decides a request for a source, or for some of its clusters. A source that does not exist has no clusters.
 func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subject) (on target, err error) {
-	d, err := g.s.directories.read(ctx, 0)
+	d, err := g.directory(ctx)
 	if err != nil {
 		return on, g.s.storeFault(err)
 	}

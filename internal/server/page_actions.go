@@ -34,26 +34,25 @@ type pressed struct {
 
 // button is what a form does. bound reports whether it names what its page has shown, without which ops would act on what holds now.
 type button struct {
-	needs access.Action
 	bound func(ops.Seen) bool
 	send  func(pressed, context.Context) (string, ops.Warned, error)
 }
 
 var buttons = map[ops.ActionKind]button{
-	ui.ActionPause:             {access.Pause, nil, pressed.pause},
-	ops.ActionResume:           {access.Resume, nil, pressed.resume},
-	ops.ActionCancel:           {access.Cancel, nil, pressed.cancel},
-	ops.ActionApprove:          {access.Approve, func(s ops.Seen) bool { return s.Asks != "" && s.RunID != "" }, pressed.approve},
-	ops.ActionSkipNode:         {access.Skip, nil, pressed.skipNode},
-	ops.ActionBackup:           {access.Backup, nil, pressed.backUp},
-	ui.ActionScale:             {access.Scale, func(s ops.Seen) bool { return s.Target != nil }, pressed.scale},
-	ops.ActionResumeGroup:      {access.Resume, nil, pressed.resumeGroup},
-	ops.ActionApproveDeletions: {access.ApproveDeletion, func(s ops.Seen) bool { return s.Digest != "" }, pressed.approveDeletions},
-	ops.ActionResumeSource:     {access.Resume, nil, pressed.resumeSource},
-	ui.ActionFleetPause:        {access.Pause, nil, pressed.steerFleet},
-	ops.ActionFleetResume:      {access.Resume, nil, pressed.steerFleet},
-	ops.ActionFleetApprove:     {access.Approve, func(s ops.Seen) bool { return s.Digest != "" }, pressed.steerFleet},
-	ops.ActionFleetSkip:        {access.Skip, func(s ops.Seen) bool { return len(s.Digests) > 0 }, pressed.steerFleet},
+	ui.ActionPause:             {nil, pressed.pause},
+	ops.ActionResume:           {nil, pressed.resume},
+	ops.ActionCancel:           {nil, pressed.cancel},
+	ops.ActionApprove:          {func(s ops.Seen) bool { return s.Asks != "" && s.RunID != "" }, pressed.approve},
+	ops.ActionSkipNode:         {nil, pressed.skipNode},
+	ops.ActionBackup:           {nil, pressed.backUp},
+	ui.ActionScale:             {func(s ops.Seen) bool { return s.Target != nil }, pressed.scale},
+	ops.ActionResumeGroup:      {nil, pressed.resumeGroup},
+	ops.ActionApproveDeletions: {func(s ops.Seen) bool { return s.Digest != "" }, pressed.approveDeletions},
+	ops.ActionResumeSource:     {nil, pressed.resumeSource},
+	ui.ActionFleetPause:        {nil, pressed.steerFleet},
+	ops.ActionFleetResume:      {nil, pressed.steerFleet},
+	ops.ActionFleetApprove:     {func(s ops.Seen) bool { return s.Digest != "" }, pressed.steerFleet},
+	ops.ActionFleetSkip:        {func(s ops.Seen) bool { return len(s.Digests) > 0 }, pressed.steerFleet},
 }
 
 // outcome is that of a form, for the page that shows it.
@@ -137,34 +136,6 @@ func readButton(r *http.Request, kind ops.ActionKind) (b pressed, err error) {
 		Timeout: cluster.Duration(answerWithin),
 	}
 	return b, nil
-}
-
-// refusal says why a button is off for the person. The guard decides again when a form arrives.
-func (v *visit) refusal(a ops.Action) string {
-	needs := buttons[a.Kind].needs
-	if v.Rights.MayOnAll(needs) {
-		return ""
-	}
-	d, err := v.guard.s.directories.read(v.r.Context(), directoryAge)
-	if err != nil {
-		return "Off while the server cannot read its store."
-	}
-	names := d.sources[a.Source].affects
-	switch {
-	case a.Cluster != "" && v.Rights.May(needs, d.cluster(a.Cluster)):
-		return ""
-	case a.Cluster != "":
-		return fmt.Sprintf("Needs the role %s.", needs.Needs())
-	case a.Kind == ops.ActionFleetApprove:
-		names = bindFleet(&ops.FleetRequest{Action: cluster.FleetApprove, Wave: a.Wave}, d.sources[a.Source].view)
-	}
-	switch {
-	case v.Rights.CheckFleet(needs, d.all(names)) == nil:
-		return ""
-	case needs == access.Pause:
-		return fmt.Sprintf("Needs the role %s on one of its clusters.", needs.Needs())
-	}
-	return fmt.Sprintf("Needs the role %s on every cluster that it affects.", needs.Needs())
 }
 
 func (b pressed) forCluster() ops.ClusterRequest {

@@ -38,7 +38,7 @@ func (p *pages) page(build func(*visit, context.Context) (ui.Page, error)) handl
 		if v.filter, err = v.guard.filter(r.Context(), directoryAge); err != nil {
 			return err
 		}
-		v.frame.Away, v.frame.Refusal = p.loop.away(), v.refusal
+		v.frame.Away, v.frame.Refusal = p.loop.away(), v.refusals(r.Context())
 		ctx, cancel := context.WithTimeout(r.Context(), pagePatience)
 		defer cancel()
 		page, err := build(v, ctx)

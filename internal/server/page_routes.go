@@ -49,7 +49,7 @@ func (p *pages) routes() []route {
 	}
 	// The guarded API checks the role of a button, and records its refusal.
 	for _, kind := range slices.Sorted(maps.Keys(buttons)) {
-		all = append(all, route{method: post, pattern: ui.ActionPath(kind), on: signedIn, needs: buttons[kind].needs, serve: p.act(kind)})
+		all = append(all, route{method: post, pattern: ui.ActionPath(kind), on: signedIn, serve: p.act(kind)})
 	}
 	return all
 }

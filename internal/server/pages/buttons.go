@@ -106,13 +106,18 @@ func (v *view) form(a ops.Action) form {
 		SeenJSON: string(seen), RequestID: v.RequestID, Back: v.URL, Submit: wordsOf(a).submit, Reason: a.Kind != ops.ActionBackup,
 		Danger: a.Kind == ops.ActionCancel || a.Kind == ops.ActionApproveDeletions,
 	}
-	if v.Refusal != nil {
-		f.Off = v.Refusal(a)
-	}
+	f.Off = v.refusal(a, false)
 	if v.Away != "" {
 		f.Off = cmp.Or(f.Off, "Off while Temporal is unreachable.")
 	}
 	return f
+}
+
+func (v *view) refusal(a ops.Action, shrinks bool) string {
+	if v.Refusal == nil {
+		return ""
+	}
+	return v.Refusal(a, shrinks)
 }
 
 // buttons returns those for some actions, and adds their dialogs to the page.
@@ -161,6 +166,9 @@ func (v *view) scaleButton(a ops.Action, r sizeRange) buttons {
 	if len(v.Dialogs) > before {
 		d := &v.Dialogs[before]
 		d.Range, d.Text = &r, fmt.Sprintf("Its size is %d now. %s", r.Now, d.Text)
+		if off := v.refusal(a, true); off != "" {
+			r.Min, d.Text = r.Now, fmt.Sprintf("Its size is %d now. A smaller size deletes local volumes. %s", r.Now, off)
+		}
 	}
 	return out
 }

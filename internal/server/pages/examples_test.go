@@ -184,7 +184,7 @@ func deletion() ops.Change {
 func examples() map[string]Page {
 	away, viewer, refused := frame(), frame(), frame()
 	away.Away = "reach Temporal: connection refused"
-	viewer.Refusal = func(ops.Action) string { return "Needs the role operator." }
+	viewer.Refusal = func(ops.Action, bool) string { return "Needs the role operator." }
 	refused.Result = &Result{Failed: true, Text: "the commit waiting for approval is 4be81c0, which deletes node group batch; nothing was approved"}
 	calm := []ops.ListedCluster{
 		row(healthyStatus("dev"), "dev"), row(healthyStatus("search-stage"), "staging"), row(healthyStatus("shop-eu"), "prod"),

@@ -42,8 +42,8 @@ type Frame struct {
 	RequestID string
 	// Result is that of the form which has led to the page.
 	Result *Result
-	// Refusal says why the person may not use a button; empty if they may.
-	Refusal func(ops.Action) string
+	// Refusal says why the person may not use a button; empty if they may. shrinks asks about a smaller size. Nil refuses nothing.
+	Refusal func(a ops.Action, shrinks bool) string
 }
 
 // Result is what became of a request.

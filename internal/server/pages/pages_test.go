@@ -188,6 +188,11 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 	filtered := all["fleet-broken"].(Fleet)
 	filtered.Name, filtered.Selector = " SHOP", "env=prod"
 	all["filtered"] = filtered
+	grows := all["cluster-viewer"].(Cluster)
+	grows.Refusal = func(_ ops.Action, shrinks bool) string {
+		return map[bool]string{true: "Needs the role admin."}[shrinks]
+	}
+	all["grows"] = grows
 	for name, want := range map[string][]string{
 		"fleet-broken":      {"Waiting for a person", "Review wave", "Review deletions", `popovertarget="approve-billing"`, "cluster-search", "cluster-dev"},
 		"machines":          {"Pool of", ">edge<", ">lab<", "rack1-01", "rack1-02", "Other machines", "rack1-03"},
@@ -199,6 +204,7 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 			"not current", "disabled", "Off while Temporal is unreachable.", "The state of the nodes is unknown.", "ichor kubeconfig shop-eu",
 		},
 		"cluster-viewer": {"disabled", "Needs the role operator.", `<div id="dialogs">` + "\n</div>"},
+		"grows":          {"Its size is 5 now. A smaller size deletes local volumes. Needs the role admin.", `name="to" min="5"`},
 		"cluster-broken": {"<code>ichor resume shop-eu</code>", "%2Flifecycle/run2/history", "group-" + cluster.ControlPlaneGroup, "group-web"},
 	} {
 		rest := html(t, all[name])
