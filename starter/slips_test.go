@@ -50,12 +50,16 @@ func inputReader[T any](text []byte) (any, error) {
 	return in, nil
 }
 
-// documentReader reads as Helm and Kubernetes do.
+// documentReader reads as Helm and Kubernetes do. A warning counts as a refusal.
 func documentReader(text []byte) (any, error) {
+	if lost, doubtful := cluster.Slips(cluster.NamedSource{Chart: true}, text); len(lost)+len(doubtful) > 0 {
+		return nil, append(lost, doubtful...)
+	}
+	if _, err := check.Objects(text); err != nil {
+		return nil, err
+	}
 	var out map[string]any
-	misread, repeated := cluster.Slips(text)
-	_, syntax := check.Objects(text)
-	err := errors.Join(syntax, append(misread, repeated...).Err(), yaml.Unmarshal(text, &out))
+	err := yaml.Unmarshal(text, &out)
 	return out, err
 }
 
@@ -159,10 +163,6 @@ func slip(r *rand.Rand, text string) (slipped, line string) {
 	for start > 0 && all[start-1] != '\n' {
 		start--
 	}
-	// A line that is joined to a comment is a comment, and no reader can tell.
-	if all[i] == '\n' && (slices.Contains(all[start:i], '#') || strings.HasPrefix(strings.TrimSpace(string(all[i:])), "#")) {
-		return slip(r, text)
-	}
 	switch spaces := 1 + r.IntN(4); r.IntN(8) {
 	case 0, 1, 2:
 		all = slices.Delete(all, i, i+1)
@@ -179,6 +179,19 @@ func slip(r *rand.Rand, text string) (slipped, line string) {
 	}
 	line, _, _ = strings.Cut(string(all[start:]), "\n")
 	return string(all), line
+}
+
+// joins returns a text with each line in turn joined to the comment above it, and whether a reader can notice that. It cannot if no
+// indentation is left and any key may stand there, as in "# Its numberreplicas: 3".
+func joins(s slipSample) map[string]bool {
+	out, lines := map[string]bool{}, strings.Split(s.text+"\n", "\n")
+	anyKey := reflect.ValueOf(s.read).Pointer() == reflect.ValueOf(documentReader).Pointer()
+	for i := 1; i < len(lines); i++ {
+		if next := strings.TrimSpace(lines[i]); strings.Contains(lines[i-1], "#") && next != "" && next[0] != '#' {
+			out[strings.Join(lines[:i], "\n")+strings.Join(lines[i:], "\n")] = !anyKey || lines[i][0] == ' '
+		}
+	}
+	return out
 }
 
 // leaf is a value with the key above it.
@@ -303,18 +316,28 @@ func TestASlipIsRefusedOrLosesNoValue(t *testing.T) {
 			if lost := lostValues(meant, leavesOf("", reflect.ValueOf(whole)), ""); len(lost) > 0 || len(meant) == 0 {
 				t.Fatalf("without a slip, it loses %v of %d values", lost, len(meant))
 			}
-			rapid.Check(t, func(t *rapid.T) {
-				// rapid prefers small numbers, and would leave out the ends of files.
-				text, line := slip(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), rapid.Uint64().Draw(t, "stream"))), s.text)
+			joined, passed := joins(s), map[string]bool{}
+			try := func(t rapid.TB, text, line string) {
+				if noticeable, is := joined[text]; is && !noticeable || passed[text] {
+					return
+				}
 				got, err := s.read([]byte(text))
 				if err != nil {
 					refused++
-					return
-				}
-				accepted++
-				if lost := lostValues(meant, leavesOf("", reflect.ValueOf(got)), line); len(lost) > 0 {
+				} else if lost := lostValues(meant, leavesOf("", reflect.ValueOf(got)), line); len(lost) > 0 {
 					t.Fatalf("it is accepted, and loses %.60q: %q", lost, line)
+				} else {
+					accepted++
 				}
+				passed[text] = true
+			}
+			for text := range joined {
+				try(t, text, "")
+			}
+			rapid.Check(t, func(t *rapid.T) {
+				// rapid prefers small numbers, and would leave out the ends of files.
+				text, line := slip(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), rapid.Uint64().Draw(t, "stream"))), s.text)
+				try(t, text, line)
 			})
 		})
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"reflect"
+	"slices"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -69,6 +71,14 @@ func decodeAs(data []byte, out any, stored bool) *decoder {
 			}
 		}
 	}
+	if !stored && len(d.problems) == 0 {
+		d.problems = joinedLines(text, slices.Sorted(maps.Keys(fieldsOf(target))), func(split []byte) bool {
+			was, is := reflect.New(d.kind), reflect.New(d.kind)
+			decodeText(text, was.Elem(), false)
+			again := decodeText(split, is.Elem(), false)
+			return len(again.problems) == 0 && len(again.lines) > len(d.lines) && !reflect.DeepEqual(was.Interface(), is.Interface())
+		})
+	}
 	return d
 }
 
@@ -78,12 +88,12 @@ func decodeText(text []byte, out reflect.Value, stored bool) *decoder {
 	d.kind, d.stored = out.Type(), stored
 	root, extra, err := parse(text)
 	if d.root = root; root != nil {
-		slips := slipFinder{text: text}
 		if !stored {
-			slips.walk("", root)
+			d.slips.text = text
+			d.slips.walk("", root)
 		}
 		d.value("", root, out)
-		d.problems = d.problems.With(append(slips.misread, slips.repeated...))
+		d.problems = d.problems.With(append(d.slips.misread, d.slips.repeated...))
 	}
 	d.problems = append(d.problems, extra...)
 	if err != nil {

@@ -35,6 +35,7 @@ type decoder struct {
 	names map[string]bool
 	// stored is set for DecodeStored.
 	stored bool
+	slips  slipFinder
 }
 
 func newDecoder() *decoder { return &decoder{lines: Positions{}, budget: maxNodes} }
@@ -114,6 +115,8 @@ func (d *decoder) structure(path string, n *yaml.Node, out reflect.Value) {
 		}
 		if !d.stored && isLeftOut(v) && slices.Contains(safeguards[out.Type()], key) {
 			d.fail(JoinField(path, key), k, "has no value; write one, or remove the field")
+		} else if field.text == ruleFree && field.value.Kind() == reflect.String && d.slips.isComment(k, v) {
+			d.fail(JoinField(path, key), k, readAsComment)
 		}
 		d.text = field.text
 		d.value(JoinField(path, key), v, field.value)
@@ -169,10 +172,12 @@ func (d *decoder) stringMap(path string, n *yaml.Node, out reflect.Value) {
 	}
 	m := reflect.MakeMap(out.Type())
 	number := out.Type().Elem().Kind() == reflect.Float64
-	d.mapping(path, n, func(key string, _, v *yaml.Node) {
+	d.mapping(path, n, func(key string, k, v *yaml.Node) {
 		value := reflect.New(out.Type().Elem()).Elem()
 		if d.value(JoinField(path, key), v, value); number && isNull(v) {
 			d.fail(JoinField(path, key), v, "is empty; write a number, with a point and no comma, for example 0.11")
+		} else if d.slips.isComment(k, v) {
+			d.fail(JoinField(path, key), k, readAsComment)
 		}
 		m.SetMapIndex(reflect.ValueOf(key).Convert(out.Type().Key()), value)
 	})

@@ -13,19 +13,28 @@ import (
 // mostSlips limits the slips of a free-form document, since one mistake may be in every line.
 const mostSlips = 20
 
-// Slips finds typing errors that are valid YAML and lose a value, in documents of any form, such as patches and the values of charts.
-// misread has what YAML takes for something else, as in {replicas:3}, and repeated the keys that are given twice. The problems have paths
-// and lines, but no values. What is not YAML has none.
-func Slips(body []byte) (misread, repeated Problems) {
+// Slips finds typing errors that are valid YAML and lose a value, such as {replicas:3}, in a patch, a manifest or the values of a chart.
+// doubtful has those that are no reason to refuse it: vendors publish manifests with repeated keys and odd texts, which their users cannot
+// correct, and a comment may say anything. The problems have paths and lines, but no values. What is not YAML has none.
+func Slips(s NamedSource, body []byte) (lost, doubtful Problems) {
 	text, bad := Text(body)
 	if bad != nil {
 		return nil, nil
 	}
-	f := slipFinder{text: text, untyped: true}
+	f := findSlips(s, text)
+	lost, doubtful = f.misread, append(f.repeated, f.likely...)
+	if !s.Manifest {
+		lost, doubtful = append(lost, doubtful...), joinedLines(text, nil, func(split []byte) bool { return findSlips(s, split).nodes > f.nodes })
+	}
+	return lost[:min(len(lost), mostSlips)], doubtful[:min(len(doubtful), mostSlips)]
+}
+
+func findSlips(s NamedSource, text []byte) *slipFinder {
+	f := &slipFinder{text: text, untyped: true, viaJSON: !s.IsPatch()}
 	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		if dec.Decode(&doc) != nil {
-			return f.misread[:min(len(f.misread), mostSlips)], f.repeated[:min(len(f.repeated), mostSlips)]
+			return f
 		}
 		for _, root := range doc.Content {
 			f.walk("", root)
@@ -36,19 +45,23 @@ func Slips(body []byte) (misread, repeated Problems) {
 // slipFinder compares the nodes of a document with its text.
 type slipFinder struct {
 	text []byte
-	// untyped says that no decoder knows where a mapping belongs.
-	untyped bool
+	// untyped says that no decoder knows where a mapping belongs. viaJSON says that Helm or Kubernetes will convert the document.
+	untyped, viaJSON bool
 	// lines are those of the text, once they are needed. The parser counts columns in characters.
-	lines             [][]rune
-	misread, repeated Problems
+	lines [][]rune
+	nodes int
+	// misread is what YAML takes for something else, and likely what only may be meant otherwise.
+	misread, repeated, likely Problems
 }
 
 // walk follows no alias. It removes keys without a colon from the tree: they may be secrets, which later problems would have in their paths.
 func (f *slipFinder) walk(path string, n *yaml.Node) {
+	f.nodes++
 	switch n.Kind {
 	case yaml.MappingNode:
 		f.mapping(path, n)
 	case yaml.SequenceNode:
+		f.guessItems(path, n)
 		for i, item := range n.Content {
 			if f.swallowsItem(item) {
 				f.add(index(path, i), item.Line+1, "continues with the next item, which is indented too far; put the dashes below each other")
@@ -86,34 +99,20 @@ func (f *slipFinder) mapping(path string, n *yaml.Node) {
 		}
 		kept = append(kept, k, v)
 		if k.Kind != yaml.ScalarNode || k.ShortTag() == "!!merge" {
+			f.guessMerged(path, v, seen)
 			f.walk(path, v)
 			continue
 		}
 		field := JoinField(path, Trim(k.Value))
 		if first, twice := seen[k.Value]; twice {
-			f.repeated = append(f.repeated, Problem{Field: field, Line: k.Line, Reason: fmt.Sprintf(givenTwice, first)})
+			f.repeated = append(f.repeated, Problem{Field: field, Line: k.Line, Reason: fmt.Sprintf(givenTwice+"; only the last counts, so remove one", first)})
 		} else {
 			seen[k.Value] = k.Line
 		}
-		if f.untyped && meansMapping(k, v) {
-			f.add(field, v.Line, "a space is missing after the colon; if this is one text, put it in quotes")
-		}
+		f.guessValue(path, k, v)
 		f.walk(field, v)
 	}
 	n.Content = kept
-}
-
-var (
-	// onlyPair matches tag:1.2, but no URL, ARN or image with a path, which formatters move to a line of their own.
-	onlyPair = regexp.MustCompile(`^[A-Za-z][-\w.]*:[^\s/:][^:]*$`)
-	// ofLabels matches the keys below which names have a slash.
-	ofLabels = regexp.MustCompile(`(?i)(?:labels|annotations|selector)$`)
-)
-
-// meansMapping reports whether a text in the line below its key is a mapping of one pair, without the space after the colon.
-func meansMapping(k, v *yaml.Node) bool {
-	return v.Kind == yaml.ScalarNode && v.Style == 0 && v.Line > k.Line &&
-		(onlyPair.MatchString(v.Value) || ofLabels.MatchString(k.Value) && strings.Contains(v.Value, ":"))
 }
 
 const givenTwice = "is given twice, first in line %d"
@@ -146,13 +145,15 @@ func (f *slipFinder) from(n *yaml.Node, skip int) []rune {
 }
 
 // hasColon tells {a: } from {a}, for which the parser makes the same nodes.
-func (f *slipFinder) hasColon(key *yaml.Node) bool {
+func (f *slipFinder) hasColon(key *yaml.Node) bool { return strings.HasPrefix(f.behind(key), ":") }
+
+// behind returns the rest of a key's line.
+func (f *slipFinder) behind(key *yaml.Node) string {
 	width := utf8.RuneCountInString(key.Value)
 	if key.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
 		width += len(`""`)
 	}
-	rest := f.from(key, width)
-	return len(rest) > 0 && rest[0] == ':'
+	return string(f.from(key, width))
 }
 
 // swallowsItem reports whether an item of one word goes on in the next line with a dash.

@@ -26,6 +26,12 @@ func TestSlipsAreNamed(t *testing.T) {
 		{"endpoint:\n  loadBalancer: {}", "spec.loadBalancer (line 3): unknown field here"},
 		{"talos:\n    extensions:\n    - a\n     - b", "extensions[0] (line 5): continues with the next item"},
 		{"updates:\n    approve:", "updates.approve (line 3): has no value"},
+		{"controlPlane:\n    labels:\n      team: #hunter2", "labels.team (line 4): begins with #"},
+		{"controlPlane:\n    tags:\n      'team':  #hunter2 # ours", "tags.team (line 4): begins with #"},
+		{"talos:\n    patches:\n    - file: #hunter2.yaml", "file (line 4): begins with #"},
+		{"updates:\n    # Ask first.    approve: node", "line 3: has a setting at the end of a comment"},
+		{"talos:\n    extensions:\n    - a # ours    - hunter2", "line 4: has a setting at the end of a comment"},
+		{"# Ours.metadata: {labels: {env: prod}}", "line 2: has a setting at the end of a comment"},
 		{"updates: {gates: [{expression: ! object.spec.paused}]}", "expression (line 2): begins with !"},
 		{fmt.Sprintf(gate, "min: 0,99"), "prometheus.min (line 2): has a comma, which ends the number; write a decimal point"},
 		{fmt.Sprintf(gate, `min: 0, "99": null`), "prometheus.99 (line 2): unknown field"},
@@ -47,6 +53,11 @@ func TestReallyEmptyFieldsAreAccepted(t *testing.T) {
 		"status: {}\nnotes:\nmetadata: {labels: {a: b}, creationTimestamp: null, namespace: '', annotations: }",
 		"spec: {description: '', x-more: [], nodeGroups: , updates: {canary: null}}",
 		`spec: {controlPlane: {diskGiB: , tags: {ü: ö, gpu: , "a": , "aws:b": "", c: a - b}}}`,
+		"spec:\n  cloud: #ours\n    zone: #lpg1\n  controlPlane:\n    diskGiB: #100\n    labels:\n      gpu: # empty\n      a: #no value\n      b: c #d",
+		"spec:\n  #  datastore: kine\n  # Note.  Default: etcd\n  # Note.  Example:\n  onFailure: keep # or  onFailure: rollback\n  # or datastore: kine",
+		"spec:\n  controlPlane:\n    tags:\n      a: 'b #c      d: e'\n# Add `kind: Cluster`, or spec.kind: Cluster",
+		`spec: {updates: {approve: "", windows: [{days: [], timeZone: ""}]}, nodeGroups: [{repair: ""}], manifests: [{sha256: ""}]}`,
+		"spec: {updates: {approve: null, windows: [], gates: []}, controlPlane: {tags: {team: '#shop'}}}",
 		"# a\u2028\nspec: {talos: {extensions: [a - b], patches: }}",
 		`{"status": null, "spec": {"backup": {"every": null}, "talos": {"extensions": ["a - b"]}}}`,
 	} {
@@ -58,8 +69,72 @@ func TestReallyEmptyFieldsAreAccepted(t *testing.T) {
 
 func TestAValueThatIsReadAsAMarkIsASlip(t *testing.T) {
 	for doc, want := range map[string]int{"a: &hunter2": 1, "a: !hunter2": 1, "a: &x\nb: *x": 0, "a: &x ''": 0, "a: &x\n  b: 1": 0, "a: !!str": 0} {
-		if got, _ := Slips([]byte(doc)); len(got) != want || strings.Contains(fmt.Sprint(got), "hunter2") {
+		if got, _ := Slips(NamedSource{}, []byte(doc)); len(got) != want || strings.Contains(fmt.Sprint(got), "hunter2") {
 			t.Errorf("%q: got %v, want %d", doc, got, want)
+		}
+	}
+}
+
+func TestSlipsInValues(t *testing.T) {
+	for _, tc := range [][2]string{
+		{"disk:\n  path:/data", "disk (line 2): a space is missing"},
+		{"disk:\n  path:/hunter2\n  size:1Gi", "disk (line 2): a space is missing"},
+		{"repo:\n  url:https://example.com", "repo (line 2): a space is missing"},
+		{"web:\n  image:nginx:1.25", "web (line 2): a space is missing"},
+		{"env:\n- name:hunter2", "env[0] (line 2): a space is missing"},
+		{"ports: [containerPort:80]", "ports[0] (line 1): a space is missing"},
+		{"hosts:\n- host:example.com", "hosts[0] (line 2): a space is missing"},
+		{"users:\n- login: a\n- login:b", "users[1] (line 3): a space is missing"},
+		{"db:\n  password: #hunter2", "db.password (line 2): begins with #"},
+		{"web:\n  args:\n  - --key=hunter2  env:\n  - name: a", "web.args[0] (line 3): goes on with what looks like the next line"},
+		{"args:\n  - --a  - --b", "args[0] (line 2): goes on with what looks like the next line"},
+		{"image: {tag: 1.20}", "image.tag (line 1): is read as a number"},
+		{"a: &a {size: 1}\nb:\n  size: 2\n  <<: *a", "b.size (line 3): is replaced by the merge key"},
+		{"a: &a {size: 1}\nb:\n  size: 2\n  <<: [*a]", "b.size (line 3): is replaced by the merge key"},
+	} {
+		lost, _ := Slips(NamedSource{Chart: true}, []byte(tc[0]))
+		if got := fmt.Sprint(lost.Err()); len(lost) != 1 || !strings.Contains(got, tc[1]) || strings.Contains(got, "hunter2") {
+			t.Errorf("%q: got %s, want only %s", tc[0], got, tc[1])
+		}
+		if refused, doubtful := Slips(NamedSource{Manifest: true}, []byte(tc[0])); len(refused) > 0 || len(doubtful) != 1 {
+			t.Errorf("%q in a manifest: got %v, and the warnings %v", tc[0], refused, doubtful)
+		}
+	}
+	if lost, doubtful := Slips(NamedSource{Chart: true}, []byte("db:\n  # Its size.  size: 1")); len(lost) > 0 || len(doubtful) != 1 {
+		t.Errorf("a line at the end of a comment: got %v, and the warnings %v", lost, doubtful)
+	}
+}
+
+func TestValuesThatAreUsedAsTypedAreAccepted(t *testing.T) {
+	const values = `args: [--addr=:8080, name:a]
+tags: [env:prod, name:shop]
+texts:
+- nginx:1.25
+- host:8080
+- data:/var/lib
+- s3:GetObject
+- https://example.com
+- "name:FOO"
+- ::1
+block: #explanation
+  empty: # explanation
+  # Its size.
+  #  size: 1
+  share: server:/export
+url:
+  https://example.com:8443/a
+digest:
+  sha256:0123
+record:
+  node:cpu:rate5m
+status: {}
+a: &a {size: 1, cpu: 0.50, version: 1.0, tag: "1.20"}
+b: {name: b, <<: *a, size: 2}
+`
+	const patch = "a: &a {size: 1, version: 1.20}\nb: {size: 2, <<: *a}" // Talos reads both as they are meant
+	for doc, s := range map[string]NamedSource{values: {Chart: true}, patch: {}} {
+		if lost, doubtful := Slips(s, []byte(doc)); len(lost)+len(doubtful) > 0 || findSlips(s, []byte(doc)).nodes == 0 {
+			t.Errorf("got %v, and the warnings %v", lost, doubtful)
 		}
 	}
 }

@@ -38,8 +38,8 @@ func readSlips(ctx context.Context, st *store.Store, status *ClusterStatus) {
 
 func slipsIn(s cluster.NamedSource, body []byte) error {
 	if !s.Pool {
-		misread, repeated := cluster.Slips(body)
-		return append(misread, repeated...).Err()
+		lost, _ := cluster.Slips(s, body)
+		return lost.Err()
 	}
 	var pool cluster.Pool
 	_, err := cluster.DecodeInto(body, &pool)
