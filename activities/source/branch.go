@@ -59,7 +59,7 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 	onlyCheck := !again && status.Rules < rules && found.Commit.ID == status.Commit.ID
 	status.Unreachable, status.Since = "", time.Time{}
 	status.Head, status.Refused, status.Rewritten = cmp.Or(found.Commit.ID, head), found.Refused, found.Rewritten
-	if found.Unread {
+	if slices.ContainsFunc(found.Files, func(f SpecFile) bool { return f.Unread }) {
 		s.readLater(status, found.Commit.ID)
 	} else {
 		status.Retry, status.Rules = cluster.CommitRetry{}, rules

@@ -13,8 +13,8 @@ import (
 )
 
 // compareFiles brings the clusters of a status up to the files of its commit. Clusters whose specs have changed wait
-// to be applied. A file that is gone or wrong changes no cluster. With onlyCheck, neither does one that stays valid: an update of
-// Ichor, whose presets may differ, starts no change by itself.
+// to be applied. A file that is gone or wrong changes no cluster. With onlyCheck, neither does one that stays valid, or cannot be
+// checked yet: an update of Ichor, whose presets may differ, starts no change by itself.
 func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile, onlyCheck bool) error {
 	paths := map[string][]string{} // by cluster
 	for _, f := range files {
@@ -35,7 +35,7 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 		}
 		c := followed(status, f, present)
 		present[nameOrFile(*c)] = true
-		if onlyCheck && f.Problem == "" && c.Digest != "" && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
+		if onlyCheck && (f.Problem == "" || f.Unread) && c.Digest != "" && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
 			continue
 		}
 		if err := s.compareFile(ctx, src, status.Commit.ID, c, f); err != nil {

@@ -55,8 +55,6 @@ type SourceFiles struct {
 	// Waves are valid, and have their defaults. WavesProblem says why there are none although the source names a file of them.
 	Waves        *cluster.Waves
 	WavesProblem string
-	// Unread says that a document behind a URL could not be read, which may pass.
-	Unread bool
 	// Warnings name the files that are not read, and have those of the specs.
 	Warnings []string
 }
@@ -67,6 +65,8 @@ type SpecFile struct {
 	// Spec has references in place of its documents. If there is a Problem, only the name is set, if it is known.
 	Spec    cluster.Cluster
 	Problem string
+	// Unread says that a document behind a URL could not be read, so the Problem may pass.
+	Unread bool
 	// Warnings are those of a valid spec.
 	Warnings cluster.Problems
 	// Bases is a digest of its bases and of the files that these name; empty if it has none.

@@ -26,8 +26,6 @@ const specTimeout = 4 * time.Minute
 // specResult is what reading a spec has found.
 type specResult struct {
 	File source.SpecFile `json:"file"`
-	// Unread is that of source.SourceFiles.
-	Unread bool `json:"unread,omitempty"`
 }
 
 // lasts reports whether a result holds beyond one read. A problem, or a chart that is missing, may come from a server that is mended later.
@@ -110,12 +108,12 @@ func (c *commitSpecs) check(ctx context.Context, st *specStore, files openedFile
 	defer cancel()
 	defer time.AfterFunc(specTimeout, cancel).Stop()
 	folder := specfile.Beside(files, path.Dir(name))
-	if out.File, out.Unread, err = c.spec(limited, st, folder, name, data); err == nil && out.File.Problem == "" {
+	if out.File, err = c.spec(limited, st, folder, name, data); err == nil && out.File.Problem == "" {
 		out.File.Bases = basesDigest(folder, data)
 	}
 	if err != nil && limited.Err() != nil && ctx.Err() == nil && !st.failed {
 		problem := fmt.Sprintf("its documents and charts were not downloaded and rendered within %s", specTimeout)
-		return specResult{File: source.SpecFile{Path: name, Problem: problem}, Unread: true}, nil
+		return specResult{File: source.SpecFile{Path: name, Problem: problem, Unread: true}}, nil
 	}
 	return out, err
 }

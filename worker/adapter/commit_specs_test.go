@@ -121,7 +121,7 @@ func (f *fleet) expect(step string, want ...int32) []specResult {
 func TestACommitCostsTheSpecsThatItChanges(t *testing.T) {
 	f := newFleet(t, 3)
 	f.away = fault.New(fault.Unavailable, "fetch the chart", "no answer")
-	if got := f.expect("the repository is away", 1, 0, 3); !got[2].Unread {
+	if got := f.expect("the repository is away", 1, 0, 3); !got[2].File.Unread {
 		t.Errorf("it is not read again: %+v", got[2])
 	}
 	f.away = nil
@@ -170,7 +170,7 @@ func TestOneSpecCannotUseUpARead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
 		f.takes = time.Hour
-		if got := f.expect("a slow chart", 1, 0, 1); !got[0].Unread || !strings.Contains(got[0].File.Problem, "within 4m") {
+		if got := f.expect("a slow chart", 1, 0, 1); !got[0].File.Unread || !strings.Contains(got[0].File.Problem, "within 4m") {
 			t.Errorf("%+v", got[0])
 		}
 	})

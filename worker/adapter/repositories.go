@@ -94,7 +94,7 @@ func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier [
 		return out, err
 	}
 	for _, found := range results {
-		out.Files, out.Unread = append(out.Files, found.File), out.Unread || found.Unread
+		out.Files = append(out.Files, found.File)
 		for _, w := range found.File.Warnings {
 			out.Warnings = append(out.Warnings, found.File.Path+": "+w.String())
 		}
@@ -111,9 +111,8 @@ func readFile(files fs.FS, name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, cluster.MaxDocument+1))
 }
 
-// Spec checks a spec and stores its documents; files are those that it can name. What is wrong with the file is no
-// error. unread says that a document behind a URL could not be read, which may pass.
-func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (f source.SpecFile, unread bool, err error) {
+// Spec checks a spec and stores its documents; files are those that it can name. What is wrong with the file is no error.
+func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (source.SpecFile, error) {
 	return r.checker(src).spec(ctx, &specStore{Store: r.Store}, files, name, data)
 }
 
@@ -131,32 +130,32 @@ func (r Repositories) checker(src cluster.GitSource) specChecker {
 }
 
 // spec is described at Repositories.Spec.
-func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name string, data []byte) (f source.SpecFile, unread bool, err error) {
+func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name string, data []byte) (f source.SpecFile, err error) {
 	f.Path = name
 	src, reader := c.src, SpecReader(st)
 	reader.Files, reader.Charts, reader.Shared = files, c.charts, c.shared
 	reader.Policy = &specfile.Policy{References: src.References, URLs: src.URLs}
 	l, err := reader.Read(ctx, data)
 	if ctx.Err() != nil {
-		return f, false, ctx.Err()
+		return f, ctx.Err()
 	}
 	var problems cluster.Problems
 	if errors.As(err, &problems) {
 		if strings.HasPrefix(src.Name, cluster.ObjectSourcePrefix) {
 			problems = withoutLines(problems)
 		}
-		f.Problem = problems.Error()
+		f.Problem, f.Unread = problems.Error(), l.Unread
 		if !problems.Has("metadata.name") {
 			f.Spec.Metadata.Name = l.Cluster.Metadata.Name
 		}
-		return f, l.Unread, nil
+		return f, nil
 	}
 	if err != nil {
-		return f, false, err
+		return f, err
 	}
 	rec, _, err := st.Record(ctx, l.Cluster.Metadata.Name)
 	if err != nil && !fault.Is(err, fault.NotFound) {
-		return f, false, err
+		return f, err
 	}
 	f.Warnings = l.Warnings
 	f.New = rec.Ref.Name == "" || rec.Phase == cluster.PhaseDeleted
@@ -165,7 +164,7 @@ func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name 
 	if fault.Is(err, fault.Invalid) {
 		f.Spec, f.Problem, err = cluster.Cluster{Metadata: l.Cluster.Metadata}, err.Error(), nil
 	}
-	return f, false, err
+	return f, err
 }
 
 // withoutLines removes the lines of problems: those of an object are not the ones that people have written.

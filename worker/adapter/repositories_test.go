@@ -61,7 +61,7 @@ func TestACommitHasWarnings(t *testing.T) {
 		}
 	}
 	wrongLabel := strings.Replace(string(spec), `"name":"demo"`, `"name":"demo","labels":{"my env":"a"}`, 1)
-	f, _, err := Repositories{Store: st, Secrets: ownPath{}}.Spec(t.Context(), src, nil, "demo.json", []byte(wrongLabel))
+	f, err := Repositories{Store: st, Secrets: ownPath{}}.Spec(t.Context(), src, nil, "demo.json", []byte(wrongLabel))
 	if err != nil || f.Problem == "" || f.Spec.Metadata.Name != "demo" {
 		t.Errorf("a file with a wrong label must keep its name: %+v, %v", f, err)
 	}

@@ -207,8 +207,8 @@ func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []stri
 	if err != nil {
 		return out, fault.Wrap(fault.Invalid, "read Cluster "+o.Name, err)
 	}
-	f, unread, err := s.git.Spec(ctx, src, noFiles{}, "Cluster "+o.Namespace+"/"+o.Name, data)
-	out.Files, out.Unread = []source.SpecFile{f}, unread
+	f, err := s.git.Spec(ctx, src, noFiles{}, "Cluster "+o.Namespace+"/"+o.Name, data)
+	out.Files = []source.SpecFile{f}
 	return out, err
 }
 

@@ -135,20 +135,35 @@ func TestAReadThatMakesProgressGoesOnAtOnce(t *testing.T) {
 
 func TestUnreadDocumentsAreReadLessOften(t *testing.T) {
 	w := newWorld(t, nil)
-	w.push("c1", file("a"), source.SpecFile{Path: "clusters/b.yaml", Problem: "example.com answers 503"})
-	w.read.Unread = true
+	w.push("c1", file("a"), source.SpecFile{Path: "clusters/b.yaml", Problem: "example.com answers 503", Unread: true})
 	w.wantReads("new commit", 0, 1)
 	w.wants("a", cluster.FollowApplying, "", "a")
 	w.wants("", cluster.FollowInvalid, "503", "a")
 	w.running("a", "")
 	w.wantReads("first failure", 0, 1)
 	w.wantReads("second failure", 0, 0)
-	w.read.Unread = false
 	w.push("c1", file("a"), file("b"))
 	w.wantReads("a minute later", time.Minute, 1)
 	w.wants("b", cluster.FollowApplying, "", "b")
 	w.running("b", "")
 	w.wantReads("all was read", time.Hour, 0)
+}
+
+// A newer release makes another spec of the same file, whose URL is down during the check after the update.
+func TestAnUpdateStartsNoChange(t *testing.T) {
+	w := newWorld(t, nil)
+	w.applied(file("a"))
+	status := w.status()
+	status.Rules = 0
+	if err := w.st.PutSourceStatus(t.Context(), w.stored(), status); err != nil {
+		t.Fatal(err)
+	}
+	w.push("c1", source.SpecFile{Path: file("a").Path, Problem: "example.com answers 503", Unread: true})
+	w.wantReads("the check", 0, 1)
+	w.push("c1", file("a", larger))
+	w.wantReads("the URL is back", 0, 1)
+	w.wants("a", cluster.FollowApplied, "")
+	w.wantReads("all was checked", time.Hour, 0)
 }
 
 func TestTooLargeCommitsAreReadOnce(t *testing.T) {
