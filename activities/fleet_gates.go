@@ -36,17 +36,33 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 	}
 	all := append([]cluster.Gate{{}}, gates...)
 	verdicts := make([]cluster.GateVerdict, len(all))
+	var nodes []cluster.KubeNode
 	_ = attempt.Each(all, func(i int, g cluster.Gate) error { // it returns only the errors of this function
 		if i == 0 {
-			verdicts[i] = verdictOf(ctx, g, k.nodesHold(ctx, api, rec))
+			nodes, err = k.nodesHold(ctx, api, rec)
+			verdicts[i] = verdictOf(ctx, g, err)
 		} else {
 			verdicts[i] = verdictOf(ctx, g, k.GateHolds(ctx, api, of, g))
 		}
 		return nil
 	})
-	return slices.MaxFunc(verdicts, func(a, b cluster.GateVerdict) int {
+	out := slices.MaxFunc(verdicts, func(a, b cluster.GateVerdict) int {
 		return slices.Index(gravity, a.State) - slices.Index(gravity, b.State)
 	})
+	out.Groups = groupsOfNodes(rec, nodes)
+	return out
+}
+
+// groupsOfNodes returns cluster.TurnCheck.Groups. A node counts once it has been Ready.
+func groupsOfNodes(rec cluster.Record, nodes []cluster.KubeNode) string {
+	var names []string
+	for _, n := range nodes {
+		if name := rec.GroupOfNode(n.Name); name != "" && !n.Joining {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), " ")
 }
 
 // verdictOf judges the error of GateHolds. One that comes after the end of ctx says nothing about the cluster.
@@ -69,16 +85,16 @@ func verdictText(text string) string {
 	return fault.Clip(strings.Join(strings.Fields(text), " "), verdictSize)
 }
 
-// nodesHold is the built-in gate. Errors: NotYet when it does not hold; RateLimited, Unavailable.
-func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Record) error {
+// nodesHold is the built-in gate, and returns the nodes that it has seen. Errors: NotYet when it does not hold; RateLimited, Unavailable.
+func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Record) ([]cluster.KubeNode, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodesTimeout)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
 	if fault.Is(err, fault.RateLimited) {
-		return err
+		return nil, err
 	}
 	if err != nil {
-		return fault.New(fault.NotYet, "", "%v", err)
+		return nil, fault.New(fault.NotYet, "", "%v", err)
 	}
 	lost := slices.DeleteFunc(slices.Clone(nodes), func(n cluster.KubeNode) bool { return n.Ready || n.Joining || isLeaving(n) })
 	switch {
@@ -87,11 +103,11 @@ func (k *KubeClients) nodesHold(ctx context.Context, api KubeAPI, rec cluster.Re
 		if len(lost) > 1 {
 			others = fmt.Sprintf(" (and %d more)", len(lost)-1)
 		}
-		return fault.New(fault.NotYet, "", "node %s%s is not Ready: %s", lost[0].Name, others, lost[0].Reason)
+		return nodes, fault.New(fault.NotYet, "", "node %s%s is not Ready: %s", lost[0].Name, others, lost[0].Reason)
 	case !slices.ContainsFunc(nodes, func(n cluster.KubeNode) bool { return n.Ready }):
-		return fault.New(fault.NotYet, "", "no node is Ready")
+		return nodes, fault.New(fault.NotYet, "", "no node is Ready")
 	}
-	return k.groupsHold(ctx, rec, nodes)
+	return nodes, k.groupsHold(ctx, rec, nodes)
 }
 
 // groupsHold looks for nodes that are missing. Without the workflows of groups, as after the loss of Temporal, only their sum is known.

@@ -156,3 +156,16 @@ func TestGateCountsNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestGateNamesTheGroupsWithNodes(t *testing.T) {
+	s := fixture.New()
+	clear(s.ObjectsOf)
+	for _, n := range []cluster.KubeNode{
+		{Name: "demo-cp-a", Ready: true}, {Name: "demo-cp-b", Ready: true}, {Name: "demo-db-a"}, {Name: "demo-gpu-a", Joining: true}, {Name: "other"},
+	} {
+		s.ObjectsOf[n.Name] = &n
+	}
+	if got := askGates(t, s.Activities().Clients); got.Groups != "cp db" {
+		t.Errorf("%+v", got)
+	}
+}

@@ -13,7 +13,7 @@ import (
 
 // noteChanges notes for plan.NoteFleetChanges what the files of a source with waves change. It comes before their specs are stored.
 func noteChanges(ctx context.Context, store SourceStore, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile) error {
-	valid := validFiles(src, files)
+	valid, docs := validFiles(src, files), documents{store: store, known: map[string]cluster.DocumentSettings{}}
 	for i := range status.Clusters {
 		c := &status.Clusters[i]
 		f, has := valid[c.Name]
@@ -27,12 +27,35 @@ func noteChanges(ctx context.Context, store SourceStore, src cluster.GitSource, 
 		case f.Spec.Digest() == from:
 			c.Turn.Change = ""
 		case known:
-			c.Turn.Change = plan.ChangeOf(was, withoutNewPresetValues(was, f.Spec))
+			read := func(d cluster.Source) cluster.DocumentSettings { return docs.settings(ctx, c.Name, d) }
+			c.Turn.Change = plan.ChangeOf(was, withoutNewPresetValues(was, f.Spec), read)
 		default:
 			c.Turn.Change = f.Spec.Digest() // no other cluster proves it
 		}
 	}
-	return nil
+	return docs.err
+}
+
+// documents reads the patches and values of a commit, each once.
+type documents struct {
+	store SourceStore
+	known map[string]cluster.DocumentSettings // by digest
+	// err is the first error of the store. No result counts after it.
+	err error
+}
+
+func (d *documents) settings(ctx context.Context, name string, of cluster.Source) cluster.DocumentSettings {
+	if known, ok := d.known[of.SHA256]; ok || d.err != nil {
+		return known
+	}
+	switch body, err := d.store.Body(ctx, cluster.Ref{Name: name}, of.Ref, of.SHA256); {
+	case err == nil:
+		d.known[of.SHA256] = cluster.SettingsOfDocument(body.Reveal())
+		return d.known[of.SHA256]
+	case !fault.Is(err, fault.NotFound, fault.Invalid, fault.Unsafe):
+		d.err = err
+	}
+	return cluster.DocumentSettings{"": of.SHA256}
 }
 
 // noteBases notes the bases of each cluster of a source with waves.

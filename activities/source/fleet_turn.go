@@ -146,7 +146,7 @@ var checkResults = map[cluster.GateState]cluster.CheckResult{
 
 func (f turn) askGates(ctx context.Context) cluster.TurnCheck {
 	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
-	return cluster.TurnCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], cluster.CheckSilent), Detail: v.Message}
+	return cluster.TurnCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], cluster.CheckSilent), Detail: v.Message, Groups: v.Groups}
 }
 
 func (f turn) note(result cluster.CheckResult, detail string) {

@@ -31,6 +31,7 @@ type SourceStore interface {
 	PutSourceSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error
 	StartingSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error)
 	PutStartingSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error
+	Body(ctx context.Context, of cluster.Ref, key, sha256 string) (secrets.Value, error)
 }
 
 // Repositories reads Git repositories.

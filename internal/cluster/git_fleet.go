@@ -159,6 +159,9 @@ type TurnCheck struct {
 	Detail string `json:"detail,omitempty"`
 	// Opens is when the next window opens, for CheckWindow.
 	Opens time.Time `json:"opens,omitzero"`
+	// Groups names those that have a node, with spaces between them; empty if that is not known. After a change they are those that
+	// had one throughout the soak.
+	Groups string `json:"groups,omitempty"`
 }
 
 // CheckResult is the result of a TurnCheck.

@@ -11,13 +11,14 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// A change, as in cluster.Turn, is a sorted list of edits with spaces between them. An edit is FIELD=VALUE, with a short digest on each side.
-// FIELD~VALUE is a document that others replace: it tells changes apart, but a fix need not bring it back. Any other word stands for edits
-// that are not known, such as the commit that releases up to 0.7.0 have stored.
+// A change, as in cluster.Turn, is a sorted list of edits with spaces between them. An edit is FIELD=VALUE, with a short digest on each side,
+// and begins with GROUP: for a field of a node group. FIELD~VALUE is a document that others replace, or what overrides a changed one: it tells
+// changes apart, but a fix need not bring it back. Any other word stands for edits that are not known, such as the commit that releases up to
+// 0.7.0 have stored.
 
-// ChangeOf identifies a change by the fields that it touches and their new values. So it is the same for clusters whose other fields differ.
-// It is empty if the specs are the same.
-func ChangeOf(was, want cluster.Cluster) string {
+// ChangeOf identifies a change by the fields that it touches and their new values. So it is the same for clusters whose other fields differ,
+// unless their other patches or values override it. It is empty if the specs are the same.
+func ChangeOf(was, want cluster.Cluster, read func(cluster.Source) cluster.DocumentSettings) string {
 	if was.Digest() == want.Digest() {
 		return ""
 	}
@@ -25,7 +26,7 @@ func ChangeOf(was, want cluster.Cluster) string {
 	if len(edits) == 0 {
 		return edit("", "=", want.Digest())
 	}
-	return changeWith(edits)
+	return changeWith(append(edits, overrideEdits(was.Spec, want.Spec, read)...))
 }
 
 func changeWith(edits []string) string {
@@ -87,18 +88,8 @@ func itemsByName(items []any) map[string]any {
 
 // documentEdits compares the lists to which bases and a cluster's file each add their own. Later documents win, so the order counts.
 func documentEdits(field string, was, want []any) (out []string) {
-	split := func(list, other []any) (common, own []any) {
-		for _, d := range list {
-			if slices.ContainsFunc(other, func(o any) bool { return reflect.DeepEqual(d, o) }) {
-				common = append(common, d)
-			} else {
-				own = append(own, d)
-			}
-		}
-		return common, own
-	}
-	before, removed := split(was, want)
-	after, added := split(want, was)
+	before, removed := splitDocuments(was, want, reflect.DeepEqual)
+	after, added := splitDocuments(want, was, reflect.DeepEqual)
 	if !reflect.DeepEqual(before, after) {
 		out = append(out, edit(field, "=", after))
 	}
@@ -112,9 +103,27 @@ func documentEdits(field string, was, want []any) (out []string) {
 	return out
 }
 
+// splitDocuments returns those of a list that another has too, and the rest.
+func splitDocuments[T any](list, other []T, same func(a, b T) bool) (common, own []T) {
+	for _, d := range list {
+		if slices.ContainsFunc(other, func(o T) bool { return same(d, o) }) {
+			common = append(common, d)
+		} else {
+			own = append(own, d)
+		}
+	}
+	return common, own
+}
+
 func edit(field, sign string, value any) string {
 	text, _ := json.Marshal(value) // it was read from JSON
-	return cluster.Digest([]byte(field))[:6] + sign + cluster.Digest(text)[:12]
+	out := cluster.Digest([]byte(field))[:6] + sign + cluster.Digest(text)[:12]
+	if rest, ofGroups := strings.CutPrefix(field, ".nodeGroups["); ofGroups {
+		if group, _, ofOne := strings.Cut(rest, "]."); ofOne {
+			return group + ":" + out
+		}
+	}
+	return out
 }
 
 // allEdits returns the edits of a change, with replaced documents as removed ones.

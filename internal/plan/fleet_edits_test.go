@@ -6,6 +6,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
+func setsNothing(cluster.Source) cluster.DocumentSettings { return nil }
+
 // Each edit is the same change in two clusters that differ otherwise, and no two edits are.
 func TestChangeOf(t *testing.T) {
 	document := func(of, text string) cluster.Source {
@@ -38,7 +40,7 @@ func TestChangeOf(t *testing.T) {
 		of := func(name string) string {
 			want := spec(name)
 			change(name, &want.Spec)
-			return ChangeOf(spec(name), want)
+			return ChangeOf(spec(name), want, setsNothing)
 		}
 		a, b := of("lpg1"), of("rma1")
 		if a != b || seen[a] != "" {
@@ -48,7 +50,70 @@ func TestChangeOf(t *testing.T) {
 	}
 	swapped := spec("a")
 	p := swapped.Spec.Talos.Patches
-	if p[0], p[1] = p[1], p[0]; ChangeOf(spec("a"), swapped) == "" || ChangeOf(swapped, swapped) != "" {
+	if p[0], p[1] = p[1], p[0]; ChangeOf(spec("a"), swapped, setsNothing) == "" || ChangeOf(swapped, swapped, setsNothing) != "" {
 		t.Error("the order of patches does not count, or an equal spec is a change")
+	}
+}
+
+// A base replaces one of its documents. A cluster with a document of its own has the same change as one without, unless that overrides it.
+func TestOverriddenChanges(t *testing.T) {
+	const (
+		old    = "machine: {sysctls: {a: '1', b: '1'}}\n---\n{apiVersion: v1alpha1, kind: K, name: n, size: 1}"
+		next   = "machine: {sysctls: {a: '2', b: '1'}}\n---\n{apiVersion: v1alpha1, kind: K, name: n, size: 2}"
+		setsA  = "machine: {sysctls: {a: '1'}}"
+		ofKind = "{apiVersion: v1alpha1, kind: K, size: 1, name: "
+	)
+	texts := map[string]string{}
+	list := func(all ...string) (out []cluster.Source) {
+		for _, text := range all {
+			sum := cluster.Digest([]byte(text))
+			texts[sum], out = text, append(out, cluster.Source{SHA256: sum})
+		}
+		return out
+	}
+	type place func(base string, own ...string) cluster.Spec
+	var (
+		after place = func(base string, own ...string) cluster.Spec {
+			return cluster.Spec{Talos: cluster.Talos{Patches: append(list(base), list(own...)...)}}
+		}
+		before place = func(base string, own ...string) cluster.Spec {
+			return cluster.Spec{Talos: cluster.Talos{Patches: append(list(own...), list(base)...)}}
+		}
+		inGroup place = func(base string, own ...string) cluster.Spec {
+			return cluster.Spec{Talos: cluster.Talos{Patches: list(base)}, NodeGroups: []cluster.NodeGroup{{Name: "db", Patches: list(own...)}}}
+		}
+		forAll place = func(base string, own ...string) cluster.Spec {
+			return cluster.Spec{Talos: cluster.Talos{Patches: list(own...)}, ControlPlane: cluster.ControlPlane{Patches: list(base)}}
+		}
+		inValues place = func(base string, own ...string) cluster.Spec {
+			return cluster.Spec{Addons: []cluster.Addon{{Name: "shop", Values: append(list(base), list(own...)...)}}}
+		}
+	)
+	for name, c := range map[string]struct {
+		in        place
+		own       string
+		overrides bool
+	}{
+		"a later patch":                 {after, setsA, true},
+		"a patch of a group":            {inGroup, setsA, true},
+		"later values":                  {inValues, setsA, true},
+		"a deleted mapping":             {after, "machine: {sysctls: {$patch: delete}}", true},
+		"values that are null":          {inValues, "machine: null", true},
+		"a document of the same name":   {after, ofKind + "n}", true},
+		"a text that is not YAML":       {after, "{", true},
+		"a document of another name":    {after, ofKind + "m}", false},
+		"a setting that stays":          {after, "machine: {sysctls: {b: '5', ab: '5'}}", false},
+		"an earlier patch":              {before, setsA, false},
+		"a patch for all, before those": {forAll, setsA, false},
+	} {
+		change := func(own ...string) string {
+			return ChangeOf(cluster.Cluster{Spec: c.in(old, own...)}, cluster.Cluster{Spec: c.in(next, own...)},
+				func(d cluster.Source) cluster.DocumentSettings {
+					return cluster.SettingsOfDocument([]byte(texts[d.SHA256]))
+				})
+		}
+		if differs := change(c.own) != change(); differs != c.overrides {
+			t.Errorf("%s makes it another change: %t", name, differs)
+		}
 	}
 }

@@ -2,6 +2,8 @@ package plan
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -16,7 +18,7 @@ func NoteCheck(f cluster.Fleet, c *cluster.FollowedCluster, check cluster.TurnCh
 	if n < 0 || c.State == cluster.FollowHeld {
 		return
 	}
-	failed := failedLongEnough(*t)
+	failed, soaked := failedLongEnough(*t), t.Soaked
 	addFailure(t, last, check)
 	soak := (&wave{Wave: f.Waves.Waves[n]}).soak()
 	switch {
@@ -27,7 +29,16 @@ func NoteCheck(f cluster.Fleet, c *cluster.FollowedCluster, check cluster.TurnCh
 			t.Failure = ""
 		}
 	}
+	switch {
+	case t.Soaked == 0 || last.Groups == "":
+	case soaked >= soak:
+		t.Check.Groups = last.Groups
+	default:
+		t.Check.Groups = strings.Join(slices.DeleteFunc(strings.Fields(last.Groups), func(g string) bool { return !hasGroup(t.Check.Groups, g) }), " ")
+	}
 }
+
+func hasGroup(groups, name string) bool { return slices.Contains(strings.Fields(groups), name) }
 
 // HealthDue reports whether the gates of a held cluster are to be asked, since it has an earlier spec of the same fleet rollout.
 func HealthDue(c cluster.FollowedCluster, now time.Time) bool {
@@ -49,6 +60,7 @@ func inARow(last, check cluster.TurnCheck) cluster.TurnCheck {
 	if check.Since = check.At; check.Result == last.Result {
 		check.Since = last.Since
 	}
+	check.Groups = cmp.Or(check.Groups, last.Groups)
 	return check
 }
 

@@ -31,6 +31,8 @@ type modelCluster struct {
 	invalid, missing bool
 	// sick makes its gates fail, silent lets them give no answer, and closed says that no window is open.
 	sick, silent, closed bool
+	// empty says that its node group g has no node.
+	empty bool
 	// runs is the spec of its run, which takes so many more minutes. ended is that of the last one.
 	runs, ended string
 	runID       string
@@ -47,12 +49,12 @@ type modelCluster struct {
 	soakedWith []string
 }
 
-// modelChange has an edit for each part of a spec that another lacks. Commas separate them, and the first letter is the field.
+// modelChange has an edit for each part of a spec that another lacks. Commas separate them, and the first letter is the field; g is one of that group.
 func modelChange(was, want string) string {
 	var edits []string
 	for part := range strings.SplitSeq(want, ",") {
 		if !slices.Contains(strings.Split(was, ","), part) {
-			edits = append(edits, edit(part[:1], "=", part))
+			edits = append(edits, edit(strings.Replace(part[:1], "g", ".nodeGroups[g].flavor", 1), "=", part))
 		}
 	}
 	return changeWith(edits)
@@ -142,7 +144,10 @@ func (m *modelFleet) follow(reports bool) {
 	m.stored, m.requests = s, nil
 	s.Clusters = slices.Clone(s.Clusters)
 	for i, c := range m.clusters {
-		m.followCluster(s.Fleet, &s.Clusters[i], c)
+		healthy := c.healthy
+		if m.followCluster(s.Fleet, &s.Clusters[i], c); !reports { // a failed check that is lost restarts no soak
+			c.healthy = max(c.healthy, healthy)
+		}
 	}
 	if reports {
 		m.stored = s
@@ -261,7 +266,11 @@ func (m *modelFleet) next(fleet cluster.Fleet, f *cluster.FollowedCluster, c *mo
 }
 
 func (m *modelFleet) note(fleet cluster.Fleet, f *cluster.FollowedCluster, r cluster.CheckResult) {
-	NoteCheck(fleet, f, cluster.TurnCheck{At: m.now, Result: r})
+	groups := "cp g"
+	if m.clusters[m.index(f.Name)].empty {
+		groups = "cp"
+	}
+	NoteCheck(fleet, f, cluster.TurnCheck{At: m.now, Result: r, Groups: groups})
 }
 
 func (c *modelCluster) gates() cluster.CheckResult {

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -54,25 +55,48 @@ func settle(f *cluster.Fleet, c *cluster.FollowedCluster) {
 // noteTried notes the changes with which a cluster has soaked. For clusters that still wait, the proof ends when no such cluster is left:
 // all have failed, or have another spec. The soak of the canary ends its part.
 func noteTried(f *cluster.Fleet, waves []*wave) {
-	proven, stands, trying := map[string]bool{}, map[string]bool{}, false
+	proven, stands, trying := proofs{}, proofs{}, false
 	for _, w := range waves {
 		for _, c := range w.members {
 			t := c.Turn
-			proven[t.Change] = proven[t.Change] || w.proves(c)
-			stands[t.Change] = stands[t.Change] || c.State == cluster.FollowApplied && t.Soaked >= w.soak() && !hasFailed(c)
+			if w.proves(c) {
+				proven.add(t)
+			}
+			if c.State == cluster.FollowApplied && t.Soaked >= w.soak() && !hasFailed(c) {
+				stands.add(t)
+			}
 			trying = trying || c.Name == f.Canary && w.tries(c)
 		}
 	}
 	for _, w := range waves {
 		for _, c := range w.members {
 			t := &c.Turn
-			in := func(changes map[string]bool) bool { return changes[t.Change] || changes[changeSince(t.Has, t.Change)] }
-			t.Tried = in(proven) || isReverted(c) || t.Tried && (in(stands) || hadTurn(*c))
+			t.Tried = proven.cover(*t) || isReverted(c) || t.Tried && (stands.cover(*t) || hadTurn(*c))
 		}
 	}
 	if !trying {
 		f.Canary = ""
 	}
+}
+
+// proofs has, for each change, the TurnCheck.Groups of the clusters that have soaked with it.
+type proofs map[string][]string
+
+func (p proofs) add(t cluster.Turn) { p[t.Change] = append(p[t.Change], t.Check.Groups) }
+
+// cover reports whether a cluster has soaked with the change of another, or with what that adds to the one it has. It needs a node in each
+// changed group, unless the other is known to have none there either.
+func (p proofs) cover(t cluster.Turn) bool {
+	own := cmp.Or(t.Check.Groups, t.Health.Groups)
+	covered := func(change string) bool {
+		return slices.ContainsFunc(p[change], func(groups string) bool {
+			return !slices.ContainsFunc(strings.Fields(change), func(e string) bool {
+				group, _, ofGroup := strings.Cut(e, ":")
+				return ofGroup && !hasGroup(groups, group) && (own == "" || hasGroup(own, group))
+			})
+		})
+	}
+	return covered(t.Change) || covered(changeSince(t.Has, t.Change))
 }
 
 // tries reports whether the canary is still at its change. An expedited one that has failed and recovered proves nothing, and halts nothing.

@@ -122,6 +122,32 @@ func TestWhatProvesAChange(t *testing.T) {
 	})
 }
 
+func TestAnEmptyGroupProvesNothing(t *testing.T) {
+	// story lets the group of a0 be empty from one minute to another, and that of the others always or never.
+	story := func(spec string, from, until int, others bool, want string) func(*testing.T, *modelFleet) {
+		return func(t *testing.T, m *modelFleet) {
+			m.clusters[1].empty, m.clusters[2].empty = others, others
+			m.push(spec)
+			for i := range 9 {
+				m.clusters[0].empty = from <= i && i < until
+				m.run(1)
+			}
+			m.wants(t, want)
+			m.run(20)
+			m.wants(t, "applied applied applied")
+		}
+	}
+	const alone, together = "done changing canary", "done changing changing"
+	runFleetStories(t, map[string]func(*testing.T, *modelFleet){
+		"for clusters with nodes in it": story("g1", 0, 9, false, alone),
+		"nor one that fills too late":   story("g1", 0, 4, false, alone),
+		"nor one that is empty once":    story("g1", 5, 6, false, alone),
+		"except for empty ones":         story("g1", 0, 9, true, together),
+		"unless it empties after soak":  story("g1", 7, 9, false, together),
+		"unless it is not changed":      story("v1", 0, 9, false, together),
+	})
+}
+
 func TestFailuresOfChangedClusters(t *testing.T) {
 	runFleetStories(t, map[string]func(*testing.T, *modelFleet){
 		"one that has recovered still counts": func(t *testing.T, m *modelFleet) {

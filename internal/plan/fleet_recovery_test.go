@@ -111,7 +111,9 @@ func TestUnrelatedEditsKeepTheCause(t *testing.T) {
 		"a patch is removed, and another added": {was: patched("a: 1"), next: patched("b: 1")},
 		"a group is added, and its max raised":  {bad: withGroup(3), next: withGroup(4)},
 	} {
-		to := func(s cluster.Spec) string { return ChangeOf(cluster.Cluster{Spec: c.was}, cluster.Cluster{Spec: s}) }
+		to := func(s cluster.Spec) string {
+			return ChangeOf(cluster.Cluster{Spec: c.was}, cluster.Cluster{Spec: s}, setsNothing)
+		}
 		if !hasCause(cluster.Halt{Cause: to(c.bad)}, cluster.Turn{Change: to(c.next)}) {
 			t.Errorf("%s: that counts as a fix", name)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // watchedStore counts the reads of a source's status and of records, and can keep requests.
@@ -39,8 +40,11 @@ func (s *watchedStore) DeleteObject(ctx context.Context, key string) error {
 }
 
 // gates hold for all clusters.
-func gates(context.Context, cluster.Ref, []cluster.Gate) cluster.GateVerdict {
-	return cluster.GateVerdict{State: cluster.GatesHold}
+func (w *world) gates(_ context.Context, of cluster.Ref, _ []cluster.Gate) cluster.GateVerdict {
+	if of.Name == w.lacksNodes {
+		return cluster.GateVerdict{State: cluster.GatesHold, Groups: "cp db"}
+	}
+	return cluster.GateVerdict{State: cluster.GatesHold, Groups: "cp db general"}
 }
 
 // withWaves returns a source with one wave, which has created some clusters.
@@ -222,6 +226,45 @@ func TestRevertEndsThePausedRun(t *testing.T) {
 	w.ends(file("a"), source.RunOutcome{})
 	if w.minutes(3); w.status().Fleet.Halt.Active() {
 		t.Fatalf("%+v", w.status())
+	}
+}
+
+// A patch of the group general changes in three clusters. The two others begin together only if the canary has it on a node.
+func TestACanaryThatLacksTheChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		own, lacksNodes string
+		begin           []string
+	}{
+		"it has it":          {own: "machine: {sysctls: {b: '1'}}", begin: []string{"b", "c"}},
+		"it overrides it":    {own: "machine: {sysctls: {a: '1'}}", begin: []string{"b"}},
+		"its group is empty": {own: "machine: {sysctls: {b: '1'}}", lacksNodes: "a", begin: []string{"b"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, func(s *cluster.GitSource) { s.Waves = "waves.yaml" })
+			w.read.Waves = &cluster.Waves{Waves: []cluster.Wave{{Name: "all", MaxParallel: "3", Soak: new(cluster.Duration(time.Minute))}}}
+			patched := func(name string, patches ...string) source.SpecFile {
+				f := file(name)
+				for _, text := range patches {
+					ref, sum, err := w.st.PutBody(t.Context(), name, secrets.NewValue([]byte(text)))
+					if err != nil {
+						t.Fatal(err)
+					}
+					f.Spec.Spec.NodeGroups[0].Patches = append(f.Spec.Spec.NodeGroups[0].Patches, cluster.Source{Ref: ref, SHA256: sum})
+				}
+				f.New = w.head == ""
+				return f
+			}
+			all := func(base string) []source.SpecFile {
+				return []source.SpecFile{patched("a", base, c.own), patched("b", base), patched("c", base)}
+			}
+			w.applied(all("machine: {sysctls: {a: '2'}}")...)
+			w.lacksNodes = c.lacksNodes
+			w.push("c2", all("machine: {sysctls: {a: '3'}}")...)
+			w.minutes(2)
+			w.ends(w.files[0], source.RunOutcome{})
+			w.minutes(3)
+			w.wants("b", cluster.FollowApplying, "", c.begin...)
+		})
 	}
 }
 

@@ -62,6 +62,9 @@ type world struct {
 	watched   *watchedStore
 	pauses    []string // requests of a halt
 	published []plan.NoticesUpdate
+
+	// lacksNodes is a cluster whose group general is empty.
+	lacksNodes string
 }
 
 func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
@@ -184,7 +187,7 @@ func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	env.RegisterActivity(&sourceact.Sources{
 		Store: w.watched, Git: w, Runs: w, Secrets: w, Post: w.post, SetStatus: w.commits.set, Now: func() time.Time { return w.now },
 		Paused: func(context.Context, string) (bool, error) { return w.paused, nil },
-		Gates:  gates, Trail: brokenTrail{},
+		Gates:  w.gates, Trail: brokenTrail{},
 		SetPaused: func(_ context.Context, name, _ string, paused bool, _, _ string) error {
 			w.pauses = append(w.pauses, fmt.Sprint(name, " ", paused))
 			return nil
