@@ -93,10 +93,27 @@ func causeOf(status *cluster.SourceStatus, failed []*cluster.FollowedCluster) st
 
 // awaitsCause reports whether a cluster would get what may have caused a halt, or the rest of it.
 func awaitsCause(h cluster.Halt, c cluster.FollowedCluster) bool {
-	if c.Turn.Skipped || c.Turn.Expedited || c.Turn.Mends || c.State == cluster.FollowApplied || isGone(&c) {
-		return false
+	return awaitsEnd(c) && (hasCause(h, c.Turn) || c.Turn.Member() && lacksFile(&c))
+}
+
+// awaitsEnd reports whether the end of a halt would let a cluster go on.
+func awaitsEnd(c cluster.FollowedCluster) bool {
+	return !c.Turn.Skipped && !c.Turn.Expedited && !c.Turn.Mends && c.State != cluster.FollowApplied && !isGone(&c)
+}
+
+// triesFix reports whether a failed cluster has the new values that the others would get in the fields of the cause.
+func triesFix(h cluster.Halt, failed cluster.Turn, clusters []cluster.FollowedCluster) bool {
+	inCause := func(edits []string) string {
+		return changeWith(slices.DeleteFunc(edits, func(e string) bool {
+			field, _ := fieldOfEdit(e)
+			return !strings.Contains(h.Cause, field+"=")
+		}))
 	}
-	return hasCause(h, c.Turn) || c.Turn.Member() && lacksFile(&c)
+	tried := inCause(allEdits(failed.Change))
+	return !slices.ContainsFunc(clusters, func(c cluster.FollowedCluster) bool {
+		t := c.Turn
+		return awaitsEnd(c) && inCause(editsBeyond(t.Change, failed.Good)) != "" && inCause(allEdits(t.Change)) != tried
+	})
 }
 
 func hasCause(h cluster.Halt, t cluster.Turn) bool {
@@ -111,8 +128,8 @@ func spreadsCause(h cluster.Halt, clusters []cluster.FollowedCluster) bool {
 	return slices.ContainsFunc(clusters, func(c cluster.FollowedCluster) bool { return !c.Turn.Begun && awaitsCause(h, c) })
 }
 
-// endHalt ends a halt whose cause no cluster would get any more, once a failed cluster has soaked with a newer spec. That may keep the
-// cause only after a revert for the held clusters, as it must for a version.
+// endHalt ends a halt whose cause no cluster would get any more, once a failed cluster has soaked with a newer spec. That has the fix
+// which the others would get, and may keep the cause only after a revert for them, as it must for a version.
 func endHalt(status *cluster.SourceStatus, waves []*wave) {
 	h := &status.Fleet.Halt
 	if h.Mending = false; !h.Active() || slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return awaitsCause(*h, c) }) {
@@ -120,7 +137,8 @@ func endHalt(status *cluster.SourceStatus, waves []*wave) {
 	}
 	for _, w := range waves {
 		for _, c := range w.members {
-			if !c.Turn.Mends || c.Turn.Skipped || !slices.Contains(h.Clusters, c.Name) || hasCause(*h, c.Turn) && !h.Reverted {
+			if !c.Turn.Mends || c.Turn.Skipped || !slices.Contains(h.Clusters, c.Name) || hasCause(*h, c.Turn) && !h.Reverted ||
+				!triesFix(*h, c.Turn, status.Clusters) {
 				continue
 			}
 			if h.Mending = true; w.proves(c) {

@@ -53,6 +53,18 @@ func TestWhatEndsAHalt(t *testing.T) {
 			m.wants(t, "applied applied applied")
 		}
 	}
+	for name, pinned := range map[string]string{"a new value that the reverted canary lacks": "v0", "a new value beside a pinned canary": "v1,w1"} {
+		stories[name] = func(t *testing.T, m *modelFleet) {
+			m.haltsAtTheCanary(t, "v1")
+			m.push("v2", "b0", "b1")
+			m.push(pinned, "a0")
+			m.run(30)
+			m.wants(t, "done halted halted")
+			m.push("v2")
+			m.run(30)
+			m.wants(t, "applied applied applied")
+		}
+	}
 	stories["the revert of the commit that has not soaked"] = func(t *testing.T, m *modelFleet) {
 		m.stored.Fleet.Waves.Waves[1].Approve = true
 		m.push("v1")

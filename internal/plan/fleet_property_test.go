@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -159,6 +160,9 @@ func TestFleetKeepsItsOrder(t *testing.T) {
 		mends := halt.By == "" && slices.ContainsFunc(halt.Clusters, func(name string) bool { return m.followed(name).Digest != last })
 		mends = mends && halt.Cause != "" && !strings.Contains(halt.Cause, modelChange("", last)) // or else the revert itself has failed
 		for _, c := range m.clusters {
+			if f := m.followed(c.name); last == "v0" && cmp.Or(f.Turn.From, f.Digest) != last { // it is a new value here, which no revert tries
+				mends = false
+			}
 			c.sick, c.silent, c.closed = false, false, false
 		}
 		m.lost = false
