@@ -116,7 +116,10 @@ func startOver(f *cluster.Fleet, c *cluster.FollowedCluster, old cluster.Followe
 	t.Reverts = t.Good != "" && t.Change == t.Good && takesBack(*t)
 	t.Harmed = was.Begun && (caused || unwell && mayFix(*t, old.State == cluster.FollowFailed || FleetFailure(old) != "")) || was.Harmed && !hadTurn(old)
 	t.Mends = isReverted(c) && f.Halt.Active()
-	t.Midway = was.Midway && !takesBack(*t)
+	// A version cannot be lowered, so its revert is refused, and the file returns to the spec of the paused run.
+	if t.Midway = was.Midway && !takesBack(*t); was.Begun && was.Pause != "" && c.RunID != "" && c.Digest == c.Applying && !isReverted(c) {
+		t.Midway, t.Has = true, t.Change
+	}
 	t.Skipped = t.Midway
 }
 

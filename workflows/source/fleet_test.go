@@ -229,6 +229,31 @@ func TestRevertEndsThePausedRun(t *testing.T) {
 	}
 }
 
+// The revert of a version is refused for the half-upgraded canary, so its file gets the version again. That is no fix.
+func TestAPinFinishesNoUpgrade(t *testing.T) {
+	w, both := withWaves(t, "a", "b"), []string{"a", "b"}
+	newer, older := files(both, func(s *cluster.Spec) { s.Talos.Version = "v1.14.1" }), files(both, func(*cluster.Spec) {})
+	w.push("c2", newer...)
+	w.minutes(2)
+	w.record(newer[0], cluster.PhaseReady)
+	w.running("a", "a node is not Ready")
+	w.minutes(7)
+	run := w.runs["a"]
+	run.Paused = true
+	w.runs["a"] = run
+	w.edit(func(r *cluster.Record) { r.Pause = cluster.Pause{Since: w.now, By: "source/fleet"} })
+
+	w.push("c3", older...)
+	w.minutes(2)
+	w.wants("a", cluster.FollowWaiting, "cannot be applied")
+	w.push("c4", newer[0], older[1])
+	w.minutes(2)
+	w.asksFleet(cluster.FleetResume)
+	if w.minutes(2); !slices.Equal(w.pauses, []string{"a true"}) || !w.followed("a").Turn.Skipped {
+		t.Fatalf("requests: %q", w.pauses)
+	}
+}
+
 // A patch of the group general changes in three clusters. The two others begin together only if the canary has it on a node.
 func TestACanaryThatLacksTheChange(t *testing.T) {
 	for name, c := range map[string]struct {
