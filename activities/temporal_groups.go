@@ -128,11 +128,16 @@ func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceRes
 // with what it waits for, when the time is over; Unsafe, with the reason LocalVolumes, when the group keeps the member.
 func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 	const op = "wait for the replacement"
+	again := &fault.Error{Kind: fault.Unsafe, Reason: fault.Paused, Message: "the change was paused, so the wait begins again"}
 	paused, checks := false, 0
 	err := attempt.Poll(ctx, op, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		p, err := g.Replacements.Progress(ctx, in)
-		if checks++; in.Pausable && g.Paused != nil && !paused && checks%checksPerPause == 1 {
-			paused, _ = g.Paused(ctx, cluster.LifecycleID(in.Ref.Name)) // it is asked again
+		if checks++; in.Pausable && g.Paused != nil && checks%checksPerPause == 1 {
+			now, unknown := g.Paused(ctx, cluster.LifecycleID(in.Ref.Name))
+			if paused && !now && unknown == nil { // at once, since the attempt of another worker would not know of the pause
+				return false, "", again
+			}
+			paused = paused || now
 		}
 		if err == nil && p.Spared {
 			err = &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: p.Failed}
@@ -147,7 +152,7 @@ func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 		return err == nil && p.Done, p.Note, err
 	})
 	if paused && fault.Is(err, fault.NotYet, fault.Unavailable) {
-		return &fault.Error{Kind: fault.Unsafe, Reason: fault.Paused, Message: "the change was paused, so the wait begins again"}
+		return again
 	}
 	return err
 }

@@ -12,18 +12,26 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
-// A cluster fails within its wave's budget, and goes on failing after the rollout.
+// A cluster fails within its wave's budget, and goes on failing after the rollout. Meanwhile each activity loses its first result.
 func TestAFailureWithinTheBudgetIsTold(t *testing.T) {
 	waves := wavesFile("{name: test, labels: {env: test}, soak: 1m}", "{name: prod, soak: 3m, failureBudget: 1}")
 	inFleet(t, time.Time{}, waves, map[string]*member{"a": {env: "test"}, "b": {env: "prod"}}, func(f *fleetLife) {
 		f.push("All get a bad patch.", raiseSysctl)
 		f.reaches("done soaking")
 		f.world.SetPrometheus("b", "", world.Samples(1))
-		f.reaches("applied failed")
-		if f.pass(2 * time.Minute); f.net.of(f.head, "b") != "failure" {
+		f.losingResults([]string{"ReadSource", "ReportSource"}, func() {
+			f.reaches("applied failed")
+			f.pass(2 * time.Minute)
+		})
+		if f.net.of(f.head, "b") != "failure" {
 			f.t.Error("the commit lacks the status failure for b")
 		}
-		f.wantTold(cluster.NoticeFleetFailed, 1, "b has failed in wave prod", "gate errors")
+		for hook, times := range map[string]int{sourceHook: 1, clusterHook: 2} { // the result of the receiver's own post is lost, too
+			if got := f.net.told(hook, cluster.NoticeFleetFailed); len(got) != times ||
+				!strings.Contains(got[0], "b has failed in wave prod") || !strings.Contains(got[0], "gate errors") {
+				f.t.Fatalf("%s got %q, want %d", hook, got, times)
+			}
+		}
 		advice.Look(f.t, f.person("status", "b"), "failed in wave prod", remedy.FleetShow(fleet), "gate errors")
 		for _, command := range []string{"list", "source list", "source show fleet"} {
 			if a := f.run(strings.Fields(command)...); !strings.Contains(a.out+a.errOut, "failed in wave prod") {
@@ -89,7 +97,8 @@ func TestABadVersionReachesNoFurtherNode(t *testing.T) {
 	})
 }
 
-// A person pauses one cluster while its worker node is replaced for another flavor. A revert does not wait for that replacement.
+// A person pauses one cluster while its worker node is replaced for another flavor, and the worker is killed. A revert does not wait for that
+// replacement.
 func TestAPausedReplacementIsNoFailure(t *testing.T) {
 	inFleetWithBase(t, twoWaves("1m"), member{workers: 1}, map[string]*member{"a": {env: "test", own: "#"}}, func(f *fleetLife) {
 		hasNew := func() bool {
@@ -101,7 +110,10 @@ func TestAPausedReplacementIsNoFailure(t *testing.T) {
 		f.await("there is a new machine", hasNew)
 		f.ichor("pause", "a")
 		f.begun()
-		f.stays(35*time.Minute, "changing")
+		f.pass(10 * time.Minute)
+		f.worker.Kill()
+		f.startWorker()
+		f.stays(25*time.Minute, "changing")
 		if told := f.net.told(clusterHook, cluster.NoticeBlocked); len(told) > 0 || len(f.nodes("a")) != 3 {
 			f.t.Fatalf("%d machines, and the alerts %q", len(f.nodes("a")), told)
 		}
@@ -112,5 +124,24 @@ func TestAPausedReplacementIsNoFailure(t *testing.T) {
 		if f.awaitRest(); hasNew() {
 			f.t.Error("a machine has the reverted flavor")
 		}
+	})
+}
+
+// A change that lowers a group's max is paused for longer than it waits for the deletion of a machine.
+func TestAPausedShrinkIsNotBlocked(t *testing.T) {
+	byHand(t, file{planes: 1, max: 3}, func(l *life) {
+		l.ichor("scale", demo+"/"+workers, "--to", "3", "--wait")
+		lasting(world.BudgetBlocks)(l)
+		l.hasty = true
+		l.deliver(file{planes: 1, max: 2})
+		l.pass(time.Minute)
+		l.ichor("pause", demo)
+		l.pass(31 * time.Minute)
+		if page := l.page(cluster.LifecycleID(demo)); strings.Contains(page, "Blocked since") || len(l.machines(workers)) != 3 {
+			l.t.Fatalf("%d machines:\n%s", len(l.machines(workers)), page)
+		}
+		l.heal()
+		l.ichor("resume", demo)
+		l.succeeds()
 	})
 }

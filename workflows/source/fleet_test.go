@@ -229,6 +229,19 @@ func TestRevertEndsThePausedRun(t *testing.T) {
 	}
 }
 
+// A run that is blocked while a person has paused it could not go on anyway.
+func TestAPausedRunIsNoFailure(t *testing.T) {
+	w := withWaves(t, "a", "b")
+	w.push("c2", files([]string{"a", "b"}, larger)...)
+	w.minutes(2)
+	w.running("a", "the old machine is still there")
+	run := w.runs["a"]
+	run.Paused = true
+	w.runs["a"] = run
+	w.minutes(8)
+	w.wants("b", cluster.FollowHeld, "the canary a")
+}
+
 // The revert of a version is refused for the half-upgraded canary, so its file gets the version again. That is no fix.
 func TestAPinFinishesNoUpgrade(t *testing.T) {
 	w, both := withWaves(t, "a", "b"), []string{"a", "b"}
