@@ -69,6 +69,8 @@ func (f *fleetLife) killedAtEachStep(moments []string, story func()) {
 		f.world.ObserveWrites(nil)
 		f.options.ConnectionOptions.DialOptions = nil
 		restart()
+		k.mu.Lock() // calls of the killed worker may still arrive
+		defer k.mu.Unlock()
 		kills := 0
 		for _, stages := range k.done {
 			kills += len(stages)
@@ -122,10 +124,9 @@ func (k *killer) call(ctx context.Context, method string, in, out any, c *grpc.C
 	if k.dead.Load() || what != "" && k.kills("before "+what) {
 		return killed
 	}
-	if err := next(ctx, method, in, out, c, opts...); err != nil {
-		return err
-	}
-	if task, is := out.(*workflowservice.PollActivityTaskQueueResponse); is && task.GetWorkflowType().GetName() == api.TypeFollowSource {
+	// An error is an end, too: an update that has timed out behind a killed worker may still take effect, and is not sent again.
+	err := next(ctx, method, in, out, c, opts...)
+	if task, is := out.(*workflowservice.PollActivityTaskQueueResponse); is && err == nil && task.GetWorkflowType().GetName() == api.TypeFollowSource {
 		k.mu.Lock()
 		k.tasks[string(task.GetTaskToken())] = task.GetActivityType().GetName()
 		k.mu.Unlock()
@@ -136,7 +137,7 @@ func (k *killer) call(ctx context.Context, method string, in, out any, c *grpc.C
 	if what != "" && k.kills("after "+what) {
 		return killed
 	}
-	return nil
+	return err
 }
 
 // describe names a call by which the source changes something; it is empty for others.
