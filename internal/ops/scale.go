@@ -60,7 +60,11 @@ func (a operator) Scale(ctx context.Context, r ScaleRequest) (GroupReply, error)
 	case r.Force && r.By != 0:
 		wrong = "--force cannot be combined with --by, which deletes nothing"
 	default:
-		return a.askGroup(ctx, r.GroupRequest, r.Operation(), api.ScaleRequest{Target: r.To, Delta: r.By, Nodes: r.Delete, Force: r.Force})
+		req := api.ScaleRequest{Target: r.To, Delta: r.By, Nodes: r.Delete, Force: r.Force}
+		if r.To != nil && r.Seen.Target != nil && *r.To >= *r.Seen.Target { // the group may grow beyond that size after checkGroup
+			req.Drain = &cluster.DrainRequest{DeleteLocalVolumes: new(false)}
+		}
+		return a.askGroup(ctx, r.GroupRequest, r.Operation(), req)
 	}
 	return GroupReply{}, badRequest{errors.New(wrong)}
 }
