@@ -74,9 +74,11 @@ func decodeAs(data []byte, out any, stored bool) *decoder {
 	if !stored && len(d.problems) == 0 {
 		d.problems = joinedLines(text, slices.Sorted(maps.Keys(fieldsOf(target))), func(split []byte) bool {
 			was, is := reflect.New(d.kind), reflect.New(d.kind)
+			if again := decodeText(split, is.Elem(), false); len(again.problems) > 0 || len(again.lines) <= len(d.lines) {
+				return false
+			}
 			decodeText(text, was.Elem(), false)
-			again := decodeText(split, is.Elem(), false)
-			return len(again.problems) == 0 && len(again.lines) > len(d.lines) && !reflect.DeepEqual(was.Interface(), is.Interface())
+			return !reflect.DeepEqual(was.Interface(), is.Interface())
 		})
 	}
 	return d

@@ -104,6 +104,9 @@ func (f *slipFinder) mapping(path string, n *yaml.Node) {
 			continue
 		}
 		field := JoinField(path, Trim(k.Value))
+		if f.isTwoLines(k) {
+			field = path
+		}
 		if first, twice := seen[k.Value]; twice {
 			f.repeated = append(f.repeated, Problem{Field: field, Line: k.Line, Reason: fmt.Sprintf(givenTwice+"; only the last counts, so remove one", first)})
 		} else {
@@ -147,13 +150,15 @@ func (f *slipFinder) from(n *yaml.Node, skip int) []rune {
 // hasColon tells {a: } from {a}, for which the parser makes the same nodes.
 func (f *slipFinder) hasColon(key *yaml.Node) bool { return strings.HasPrefix(f.behind(key), ":") }
 
-// behind returns the rest of a key's line.
+// behind returns the first characters after a key. A whole document may be in its line.
 func (f *slipFinder) behind(key *yaml.Node) string {
 	width := utf8.RuneCountInString(key.Value)
 	if key.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
 		width += len(`""`)
 	}
-	return string(f.from(key, width))
+	const most = 256
+	rest := f.from(key, width)
+	return string(rest[:min(len(rest), most)])
 }
 
 // swallowsItem reports whether an item of one word goes on in the next line with a dash.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ var (
 	endsInZero = regexp.MustCompile(`^[0-9]+\.[0-9]+0$`)
 	// oneWordComment matches what follows a key such as channel: #alerts.
 	oneWordComment = regexp.MustCompile(`^:\s+#[^\s#]\S*\s*(?:$|\s#)`)
+	// emptyComment matches those of them that lose nothing, such as resources: #{}.
+	emptyComment = regexp.MustCompile(`^:\s+#(?:\{}|\[]|""|'')(?:$|\s)`)
 )
 
 func (f *slipFinder) guess(path string, line int, reason string) {
@@ -38,7 +41,7 @@ func (f *slipFinder) guess(path string, line int, reason string) {
 func (f *slipFinder) guessValue(path string, k, v *yaml.Node) {
 	switch field := JoinField(path, Trim(k.Value)); {
 	case !f.untyped:
-	case k.Style == 0 && strings.Contains(k.Value, "  "):
+	case f.isTwoLines(k):
 		f.guess(path, k.Line, readAsOneLine)
 	case v.Kind != yaml.ScalarNode || v.Style != 0:
 	case f.isComment(k, v):
@@ -50,9 +53,14 @@ func (f *slipFinder) guessValue(path string, k, v *yaml.Node) {
 	}
 }
 
+// isTwoLines reports whether a key seems to be a value, which may be a secret, with the next line's key.
+func (f *slipFinder) isTwoLines(k *yaml.Node) bool {
+	return f.untyped && k.Style == 0 && strings.Contains(k.Value, "  ")
+}
+
 // isComment reports whether a key has no value but one word that begins with #.
 func (f *slipFinder) isComment(k, v *yaml.Node) bool {
-	return isLeftOut(v) && oneWordComment.MatchString(f.behind(k))
+	return isLeftOut(v) && oneWordComment.MatchString(f.behind(k)) && !emptyComment.MatchString(f.behind(k))
 }
 
 // meansMapping reports whether a text in the line below its key is a mapping without the space after the colon. Formatters move long texts
@@ -107,11 +115,16 @@ var (
 	indentedLine = regexp.MustCompile(`[^\s#-]( {2,})(?:- |[^\s#:]+:(?: |$))`)
 	// beforeMention matches what comes before a field that a comment only speaks of.
 	beforeMention = regexp.MustCompile("(?:[-\\s#(\\[{`'\"]|(?:spec|updates|strategy)\\.)$")
+	// onlyMarks matches what editors put before a line to comment it out, such as #~.
+	onlyMarks = regexp.MustCompile(`^#[^\s\w]{1,2}$`)
 )
 
 // joinedLines finds lines that have lost the line break before them, and have become the end of a comment. They are known by their
 // indentation or, without one, by the names in top. saysMore reports whether the text is valid, and has more values, when split there.
 func joinedLines(text []byte, top []string, saysMore func(split []byte) bool) (out Problems) {
+	if json.Valid(text) {
+		return nil
+	}
 	number, end, tries := 0, 0, 0
 	for line := range bytes.Lines(text) {
 		number, end = number+1, end+len(line)
@@ -145,5 +158,5 @@ func lineStarts(comment string, top []string) (out []int) {
 			out = append(out, i)
 		}
 	}
-	return out
+	return slices.DeleteFunc(out, func(i int) bool { return onlyMarks.MatchString(comment[:i]) })
 }

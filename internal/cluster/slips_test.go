@@ -58,6 +58,7 @@ func TestReallyEmptyFieldsAreAccepted(t *testing.T) {
 		"spec:\n  controlPlane:\n    tags:\n      a: 'b #c      d: e'\n# Add `kind: Cluster`, or spec.kind: Cluster",
 		`spec: {updates: {approve: "", windows: [{days: [], timeZone: ""}]}, nodeGroups: [{repair: ""}], manifests: [{sha256: ""}]}`,
 		"spec: {updates: {approve: null, windows: [], gates: []}, controlPlane: {tags: {team: '#shop'}}}",
+		"spec:\n#~  datastore: kine\n#!  onFailure: keep\n#//metadata: {labels: {env: prod}}\n  controlPlane:\n    tags:\n      a: #\"\"",
 		"# a\u2028\nspec: {talos: {extensions: [a - b], patches: }}",
 		`{"status": null, "spec": {"backup": {"every": null}, "talos": {"extensions": ["a - b"]}}}`,
 	} {
@@ -105,6 +106,28 @@ func TestSlipsInValues(t *testing.T) {
 	}
 }
 
+func TestAJoinedValueIsInNoPath(t *testing.T) {
+	lost, _ := Slips(NamedSource{Chart: true}, []byte("args:\n- --key=hunter2  env:\n  - name:a"))
+	if got := fmt.Sprint(lost.Err()); len(lost) == 0 || strings.Contains(got, "hunter2") {
+		t.Errorf("got %s", got)
+	}
+}
+
+// The text of a patch in JSON looks like a comment that is joined to many lines.
+func TestJSONIsReadOnce(t *testing.T) {
+	cost := func(first string) float64 {
+		doc := []byte(`{"spec": {"talos": {"patches": [{"inline": "` + first + strings.Repeat(`\n  a: b`, mostSlips) + `"}]}}}`)
+		return testing.AllocsPerRun(1, func() {
+			if _, _, err := Decode(doc); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	if with, without := cost("# Ours."), cost("machine:"); with > 5*without {
+		t.Errorf("%v allocations with a comment in a text, %v without", with, without)
+	}
+}
+
 func TestValuesThatAreUsedAsTypedAreAccepted(t *testing.T) {
 	const values = `args: [--addr=:8080, name:a]
 tags: [env:prod, name:shop]
@@ -121,6 +144,8 @@ block: #explanation
   # Its size.
   #  size: 1
   share: server:/export
+resources: #{}
+tolerations: #[]
 url:
   https://example.com:8443/a
 digest:
