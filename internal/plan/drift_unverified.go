@@ -16,10 +16,13 @@ func Unverified(was, want cluster.Spec) (out []string) {
 	for _, d := range compareSpecs(was, want) {
 		added := d.key == "nodeGroups[]" && d.rule.effect == EffectCreate
 		for _, c := range lenient {
-			if added && c != CheckSpread || slices.Contains(fieldRules[d.key].seen, c) {
+			if c != CheckSpread && (added || slices.Contains(fieldRules[d.key].seen, c)) {
 				out = append(out, unverified(d.group, c))
 			}
 		}
+	}
+	if spreads(alike(was, want)) { // no other change moves a control plane for that
+		out = append(out, unverified(cluster.ControlPlaneGroup, CheckSpread))
 	}
 	return SortedSet(out)
 }

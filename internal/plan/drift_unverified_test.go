@@ -17,9 +17,6 @@ func TestUnverified(t *testing.T) {
 		"a flavor always counts": {func(s *cluster.Spec) { s.NodeGroups[0].Flavor = "large" }, nil},
 		"a removed group":        {func(s *cluster.Spec) { s.NodeGroups = nil }, nil},
 		"disk and spot":          {func(s *cluster.Spec) { s.ControlPlane.DiskGiB, s.NodeGroups[0].Spot = 99, true }, []string{"cp/disk", "web/spot"}},
-		"zones of control planes": {
-			func(s *cluster.Spec) { s.ControlPlane.Zones = []string{"z1", "z2"} }, []string{"cp/spread", "cp/zone"},
-		},
 		"a new group": {
 			func(s *cluster.Spec) { s.NodeGroups[0].Name = "db" }, []string{"db/anti-affinity", "db/disk", "db/image", "db/networks", "db/spot", "db/zone"},
 		},
@@ -27,6 +24,27 @@ func TestUnverified(t *testing.T) {
 		want := driftSpec()
 		tc.change(&want)
 		if diff := cmp.Diff(tc.want, Unverified(driftSpec(), want)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+// A change that moves no control plane for an even spread cannot demand one, and its revert would fail in the same way.
+func TestUnverifiedSpread(t *testing.T) {
+	planes := func(replicas int, zones ...string) cluster.Spec {
+		s := driftSpec()
+		s.ControlPlane.Replicas, s.ControlPlane.Zones = replicas, zones
+		return s
+	}
+	for name, tc := range map[string]struct {
+		was  cluster.Spec
+		want []string
+	}{
+		"an added zone":              {planes(3, "z1", "z2"), []string{"cp/spread", "cp/zone"}},
+		"another order":              {planes(3, "z3", "z2", "z1"), []string{"cp/zone"}},
+		"new ones avoid a full zone": {planes(1), []string{"cp/zone"}},
+	} {
+		if diff := cmp.Diff(tc.want, Unverified(tc.was, planes(3, "z1", "z2", "z3"))); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
