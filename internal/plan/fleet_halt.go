@@ -103,16 +103,14 @@ func awaitsEnd(c cluster.FollowedCluster) bool {
 
 // triesFix reports whether a failed cluster has the new values that the others would get in the fields of the cause.
 func triesFix(h cluster.Halt, failed cluster.Turn, clusters []cluster.FollowedCluster) bool {
-	inCause := func(edits []string) string {
-		return changeWith(slices.DeleteFunc(edits, func(e string) bool {
-			field, _ := fieldOfEdit(e)
-			return !strings.Contains(h.Cause, field+"=")
-		}))
+	inField := func(change, field string) string {
+		return changeWith(slices.DeleteFunc(allEdits(change), func(e string) bool { return !strings.HasPrefix(e, field+"=") }))
 	}
-	tried := inCause(allEdits(failed.Change))
 	return !slices.ContainsFunc(clusters, func(c cluster.FollowedCluster) bool {
-		t := c.Turn
-		return awaitsEnd(c) && inCause(editsBeyond(t.Change, failed.Good)) != "" && inCause(allEdits(t.Change)) != tried
+		return awaitsEnd(c) && slices.ContainsFunc(editsBeyond(c.Turn.Change, failed.Good), func(e string) bool {
+			field, _ := fieldOfEdit(e)
+			return strings.Contains(h.Cause, field+"=") && inField(c.Turn.Change, field) != inField(failed.Change, field)
+		})
 	})
 }
 

@@ -65,6 +65,13 @@ func TestWhatEndsAHalt(t *testing.T) {
 			m.wants(t, "applied applied applied")
 		}
 	}
+	stories["a fix of which a cluster gets only a part"] = func(t *testing.T, m *modelFleet) {
+		m.haltsAtTheCanary(t, "v1,g1")
+		m.push("v2,g2")
+		m.push("v2", "b1") // it has no such group
+		m.run(40)
+		m.wants(t, "applied applied applied")
+	}
 	stories["the revert of the commit that has not soaked"] = func(t *testing.T, m *modelFleet) {
 		m.stored.Fleet.Waves.Waves[1].Approve = true
 		m.push("v1")
