@@ -116,11 +116,17 @@ func startOver(f *cluster.Fleet, c *cluster.FollowedCluster, old cluster.Followe
 	t.Reverts = t.Good != "" && t.Change == t.Good && takesBack(*t)
 	t.Harmed = was.Begun && (caused || unwell && mayFix(*t, old.State == cluster.FollowFailed || FleetFailure(old) != "")) || was.Harmed && !hadTurn(old)
 	t.Mends = isReverted(c) && f.Halt.Active()
-	// A version cannot be lowered, so its revert is refused, and the file returns to the spec of the paused run.
-	if t.Midway = was.Midway && !takesBack(*t); was.Begun && was.Pause != "" && c.RunID != "" && c.Digest == c.Applying && !isReverted(c) {
+	if t.Midway = was.Midway && !takesBack(*t); isPinned(c, was) {
 		t.Midway, t.Has = true, t.Change
 	}
 	t.Skipped = t.Midway
+}
+
+// isPinned reports whether a file returns to the spec of a paused run, or to a part of it. A version cannot be lowered, so its revert is refused.
+func isPinned(c *cluster.FollowedCluster, was cluster.Turn) bool {
+	reverted := changeWith(editsBeyond(was.Has, was.Change))
+	returns := c.Digest == c.Applying || changeWith(editsBeyond(reverted, c.Turn.Change)) != reverted
+	return returns && was.Begun && was.Pause != "" && c.RunID != "" && !isReverted(c)
 }
 
 // mayFix reports whether an unhealthy cluster gets its wanted spec first. One that has not failed yet is no canary for new values.

@@ -244,26 +244,34 @@ func TestAPausedRunIsNoFailure(t *testing.T) {
 
 // The revert of a version is refused for the half-upgraded canary, so its file gets the version again. That is no fix.
 func TestAPinFinishesNoUpgrade(t *testing.T) {
-	w, both := withWaves(t, "a", "b"), []string{"a", "b"}
-	newer, older := files(both, func(s *cluster.Spec) { s.Talos.Version = "v1.14.1" }), files(both, func(*cluster.Spec) {})
-	w.push("c2", newer...)
-	w.minutes(2)
-	w.record(newer[0], cluster.PhaseReady)
-	w.running("a", "a node is not Ready")
-	w.minutes(7)
-	run := w.runs["a"]
-	run.Paused = true
-	w.runs["a"] = run
-	w.edit(func(r *cluster.Record) { r.Pause = cluster.Pause{Since: w.now, By: "source/fleet"} })
+	version, nothing := func(s *cluster.Spec) { s.Talos.Version = "v1.14.1" }, func(*cluster.Spec) {}
+	for name, rest := range map[string]func(*cluster.Spec){"alone": nothing, "beside an edit that stays reverted": larger} {
+		t.Run(name, func(t *testing.T) {
+			w, both := withWaves(t, "a", "b"), []string{"a", "b"}
+			newer, older := files(both, version, rest), files(both, nothing)
+			w.push("c2", newer...)
+			w.minutes(2)
+			w.record(newer[0], cluster.PhaseReady)
+			w.running("a", "a node is not Ready")
+			w.minutes(7)
+			run := w.runs["a"]
+			run.Paused = true
+			w.runs["a"] = run
+			w.edit(func(r *cluster.Record) { r.Pause = cluster.Pause{Since: w.now, By: "source/fleet"} })
 
-	w.push("c3", older...)
-	w.minutes(2)
-	w.wants("a", cluster.FollowWaiting, "cannot be applied")
-	w.push("c4", newer[0], older[1])
-	w.minutes(2)
-	w.asksFleet(cluster.FleetResume)
-	if w.minutes(2); !slices.Equal(w.pauses, []string{"a true"}) || !w.followed("a").Turn.Skipped {
-		t.Fatalf("requests: %q", w.pauses)
+			w.push("c3", older...)
+			w.minutes(2)
+			w.wants("a", cluster.FollowWaiting, "cannot be applied")
+			w.push("c4", files(both, version)[0], older[1])
+			w.minutes(2)
+			w.asksFleet(cluster.FleetResume)
+			if w.minutes(2); !slices.Equal(w.pauses, []string{"a true"}) || !w.followed("a").Turn.Skipped {
+				t.Fatalf("requests: %q", w.pauses)
+			}
+			w.ends(newer[0], source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
+			w.minutes(3)
+			w.wants("b", cluster.FollowApplied, "") // and no run has begun
+		})
 	}
 }
 
