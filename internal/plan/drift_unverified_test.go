@@ -53,8 +53,11 @@ func TestUnverifiedSpread(t *testing.T) {
 func TestDemand(t *testing.T) {
 	disk := Difference{Group: "web", Check: CheckDisk, Tolerated: true}
 	all := []Difference{
-		disk, {Group: "db", Check: CheckDisk, Tolerated: true}, {Group: "web", Check: CheckSpot, Tolerated: true},
-		{Group: cluster.ControlPlaneGroup, Check: CheckSpread, Tolerated: true}, {Check: CheckManifests, Tolerated: true},
+		disk,
+		{Group: "db", Check: CheckDisk, Tolerated: true},
+		{Group: "web", Check: CheckSpot, Tolerated: true},
+		{Group: cluster.ControlPlaneGroup, Check: CheckSpread, Tolerated: true},
+		{Check: CheckManifests, Tolerated: true},
 	}
 	disk.Tolerated = false
 	if diff := cmp.Diff([]Difference{disk}, Unmet(Demand(all, []string{"web/disk"}))); diff != "" {

@@ -104,12 +104,10 @@ func testAdopt(t *testing.T, w Cloud) {
 		now, err := p.GetMachine(t.Context(), m.Ref)
 		return now.State == cloud.MachineRunning && now.Public+now.Private != "", err
 	})
-	if m.Details.Known {
-		wantDisk(t, p, spec)
-	}
+	wantDisk(t, p, spec)
 }
 
-// wantDisk waits until the cloud shows the disk of the only machine of its owner.
+// wantDisk waits until the cloud shows the disk of the only machine of its owner, if it shows any details.
 func wantDisk(t *testing.T, p cloud.Provider, spec cloud.MachineSpec) {
 	t.Helper()
 	until(t, "the cloud shows the size of the disk", func() (bool, error) {
@@ -117,7 +115,7 @@ func wantDisk(t *testing.T, p cloud.Provider, spec cloud.MachineSpec) {
 		if sizer, ok := p.(cloud.DiskSizer); ok && err == nil {
 			err = sizer.SetDiskSizes(t.Context(), all)
 		}
-		return len(all) == 1 && all[0].Details.DiskGiB == spec.DiskGiB, err
+		return len(all) == 1 && (!all[0].Details.Known || all[0].Details.DiskGiB == spec.DiskGiB), err
 	})
 }
 
