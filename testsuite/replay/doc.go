@@ -38,6 +38,8 @@
 //	release2       the scenario update, with the released commit e5e22c8a and runs of runbook.Release2
 //	release2-repair, release2-upgrade
 //	               those scenarios, in which control planes leave the endpoint before etcd and have to keep their leases
+//	release2-apply, release2-source
+//	               those scenarios, in which a control plane waits for a healthy one and the record keeps what is not verified
 //	running        waiting runs of the released commit f8892d5; see released
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:

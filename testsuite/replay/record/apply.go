@@ -13,7 +13,8 @@ import (
 
 const applied = "apply"
 
-// apply records a cluster that ApplyCluster creates, leaves as it is, changes and revives, with a plan during the change.
+// apply records a cluster that ApplyCluster creates, leaves as it is, changes and revives, with a plan during the change. Then
+// its control plane is replaced.
 func (r *recorder) apply(ctx context.Context) error {
 	c, err := r.spec(applied)
 	if err != nil {
@@ -29,6 +30,8 @@ func (r *recorder) apply(ctx context.Context) error {
 	changed.Spec.Talos.Version = "v1.14.1"
 	changed.Spec.NodeGroups = append(slices.Clone(c.Spec.NodeGroups), c.Spec.NodeGroups[0])
 	changed.Spec.NodeGroups[1].Name = "more"
+	resized := changed
+	resized.Spec.ControlPlane.DiskGiB = 80
 	id := cluster.LifecycleID(applied)
 	return all(ctx,
 		r.applying(codeOK, c),
@@ -49,6 +52,8 @@ func (r *recorder) apply(ctx context.Context) error {
 		},
 		r.applying(codeOK, changed),
 		r.saving("apply-revived", id),
+		r.applying(codeOK, resized),
+		r.saving("apply-replaced-control-plane", id),
 		r.refusedApply,
 		r.deleting(applied),
 	)
