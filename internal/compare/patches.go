@@ -116,6 +116,7 @@ type groupChange struct {
 	group   string
 	node    string
 	isNew   bool
+	onPool  bool
 	before  []cluster.Patch
 	after   []cluster.Patch
 	was     fields
@@ -128,7 +129,7 @@ type groupChange struct {
 }
 
 func (g groupChange) refuses(c cluster.ConfigChange) bool {
-	return c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && !g.isNew && !replaces(c)
+	return c.Effect == cluster.ConfigFixed || c.Effect == cluster.ConfigNewMachine && !g.isNew && !replaces(c) || g.outlastsReset(c)
 }
 
 // wish identifies a path with its wanted value. What is fixed belongs to the whole cluster, the rest to the group.
@@ -172,6 +173,7 @@ func (k *patchCheck) diff(ctx context.Context, g *groupChange, role cluster.Role
 	if g.will, err = configFields(to); err != nil {
 		return err
 	}
+	g.onPool = k.rec.Spec.Cloud.HasPool()
 	g.before, g.after, g.changes = before, after, configChanges(g.was, g.will, k.want.Talos.Version)
 	if !g.isNew {
 		g.network, err = networkChange(from, to, g.was)
@@ -228,6 +230,7 @@ func (k *patchCheck) ask(ctx context.Context, g *groupChange, all []groupChange)
 	}
 	var running map[string]secrets.Value
 	running, r.Exact = k.nodesOf(ctx, *g, all)
+	var lacked []string // one node that has the wanted volume does not give it to the others
 	for _, name := range slices.Sorted(maps.Keys(running)) {
 		if running[name].Empty() {
 			r.Nodes, r.Exact = append(r.Nodes, name), false
@@ -243,8 +246,13 @@ func (k *patchCheck) ask(ctx context.Context, g *groupChange, all []groupChange)
 		for _, c := range g.changes {
 			if !differ(runs, g.will, c.Path) {
 				k.isRun[g.wish(c)] = true
+			} else if g.outlastsReset(c) {
+				lacked = append(lacked, g.wish(c))
 			}
 		}
+	}
+	for _, wish := range lacked {
+		delete(k.isRun, wish)
 	}
 	return nil
 }
@@ -258,6 +266,9 @@ func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reas
 		patch, does, undo = field, fmt.Sprintf("line %d of the recorded patch is gone, which changes", line), "restore it"
 	}
 	patch = cmp.Or(patch, "spec.talos.patches")
+	if g.outlastsReset(c) {
+		return patch, fmt.Sprintf("%s %s, %s", does, c.Path, keptVolumeRefusal(c))
+	}
 	rule := talos.RuleOf(c.Path, k.want.Talos.Version)
 	why := rule.Why
 	if rule.Unless == talos.TokensStayValid {

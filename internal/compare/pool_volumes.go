@@ -1,0 +1,29 @@
+package compare
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+// dataVolumePath matches the settings of volumes that a reset does not wipe.
+var dataVolumePath = regexp.MustCompile(`^((User|Raw|Swap)VolumeConfig|RAIDArrayConfig|LVMLogicalVolumeConfig)\[|^machine\.disks`)
+
+// outlastsReset reports whether a change needs a new volume, which a machine of a pool does not get: it comes back with its partitions, and Talos
+// finds them by their labels.
+func (g groupChange) outlastsReset(c cluster.ConfigChange) bool {
+	return g.onPool && !g.isNew && replaces(c) && dataVolumePath.MatchString(c.Path)
+}
+
+// keptVolumeRefusal says why such a change is refused, and what works.
+func keptVolumeRefusal(c cluster.ConfigChange) string {
+	if strings.Contains(c.Path, ".encryption.keys") && c.From != "" && c.To != "" {
+		return "but Talos needs one of the present keys to add another; keep one, and remove it in a later change"
+	}
+	return fmt.Sprintf("but Talos sets a volume up only once, and the machines of a pool keep their volumes through a reset. "+
+		"Revert it, add a volume with another name, and move the data. Or give the data up: remove the volume and apply, wipe it on each node (%s), "+
+		"and add it again", remedy.WipeVolume())
+}
