@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -12,12 +13,15 @@ import (
 )
 
 // proveReplaceable keeps the control planes of a pool from a reset after which the restore could not end. Errors: Unsafe if the pool would
-// then lack a usable machine.
+// then lack a usable machine, or if one of them must not be reset.
 func (e *Etcd) proveReplaceable(ctx context.Context, rec cluster.Record, in EtcdLossInput) error {
 	defer attempt.Heartbeat(ctx, "reading the machines of the pool")()
 	rec.Spec.Cloud.Pool = in.Pool
 	have, err := readAccount(ctx, e.Clouds, e.Store, rec)
-	asker, ok := have.provider.(cloud.AccountChecker)
+	asker, ok := have.provider.(interface {
+		cloud.AccountChecker
+		cloud.Pool
+	})
 	if err != nil || !ok {
 		return err
 	}
@@ -33,8 +37,12 @@ func (e *Etcd) proveReplaceable(ctx context.Context, rec cluster.Record, in Etcd
 		return nil
 	}
 	lacks, err := asker.CheckAccount(ctx, needs)
-	if err != nil || len(lacks) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(lacks) == 0 {
+		verdicts, err := asker.CheckResets(ctx, rec.Ref, cloud.ResetQuery{Nodes: needs.Retakes})
+		return cmp.Or(err, refusedResets(verdicts))
 	}
 	return fault.New(fault.Unsafe, "check the pool", "no control plane is reset, since the restore could not end. Counting the old control planes, it %s. "+
 		"To use other machines, add them to the pool, and run the same command with the cluster's spec as --file", lacks[0].Problem)

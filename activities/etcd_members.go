@@ -34,12 +34,21 @@ type EtcdRemoval struct {
 }
 
 // PrepareEtcdRemoval returns when RemoveEtcdMember would remove the member. It only disarms the alarms of members that have been removed.
-// Errors: those of RemoveEtcdMember.
+// Errors: those of RemoveEtcdMember; Unsafe for a machine of a pool that must not be reset.
 func (e *Etcd) PrepareEtcdRemoval(ctx context.Context, in RemoveEtcdMemberInput) (out EtcdRemoval, err error) {
 	err = e.whileSpared(ctx, in, func(_ context.Context, _ secrets.Value, v EtcdState) (bool, string, error) {
 		out.ReadOnly = len(v.Alarms) > 0
 		return true, "etcd can spare " + in.Name, nil
 	})
+	if err != nil || e.Kube == nil {
+		return out, err
+	}
+	defer attempt.Heartbeat(ctx, "reading "+in.Name)()
+	for _, t := range in.Nodes { // by its machine id, since its name may be that of its successor by now
+		if t.Node.Name == in.Name {
+			err = e.Kube.Resets.Refuse(ctx, in.Ref, t.Node.MachineID)
+		}
+	}
 	return out, err
 }
 

@@ -21,6 +21,8 @@ type KubeClients struct {
 	Machines Machines
 	// Runs says whether the holders of nodes still run. Without it no hold counts as left.
 	Runs Runs
+	// Resets is needed for pools only.
+	Resets *Resets
 	// Groups are needed for the gates of waves only.
 	Groups GroupStates
 	// Databases are needed for kine only.

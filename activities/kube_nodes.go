@@ -102,6 +102,8 @@ type CordonNodeInput struct {
 	Removal bool `json:"removal,omitempty"`
 	// Volumes is nil if a person has named the node, or its disk is lost in any case.
 	Volumes *VolumeCheck `json:"volumes,omitempty"`
+	// Reset is set if its machine is one of a pool, and its removal can still be taken back. Volumes implies it.
+	Reset *VolumeCheck `json:"reset,omitempty"`
 }
 
 // CordonNodeResult identifies the cordoned Node object.
@@ -111,10 +113,13 @@ type CordonNodeResult struct {
 
 // CordonNode cordons a node. It also sets a taint, since an autoscaler uncordons all nodes when it
 // restarts. If the node is absent or belongs to another machine, that is success. Safe to repeat.
-// Errors: Unsafe, with the reason LocalVolumes, for a node that must stay.
+// Errors: Unsafe, with the reason LocalVolumes or ResetRefused, for a node that must stay.
 func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeResult, error) {
 	defer attempt.Heartbeat(ctx, "cordoning the node")()
 	var out CordonNodeResult
+	if err := k.spareFromReset(ctx, in.Kube, in.Name, cmp.Or(in.Reset, in.Volumes)); err != nil {
+		return out, err
+	}
 	if err := k.spare(ctx, in.Kube, in.Name, in.Volumes); err != nil {
 		return out, err
 	}

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -55,11 +57,15 @@ type FindLocalVolumesInput struct {
 	// Nodes has the group of each node. Groups lose all of theirs.
 	Nodes  map[string]string `json:"nodes,omitempty"`
 	Groups []string          `json:"groups,omitempty"`
+	// Resets are the machines of a pool that it resets, also those that may lose local volumes.
+	Resets cloud.ResetQuery `json:"resets,omitzero"`
 }
 
-// FindLocalVolumesResult has a refusal for each node with local volumes.
+// FindLocalVolumesResult has a refusal for each node with local volumes, and for each that must not be reset.
 type FindLocalVolumesResult struct {
 	Refusals []plan.Refusal `json:"refusals,omitempty"`
+	// Losses are the volumes that resets destroy with a consent.
+	Losses []plan.Refusal `json:"losses,omitempty"`
 	// Unseen is the reason why the volumes could not be read.
 	Unseen string `json:"unseen,omitempty"`
 }
@@ -68,6 +74,17 @@ type FindLocalVolumesResult struct {
 func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (FindLocalVolumesResult, error) {
 	defer attempt.Heartbeat(ctx, "checking for local volumes")()
 	var out FindLocalVolumesResult
+	verdicts, err := k.Clients.Resets.Check(ctx, in.Ref, in.Resets)
+	if err != nil {
+		out.Unseen = err.Error()
+	}
+	for _, v := range verdicts {
+		if v.Refusal != "" {
+			out.Refusals = append(out.Refusals, plan.Refusal{Field: v.Node, Reason: v.Refusal})
+		} else if v.Loss != "" {
+			out.Losses = append(out.Losses, plan.Refusal{Field: v.Node, Reason: v.Loss})
+		}
+	}
 	groupOf := map[string]string{}
 	maps.Copy(groupOf, in.Nodes)
 	if len(in.Groups) > 0 {
@@ -124,6 +141,24 @@ func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check 
 	if err != nil || len(claims) == 0 {
 		return err
 	}
+	return k.keep(ctx, t, name, *check,
+		&fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: name + " " + plan.LocalVolumesRefusal(check.Group, claims)})
+}
+
+// spareFromReset is spare for a node of a pool that must not be reset. Errors: Unsafe, with the reason ResetRefused.
+func (k *Kube) spareFromReset(ctx context.Context, t wire.KubeTarget, name string, check *VolumeCheck) error {
+	if check == nil || t.Kubeconfig != "" || t.None { // a stand-alone group has no pool
+		return nil
+	}
+	err := k.Clients.Resets.Refuse(ctx, t.Ref, name)
+	if fault.ReasonOf(err) != fault.ResetRefused {
+		return err
+	}
+	return k.keep(ctx, t, name, *check, err)
+}
+
+// keep undoes what the removal of a node has begun, and returns the refusal.
+func (k *Kube) keep(ctx context.Context, t wire.KubeTarget, name string, check VolumeCheck, refusal error) (err error) {
 	if check.Autoscaler {
 		err = k.Clients.changeHold(ctx, t, name, func(ctx context.Context, api KubeAPI) error {
 			return api.HoldNode(ctx, name, cluster.VolumesHolder, false)
@@ -132,18 +167,17 @@ func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check 
 	if err == nil && !check.Removal {
 		err = k.Clients.Node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.KeepNode(ctx, name) })
 	}
-	if err != nil {
-		return err
-	}
-	return &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: name + " " + plan.LocalVolumesRefusal(check.Group, claims)}
+	return cmp.Or(err, refusal)
 }
 
 // ReleaseEmptied lets the Cluster Autoscaler remove the nodes again that were held for local volumes, and have none any more. After
 // an error they stay held until the next call.
 func (k *KubeClients) ReleaseEmptied(ctx context.Context, t wire.KubeTarget, held []string) {
 	claims, err := k.LocalVolumes(ctx, t, held)
+	refused, unread := k.Resets.Refusals(ctx, t.Ref, held)
+	err = cmp.Or(err, unread)
 	for _, name := range held {
-		if err == nil && len(claims[name]) == 0 {
+		if err == nil && len(claims[name]) == 0 && refused[name] == "" {
 			err = k.Node(ctx, t, func(ctx context.Context, api KubeAPI) error { return api.ReleaseNode(ctx, name, cluster.VolumesHolder) })
 		}
 	}

@@ -20,6 +20,8 @@ type Groups struct {
 	// Replacements may be nil where no member is replaced.
 	Replacements GroupReplacements
 	States       GroupStates
+	// Resets is needed for pools only.
+	Resets *Resets
 	// Paused is that of Locks, and may be nil, too.
 	Paused func(ctx context.Context, workflowID string) (bool, error)
 	Timing wire.Timing
@@ -117,9 +119,14 @@ type GroupReplacements interface {
 
 // ReplaceMember requests a new machine that replaces a member of a group. Safe to repeat. Errors:
 // NotFound; Conflict when the group is paused or being deleted; Invalid for a member without a machine
-// when the group has reached its max; Unsafe for a control plane that is still a member of etcd.
+// when the group has reached its max; Unsafe for a control plane that is still a member of etcd, and for a machine that must not be reset.
 func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceResult, error) {
 	defer attempt.Heartbeat(ctx, "asking for a replacement of "+in.Machine)()
+	if !in.Out { // a control plane was checked before it left etcd
+		if err := g.Resets.Refuse(ctx, in.Ref, in.Machine); err != nil {
+			return ReplaceResult{}, err
+		}
+	}
 	return g.Replacements.Replace(ctx, in)
 }
 

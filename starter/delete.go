@@ -64,7 +64,7 @@ frees its name. Its machines and backups stay.`,
 			printMade(a.err, meant, *volumes, time.Now())
 		}
 		if !*yes && (!meant.Importing() || *imported) {
-			if err := a.confirm(name, meant.Spec, *volumes); err != nil {
+			if err := a.confirm(name, meant.Spec, *volumes, p.Losses); err != nil {
 				return err
 			}
 		}
@@ -115,7 +115,7 @@ func (rc *runControl) deletion(ctx context.Context, r ops.DeleteRequest) (run op
 }
 
 // confirm asks before a cluster is deleted.
-func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool) error {
+func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool, losses string) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
 	switch {
 	case spec.Cloud.HasPool():
@@ -123,7 +123,7 @@ func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool) error 
 	case volumes:
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
-	if text = fmt.Sprintf(text, name); spec.UsesKine() {
+	if text = fmt.Sprintf(text, name) + losses; spec.UsesKine() {
 		text += " " + staysInDatabase(spec.Kine.URL)
 	}
 	return ui.confirmed("delete cluster "+name, text, name)

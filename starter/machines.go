@@ -13,7 +13,7 @@ import (
 func newMachines(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "machines", Short: "Inspect and manage your own machines", Args: cobra.NoArgs}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	c.AddCommand(newMachinesInspect(a), newMachinesList(a), newMachinesTrust(a), newMachinesForget(a))
+	c.AddCommand(newMachinesInspect(a), newMachinesList(a), newMachinesTrust(a), newMachinesAllowReset(a), newMachinesForget(a))
 	return c
 }
 

@@ -146,7 +146,7 @@ func TestMachinesForget(t *testing.T) {
 	forget(exitUsage, `keeps the secrets of cluster "demo"`, dirty.Name)
 	forget(exitOK, "wipe its system disk", dirty.Name, "--yes")
 	c := storedClaims(t, st)[dirty.Name]
-	if !c.Free() || c.Use != (cluster.MachineUse{}) || c.LastCluster != "demo" || c.Erased != dirty.Erased {
+	if !c.Free() || c.Use.MachineID != "" || c.Use.Cluster != (cluster.Ref{}) || c.LastCluster != "demo" || c.Erased != dirty.Erased {
 		t.Errorf("the dirty machine: %+v", c)
 	}
 	forget(exitOK, "once more", dirty.Name)

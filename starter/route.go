@@ -22,6 +22,7 @@ var (
 		"kubeconfig": {"ttl"}, "list": nil, "machines list": nil, "pause": nil, "recover": {"from", "file", "take-over"}, "replace": nil,
 		"restore": {"file"}, "resume": nil, "rollback": nil, "rotate": nil, "scale": nil, "skip-node": nil, "snapshot": nil,
 		"source list": nil, "source pause": nil, "source resume": nil, "source show": nil, "status": nil, "talosconfig": {"ttl"}, "watch": nil,
+		"machines allow-reset": nil,
 	}
 	ownCommands = []string{
 		"addons list", "addons render", "codec-server", "compare", "console", "credential", "down", "init", "login", "logout", "machines inspect",

@@ -169,7 +169,7 @@ func (ui *terminal) printGroupReply(group string, res ops.GroupReply, wait bool)
 // followAndReport follows a group until it has no operation in progress.
 func followAndReport(ctx context.Context, a *app, g ops.GroupName, op string, begun time.Time, res *api.ScaleResult) error {
 	s, err := a.runs.followGroup(ctx, g, op, begun)
-	if res != nil && op == api.SignalSetTarget {
+	if res != nil && (op == api.SignalSetTarget || op == api.SignalDeleteNodes) {
 		err = withKept(g, s, res.Target, err)
 	}
 	if err != nil {

@@ -27,9 +27,9 @@ import (
 var (
 	commandsInTheTrail = []string{
 		"apply", "approve", "backup", "cancel", "delete", "export", "fleet approve", "fleet pause", "fleet release", "fleet resume", "fleet skip",
-		"import", "kubeconfig", "machines forget", "machines trust", "pause", "provision", "recover", "replace", "restore", "resume", "rollback",
-		"rotate", "scale", "skip-node", "snapshot", "source add", "source pause", "source remove", "source resume", "spec publish", "talosconfig",
-		"unprotect", "upgrade", "credential", "logout", "fleet expedite",
+		"import", "kubeconfig", "machines allow-reset", "machines forget", "machines trust", "pause", "provision", "recover", "replace", "restore",
+		"resume", "rollback", "rotate", "scale", "skip-node", "snapshot", "source add", "source pause", "source remove", "source resume",
+		"spec publish", "talosconfig", "unprotect", "upgrade", "credential", "logout", "fleet expedite",
 	}
 	commandsWithoutEntries = []string{
 		"addons list", "addons render", "audit", "backups", "codec-server", "compare", "doctor", "down", "fleet show", "group", "groups", "init", "list",

@@ -54,3 +54,8 @@ func (s *poolStore) Bundle(ctx context.Context, ref cluster.Ref) (secrets.Value,
 	_, bundle, err := activities.OpenCluster(ctx, s.clusters, ref)
 	return bundle, err
 }
+
+func (s *poolStore) Record(ctx context.Context, ref cluster.Ref) (cluster.Record, error) {
+	rec, _, err := activities.ReadRecord(ctx, s.clusters, ref)
+	return rec, err
+}

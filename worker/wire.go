@@ -57,7 +57,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}, Groups: groups{temporal}}
 	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	databases := &activities.DatabaseClients{Databases: sys.Databases, Store: kept, Secrets: resolver, Configs: adapter.Kine{}}
-	kube.Databases = databases
+	kube.Databases, kube.Resets = databases, &activities.Resets{Store: kept, Clouds: accounts}
 	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &backup.Backups{
@@ -102,6 +102,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		},
 		Groups: &activities.Groups{
 			Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Paused: runs{temporal}.changeIsPaused, Timing: c.Timing,
+			Resets: kube.Resets,
 		},
 		Locks: &activities.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal}},
 		Rotations: &rotate.Rotations{

@@ -190,8 +190,11 @@ func (s *Sweeps) spare(ctx context.Context, rec cluster.Record, orphans []cloud.
 		names = append(names, m.Name)
 	}
 	claims, err := s.Kube.LocalVolumes(ctx, wire.KubeTarget{Ref: rec.Ref}, names)
+	refused, _ := s.Kube.Resets.Refusals(ctx, rec.Ref, names) // the pool checks again
 	for _, m := range orphans {
 		switch {
+		case refused[m.Name] != "":
+			spared = append(spared, fmt.Sprintf("%s (%s), which %s", m.Name, m.Ref.Cloud, refused[m.Name]))
 		case rec.DrainOf(m.Ref.Owner.Group).DeleteLocalVolumes, err == nil && len(claims[m.Name]) == 0:
 			rest = append(rest, m)
 		case err != nil:

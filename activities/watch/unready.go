@@ -86,17 +86,24 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 
 // findVolumes adds the local volumes of the nodes that are not ready, except in groups that may lose them.
 func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []plan.RepairGroup) error {
-	var names []string
+	var names, replaced []string
 	for _, g := range groups {
 		for _, n := range g.NotReady {
+			if !g.Reboots {
+				replaced = append(replaced, n.Name)
+			}
 			if !rec.DrainOf(g.Name).DeleteLocalVolumes {
 				names = append(names, n.Name)
 			}
 		}
 	}
 	claims, err := w.Kube.LocalVolumes(ctx, wire.KubeTarget{Ref: rec.Ref}, names)
+	refused, _ := w.Kube.Resets.Refusals(ctx, rec.Ref, replaced) // the request for the replacement checks again
 	for _, g := range groups {
 		for i, n := range g.NotReady {
+			if refused[n.Name] != "" { // it is left to a person, whom ichor replace tells more
+				n.Volumes = cmp.Or(n.Volumes, "its machine")
+			}
 			g.NotReady[i].Volumes = cmp.Or(plan.DescribeClaims(claims[n.Name]), n.Volumes)
 		}
 	}

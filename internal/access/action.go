@@ -46,6 +46,7 @@ const (
 	Rotate          Action = "rotate"
 	Rollback        Action = "rollback"
 	Replace         Action = "replace"
+	AllowReset      Action = "allow-reset"
 	// DeleteNodes is a Scale that may delete local volumes. The trail calls it Scale.
 	DeleteNodes Action = "delete-nodes"
 )
@@ -63,6 +64,7 @@ var needs = map[Action]Role{
 	Scale: Operator, Backup: Operator,
 
 	ApproveDeletion: Admin, Delete: Admin, Restore: Admin, Recover: Admin, Rotate: Admin, Rollback: Admin, Replace: Admin, DeleteNodes: Admin,
+	AllowReset: Admin,
 	// Even Talos' role os:reader reads the bootstrap token and inline manifests.
 	Talosconfig: Admin,
 }

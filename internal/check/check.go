@@ -75,6 +75,7 @@ func Review(c cluster.Cluster, opt Options) cluster.Review {
 	out := cluster.Review{Problems: p, ProblemsIfNew: slices.Concat(refs.ProblemsIfNew, pool.ProblemsIfNew, GatesOf(c.Spec))}
 	out.Add(reviewRelease(c.Spec, p))
 	out.Add(reviewContents(c, opt))
+	out.Add(reviewLockedVolumes(c, opt))
 	out.Add(reviewRendered(c, opt, p))
 	return cluster.Review{Problems: inOrder(out.Problems), ProblemsIfNew: inOrder(out.ProblemsIfNew), Warnings: inOrder(out.Warnings)}
 }

@@ -18,11 +18,23 @@ type Pool interface {
 	// Reconcile follows the owner's machines to the addresses that their nodes report, by name, and takes the next step for those
 	// whose deletion has begun. The result is complete only without an error. drain is nil where no pods count.
 	Reconcile(ctx context.Context, owner Owner, addresses map[string]string, drain Drainer) (Reconciled, error)
+	// CheckResets reads some members of a cluster, and returns what their reset would do. One that does not answer has no verdict, since it is
+	// not reset either. DeleteMachine and Reconcile make the same check, and leave a machine dirty that fails it.
+	CheckResets(ctx context.Context, of cluster.Ref, q ResetQuery) ([]cluster.ResetVerdict, error)
 	// Claims returns what Recover needs of the owner's machines.
 	Claims(ctx context.Context, owner Owner) ([]cluster.Claim, error)
 	// Recover adds those of some copied claims that are lost, and frees the owner's members that are seen in maintenance mode. It sends
 	// nothing to a machine. Safe to repeat.
 	Recover(ctx context.Context, owner Owner, copied []cluster.Claim) error
+}
+
+// ResetQuery selects machines of a cluster.
+type ResetQuery struct {
+	// Nodes are names or machine ids. Groups stand for all their nodes.
+	Nodes  []string `json:"nodes,omitempty"`
+	Groups []string `json:"groups,omitempty"`
+	// Deletion selects all machines, also dirty ones, for the deletion of the cluster.
+	Deletion bool `json:"deletion,omitempty"`
 }
 
 // Drainer is asked before the reset of a machine that has counted as gone, and may have joined its cluster again. It returns why the reset

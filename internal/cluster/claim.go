@@ -1,6 +1,10 @@
 package cluster
 
-import "time"
+import (
+	"cmp"
+	"strings"
+	"time"
+)
 
 // ClaimState is the state of a machine of a pool.
 type ClaimState string
@@ -70,6 +74,35 @@ type MachineUse struct {
 	Reset     time.Time `json:"reset,omitzero"`
 	ResetBoot string    `json:"resetBoot,omitempty"`
 	Resets    int       `json:"resets,omitempty"`
+	// Consent ends with the use, so it covers one reset.
+	Consent ResetConsent `json:"consent,omitzero"`
+}
+
+// ResetConsent is what a person allows for the reset of a machine.
+type ResetConsent struct {
+	// Lose are the ids of the volumes whose data may be lost.
+	Lose []string `json:"lose,omitempty"`
+	// Retire says that Ichor need not be able to take the machine again.
+	Retire bool `json:"retire,omitempty"`
+	// SameAddress says that it has the static address of its config in maintenance mode, too.
+	SameAddress bool `json:"sameAddress,omitempty"`
+}
+
+// IsZero reports whether nothing is allowed.
+func (c ResetConsent) IsZero() bool { return len(c.Lose) == 0 && !c.Retire && !c.SameAddress }
+
+func (c ResetConsent) String() string {
+	var out []string
+	if len(c.Lose) > 0 {
+		out = append(out, "its next reset may destroy "+strings.Join(c.Lose, ", "))
+	}
+	if c.Retire {
+		out = append(out, "it need not return to the pool")
+	}
+	if c.SameAddress {
+		out = append(out, "it keeps its address after a reset")
+	}
+	return cmp.Or(strings.Join(out, "; "), "no consent is stored")
 }
 
 // Free reports whether no cluster has the machine.
@@ -79,4 +112,15 @@ func (c Claim) Free() bool { return c.State == "" || c.State == ClaimFree }
 func (c Claim) Freed(now time.Time) Claim {
 	c.State, c.Since, c.Note, c.Use = ClaimFree, now.UTC(), "", MachineUse{}
 	return c
+}
+
+// ResetVerdict says what a reset does to a node. Its texts follow the name of the node.
+type ResetVerdict struct {
+	Node string
+	// Refusal is why the node must not be reset, with the way out; empty if it may.
+	Refusal string
+	// Loss names the volumes that are lost with a consent; empty for none.
+	Loss string
+	// Wipe are the ids of the partitions that no key opens afterwards. Left in place, they would keep Talos from creating their volumes again.
+	Wipe []string
 }

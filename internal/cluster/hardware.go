@@ -29,6 +29,23 @@ type Hardware struct {
 	Links      []Link `json:"links"`
 	// Disks are whole devices, without loop devices and those of the device mapper.
 	Disks []Disk `json:"disks"`
+	// Volumes and Static, the addresses of its links, are those of the config of a node.
+	Volumes []Volume     `json:"volumes,omitempty"`
+	Static  []netip.Addr `json:"static,omitempty"`
+}
+
+// Volume is a user volume, a raw volume or a swap volume of a node.
+type Volume struct {
+	// ID is Talos' name for it, such as u-data.
+	ID string `json:"id"`
+	// Partition says that it is one, and Directory that it lies on EPHEMERAL. Otherwise it is a whole disk.
+	Partition bool `json:"partition,omitempty"`
+	Directory bool `json:"directory,omitempty"`
+	Swap      bool `json:"swap,omitempty"`
+	// Locked says that it is encrypted, and is not known to have a key that works without the salt in STATE.
+	Locked bool `json:"locked,omitempty"`
+	// Open says that the node can use it.
+	Open bool `json:"open,omitempty"`
 }
 
 // Link is a network interface.
@@ -58,6 +75,8 @@ type Disk struct {
 	Contents []string `json:"contents,omitempty"`
 	// System says that it has a META partition, so that Talos counts as installed on it.
 	System bool `json:"system,omitempty"`
+	// DataPartitions names the partitions of a system disk that are not Talos' own. They outlast a reset.
+	DataPartitions []string `json:"dataPartitions,omitempty"`
 }
 
 // Prefixes of the identifiers of disks.

@@ -91,6 +91,8 @@ const (
 	Unhealthy Reason = "Unhealthy"
 	// LocalVolumes says that a machine is not deleted, since the data of PersistentVolumes may be on its disk.
 	LocalVolumes Reason = "LocalVolumes"
+	// ResetRefused says that a machine of a pool is not reset, since a volume would be lost or the machine could not be taken again.
+	ResetRefused Reason = "ResetRefused"
 	// Paused says that a pause has held up what a step waits for, so that its time limit begins again.
 	Paused Reason = "Paused"
 	// NoCredentials says that a source of credentials does not answer and never has, so that there may be none.

@@ -67,6 +67,8 @@ type Lifecycles interface {
 	DescribeRotation(ctx context.Context, r RotateRequest) (Preview, error)
 	Rotate(ctx context.Context, r RotateRequest) (Started, error)
 	Rollback(ctx context.Context, r RollbackRequest) (Started, error)
+	// AllowReset starts nothing: it stores a consent.
+	AllowReset(ctx context.Context, r AllowResetRequest) (AllowedReset, error)
 }
 
 // Sources reads and steers Git sources and their waves.

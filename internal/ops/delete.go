@@ -45,6 +45,8 @@ type DeleteRequest struct {
 type DeletionPreview struct {
 	// Record is empty if there is none, or if the store cannot be read.
 	Record cluster.Record `json:"record,omitzero"`
+	// Losses continues the question with the volumes that the resets of a pool destroy.
+	Losses string `json:"losses,omitempty"`
 	Warned
 }
 
@@ -63,6 +65,7 @@ func (a lifecycler) DescribeDeletion(ctx context.Context, r DeleteRequest) (out 
 	}
 	a.tellOwner(ctx, r.Cluster, afterDeletion, &out.Warned)
 	out.Record = a.meant(ctx, r.Cluster, &out.Warned)
+	out.Losses = a.consentedLosses(ctx, out.Record, "")
 	return out, cmp.Or(RefuseReleased(out.Record), plan.KeepsImported(out.Record, r.ResetImported))
 }
 

@@ -189,6 +189,10 @@ func (a handledLifecycles) Rollback(ctx context.Context, r RollbackRequest) (Sta
 	return handle(ctx, a.h, "Rollback", API.Rollback, r)
 }
 
+func (a handledLifecycles) AllowReset(ctx context.Context, r AllowResetRequest) (AllowedReset, error) {
+	return handle(ctx, a.h, "AllowReset", API.AllowReset, r)
+}
+
 type handledSources struct{ h Handler }
 
 func (a handledSources) ListSources(ctx context.Context, r SourcesQuery) (SourceList, error) {

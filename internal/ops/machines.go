@@ -58,6 +58,9 @@ func listMachines(claims []cluster.Claim, pool cluster.Pool) []ListedMachine {
 			Name: c.Name, MAC: c.MAC, Address: c.Use.Address, State: cmp.Or(c.State, cluster.ClaimFree),
 			Cluster: c.Use.Cluster.Name, UID: c.Use.Cluster.UID, Group: c.Use.Group, Since: c.Since, Note: c.Note,
 		}
+		if row.Note == "" && !c.Use.Consent.IsZero() {
+			row.Note = c.Use.Consent.String()
+		}
 		same := func(e cluster.PoolMachine) bool { return hasMAC(c, e.Identity().MAC) }
 		if i := slices.IndexFunc(pool.Spec.Machines, same); i >= 0 && c.Free() {
 			row.Name, row.Address = pool.Spec.Machines[i].Name, pool.Spec.Machines[i].Address

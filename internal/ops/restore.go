@@ -53,7 +53,8 @@ func (a lifecycler) DescribeRestore(ctx context.Context, r RestoreRequest) (Prev
 		return Preview{}, err
 	}
 	_, rec, err := recordOf(ctx, a.in, r.Cluster)
-	return Preview{Text: restoreText(r.Cluster, rec, found), Key: found.Key, Seen: Seen{UID: rec.Ref.UID}}, err
+	text := restoreText(r.Cluster, rec, found) + a.consentedLosses(ctx, rec, cluster.ControlPlaneGroup)
+	return Preview{Text: text, Key: found.Key, Seen: Seen{UID: rec.Ref.UID}}, err
 }
 
 func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, error) {

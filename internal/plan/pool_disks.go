@@ -75,7 +75,7 @@ func DescribeDisks(h cluster.Hardware, disks []cluster.Disk) string {
 	for i, d := range disks {
 		has := "blank"
 		if len(d.Contents) > 0 {
-			has = "with " + strings.Join(d.Contents, ", ")
+			has = "with " + strings.Join(slices.Concat(d.Contents, d.DataPartitions), ", ")
 		}
 		out[i] = fmt.Sprintf("%q (%s, %s, %s)", h.DiskID(d), d.Device, DiskSize(d), has)
 	}
@@ -90,9 +90,13 @@ func DiskSize(d cluster.Disk) string {
 	return fmt.Sprintf("%d GB", d.Bytes/1e9)
 }
 
-// dataDisks are the writable disks beside the system disk that are not blank. USB drives count, except for Talos' ISO.
+// dataDisks are the writable disks that are not blank, and the system disk if it has partitions beside Talos' own. USB drives count, except
+// for Talos' ISO.
 func dataDisks(h cluster.Hardware, system cluster.Disk) []cluster.Disk {
 	return slices.DeleteFunc(slices.Clone(h.Disks), func(d cluster.Disk) bool {
-		return d.Device == system.Device || d.ReadOnly || len(d.Contents) == 0 || slices.Contains(d.Contents, "iso9660")
+		if d.Device == system.Device {
+			return len(d.DataPartitions) == 0
+		}
+		return d.ReadOnly || len(d.Contents) == 0 || slices.Contains(d.Contents, "iso9660")
 	})
 }

@@ -113,6 +113,7 @@ var expected = []expectation{
 	{"POST /api/v1/describe-rotation", aCluster, admins},
 	{"POST /api/v1/rotate", aCluster, admins},
 	{"POST /api/v1/rollback", aNode, admins},
+	{"POST /api/v1/allow-reset", aNode, admins},
 	{"POST /api/v1/replace", aNode, admins},
 	{"POST /api/v1/scale", `{"group": "NAME/worker", "to": 0, "force": true}`, admins},
 	{"POST /api/v1/scale", `{"group": "NAME/worker", "delete": ["n1"]}`, admins},

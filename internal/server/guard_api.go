@@ -151,6 +151,10 @@ func (a lifecycles) Rollback(ctx context.Context, r ops.RollbackRequest) (ops.St
 	return through(ctx, a.g, "Rollback", a.g.direct.Rollback, r)
 }
 
+func (a lifecycles) AllowReset(ctx context.Context, r ops.AllowResetRequest) (ops.AllowedReset, error) {
+	return through(ctx, a.g, "AllowReset", a.g.direct.AllowReset, r)
+}
+
 func (a sources) ListSources(ctx context.Context, r ops.SourcesQuery) (ops.SourceList, error) {
 	return through(ctx, a.g, "ListSources", a.g.direct.ListSources, r)
 }

@@ -99,6 +99,7 @@ func operationRoutes() []route {
 		reads("DescribeRotation", onCluster, access.Rotate, asJSON(ops.API.DescribeRotation)),
 		changes("Rotate", onCluster, access.Rotate, byStart, asJSON(ops.API.Rotate)),
 		changes("Rollback", onCluster, access.Rollback, byStart, asJSON(ops.API.Rollback)),
+		changes("AllowReset", onCluster, access.AllowReset, 0, asJSON(ops.API.AllowReset)),
 
 		reads("ListSources", granted, access.View, asJSON(ops.API.ListSources)),
 		reads("Source", onSource, access.View, asJSON(ops.API.Source)),

@@ -104,6 +104,9 @@ func subjectOfChange(request any) subject {
 			s.invalid = fault.New(fault.Invalid, "read the request", "input: %s", fault.Clip(ops.Printable(r.Input.Problem), 300))
 		}
 		return s
+	case *ops.AllowResetRequest:
+		return ofCluster(&r.ClusterRequest, part("node", r.Node), part("lose", strings.Join(r.Consent.Lose, " ")), flag("retire", r.Consent.Retire),
+			flag("same address", r.Consent.SameAddress), flag("revoke", r.Revoke))
 	case *ops.RollbackRequest:
 		return ofCluster(&r.ClusterRequest, part("node", r.Node), part("other slot", r.OtherSlot))
 	}

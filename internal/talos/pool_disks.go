@@ -57,13 +57,17 @@ func (r *hardwareReader) readDisks(ctx context.Context) error {
 		if spec.Size == 0 || notHardware.MatchString(id) {
 			continue
 		}
-		r.out.Disks = append(r.out.Disks, cluster.Disk{
+		disk := cluster.Disk{
 			Device: machineText(spec.DevPath), Bytes: spec.Size, Model: machineText(spec.Model),
 			WWID: diskIdentifier(spec.WWID), Serial: diskIdentifier(spec.Serial), BusPath: busPath(spec),
 			USB: spec.Transport == "usb", NoTransport: spec.Transport == "", ReadOnly: spec.Readonly || spec.CDROM,
 			Contents: diskContents(id, volumes, devices),
 			System:   slices.ContainsFunc(volumes, func(v *block.DiscoveredVolume) bool { return v.TypedSpec().Parent == id && isMETA(v.TypedSpec()) }),
-		})
+		}
+		if disk.System {
+			disk.DataPartitions = dataPartitions(id, volumes)
+		}
+		r.out.Disks = append(r.out.Disks, disk)
 	}
 	return nil
 }

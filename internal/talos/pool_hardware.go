@@ -26,7 +26,8 @@ func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address stri
 	err := onPinned(ctx, bundle, address, func(n *system) error {
 		r = hardwareReader{node: n, out: cluster.Hardware{Maintenance: isMaintenance(n.cert), Fingerprint: fingerprintOf(n.cert)}}
 		// When the disks are discovered, udev has also loaded the drivers of the links.
-		for _, read := range []func(context.Context) error{r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readBoot, r.readInstall} {
+		reads := []func(context.Context) error{r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readBoot, r.readInstall, r.readVolumes}
+		for _, read := range reads {
 			if err := read(ctx); err != nil {
 				return refineKind(err, func(f *fault.Error) {
 					// A control plane may show its new certificate a moment before it takes roles from those of clients.

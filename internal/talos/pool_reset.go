@@ -13,11 +13,12 @@ import (
 )
 
 // Reset wipes the config and the data of Kubernetes from a node, which then reboots into maintenance mode. It neither drains the node nor
-// leaves etcd. The boot loader, META, user volumes with partitions or disks of their own, and all other data stay. The answer comes before
-// anything happens: while it installs, upgrades or reboots, Talos drops an accepted request.
+// leaves etcd. The boot loader, META, volumes with partitions or disks of their own, and all other data stay, except for the partitions of the
+// volumes with the ids in also. The answer comes before anything happens: while it installs, upgrades or reboots,
+// Talos drops an accepted request.
 // Errors: Conflict when the node is not in that boot; NotYet in maintenance mode, and until the node has located its volumes; Unavailable and
 // Unauthorized as of Hardware. After these nothing is wiped. Ambiguous when the answer was lost.
-func (Machines) Reset(ctx context.Context, bundle secrets.Value, address, bootID string) error {
+func (Machines) Reset(ctx context.Context, bundle secrets.Value, address, bootID string, also ...string) error {
 	const op = "reset"
 	return onPinned(ctx, bundle, address, func(n *system) error {
 		if isMaintenance(n.cert) {
@@ -37,6 +38,9 @@ func (Machines) Reset(ctx context.Context, bundle secrets.Value, address, bootID
 		wipe, missing := volumesToWipe(volumes)
 		if missing != "" {
 			return fault.New(fault.NotYet, op, "%s has not located its volume %s yet", n.address, missing)
+		}
+		for _, id := range also {
+			wipe = slices.Insert(wipe, 0, &machine.ResetPartitionSpec{Label: id, Wipe: true})
 		}
 		_, err = call(ctx, n, op, once, writeTimeout, func(ctx context.Context) (*machine.ResetResponse, error) {
 			// In this mode Talos refuses to wipe user disks.

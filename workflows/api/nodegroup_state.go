@@ -217,6 +217,8 @@ type Member struct {
 	Named bool `json:"named,omitempty"`
 	// Unchecked is set from the removal of a member until its node is known to have no local volumes.
 	Unchecked *Removal `json:"unchecked,omitempty"`
+	// Unreset is the same on a pool, for the check before the reset of its machine. Force does not waive that one.
+	Unreset *Removal `json:"unreset,omitempty"`
 	// Replacement is the name of the node that has replaced the member. It is kept from the autoscaler until the member is gone.
 	Replacement string `json:"replacement,omitempty"`
 	// Choice is the index of the combination of flavor and zone in use; 0 is the group's own.

@@ -14,10 +14,17 @@ import (
 // cordoned, so a Kubernetes API that does not answer refuses nothing here: the change may be its cure.
 func (p *planner) checkVolumes(ctx workflow.Context) error {
 	in := p.deletedNodes()
-	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 || workflow.GetVersion(ctx, changeLocalVolumes, workflow.DefaultVersion, 1) < 1 {
+	resets := len(in.Resets.Nodes)+len(in.Resets.Groups) > 0 && p.book.CloudContext.Capabilities.Pool && runbook.Since(ctx, runbook.Release2)
+	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 && !resets || workflow.GetVersion(ctx, changeLocalVolumes, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
 	found, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check for local volumes"), runbook.AKube.FindLocalVolumes, in)
+	p.losses = found.Losses
+	for _, loss := range p.losses {
+		if !slices.Contains(p.outcome.warnings, loss) {
+			p.outcome.warnings = append(p.outcome.warnings, loss)
+		}
+	}
 	if err != nil || len(found.Refusals) == 0 {
 		return err
 	}
@@ -38,18 +45,23 @@ func (p *planner) deletedNodes() activities.FindLocalVolumesInput {
 		}
 		return p.strategy.DrainOf(group).DeleteLocalVolumes
 	}
+	out.Resets.Groups = p.cluster.RemovedGroups()
 	out.Groups = slices.DeleteFunc(p.cluster.RemovedGroups(), mayLose)
 	for _, n := range p.course.Plan.ReplacedNodes(*p.strategy) {
+		out.Resets.Nodes = append(out.Resets.Nodes, n.Name)
 		if !mayLose(n.Group) {
 			out.Nodes[n.Name] = n.Group
 		}
 	}
-	if p.members.changesControlPlanes() && !mayLose(cluster.ControlPlaneGroup) {
+	if p.members.changesControlPlanes() {
 		all := p.members.controlPlaneStates()
 		stay := staying(all, p.members.wantedControlPlanes(all))
 		for _, c := range all {
 			if m, _ := p.book.FindMember(c.ID); c.Former || !slices.Contains(stay, c) {
-				out.Nodes[m.Name] = cluster.ControlPlaneGroup
+				out.Resets.Nodes = append(out.Resets.Nodes, m.Name)
+				if !mayLose(cluster.ControlPlaneGroup) {
+					out.Nodes[m.Name] = cluster.ControlPlaneGroup
+				}
 			}
 		}
 	}

@@ -29,6 +29,9 @@ const (
 
 // planner reads the state of the cluster, and decides what to change and whether that is safe.
 type planner struct {
+	// losses are the volumes that the resets of the change destroy.
+	losses []plan.Refusal
+
 	book     *runbook.Runbook
 	cluster  *upgrade.Cluster
 	course   *upgrade.Course
@@ -294,7 +297,7 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]plan.EarlyCo
 		p.state.Back = p.wayBack()
 	}
 	if !p.state.Begun {
-		p.outcome.warnings = nil
+		p.outcome.warnings = slices.Clone(p.losses)
 	}
 	for _, w := range append(out.Warnings, p.failingMachines()...) {
 		if !slices.Contains(p.outcome.warnings, w) {

@@ -137,6 +137,10 @@ func (d *deletion) find(ctx workflow.Context) error {
 		d.Phase(ctx, rec.Phase)
 		return err
 	}
+	if err := d.checkResets(ctx); err != nil {
+		d.Phase(ctx, rec.Phase)
+		return err
+	}
 	d.Phase(ctx, cluster.PhaseDeleting)
 	d.CreatesPending = rec.Phase != cluster.PhaseReady
 	if d.atOnce {

@@ -8,9 +8,27 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
+
+// checkResets refuses a deletion before it begins, if it would destroy a volume without a consent. One that has begun waits for such machines.
+func (d *deletion) checkResets(ctx workflow.Context) error {
+	if !d.Spec.Cloud.HasPool() || d.record.Phase == cluster.PhaseDeleting || d.rollsBack || !runbook.Since(ctx, runbook.Release2) {
+		return nil
+	}
+	found, err := runbook.Call(ctx, &d.Caller, d.Short("check what the resets destroy"), runbook.AKube.FindLocalVolumes,
+		activities.FindLocalVolumesInput{Ref: d.Ref(), Resets: cloud.ResetQuery{Deletion: true}})
+	if err != nil || len(found.Refusals) == 0 {
+		return err
+	}
+	text := "nothing was deleted"
+	for _, r := range found.Refusals {
+		text += "\n" + r.Field + " " + r.Reason
+	}
+	return runbook.Fail(fault.Unsafe, "%s", text)
+}
 
 // returnWorkers ends the groups of worker nodes on a pool, and waits until their machines are free. The control planes stay until then:
 // after each boot, a worker node needs one for the certificate of its machine API, without which it cannot be reset.

@@ -20,6 +20,9 @@ func leavesFor(m *api.Member, reason plan.DisruptionReason) {
 	m.Reason, m.Drain = reason, m.Drain && binding.Budgets
 	if !binding.LocalVolumes {
 		m.Unchecked = nil
+		if reason != plan.ForForce && reason != plan.ForCommand { // nothing takes the other removals back
+			m.Unreset = nil
+		}
 	}
 }
 

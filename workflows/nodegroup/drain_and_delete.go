@@ -84,7 +84,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	m.Unchecked = nil // from here on there is no way back
+	m.Unchecked, m.Unreset = nil, nil // from here on there is no way back
 	r.setPhase(workflow.Now(ctx), m.ID, api.MemberDeleting, "")
 	// Acquired after draining, so that a node that waits for a disruption budget delays no other.
 	if err := r.deleteSlots.Acquire(ctx, 1); err != nil {
@@ -125,7 +125,9 @@ func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 		opts.ScheduleToCloseTimeout = nodeCleanupTimeout
 	}
 	out, err := runbook.CallDisruptive(ctx, r.removalOf(m), opts, runbook.AKube.CordonNode,
-		activities.CordonNodeInput{Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m)})
+		activities.CordonNodeInput{
+			Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m), Reset: resetCheck(m),
+		})
 	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(ctx, m, err)) {
 		return "", err
 	}

@@ -23,6 +23,9 @@ import (
 func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool, how api.Removal) {
 	if how.WasReady = m.Phase == api.MemberReady; g.in.Role == cluster.RoleWorker {
 		m.Unchecked = &how
+		if g.CloudContext.Capabilities.Pool {
+			m.Unreset = &how
+		}
 	}
 	g.removeMember(now, m, reason, drain)
 }
@@ -35,12 +38,23 @@ func (g *group) volumeCheck(m *api.Member) *activities.VolumeCheck {
 	return &activities.VolumeCheck{Group: g.in.Group, Drain: m.DrainWith, Autoscaler: m.Unchecked.Autoscaler, Survivor: m.Survivor}
 }
 
+// resetCheck returns the check that a member of a pool has to pass; nil for none.
+func resetCheck(m *api.Member) *activities.VolumeCheck {
+	if m.Unreset == nil {
+		return nil
+	}
+	return &activities.VolumeCheck{Autoscaler: m.Unreset.Autoscaler}
+}
+
 // awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.
 func awaitsCheck(ctx workflow.Context, m *api.Member, err error) bool {
 	return hasVolumes(ctx, m, err) || m.Unchecked != nil && workflow.GetVersion(ctx, changeAwaitVolumes, workflow.DefaultVersion, 1) >= 1
 }
 
 func hasVolumes(ctx workflow.Context, m *api.Member, err error) bool {
+	if cmp.Or(m.Unchecked, m.Unreset) != nil && runbook.ReasonOf(err) == fault.ResetRefused { // no older history has this reason
+		return true
+	}
 	return m.Unchecked != nil && runbook.ReasonOf(err) == fault.LocalVolumes && workflow.GetVersion(ctx, changeKeepVolumes, workflow.DefaultVersion, 1) >= 1
 }
 
@@ -59,8 +73,8 @@ func (g *group) forgetSpared(now time.Time) {
 // takeBack returns a member to the target. Its successor goes instead, or any member without volumes if a size was requested.
 // The last ready node does not go for one that is not ready.
 func (g *group) takeBack(now time.Time, m *api.Member, why string) {
-	how, settings, reason := *m.Unchecked, m.DrainWith, cmp.Or(m.Reason, plan.ForScaleDown)
-	m.Reason = ""
+	how, settings, reason := *cmp.Or(m.Unchecked, m.Unreset), m.DrainWith, cmp.Or(m.Reason, plan.ForScaleDown)
+	m.Reason, m.Unreset = "", nil
 	m.Spared, m.Unchecked, m.Drain, m.DrainWith, m.Replacement, m.Surge, m.For = why, nil, false, nil, "", false, ""
 	phase := api.MemberReady
 	if !how.WasReady {

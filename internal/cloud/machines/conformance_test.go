@@ -109,6 +109,10 @@ func storeError(effects []cloudtest.Effect) error {
 
 func (r *rack) Pool(context.Context, cluster.Source) (cluster.Pool, error) { return r.pool, nil }
 
+func (r *rack) Record(context.Context, cluster.Ref) (cluster.Record, error) {
+	return cluster.Record{}, nil
+}
+
 func (r *rack) Bundle(context.Context, cluster.Ref) (secrets.Value, error) {
 	return secrets.NewValue([]byte("keys")), nil
 }
@@ -205,7 +209,7 @@ func (r *rack) Configure(_ context.Context, address, _ string, _ secrets.Value) 
 	})
 }
 
-func (r *rack) Reset(_ context.Context, _ secrets.Value, address, _ string) error {
+func (r *rack) Reset(_ context.Context, _ secrets.Value, address, _ string, _ ...string) error {
 	return r.call(address, func(h *host) error {
 		h.reboot(false)
 		return nil

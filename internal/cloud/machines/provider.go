@@ -28,6 +28,8 @@ type Store interface {
 	Claims(ctx context.Context) ([]cluster.Claim, error)
 	// PutClaim writes a claim unless it has changed since it was read, and returns its new version. Errors: Conflict.
 	PutClaim(ctx context.Context, c cluster.Claim) (cluster.Claim, error)
+	// Record returns the record of a cluster.
+	Record(ctx context.Context, ref cluster.Ref) (cluster.Record, error)
 	// Bundle returns the PKI bundle of a cluster.
 	Bundle(ctx context.Context, ref cluster.Ref) (secrets.Value, error)
 }
@@ -36,7 +38,7 @@ type Store interface {
 type Nodes interface {
 	Hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
 	Configure(ctx context.Context, address, fingerprint string, config secrets.Value) error
-	Reset(ctx context.Context, bundle secrets.Value, address, bootID string) error
+	Reset(ctx context.Context, bundle secrets.Value, address, bootID string, also ...string) error
 	Pull(ctx context.Context, bundle secrets.Value, address, image string, space cluster.ImageSpace, progress func(string)) error
 	Install(ctx context.Context, bundle secrets.Value, address, image, bootID string, progress func(string)) (cluster.Installation, error)
 	Reboot(ctx context.Context, bundle secrets.Value, address string, mode cluster.RebootMode) error

@@ -47,6 +47,7 @@ func (p *Provider) Recover(ctx context.Context, owner cloud.Owner, copied []clus
 			c.State, c.Note, c.Use.Copied = cluster.ClaimDirty, onlyCopied, true
 		}
 		if c.Free() || c.Revision == 0 {
+			c.Use.Consent = cluster.ResetConsent{} // it may have served since the copy
 			_, errs[i] = p.store.PutClaim(ctx, c)
 		}
 	})

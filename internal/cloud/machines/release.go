@@ -92,6 +92,13 @@ func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Cl
 		return out, nil
 	case h.BootID != use.ResetBoot && use.Resets >= mostResets:
 		return p.leaveDirty(ctx, c, "it has a config again after each reset; remove that from its user data or boot options, and reset it")
+	}
+	verdict, err := p.checkReset(ctx, c, seen)
+	switch {
+	case err != nil:
+		return out, err
+	case verdict.Refusal != "":
+		return p.leaveDirty(ctx, c, "it "+verdict.Refusal)
 	case c.State == cluster.ClaimDirty && drain != nil:
 		if why := drain(ctx, machineOf(c)); why != "" {
 			return p.leaveDirty(ctx, c, "it is back, and "+why)
@@ -103,12 +110,11 @@ func (p *Provider) reset(ctx context.Context, bundle secrets.Value, c cluster.Cl
 		c.Use.Resets++
 	}
 	c.Use.Reset, c.Use.ResetBoot, c.Use.Address, c.Note = time.Now().UTC(), h.BootID, seen.address, "it is being reset"
-	_, err := p.store.PutClaim(ctx, c)
-	if err != nil {
+	if _, err = p.store.PutClaim(ctx, c); err != nil {
 		return out, err
 	}
 	if isInstalled(h) {
-		err = p.nodes.Reset(ctx, bundle, seen.address, h.BootID)
+		err = p.nodes.Reset(ctx, bundle, seen.address, h.BootID, verdict.Wipe...)
 	} else { // Talos 1.14 repeats a failed installation for ever, and has the config only in its memory
 		err = p.nodes.Reboot(ctx, bundle, seen.address, cluster.RebootDefault)
 	}

@@ -46,6 +46,8 @@ type Disk struct {
 type Partition struct {
 	Label, Format string
 	Bytes         uint64
+	// salt is set if all its keys are locked to STATE.
+	salt string
 }
 
 // platformMetal is the platform of Talos' ISO.

@@ -226,6 +226,7 @@ func (p *resourcePublisher) publishConfig(c *nodeConfig) {
 	p.s.node.write(func(d *disk) { d.provision(c) })
 	p.publishDisks()
 	p.publishVolumes(true)
+	p.publishUserVolumes(c)
 	p.publishSharedAddresses(c)
 	p.replaceConfig(config.ActiveID, c)
 	publish(p.s, config.NewMachineType(), func(r *config.MachineType) { r.SetMachineType(c.machineType) })

@@ -45,6 +45,7 @@ func (d *disk) provision(c *nodeConfig) {
 	}
 
 	add(constants.EphemeralPartitionLabel, uint64(guest.EphemeralPartitionBytes(int(system.Bytes>>30))))
+	d.provisionUserVolumes(c)
 }
 
 // publishVolumes publishes the system volumes. Without a config Talos knows only META and STATE.
@@ -137,7 +138,7 @@ func (q *sequencer) wipe(in *machine.ResetRequest, labels []string) error {
 	return nil
 }
 
-// drop removes some or all partitions of the system disk, and returns the data of etcd if that is lost with them.
+// drop removes some partitions, or all of the system disk, and returns the data of etcd if that is lost with them.
 func (d *disk) drop(system *Disk, labels []string, all bool) (lost etcdData) {
 	gone := func(label string) bool {
 		if system.find(label) < 0 && slices.Contains(promotable, label) {
@@ -167,7 +168,10 @@ func (d *disk) drop(system *Disk, labels []string, all bool) (lost etcdData) {
 		d.config, d.staged, d.encryption, d.nodeID = nil, nil, nil, newID()
 	}
 
-	system.Partitions = slices.DeleteFunc(system.Partitions, func(p Partition) bool { return slices.Contains(labels, p.Label) })
+	for i := range d.drives {
+		d.drives[i].Partitions = slices.DeleteFunc(d.drives[i].Partitions, func(p Partition) bool { return slices.Contains(labels, p.Label) })
+	}
+
 	if all {
 		system.Format, system.Partitions = "", nil
 	}

@@ -161,5 +161,6 @@ func (w *World) activate(m *machine, c *config) {
 	w.later(m, serviceTime, func() {
 		m.services = m.active
 		w.judge(m)
+		w.openVolumes(m)
 	})
 }

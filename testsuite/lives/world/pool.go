@@ -69,6 +69,10 @@ type box struct {
 	ignoresResets bool
 	// writing is since when the ISO installs Talos, and zero at other times.
 	writing time.Time
+	// salt stands for the one in STATE. mayLose are the ids of the volumes that people give up for its next reset.
+	volumes []*volume
+	salt    int
+	mayLose []string
 }
 
 // plainSchematic is the Image Factory's id of Talos without extensions.
@@ -135,6 +139,7 @@ func (w *World) PowerBox(name string, on bool) {
 func (w *World) BootISO(name, version string, data map[string]string) {
 	w.change(func() {
 		b := w.box(name)
+		w.loseState(b, nil, func(v *volume) bool { return b.Disks[v.disk].Data == talosData || data[b.Disks[v.disk].Serial] != "" })
 		for i := range b.Disks {
 			if d := &b.Disks[i]; d.Data == talosData || data[d.Serial] != "" {
 				d.Data = data[d.Serial]
@@ -208,7 +213,7 @@ func (b *box) hardware() cluster.Hardware {
 		if disk.System && time.Since(b.writing) < writeTime/2 { // the installer has not made the partitions yet
 			disk.System = false
 		} else if d.Data != "" {
-			disk.Contents = []string{d.Data}
+			disk.Contents, disk.DataPartitions = []string{d.Data}, b.dataPartitions(i)
 		}
 		h.Disks = append(h.Disks, disk)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
 )
 
 // boxAt returns the machine that is switched on at an address, or nil.
@@ -48,6 +49,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 		out, err = readNode(ctx, a, bundle, address, func(m *machine) cluster.Hardware {
 			h := m.box.hardware()
 			h.Version, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.schematic, m.bootID(), "running"
+			h.Volumes, h.Static = m.box.reportedVolumes(), talos.StaticAddressesOf(m.active.provider)
 			if m.services == nil || m.controlPlane() && m.etcd == nil && !m.left {
 				h.Stage = "booting"
 			}
@@ -141,8 +143,8 @@ func (w *World) nodeOf(b *box, c *config) *machine {
 	return m
 }
 
-// Reset leaves Talos installed, and all other disks as they are.
-func (a machineAPI) Reset(ctx context.Context, bundle secrets.Value, address, bootID string) error {
+// Reset leaves Talos installed, and the partitions of all volumes but some.
+func (a machineAPI) Reset(ctx context.Context, bundle secrets.Value, address, bootID string, also ...string) error {
 	return a.write(ctx, bundle, address, func(m *machine) error {
 		if m.bootID() != bootID {
 			return fault.New(fault.Conflict, "reset "+address, "it has rebooted")
@@ -150,6 +152,7 @@ func (a machineAPI) Reset(ctx context.Context, bundle secrets.Value, address, bo
 		a.w.givenBack(m)
 		a.w.stops(ctx, Deleted, m)
 		a.w.keepsData(ctx, m)
+		a.w.loseState(m.box, m, func(v *volume) bool { return slices.Contains(also, v.id) })
 		if b := m.box; b.ignoresResets {
 			a.w.restart(m)
 		} else {

@@ -44,6 +44,7 @@ type World struct {
 	repositories map[string]*Repository
 	prometheus   simulatedPrometheus
 	events       []Event
+	losses       []Loss
 	violations   []string
 	// pinned are the claims of local volumes, by node.
 	pinned  map[string][]string
