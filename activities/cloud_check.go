@@ -84,6 +84,7 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 		out = append(out, lacks...)
 	}
 	out = append(out, poolNetworkProblems(ctx, c, in.Name, spec)...)
+	out = append(out, unknownSchematics(ctx, c, in.Name, spec, pinned)...)
 	if lacksRole(ctx, p, spec) {
 		lack := cloud.MissingRole()
 		lack.Uncertain = !c.awaitsControlPlanes(ctx, in.Name)

@@ -21,7 +21,11 @@ type PinVersionsInput struct {
 // then on. Safe to repeat: a schematic is identified by its content.
 func (c *Cloud) FreezeVersions(ctx context.Context, in PinVersionsInput) (cluster.Pinned, error) {
 	defer attempt.Heartbeat(ctx, "querying the Image Factory")()
-	flavors, err := c.flavors(ctx, in.Spec.Cloud)
+	p, _, err := c.Clouds.Open(ctx, in.Spec.Cloud)
+	if err != nil {
+		return cluster.Pinned{}, err
+	}
+	flavors, err := p.Flavors(ctx)
 	if err != nil {
 		return cluster.Pinned{}, err
 	}
@@ -29,15 +33,11 @@ func (c *Cloud) FreezeVersions(ctx context.Context, in PinVersionsInput) (cluste
 	if problems := tooSmall(cluster.Spec{}, in.Spec, flavors); len(problems) > 0 {
 		return cluster.Pinned{}, fault.Wrap(fault.Invalid, "check flavors", problems)
 	}
-	return resolveVersions(ctx, c.Factory, in.Spec, in.Capabilities, flavors)
-}
-
-func (c *Cloud) flavors(ctx context.Context, spec cluster.Cloud) ([]cloud.Flavor, error) {
-	p, _, err := c.Clouds.Open(ctx, spec)
-	if err != nil {
-		return nil, err
+	out, err := resolveVersions(ctx, c.Factory, in.Spec, in.Capabilities, flavors)
+	if err == nil {
+		out.OwnImages, err = ownImagesOf(ctx, p)
 	}
-	return p.Flavors(ctx)
+	return out, err
 }
 
 // resolveVersions resolves the image of a cluster, and those of groups whose machines have

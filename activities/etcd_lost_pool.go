@@ -37,6 +37,7 @@ func (e *Etcd) proveReplaceable(ctx context.Context, rec cluster.Record, in Etcd
 		return nil
 	}
 	lacks, err := asker.CheckAccount(ctx, needs)
+	lacks = slices.DeleteFunc(lacks, func(l cloud.AccountProblem) bool { return l.Uncertain })
 	if err != nil {
 		return err
 	}

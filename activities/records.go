@@ -313,6 +313,9 @@ func fill(have *cluster.Pinned, add cluster.Pinned) {
 			*into = v
 		}
 	}
+	if have.TalosVersion == "" { // later only a change of the pool sets them, also to none
+		have.OwnImages = add.OwnImages
+	}
 	keep(&have.Contract, add.Contract)
 	keep(&have.TalosVersion, add.TalosVersion)
 	keep(&have.KubernetesVersion, add.KubernetesVersion)

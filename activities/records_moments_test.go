@@ -56,7 +56,7 @@ func TestStoredStageAtEveryMoment(t *testing.T) {
 		in.Store = true
 		out, err := u.FreezeLeg(ctx, in)
 		if err == nil {
-			stage := out.ForGroup(fixture.Workers[0].Group)
+			stage := out.ForNode(fixture.Workers[0].Group, "")
 			_, err = u.ObserveNodes(ctx, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1], Stage: &stage})
 		}
 		return err

@@ -33,7 +33,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if refusals := plan.PoolRefusals(rec.Ref, had, gets, claims); len(refusals) > 0 {
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
-	rec.Spec.Cloud.Pool = pool
+	rec.Spec.Cloud.Pool, rec.Pinned.OwnImages = pool, gets.OwnImages()
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}
 	rec.SpecDigest, rec.Due = c.Normalise().Digest(), plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
 	return nil

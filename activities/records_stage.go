@@ -213,7 +213,7 @@ func samePinned(have, want cluster.Pinned) bool {
 		want.ImageID = have.ImageID
 	}
 	return sameVersions(have, want) && have.Image == want.Image && have.ImageURL == want.ImageURL && have.ImageID == want.ImageID &&
-		have.Arch == want.Arch && cluster.SameVariants(have.Variants, want.Variants) &&
+		have.Arch == want.Arch && cluster.SameVariants(have.Variants, want.Variants) && cluster.SameOwnImages(have.OwnImages, want.OwnImages) &&
 		have.Contract == want.Contract && have.Bundle == want.Bundle && slices.Equal(have.BaseConfig, want.BaseConfig)
 }
 

@@ -25,9 +25,9 @@ func TestStoredStage(t *testing.T) {
 	observe := func(stage wire.PinnedStage) (activities.ObserveNodesResult, error) {
 		return fixture.Act(t, u.ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1], Stage: &stage})
 	}
-	whole := pin().ForGroup(fixture.Workers[0].Group)
+	whole := pin().ForNode(fixture.Workers[0].Group, "")
 	in.Store = true
-	stored := pin().ForGroup(fixture.Workers[0].Group)
+	stored := pin().ForNode(fixture.Workers[0].Group, "")
 	if whole.Stored != "" || len(whole.Spec.NodeGroups) == 0 || len(stored.Spec.NodeGroups) > 0 || pin().Stored != stored.Stored {
 		t.Fatalf("the whole stage is %+v, and the stored one %+v", whole, stored)
 	}

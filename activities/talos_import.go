@@ -100,22 +100,21 @@ func (i *Imports) compare(ctx context.Context, r *Renderer, n cluster.NodeToImpo
 		return "", err
 	}
 	digest, err := r.configs.Digest(config)
-	switch pinned := r.Rec.Pinned.ForGroup(n.Record.Group); {
+	switch pinned := r.Rec.Pinned.ForNode(n.Record.Group, n.Name); {
 	case err != nil:
 		return "", err
 	case f.ConfigSHA256 != digest || f.NextConfigSHA256 != "":
 		return "node " + n.Name + " has another config than the worker renders for it: it has just changed, or the worker is of another release", nil
-	case f.Version != pinned.TalosVersion || cmp.Or(f.Schematic, n.Record.Imported.CountsAs) != pinned.Schematic:
+	case f.Version != pinned.TalosVersion || r.Rec.CountedSchematic(n.Name, f.Version, f.Schematic, f.BootID) != pinned.Schematic:
 		return "node " + n.Name + " runs Talos " + imageText(f.Version, f.Schematic) + ", not " + imageText(pinned.TalosVersion, pinned.Schematic), nil
 	}
 	return "", nil
 }
 
-// countedSchematic returns the schematic that a node runs. An imported one that has none counts as running that of its group at the import,
-// so that it is left alone until the spec has another version or schematic.
+// countedSchematic returns the schematic that a node runs, as cluster.Record.CountedSchematic counts it.
 func countedSchematic(rec cluster.Record, n plan.UpgradeNode) string {
 	if n.Problem != "" {
 		return n.Schematic
 	}
-	return cmp.Or(n.Schematic, rec.Nodes[n.Name].Imported.CountsAs)
+	return rec.CountedSchematic(n.Name, n.Talos, n.Schematic, n.BootID)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -31,7 +30,7 @@ func (a *Talos) PullImage(ctx context.Context, in PullImageInput) error {
 	if err != nil {
 		return err
 	}
-	in.Image = r.Rec.Nodes[in.Target.Node.Name].OwnInstaller(in.Image)
+	in.Image = r.Rec.InstallerFor(in.Target.Node.Name, in.Image)
 	if err := a.pull(ctx, bundle, in.Target, in.Image, in.Space); err != nil || in.Target.Role != cluster.RoleControlPlane || in.Space != cluster.SystemImage {
 		return err
 	}
@@ -39,7 +38,7 @@ func (a *Talos) PullImage(ctx context.Context, in PullImageInput) error {
 	if err != nil {
 		return err
 	}
-	images, err := a.Configs.BootstrapImages(config, in.Image[strings.LastIndex(in.Image, ":")+1:])
+	images, err := a.Configs.BootstrapImages(config, cluster.ParseInstaller(in.Image).Version())
 	if err != nil || images.Etcd == "" {
 		return err
 	}
@@ -113,7 +112,7 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 	if err != nil {
 		return out, err
 	}
-	in.Image = rec.Nodes[in.Target.Node.Name].OwnInstaller(in.Image)
+	in.Image = rec.InstallerFor(in.Target.Node.Name, in.Image)
 	op := "install " + in.Image + " on " + in.Target.Node.Name
 	report, stop := attempt.Progress(ctx, "installing "+in.Image)
 	defer stop()
@@ -148,6 +147,9 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 		}
 		return err == nil, "", err
 	})
+	if err == nil && !out.Earlier && rec.Spec.Cloud.HasPool() {
+		err = noteSlots(ctx, a.Store, in.NodeWorkInput, func(n cluster.NodeRecord) cluster.NodeRecord { return n.AfterInstall(in.Image, in.BootID) })
+	}
 	return out, err
 }
 
@@ -239,7 +241,10 @@ func (a *Talos) RollbackNode(ctx context.Context, in RebootInput) error {
 	rollback := func(ctx context.Context, bundle secrets.Value) error {
 		return a.Machines.Rollback(ctx, bundle, in.Target.Node.Address)
 	}
-	return a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "roll back", do: rollback, watch: 5 * a.Timing.Settle()})
+	if err := a.restart(ctx, in.NodeWorkInput, in.BootID, restartCall{op: "roll back", do: rollback, watch: 5 * a.Timing.Settle()}); err != nil {
+		return err
+	}
+	return noteSlots(ctx, a.Store, in.NodeWorkInput, func(n cluster.NodeRecord) cluster.NodeRecord { return n.AfterRollback(in.BootID) })
 }
 
 // WholeUpgradeInput names a node, the installer image and the id of the boot to end.

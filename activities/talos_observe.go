@@ -100,7 +100,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		if n.ConfigSHA256 == n.WantSHA256 { // a node that has another one staged would lose it at its next boot
 			n.ConfigSHA256 = cmp.Or(f.NextConfigSHA256, n.ConfigSHA256)
 		}
-		out.Nodes[i] = withCountedSchematic(r.Rec, n)
+		out.Nodes[i] = withCountedSchematic(r.Rec, r.recorded, n)
 		return nil
 	})
 	if err != nil {
@@ -110,10 +110,15 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 }
 
 // withCountedSchematic returns a node with the schematic by which it is compared. It is up to date with its group's own image, or with
-// one that is equivalent in this cloud.
-func withCountedSchematic(rec cluster.Record, n plan.UpgradeNode) plan.UpgradeNode {
+// one that is equivalent in this cloud. The schematic of a machine that has an own image, or had one in was, says nothing about the cluster's.
+func withCountedSchematic(rec cluster.Record, was cluster.Pinned, n plan.UpgradeNode) plan.UpgradeNode {
 	n.Schematic = countedSchematic(rec, n)
+	_, has := rec.Pinned.OwnImageOf(n.Name)
+	_, had := was.OwnImageOf(n.Name)
 	switch serves := servesGroup(rec, n); {
+	case (has || had) && n.Problem == "":
+		n.LacksVariant = n.Schematic != rec.Pinned.ForNode(n.Group, n.Name).Schematic
+		n.Variant, n.Schematic = cmp.Or(n.Schematic, cluster.NoSchematic), rec.Pinned.Schematic
 	case n.Schematic == rec.Pinned.Schematic:
 		n.LacksVariant = !serves
 	case serves:

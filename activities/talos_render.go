@@ -34,6 +34,8 @@ type Renderer struct {
 	Bases map[cluster.Role]secrets.Value
 	have  map[string]secrets.Value // files by key
 	pool  *cluster.Pool
+	// recorded is that of the record, if Rec has a stage.
+	recorded cluster.Pinned
 }
 
 // NewRenderer returns a renderer for a record and the PKI bundle of its cluster.
@@ -47,16 +49,19 @@ func OpenRenderer(ctx context.Context, s Store, configs MachineConfigs, ref clus
 	if err != nil {
 		return nil, bundle, err
 	}
+	var was cluster.Pinned
 	if stage != nil {
 		if stage, err = wholeStage(ctx, s, ref, stage); err != nil {
 			return nil, bundle, err
 		}
 		rec.FormerAdmins = formerAdmins(rec, stage.Spec) // the stage may not be recorded yet
-		was := rec.Pinned
+		was = rec.Pinned
 		rec.Spec, rec.SpecDigest, rec.Pinned = stage.Spec, stage.SpecDigest, stage.Pinned
 		noteFormer(&rec, was)
 	}
-	return NewRenderer(s, configs, rec, bundle), bundle, nil
+	r := NewRenderer(s, configs, rec, bundle)
+	r.recorded = was
+	return r, bundle, nil
 }
 
 // Config renders the uncompressed config of a machine. c has versions that differ from the record's.

@@ -69,11 +69,17 @@ func (a *Talos) CheckRollback(ctx context.Context, in CheckRollbackInput) (out C
 			continue
 		}
 		// One with another system may just have been rolled back, and a second rollback would undo that.
-		if other := a.condition(ctx, bundle, t); other.Broken() && other.Talos == n.Talos && other.Schematic == n.Schematic {
+		if other := a.condition(ctx, bundle, t); other.Broken() && other.Talos == n.Talos &&
+			(other.Schematic == n.Schematic || runsRecorded(r.Rec, n) && runsRecorded(r.Rec, other)) {
 			out.Others = append(out.Others, t.Node.Name)
 		}
 	}
 	return out, ctx.Err()
+}
+
+// runsRecorded reports whether a node has the schematic that the record gives it. Control planes may have different ones.
+func runsRecorded(rec cluster.Record, n plan.UpgradeNode) bool {
+	return countedSchematic(rec, n) == rec.Pinned.ForNode(n.Group, n.Name).Schematic
 }
 
 // condition returns what a node says about itself.

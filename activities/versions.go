@@ -145,6 +145,9 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
 		return out, err
 	}
+	if out.Pinned.OwnImages, err = ownImagesOf(ctx, p); err != nil {
+		return out, err
+	}
 	out.Rules, err = v.Releases.Rules(ctx)
 	return out, err
 }

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,6 +24,9 @@ type PinStageInput struct {
 	Record plan.Versions `json:"record,omitzero"`
 	// Early says that nodes get the configs of Spec, also with other versions than it has.
 	Early bool `json:"early,omitempty"`
+	// ImagesOf is the pool whose machines' own images the stage has, if Spec has another one. KeepsImages says that it has the recorded ones.
+	ImagesOf    cluster.Source `json:"imagesOf,omitzero"`
+	KeepsImages bool           `json:"keepsImages,omitempty"`
 	// Store asks to store the part that nodes get, so that the work on each of them can refer to it.
 	Store bool `json:"store,omitempty"`
 }
@@ -77,6 +81,13 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (wire.PinnedS
 	out.Spec, out.SpecDigest = c.Spec, c.Digest()
 	if out.Pinned, err = v.pin(ctx, rec, out.Spec, p); err != nil {
 		return wire.PinnedStage{}, err
+	}
+	if !in.KeepsImages {
+		pool, err := ReadPool(ctx, v.Store, in.Ref, cluster.Cloud{Pool: cmp.Or(in.ImagesOf, in.Spec.Cloud.Pool)})
+		if err != nil {
+			return wire.PinnedStage{}, err
+		}
+		out.Pinned.OwnImages = pool.OwnImages()
 	}
 	if got := VersionsOf(out.Pinned); got != in.To {
 		return wire.PinnedStage{},

@@ -34,6 +34,8 @@ type exportedNode struct {
 	CloudID string `json:"cloudID,omitempty"`
 	// Config says whether it runs the config that the record gives it.
 	Config string `json:"config"`
+	// Installer is that of the system which a node of a pool runs, or else should run.
+	Installer string `json:"installer,omitempty"`
 }
 
 // Values of exportedNode.Config.
@@ -196,6 +198,9 @@ func (e *clusterExport) runningConfigs(ctx context.Context) ([]secrets.Value, []
 			if own, _, _ := strings.Cut(n.Name, "."); host != "" && host != own { // addresses are used again
 				errs[i] = fault.New(fault.Conflict, "read its config", "node %s answers at its address", host)
 			}
+			if errs[i] == nil {
+				e.nodes[i].Installer = e.runningInstaller(ctx, n)
+			}
 		})
 	}
 	all.Wait()
@@ -227,7 +232,7 @@ func (e *clusterExport) configs(ctx context.Context) (all []talos.ConfiguredNode
 			n.Config, recorded[n.Name] = configDiffers, rendered
 			e.unconfirmed("node %s has the config that it runs, which differs from recorded/%s.yaml", n.Name, n.Name)
 		}
-		all = append(all, talos.ConfiguredNode{Name: n.Name, Group: n.Group, Role: n.Role, Config: config})
+		all = append(all, talos.ConfiguredNode{Name: n.Name, Group: n.Group, Role: n.Role, Config: e.withInstaller(n, config)})
 	}
 	return all, recorded, nil
 }

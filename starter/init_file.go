@@ -61,7 +61,12 @@ func (s *setup) render() []byte {
 	if len(spec.Talos.Extensions) > 0 {
 		line("", "  # With exactly these extensions, machines boot the image that Talos publishes. Other images are imported first.")
 	}
-	line("", "  talos: {version: %s%s}", yamlScalar(spec.Talos.Version), optional("extensions", spec.Talos.Extensions))
+	image := optional("extensions", spec.Talos.Extensions)
+	if spec.Talos.Schematic != "" {
+		line("", "  # The machines were booted with this schematic. It has their extensions, kernel arguments and overlay.")
+		image = ", schematic: " + yamlScalar(spec.Talos.Schematic)
+	}
+	line("", "  talos: {version: %s%s}", yamlScalar(spec.Talos.Version), image)
 	line("", "  kubernetes: {version: %s}", yamlScalar(spec.Kubernetes.Version))
 	line("", "  # Who may reach the Talos and Kubernetes APIs of the nodes. This must include the machine of Ichor's worker.")
 	if s.cloud.OpenEndpoint {

@@ -66,7 +66,19 @@ func (p *poolSetup) askMachines(ctx context.Context) error {
 		running = append(running, m.Hardware.Version)
 	}
 	p.offer.Versions = talos.VersionRules(distinct(running))
+	p.shareSchematic()
 	return err
+}
+
+// shareSchematic moves a schematic that all machines run from their entries into the spec, so that further machines get it, too.
+func (p *poolSetup) shareSchematic() {
+	if len(p.machines) == 0 || slices.ContainsFunc(p.machines, func(m inspected) bool { return m.entry.Schematic != p.machines[0].entry.Schematic }) {
+		return
+	}
+	p.spec.Talos.Schematic = p.machines[0].entry.Schematic
+	for i := range p.machines {
+		p.machines[i].entry.Schematic = ""
+	}
 }
 
 // askRoles makes the first machines control planes, and the others worker nodes. Flavors by role keep it so, whatever the machines' sizes are.
@@ -85,7 +97,8 @@ func (p *poolSetup) askRoles(ctx context.Context) error {
 			if planes.Replicas > len(p.machines) {
 				return errors.New("is more than the " + count(len(p.machines), "machine") + " given")
 			}
-			if slices.ContainsFunc(p.machines[:planes.Replicas], func(m inspected) bool { return m.entry.Arch != p.machines[0].entry.Arch }) {
+			shared := slices.DeleteFunc(slices.Clone(p.machines[:planes.Replicas]), func(m inspected) bool { return m.entry.HasImage() })
+			if slices.ContainsFunc(shared, func(m inspected) bool { return m.entry.Arch != shared[0].entry.Arch }) {
 				return fmt.Errorf("the first %d machines have different architectures; list the control planes first", planes.Replicas)
 			}
 			return nil

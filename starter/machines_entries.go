@@ -53,8 +53,8 @@ func entryOf(m inspected, others []inspected) (cluster.PoolMachine, error) {
 	return e, checkEntry(e)
 }
 
-// addOptional adds to entries the UUIDs and serial numbers that no other machine has, and the disk if the choice is clear. A value that a
-// pool cannot hold is left out.
+// addOptional adds to entries the UUIDs and serial numbers that no other machine has, the schematic, and the disk if the choice is clear.
+// A value that a pool cannot hold is left out.
 func addOptional(all []inspected) {
 	uuids, serials := map[string]int{}, map[string]int{}
 	for _, m := range all {
@@ -73,6 +73,9 @@ func addOptional(all []inspected) {
 		}
 		if serials[h.Serial] == 1 {
 			set(&e.Serial, h.Serial)
+		}
+		if h.Schematic != cluster.PlainSchematic {
+			set(&e.Schematic, h.Schematic)
 		}
 		// The only blank disk of several is no clear choice: one with a format that Talos does not know looks blank.
 		if d, why := plan.SystemDisk(*e, h, ""); why == "" {
@@ -101,6 +104,9 @@ func renderPool(all []inspected) []byte {
 	for _, m := range all {
 		h := m.Hardware
 		out += renderEntry(m.entry) + entryComment("Talos %s, fingerprint %s", h.Version, h.Fingerprint)
+		if h.Schematic == "" && slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System }) {
+			out += entryComment("No Image Factory has built its Talos. If it needs its own build, add: installer: IMAGE")
+		}
 		for _, d := range h.Disks {
 			out += entryComment("disk %s", strings.TrimSpace(plan.DescribeDisks(h, []cluster.Disk{d})+" "+diskRemarks(d)))
 		}
@@ -136,6 +142,7 @@ func renderEntry(e cluster.PoolMachine) string {
 		{"erase", e.Erase},
 		{"flavor", e.Flavor},
 		{"arch", e.Arch},
+		{"schematic", e.Schematic},
 	} {
 		if f[1] != "" {
 			out += "      " + f[0] + ": " + yamlScalar(f[1]) + "\n"

@@ -27,8 +27,9 @@ func newMachinesInspect(a *app) *cobra.Command {
 pool that you can save as it is. It changes nothing, and needs neither Temporal nor a store.
 Give the IP address of each machine: Ichor never scans a network.
 
-An entry gets a disk if the machine has only one and that is blank, or if one has Talos. If a
-machine cannot be read, inspect prints the others and exits with 6.
+An entry gets a disk if the machine has only one and that is blank, or if one has Talos. It
+gets the schematic that the machine runs, unless that is plain Talos. If a machine cannot be
+read, inspect prints the others and exits with 6.
 
 JSON: a list of address and hardware.`,
 		Example: `  ichor machines inspect 192.168.1.11 192.168.1.12 192.168.1.13 > pool.yaml`,

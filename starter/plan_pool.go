@@ -25,14 +25,18 @@ func (a storeAccess) storePool(ctx context.Context, l loaded) error {
 	return err
 }
 
-// explainPool adds to the change of a pool which of its entries differ.
+// explainPool adds to the change of a pool which of its entries differ, and the nodes that get another image by that.
 func (p *planAnswer) explainPool(ctx context.Context, rec cluster.Record, from compare.Existing) error {
 	i := slices.IndexFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == cluster.PoolField })
 	if i < 0 {
 		return nil
 	}
 	had, gets, err := compare.Pools(ctx, rec.Spec, p.wanted.Spec, from)
-	p.Changes[i].Note = plan.PoolChanges(had, gets)
+	c := &p.Changes[i]
+	c.Note = plan.PoolChanges(had, gets)
+	if nodes := plan.OtherImages(rec, gets, p.addresses); len(nodes) > 0 && err == nil {
+		c.Effect, c.Machines, c.Note = plan.EffectReboot, new(len(nodes)), c.Note+"; another image for "+someNames(nodes)
+	}
 	return err
 }
 

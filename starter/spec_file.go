@@ -99,7 +99,11 @@ func (a storeAccess) specReader(files fs.FS) specfile.Reader {
 
 // warningsOf returns all warnings about a spec.
 func warningsOf(l loaded) []plan.Refusal {
-	return append(asRefusals(l.Warnings), check.Warnings(l.Cluster.Spec)...)
+	out := append(asRefusals(l.Warnings), check.Warnings(l.Cluster.Spec)...)
+	if pool, err := cluster.DecodeStoredPool(l.Documents[cluster.PoolField]); err == nil {
+		out = append(out, plan.UnusedExtensions(l.Cluster.Spec, pool)...)
+	}
+	return out
 }
 
 // asRefusals leaves out the lines of warnings, except in bases, where people would not look.

@@ -50,16 +50,24 @@ const diskReserve = 15
 type installer struct {
 	image  string
 	groups []string // whose nodes pull it
+	nodes  []string // their names
+	custom bool     // an entry of the pool names it
 	bytes  int64    // to download
 	// why is the reason why bytes is an estimate; empty when it comes from the registry.
 	why string
 }
+
+func (i installer) isFor(t wire.UpgradeTarget) bool { return slices.Contains(i.nodes, t.Node.Name) }
 
 // images checks that the factory has the installers of all stages and groups, and reads their sizes.
 func (c *findings) images(ctx context.Context) {
 	all := c.pulled()
 	for i := range all {
 		one := &all[i]
+		if one.custom { // the worker calls no registry that a spec names, and a node pulls its installer before its drain
+			one.bytes, one.why = unknownInstaller, "it is not from the Image Factory"
+			continue
+		}
 		err := c.Factory.CheckInstaller(ctx, one.image)
 		if err == nil {
 			one.bytes, one.why = c.sized(ctx, one.image)
@@ -67,7 +75,9 @@ func (c *findings) images(ctx context.Context) {
 		}
 		one.bytes, one.why = unknownInstaller, "there is none"
 		whose := ""
-		if !slices.Contains(one.groups, cluster.ControlPlaneGroup) {
+		if _, own := c.in.Last.Pinned.OwnImageOf(one.nodes[0]); own {
+			whose = " of " + wire.Listed(one.nodes)
+		} else if !slices.Contains(one.groups, cluster.ControlPlaneGroup) {
 			whose = " of " + strings.Join(one.groups, " and ")
 		}
 		c.problem("images", "%s%s: %v; check the schematic and the version, and that the Image Factory is reachable", one.image, whose, err)
@@ -83,67 +93,71 @@ func (c *findings) unsigned(t wire.UpgradeTarget, f cluster.NodeFacts) []string 
 		return nil
 	}
 	for _, i := range c.installers {
-		if !slices.Contains(i.groups, t.Group) {
+		if !i.isFor(t) {
 			continue
 		}
-		out = append(out, strings.Replace(c.rec.Nodes[t.Node.Name].OwnInstaller(i.image), "-installer/", "-installer-secureboot/", 1))
-		if strings.HasSuffix(i.image, "/"+f.Schematic+":"+f.Version) {
+		out = append(out, strings.Replace(i.image, "-installer/", "-installer-secureboot/", 1))
+		if strings.HasSuffix(i.image, "/"+f.Schematic+":"+f.Version) || i.custom && cluster.ParseInstaller(i.image).Installs(f.Version) {
 			out = nil // the node runs this one
 		}
 	}
 	return out
 }
 
-// losesExtensions refuses to install Talos on an imported node with extensions and no schematic, while the spec has the system of its import.
-func (c *findings) losesExtensions(t wire.UpgradeTarget, f cluster.NodeFacts) {
-	installs := slices.ContainsFunc(c.installers, func(i installer) bool { return slices.Contains(i.groups, t.Group) })
-	if installs && f.Schematic == "" && len(f.Extensions) > 0 && c.in.Last.Pinned.ForGroup(t.Group).Schematic == c.rec.Nodes[t.Node.Name].Imported.CountsAs {
-		c.problem(t.Node.Name, "has the extensions %s without a schematic, and would lose them; name them in the extensions or the schematic of its group",
-			wire.Listed(f.Extensions))
-	}
-}
-
 // pulled returns the installers that nodes pull during the upgrade, each once.
 func (c *findings) pulled() []installer {
 	var out []installer
-	add := func(image, group string) {
-		i := slices.IndexFunc(out, func(o installer) bool { return o.image == image })
-		switch {
-		case image == "":
-		case i < 0:
-			out = append(out, installer{image: image, groups: []string{group}})
-		case !slices.Contains(out[i].groups, group):
-			out[i].groups = append(out[i].groups, group)
+	add := func(image string, t wire.UpgradeTarget) {
+		if image == "" {
+			return
 		}
+		image = c.after().InstallerFor(t.Node.Name, image)
+		i := slices.IndexFunc(out, func(o installer) bool { return o.image == image })
+		if i < 0 {
+			own, _ := c.in.Last.Pinned.OwnImageOf(t.Node.Name)
+			i, out = len(out), append(out, installer{image: image, custom: own.Installer != ""})
+		}
+		if !slices.Contains(out[i].groups, t.Group) {
+			out[i].groups = append(out[i].groups, t.Group)
+		}
+		out[i].nodes = append(out[i].nodes, t.Node.Name)
 	}
 	for _, s := range c.in.Stages {
-		for _, k := range oneOfEach(c.in.Nodes) {
+		for _, t := range c.in.Nodes {
 			if s.Kind == plan.StageTalos {
-				add(c.installerOf(s.To, k.Group), k.Group)
+				add(c.installerOf(s.To, t), t)
 			}
 		}
 	}
 	// A group's own extensions may also change in a stage that changes Kubernetes only.
-	for _, k := range oneOfEach(c.in.Nodes) {
-		if last := c.in.Last.Pinned.ForGroup(k.Group); len(out) > 0 && last.Schematic != c.rec.Pinned.ForGroup(k.Group).Schematic {
-			add(last.InstallerImage, k.Group)
+	for _, t := range c.in.Nodes {
+		if last := c.in.Last.Pinned.ForNode(t.Group, t.Node.Name); len(out) > 0 && last.Schematic != c.rec.Pinned.ForNode(t.Group, t.Node.Name).Schematic {
+			add(last.InstallerImage, t)
 		}
 	}
 	return out
 }
 
-// installerOf returns the installer of a group for the versions of a stage. It is named like the last
+// installerOf returns the installer of a node for the versions of a stage. It is named like the last
 // one, since all come from one factory and are for one platform. A group with a schematic of its own
-// keeps that until the last stage.
-func (c *findings) installerOf(to plan.Versions, group string) string {
-	last := c.in.Last.Pinned.ForGroup(group)
+// keeps that until the last stage, and a machine gets its own image in the first.
+func (c *findings) installerOf(to plan.Versions, t wire.UpgradeTarget) string {
+	last := c.in.Last.Pinned.ForNode(t.Group, t.Node.Name)
+	own, hasOwn := c.in.Last.Pinned.OwnImageOf(t.Node.Name)
 	name, found := strings.CutSuffix(last.InstallerImage, last.Schematic+":"+last.TalosVersion)
-	if !found || to.Talos == "" || to.Schematic == "" || to == activities.VersionsOf(c.in.Last.Pinned) {
+	switch {
+	case to.Talos == "" || to.Schematic == "" || to == activities.VersionsOf(c.in.Last.Pinned):
 		return last.InstallerImage
+	case own.Installer != "":
+		return cluster.ParseInstaller(own.Installer).For(to.Talos)
+	case !found:
+		return last.InstallerImage
+	case hasOwn:
+		return name + own.Schematic + ":" + to.Talos
 	}
 	for _, g := range c.rec.Spec.NodeGroups {
-		if g.Name == group && g.Image == "" && (g.Schematic != "" || len(g.Extensions) > 0) {
-			to.Schematic = c.rec.Pinned.ForGroup(group).Schematic
+		if g.Name == t.Group && g.Image == "" && (g.Schematic != "" || len(g.Extensions) > 0) {
+			to.Schematic = c.rec.Pinned.ForGroup(t.Group).Schematic
 		}
 	}
 	return name + to.Schematic + ":" + to.Talos
@@ -170,7 +184,7 @@ func (c *findings) need(t wire.UpgradeTarget) (int64, string) {
 		parts = append(parts, fmt.Sprintf("%d for %s", mebi(n), what))
 	}
 	for _, i := range c.installers {
-		if !slices.Contains(i.groups, t.Group) {
+		if !i.isFor(t) {
 			continue
 		}
 		_, tag, _ := strings.Cut(i.image[strings.LastIndex(i.image, "/")+1:], ":")

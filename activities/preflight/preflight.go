@@ -175,7 +175,7 @@ func (c *findings) nodes(ctx context.Context) {
 			c.problem(name, "boots only signed images (Secure Boot), and the installers of this upgrade are not signed; upgrade it yourself first: %s",
 				remedy.UpgradeSigned(t.Node.Address, images...))
 		}
-		c.losesExtensions(t, f)
+		c.keepsImage(t, f)
 		c.inspected(t, read[i])
 		o, found := objects[name]
 		switch {

@@ -47,13 +47,13 @@ func (s PinnedStage) ForNodes() PinnedStage {
 	return s
 }
 
-// ForGroup returns what the work on a node of a group needs of a stage, in a size that does not depend on the spec: the key of
-// the stored stage, and the group's versions, installer and update settings. A stage that is not stored stays whole.
-func (s PinnedStage) ForGroup(group string) PinnedStage {
+// ForNode returns what the work on a node needs of a stage, in a size that does not depend on the spec: the key of
+// the stored stage, and the node's versions, installer and update settings. A stage that is not stored stays whole.
+func (s PinnedStage) ForNode(group, node string) PinnedStage {
 	if s.Stored == "" {
 		return s
 	}
-	p := s.Pinned.ForGroup(group)
+	p := s.Pinned.ForNode(group, node)
 	out := PinnedStage{Stored: s.Stored, Pinned: cluster.Pinned{
 		TalosVersion: p.TalosVersion, KubernetesVersion: p.KubernetesVersion, Schematic: p.Schematic, InstallerImage: p.InstallerImage,
 	}}

@@ -68,6 +68,8 @@ type MachineUse struct {
 	// Sent is when it was last sent a config in maintenance mode. Held says that this config keeps it out of the cluster until it has another system.
 	Sent time.Time `json:"sent,omitzero"`
 	Held bool      `json:"held,omitempty"`
+	// InstalledIn is the boot in which it has got that system.
+	InstalledIn string `json:"installedIn,omitempty"`
 	// Copied says that only a backup knows that the machine was given back. It may have been taken again since.
 	Copied bool `json:"copied,omitempty"`
 	// Reset is when it was last asked to reset, in the boot ResetBoot. Resets counts such boots.

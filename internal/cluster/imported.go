@@ -60,15 +60,6 @@ type ImportedNode struct {
 // IsImported reports whether the node ran before Ichor managed it.
 func (n NodeRecord) IsImported() bool { return n.Imported.Platform != "" }
 
-// OwnInstaller returns the counterpart of a pool's installer image for the platform of the node, since an installer writes its own
-// platform into the kernel's command line. Other images stay as they are.
-func (n NodeRecord) OwnInstaller(image string) string {
-	if !n.IsImported() {
-		return image
-	}
-	return strings.Replace(image, "/metal-installer/", "/"+n.Imported.Platform+"-installer/", 1)
-}
-
 // Import is what the command ichor has found of a running cluster. It goes to a worker through the store.
 type Import struct {
 	// Bundle is the store key of the PKI bundle.

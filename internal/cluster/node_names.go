@@ -25,6 +25,10 @@ type NodeRecord struct {
 	Zone   string `json:"zone,omitempty"`
 	// Installer is the image with which it was to be installed. Its config keeps naming that, so that an upgrade of Talos changes no config.
 	Installer string `json:"installer,omitempty"`
+	// Platform is Talos' name for the image with which its machine was taken; empty for metal.
+	Platform string `json:"platform,omitempty"`
+	// Slots is set once it has been upgraded from or to a custom installer.
+	Slots Slots `json:"slots,omitzero"`
 	// WasControlPlane says that a snapshot of etcd may have it as a member.
 	WasControlPlane bool `json:"wasControlPlane,omitempty"`
 	// Imported is set for a node that Ichor has not installed.
@@ -55,6 +59,17 @@ func (r *Record) NoteNode(name string, n NodeRecord) {
 	nodes[name] = n
 	r.Nodes = nodes
 	r.Survivors.Nodes = slices.DeleteFunc(slices.Clone(r.Survivors.Nodes), func(s string) bool { return s == name })
+}
+
+// ChangeNode changes the facts of a node that has some, and reports whether they differ.
+func (r *Record) ChangeNode(name string, change func(NodeRecord) NodeRecord) bool {
+	was, known := r.Nodes[name]
+	if !known || change(was) == was {
+		return false
+	}
+	r.Nodes = maps.Clone(r.Nodes)
+	r.Nodes[name] = change(was)
+	return true
 }
 
 // UniqueName returns a name that means one node for ever. The name of a pool's machine returns with it, so there it is that of MachineName.

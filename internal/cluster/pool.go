@@ -46,6 +46,10 @@ type PoolMachine struct {
 	CPUs int `json:"cpus,omitempty"`
 	// MemoryMiB is its memory, for the Cluster Autoscaler.
 	MemoryMiB int `json:"memoryMiB,omitempty"`
+	// Schematic is the id of a schematic of the Image Factory, which the machine runs instead of the schematic or extensions of its group.
+	Schematic string `json:"schematic,omitempty" jsonschema:"pattern=^[0-9a-f]{64}$"`
+	// Installer is an installer image of its own, instead of a schematic. Without a tag it gets the cluster's version of Talos as one.
+	Installer string `json:"installer,omitempty"`
 	// Disk is the disk on which Talos is installed: "wwid:…", "serial:…" or "path:…". It is required if there are several.
 	Disk string `json:"disk,omitempty" text:"free"`
 	// Erase names that disk again, to allow one installation over the data on it.

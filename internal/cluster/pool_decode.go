@@ -78,6 +78,7 @@ func (p Pool) validate() Problems {
 		v.identity(field, m)
 		v.placement(field, *m)
 		v.disks(field, *m)
+		m.validateImage(field, &out)
 		validateSources(field+".patches", m.Patches, &out)
 	}
 	return out
@@ -138,6 +139,7 @@ func (v poolCheck) placement(field string, m PoolMachine) {
 	switch first, known := v.flavors[m.Flavor]; {
 	case m.Arch != "" && m.Arch != DefaultArch && m.Arch != "arm64":
 		v.problems.Add(field+".arch", "must be amd64 (for x86_64) or arm64 (for aarch64)")
+	case m.HasImage(): // an installer has all architectures
 	case !known:
 		v.flavors[m.Flavor] = m
 	case m.Flavor != "" && (first.Arch == "arm64") != (m.Arch == "arm64"):

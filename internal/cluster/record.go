@@ -187,6 +187,8 @@ type Pinned struct {
 	Arch string `json:"arch,omitempty"`
 	// Variants are the images of groups that do not run the one above.
 	Variants []Variant `json:"variants,omitempty"`
+	// OwnImages are those of single machines of a pool; see ForNode.
+	OwnImages []OwnImage `json:"ownImages,omitempty"`
 	// Bundle is the store key of the PKI bundle: the cluster's authorities, keys and tokens.
 	Bundle string `json:"bundle,omitempty"`
 	// BaseConfig are store keys of the rendered base configs, one per role.

@@ -50,7 +50,7 @@ func Describe(name string, c Cluster) (Description, error) {
 	for _, g := range groups {
 		for _, n := range g.nodes {
 			nodes = append(nodes, talos.ConfiguredNode{Name: n.Name, Group: g.name, Role: n.Role, Config: n.Config})
-			pool.Spec.Machines = append(pool.Spec.Machines, entryOf(n, g.flavor()))
+			pool.Spec.Machines = append(pool.Spec.Machines, entryOf(n, g))
 		}
 	}
 	req, err := requestOf(spec, c, nil)
@@ -112,7 +112,7 @@ func specOf(name string, c Cluster, groups []group) cluster.Cluster {
 		Endpoint:     cluster.Endpoint{Address: c.Endpoint},
 		ControlPlane: cluster.ControlPlane{Replicas: len(groups[0].nodes), Flavor: groups[0].flavor(), Repair: cluster.RepairNever},
 	}
-	if first.schematic() != bareSchematic {
+	if first.schematic() != cluster.PlainSchematic {
 		s.Talos.Schematic = first.schematic()
 	}
 	for _, g := range groups[1:] {
@@ -175,11 +175,17 @@ func networkOf(c Cluster) netip.Prefix {
 func (n Node) private() string { return cmp.Or(n.Object.Address, n.Address) }
 
 // entryOf needs no disk, since an installed machine keeps the one that has Talos.
-func entryOf(n Node, flavor string) cluster.PoolMachine {
-	h := n.Hardware
-	out := cluster.PoolMachine{Name: n.Name, Address: n.Address, MAC: n.identity().MAC, Flavor: flavor, CPUs: h.CPUs, MemoryMiB: h.MemoryMiB}
+func entryOf(n Node, g group) cluster.PoolMachine {
+	h, first := n.Hardware, g.nodes[0]
+	out := cluster.PoolMachine{Name: n.Name, Address: n.Address, MAC: n.identity().MAC, Flavor: g.flavor(), CPUs: h.CPUs, MemoryMiB: h.MemoryMiB}
 	if h.Arch != cluster.DefaultArch {
 		out.Arch = h.Arch
+	}
+	if n.hasStaticAddress() {
+		out.StaticAddress = n.Address
+	}
+	if out.Installer = n.ownInstaller(n.Facts.Version); out.Installer == "" && (n.schematic() != first.schematic() || h.Arch != first.Hardware.Arch) {
+		out.Schematic = n.schematic()
 	}
 	return out
 }
@@ -251,11 +257,24 @@ func warningsOf(c Cluster, unshared bool) (out []plan.Refusal) {
 			out = append(out, plan.Refusal{Field: listed(names), Reason: text})
 		}
 	}
-	warn(func(n Node) bool { return n.Facts.Schematic == "" && len(n.Facts.Extensions) > 0 },
+	warn(func(n Node) bool { return n.Facts.Schematic == "" && len(n.Facts.Extensions) > 0 && !n.hasOwnBuild() },
 		"has extensions but no schematic; an upgrade of Talos is refused until the spec names them, after the import")
+	var builds []string
+	for _, n := range c.Nodes {
+		if n.hasOwnBuild() && !slices.Contains(builds, n.Installer) {
+			builds = append(builds, n.Installer)
+			does := "its entry in " + PoolFile + " has the installer " + n.ownInstaller(n.Facts.Version) + ", which upgrades use"
+			if n.ownInstaller(n.Facts.Version) == "" {
+				does = "an upgrade of Talos is refused until its entry in " + PoolFile + " has an installer or a schematic"
+			}
+			warn(func(o Node) bool { return o.hasOwnBuild() && o.Installer == n.Installer }, "runs its own build of Talos, from "+n.Installer+"; "+does)
+		}
+	}
+	warn(Node.hasStaticAddress, "has a static address, which a reset wipes; "+PoolFile+" has it as both address and staticAddress. "+
+		"Before you replace or restore the node, change address to the one that the machine has in maintenance mode, as from a DHCP reservation")
 	warn(func(n Node) bool { return n.Facts.SecureBoot }, "has Secure Boot, so you have to upgrade its Talos yourself")
-	warn(func(n Node) bool { return n.Hardware.Platform != plan.MetalPlatform },
-		"does not run on the platform metal, so no group can take its machine again once it was given back")
+	warn(func(n Node) bool { return !plan.IsPoolPlatform(n.Hardware.Platform) },
+		"does not run on the platform metal or nocloud, so no group can take its machine again once it was given back")
 	if unshared {
 		out = append(out, plan.Refusal{
 			Field:  "patches",

@@ -24,7 +24,7 @@ func judge(c Cluster) (out refusals) {
 	for _, n := range c.Nodes {
 		out = append(out, judgeNode(n)...)
 	}
-	return slices.Concat(out, judgeEtcd(planes), judgeVersions(c), judgeImages(planes))
+	return slices.Concat(out, judgeEtcd(planes), judgeVersions(c))
 }
 
 func (c Cluster) controlPlanes() []Node {
@@ -118,7 +118,7 @@ func judgeVersions(c Cluster) (out refusals) {
 	for _, n := range c.Nodes {
 		if n.Facts.Version != system {
 			out.add("node "+n.Name, "it runs Talos %s, and others %s; run: %s", n.Facts.Version, system,
-				remedy.AlignTalos(n.Address, n.installer(n.schematic(), system)))
+				remedy.AlignTalos(n.Address, n.installer(system)))
 		}
 		if has := n.kubernetesVersions(); !slices.Equal(has, []string{kubernetes}) {
 			out.add("node "+n.Name, "it has Kubernetes %s, and the cluster needs one version; run: %s",
@@ -128,31 +128,33 @@ func judgeVersions(c Cluster) (out refusals) {
 	return out
 }
 
-// judgeImages demands that the control planes can share an installer. Workers get a group for each.
-func judgeImages(planes []Node) (out refusals) {
-	first := planes[0]
-	for _, n := range planes[1:] {
-		switch {
-		case n.Hardware.Arch != first.Hardware.Arch:
-			out.add("node "+n.Name, "it is an %s machine, and %s an %s one; the control planes of a spec have one architecture, so replace one of them",
-				n.Hardware.Arch, first.Name, first.Hardware.Arch)
-		case n.schematic() != first.schematic():
-			out.add("node "+n.Name, "it has the schematic %.12s, and %s has %.12s; the control planes of a spec have one, so give all a schematic with "+
-				"the extensions of each. If that of %s has them, run: %s", n.schematic(), first.Name, first.schematic(), first.Name,
-				remedy.AlignTalos(n.Address, n.installer(first.schematic(), n.Facts.Version)))
-		}
-	}
-	return out
+// schematic is the one with which the node would be upgraded.
+func (n Node) schematic() string { return cmp.Or(n.Facts.Schematic, cluster.PlainSchematic) }
+
+// hasOwnBuild reports whether the node runs a Talos that neither its makers nor an Image Factory have built.
+func (n Node) hasOwnBuild() bool {
+	return n.Facts.Schematic == "" && cluster.ParseInstaller(n.Installer).IsCustom()
 }
 
-// bareSchematic is the Image Factory's id of Talos without extensions.
-const bareSchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
+// ownInstaller returns the installer of such a build for a version, as an entry names it. It is empty if an entry cannot.
+func (n Node) ownInstaller(version string) string {
+	if image := cluster.ParseInstaller(n.Installer).Following(version); n.hasOwnBuild() && cluster.BadInstaller(image) == "" {
+		return image
+	}
+	return ""
+}
 
-// schematic is the one with which the node would be upgraded.
-func (n Node) schematic() string { return cmp.Or(n.Facts.Schematic, bareSchematic) }
+// hasStaticAddress reports whether the node has its address from its config, which a reset wipes.
+func (n Node) hasStaticAddress() bool {
+	return slices.ContainsFunc(n.Static, func(a netip.Addr) bool { return a.String() == n.Address })
+}
 
-func (n Node) installer(schematic, version string) string {
-	image := talos.Factory{}.InstallerImage(schematic, version, n.Hardware.Platform)
+// installer returns the image that gives the node another version of its system.
+func (n Node) installer(version string) string {
+	if n.hasOwnBuild() {
+		return cluster.ParseInstaller(cmp.Or(n.ownInstaller(version), cluster.ParseInstaller(n.Installer).Repository)).For(version)
+	}
+	image := talos.Factory{}.InstallerImage(n.schematic(), version, n.Hardware.Platform)
 	if n.Facts.SecureBoot {
 		return strings.Replace(image, "-installer/", "-installer-secureboot/", 1)
 	}

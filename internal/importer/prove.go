@@ -207,9 +207,15 @@ func (p *proof) add(n Node, m cluster.PoolMachine, group string, spec cluster.Sp
 	}
 	pinned, _ := talos.Factory{}.PinOffline(spec.TalosOf(group), "", talos.Target{}) // the spec is valid
 	if n.Facts.Schematic == "" {
-		out.Record.Imported.CountsAs = pinned.Schematic
+		out.Record.Imported.CountsAs = n.schematic()
 	}
-	if pinned.Schematic != n.schematic() {
+	pinned.OwnImages = cluster.Pool{Spec: cluster.PoolSpec{Machines: []cluster.PoolMachine{m}}}.OwnImages()
+	rec := cluster.Record{Pinned: pinned, Nodes: map[string]cluster.NodeRecord{n.Name: out.Record}}
+	switch {
+	case rec.CountedSchematic(n.Name, n.Facts.Version, n.Facts.Schematic, n.Facts.BootID) == pinned.ForNode(group, n.Name).Schematic:
+	case m.HasImage():
+		p.refused.add("node "+n.Name, "its entry gives it another system than it runs; undo that, and change it after the import")
+	default:
 		p.refused.add("node "+n.Name, "the spec gives its group %s another system than it runs; write schematic: %s there, and change it after the import",
 			group, n.schematic())
 	}

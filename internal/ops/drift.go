@@ -148,6 +148,9 @@ func differsIn(n plan.UpgradeNode, want plan.Versions) []string {
 			out = append(out, p.what)
 		}
 	}
+	if n.LacksVariant {
+		out = append(out, "schematic")
+	}
 	if n.ConfigSHA256 != n.WantSHA256 {
 		out = append(out, "config")
 	}

@@ -103,7 +103,7 @@ var nodeChecks = []struct {
 			found = append(found, nodeDiffers(n, fmt.Sprintf("schematic %.12s instead of %.12s", n.Schematic, want.Schematic)))
 		}
 		if n.LacksVariant {
-			found = append(found, nodeDiffers(n, "lacks the schematic of its group"))
+			found = append(found, nodeDiffers(n, lacksImage(n)))
 		}
 		return found
 	}},
@@ -117,6 +117,13 @@ var nodeChecks = []struct {
 		}
 		return found
 	}},
+}
+
+func lacksImage(n UpgradeNode) string {
+	if n.Variant != "" {
+		return fmt.Sprintf("schematic %.12s instead of the image that the pool gives it", n.Variant)
+	}
+	return "lacks the schematic of its group"
 }
 
 func nodeDiffers(n UpgradeNode, what string) Difference {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -67,13 +68,16 @@ func (c Candidate) unfitSystem(want cluster.Pinned, installed bool) string {
 	if h.SecureBoot {
 		return "it runs with Secure Boot, and the installer of the cluster is not signed; turn Secure Boot off"
 	}
+	if why := WrongInstaller(c.Entry.Name, c.Entry.Installer, want.TalosVersion); why != "" {
+		return why
+	}
 	runs, known := cluster.ParseVersion(h.Version)
 	contract, _ := cluster.ParseVersion(want.Contract)
 	version, judged := cluster.ParseVersion(want.TalosVersion)
 	why := ""
 	switch {
-	case h.Platform != MetalPlatform:
-		why = fmt.Sprintf("it runs Talos for the platform %q, not %s", h.Platform, MetalPlatform)
+	case !IsPoolPlatform(h.Platform):
+		why = fmt.Sprintf("it runs Talos for the platform %q, not %s or %s", h.Platform, MetalPlatform, NoCloudPlatform)
 	case !judged:
 	case !known || runs.Major < contract.Major || runs.Minor < contract.Minor:
 		why = fmt.Sprintf("it runs Talos %s, which cannot read configs of the contract %s", h.Version, want.Contract)
@@ -83,9 +87,19 @@ func (c Candidate) unfitSystem(want cluster.Pinned, installed bool) string {
 		why = fmt.Sprintf("it runs Talos %s, which is newer than the cluster's %s", h.Version, want.TalosVersion)
 	}
 	if why != "" && judged {
-		why += "; " + string(remedy.BootFrom(c.Entry.Name, want.ImageURL, installed))
+		why += "; " + string(remedy.BootFrom(c.Entry.Name, c.iso(want), installed))
 	}
 	return why
+}
+
+// iso returns where the ISO of a group's system is, with the machine's own image, platform and architecture.
+func (c Candidate) iso(group cluster.Pinned) string {
+	platform := MetalPlatform
+	if IsPoolPlatform(c.Hardware.Platform) {
+		platform = c.Hardware.Platform
+	}
+	url := group.WithImage(c.Entry.Schematic, c.Entry.Installer).ImageURL
+	return strings.Replace(url, "/"+MetalPlatform+"-"+group.Architecture()+".", "/"+platform+"-"+c.Hardware.Arch+".", 1)
 }
 
 // Untrusted returns why a machine must not get the secrets of a cluster. Hardware facts prevent mistakes, and only the fingerprint

@@ -33,7 +33,8 @@ type UpgradeNode struct {
 	Talos     string `json:"talos,omitempty"`
 	Schematic string `json:"schematic,omitempty"`
 	Variant   string `json:"variant,omitempty"`
-	// LacksVariant says that it runs the schematic of the cluster although its group has one of its own.
+	// LacksVariant says that it runs the schematic of the cluster although its group has one of its own. A machine
+	// with an image of its own always has a Variant, which is the wrong one then.
 	LacksVariant bool `json:"lacksVariant,omitempty"`
 	// Kubelet, APIServer, ControllerManager and Scheduler are versions, by the images of the running
 	// machine config.

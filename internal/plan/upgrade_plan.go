@@ -99,7 +99,11 @@ func withVariants(stages []Stage, at Versions, nodes []UpgradeNode) []Stage {
 		slices.ContainsFunc(stages, func(l Stage) bool { return l.Kind == StageTalos }) {
 		return stages
 	}
-	return slices.Insert(stages, 0, Stage{Kind: StageTalos, From: at, To: at, Reason: "a group's schematic is installed like an upgrade of Talos"})
+	what := "a group's schematic"
+	if slices.ContainsFunc(nodes, func(n UpgradeNode) bool { return n.LacksVariant && n.Variant != "" }) {
+		what = "a machine's image"
+	}
+	return slices.Insert(stages, 0, Stage{Kind: StageTalos, From: at, To: at, Reason: what + " is installed like an upgrade of Talos"})
 }
 
 // WithGroupSchematics returns a spec whose groups have the schematics and extensions that a wanted one gives them.

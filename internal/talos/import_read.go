@@ -175,6 +175,8 @@ type RunningConfig struct {
 	Taints string
 	// Pods and Services are the first ranges of IPv4, or else the first ones.
 	Pods, Services netip.Prefix
+	// Static are the addresses that it gives its links.
+	Static []netip.Addr
 	// SharesEndpoint says that the endpoint of the Kubernetes API is one of its virtual IP addresses.
 	SharesEndpoint bool
 	// MayBypassEtcd says that its API server has an egress selector, which may lead it to another datastore.
@@ -192,7 +194,7 @@ func ReadRunning(config secrets.Value) (RunningConfig, error) {
 	}
 	out := RunningConfig{
 		Role: cluster.RoleWorker, Init: cfg.Machine().Type() == machine.TypeInit, SideroLink: cfg.SideroLink() != nil,
-		Hostname: hostnameOf(cfg), Installer: installerOf(cfg),
+		Hostname: hostnameOf(cfg), Installer: installerOf(cfg), Static: configuredAddresses(cfg),
 	}
 	if cfg.Machine().Type().IsControlPlane() {
 		out.Role, out.MayBypassEtcd = cluster.RoleControlPlane, mayBypassEtcd(cfg)

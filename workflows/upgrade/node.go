@@ -145,7 +145,7 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 			return err
 		}
 	}
-	want := activities.VersionsOf(n.in.Stage.Pinned.ForGroup(n.in.Target.Group))
+	want := activities.VersionsOf(n.in.Stage.Pinned.ForNode(n.in.Target.Group, n.name()))
 	if plan.Newer(want.Talos, seen.Talos) { // a way back cures it before its upgrade
 		want = plan.Versions{Talos: seen.Talos}
 	}

@@ -44,7 +44,7 @@ func RunNode(ctx workflow.Context, d *runbook.Caller, x *runbook.Disruption, id 
 
 // narrowed leaves out of the input of a node what concerns only other nodes. Two histories hold the input of each.
 func narrowed(in api.NodeUpgradeInput) api.NodeUpgradeInput {
-	in.Stage = in.Stage.ForGroup(in.Target.Group)
+	in.Stage = in.Stage.ForNode(in.Target.Group, in.Target.Node.Name)
 	in.Strategy.Groups = slices.DeleteFunc(slices.Clone(in.Strategy.Groups), func(g plan.GroupStrategy) bool { return g.Group != in.Target.Group })
 	if in.Target.Role != cluster.RoleControlPlane {
 		in.ControlPlanes = nil

@@ -23,7 +23,7 @@ type talosUpgrade struct {
 
 // talos installs another version or schematic, unless an earlier attempt has done that, or the node has got a newer one.
 func (n *nodeUpgrade) talos(ctx workflow.Context) error {
-	pinned := n.in.Stage.Pinned.ForGroup(n.in.Target.Group)
+	pinned := n.in.Stage.Pinned.ForNode(n.in.Target.Group, n.name())
 	t := talosUpgrade{nodeUpgrade: n, image: pinned.InstallerImage, want: activities.VersionsOf(pinned)}
 	if t.ahead(ctx, n.in.Seen) {
 		t.want = plan.Versions{Talos: n.in.Seen.Talos, Schematic: runsSchematic(n.in.Seen)}

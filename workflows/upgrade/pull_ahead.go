@@ -35,7 +35,7 @@ func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work ap
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
 		workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.ATalos.PullImage, activities.PullImageInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.book.Ref(), Target: targets[at]},
-			Image:         want.Pinned.ForGroup(n.Group).InstallerImage, Space: cluster.SystemImage,
+			Image:         want.Pinned.ForNode(n.Group, n.Name).InstallerImage, Space: cluster.SystemImage,
 		})
 	}
 }

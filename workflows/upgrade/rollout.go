@@ -110,7 +110,7 @@ func (r *rollout) read(ctx workflow.Context, want wire.PinnedStage, work api.Nod
 	if err := r.book.AskGroups(ctx, groups); err != nil {
 		return nil, err
 	}
-	want = want.ForGroup("") // the configs of all groups are rendered from the stored stage
+	want = want.ForNode("", "") // the configs of all groups are rendered from the stored stage
 	return r.cluster.observe(ctx, &want, targets())
 }
 

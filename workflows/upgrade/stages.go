@@ -190,8 +190,12 @@ func (s *Stages) ResolveStage(ctx workflow.Context, stage plan.Stage) (wire.Pinn
 
 // resolve is ResolveStage, which also stores the stage if nodes are to get it.
 func (s *Stages) resolve(ctx workflow.Context, stage plan.Stage, store bool) (wire.PinnedStage, error) {
-	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Early: stage.Early != nil, Store: store})
+	in := activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Early: stage.Early != nil, Store: store}
+	if last := s.Cluster.Resolved; last.Spec.Cloud.HasPool() { // machines get their own images with the first stage that installs Talos
+		in.ImagesOf = last.Spec.Cloud.Pool
+		in.KeepsImages = stage.Kind != plan.StageTalos && (stage.To.Talos != last.Pinned.TalosVersion || stage.To.Schematic != last.Pinned.Schematic)
+	}
+	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg, in)
 	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil && NeverDown(ctx) {
 		err = runbook.Fail(fault.Unsafe, "a worker of an older release has rendered this stage, and would record the versions of nodes that lag behind; "+
 			"update all workers, then continue the upgrade")

@@ -12,7 +12,7 @@ import (
 // relax leaves out the checks of a node that cannot hold before others are put back, too.
 func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
 	if r.stage.Early != nil { // the node keeps its system, whichever the record has
-		in.Stage = in.Stage.ForGroup(n.Group)
+		in.Stage = in.Stage.ForNode(n.Group, n.Name)
 		in.Stage.Pinned.TalosVersion, in.Stage.Pinned.Schematic = n.observed.Talos, ""
 	}
 	if r.state.Back == "" {

@@ -44,6 +44,7 @@ func (p *Provider) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud.Acc
 			})
 		}
 		taken := fit[:max(0, min(missing, len(fit)))]
+		out = append(out, lostImages(m.Field, taken, target)...)
 		offer.free = slices.DeleteFunc(offer.free, func(f freeMachine) bool {
 			return slices.ContainsFunc(taken, func(c plan.Candidate) bool { return c.Entry.Name == f.Entry.Name })
 		})

@@ -88,8 +88,21 @@ func isUp(h cluster.Hardware) bool {
 	return isInstalled(h) && (h.Stage == stageBooting || h.Stage == stageRunning)
 }
 
+// system returns what the machine has to run, with the installer for its platform.
+func (i *installation) system() cluster.Pinned {
+	name := i.claim.Name
+	out := i.Target.Pinned.ForNode(i.Target.Group, name)
+	rec := cluster.Record{Pinned: out, Nodes: map[string]cluster.NodeRecord{name: {Platform: i.seen.hardware.Platform}}}
+	out.InstallerImage = rec.InstallerFor(name, out.InstallerImage)
+	return out
+}
+
+// runsTarget reports whether the machine runs its system. Talos does not tell which custom installer it is from, so that runs in each use.
 func (i *installation) runsTarget() bool {
-	h, want := i.seen.hardware, i.Target.Pinned
+	h, want, use := i.seen.hardware, i.system(), i.claim.Use
+	if want.Schematic == cluster.CustomSchematic {
+		return h.Version == want.TalosVersion && !h.Maintenance && use.InstalledIn != "" && use.InstalledIn != h.BootID
+	}
 	return h.Version == want.TalosVersion && h.Schematic == want.Schematic
 }
 
@@ -167,7 +180,10 @@ func (i *installation) refusal(pool cluster.Pool, claims []cluster.Claim) string
 func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
 	h, use := i.seen.hardware, i.claim.Use
 	out := cluster.NodeRecord{
-		Group: use.Group, MachineID: use.MachineID, Disk: use.Disk, Flavor: use.Flavor, Zone: use.Zone, Installer: i.Target.Pinned.InstallerImage,
+		Group: use.Group, MachineID: use.MachineID, Disk: use.Disk, Flavor: use.Flavor, Zone: use.Zone, Installer: i.system().InstallerImage,
+	}
+	if h.Platform != plan.MetalPlatform {
+		out.Platform = h.Platform
 	}
 	link, _, ok := h.LinkIn(i.Target.Subnet)
 	if !ok { // its patches give it the address
@@ -191,9 +207,12 @@ func hasAddress(h cluster.Hardware, address string) bool {
 
 // upgrade installs the cluster's Talos on a machine that its config keeps out of the cluster, and reboots it.
 func (i *installation) upgrade(ctx context.Context) (string, error) {
-	address, boot, image := i.seen.address, i.seen.hardware.BootID, i.Target.Pinned.InstallerImage
+	address, boot, image := i.seen.address, i.seen.hardware.BootID, i.system().InstallerImage
 	if has, want := i.seen.hardware.Version, i.Target.Pinned.TalosVersion; plan.Newer(has, want) { // the cluster has given up an upgrade
 		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "it has Talos %s, which is newer than the cluster's %s", has, want)
+	}
+	if why := plan.WrongInstaller(i.claim.Name, image, i.Target.Pinned.TalosVersion); why != "" {
+		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "%s", why)
 	}
 	waits := fmt.Sprintf("it has Talos %s from earlier, and gets the cluster's before it joins", i.seen.hardware.Version)
 	noted, err := i.note(ctx, i.claim, waits) // people see it while the next steps last
@@ -212,6 +231,7 @@ func (i *installation) upgrade(ctx context.Context) (string, error) {
 	if err != nil || h.BootID != boot {
 		return waits, unlessUnanswered(err)
 	}
+	i.claim.Use.InstalledIn = boot
 	if i.claim, err = i.store.PutClaim(ctx, i.claim); err != nil {
 		return waits, err
 	}

@@ -107,13 +107,16 @@ func (w *World) addInstalled(of Box, c *config) *machine {
 
 // rename gives a cluster the name and uid under which it is imported, and its machines their ids, since the world tells them apart by these.
 func (w *World) rename(rec cluster.Record) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, m := range w.existing() {
-		if n := rec.Nodes[m.Name]; rec.Importing() && n.IsImported() {
-			m.Ref.Owner, m.Ref.ID = cloud.Owner{Cluster: rec.Ref, Group: n.Group}, cluster.UIDOf(m.Name, rec.Ref.UID)
-		}
+	if !rec.Importing() {
+		return
 	}
+	w.change(func() { // its elections go on under that uid
+		for _, m := range w.existing() {
+			if n := rec.Nodes[m.Name]; n.IsImported() {
+				m.Ref.Owner, m.Ref.ID = cloud.Owner{Cluster: rec.Ref, Group: n.Group}, cluster.UIDOf(m.Name, rec.Ref.UID)
+			}
+		}
+	})
 }
 
 // Reader is the client with which the command ichor reads a cluster to import.

@@ -46,7 +46,11 @@ type machine struct {
 }
 
 // system is what a slot of the boot loader has; the zero value is an empty one.
-type system struct{ version, schematic string }
+type system struct {
+	version, schematic string
+	// installer is the image that has written it, and platform empty for metal.
+	installer, platform string
+}
 
 type node struct {
 	system, other system

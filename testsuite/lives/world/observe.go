@@ -33,6 +33,8 @@ type Machine struct {
 	MachineToken string
 	// Schematic is that of its system, and Image the one of which it was made.
 	Schematic, Image string
+	// Installer has written its system; empty for one from an image.
+	Installer string
 	Built
 }
 
@@ -54,7 +56,7 @@ func (w *World) Machines() []Machine {
 			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,
 			Talos: m.system.version, Kubelet: m.active.versions[plan.ComponentKubelet], APIServer: m.active.versions[plan.ComponentAPIServer],
 			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots, MachineToken: m.active.machineToken,
-			Exited: strings.Join(m.exited(), " "), Schematic: m.system.schematic, Image: m.ImageID, Built: m.built,
+			Exited: strings.Join(m.exited(), " "), Schematic: m.system.schematic, Image: m.ImageID, Built: m.built, Installer: m.system.installer,
 		}
 		if n := w.nodeObject(m); n != nil {
 			seen.Ready, seen.Cordoned, seen.Holder = m.healthy(), n.Cordoned, n.Holder

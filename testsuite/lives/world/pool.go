@@ -81,7 +81,7 @@ const plainSchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7
 // AddBox adds a machine.
 func (w *World) AddBox(b Box) {
 	b.Disks = slices.Clone(b.Disks)
-	w.change(func() { w.boxes = append(w.boxes, &box{Box: b, system: system{b.Talos, plainSchematic}, waits: true}) })
+	w.change(func() { w.boxes = append(w.boxes, &box{Box: b, system: plainSystem(b.Talos), waits: true}) })
 }
 
 // BoxState is what a test sees of a Box.
@@ -149,7 +149,7 @@ func (w *World) BootISO(name, version string, data map[string]string) {
 			w.halt(b.node)
 			b.node.gone, b.node = true, nil
 		}
-		b.system, b.waits, b.off, b.writing = system{version, plainSchematic}, true, false, time.Time{}
+		b.system, b.waits, b.off, b.writing = plainSystem(version), true, false, time.Time{}
 		b.boots++
 	})
 }
@@ -201,7 +201,7 @@ func (b *box) installed() bool {
 // hardware is what the machine reports.
 func (b *box) hardware() cluster.Hardware {
 	h := cluster.Hardware{
-		Version: b.system.version, Schematic: b.system.schematic, Platform: "metal", Arch: "amd64", UUID: b.UUID, CPUs: 4, MemoryMiB: 8 << 10,
+		Version: b.system.version, Schematic: b.system.schematic, Platform: b.platform(), Arch: "amd64", UUID: b.UUID, CPUs: 4, MemoryMiB: 8 << 10,
 		Links: []cluster.Link{{Name: "eth0", MAC: b.MAC, Addresses: []netip.Prefix{netip.PrefixFrom(netip.MustParseAddr(b.Address), 24)}}},
 	}
 	turn := 0

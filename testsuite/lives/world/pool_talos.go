@@ -2,7 +2,6 @@ package world
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -74,9 +73,6 @@ func (b *box) onISO() cluster.Hardware {
 	return h
 }
 
-// installerImage finds the installer in a config.
-var installerImage = regexp.MustCompile(`[^\s"]+installer/[0-9a-f]{64}:v[0-9.]+`)
-
 // Configure overwrites the first disk whose serial number is in the config, or else the first of all. An installed Talos ignores the disk and
 // the installer of its config (v1alpha1_state.go of machined).
 func (a machineAPI) Configure(ctx context.Context, address, fingerprint string, config secrets.Value) error {
@@ -108,7 +104,7 @@ func (a machineAPI) Configure(ctx context.Context, address, fingerprint string, 
 		a.w.rightDisk(m, *d, named >= 0)
 		d.Data, d.mayErase = talosData, false
 		d.Installs++
-		m.system, b.writing = systemOf(installerImage.FindString(c.text)), time.Now()
+		m.system, b.writing = c.system(), time.Now()
 		a.w.later(m, writeTime, func() { a.w.notYetMember(m) })
 		a.w.later(m, writeTime+firmwareTime, func() { a.w.restart(m) })
 		return nil

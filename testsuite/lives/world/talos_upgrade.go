@@ -2,8 +2,6 @@ package world
 
 import (
 	"context"
-	"path"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -70,11 +68,6 @@ func (a machineAPI) Install(
 		return out, fault.New(fault.Ambiguous, op, "the installer's stream ended without an exit code")
 	}
 	return out, nil
-}
-
-func systemOf(installer string) (s system) {
-	s.schematic, s.version, _ = strings.Cut(path.Base(installer), ":")
-	return s
 }
 
 // upgradesWhole reports whether one call installs and reboots, as before Talos 1.13.
