@@ -54,6 +54,8 @@ type ReplaceInput struct {
 	Reason plan.DisruptionReason `json:"reason,omitempty"`
 	// Named means that a person has named the node, so that its local volumes may be lost.
 	Named bool `json:"named,omitempty"`
+	// InPlace means that a worker node is drained and gives its machine back first, and that its replacement takes that one.
+	InPlace bool `json:"inPlace,omitempty"`
 	// By is the name of the new machine, for a wait that must fail if the group loses that one, too.
 	By string `json:"by,omitempty"`
 	// RequestID identifies the request; a repeated one counts once.
@@ -65,6 +67,8 @@ type ReplaceResult struct {
 	// By is the name of the new machine; empty when the member is gone already.
 	By      string `json:"by,omitempty"`
 	Message string `json:"message,omitempty"`
+	// InPlace says that the new member takes the machine of the old one.
+	InPlace bool `json:"inPlace,omitempty"`
 }
 
 // ReplaceProgress is the state of a replacement.

@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -71,6 +72,8 @@ type ResolveUpgradeResult struct {
 	Replaces bool `json:"replaces,omitempty"`
 	// Renewed are the groups whose machines are replaced if they lack a setting that only new ones get; see cluster.DueRenewal.
 	Renewed []string `json:"renewed,omitempty"`
+	// InPlace are the groups for whose replacements a pool has no free machine, and that can take their own machines again.
+	InPlace []string `json:"inPlace,omitempty"`
 	// Trials has the groups and nodes whose patches can cut nodes off, with their cluster.GroupConfig.Trial.
 	Trials map[string]string `json:"trials,omitempty"`
 	// Back says how the change takes back an earlier one.
@@ -129,8 +132,8 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if err != nil {
 		return out, err
 	}
-	replaced := slices.Concat(patches.replaced, plan.ReplacedGroups(rec.Spec, spec))
-	if err := checkCloud(ctx, p, rec, spec, moreMachines(rec.Spec, spec, replaced, machines, in.strategy(spec, rec))); err != nil {
+	inPlace, err := checkMachines(ctx, p, rec, spec, patches, machines, in.strategy(spec, rec))
+	if err = cmp.Or(err, v.refuseUnlisted(ctx, p, rec, spec, machines)); err != nil {
 		return out, err
 	}
 	if rec.SpecDigest == digest && !plan.SameSpec(rec.Spec, spec) {
@@ -141,6 +144,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: FormerMachines(rec, spec, machines),
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines, Upgrading: isUpgrading(rec),
 		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials, Merged: merged,
+		InPlace: inPlace,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
 		return out, err

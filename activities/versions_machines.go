@@ -90,8 +90,8 @@ func moreMachines(was, want cluster.Spec, replaced []string, have []cloud.Machin
 }
 
 // checkCloud returns an error if the cloud, or the account, cannot give a cluster what its wanted spec adds. more are
-// the additional machines.
-func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want cluster.Spec, more []cloud.MachineNeeds) error {
+// the additional machines. hint is added to a lack of them.
+func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want cluster.Spec, more []cloud.MachineNeeds, hint string) error {
 	infrastructure := InfrastructureSpec(rec.Ref, want)
 	if infra, ok := p.(cloud.Infrastructure); ok { // it refuses zones that the cluster cannot have
 		if _, err := infra.PlanInfrastructure(infrastructure); err != nil {
@@ -124,8 +124,11 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 			problems.Add(l.Field, "%s", l.Text())
 		}
 	}
-	if len(problems) > 0 {
-		return fault.Wrap(fault.Invalid, "check the account", problems)
+	if len(problems) == 0 {
+		return nil
 	}
-	return nil
+	if hint != "" {
+		problems.Add(cluster.PoolField, "%s", hint)
+	}
+	return fault.Wrap(fault.Invalid, "check the account", problems)
 }

@@ -201,8 +201,9 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 	case p.Running != nil && p.Supersedes == "":
 		return p, a.queue.Locked(ctx, t, p.Cluster, p.Running.RunID)
 	}
-	if err = p.compareCluster(ctx, a, t); err == nil && len(p.Rendered) > 0 {
-		_, _ = p.planByWorker(ctx, a, t, l, plan.StrategyOverride{}) // for its dry run; without one the plan says that it has rendered
+	if err = p.compareCluster(ctx, a, t); err == nil && (len(p.Rendered) > 0 || p.wanted.Spec.Cloud.HasPool() && p.replacesMachines()) {
+		// For its dry run, and for the free machines of a pool. Without a dry run the plan says that it has rendered.
+		_, _ = p.planByWorker(ctx, a, t, l, plan.StrategyOverride{})
 	}
 	return p, err
 }
@@ -255,6 +256,9 @@ func (ui *terminal) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	}
 	if p.replacesMachines() {
 		question += " It replaces machines: " + plan.DataIsLost + "."
+	}
+	if len(p.InPlace) > 0 {
+		question += " The pool has no free machine, so " + reinstalledText + "."
 	}
 	return ui.confirmed("apply "+ui.specName(), question, p.Cluster)
 }

@@ -24,8 +24,8 @@ func newMachinesForget(a *app) *cobra.Command {
 The machine keeps the secrets of its cluster until you wipe its system disk. MACHINE is a
 name or a MAC address. A machine that a cluster still uses is refused.
 
-For a free machine, forget drops its fingerprint, and lets the setting erase in its entry
-overwrite the disk once more.
+For a free machine, forget drops its fingerprint and a reservation for a reinstallation, and
+lets the setting erase in its entry overwrite the disk once more.
 
 JSON: name, mac and was (the state before).`,
 		Args: cobra.ExactArgs(1),
@@ -108,7 +108,7 @@ func refuseInUse(ctx context.Context, st *store.Store, op string, c cluster.Clai
 		return err
 	}
 	return fault.New(fault.Conflict, op,
-		"group %s of cluster %q has it (state %s); scale the group down or delete the cluster, and wait until it is free or dirty",
+		"group %s of cluster %q has it (state %s); replace the node, scale the group down or delete the cluster, and wait until it is free or dirty",
 		c.Use.Group, owner.Name, c.State)
 }
 
@@ -118,7 +118,7 @@ func forgotten(op string, seen, c cluster.Claim, now time.Time) (cluster.Claim, 
 	case c.State != seen.State || c.Use.Cluster != seen.Use.Cluster || c.Use.MachineID != seen.Use.MachineID:
 		return c, fault.New(fault.Conflict, op, "it has changed meanwhile, and its state is now %s; nothing was done", c.State)
 	case c.Free():
-		c.Erased, c.Trusted, c.TrustedAt = "", "", time.Time{}
+		c.Erased, c.Trusted, c.TrustedAt, c.Reserved = "", "", time.Time{}, cluster.Reservation{}
 		return c, nil
 	case !c.Use.Sent.IsZero(): // its data disks may have data of that cluster
 		c.LastCluster = c.Use.Cluster.Name

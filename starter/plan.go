@@ -63,6 +63,8 @@ type planAnswer struct {
 	// Stages name the nodes that are changed, and Problems are the reasons for which a worker refuses the change. Only ichor plan has them.
 	Stages   []plan.StagePlan `json:"stages,omitempty"`
 	Problems []plan.Refusal   `json:"problems,omitempty"`
+	// InPlace is plan.UpgradePlan.InPlace of a worker.
+	InPlace []string `json:"inPlace,omitempty"`
 	// Running is the operation that changes the cluster now.
 	Running *ops.Lifecycle `json:"running,omitempty"`
 	// Supersedes is the id of that run if apply cancels it.
@@ -109,7 +111,8 @@ The effects, with their names in JSON:
   new-machines   affects only machines created from now on
   config         changes the machine config or Kubernetes version of running nodes
   reboot         drains and reboots nodes
-  replace        replaces machines; each new one is ready before the old one is drained
+  replace        replaces machines; each new one is ready before the old one is drained,
+                 except on a pool without a free machine, which reinstalls nodes in place
   create, delete creates machines, or drains and deletes them
   none           the field is only used at creation
   refused        the field cannot be changed
@@ -122,8 +125,9 @@ groups (clusters, summary, changes) and plans: each cluster's plan with file, ex
 
 JSON: changes (field, from, to, effect, machines, note), configs (group, reboots, replaces,
 changes), objects, addons, rendered (addons without a dry run), removed (what --prune
-deletes), stages, drift, problems, warnings, unknown, lacks, notAsked, running, supersedes
-(the run that apply cancels), onlyLabels (apply starts no operation) and planDigest.`,
+deletes), stages, inPlace (groups whose nodes are reinstalled in place), drift, problems,
+warnings, unknown, lacks, notAsked, running, supersedes (the run that apply cancels),
+onlyLabels (apply starts no operation) and planDigest.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileOrFolderFlag(c)

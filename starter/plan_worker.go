@@ -10,6 +10,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -18,6 +19,9 @@ import (
 
 // driftWithin is how long a plan waits for a part of a cluster. The change may be what makes it answer again.
 const driftWithin = 30 * time.Second
+
+// reinstalledText says what a replacement on a pool without a free machine does.
+const reinstalledText = "nodes are reinstalled in place: one at a time, each is drained, reset and installed again"
 
 // askWorker adds to the plan of a ready cluster what only a worker can find: drift, and what apply would refuse. It fails only when it is
 // interrupted.
@@ -87,6 +91,11 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 	in.Spec = &published.Spec
 	r, err = planCluster(ctx, a, t, in)
 	p.takeDryRun(r)
+	p.InPlace = r.Plan.InPlace
+	for _, group := range p.InPlace {
+		reason := "has no free machine for " + groupText(group) + ", so " + reinstalledText
+		p.Warnings = append(p.Warnings, plan.Refusal{Field: cluster.PoolField, Reason: reason})
+	}
 	return r, err
 }
 

@@ -43,5 +43,8 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Clien
 		return nil
 	}
 	text := fmt.Sprintf("The given patches replace machines of %s in cluster %q: %s.", strings.Join(groups, ", "), rec.Ref.Name, plan.DataIsLost)
+	if rec.Spec.Cloud.HasPool() {
+		text += " If the pool has no free machine, " + reinstalledText + "."
+	}
 	return a.confirmed("replace machines", text, rec.Ref.Name)
 }

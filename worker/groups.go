@@ -118,7 +118,12 @@ func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress 
 	}
 	old := find(func(m api.GroupMember) bool { return m.ID == machine })
 	replacement := find(func(m api.GroupMember) bool { return m.Surge && m.For == machine && !m.Leaving() })
+	retaker := find(func(m api.GroupMember) bool {
+		return m.Retakes != "" && !m.Leaving() && (m.Retakes == machine || m.IsCalled(s.Cluster.Name, by))
+	})
 	switch {
+	case old == nil && retaker != nil:
+		return reinstalled(*retaker)
 	case old == nil:
 		successor := find(func(m api.GroupMember) bool { return m.IsCalled(s.Cluster.Name, by) && m.Counted() })
 		if by == "" || successor == nil {
@@ -127,6 +132,8 @@ func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress 
 		return activities.ReplaceProgress{Done: true, By: successor.Name}
 	case old.Leaving():
 		return activities.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is %s: %s", old.Name, old.Phase, old.Note)}
+	case replacement != nil && replacement.Retakes != "":
+		return activities.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is being drained: %s", old.Name, cmp.Or(old.Note, replacement.Note))}
 	case replacement != nil:
 		return activities.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", replacement.Name, replacement.Phase, replacement.Note)}
 	case old.Spared != "":
@@ -135,6 +142,17 @@ func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress 
 		return activities.ReplaceProgress{Failed: old.ReplaceFailed}
 	}
 	return activities.ReplaceProgress{Note: "the group has not begun"}
+}
+
+// reinstalled is the state of a reinstallation in place whose old member is gone.
+func reinstalled(m api.GroupMember) activities.ReplaceProgress {
+	switch m.Phase {
+	case api.MemberReady:
+		return activities.ReplaceProgress{Done: true, By: m.Name}
+	case api.MemberFailed:
+		return activities.ReplaceProgress{Failed: m.Note}
+	}
+	return activities.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", m.Name, m.Phase, m.Note)}
 }
 
 // GroupState implements activities.GroupStates.

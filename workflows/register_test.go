@@ -46,7 +46,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"InstallAddons", "InstallMachine", "InstallTalos", "JoinControlPlane", "KeepTables",
 		"LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned", "MonitorGroups",
 		"ObserveNodes", "OpenAccount", "OpenImport",
-		"OpenRecord", "PlanNetworkChange", "PlanRotation", "PrepareDatabase", "PrepareEtcdRemoval",
+		"OpenRecord", "PlanNetworkChange", "PlanRotation", "PrepareDatabase", "PrepareEtcdRemoval", "PrepareReplacement",
 		"ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadGroup", "ReadSource", "RebootNode",
 		"RecordDatabase",

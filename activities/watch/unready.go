@@ -27,6 +27,8 @@ type FindUnreadyResult struct {
 	plan.RepairView
 	// Ended says why no node is repaired any more: the cluster is being deleted, or another one has its name.
 	Ended string `json:"ended,omitempty"`
+	// Pool says that the cluster has its machines from one.
+	Pool bool `json:"pool,omitempty"`
 }
 
 // FindUnreadyNodes returns the nodes of a cluster that have been ready and are not, with everything that speaks against
@@ -48,6 +50,7 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 	if _, out.Busy, err = w.Runs.Holder(ctx, cluster.LifecycleID(rec.Ref.Name)); err != nil {
 		return out, err
 	}
+	out.Pool = rec.Spec.Cloud.HasPool()
 	w.askHolder(ctx, &out.RepairView)
 	if in.Machine != "" { // read before the groups, which do not have it any more once it is gone
 		out.Replacement = w.replacement(ctx, in)

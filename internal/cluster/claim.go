@@ -39,6 +39,8 @@ type Claim struct {
 	// Use is zero for a free machine.
 	Use MachineUse `json:"use,omitzero"`
 
+	// Reserved is set before a reinstallation in place, and lasts until the machine is taken again.
+	Reserved Reservation `json:"reserved,omitzero"`
 	// LastCluster is the name of the last cluster whose node it was.
 	LastCluster string `json:"lastCluster,omitempty"`
 	// Erased is the value of PoolMachine.Erase that has served.

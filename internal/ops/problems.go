@@ -88,7 +88,7 @@ func (s ClusterStatus) problemsOfGroups(now time.Time) []Problem {
 			// The operation may be replacing a member. An alarm may be why it waits.
 			g.Etcd = slices.DeleteFunc(slices.Clone(g.Etcd), func(p cluster.EtcdProblem) bool { return p.Alarm == "" })
 		}
-		out = append(out, ownProblems(g, planes, now)...)
+		out = append(out, ownProblems(g, planes, s.record, now)...)
 	}
 	return out
 }
@@ -212,6 +212,8 @@ func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 		return remedy.StartMachine() + ", or " + last
 	case last == "":
 		return ""
+	case s.Cloud.HasPool():
+		return "if it does not come back, " + last + " (without a free machine, repair its own first, or add one to the pool and apply the spec)"
 	}
 	return "if it does not come back, " + last
 }
@@ -250,25 +252,29 @@ func GroupProblems(s api.GroupStatus, now time.Time) []Problem {
 	if s.APISilent() && s.InOutage() {
 		own.Silent, own.Read = time.Time{}, time.Time{}
 	}
-	return append(databaseProblems(s), ownProblems(own, s, now)...)
+	return append(databaseProblems(s), ownProblems(own, s, cluster.Record{}, now)...)
 }
 
-// ownProblems are the reasons why a group does not have its size. planes knows the state of the database.
-func ownProblems(s, planes api.GroupStatus, now time.Time) []Problem {
+// ownProblems are the reasons why a group does not have its size. planes knows the state of the database. rec may be zero.
+func ownProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) []Problem {
 	lacks, growth := s.LacksMachines(), api.GrowthAdvice(s)
 	var out []Problem
 	var others []api.GroupMember
 	for _, m := range s.Members {
+		typed := m // as commands want it named
+		if rec.Nodes[m.Name].Reused {
+			typed.Name = rec.UniqueName(s.Group, cluster.NodeAddress{Name: m.Name, MachineID: m.ID})
+		}
 		switch {
 		case m.Degraded():
-			p := Problem{What: m.Name + ": " + m.Note, Do: nodeAdvice(s, planes, m)}
+			p := Problem{What: m.Name + ": " + m.Note, Do: nodeAdvice(s, planes, typed)}
 			if m.CloudState == cloud.MachineStopped || !planes.InOutage() {
 				p.Actions = nodeActions(s, m)
 			}
 			out = append(out, p)
 		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
 			// Only a command takes a control plane out of etcd; the group makes no other.
-			out = append(out, Problem{What: failureText(m), Do: controlPlaneAdvice(s, m), Actions: nodeActions(s, m)})
+			out = append(out, Problem{What: failureText(m), Do: controlPlaneAdvice(s, typed), Actions: nodeActions(s, m)})
 			s.Failure = nil // which is this one's
 		default:
 			others = append(others, m)

@@ -25,7 +25,7 @@ func PoolRefusals(of cluster.Ref, was, want cluster.Pool, claims []cluster.Claim
 			}
 			mac, name = all[i], had[all[i]]
 		}
-		if c.Free() || has[mac] == name {
+		if c.Free() || has[mac] == name || had[mac]+has[mac] == "" { // an earlier change has dropped the entry of a dead machine
 			continue
 		}
 		does := "removes " + name

@@ -17,6 +17,8 @@ type UpgradePlan struct {
 	Refusals []Refusal `json:"refusals,omitempty"`
 	// Changes are the other settings of the cluster that change.
 	Changes []SettingChange `json:"changes,omitempty"`
+	// InPlace are the groups whose nodes are reinstalled on their own machines, since the pool has no free one.
+	InPlace []string `json:"inPlace,omitempty"`
 	// Unchanged are the names of nodes that no stage changes, sorted.
 	Unchanged []string `json:"unchanged,omitempty"`
 }

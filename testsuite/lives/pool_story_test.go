@@ -150,7 +150,8 @@ func (p *pool) until(what string, done func() bool) {
 
 func (p *pool) claim(name string) cluster.Claim {
 	all := p.claims()
-	if i := slices.IndexFunc(all, func(c cluster.Claim) bool { return c.Name == name }); i >= 0 {
+	mac := p.world.Box(name).MAC // the free claim of an earlier mainboard has the name, too
+	if i := slices.IndexFunc(all, func(c cluster.Claim) bool { return c.Name == name && (!c.Free() || c.MAC == mac) }); i >= 0 {
 		return all[i]
 	}
 	return cluster.Claim{}

@@ -113,6 +113,8 @@ type GroupMember struct {
 	// why the last replacement of this one failed.
 	For           string `json:"for,omitempty"`
 	ReplaceFailed string `json:"replaceFailed,omitempty"`
+	// Retakes is the member whose machine this one takes after that one has given it back.
+	Retakes string `json:"retakes,omitempty"`
 	// Spared says why the last removal of this one was taken back: it names its local volumes.
 	Spared string `json:"spared,omitempty"`
 	// Adopted says that the group did not create the machine, and that its node has not been ready
@@ -377,3 +379,8 @@ const (
 
 // Minutes is the time format of messages, to the minute.
 const Minutes = "2006-01-02 15:04 UTC"
+
+// Reinstalls reports whether the member is a reinstallation in place that has not led to a ready node.
+func (m GroupMember) Reinstalls() bool {
+	return m.Retakes != "" && m.Phase != MemberReady && !m.Leaving()
+}

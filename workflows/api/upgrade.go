@@ -106,6 +106,8 @@ type UpgradeState struct {
 	// KineRecorded says that the upgrade has recorded settings of kine, and Reconnected names the control planes that have got them.
 	KineRecorded bool     `json:"kineRecorded,omitempty"`
 	Reconnected  []string `json:"reconnected,omitempty"`
+	// Unreachable are the names of nodes that did not answer before a change that needs none of them.
+	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 // PauseOf returns a recorded pause as a run has it.
@@ -277,6 +279,8 @@ type NodeUpgradeInput struct {
 	Roll string `json:"roll"`
 	// Last says that it is one of several control planes, and that the others have got the work.
 	Last bool `json:"last,omitempty"`
+	// InPlace lets WorkReplace reinstall the node on its own machine if the pool has no free one.
+	InPlace bool `json:"inPlace,omitempty"`
 	// Damage is set on a way back.
 	Damage Damage `json:"damage,omitzero"`
 }

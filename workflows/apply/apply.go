@@ -82,6 +82,8 @@ type application struct {
 	lacksAPI bool
 	// waitedForMin says that groups have had their time to grow after the change.
 	waitedForMin bool
+	// unreachable is api.UpgradeState.Unreachable of the change.
+	unreachable []string
 }
 
 // begin makes the run visible.
@@ -147,6 +149,7 @@ func (a *application) change(ctx workflow.Context, c *change, all phases) (api.A
 		return api.ApplyResult{}, err
 	}
 	changed, err := c.run(ctx, all)
+	a.unreachable = c.state.Unreachable
 	out := api.ApplyResult{UpgradeResult: changed, Endpoint: rec.Endpoint}
 	if err == nil {
 		err = all.run(ctx, &a.Runbook, restoring)

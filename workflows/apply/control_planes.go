@@ -210,7 +210,7 @@ func (m *membership) change(ctx workflow.Context, step string) error {
 		switch next {
 		case plan.AddControlPlane:
 			key := fmt.Sprintf("%s-%d", workflow.GetInfo(ctx).OriginalRunID, m.joined)
-			err = m.add(detached, key, plan.ZoneForControlPlane(m.cluster.Resolved.Spec.ControlPlane.Zones, all))
+			err = m.addOrReinstall(ctx, detached, x, key, all, want)
 		case plan.FinishControlPlane:
 			err = m.add(detached, id, "")
 		case plan.RemoveControlPlane:
@@ -232,6 +232,9 @@ func (m *membership) describe(next plan.ControlPlaneStep, id string, all []plan.
 	verb := string(next)
 	if next == plan.AddControlPlane {
 		id, verb = plan.ControlPlaneToRemove(all), "add a control plane in place of"
+		if reinstallsPlane(m.cluster, all, want) {
+			verb = "reinstall"
+		}
 	}
 	member, _ := m.book.FindMember(id)
 	return verb + " " + member.Name

@@ -154,7 +154,7 @@ func (p *planner) hasNoControlPlane(ctx workflow.Context) bool {
 func (p *planner) unreachableNodes() string {
 	var out []string
 	for _, n := range p.cluster.Observed {
-		if n.Problem != "" && !slices.Contains(p.state.Skipped, n.Machine) {
+		if n.Problem != "" && !slices.Contains(p.state.Skipped, n.Machine) && !slices.Contains(p.state.Unreachable, n.Name) {
 			out = append(out, n.Name+" ("+n.Problem+")")
 		}
 	}
@@ -170,6 +170,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.course.Done = 0
 	configs := p.cluster.Resolved.ConfigChanged || p.drifted(to)
 	p.course.Plan = plan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
+	p.passOverUnreachable(ctx, from, to, configs)
 	if p.isUnchecked() {
 		p.state.Back = p.wayBack()
 	}
@@ -194,7 +195,7 @@ func (p *planner) isUnchecked() bool { return !p.state.Begun || p.state.Cure != 
 
 // complete adds to a new plan what the run knows, takes skipped nodes out of it, and sorts the others.
 func (p *planner) complete(ctx workflow.Context) {
-	p.course.Plan.Changes = p.state.Changes
+	p.course.Plan.Changes, p.course.Plan.InPlace = p.state.Changes, reinstalledGroups(p.cluster)
 	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals(ctx)...)
 	if !p.isUnchecked() { // otherwise the pre-flight follows, and finds them anew
 		p.addEarlyConfigs()

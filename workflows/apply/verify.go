@@ -36,6 +36,9 @@ func (a *application) verify(ctx workflow.Context) error {
 	a.Progress.Cluster = out.Cluster
 	for n := 1; ; n++ {
 		found, err := drift.Compare(ctx, api.CheckDriftInput{Cluster: a.in.Metadata.Name, Within: cluster.Duration(comparisonWithin)})
+		for _, name := range a.unreachable { // the result warns of them
+			found.Harmless = append(found.Harmless, found.Unanswered[name])
+		}
 		// Machines that are no nodes count only as missing from the min of their group.
 		out.Unknown = slices.DeleteFunc(found.Unknown, func(u string) bool { return slices.Contains(found.Harmless, u) })
 		if out.Differences = a.withChangedBack(found.Differences); err != nil {

@@ -39,6 +39,8 @@ type Comparison struct {
 	Gone []plan.GroupMachine
 	// Harmless are the entries of Unknown that fail no change: machines that are no nodes, and tolerated differences that are not listed.
 	Harmless []string
+	// Unanswered has the entries of Unknown about single nodes, by their names.
+	Unanswered map[string]string
 	// Unverified is that of the record.
 	Unverified []string
 }
@@ -195,11 +197,12 @@ func (c *check) nodes(ctx workflow.Context) part {
 	if err != nil {
 		return failed("the versions of all nodes", err)
 	}
-	c.out.Nodes = seen.Nodes
+	c.out.Nodes, c.out.Unanswered = seen.Nodes, map[string]string{}
 	var out part
 	for _, n := range seen.Nodes {
 		if n.Problem != "" {
-			out.unknown = append(out.unknown, "node "+n.Name+": no answer: "+n.Problem)
+			c.out.Unanswered[n.Name] = "node " + n.Name + ": no answer: " + n.Problem
+			out.unknown = append(out.unknown, c.out.Unanswered[n.Name])
 		}
 		out.found = append(out.found, plan.NodeDrift(c.rec.Ref.Name, n, c.out.Want)...)
 		out.found = append(out.found, plan.LackingDrift(c.rec, n)...)

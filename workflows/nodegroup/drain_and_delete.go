@@ -31,6 +31,7 @@ func (r *remover) deleteUntilGone(ctx workflow.Context, id string) error {
 		err := r.drainAndDelete(ctx, m)
 		if err == nil {
 			r.forgetMember(m)
+			r.passOn(workflow.Now(ctx), m)
 			return nil
 		}
 		if ctx.Err() != nil {

@@ -175,7 +175,7 @@ func afterOutage(m *api.Member, moment time.Time) time.Time {
 // Timing.Provision in all, which its machines share equally. A machine must be running
 // after half of its share. One that answers after its restart is further than a new one would be, so it gets the rest.
 func (g *group) deadline(m *api.Member) time.Time {
-	if !g.autoRepairs(m) || m.Adopted || m.Leaving() || m.Phase == api.MemberReady || m.Phase == api.MemberFailed {
+	if !g.autoRepairs(m) || m.Adopted || m.Leaving() || m.Phase == api.MemberReady || m.Phase == api.MemberFailed || g.awaitsMachine(m) {
 		return time.Time{}
 	}
 	whole := afterOutage(m, m.Accepted).Add(g.Timing().Provision)

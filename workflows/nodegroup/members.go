@@ -236,7 +236,7 @@ func (l *memberList) samePhase() bool {
 // without an answer, which take minutes to settle.
 func (l *memberList) hasCreatesInFlight() bool {
 	return slices.ContainsFunc(l.state.Members, func(m *api.Member) bool {
-		return m.Phase == api.MemberWanted && l.state.Paused == nil ||
+		return m.Phase == api.MemberWanted && l.state.Paused == nil && !l.awaitsMachine(m) ||
 			m.Phase == api.MemberCreating && !m.Tried && (l.inProgress[m.ID] || l.state.Paused == nil)
 	})
 }

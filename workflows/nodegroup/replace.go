@@ -122,6 +122,9 @@ func (r *replacer) replaceOrFail(now time.Time, m *api.Member, why *api.Failure)
 func (r *replacer) createReplacement(now time.Time, m *api.Member, drain bool) *api.Member {
 	replacement := r.addMember(now, api.GroupMember{Instance: m.Instance, Aliases: m.Aliases, Origin: m.Origin, Accepted: m.Accepted, Replaces: m.Replaces + 1})
 	replacement.Overdue, m.Overdue, replacement.Outage = m.Overdue, "", m.Outage
+	if m.Reinstalls() {
+		replacement.Retakes = m.Retakes
+	}
 	if m.ProviderID != "" {
 		replacement.Aliases = append(slices.Clone(m.Aliases), m.ProviderID)
 	}
@@ -175,7 +178,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 		amendRemoval(m, in)
 		fallthrough
 	case m == nil && r.wasDeleted(in.Machine):
-		return activities.ReplaceResult{Message: "it is already removed"}, nil
+		return r.replaceRemoved(workflow.Now(ctx), in.Machine), nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
 	case m.Surge:
@@ -185,12 +188,35 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 	case r.state.Paused != nil:
 		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
 	}
+	return r.replaceWorker(ctx, m, in)
+}
+
+// replaceRemoved answers a request for a member that has left the target. If its reinstallation has failed, that is tried again.
+func (r *replacer) replaceRemoved(now time.Time, name string) activities.ReplaceResult {
+	s := r.retakerOf(name)
+	if s == nil {
+		return activities.ReplaceResult{Message: "it is already removed"}
+	}
+	if s.Phase == api.MemberFailed {
+		r.limits.retry(now, s)
+	}
+	return activities.ReplaceResult{By: s.Name, Message: "already requested", InPlace: true}
+}
+
+// replaceWorker is replaceMember for a worker node that may be replaced.
+func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in activities.ReplaceInput) (out activities.ReplaceResult, err error) {
 	if s := r.replacementOf(m.ID); s != nil {
 		s.ReplacesWith, s.Named = drainAfter(in, s.ReplacesWith), s.Named || in.Named
 		if !reasonOf(in).Limits().Pause { // a paused change does not hold up a repair
 			s.Reason = reasonOf(in)
 		}
-		return activities.ReplaceResult{By: s.Name, Message: "already requested"}, nil
+		return activities.ReplaceResult{By: s.Name, Message: "already requested", InPlace: s.Retakes != ""}, nil
+	}
+	inPlace := in.InPlace && runbook.Since(ctx, runbook.Release2)
+	if inPlace {
+		if err := r.mayReinstall(m); err != nil {
+			return out, err
+		}
 	}
 	if keepsMax(ctx) && !r.limits.admit(m) {
 		return out, runbook.Fail(fault.Invalid, "%s has no machine, because group %s has reached its max of %d; raise its max first",
@@ -198,7 +224,10 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 	}
 	s := r.addSurgeMachine(workflow.Now(ctx), m)
 	s.ReplacesWith, s.Named, s.Reason = in.Drain, in.Named, reasonOf(in)
-	return activities.ReplaceResult{By: s.Name, Message: "added"}, nil
+	if inPlace {
+		s.Retakes, s.Note = m.ID, "will get the machine of "+m.Name+", which is reinstalled in place"
+	}
+	return activities.ReplaceResult{By: s.Name, Message: "added", InPlace: inPlace}, nil
 }
 
 // amendRemoval applies a request for a replacement to the next attempt to delete a member that has left the target.
@@ -250,12 +279,17 @@ func (r *replacer) finishReplacement(now time.Time, s *api.Member) {
 	if old.Node && old.CloudID != "" { // else it has no pods, or its deletion may end without DeleteNode
 		old.Replacement = s.Name
 	}
-	reason := cmp.Or(s.Reason, plan.ForRepair)
-	if s.Named {
-		reason = plan.ForCommand
-	}
+	reason := replacementReason(s)
 	s.Reason, s.Named = "", false
 	r.removeUnlessVolumes(now, old, reason, true, api.Removal{Successor: s.ID})
+}
+
+// replacementReason is why the member leaves that a surge machine replaces.
+func replacementReason(s *api.Member) plan.DisruptionReason {
+	if s.Named {
+		return plan.ForCommand
+	}
+	return cmp.Or(s.Reason, plan.ForRepair)
 }
 
 // removeUnneededSurge removes surge machines whose member has been deleted in the meantime,

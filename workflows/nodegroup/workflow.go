@@ -251,7 +251,7 @@ func (r *run) startWork(ctx workflow.Context) {
 	held := r.state.Paused != nil
 	for _, m := range r.state.Members {
 		switch {
-		case held || r.inProgress[m.ID]:
+		case held || r.inProgress[m.ID] || r.awaitsMachine(m):
 		case m.Phase == api.MemberWanted:
 			m.Begun, m.Tried = workflow.Now(ctx), false
 			r.setPhase(workflow.Now(ctx), m.ID, api.MemberCreating, "")
@@ -261,6 +261,8 @@ func (r *run) startWork(ctx workflow.Context) {
 		case r.isLeased(m, workflow.Now(ctx)): // not deleted before its lease is returned
 		case m.Phase == api.MemberDraining || m.Phase == api.MemberDeleting:
 			r.tasks.startMemberTask(r.tasks.untilNewRun, m.ID, r.remover.deleteUntilGone)
+		case r.pool.isUsed() && r.isVacated(m):
+			r.tasks.startMemberTask(r.tasks.untilNewRun, m.ID, r.vacate)
 		}
 	}
 	if !r.joins.watchingJoins && len(r.joins.joiningMembers(workflow.Now(ctx))) > 0 && !r.hasCreatesInFlight() {

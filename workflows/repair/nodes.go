@@ -63,6 +63,8 @@ type nodeRepairs struct {
 	told   told
 	// olderViews counts the views from which asDecided has removed fields.
 	olderViews int
+	// pool says that the cluster has its machines from one.
+	pool bool
 }
 
 // observe reads the nodes and decides. The message is set if there is nothing left to do.
@@ -82,6 +84,7 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over 
 	case view.Ended != "":
 		return step, view.Ended, nil
 	}
+	r.pool = view.Pool
 	r.state, step = plan.NextRepair(r.state, r.asDecided(ctx, view.RepairView), began, r.times)
 	r.show(ctx, view.Unknown, step.Notes)
 	// People must get to know the end, too, so the run does not end before that.

@@ -86,11 +86,18 @@ func (r *nodeRepairs) hold(ctx workflow.Context, step plan.RepairStep) {
 	}
 }
 
-// replace has the group add a machine, and delete the old one when the new one is ready.
-func (r *nodeRepairs) replace(ctx workflow.Context, step plan.RepairStep) error {
+// replace has the group add a machine, and delete the old one when the new one is ready. On a pool without a free machine, a node whose
+// own machine answers is reinstalled in place.
+func (r *nodeRepairs) replace(ctx workflow.Context, step plan.RepairStep) (err error) {
+	var source activities.ReplacementSource
+	if r.pool {
+		if source, err = runbook.PrepareReplacement(ctx, &r.Caller, r.in.Cluster, step.Group, r.work(ctx, step).Target.Node); err != nil {
+			return err
+		}
+	}
 	out, err := runbook.CallDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("replace "+step.Node.Name),
 		runbook.AGroups.ReplaceMember, activities.ReplaceInput{
-			Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+			Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, InPlace: source.InPlace,
 		})
 	if err != nil || out.By == "" { // it is removed already
 		return err

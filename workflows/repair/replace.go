@@ -70,12 +70,17 @@ type replacement struct {
 	outOfEtcd bool
 	// cordoned says that this run may have cordoned old.
 	cordoned bool
-	result   api.ReplaceNodeResult
+	// source says where the new machine comes from, on a pool.
+	source activities.ReplacementSource
+	result api.ReplaceNodeResult
 }
 
 func (p *replacement) runbook(ctx workflow.Context) error {
 	if err := runbook.RequireDatabase(ctx, p.Runbook); err != nil {
 		return runbook.Failed("check the database", err)
+	}
+	if err := p.findMachine(ctx); err != nil {
+		return err
 	}
 	if p.group != cluster.ControlPlaneGroup {
 		return p.replaceWorker(ctx)
@@ -145,30 +150,53 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 	return nil
 }
 
-func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) error {
-	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
-		runbook.AGroups.ReplaceMember, activities.ReplaceInput{
-			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost,
-			RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
-		})
-	p.result.By = res.By
+// findMachine asks a pool for the new machine. A control plane leaves before that one comes, so it stays if there is none. Of fewer than three,
+// etcd can spare none.
+func (p *replacement) findMachine(ctx workflow.Context) (err error) {
+	plane := p.group == cluster.ControlPlaneGroup
+	if !p.isMember || !p.record.Spec.Cloud.HasPool() || plane && len(p.controlPlanes().Members()) < 3 {
+		return nil
+	}
+	p.source, err = runbook.PrepareReplacement(ctx, &p.Caller, p.Ref(), p.group, p.old)
+	if err == nil && plane && p.source.Lacks != "" {
+		return runbook.NoReplacement(p.group, p.old.Name, p.source.Lacks)
+	}
 	return err
 }
 
-// replaceWorker lets the group create a new machine before it drains the old one.
+func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) error {
+	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
+		runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost, InPlace: p.source.InPlace,
+			RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+		})
+	p.result.By, p.source.InPlace = res.By, res.InPlace
+	return err
+}
+
+// replaceWorker lets the group create a new machine before it drains the old one, or reinstall the node in place.
 func (p *replacement) replaceWorker(ctx workflow.Context) error {
 	if err := p.Step(ctx, "request a new machine", func(ctx workflow.Context) error { return p.requestReplacement(ctx, false, false) }); err != nil {
 		return err
 	}
 	limit := p.Timing().Joined + p.Timing().Drain
+	if p.source.InPlace {
+		limit += p.Timing().Delete
+	}
 	err := p.Step(ctx, "wait until the old machine is replaced", func(ctx workflow.Context) error {
 		return p.RetryWhenResumed(ctx, "replacement of "+p.old.Name, func(ctx workflow.Context) error {
 			return runbook.Do(ctx, &p.Caller, p.Waiting("replacement of "+p.old.Name, limit), runbook.AGroups.WaitReplaced,
 				activities.ReplaceInput{Ref: p.Ref(), Group: p.group, Machine: p.old.MachineID, By: p.result.By})
 		})
 	})
+	if p.source.Lacks != "" && runbook.KindOf(err) == fault.Capacity { // the group has tried, since one of its machines may have been about to be free
+		return runbook.NoReplacement(p.group, p.old.Name, p.source.Lacks)
+	}
 	p.result.By = runbook.CurrentName(p.Runbook, p.result.By)
 	p.result.Message = fmt.Sprintf("worker %s replaces %s", p.result.By, p.old.Name)
+	if p.source.InPlace {
+		p.result.Message = "worker " + p.old.Name + " was reinstalled in place"
+	}
 	if p.result.By == "" {
 		p.result.Unchanged = true
 		p.result.Message = "worker " + p.old.Name + " was already removed; nothing was changed"

@@ -148,6 +148,9 @@ func (r *rollout) next(ctx workflow.Context) plan.RolloutDecision {
 		own.Stage, own.OfSpec = c.Stage, plan.StrategyOf(r.cluster.Resolved.Spec).Soak
 		h.soak, h.unsaved = own, true
 	}
+	if r.course.work == api.WorkReplace {
+		strategy = plan.OneAtATime(strategy, r.cluster.Resolved.InPlace)
+	}
 	d := plan.NextNodes(items, strategy, now, func(windows []plan.Window, from time.Time) (time.Time, bool) {
 		return r.control.calendar.nextWindow(ctx, windows, from)
 	})

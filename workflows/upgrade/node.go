@@ -200,7 +200,16 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group), ResetsDrain: true,
 	}
 	if err := n.step(ctx, "request a new machine", func(ctx workflow.Context) error {
+		if n.in.InPlace {
+			source, err := runbook.PrepareReplacement(ctx, &n.Caller, n.in.Ref, n.in.Target.Group, n.in.Target.Node)
+			if in.InPlace = source.InPlace; err != nil {
+				return err
+			}
+		}
 		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Short("replace "+n.name()), runbook.AGroups.ReplaceMember, in)
+		if in.InPlace = out.InPlace; in.InPlace {
+			in.By = out.By // the next node must not follow one that has not come back
+		}
 		if n.replacement = out.By; runbook.KindOf(err) == fault.NotFound { // also if the group's workflow does not run
 			n.notMember = len(n.Departed(ctx, n.in.Ref, []wire.UpgradeTarget{n.in.Target}).Gone) > 0
 		}
@@ -211,6 +220,9 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 	n.note = "a new machine was requested; the group continues the replacement"
 	in.Pausable = runbook.Since(ctx, runbook.Release2)
 	limit := n.Timing().Joined + DrainLimit(n.in.Strategy, n.Timing())
+	if in.InPlace {
+		limit += n.Timing().Delete
+	}
 	return n.steps(ctx, []nodeStep{
 		{"wait until the old machine is replaced", func(ctx workflow.Context) error {
 			n.inDrain = true // a new machine that does not join fails before the limit

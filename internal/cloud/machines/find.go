@@ -110,7 +110,7 @@ func (p *Provider) locate(ctx context.Context, bundle secrets.Value, pool cluste
 	entry, _ := pool.Named(c.Name)
 	own := distinct([]string{c.Use.Address, entry.StaticAddress, entry.Address}, nil)
 	seen := p.look(ctx, bundle, own)
-	is := func(s sighting) bool { return s.is(c.Identity) }
+	is := func(s sighting) bool { return s.is(c.Identity) || p.hasNewBoard(ctx, pool, c, s) }
 	if !slices.ContainsFunc(seen, is) && p.seen.searchDue(c.MAC) {
 		var others []string
 		for _, m := range pool.Spec.Machines {

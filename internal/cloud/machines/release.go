@@ -192,7 +192,9 @@ func (p *Provider) follow(ctx context.Context, c cluster.Claim, address string) 
 	if c.Use.Address != c.Use.Private { // it is dialled at another interface, or through NAT
 		dial = c.Use.Address
 	}
-	if s := p.look(ctx, bundle, []string{dial})[0]; !s.is(c.Identity) || s.hardware.Maintenance || !hasAddress(s.hardware, address) {
+	pool, _ := p.pool(ctx) // it only knows of a new mainboard
+	s := p.look(ctx, bundle, []string{dial})[0]
+	if !s.is(c.Identity) && !p.hasNewBoard(ctx, pool, c, s) || s.hardware.Maintenance || !hasAddress(s.hardware, address) {
 		return nil
 	}
 	c.Use.Address, c.Use.Private = dial, address

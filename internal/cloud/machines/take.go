@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -59,6 +60,7 @@ func (p *Provider) take(ctx context.Context, op string, req cloud.EnsureMachineR
 	}
 	fit, unfit := offer.judge(s.Owner.Cluster.Name, s.Flavor, []string{s.Zone}, req.Target)
 	if len(fit) == 0 {
+		unfit = append(unfit, unreturned(claims, s)...)
 		return cloud.MachineResult{}, fault.New(fault.Capacity, op, "the pool has no free machine of flavor %q in zone %q%s", s.Flavor, s.Zone, reasons(unfit))
 	}
 	claim, err := p.store.PutClaim(ctx, newClaim(fit[0], s))
@@ -75,7 +77,7 @@ func newClaim(c plan.Candidate, s cloud.MachineSpec) cluster.Claim {
 	disk, _ := plan.SystemDisk(c.Entry, c.Hardware, c.Claim.Erased)
 	out, now := c.Claim, time.Now().UTC()
 	out.Identity, out.Name, out.MACs = c.Entry.Identity(), c.Entry.Name, macsOf(c.Hardware)
-	out.State, out.Since, out.Note = cluster.ClaimTaken, now, ""
+	out.State, out.Since, out.Note, out.Reserved = cluster.ClaimTaken, now, "", cluster.Reservation{}
 	if s.Role == cluster.RoleWorker {
 		out.Note = awaitsControlPlane
 	}
@@ -122,6 +124,8 @@ type freeMachine struct {
 	missing string
 	// used says that it is still to be reset, so that its fingerprint cannot be known yet.
 	used bool
+	// namesakes are the clusters that have a node with its name.
+	namesakes []string
 }
 
 // offer reads the free machines, unless they were read after since.
@@ -145,7 +149,7 @@ func (p *Provider) offer(ctx context.Context, claims []cluster.Claim, since time
 		seen, err = p.survey(ctx, pool, since)
 	}
 	for _, m := range free {
-		f := freeMachine{Candidate: plan.Candidate{Entry: m, Claim: claimOf[m.Identity().MAC]}}
+		f := freeMachine{Candidate: plan.Candidate{Entry: m, Claim: claimOf[m.Identity().MAC]}, namesakes: namesakes(claims, m.Name)}
 		s := seen[m.Address]
 		for i := 0; !s.is(m.Identity()) && i < len(pool.Spec.Machines); i++ {
 			if other := seen[pool.Spec.Machines[i].Address]; other.is(m.Identity()) {
@@ -166,7 +170,7 @@ func (o offer) judge(clusterName, flavor string, zones []string, t cloud.Target)
 		if f.Entry.Flavor != flavor || f.Entry.Zone != "" && !slices.Contains(zones, f.Entry.Zone) {
 			continue
 		}
-		why := f.missing
+		why := cmp.Or(f.missing, f.withheld(clusterName, t.Group, time.Now()))
 		if why == "" {
 			why = f.Unfit(plan.Taker{Cluster: clusterName, Pinned: t.Pinned, Subnet: t.Subnet, TrustNetwork: o.trustNetwork || f.used}, time.Now())
 		}

@@ -143,6 +143,7 @@ var notInApply = map[string]string{
 	"CheckRollback":      "for repairs",
 	"RollbackNode":       "for repairs",
 	"RestoreEtcd":        "for repairs, see TestKillMatrixRestore",
+	"PrepareReplacement": "for replacements on a pool, see TestReinstallationSurvivesKills of testsuite/lives",
 	"PrepareEtcdRemoval": "for replacements, see TestEtcdAlarms of testsuite/lives",
 	"ProveEtcdLost":      "for repairs, see TestKillMatrixRestore",
 	"StopControlPlanes":  "for repairs, see TestKillMatrixRestore",
@@ -166,7 +167,7 @@ func upgrades() []string {
 		FindBackup ReopenRecord DeleteLostNodes PrepareEtcdRemoval RemoveEtcdMember ProveEtcdLost RestoreEtcd
 		HoldNode ReleaseNode DrainForWork WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests
 		DiffUpgradeManifests SyncBootstrapManifests WaitRollout
-		LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)
+		LeaseMember PrepareReplacement ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)
 }
 
 // upgradeVariants are variants as those of rows, for activities of upgrades and for others that they need, too.

@@ -13,7 +13,7 @@ import (
 func (w *World) claimOf(b *box) cluster.Claim {
 	claims, err := w.stores.claims.All(context.Background())
 	w.must(err)
-	if i := slices.IndexFunc(claims, func(c cluster.Claim) bool { return c.MAC == b.MAC }); i >= 0 {
+	if i := slices.IndexFunc(claims, func(c cluster.Claim) bool { return b.hasClaim(c) }); i >= 0 {
 		return claims[i]
 	}
 	return cluster.Claim{}
