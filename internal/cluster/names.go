@@ -88,6 +88,11 @@ func badLabelValue(s string) string {
 // key (the NodeRestriction admission plugin).
 var kubeletPrefixes = []string{"kubelet.kubernetes.io/", "node.kubernetes.io/"}
 
+// IsRegionLabel reports whether a label names the region of a node. Nothing sets it on a pool, and some drivers of volumes need it.
+func IsRegionLabel(key string) bool {
+	return key == "topology.kubernetes.io/region" || key == "failure-domain.beta.kubernetes.io/region"
+}
+
 // reservedLabel says why a spec cannot set a label, "" when it can.
 func reservedLabel(key string) string {
 	switch key {

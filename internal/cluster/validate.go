@@ -45,7 +45,7 @@ func (c Cluster) Validate() Problems {
 	s.validatePrivate(&p)
 	s.validatePool(&p)
 	s.validateDatastore(&p)
-	s.ControlPlane.validate(&p)
+	s.ControlPlane.validate(s.Cloud.HasPool(), &p)
 	s.validateGroups(&p)
 	s.validateController(&p)
 	s.validateManifests(&p)
@@ -138,13 +138,13 @@ func (e Endpoint) validate(p *Problems) {
 	}
 }
 
-func (c ControlPlane) validate(p *Problems) {
+func (c ControlPlane) validate(onPool bool, p *Problems) {
 	const field = "spec.controlPlane"
 	if !slices.Contains([]int{1, 3, 5}, c.Replicas) {
 		p.Add(field+".replicas", "must be 1, 3 or 5, not %d: etcd needs an odd number to keep its quorum", c.Replicas)
 	}
 	validateMachines(field, c.Flavor, c.DiskGiB, p)
-	validateLabels(field+".labels", c.Labels, p)
+	validateLabels(field+".labels", c.Labels, onPool, p)
 	validateTags(field+".tags", c.Tags, p)
 	validateSources(field+".patches", c.Patches, p)
 	validateZones(field, c.Zone, c.Zones, p)
@@ -163,13 +163,13 @@ func (s Spec) validateGroups(p *Problems) {
 		} else {
 			checkName(p, "spec.nodeGroups", i, g.Name, MaxGroupName, seen)
 		}
-		g.validate(field, p)
+		g.validate(field, s.Cloud.HasPool(), p)
 	}
 }
 
-func (g NodeGroup) validate(field string, p *Problems) {
+func (g NodeGroup) validate(field string, onPool bool, p *Problems) {
 	g.validateScaling(field, p)
-	validateLabels(field+".labels", g.Labels, p)
+	validateLabels(field+".labels", g.Labels, onPool, p)
 	validateTaints(field+".taints", g.Taints, p)
 	validateSources(field+".patches", g.Patches, p)
 	validateRepair(field+".repair", g.Repair, RoleWorker, p)
@@ -218,12 +218,12 @@ func validateMachines(field, flavor string, disk int, p *Problems) {
 	}
 }
 
-func validateLabels(field string, labels map[string]string, p *Problems) {
+func validateLabels(field string, labels map[string]string, onPool bool, p *Problems) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		at := JoinField(field, key)
 		if why := badQualifiedName(key); why != "" {
 			p.Add(at, "%s", why)
-		} else if why := reservedLabel(key); why != "" {
+		} else if why := reservedLabel(key); why != "" && (!onPool || !IsRegionLabel(key)) {
 			p.Add(at, "%s", why)
 		}
 		if why := badLabelValue(labels[key]); why != "" {

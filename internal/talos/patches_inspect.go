@@ -178,7 +178,7 @@ func (n *inspection) labels() {
 		delete(labels, "topology.kubernetes.io/region")
 		delete(labels, "topology.kubernetes.io/zone")
 	}
-	for _, p := range cluster.CheckNode(labels, node.Taints) {
+	for _, p := range cluster.CheckNode(labels, node.Taints, n.onPool()) {
 		n.problemIfNew("%s %s", p.Field, p.Reason)
 	}
 }
