@@ -32,6 +32,8 @@ type Options struct {
 
 	// machines are the patches of the machines in the pool among Bodies.
 	machines []cluster.NamedSource
+	// pool is that pool, if it can be read.
+	pool cluster.Pool
 }
 
 // sources returns the documents of a spec, with those in its pool.

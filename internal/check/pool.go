@@ -103,7 +103,7 @@ func reviewPool(c cluster.Cluster, opt Options, known cluster.Problems) (cluster
 		}
 	}
 	out.Problems = known.With(enoughMachines(c.Spec, pool))[len(known):]
-	opt.Bodies, opt.machines = maps.Clone(opt.Bodies), machinePatches(c.Spec, pool)
+	opt.Bodies, opt.machines, opt.pool = maps.Clone(opt.Bodies), machinePatches(c.Spec, pool), pool
 	for _, s := range opt.machines {
 		if s.Source.Inline != "" {
 			opt.Bodies[s.Field] = []byte(s.Source.Inline)

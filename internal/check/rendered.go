@@ -16,11 +16,13 @@ func reviewRendered(c cluster.Cluster, opt Options, known cluster.Problems) clus
 			bodies[field] = opt.Bodies[field]
 		}
 	}
+	// The addresses of machines cannot be judged without their network.
+	isStatic := func(m cluster.PoolMachine) bool { return m.StaticAddress != "" }
+	if all := opt.pool.Spec.Machines; len(all) > 0 && !known.Has("spec.network.cidr") && (len(bodies) > 0 || slices.ContainsFunc(all, isStatic)) {
+		bodies[cluster.PoolField] = opt.Bodies[cluster.PoolField]
+	}
 	if opt.Patches == nil || len(bodies) == 0 || slices.ContainsFunc([]string{"spec.talos.version", "spec.talos.contract", "spec.kubernetes"}, known.Has) {
 		return cluster.Review{}
-	}
-	if len(opt.machines) > 0 {
-		bodies[cluster.PoolField] = opt.Bodies[cluster.PoolField]
 	}
 	c = renderable(c, known)
 	out, err := opt.Patches(c, bodies)

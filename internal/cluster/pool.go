@@ -18,6 +18,8 @@ type Pool struct {
 type PoolSpec struct {
 	// TrustNetwork lets machines with a public address get their config without a fingerprint.
 	TrustNetwork bool `json:"trustNetwork,omitempty"`
+	// Network is that of the machines with a staticAddress, which then need no patch for it.
+	Network *PoolNetwork `json:"network,omitempty"`
 	// Machines are taken in this order.
 	Machines []PoolMachine `json:"machines"`
 }
@@ -28,10 +30,12 @@ type PoolMachine struct {
 	Name string `json:"name"`
 	// Address is the IP address at which the machine answers in maintenance mode.
 	Address string `json:"address"`
-	// StaticAddress is the IP address that its patches give it, if that is another one.
+	// StaticAddress is the IP address that it has as a node, by the pool's network or by its patches. It may equal address.
 	StaticAddress string `json:"staticAddress,omitempty"`
 	// MAC is the permanent address of one of its network interfaces. It identifies the machine.
 	MAC string `json:"mac"`
+	// BondMACs are the permanent addresses of the other members of the bond of the pool's network.
+	BondMACs []string `json:"bondMACs,omitempty"`
 	// UUID is that of its firmware. If given, it must match, too.
 	UUID string `json:"uuid,omitempty"`
 	// Serial is its serial number. If given, it must match, too.
@@ -58,6 +62,9 @@ type PoolMachine struct {
 	DataDisksFor string `json:"dataDisksFor,omitempty"`
 	// Patches are strategic-merge config patches for this machine, applied after those of its group. In a stored pool all are inline.
 	Patches []Source `json:"patches,omitempty"`
+
+	// Network is that of its pool if it has a StaticAddress. Decoding sets it.
+	Network *PoolNetwork `json:"-"`
 }
 
 // Named returns the machine with a name.

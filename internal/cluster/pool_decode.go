@@ -71,11 +71,13 @@ func (p Pool) validate() Problems {
 		out.Add(poolMachines, "needs at least one machine, with name, address, mac and flavor")
 	}
 	v := poolCheck{problems: &out, first: map[[2]string]string{}, flavors: map[string]PoolMachine{}}
+	v.network(p.Spec.Network)
 	names := map[string]int{}
 	for i := range p.Spec.Machines {
 		m, field := &p.Spec.Machines[i], index(poolMachines, i)
 		checkName(&out, poolMachines, i, m.Name, 63, names)
 		v.identity(field, m)
+		v.links(field, m, p.Spec.Network)
 		v.placement(field, *m)
 		v.disks(field, *m)
 		m.validateImage(field, &out)

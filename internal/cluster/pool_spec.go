@@ -27,13 +27,16 @@ func AllowedRange(entry string) (_ netip.Prefix, ok bool) {
 func (c Cloud) HasPool() bool { return c.Pool != Source{} }
 
 // PatchField returns the path by which messages name a patch of a machine.
-func (m PoolMachine) PatchField(i int) string { return index(PoolField+"["+m.Name+"].patches", i) }
+func (m PoolMachine) PatchField(i int) string { return index(m.Field()+".patches", i) }
 
-// OwnPatches returns the patches of a machine of a stored pool, which are inline.
+// OwnPatches returns the patches of a machine of a stored pool, which are inline, and after them what CutFixedAddress takes out.
 func (m PoolMachine) OwnPatches() []Patch {
 	var out []Patch
 	for i, s := range m.Patches {
 		out = append(out, Patch{Field: m.PatchField(i), Body: []byte(s.Inline)})
+	}
+	if body := m.networkPatch(); body != nil {
+		out = append(out, Patch{Field: PoolNetworkField, Body: body})
 	}
 	return out
 }
@@ -107,7 +110,23 @@ func (s Spec) NodeKinds(pool Pool) []NodeKind {
 	return out
 }
 
-// patchesID is equal for machines with the same patches, and empty without any.
+// MachinesByKind returns the machines that a group may take, by the name of the NodeKind.Machine that stands for them.
+func (s Spec) MachinesByKind(pool Pool, group string) map[string][]PoolMachine {
+	out, places, first := map[string][]PoolMachine{}, s.Placements(group), map[string]string{"": ""}
+	for _, m := range pool.Spec.Machines {
+		if !m.Serves(places) {
+			continue
+		}
+		id := m.patchesID()
+		if _, seen := first[id]; !seen {
+			first[id] = m.Name
+		}
+		out[first[id]] = append(out[first[id]], m)
+	}
+	return out
+}
+
+// patchesID is equal for machines with the same patches, and empty without any. A fixed address makes no other kind of node.
 func (m PoolMachine) patchesID() string {
 	var id strings.Builder
 	for _, s := range m.Patches {
@@ -116,13 +135,13 @@ func (m PoolMachine) patchesID() string {
 	return id.String()
 }
 
-// PatchedDifferently returns the names of the machines whose patches differ between two stored pools. A machine that a pool lacks has none.
+// PatchedDifferently returns the names of the machines whose OwnPatches differ between two stored pools. A machine that a pool lacks has none.
 func PatchedDifferently(a, b Pool) []string {
 	ids := map[string][2]string{}
 	for side, p := range []Pool{a, b} {
 		for _, m := range p.Spec.Machines {
 			both := ids[m.Name]
-			both[side] = m.patchesID()
+			both[side] = m.patchesID() + string(m.networkPatch())
 			ids[m.Name] = both
 		}
 	}

@@ -31,15 +31,16 @@ func Pools(ctx context.Context, was, want cluster.Spec, from Existing) (had, get
 	return had, gets, err
 }
 
-// machines returns the differences for the machines with patches of their own that a group has or may take. One that it does not have
-// counts as a new group does.
+// machines returns the differences for the machines with patches of their own, or a changed network, that a group has or may take. One
+// that it does not have counts as a new group does.
 func (k *patchCheck) machines(ctx context.Context, role cluster.Role, group groupChange) ([]groupChange, error) {
 	var out []groupChange
 	places := k.want.Placements(group.group)
 	for _, m := range k.gets.Spec.Machines {
 		old, _ := k.had.Named(m.Name)
 		recorded := k.rec.Nodes[m.Name].Group == group.group
-		if len(old.Patches)+len(m.Patches) == 0 || !recorded && !m.Serves(places) || group.will == nil && slices.Equal(old.Patches, m.Patches) {
+		samePatches := len(old.Patches)+len(m.Patches) == 0 || group.will == nil && slices.Equal(old.Patches, m.Patches)
+		if samePatches && (!recorded || old.SameNetwork(m)) || !recorded && !m.Serves(places) {
 			continue
 		}
 		g := groupChange{group: group.group, node: m.Name, isNew: group.isNew || !recorded || k.hasLeft(ctx, group.group, m.Name)}

@@ -14,7 +14,7 @@ import (
 // and could then be neither found nor reset. That holds for the machines of this cluster, and for those of others that its pool had.
 func PoolRefusals(of cluster.Ref, was, want cluster.Pool, claims []cluster.Claim) []Refusal {
 	had, has := namesByMAC(was), namesByMAC(want)
-	var out []Refusal
+	out := AddressRefusals(of, was, want, claims)
 	for _, c := range claims {
 		mac, name := c.MAC, c.Name
 		if c.Use.Cluster != of {
@@ -81,6 +81,9 @@ func PoolChanges(was, want cluster.Pool) string {
 	say("adds", added)
 	say("changes", changed)
 	say("removes", removed)
+	if !reflect.DeepEqual(was.Spec.Network, want.Spec.Network) {
+		out = append(out, "changes spec.network")
+	}
 	if was.Spec.TrustNetwork != want.Spec.TrustNetwork {
 		out = append(out, fmt.Sprintf("sets trustNetwork to %t", want.Spec.TrustNetwork))
 	}

@@ -39,7 +39,7 @@ type Taker struct {
 // Unfit returns why a group cannot take a machine, empty if it can.
 func (c Candidate) Unfit(t Taker, now time.Time) string {
 	disk, why := SystemDisk(c.Entry, c.Hardware, c.Claim.Erased)
-	if why = cmp.Or(why, c.unfitSystem(t.Pinned, disk.System), c.Untrusted(t.TrustNetwork, now)); why != "" {
+	if why = cmp.Or(why, c.unfitSystem(t.Pinned, disk.System), c.Untrusted(t.TrustNetwork, now), c.lacksBondMember()); why != "" {
 		return why
 	}
 	// Talos adds disk.transport != "" to machine.install.diskSelector (InstallConfig.DiskMatchExpression).

@@ -30,6 +30,9 @@ func (r Reader) pool(ctx context.Context, l *Loaded, written cluster.Positions) 
 	if err == nil {
 		err = pos.Locate(r.Policy.checkPool(pool)).Err()
 	}
+	if err == nil && src.File != "" {
+		addPoolLines(written, src.File, pool, pos)
+	}
 	if err == nil && !isWhole(pool) {
 		folder := path.Dir(filepath.ToSlash(cmp.Or(src.File, written[cluster.PoolField+".inline"].File)))
 		if err = pos.Locate(r.inlinePatches(ctx, l, pool, folder)).Err(); err == nil {
@@ -42,6 +45,26 @@ func (r Reader) pool(ctx context.Context, l *Loaded, written cluster.Positions) 
 	}
 	l.Documents[cluster.PoolField] = body
 	return nil
+}
+
+// addPoolLines lets the problems that the checks of a spec find in a pool name their lines in its file.
+func addPoolLines(to cluster.Positions, file string, pool cluster.Pool, from cluster.Positions) {
+	add := func(field, inPool string) {
+		if at, ok := from[inPool]; ok {
+			to[field] = cluster.Position{File: file, Line: at.Line}
+		}
+	}
+	for _, part := range []string{"", ".gateway", ".nameservers"} {
+		add(cluster.PoolNetworkField+part, "spec.network"+part)
+	}
+	for i, m := range pool.Spec.Machines {
+		entry := fmt.Sprintf("spec.machines[%d]", i)
+		add(m.Field(), entry)
+		add(m.Field()+".staticAddress", entry+".staticAddress")
+		for j := range m.Patches {
+			add(m.PatchField(j), fmt.Sprintf("%s.patches[%d]", entry, j))
+		}
+	}
 }
 
 // storedPool holds a pool that is given by reference against the policy, since any document of the cluster can be named as one.

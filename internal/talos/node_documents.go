@@ -79,6 +79,8 @@ type identity struct {
 	unchecked bool
 	// pool is nil on a cloud, and for an imported node.
 	pool *poolNode
+	// fixed is nil unless the pool has a network for the machine.
+	fixed *fixedAddress
 	// plain is set for the plain base. It is zero for a node that the record lacks.
 	plain *cluster.NodeRecord
 }
@@ -120,7 +122,10 @@ func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identit
 // Talos applies those with the kubelet's own credentials, and Kubernetes forbids
 // a worker to change its taints once it is registered.
 func (id identity) apply(cfg coreconfig.Provider) (coreconfig.Provider, error) {
-	cfg, err := id.applyFacts(cfg)
+	cfg, err := id.fixed.apply(cfg) // first, so that the virtual IP address finds its link
+	if err == nil {
+		cfg, err = id.applyFacts(cfg)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,10 @@ type PatchSet struct {
 	Machine string
 	// Patches in order: all nodes, role, group.
 	Patches []cluster.Patch
+
+	// machines are those of pool that get these patches; none if a patch is not at hand.
+	pool     cluster.Pool
+	machines []cluster.PoolMachine
 }
 
 // ValidatePatches renders a config for each kind of node with throwaway keys and
@@ -56,11 +60,12 @@ func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) (cluster.R
 	if err != nil {
 		return refusedField("spec.talos.contract", err)
 	}
+	networks := newNetworkCheck(sets)
 	for _, set := range sets {
 		found, err := tryRender(RenderRequest{
 			Bundle: bundle, Cluster: cluster.Ref{Name: name}, Spec: spec, Pinned: cluster.Pinned{Contract: contract},
 			Endpoint: "https://endpoint.invalid:6443", Role: set.Role, Group: set.Group, NodeName: cmp.Or(set.Machine, "check"), Patches: set.Patches,
-		})
+		}, networks, set.machines)
 		if err != nil {
 			if found, err = refusedField("spec", err); err != nil {
 				return out, err
@@ -68,6 +73,7 @@ func ValidatePatches(name string, spec cluster.Spec, sets []PatchSet) (cluster.R
 		}
 		out.Add(found)
 	}
+	out.Add(networks.found)
 	return out, nil
 }
 
@@ -83,7 +89,7 @@ func refusedField(field string, err error) (cluster.Review, error) {
 }
 
 // tryRender renders one kind of node. It goes on without each patch that is refused, so that all of them are named.
-func tryRender(req RenderRequest) (cluster.Review, error) {
+func tryRender(req RenderRequest, networks *networkCheck, machines []cluster.PoolMachine) (cluster.Review, error) {
 	var out cluster.Review
 	talos, err := req.talosVersion()
 	if err != nil {
@@ -112,6 +118,9 @@ func tryRender(req RenderRequest) (cluster.Review, error) {
 			return out, nil
 		}
 		req.Patches = rest
+	}
+	if len(out.Problems) == 0 { // a refused patch may be the one with the address
+		networks.kind(req, base, talos, machines)
 	}
 	found, err := req.inspectPatches(base, talos)
 	out.Add(found)

@@ -26,7 +26,7 @@ const (
 	// noDevice stands for the disk and the link in a config that is only checked. Talos finds no such disk, and installs nothing.
 	noDevice = "unknown"
 	// vipLink is the alias of the link with the virtual IP address.
-	vipLink = "ichor0"
+	vipLink = aliasPrefix + "0"
 	// noAddress is a range in which no machine has an address.
 	noAddress = "0.0.0.0/32"
 )
@@ -135,8 +135,7 @@ func (n *poolNode) documents(cfg coreconfig.Provider) ([]map[string]any, error) 
 	// A link has one alias, so Ichor's would compete with those of patches.
 	if link == "" && n.LinkMAC != "" && len(cfg.NetworkLinkAliasConfigs()) == 0 {
 		link = vipLink
-		match := fmt.Sprintf(`mac(link.permanent_addr) == %[1]q || mac(link.permanent_addr) == "" && mac(link.hardware_addr) == %[1]q`, n.LinkMAC)
-		out = append(out, map[string]any{"apiVersion": "v1alpha1", "kind": netdoc.LinkAliasKind, "name": link, "selector": map[string]any{"match": match}})
+		out = append(out, linkAlias(link, n.LinkMAC))
 	}
 	return append(out, map[string]any{"apiVersion": "v1alpha1", "kind": netdoc.Layer2VIPKind, "name": n.vip.String(), "link": cmp.Or(link, n.Link)}), nil
 }

@@ -47,11 +47,17 @@ func endpointSources(host string) []string {
 func PatchSets(spec cluster.Spec, bodies map[string][]byte) []PatchSet {
 	pool, _ := cluster.DecodeStoredPool(bodies[cluster.PoolField]) // none, or checked elsewhere
 	var out []PatchSet
+	var machines map[string][]cluster.PoolMachine
 	for _, k := range spec.NodeKinds(pool) {
-		set := PatchSet{Role: k.Role, Group: k.Group, Machine: k.Machine.Name}
+		if k.Machine.Name == "" { // the next group
+			machines = spec.MachinesByKind(pool, k.Group)
+		}
+		set := PatchSet{Role: k.Role, Group: k.Group, Machine: k.Machine.Name, pool: pool, machines: machines[k.Machine.Name]}
 		add := func(field string) {
 			if body, ok := bodies[field]; ok {
 				set.Patches = append(set.Patches, cluster.Patch{Field: field, Body: body})
+			} else {
+				set.machines = nil
 			}
 		}
 		for _, s := range spec.PatchesOf(k.Role, k.Group) {

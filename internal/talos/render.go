@@ -118,6 +118,9 @@ func Render(req RenderRequest) (Rendered, error) {
 	if err != nil {
 		return out, err
 	}
+	if id.fixed, err = req.cutFixedAddress(); err != nil {
+		return out, err
+	}
 	cfg, problem := assemble(base, req.Patches, id, talos)
 	if problem != nil {
 		return out, fault.New(fault.Invalid, op, "%s: %s", problem.Field, problem.Message)

@@ -162,6 +162,7 @@ func (m *machine) finds(p *machine) bool {
 func (w *World) activate(m *machine, c *config) {
 	w.componentsNotDown(m, m.active, c)
 	m.active = c
+	m.takeAddress()
 	w.later(m, serviceTime, func() {
 		m.services = m.active
 		w.judge(m)

@@ -113,7 +113,7 @@ func (w *World) MoveBoxes(addresses map[string]string) {
 		for name, address := range addresses {
 			b := w.box(name)
 			if b.Address = address; b.node != nil {
-				b.node.Public, b.node.Private = address, address
+				b.node.takeAddress()
 			}
 		}
 	})
@@ -202,7 +202,7 @@ func (b *box) installed() bool {
 func (b *box) hardware() cluster.Hardware {
 	h := cluster.Hardware{
 		Version: b.system.version, Schematic: b.system.schematic, Platform: b.platform(), Arch: "amd64", UUID: b.UUID, CPUs: 4, MemoryMiB: 8 << 10,
-		Links: []cluster.Link{{Name: "eth0", MAC: b.MAC, Addresses: []netip.Prefix{netip.PrefixFrom(netip.MustParseAddr(b.Address), 24)}}},
+		Links: []cluster.Link{{Name: "eth0", MAC: b.MAC, Addresses: []netip.Prefix{netip.PrefixFrom(netip.MustParseAddr(b.address()), 24)}}},
 	}
 	turn := 0
 	if b.Shuffles {

@@ -15,7 +15,7 @@ import (
 
 // boxAt returns the machine that is switched on at an address, or nil.
 func (w *World) boxAt(address string) *box {
-	return firstOf(w.boxes, func(b *box) bool { return b.Address == address && !b.off })
+	return firstOf(w.boxes, func(b *box) bool { return b.address() == address && !b.off })
 }
 
 func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address string) (out cluster.Hardware, err error) {
@@ -130,6 +130,7 @@ func (w *World) nodeOf(b *box, c *config) *machine {
 	if use.Sent.IsZero() || claim.State != cluster.ClaimTaken {
 		w.violate(m, "it gets a config that no claim announces")
 	}
+	m.takeAddress()
 	w.ownConfig(m, c)
 	b.node, w.machines = m, append(w.machines, m)
 	if m.controlPlane() {

@@ -1,0 +1,21 @@
+package remedy
+
+import "fmt"
+
+// AddPoolNetwork makes the staticAddress of entries take effect without a patch.
+func AddPoolNetwork() Remedy {
+	return "add network: {gateway: ADDRESS, nameservers: [ADDRESS]} to the spec of the pool"
+}
+
+// UseFixedAddresses gives each machine of a pool its own address without a patch.
+func UseFixedAddresses() Remedy { return "give each entry a staticAddress and " + AddPoolNetwork() }
+
+// AddDHCP turns DHCP on again in a config that has documents for links.
+func AddDHCP() Remedy {
+	return "add the patch {apiVersion: v1alpha1, kind: DHCPv4Config, name: LINK} with the name of the link in that network"
+}
+
+// AddVIP puts the virtual IP address on a link.
+func AddVIP(vip, link string) Remedy {
+	return Remedy(fmt.Sprintf("add the patch {apiVersion: v1alpha1, kind: Layer2VIPConfig, name: %s, link: %s} for the control planes", vip, link))
+}
