@@ -86,6 +86,7 @@ func (s supply) lacks(ctx context.Context, group string, n int, retakes []string
 		need.Now, need.Flavor, need.Zones = n, place.Flavor, place.Zones
 		needs.Machines = []cloud.MachineNeeds{need}
 		problems, err := s.pool.CheckAccount(ctx, needs)
+		problems = slices.DeleteFunc(problems, func(p cloud.AccountProblem) bool { return p.Uncertain })
 		if err != nil || len(problems) == 0 {
 			return "", err
 		}

@@ -19,7 +19,7 @@ func newDelete(a *app) *cobra.Command {
 		Short: "Delete a cluster and its cloud resources",
 		Long: `delete cancels any running operation, deletes every cloud resource with the cluster's tags,
 and verifies that none is left. It is safe to repeat, and also works after a failed creation
-or the loss of Temporal's database. Machines of a pool are reset and keep their data disks;
+or the loss of Temporal's database. Machines of a pool are reset, but not their data disks;
 delete waits for dirty ones until they return or are forgotten.
 
 Volumes are kept unless you pass --delete-volumes, which also works after the cluster is

@@ -15,6 +15,9 @@ worker node is drained once its replacement is ready. A control plane is drained
 ready. It is removed from etcd before its replacement is created, and only if the other
 members have quorum.
 
+On your own machines without a free one, replace drains the node, resets its machine and
+installs it again. If that machine does not answer or would not fit again, the node stays.
+
 Exit codes: 4 if etcd would lose quorum, 3 if the node's machine is gone and its group is at
 maximum size.
 

@@ -58,7 +58,7 @@ type PoolMachine struct {
 	Disk string `json:"disk,omitempty" text:"free"`
 	// Erase names that disk again, to allow one installation over the data on it.
 	Erase string `json:"erase,omitempty" text:"free"`
-	// DataDisksFor is a cluster that may take the machine with the data that another cluster has left on its other disks.
+	// DataDisksFor is a cluster that may take the machine with the data that another cluster has left in its volumes and on its other disks.
 	DataDisksFor string `json:"dataDisksFor,omitempty"`
 	// Patches are strategic-merge config patches for this machine, applied after those of its group. In a stored pool all are inline.
 	Patches []Source `json:"patches,omitempty"`

@@ -16,6 +16,8 @@ type Reset struct {
 	Candidate
 	// Imported says that Ichor has never seen the machine in maintenance mode.
 	Imported bool
+	// LosesBuild is the result of that function: the group would give the machine another system when it takes it again.
+	LosesBuild string
 	// Deletion says that its cluster is deleted, and so does not need it again. Rollback says that the cluster has never been ready.
 	Deletion, Rollback bool
 }
@@ -81,6 +83,9 @@ func (r Reset) obstacles() (out []string) {
 	}
 	if unfit != "" {
 		return []string{fmt.Sprintf("Ichor could not take it again, since %s. To give the machine up instead, run: %s", unfit, remedy.RetireMachine(of, name))}
+	}
+	if r.LosesBuild != "" {
+		out = append(out, "it "+r.LosesBuild)
 	}
 	address, _ := netip.ParseAddr(r.Entry.Address) // the pool is valid
 	if r.Imported && !r.Claim.Use.Consent.SameAddress && slices.Contains(r.Hardware.Static, address) {

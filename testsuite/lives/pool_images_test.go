@@ -258,6 +258,7 @@ func TestImportedBuildIsNotReplacedUnasked(t *testing.T) {
 		f.edit("cluster.yaml", olderTalos, newerTalos)
 		f.says(false, apply, string(remedy.SetInPool("node1", "installer", boardInstaller)),
 			string(remedy.SetInPool("node3", "schematic", cluster.PlainSchematic)))
+		f.says(false, "replace "+demo+" node1", "is not reset", string(remedy.SetInPool("node1", "installer", boardInstaller)))
 		f.wantUntouched()
 		for name, field := range map[string]string{
 			"node1": "installer: " + boardInstaller, "node2": "installer: " + boardInstaller, "node3": "schematic: " + cluster.PlainSchematic,

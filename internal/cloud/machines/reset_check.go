@@ -37,7 +37,7 @@ func (p *Provider) CheckResets(ctx context.Context, of cluster.Ref, q cloud.Rese
 		c := claims[i]
 		entry, _ := pool.Named(c.Name)
 		for _, s := range p.look(ctx, bundle, distinct([]string{c.Use.Address, entry.StaticAddress, entry.Address}, nil)) {
-			if s.is(c.Identity) && !s.hardware.Maintenance {
+			if !s.hardware.Maintenance && (s.is(c.Identity) || p.hasNewBoard(ctx, pool, c, s)) {
 				r := resetOf(rec, pool, c, s)
 				r.Deletion = r.Deletion || q.Deletion
 				out[i] = r.Check()
@@ -69,6 +69,7 @@ func resetOf(rec cluster.Record, pool cluster.Pool, c cluster.Claim, seen sighti
 	return plan.Reset{
 		Candidate: plan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address},
 		Imported:  rec.Nodes[c.Name].IsImported(), Deletion: deletion,
+		LosesBuild: plan.LosesBuild(rec, c.Name, seen.hardware.Schematic, seen.hardware.BootID),
 		// Only a creation leaves a failure in that phase. The nodes of a recovery are older than it.
 		Rollback: deletion && rec.Failure != "" && rec.Recovery == nil && !rec.IsImported(),
 	}
