@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -15,7 +17,23 @@ var dataVolumePath = regexp.MustCompile(`^((User|Raw|Swap)VolumeConfig|RAIDArray
 // outlastsReset reports whether a change needs a new volume, which a machine of a pool does not get: it comes back with its partitions, and Talos
 // finds them by their labels.
 func (g groupChange) outlastsReset(c cluster.ConfigChange) bool {
-	return g.onPool && !g.isNew && replaces(c) && dataVolumePath.MatchString(c.Path)
+	return g.onPool && !g.isNew && replaces(c) && dataVolumePath.MatchString(c.Path) && !g.grows(c.Path)
+}
+
+// grows reports whether a path raises the maxSize of a volume with grow: true. Talos enlarges its partition at the next boot (volumes.Grow).
+func (g groupChange) grows(path string) bool {
+	volume, ok := strings.CutSuffix(path, ".maxSize")
+	if !ok || g.will[volume+".grow"].text != "true" {
+		return false
+	}
+	var had, gets block.Size
+	if had.UnmarshalText([]byte(g.was[path].text)) != nil || gets.UnmarshalText([]byte(g.will[path].text)) != nil {
+		return false
+	}
+	from, _ := had.RelativeValue()
+	to, _ := gets.RelativeValue()
+	alike := !had.IsZero() && !had.IsNegative() && !gets.IsNegative() && had.IsRelative() == gets.IsRelative()
+	return gets.IsZero() || alike && (gets.Value() > had.Value() || to > from)
 }
 
 // keptVolumeRefusal says why such a change is refused, and what works.
