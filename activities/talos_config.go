@@ -86,6 +86,9 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 			return false, "", fault.New(fault.Unsafe, "apply the config of "+t.Node.Name,
 				"the node waits for a config (maintenance mode): it has lost its state and must be replaced")
 		}
+		if err := r.refuseUnlisted(ctx, t.Node.Name); err != nil {
+			return false, "its entry in the pool cannot be read", err
+		}
 		if err := g.keepNewer(ctx, r, t, f); err != nil {
 			return false, "its versions cannot be kept", err
 		}

@@ -64,3 +64,13 @@ func (v *Versions) refuseUnlisted(ctx context.Context, p cloud.Provider, rec clu
 	}
 	return nil
 }
+
+// refuseUnlisted returns Invalid for a node whose entry was removed while it was unreachable. Its config would lack its address and its patches.
+func (r *Renderer) refuseUnlisted(ctx context.Context, name string) error {
+	pool, err := r.Pool(ctx)
+	if _, listed := pool.Named(name); err != nil || listed || !r.Rec.Spec.Cloud.HasPool() {
+		return err
+	}
+	return fault.New(fault.Invalid, "apply the config of "+name, "the pool lacks %s; put its entry back, change nothing else, and run: %s",
+		name, remedy.ApplyEdited(remedy.File))
+}

@@ -157,24 +157,34 @@ type FindOtherNodesInput struct {
 type FindOtherNodesResult struct {
 	Nodes []string `json:"nodes,omitempty"`
 	Ready []string `json:"ready,omitempty"`
+	// Unlisted are the members whose entries have been removed from the pool.
+	Unlisted []string `json:"unlisted,omitempty"`
 }
 
 // FindOtherNodes lists the Nodes that a rotation does not give the new secrets. It changes nothing.
 func (a *Rotations) FindOtherNodes(ctx context.Context, in FindOtherNodesInput) (FindOtherNodesResult, error) {
 	defer attempt.Heartbeat(ctx, "listing the nodes")()
 	var out FindOtherNodesResult
-	api, _, err := a.Kube.API(ctx, in.Ref)
+	api, rec, err := a.Kube.API(ctx, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	pool, err := activities.ReadPool(ctx, a.Store, in.Ref, rec.Spec.Cloud)
 	if err != nil {
 		return out, err
 	}
 	nodes, err := api.Nodes(ctx)
 	for _, n := range nodes {
 		if slices.Contains(in.Members, n.Name) {
+			if _, listed := pool.Named(n.Name); !listed && rec.Spec.Cloud.HasPool() {
+				out.Unlisted = append(out.Unlisted, n.Name)
+			}
 			continue
 		}
 		if out.Nodes = append(out.Nodes, n.Name); n.Ready {
 			out.Ready = append(out.Ready, n.Name)
 		}
 	}
-	return FindOtherNodesResult{wire.FirstOf(out.Nodes, wire.MostNames), wire.FirstOf(out.Ready, wire.MostNames)}, err
+	out.Nodes, out.Ready = wire.FirstOf(out.Nodes, wire.MostNames), wire.FirstOf(out.Ready, wire.MostNames)
+	return out, err
 }

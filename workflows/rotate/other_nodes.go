@@ -46,6 +46,10 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 		return nil
 	})
 	r.result.OtherNodes = out.Nodes
+	if len(out.Unlisted) > 0 { // no older history has any
+		return runbook.Fail(fault.Invalid, "the pool lacks %s, which is still a node of the cluster; replace it, or put its entry back and run: %s",
+			out.Unlisted[0], remedy.ApplyEdited(remedy.File))
+	}
 	if err != nil || len(out.Ready) == 0 || goesOn {
 		return err
 	}
