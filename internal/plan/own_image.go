@@ -48,6 +48,9 @@ func LosesBuild(rec cluster.Record, node, schematic, bootID string) string {
 	n := rec.Nodes[node]
 	has, gets := n.InstallerIn(bootID), rec.Pinned.ForNode(n.Group, node)
 	_, own := rec.Pinned.OwnImageOf(node)
+	if n.Slots.BootID != bootID && cluster.ParseInstaller(n.Slots.Other).Schematic() == gets.Schematic {
+		return "" // it goes back to the image that it had before its installer
+	}
 	if schematic != "" || !has.IsCustom() || own || rec.Spec.TalosOf(n.Group).Schematic != "" && gets.Schematic != n.Imported.CountsAs {
 		return ""
 	}
