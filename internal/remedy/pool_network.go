@@ -19,3 +19,13 @@ func AddDHCP() Remedy {
 func AddVIP(vip, link string) Remedy {
 	return Remedy(fmt.Sprintf("add the patch {apiVersion: v1alpha1, kind: Layer2VIPConfig, name: %s, link: %s} for the control planes", vip, link))
 }
+
+// AddressMaster gives a machine's address to a bond or a bridge.
+func AddressMaster(link string) Remedy {
+	return Remedy("give " + link + " the machine's address and default route in a patch of its entry, or use bond in the pool's spec.network instead")
+}
+
+// SetMetric chooses between the default route of a patch and that of the pool.
+func SetMetric() Remedy {
+	return "add metric: 512 to that route to prefer it, or metric: 2048 to prefer the pool's"
+}

@@ -188,6 +188,36 @@ func TestNetworkOfAPool(t *testing.T) {
 	}
 }
 
+func TestPatchesThatCompeteWithTheNetworkOfAPool(t *testing.T) {
+	const member, second = "where that address does not work", "addresses: [{address: 203.0.113.5/24}]"
+	route := func(more string) string {
+		return interfaces("{interface: eth1, addresses: [203.0.113.5/24], routes: [{network: 0.0.0.0/0, gateway: 203.0.113.1" + more + "}]}")
+	}
+	selected := func(selector string) string {
+		return interfaces("{interface: bond0, bond: {mode: 802.3ad, deviceSelectors: [{" + selector + "}]}}")
+	}
+	bond := func(fields string) string { return networkDocument("BondConfig", "bondMode: 802.3ad, "+fields) }
+	for name, c := range map[string]networkCase{
+		"a bridge of its link":     {patch: networkDocument("BridgeConfig", "name: br0, links: [ichor0]"), refused: member},
+		"a bond of all links":      {patch: selected("physical: true"), refused: member},
+		"a bond of its link":       {patch: selected("permanentAddr: '52:54:00:00:00:01'"), refused: member},
+		"a bond of another":        {patch: selected("permanentAddr: '52:54:00:00:01:01'")},
+		"a bond of some links":     {patch: bond("name: bond0, links: [eth0, eth1]"), warned: "staticAddress does not go there"},
+		"a bond of second network": {patch: bond("name: bond0, links: [eth2, eth3], " + second)},
+		"with the advised address": {patch: networkDocument("BridgeConfig", "name: br0, links: [eth0], addresses: [{address: 10.0.0.21/24}]")},
+		"settings of Ichor's bond": {
+			patch: bond("name: ichor-bond, links: [ichor0, ichor1], lacpRate: fast"), entry: ", bondMACs: [52-54-00-00-01-01]", network: ", bond: 802.3ad",
+		},
+		"a second default route":  {patch: route(""), refused: "the same metric"},
+		"in a document":           {patch: networkDocument("LinkConfig", "name: eth1, routes: [{gateway: 203.0.113.1}], "+second), refused: "the same metric"},
+		"with the advised metric": {patch: route(", metric: 512")},
+		"another route":           {patch: strings.Replace(route(""), "0.0.0.0/0", "198.51.100.0/24", 1)},
+	} {
+		c.entry, c.network = ", staticAddress: 10.0.0.21"+c.entry, "gateway: 10.0.0.1, nameservers: [10.0.0.1]"+c.network
+		c.check(t, name)
+	}
+}
+
 func TestRegionLabelOnAPool(t *testing.T) {
 	const region = "topology.kubernetes.io/region: main"
 	if _, problems := readPool(t, Reader{}, "replicas: 1,", "replicas: 1, labels: {"+region+"},", "max: 2", "max: 2, labels: {"+region+"}",

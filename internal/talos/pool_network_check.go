@@ -12,6 +12,7 @@ import (
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -317,6 +318,39 @@ func (n machineNetwork) fixed(f fixedAddress) {
 		n.warn(n.entry.Field(), "has no bondMACs, so its bond has a single link; list the MAC addresses of the others there")
 	}
 	n.aliases(f)
+	n.masters(f)
+	n.defaultRoutes(f)
+}
+
+// masters finds a bond or a bridge of a patch that takes a link of the pool's network. An address on a member does not work.
+func (n machineNetwork) masters(f fixedAddress) {
+	for _, m := range n.members {
+		if m.of == bondLink && f.Bond != "" { // the patch adds settings to Ichor's bond
+			continue
+		}
+		field := n.blame(func(l linkSettings) bool {
+			return slices.ContainsFunc(l.members, func(o memberLink) bool { return o.of == m.of })
+		})
+		addressed := slices.ContainsFunc(n.static, func(a staticAddress) bool { return a.name == m.of })
+		aliased := slices.ContainsFunc(n.cfg.NetworkLinkAliasConfigs(), func(a config.NetworkLinkAliasConfig) bool { return a.Name() == m.name })
+		switch {
+		case strings.HasPrefix(m.name, aliasPrefix) || slices.ContainsFunc(f.MACs, m.selects):
+			n.refuse(field, "puts the link that has the staticAddress into %s, where that address does not work; %s", m.of, remedy.AddressMaster(m.of))
+		case !addressed && !aliased && m.mac() == "":
+			n.warn(field, "configures %s without an address, and staticAddress does not go there; if %[1]s has the link in spec.network.cidr, "+
+				"the machine will not answer; %s", m.of, remedy.AddressMaster(m.of))
+		}
+	}
+}
+
+// defaultRoutes finds one that competes with that of the pool. Talos adds only one of them, and fails with the other (NLM_F_EXCL).
+func (n machineNetwork) defaultRoutes(f fixedAddress) {
+	for _, gateway := range n.gateways {
+		if gateway != f.Gateway {
+			n.refuse(n.blame(func(l linkSettings) bool { return slices.Contains(l.gateways, gateway) }),
+				"has a default route via %s with the same metric as that via the pool's gateway, %s; %s", gateway, f.Gateway, remedy.SetMetric())
+		}
+	}
 }
 
 // aliases finds those of patches that compete with Ichor's. A link has one alias, and Talos tries them in the order of their names.

@@ -9,6 +9,7 @@ import (
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
+	netres "github.com/siderolabs/talos/pkg/machinery/resources/network"
 )
 
 // linkSettings is where a config takes the addresses of a node from, in either form.
@@ -23,6 +24,15 @@ type linkSettings struct {
 	defaultDHCP bool
 	// unleased are the links of machine.network.interfaces without DHCP.
 	unleased []configuredLink
+	// members are the links in bonds, bridges and VRFs.
+	members []memberLink
+	// gateways are those of the IPv4 default routes with the default metric.
+	gateways []string
+}
+
+type memberLink struct {
+	configuredLink
+	of string
 }
 
 // configuredLink is a link as a config names it.
@@ -64,6 +74,14 @@ func linkSettingsOf(cfg coreconfig.Provider) linkSettings {
 		for _, a := range doc.Addresses() {
 			out.static = append(out.static, staticAddress{a.Address(), link})
 		}
+		if master, ok := doc.(interface{ Links() []string }); ok {
+			out.addMembers(link.name, master.Links(), nil)
+		}
+		for _, r := range doc.Routes() {
+			if r.Table().ValueOr(nethelpers.TableMain) == nethelpers.TableMain {
+				out.addRoute(r.Destination().ValueOrZero(), r.Gateway().ValueOrZero(), r.Metric().ValueOrZero())
+			}
+		}
 	}
 	for _, doc := range cfg.NetworkDHCPv4Configs() {
 		link := named[doc.Name()]
@@ -84,7 +102,26 @@ func (l *linkSettings) addDevice(d config.Device, named map[string]configuredLin
 	if d.Ignore() {
 		return
 	}
-	add := func(link configuredLink, addresses []string, leases bool) {
+	if bond := d.Bond(); bond != nil {
+		l.addMembers(link.name, bond.Interfaces(), bond.Selectors())
+	}
+	if bridge := d.Bridge(); bridge != nil {
+		l.addMembers(link.name, bridge.Interfaces(), nil)
+	}
+	if port := d.BridgePort(); port != nil {
+		l.members = append(l.members, memberLink{link, port.Master()})
+	}
+	l.addLinks(d, link, named)
+}
+
+// addLinks adds the addresses, leases and routes of an interface and its VLANs.
+func (l *linkSettings) addLinks(d config.Device, link configuredLink, named map[string]configuredLink) {
+	add := func(link configuredLink, addresses []string, routes []config.Route, leases bool) {
+		for _, r := range routes {
+			to, _ := netip.ParsePrefix(r.Network()) // a default route needs none
+			gateway, _ := netip.ParseAddr(r.Gateway())
+			l.addRoute(to, gateway, r.Metric())
+		}
 		if named[link.name] = link; leases {
 			l.leases = append(l.leases, link)
 		}
@@ -98,10 +135,25 @@ func (l *linkSettings) addDevice(d config.Device, named map[string]configuredLin
 			}
 		}
 	}
-	add(link, d.Addresses(), d.DHCP() && d.DHCPOptions().IPv4())
+	add(link, d.Addresses(), d.Routes(), d.DHCP() && d.DHCPOptions().IPv4())
 	for _, v := range d.Vlans() {
 		vlan := configuredLink{name: nethelpers.VLANLinkName(link.name, v.ID()), selector: link.selector, vlan: true}
-		add(vlan, v.Addresses(), v.DHCP() && v.DHCPOptions().IPv4())
+		add(vlan, v.Addresses(), v.Routes(), v.DHCP() && v.DHCPOptions().IPv4())
+	}
+}
+
+func (l *linkSettings) addMembers(of string, names []string, selectors []config.NetworkDeviceSelector) {
+	for _, name := range names {
+		l.members = append(l.members, memberLink{configuredLink{name: name}, of})
+	}
+	for _, s := range selectors {
+		l.members = append(l.members, memberLink{configuredLink{name: selectedLink, selector: s}, of})
+	}
+}
+
+func (l *linkSettings) addRoute(to netip.Prefix, gateway netip.Addr, metric uint32) {
+	if to.Bits() <= 0 && gateway.Is4() && (metric == 0 || metric == netres.DefaultRouteMetric) {
+		l.gateways = append(l.gateways, gateway.String())
 	}
 }
 
@@ -116,13 +168,16 @@ func (l linkSettings) in(subnet netip.Prefix) (staticAddress, bool) {
 
 // offAt reports whether the link with a MAC address is known to get no lease by default.
 func (l linkSettings) offAt(mac string) bool {
-	return !l.defaultDHCP || slices.ContainsFunc(l.unleased, func(link configuredLink) bool {
-		s := link.selector
-		if s == nil || s.Bus()+s.PCIID()+s.KernelDriver() != "" || s.Physical() != nil && !*s.Physical() {
-			return false
-		}
-		return link.mac() == mac || strings.Trim(s.HardwareAddress()+s.PermanentAddress(), "*") == ""
-	})
+	return !l.defaultDHCP || slices.ContainsFunc(l.unleased, func(link configuredLink) bool { return link.selects(mac) })
+}
+
+// selects reports whether its selector is known to choose the link with a MAC address.
+func (l configuredLink) selects(mac string) bool {
+	s := l.selector
+	if s == nil || s.Bus()+s.PCIID()+s.KernelDriver() != "" || s.Physical() != nil && !*s.Physical() {
+		return false
+	}
+	return l.mac() == mac || strings.Trim(s.HardwareAddress()+s.PermanentAddress(), "*") == ""
 }
 
 // mac returns the one MAC address by which a link is selected; empty if there is none.

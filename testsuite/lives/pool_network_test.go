@@ -92,6 +92,25 @@ func TestPoolWithPatchesGainsANetwork(t *testing.T) {
 	})
 }
 
+func TestAdviceOnPatchesBesideAFixedAddress(t *testing.T) {
+	onPool(t, poolCluster{planes: 1}, boxes(1), func(p *pool) {
+		entry := p.entry("node1")
+		patch := func(fields string) {
+			entry.Patches = []cluster.Source{{Inline: "{apiVersion: v1alpha1, " + fields + "}"}}
+		}
+		entry.StaticAddress, p.spec.Network = "10.0.0.51", labNetwork()
+		const public = "kind: LinkConfig, name: eth1, addresses: [{address: 203.0.113.5/24}], routes: [{gateway: 203.0.113.1"
+		patch(public + "}]")
+		p.follow("the same metric", remedy.SetMetric(), func() { patch(public + ", metric: 512}]") })
+		patch("kind: BridgeConfig, name: br0, links: [ichor0]")
+		p.follow("does not work", remedy.AddressMaster("br0"), func() {
+			patch("kind: BridgeConfig, name: br0, links: [eth0], addresses: [{address: 10.0.0.51/24}], routes: [{gateway: 10.0.0.1}]")
+		})
+		p.does(applyFile)
+		p.wantNode("node1", "10.0.0.51", "link: br0")
+	})
+}
+
 func TestAdviceOnTheNetworkOfAPool(t *testing.T) {
 	onPool(t, poolCluster{planes: 1}, boxes(1), func(p *pool) {
 		entry := p.entry("node1")
