@@ -87,11 +87,7 @@ type planAnswer struct {
 	failing int
 }
 
-func newPlan(a *app) *cobra.Command {
-	c := &cobra.Command{
-		Use:   "plan -f FILE",
-		Short: "Show what a spec would create or change",
-		Long: `plan shows what ichor apply would do, without locking the cluster. For a new cluster it
+const planHelp = `plan shows what ichor apply would do, without locking the cluster. For a new cluster it
 lists the resources and checks the account's quotas, flavors, images and credentials, or the
 machines of its pool. For an existing cluster it lists the changes, their effects, drift and
 pre-flight results. Pass the strategy flags that you will pass to ichor apply.
@@ -127,8 +123,14 @@ JSON: changes (field, from, to, effect, machines, note), configs (group, reboots
 changes), objects, addons, rendered (addons without a dry run), removed (what --prune
 deletes), stages, inPlace (groups whose nodes are reinstalled in place), drift, problems,
 warnings, unknown, lacks, notAsked, running, supersedes (the run that apply cancels),
-onlyLabels (apply starts no operation) and planDigest.`,
-		Args: cobra.NoArgs,
+onlyLabels (apply starts no operation) and planDigest.`
+
+func newPlan(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "plan -f FILE",
+		Short: "Show what a spec would create or change",
+		Long:  planHelp,
+		Args:  cobra.NoArgs,
 	}
 	file := fileOrFolderFlag(c)
 	offline := c.Flags().Bool("offline", false, "do not contact Temporal, the cloud or nodes")

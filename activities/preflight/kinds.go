@@ -7,15 +7,6 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// oneOfEach returns one node of each role and group, in their order.
-func oneOfEach(nodes []wire.UpgradeTarget) []wire.UpgradeTarget {
-	var out []wire.UpgradeTarget
-	for _, same := range byKind(nodes, cluster.Pool{}) {
-		out = append(out, same.nodes[0])
-	}
-	return out
-}
-
 // sameNodes are nodes with the same patches.
 type sameNodes struct {
 	kind  cluster.NodeKind

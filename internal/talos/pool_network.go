@@ -81,7 +81,7 @@ func (f fixedAddress) links() (out []map[string]any) {
 	}
 	if f.VLAN != 0 {
 		out = append(out, top)
-		vlan := nethelpers.VLANLinkName(name, uint16(f.VLAN)) //nolint:gosec // the pool has been validated
+		vlan := nethelpers.VLANLinkName(name, uint16(f.VLAN))
 		top = map[string]any{"apiVersion": "v1alpha1", "kind": netdoc.VLANKind, "name": vlan, "vlanID": f.VLAN, "parent": name}
 	}
 	top["addresses"], top["routes"] = []any{map[string]any{"address": f.prefix().String()}}, []any{map[string]any{"gateway": f.Gateway}}

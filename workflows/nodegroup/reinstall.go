@@ -65,7 +65,7 @@ func (r *run) vacate(ctx workflow.Context, id string) error {
 		now, seen := workflow.Now(ctx), r.Resumed
 		switch {
 		case ctx.Err() != nil || !r.isVacated(m):
-			return nil
+			return nil //nolint:nilerr // the next run drains it again, if that is still wanted
 		case err == nil:
 			r.replacer.finishReplacement(now, s)
 			m.Replacement, s.Origin, s.Accepted = "", api.OriginPerson, now // it has no node yet, and is retried after a failure
