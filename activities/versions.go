@@ -1,7 +1,6 @@
 package activities
 
 import (
-	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -133,7 +132,10 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		return out, err
 	}
 	inPlace, err := checkMachines(ctx, p, rec, spec, patches, machines, in.strategy(spec, rec))
-	if err = cmp.Or(err, v.refuseUnlisted(ctx, p, rec, spec, machines)); err != nil {
+	if err == nil {
+		err = v.refuseUnlisted(ctx, p, rec, spec, machines)
+	}
+	if err != nil {
 		return out, err
 	}
 	if rec.SpecDigest == digest && !plan.SameSpec(rec.Spec, spec) {
