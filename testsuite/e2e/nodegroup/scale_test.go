@@ -206,16 +206,16 @@ func downWithBudget(s *e2e.System) {
 func signal(s *e2e.System, tool, name, input string) {
 	s.T.Helper()
 	id := cluster.GroupID(scaled, "worker")
-	var r stack.Result
+	args := []string{"workflow", "signal", "--address", s.TemporalAddress, "--workflow-id", id}
 	if tool == "tctl" {
-		// Temporal refuses signals while a run continues as new. Its SDK repeats them, tctl does not.
-		s.Until("Temporal takes the signal", func() bool {
-			r = s.Tool("tctl", "--address", s.TemporalAddress, "workflow", "signal", "--workflow_id", id, "--name", name, "--input", input)
-			return r.Code == 0 || !strings.Contains(r.Stdout+r.Stderr, "workflow is closing")
-		})
-	} else {
-		r = s.Tool("temporal", "workflow", "signal", "--address", s.TemporalAddress, "--workflow-id", id, "--name", name, "--input", input)
+		args = []string{"--address", s.TemporalAddress, "workflow", "signal", "--workflow_id", id}
 	}
+	var r stack.Result
+	// Temporal refuses signals while a run continues as new. tctl does not repeat them, and temporal only for a few seconds.
+	s.Until("Temporal takes the signal", func() bool {
+		r = s.Tool(tool, append(args, "--name", name, "--input", input)...)
+		return r.Code == 0 || !strings.Contains(r.Stdout+r.Stderr, "workflow is closing")
+	})
 	if r.Code != 0 {
 		s.T.Fatalf("%s signal %s: %s", tool, name, r)
 	}
