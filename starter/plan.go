@@ -87,7 +87,11 @@ type planAnswer struct {
 	failing int
 }
 
-const planHelp = `plan shows what ichor apply would do, without locking the cluster. For a new cluster it
+func newPlan(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "plan -f FILE",
+		Short: "Show what a spec would create or change",
+		Long: `plan shows what ichor apply would do, without locking the cluster. For a new cluster it
 lists the resources and checks the account's quotas, flavors, images and credentials, or the
 machines of its pool. For an existing cluster it lists the changes, their effects, drift and
 pre-flight results. Pass the strategy flags that you will pass to ichor apply.
@@ -123,14 +127,8 @@ JSON: changes (field, from, to, effect, machines, note), configs (group, reboots
 changes), objects, addons, rendered (addons without a dry run), removed (what --prune
 deletes), stages, inPlace (groups whose nodes are reinstalled in place), drift, problems,
 warnings, unknown, lacks, notAsked, running, supersedes (the run that apply cancels),
-onlyLabels (apply starts no operation) and planDigest.`
-
-func newPlan(a *app) *cobra.Command {
-	c := &cobra.Command{
-		Use:   "plan -f FILE",
-		Short: "Show what a spec would create or change",
-		Long:  planHelp,
-		Args:  cobra.NoArgs,
+onlyLabels (apply starts no operation) and planDigest.`,
+		Args: cobra.NoArgs,
 	}
 	file := fileOrFolderFlag(c)
 	offline := c.Flags().Bool("offline", false, "do not contact Temporal, the cloud or nodes")
@@ -161,17 +159,20 @@ func newPlan(a *app) *cobra.Command {
 				return err
 			}
 		}
-		switch a.cfg.Output {
-		case outputJSON:
-			err = a.printJSON(answer)
-		case outputMarkdown:
-			err = answer.printMarkdown(a.out)
-		default:
-			err = answer.print(a.out)
-		}
-		return cmp.Or(err, missingError(answer.Lacks), answer.refusal())
+		return cmp.Or(printPlanAnswer(a, answer), missingError(answer.Lacks), answer.refusal())
 	}
 	return c
+}
+
+func printPlanAnswer(a *app, answer planAnswer) error {
+	switch a.cfg.Output {
+	case outputJSON:
+		return a.printJSON(answer)
+	case outputMarkdown:
+		return answer.printMarkdown(a.out)
+	default:
+		return answer.print(a.out)
+	}
 }
 
 // planSpec returns what a spec would create or change.

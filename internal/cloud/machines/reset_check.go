@@ -51,7 +51,7 @@ func (p *Provider) CheckResets(ctx context.Context, of cluster.Ref, q cloud.Rese
 }
 
 // checkReset is the check at the reset itself. It uses the pool of the record, since that of a group may be older.
-func (p *Provider) checkReset(ctx context.Context, c cluster.Claim, seen sighting) (cluster.ResetVerdict, error) {
+func (p *Pools) checkReset(ctx context.Context, c cluster.Claim, seen sighting) (cluster.ResetVerdict, error) {
 	rec, err := p.store.Record(ctx, c.Use.Cluster)
 	if err != nil {
 		return cluster.ResetVerdict{}, err
