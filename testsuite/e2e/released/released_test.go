@@ -18,16 +18,22 @@ import (
 // changed is the cluster of the tests.
 const changed = e2e.EditedName
 
+// commits returns the released commits to test.
+func commits(t *testing.T) []string {
+	t.Helper()
+	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
+	if len(releases) == 0 {
+		t.Fatal("no released commits are named; the Makefile lists them and builds their programs: make test-released")
+	}
+	return releases
+}
+
 // TestReleased creates a cluster with the programs of a released commit, and lets them begin an upgrade. The current worker
 // then takes over all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons become Helm releases,
 // or keep theirs.
 func TestReleased(t *testing.T) {
 	t.Parallel()
-	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
-	if len(releases) == 0 {
-		t.Fatal("no released commits are named; the Makefile lists them and builds their programs: make test-released")
-	}
-	for _, commit := range releases {
+	for _, commit := range commits(t) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			e := createdBy(t, commit)
@@ -60,8 +66,8 @@ func TestReleased(t *testing.T) {
 	}
 }
 
-// createdBy runs a system with the programs of a released commit, which create a cluster.
-func createdBy(t *testing.T, commit string) *e2e.Edited {
+// programsOf returns the folder with the programs of a released commit.
+func programsOf(t *testing.T, commit string) string {
 	t.Helper()
 	folder := filepath.Join(e2e.Bin, "released", commit)
 	for _, program := range []string{"ichor", "ichor-worker"} {
@@ -69,6 +75,13 @@ func createdBy(t *testing.T, commit string) *e2e.Edited {
 			t.Fatalf("%v; build it from the history of the repository, and run this test, with: make test-released", err)
 		}
 	}
+	return folder
+}
+
+// createdBy runs a system with the programs of a released commit, which create a cluster.
+func createdBy(t *testing.T, commit string) *e2e.Edited {
+	t.Helper()
+	folder := programsOf(t, commit)
 	e := e2e.NewEdited(e2e.StartWithoutWorker(t, e2e.Options{Settings: e2e.UpgradeSettings}))
 	e.Limit("any_tag_keys", true) // the first release needs it
 	e.Use(folder)
