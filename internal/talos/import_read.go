@@ -194,7 +194,7 @@ func ReadRunning(config secrets.Value) (RunningConfig, error) {
 	}
 	out := RunningConfig{
 		Role: cluster.RoleWorker, Init: cfg.Machine().Type() == machine.TypeInit, SideroLink: cfg.SideroLink() != nil,
-		Hostname: hostnameOf(cfg), Installer: installerOf(cfg), Static: configuredAddresses(cfg),
+		Hostname: hostnameOf(cfg), Installer: installerOf(cfg), Static: StaticAddressesOf(cfg),
 	}
 	if cfg.Machine().Type().IsControlPlane() {
 		out.Role, out.MayBypassEtcd = cluster.RoleControlPlane, mayBypassEtcd(cfg)

@@ -105,26 +105,8 @@ func KeyType(k config.EncryptionKey) block.EncryptionKeyType {
 
 // StaticAddressesOf returns the addresses that a config gives its links, in both forms.
 func StaticAddressesOf(cfg coreconfig.Provider) (out []netip.Addr) {
-	for _, link := range cfg.NetworkCommonLinkConfigs() {
-		for _, a := range link.Addresses() {
-			out = append(out, a.Address().Addr())
-		}
-	}
-	if cfg.Machine() == nil {
-		return out
-	}
-	for _, device := range cfg.Machine().Network().Devices() {
-		texts := slices.Clone(device.Addresses())
-		for _, vlan := range device.Vlans() {
-			texts = append(texts, vlan.Addresses()...)
-		}
-		for _, text := range texts {
-			if p, err := netip.ParsePrefix(text); err == nil {
-				out = append(out, p.Addr())
-			} else if a, err := netip.ParseAddr(text); err == nil {
-				out = append(out, a)
-			}
-		}
+	for _, a := range linkSettingsOf(cfg).static {
+		out = append(out, a.Addr())
 	}
 	return out
 }
