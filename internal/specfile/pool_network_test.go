@@ -166,6 +166,8 @@ func TestNetworkOfAPool(t *testing.T) {
 		"an alias for all":    {entry: fixed, patch: alias("net%d", "true"), refused: "a link has one alias"},
 		"DHCP by a patch":     {entry: fixed, patch: interfaces("{interface: eth0, dhcp: true}"), warned: "are not applied"},
 		"another network":     {entry: ", staticAddress: 10.0.1.21", refused: "[a].staticAddress (prod/pool.yaml:5): is not in spec.network.cidr"},
+		"IPv6":                {entry: ", staticAddress: '2001:db8::5'", warned: "only for IPv4; set it in a patch"},
+		"IPv6 by a patch":     {entry: ", staticAddress: '2001:db8::5'", patch: interfaces("{interface: eth0, dhcp: true, addresses: ['2001:db8::5/64']}")},
 		"broadcast":           {entry: ", staticAddress: 10.0.0.255", refused: "broadcast address"},
 		"the gateway":         {entry: ", staticAddress: 10.0.0.1", refused: "is used twice, first as spec.network.gateway"},
 		"a far gateway":       {entry: fixed, network: "gateway: 10.0.1.1, nameservers: [10.0.0.1]", refused: "gateway (prod/pool.yaml:7): is not in"},

@@ -246,9 +246,18 @@ func (n machineNetwork) answers(inPool bool) {
 		n.warn(n.giverOf(inside), "gives %s the address %s and no DHCP, so it answers at %s only through NAT; without NAT, %s",
 			n.entry.Name, inside.Addr(), n.address, remedy.SetInPool(n.entry.Name, "staticAddress", inside.Addr().String()))
 	case !isStatic && len(n.leases) == 0 && n.moved.IsValid() && n.moved != n.address:
-		n.warn(n.entry.Field()+".staticAddress", "has no effect, since neither a patch nor the pool's spec.network gives the machine that address; %s",
-			remedy.AddPoolNetwork())
+		n.unusedAddress()
 	}
+}
+
+func (n machineNetwork) unusedAddress() {
+	field := n.entry.Field() + ".staticAddress"
+	if n.moved.Is6() {
+		n.warn(field, "has no effect, since no patch gives the machine that address, and the pool's spec.network is only for IPv4; "+
+			"set it in a patch of this entry, or remove it")
+		return
+	}
+	n.warn(field, "has no effect, since neither a patch nor the pool's spec.network gives the machine that address; %s", remedy.AddPoolNetwork())
 }
 
 // linkOfVIP finds a control plane on which poolNode.documents would choose a link outside the cluster's network.
