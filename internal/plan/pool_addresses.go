@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -33,10 +34,10 @@ func AddressRefusals(of cluster.Ref, was, want cluster.Pool, claims []cluster.Cl
 		if wasFixed || has == "" {
 			has = old.StaticAddress
 		}
-		switch same := old.StaticAddress == gets; {
-		case !listed, !wasFixed && !isFixed, same && wasFixed && isFixed:
+		switch {
+		case !listed, !wasFixed && !isFixed, old.StaticAddress == gets && wasFixed && isFixed:
 			continue
-		case len(entry.Patches) > 0 && (same || !isFixed):
+		case !isFixed && patchesMention(entry, has, c.Use.Private):
 			continue // they may give it its address, which the check of the spec and the trial find out
 		case !isFixed:
 			gets = entry.Address
@@ -53,4 +54,16 @@ func AddressRefusals(of cluster.Ref, was, want cluster.Pool, claims []cluster.Cl
 			c.Name, has, gets, keep, c.Use.Group)})
 	}
 	return out
+}
+
+// patchesMention reports whether the patches of a stored entry have one of some IPv4 addresses. Otherwise they cannot set it.
+func patchesMention(entry cluster.PoolMachine, addresses ...string) bool {
+	for _, p := range entry.Patches {
+		for _, word := range strings.FieldsFunc(p.Inline, func(r rune) bool { return r != '.' && (r < '0' || r > '9') }) {
+			if slices.Contains(addresses, word) {
+				return true
+			}
+		}
+	}
+	return false
 }
