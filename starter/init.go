@@ -103,6 +103,8 @@ func addInitFlags(f *pflag.FlagSet) {
 	f.String("cidr", "", "network of your machines (default: the one that they share)")
 	f.String("vip", "", "unused address in that network, which the control planes share for the Kubernetes API")
 	f.String("endpoint", "", "your own address or host name for the Kubernetes API, instead of --vip (default: with one machine, its address)")
+	f.String("gateway", "", "router of your machines; makes their present addresses static (default: they keep DHCP)")
+	f.StringSlice("nameservers", nil, "IP addresses of DNS servers; required with --gateway")
 	f.BoolP("yes", "y", false, "ask nothing, and take the defaults")
 }
 
@@ -183,7 +185,7 @@ func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, err
 	}
 	text, write := s.render(), func(text []byte) error { return writeNewFile(s.file, text) }
 	if s.pool != nil {
-		specs.Files, write = unwrittenPool(renderPool(s.pool.machines)), s.pool.write
+		specs.Files, write = unwrittenPool(s.pool.poolFile()), s.pool.write
 	}
 	l, err := specs.Read(ctx, text)
 	var result initResult

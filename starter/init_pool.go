@@ -19,12 +19,14 @@ type poolSetup struct {
 	*setup
 	machines []inspected
 	network  netip.Prefix
+	// fixed is zero if the machines keep DHCP.
+	fixed cluster.PoolNetwork
 }
 
 // Flags that only clouds use, and that only pools use.
 var (
 	cloudFlags = []string{"credentials", "region", "zone", "control-plane-flavor", "nodes", "node-flavor"}
-	poolFlags  = []string{"machines", "disk", "erase", "cidr", "vip", "endpoint"}
+	poolFlags  = []string{"machines", "disk", "erase", "cidr", "vip", "endpoint", "gateway", "nameservers"}
 )
 
 // refuseFlags returns an error for a flag that the chosen provider would ignore.
@@ -36,7 +38,9 @@ func (s *setup) refuseFlags(flags []string) error {
 }
 
 func (p *poolSetup) steps() []func(context.Context) error {
-	return []func(context.Context) error{p.askMachines, p.askRoles, p.askDisks, p.askNetwork, p.askEndpoint, p.askVersions, p.askAdmins, p.askAddons}
+	return []func(context.Context) error{
+		p.askMachines, p.askRoles, p.askDisks, p.askNetwork, p.fixAddresses, p.askEndpoint, p.askVersions, p.askAdmins, p.askAddons,
+	}
 }
 
 func (p *poolSetup) askMachines(ctx context.Context) error {

@@ -40,7 +40,7 @@ func (p *poolSetup) addUnfit(l loaded, out *initResult) {
 
 // write creates the files of the pool and of the spec, or neither.
 func (p *poolSetup) write(spec []byte) error {
-	if err := writeNewFile(initPoolFile, renderPool(p.machines)); err != nil {
+	if err := writeNewFile(initPoolFile, p.poolFile()); err != nil {
 		return err
 	}
 	if err := writeNewFile(p.file, spec); err != nil {

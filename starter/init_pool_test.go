@@ -97,6 +97,23 @@ func TestInitMakesAClusterOfOneMachine(t *testing.T) {
 	}
 }
 
+func TestInitFixesAddresses(t *testing.T) {
+	p := tryPool(t, newRack(3), nil, threeMachines+"--vip 192.168.1.10 --cidr 192.168.0.0/16 --gateway 192.168.1.1 --nameservers fd00::1,192.168.1.2")
+	_, pool := p.files(t)
+	want := &cluster.PoolNetwork{Gateway: "192.168.1.1", PrefixLength: 24, Nameservers: []string{"fd00::1", "192.168.1.2"}}
+	for _, e := range entriesIn(t, pool) {
+		if diff := cmp.Diff(want, e.Network) + cmp.Diff(e.Address, e.StaticAddress); diff != "" || len(p.result.Warnings) > 0 {
+			t.Error(e.Name, diff, p.result.Warnings)
+		}
+	}
+}
+
+func TestExampleWithFixedAddresses(t *testing.T) {
+	if out, errOut := ichor(t, exitOK, "validate", "-f", "../examples/machines/home.yaml"); strings.Contains(out+errOut, "Warning") {
+		t.Error(out, errOut)
+	}
+}
+
 func TestInitErasesOnlyWhenTold(t *testing.T) {
 	r := newRack(3)
 	r.addDisk("192.168.1.11")
@@ -138,6 +155,12 @@ func TestInitRefusesBadFlagsForAPool(t *testing.T) {
 		threeMachines:                                                         "--vip needs a value",
 		threeMachines + "--vip 192.168.2.10":                                  "--vip: ",
 		good + "--endpoint api.example.com":                                   "either --vip or --endpoint",
+		good + "--gateway 192.168.1.1":                                        "need both",
+		good + "--nameservers 192.168.1.1":                                    "need both",
+		good + "--gateway 192.168.1.1/24 --nameservers 192.168.1.1":           "--gateway: must be the IPv4 address",
+		good + "--gateway 192.168.2.1 --nameservers 192.168.1.1":              "is not in the network",
+		good + "--gateway 192.168.1.12 --nameservers 192.168.1.1":             "is an address of node-000012",
+		good + "--gateway 192.168.1.1 --nameservers dns.example":              "is not an IP address",
 		good + "--nodes 2":                                                    "--nodes is not used",
 		good + "--cidr 192.168.2.0/24":                                        "has no address in 192.168.2.0/24",
 		good + "--machines 192.168.1.14":                                      "--disk 192.168.1.14=DISK",

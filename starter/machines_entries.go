@@ -135,6 +135,7 @@ func renderEntry(e cluster.PoolMachine) string {
 	out := "    - name: " + yamlScalar(e.Name) + "\n"
 	for _, f := range [][2]string{
 		{"address", e.Address},
+		{"staticAddress", e.StaticAddress},
 		{"mac", e.MAC},
 		{"uuid", e.UUID},
 		{"serial", e.Serial},
