@@ -255,7 +255,7 @@ func (ui *terminal) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 		question += " It cancels the running " + p.Running.Type + "."
 	}
 	if p.replacesMachines() {
-		question += " It replaces machines: " + plan.DataIsLost + "."
+		question += " It replaces machines: " + plan.ReplacementLoss(p.wanted.Spec.Cloud.HasPool()) + "."
 	}
 	if len(p.InPlace) > 0 {
 		question += " The pool has no free machine, so " + reinstalledText + "."

@@ -75,6 +75,7 @@ type planAnswer struct {
 	specReview
 
 	wanted cluster.Cluster
+	pool   poolChange
 	// addresses are those of the nodes of each group that has answered, by their names.
 	addresses map[string]map[string]string
 	// unread is why the size of a group is not known although Temporal was reached. Changes may lack its deletions.
@@ -230,6 +231,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	addLabelChanges(rec, &p)
 	p.PlanDigest = p.contentDigest(rec)
 	p.Changes = append(p.Changes, replacements(p.Configs)...) // they depend on which nodes answer, so the digest has only their patches
+	p.Changes = plan.WithResets(p.Changes, rec.Spec.Cloud)
 	p.markWaiting()
 	return p, nil
 }

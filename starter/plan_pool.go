@@ -25,19 +25,52 @@ func (a storeAccess) storePool(ctx context.Context, l loaded) error {
 	return err
 }
 
-// explainPool adds to the change of a pool which of its entries differ, and the nodes that get another image by that.
+// explainPool completes the changes whose effect depends on the entries of a pool.
 func (p *planAnswer) explainPool(ctx context.Context, rec cluster.Record, from compare.Existing) error {
-	i := slices.IndexFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == cluster.PoolField })
-	if i < 0 {
-		return nil
-	}
 	had, gets, err := compare.Pools(ctx, rec.Spec, p.wanted.Spec, from)
-	c := &p.Changes[i]
-	c.Note = plan.PoolChanges(had, gets)
-	if nodes := plan.OtherImages(rec, gets, p.addresses); len(nodes) > 0 && err == nil {
-		c.Effect, c.Machines, c.Note = plan.EffectReboot, new(len(nodes)), c.Note+"; another image for "+someNames(nodes)
+	if err != nil {
+		return err
 	}
-	return err
+	for i := range p.Changes {
+		c := &p.Changes[i]
+		if c.Field == cluster.PoolField {
+			p.pool = poolChange{plan.PoolChanges(had, gets), plan.OtherImages(rec, gets, p.addresses)}
+			p.pool.describe(c)
+		} else if kept := plan.KeptImages(c.Field, rec.Spec, gets, p.addresses); len(kept) > 0 && c.Machines != nil {
+			c.Machines, c.Note = new(max(*c.Machines-len(kept), 0)), "the pool has the image of "+someNames(kept)
+		}
+	}
+	return nil
+}
+
+// poolChange says which entries of a pool differ, and which nodes get another image by that.
+type poolChange struct {
+	entries  string
+	reimaged []string
+}
+
+func (p poolChange) describe(c *plan.FieldChange) {
+	c.Effect, c.Machines, c.Note = plan.EffectNow, nil, p.entries
+	if len(p.reimaged) > 0 {
+		c.Effect, c.Machines, c.Note = plan.EffectReboot, new(len(p.reimaged)), p.entries+"; another image for "+someNames(p.reimaged)
+	}
+}
+
+// omitUpToDate takes the nodes out of the change of a pool that a worker has seen with their new image, as after a rollback.
+func (p *planAnswer) omitUpToDate() {
+	p.pool.reimaged = slices.DeleteFunc(p.pool.reimaged, func(name string) bool {
+		for _, s := range p.Stages {
+			for _, n := range s.Nodes {
+				if n.Name == name && (s.Kind == plan.StageTalos || s.Kind == plan.StageMachines) {
+					return false
+				}
+			}
+		}
+		return true
+	})
+	if i := slices.IndexFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == cluster.PoolField }); i >= 0 {
+		p.pool.describe(&p.Changes[i])
+	}
 }
 
 // takenBy lists what a new cluster takes from its pool.

@@ -103,6 +103,9 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.StrategyOverride) error {
 	r, err := p.planByWorker(ctx, a, t, l, strategy)
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
+	if err == nil && len(p.Problems) == 0 {
+		p.omitUpToDate()
+	}
 	p.markWaiting()
 	kind := fault.Unsafe
 	if failed, ok := errors.AsType[*ops.RunError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {

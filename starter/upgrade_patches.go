@@ -42,7 +42,8 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Clien
 	if len(groups) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("The given patches replace machines of %s in cluster %q: %s.", strings.Join(groups, ", "), rec.Ref.Name, plan.DataIsLost)
+	text := fmt.Sprintf("The given patches replace machines of %s in cluster %q: %s.", strings.Join(groups, ", "), rec.Ref.Name,
+		plan.ReplacementLoss(rec.Spec.Cloud.HasPool()))
 	if rec.Spec.Cloud.HasPool() {
 		text += " If the pool has no free machine, " + reinstalledText + "."
 	}

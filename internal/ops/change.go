@@ -62,7 +62,7 @@ func (s *Service) Change(ctx context.Context, name string, groups []api.GroupSta
 	for _, g := range groups {
 		sizes[g.Group] = g.Target
 	}
-	out.Changes = plan.WithWithdrawnTalos(plan.ChangedFields(rec.Spec, spec.Spec, sizes), rec)
+	out.Changes = plan.WithResets(plan.WithWithdrawnTalos(plan.ChangedFields(rec.Spec, spec.Spec, sizes), rec), rec.Spec.Cloud)
 	return out, nil
 }
 
@@ -92,7 +92,7 @@ func EffectText(c plan.FieldChange) string {
 		text += ": " + c.Note
 	}
 	if Replaces(c) {
-		text += "; " + plan.DataIsLost
+		text += "; " + plan.ReplacementLoss(c.Resets)
 	}
 	return text
 }

@@ -281,7 +281,7 @@ func ChangesOf(ctx context.Context, st *store.Store, src cluster.GitSource, clus
 		}
 		one := EqualChanges{Creates: !IsLive(rec)}
 		if !one.Creates {
-			one.Changes = plan.WithWithdrawnTalos(plan.ChangedFields(rec.Spec, spec.Spec, nil), rec)
+			one.Changes = plan.WithResets(plan.WithWithdrawnTalos(plan.ChangedFields(rec.Spec, spec.Spec, nil), rec), rec.Spec.Cloud)
 		}
 		text, err := json.Marshal(one)
 		if err != nil {

@@ -146,12 +146,21 @@ func versionDrift(n UpgradeNode, what, have, want string, ifNewer remedy.Remedy)
 // DataIsLost is what people have to know before machines are replaced.
 const DataIsLost = "the data on the volumes of a replaced machine is lost"
 
+// ReplacementLoss is DataIsLost, or its counterpart for the machines of a pool.
+func ReplacementLoss(onPool bool) string {
+	if onPool {
+		return "a replaced machine loses the data on EPHEMERAL, and keeps its user volumes unless you have allowed their loss"
+	}
+	return DataIsLost
+}
+
 // LackingDrift names a setting of the recorded machine config that a node gets only with a new machine.
 func LackingDrift(rec cluster.Record, n UpgradeNode) []Difference {
 	if len(n.Lacks) == 0 {
 		return nil
 	}
-	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + DataIsLost, Check: CheckConfig}
+	loss := ReplacementLoss(rec.Spec.Cloud.HasPool())
+	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + loss, Check: CheckConfig}
 	if slices.Contains(rec.Due, cluster.DueRenewal(n.Group)) {
 		d.Remedy, d.Blocks, d.Replaces = RemedyApply, true, true
 	} else {

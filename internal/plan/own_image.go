@@ -75,6 +75,22 @@ func OtherImages(rec cluster.Record, pool cluster.Pool, nodes map[string]map[str
 	return out
 }
 
+// KeptImages returns the nodes that a changed schematic or list of extensions would reboot if their entries had no image. It is empty for
+// other fields.
+func KeptImages(field string, was cluster.Spec, pool cluster.Pool, nodes map[string]map[string]string) (out []string) {
+	isImageOf := func(path string) bool { return field == path+".schematic" || field == path+".extensions" }
+	for _, group := range SortedKeys(nodes) {
+		g, _ := groupNamed(was, group)
+		reached := isImageOf("spec.nodeGroups["+group+"]") || isImageOf("spec.talos") && g.Schematic == "" && len(g.Extensions) == 0
+		for _, m := range pool.Spec.Machines {
+			if _, isNode := nodes[group][m.Name]; reached && isNode && m.HasImage() {
+				out = append(out, m.Name)
+			}
+		}
+	}
+	return out
+}
+
 // UnusedExtensions warns of machines that do not get the extensions of their group, since they have their own image.
 func UnusedExtensions(spec cluster.Spec, pool cluster.Pool) (out []Refusal) {
 	for _, k := range spec.NodeKinds(cluster.Pool{}) {

@@ -89,3 +89,11 @@ func PoolChanges(was, want cluster.Pool) string {
 	}
 	return strings.Join(out, "; ")
 }
+
+// WithResets sets FieldChange.Resets in the changes of a cluster.
+func WithResets(changes []FieldChange, on cluster.Cloud) []FieldChange {
+	for i, c := range changes {
+		changes[i].Resets = c.Effect == EffectReplace && on.HasPool()
+	}
+	return changes
+}

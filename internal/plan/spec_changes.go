@@ -39,6 +39,8 @@ type FieldChange struct {
 	Effect Effect `json:"effect"`
 	// WithNodes says that a change with EffectNow waits for the turn of the nodes that the same spec changes.
 	WithNodes bool `json:"withNodes,omitempty"`
+	// Resets says that the machines which it replaces are those of a pool, and so are reset instead of deleted.
+	Resets bool `json:"resets,omitempty"`
 	// Machines is how many machines the change affects. It is nil when it affects none, and when their
 	// number is not known.
 	Machines *int `json:"machines,omitempty"`

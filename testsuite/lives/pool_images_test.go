@@ -102,6 +102,9 @@ func TestPoolWithMixedImages(t *testing.T) {
 
 		p.does("rollback " + demo + " node4")
 		p.says(false, checkDrift, "node4", "instead of the image that the pool gives it")
+		p.entry("node4").Schematic = ""
+		p.does("plan -f -", "at once: changes node4\n")
+		p.entry("node4").Schematic = gpu
 		p.rebootsOnly(func() { p.does(applyFile) }, "node4")
 
 		p.cluster.talos = newerTalos
@@ -129,6 +132,7 @@ func TestPoolChangesImagePatchesAndVersionAtOnce(t *testing.T) {
 		p.does(checkDrift)
 
 		p.cluster.more = ", extensions: [siderolabs/iscsi-tools]"
+		p.does("plan -f -", "drains and reboots 0 nodes: the pool has the image of node2")
 		p.rebootsOnly(func() { p.does(applyFile, "siderolabs/iscsi-tools", "check that the image of node2 includes them") })
 	})
 }

@@ -61,8 +61,8 @@ func (p *pool) watchSize(group string, size int, done func() bool) {
 func TestSettingReinstallsAPoolInPlace(t *testing.T) {
 	withoutSpare(t, func(p *pool, group string, nodes []string) {
 		p.limitEphemeral(group)
-		p.does("plan -f -", "reinstalled in place")
-		p.says(false, "apply -f -", "The pool has no free machine, so nodes are reinstalled in place")
+		p.does("plan -f -", "reinstalled in place", "keeps its user volumes")
+		p.says(false, "apply -f -", "allowed their loss. The pool has no free machine, so nodes are reinstalled in place")
 		p.does(applyFile + " --detach --max-unavailable 2")
 		p.watchSize(group, len(nodes), p.idle)
 		p.wantTexts("the failure", "<"+p.failure(p.latest())+">", "<>")
