@@ -28,8 +28,9 @@ type Records struct {
 	Backups BackupExpiry
 	// Policies may be nil in tests of other activities.
 	Policies AttachedPolicies
-	// Claims may be nil in tests of other activities.
+	// Claims and Clouds may be nil in tests of other activities.
 	Claims MachineClaims
+	Clouds Clouds
 	// Namespace returns the id of the activity's Temporal namespace. It may be nil in tests of other activities.
 	Namespace func(context.Context) (string, error)
 	// Now returns the time for records.
@@ -161,6 +162,8 @@ type RecordChange struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Pool takes the place of that of the spec.
 	Pool cluster.Source `json:"pool,omitzero"`
+	// Resize is the part of a refused change that is recorded all the same.
+	Resize *Resize `json:"resize,omitempty"`
 	// Pause and Soak are ignored unless they follow those of the record.
 	Pause cluster.Pause `json:"pause,omitzero"`
 	Soak  cluster.Soak  `json:"soak,omitzero"`
@@ -176,6 +179,9 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 			return false, err
 		}
 		if err := r.replacePool(ctx, rec, in.Pool); err != nil {
+			return false, err
+		}
+		if err := r.resize(ctx, rec, in.Resize); err != nil {
 			return false, err
 		}
 		if err := relabel(rec, in.Labels); err != nil {

@@ -18,11 +18,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if !rec.Spec.Cloud.HasPool() {
 		return fault.New(fault.Invalid, op, "cluster %q is not on a pool", rec.Ref.Name)
 	}
-	had, err := ReadPool(ctx, r.Store, rec.Ref, rec.Spec.Cloud)
-	if err != nil {
-		return err
-	}
-	gets, err := ReadPool(ctx, r.Store, rec.Ref, cluster.Cloud{Pool: pool})
+	had, gets, err := r.pools(ctx, *rec, pool)
 	if err != nil {
 		return err
 	}
@@ -30,11 +26,55 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if err != nil {
 		return err
 	}
-	if refusals := plan.PoolRefusals(rec.Ref, had, gets, claims); len(refusals) > 0 {
+	if refusals := plan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, r.Clouds, *rec, had, gets, claims)); len(refusals) > 0 {
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
 	rec.Spec.Cloud.Pool, rec.Pinned.OwnImages = pool, gets.OwnImages()
-	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}
-	rec.SpecDigest, rec.Due = c.Normalise().Digest(), plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
+	rec.SpecDigest, rec.Due = specDigestOf(*rec), plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
 	return nil
+}
+
+// Resize is what makes up for dead machines in a change that ResolveUpgrade has checked.
+type Resize struct {
+	Pool cluster.Source `json:"pool"`
+	// Min has the lower ones, by node group.
+	Min map[string]int `json:"min,omitempty"`
+	// Answering are the names of the nodes that are not dead.
+	Answering []string `json:"answering"`
+}
+
+// resize records a Resize, unless that is nil. It leaves out a pool that gives an answering node another config or image: only a whole change
+// checks and tries those.
+func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) error {
+	if in == nil {
+		return nil
+	}
+	had, gets, err := r.pools(ctx, *rec, in.Pool)
+	if err != nil {
+		return err
+	}
+	if !plan.ChangesNodes(had, gets, in.Answering) {
+		rec.Spec.Cloud.Pool, rec.Pinned.OwnImages = in.Pool, gets.OwnImages()
+	}
+	rec.Spec.NodeGroups = slices.Clone(rec.Spec.NodeGroups)
+	for i, g := range rec.Spec.NodeGroups {
+		if least, ok := in.Min[g.Name]; ok {
+			rec.Spec.NodeGroups[i].Min = min(g.Min, least)
+		}
+	}
+	rec.SpecDigest = specDigestOf(*rec)
+	return nil
+}
+
+// pools returns the recorded pool and another one.
+func (r *Records) pools(ctx context.Context, rec cluster.Record, other cluster.Source) (had, gets cluster.Pool, err error) {
+	if had, err = ReadPool(ctx, r.Store, rec.Ref, rec.Spec.Cloud); err == nil {
+		gets, err = ReadPool(ctx, r.Store, rec.Ref, cluster.Cloud{Pool: other})
+	}
+	return had, gets, err
+}
+
+func specDigestOf(rec cluster.Record) string {
+	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}
+	return c.Normalise().Digest()
 }

@@ -15,11 +15,11 @@ import (
 
 // withoutLost leaves out the claims whose entries a pool may lose or give another MAC address, since their machines are dead or changed. That
 // frees and resets nothing: a claim has the identity and the last address of its machine.
-func (v *Versions) withoutLost(ctx context.Context, rec cluster.Record, had, gets cluster.Pool, claims []cluster.Claim) []cluster.Claim {
+func withoutLost(ctx context.Context, clouds Clouds, rec cluster.Record, had, gets cluster.Pool, claims []cluster.Claim) []cluster.Claim {
 	if len(plan.PoolRefusals(rec.Ref, had, gets, claims)) == 0 {
 		return claims
 	}
-	pool, _, err := openAs[cloud.Retaker](ctx, v.Clouds, rec.Spec.Cloud, "has no pool")
+	pool, _, err := openAs[cloud.Retaker](ctx, clouds, rec.Spec.Cloud, "has no pool")
 	if err != nil {
 		return claims
 	}

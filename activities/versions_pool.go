@@ -65,7 +65,7 @@ func (v *Versions) checkPool(ctx context.Context, rec cluster.Record, want clust
 		return false, err
 	}
 	var problems ProblemList
-	for _, r := range plan.PoolRefusals(rec.Ref, had, gets, v.withoutLost(ctx, rec, had, gets, claims)) {
+	for _, r := range plan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, v.Clouds, rec, had, gets, claims)) {
 		problems.Add(r.Field, "%s", r.Reason)
 	}
 	if len(problems) > 0 {

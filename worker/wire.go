@@ -65,7 +65,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Clouds: accounts, Databases: databases,
 	}
 	records := &activities.Records{
-		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now,
+		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now, Clouds: accounts,
 		Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace, Claims: st.Claims(), Databases: databases,
 	}
 	return workflows.Activities{

@@ -39,7 +39,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"DeleteSweep", "DiffUpgradeManifests", "DiscardImport",
 		"DrainForWork", "DrainNode", "DropTables", "EncryptSecrets", "EnsureBaseConfigs", "EnsureImage", "EnsureMachine",
 		"EnsureResource", "EnsureSecrets", "EnsureSweep", "EvictOldPods", "ExpireBackups", "FindBackup", "FindDeparted", "FindHolder",
-		"FindLocalVolumes", "FindObjects",
+		"FindLocalVolumes", "FindMachineFaults", "FindObjects",
 		"FindOrphans", "FindOtherNodes", "FindReceivers", "FindUnreadyNodes", "FinishImport", "FinishRelease",
 		"FinishRotation", "FollowCluster", "ForfeitLeadership", "ForgetCluster",
 		"FreezeLeg", "FreezeVersions", "GetEndpointHost", "GetNodeTemplate", "GetPlacementStep", "GetRecord", "HandOverLeases", "HoldNode", "InspectGroup",

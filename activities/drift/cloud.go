@@ -93,11 +93,28 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	}
 	infra, ok := p.(cloud.Infrastructure)
 	if !ok {
-		return out, nil
+		return out, d.addFaults(ctx, rec, in.Members, &out)
 	}
 	left := func() []string { return d.leftEtcd(ctx, rec, bundle) }
 	err = (&networkComparison{infra: infra, rec: rec, out: &out, leftEtcd: left}).run(ctx, in.ControlPlanes)
 	return out, err
+}
+
+// addFaults adds those of a pool's machines. The comparison of nodes names those that do not answer.
+func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []plan.GroupMachine, out *CompareCloudResult) error {
+	var names []string
+	for _, m := range members {
+		if m.Joined {
+			names = append(names, m.Name)
+		}
+	}
+	found, err := activities.MachineFaults(ctx, d.Clouds, rec.Spec.Cloud, rec.Ref, names)
+	for _, name := range plan.SortedKeys(found) {
+		for _, f := range found[name] {
+			out.Differences = append(out.Differences, plan.FaultDrift(f))
+		}
+	}
+	return err
 }
 
 // shown returns what a cloud shows of a machine. A pool only repeats the zone that a group has asked for, or that an import has assumed.

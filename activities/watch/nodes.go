@@ -23,7 +23,7 @@ type WatchNodesInput struct {
 	// Nodes are sorted names without the Prefix of generated names. The name of a machine of a pool is whole.
 	Prefix string   `json:"prefix,omitempty"`
 	Nodes  []string `json:"nodes"`
-	// Spot has the cloud's ids of the machines of Nodes, in their order, in a group of spot machines. Cloud has them.
+	// Spot has the cloud's ids of the machines of Nodes, in their order, in a group of spot machines. Cloud has them, or is a pool.
 	Spot  []string      `json:"spot,omitempty"`
 	Cloud cluster.Cloud `json:"cloud,omitzero"`
 	// Known is the previous result.
@@ -63,6 +63,8 @@ type NodesSeen struct {
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless are the components of Kubernetes that have no leader, for control planes.
 	Leaderless []string `json:"leaderless,omitempty"`
+	// Faults are the first of those of a pool's machines.
+	Faults []cluster.MachineFault `json:"faults,omitempty"`
 	// Database is the state of that of a cluster with kine, for control planes.
 	Database cluster.DatabaseHealth `json:"database,omitzero"`
 	// Backups says that etcd is not backed up any more.
@@ -81,6 +83,7 @@ type NodesSeen struct {
 func (s NodesSeen) same(o NodesSeen) bool {
 	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
 		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() && sameHealth(s.Database, o.Database) &&
+		slices.EqualFunc(s.Faults, o.Faults, cluster.MachineFault.Same) &&
 		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds) && slices.Equal(s.Leaderless, o.Leaderless))
 }
 
@@ -91,7 +94,7 @@ func sameHealth(a, b cluster.DatabaseHealth) bool {
 
 // WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input
 // asks for one read only. It reads Kubernetes, the etcd and the leaders of control planes, the age of backups, the database of a cluster with kine,
-// and which spot machines the cloud is about to end.
+// the faults of a pool's machines, and which spot machines the cloud is about to end.
 func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of nodes")()
 	if ending := w.endingNodes(ctx, in); len(ending) > len(in.Known.Ending) {
@@ -208,6 +211,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 			out.Down = append(out.Down, name)
 		}
 	}
+	out.Faults = w.seeFaults(ctx, in, out.Down)
 	tags := map[string]string{"cluster": in.Cluster.Name, "group": in.Group}
 	w.notReady.Report(ctx, MetricNodesNotReady, tags, float64(len(out.Down)), 4*w.Timing.Nodes)
 	return out, nil

@@ -32,6 +32,17 @@ type Hardware struct {
 	// Volumes and Static, the addresses of its links, are those of the config of a node.
 	Volumes []Volume     `json:"volumes,omitempty"`
 	Static  []netip.Addr `json:"static,omitempty"`
+	// Failed are the volumes of its config that Talos has tried to set up, in vain.
+	Failed []FailedVolume `json:"failedVolumes,omitempty"`
+}
+
+// FailedVolume has Talos' name of a volume, and its error.
+type FailedVolume struct {
+	ID    string `json:"id"`
+	Error string `json:"error"`
+	// Located says that it has a device, and Undecrypted that the encryption of the config does not open what is on that.
+	Located     bool `json:"located,omitempty"`
+	Undecrypted bool `json:"undecrypted,omitempty"`
 }
 
 // Volume is a user volume, a raw volume or a swap volume of a node.

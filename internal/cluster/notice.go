@@ -36,6 +36,7 @@ const (
 	NoticeBehind        NoticeType = "ClusterBehind"  // good to know
 	NoticeControlPlane  NoticeType = "ControlPlaneDown"
 	NoticeNodes         NoticeType = "NodesNotReady"
+	NoticeMachine       NoticeType = "MachineDegraded"
 	NoticeGroupBlocked  NoticeType = "NodeGroupBlocked"
 	NoticeCannotGrow    NoticeType = "NodeGroupCannotGrow"
 	NoticeKubernetes    NoticeType = "KubernetesSilent"

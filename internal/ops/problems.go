@@ -280,7 +280,7 @@ func ownProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) [
 			others = append(others, m)
 		}
 	}
-	for _, n := range append(api.EtcdNotices(s.Cluster.Name, s.Etcd), api.LeaderNotices(s)...) {
+	for _, n := range slices.Concat(api.EtcdNotices(s.Cluster.Name, s.Etcd), api.LeaderNotices(s), api.FaultNotices(s)) {
 		out = append(out, Problem{What: n.What, Do: n.Do})
 	}
 	s.Members = others

@@ -24,7 +24,9 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 	}
 	var out []Problem
 	for _, d := range plan.Unmet(r.Differences) {
-		out = append(out, Problem{What: "after the last apply: " + d.String(), Do: plan.CurrentAdvice(d.Remedy)})
+		if !d.Watched {
+			out = append(out, Problem{What: "after the last apply: " + d.String(), Do: plan.CurrentAdvice(d.Remedy)})
+		}
 	}
 	for _, u := range r.Unknown {
 		out = append(out, Problem{What: "not verified after the last apply: " + u, Do: "compare again: " + remedy.Drift(name)})

@@ -26,6 +26,8 @@ type Difference struct {
 	// Tolerated says that the cluster still counts as what its spec says: controllers cause it in healthy clusters, or no file has asked
 	// for its remedy.
 	Tolerated bool `json:"tolerated,omitempty"`
+	// Watched says that the status of its group has it for as long as it lasts.
+	Watched bool `json:"watched,omitempty"`
 	// Replaces says that ichor apply replaces a machine for a setting of its config.
 	Replaces bool `json:"replaces,omitempty"`
 	// Reboots says that the node is drained and rebooted to get the recorded config.

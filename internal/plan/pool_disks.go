@@ -52,7 +52,12 @@ func oneDisk(m cluster.PoolMachine, h cluster.Hardware, found, installed []clust
 	case len(installed) > 1:
 		return "Talos is installed on several of its disks, and may use any: " + DescribeDisks(h, installed) + "; wipe all but one"
 	case len(found) == 0 && m.Disk != "":
-		return fmt.Sprintf("it has no disk %q, only %s", m.Disk, DescribeDisks(h, h.Disks))
+		why := fmt.Sprintf("it has no disk %q, only %s", m.Disk, DescribeDisks(h, h.Disks))
+		blank := slices.DeleteFunc(InstallCandidates(h), func(d cluster.Disk) bool { return len(d.Contents) > 0 || h.DiskID(d) == "" })
+		if len(blank) == 1 && len(installed) == 0 {
+			why += "; if the blank one is its new system disk, " + string(remedy.SetInPool(m.Name, "disk", h.DiskID(blank[0])))
+		}
+		return why
 	case len(found) == 0:
 		return "it has no writable disk, except on USB; its disks: " + DescribeDisks(h, h.Disks)
 	case len(found) > 1:

@@ -21,6 +21,27 @@ func OnlyResizes(was, want cluster.Spec) bool {
 	return want.Cloud.HasPool() && SameSpec(rest, want) && !SameSpec(was, want)
 }
 
+// LowerMins returns the min of each node group for which a spec has a lower one than the recorded.
+func LowerMins(was, want cluster.Spec) map[string]int {
+	out := map[string]int{}
+	for _, g := range was.NodeGroups {
+		if w, ok := groupNamed(want, g.Name); ok && w.Min < g.Min {
+			out[g.Name] = w.Min
+		}
+	}
+	return out
+}
+
+// ChangesNodes reports whether a pool gives one of some nodes another config or image.
+func ChangesNodes(was, want cluster.Pool, nodes []string) bool {
+	patched := cluster.PatchedDifferently(was, want)
+	return slices.ContainsFunc(nodes, func(name string) bool {
+		had, _ := was.Named(name)
+		gets, _ := want.Named(name)
+		return slices.Contains(patched, name) || had.Schematic != gets.Schematic || had.Installer != gets.Installer
+	})
+}
+
 // OneAtATime returns a strategy that changes the nodes of some groups one after the other. It is for NextNodes: the groups lose their other settings.
 func OneAtATime(s UpgradeStrategy, groups []string) UpgradeStrategy {
 	s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), func(g GroupStrategy) bool { return slices.Contains(groups, g.Group) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -37,7 +38,26 @@ func (r *hardwareReader) readVolumes(ctx context.Context) error {
 	}
 	found, err := listResources[*block.DiscoveredVolume](ctx, r.node, op)
 	r.out.Volumes, r.out.Static = volumesOf(active.Provider(), states, found), StaticAddressesOf(active.Provider())
+	r.out.Failed = failedVolumes(states)
 	return err
+}
+
+// maxVolumeError limits the characters of the error of a volume.
+const maxVolumeError = 300
+
+// failedVolumes returns the user, raw and swap volumes in the phase failed. Their node is ready all the same.
+func failedVolumes(states []*block.VolumeStatus) (out []cluster.FailedVolume) {
+	prefixes := []string{constants.UserVolumePrefix, constants.RawVolumePrefix, constants.SwapVolumePrefix}
+	for _, s := range states {
+		id, status := s.Metadata().ID(), s.TypedSpec()
+		if status.Phase == block.VolumePhaseFailed && slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(id, p) }) {
+			out = append(out, cluster.FailedVolume{
+				ID: machineText(id), Error: printable(strings.Join(strings.Fields(status.ErrorMessage), " "), maxVolumeError),
+				Located: status.Location != "", Undecrypted: status.PreFailPhase == block.VolumePhaseProvisioned,
+			})
+		}
+	}
+	return out
 }
 
 // volumesOf returns the volumes of a config that may have data. Existing and external volumes are left out: Talos neither encrypts nor wipes them.

@@ -28,13 +28,19 @@ func TestVolumesOfANode(t *testing.T) {
 		"{apiVersion: v1alpha1, kind: UserVolumeConfig, name: folder, volumeType: directory}",
 		"{apiVersion: v1alpha1, kind: LinkConfig, name: eth7, addresses: [{address: 192.0.2.7/24}]}",
 	))
-	h := m.shows("open volumes", func(h cluster.Hardware) bool { return len(h.Volumes) == 4 && h.Volumes[2].Open })
+	h := m.shows("open volumes", func(h cluster.Hardware) bool { return len(h.Volumes) == 4 && h.Volumes[2].Open && len(h.Failed) == 2 })
 	if diff := cmp.Diff([]cluster.Volume{
 		{ID: "u-data", Partition: true},
 		{ID: "u-locked", Partition: true, Locked: true, Open: true},
 		{ID: "u-spare", Partition: true, Open: true},
 		{ID: "u-folder", Directory: true},
 	}, h.Volumes); diff != "" {
+		t.Error(diff)
+	}
+	if diff := cmp.Diff([]cluster.FailedVolume{
+		{ID: "u-data", Error: "no key opens it", Located: true, Undecrypted: true},
+		{ID: "u-nowhere", Error: "no disk suits it"},
+	}, h.Failed); diff != "" {
 		t.Error(diff)
 	}
 	if !slices.Equal(h.Static, []netip.Addr{netip.MustParseAddr("192.0.2.7")}) {

@@ -54,9 +54,11 @@ func (p *pool) followReplace(name string) {
 	advice.Follow(p.t, p.reading("status "+demo, nil), "node2: ", remedy.Replace(demo, name))
 }
 
+// problemMark begins each problem in the status, whose exit code is 0 all the same.
+const problemMark = "✘"
+
 func (p *pool) wantHealthy(group string, nodes ...string) {
 	p.t.Helper()
-	p.until("the status is healthy", func() bool { return p.run("status", demo).code == 0 })
 	var ready []string
 	for _, m := range p.machines(group) {
 		if m.Ready && !m.Cordoned {
@@ -68,6 +70,10 @@ func (p *pool) wantHealthy(group string, nodes ...string) {
 	}
 	p.does("plan -f -", "No changes")
 	p.does(applyFile)
+	p.until("the status is healthy", func() bool {
+		a := p.run("status", demo)
+		return a.code == 0 && !strings.Contains(a.out, problemMark)
+	})
 }
 
 // addNode4 adds an entry with the flavor of node2.
@@ -141,11 +147,12 @@ func TestMachineOfAPoolGetsANewMainboardAndDisk(t *testing.T) {
 func TestMachineOfAPoolGetsANewMainboard(t *testing.T) {
 	withoutSpare(t, func(p *pool, group string, nodes []string) {
 		p.world.NewMainboard("node2", newMAC, newUUID)
-		time.Sleep(5 * time.Minute)
-		p.wantHealthy(group, nodes...)
+		time.Sleep(10 * time.Minute)
+		p.does("status "+demo, "node2: its entry has", newMAC, "correct its entry")
 		p.says(false, "replace "+demo+" node2", "node2 stays", newMAC)
 		p.entry("node2").MAC, p.entry("node2").UUID = newMAC, newUUID
 		p.does(applyFile)
+		p.wantHealthy(group, nodes...)
 		p.does("replace " + demo + " node2")
 		time.Sleep(time.Hour) // in which nothing resets it for its first claim
 		p.wantHealthy(group, nodes...)
@@ -162,10 +169,14 @@ func TestUnreachableNodeOfAPoolReturns(t *testing.T) {
 		p.removeEntry("node2")
 		p.says(false, applyFile, "removes node2")
 		p.world.PowerBox("node2", false)
-		p.cluster.talos = newerTalos
-		p.says(false, applyFile, "its state is not known")
+		had := p.record().SpecDigest
+		p.entry("node3").Patches = []cluster.Source{{Inline: "machine: {sysctls: {vm.swappiness: '7'}}"}}
+		if p.says(false, applyFile, "nothing was changed"); p.record().SpecDigest != had {
+			p.t.Fatal("the record has a patch that no node has tried")
+		}
+		p.entry("node3").Patches, p.cluster.talos = nil, newerTalos
+		p.says(false, applyFile, "recorded only the pool", "its state is not known")
 		p.cluster.talos = olderTalos
-		p.does(applyFile)
 
 		p.world.PowerBox("node2", true)
 		time.Sleep(5 * time.Minute)
@@ -174,5 +185,56 @@ func TestUnreachableNodeOfAPoolReturns(t *testing.T) {
 		p.does(applyFile)
 		p.wantHealthy(workers, "node2", "node3")
 		p.wantConfigs(1, 1, 1)
+	})
+}
+
+// The only control plane has no other way back.
+func TestRestoreOnANewMainboard(t *testing.T) {
+	onPool(t, poolCluster{planes: 1}, boxes(1), func(p *pool) {
+		p.does(applyFile)
+		p.does("backup " + demo)
+		p.world.NewMainboard("node1", newMAC, newUUID)
+		p.world.NewSystemDisk("node1", "SYSTEM-1-B", olderTalos)
+		p.entry("node1").MAC = newMAC
+		p.does("restore " + demo + " --unreachable-is-lost --yes -f -")
+		p.does(applyFile)
+		p.wantHealthy(planes, "node1")
+	})
+}
+
+func TestFixedAddressOnANewMainboard(t *testing.T) {
+	onPool(t, poolCluster{planes: 1, datastore: fixedWorkers(1, "")}, boxes(2), func(p *pool) {
+		p.spec.Network, p.entry("node2").StaticAddress = &cluster.PoolNetwork{Gateway: "10.0.0.1"}, "10.0.0.102"
+		p.does(applyFile)
+		p.world.NewMainboard("node2", newMAC, newUUID)
+		advice.Follow(p.t, p.reading("replace "+demo+" node2", func() { p.world.ResetAtConsole("node2") }), "does not answer", remedy.ResetAtConsole())
+		p.failsToReplace(newMAC, func() { p.entry("node2").MAC = newMAC })
+		p.followReplace("node2")
+		p.wantHealthy(workers, "node2")
+	})
+}
+
+// The rest of an upgrade waits for a dead node, which can go only with another pool or a lower min.
+func TestMachineOfAPoolDiesDuringAnUpgrade(t *testing.T) {
+	const problem = "its state is not known"
+	onPool(t, poolCluster{planes: 1, datastore: fixedWorkers(3, "")}, boxes(4), func(p *pool) {
+		p.entry("node2").Disk = "serial:SYSTEM-2-A"
+		p.does(applyFile)
+		p.cluster.talos = newerTalos
+		p.does(applyFile + " --detach")
+		p.awaitClosely("the control plane is upgraded", func() bool { return p.machines(planes)[0].Talos == newerTalos })
+		p.run("cancel", demo)
+		p.world.NewSystemDisk("node2", "SYSTEM-2-B", olderTalos)
+		p.world.PowerBox("node3", false)
+		p.until("the upgrade ends", p.idle)
+
+		p.entry("node2").Disk = "serial:SYSTEM-2-B"
+		p.says(false, "plan -f -", problem)
+		p.losingResults([]string{"UpdateRecord"}, func() { p.says(false, applyFile, "recorded only the pool;") })
+		p.does("replace " + demo + " node2")
+
+		p.cluster.datastore = fixedWorkers(2, "")
+		advice.Follow(p.t, p.reading(applyFile, nil), problem, remedy.RemoveDead(demo, workers, p.claim("node3").Use.MachineID))
+		p.wantHealthy(workers, "node2", "node4")
 	})
 }

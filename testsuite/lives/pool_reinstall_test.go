@@ -267,7 +267,7 @@ func (e *eachActivity) stop(ctx context.Context, when string) {
 }
 
 // reinstalling are the activities of a reinstallation.
-const reinstalling = `PrepareReplacement ReplaceMember WaitReplaced CordonNode DrainNode RemoveEtcdMember LeaveControlPlane DeleteMachine DeleteNode
+const reinstalling = `PrepareReplacement FindMachineFaults ReplaceMember WaitReplaced CordonNode DrainNode RemoveEtcdMember LeaveControlPlane DeleteMachine DeleteNode
 	JoinControlPlane EnsureMachine InstallMachine`
 
 func TestReinstallationSurvivesKills(t *testing.T) {

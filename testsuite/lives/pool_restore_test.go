@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -27,9 +28,10 @@ func TestRestoreOnAPool(t *testing.T) {
 		since := len(p.world.Events())
 		p.says(false, restore, "are reset first", "no control plane is reset", "needs 3 free machines", "node1: it does not answer")
 		p.wantEvents(since, world.Deleted, 0)
-		p.spec.Machines = bought[1:]
-		p.says(false, restore+" -f -", "removes node1")
-		p.spec.Machines = bought
+		p.spec.Machines = slices.Clone(bought)
+		p.entry("node4").MAC = newMAC
+		p.says(false, restore+" -f -", "changes the mac of node4")
+		p.spec.Machines = bought[1:] // without the dead one
 		p.does(restore + " -f -")
 		p.says(false, restore, "Etcd works")
 		p.wantServing(planes, "node2", "node3", "node5")

@@ -274,3 +274,50 @@ func TestPoolWorldSeesLostVolumes(t *testing.T) {
 		}
 	})
 }
+
+func TestPoolReportsAVolumeThatDoesNotOpen(t *testing.T) {
+	const problem, address = "its volume u-data is not usable", "10.0.0.12"
+	withDataDisks(t, poolCluster{planes: 1, workers: 1, more: userVolume("data", lockedVolume)}, 2, func(p *pool) {
+		p.world.BootISO("node2", olderTalos, nil)
+		p.does("replace "+demo+" node2", "was reinstalled in place", "but "+problem)
+		p.says(false, "status "+demo+" --drift", problem)
+		p.says(false, applyFile, "does not match its spec", problem)
+
+		person := p.reading("status "+demo, nil)
+		person.Types = func(words []string) string {
+			if words[3] == "get" {
+				return p.world.Volume("node2", words[5]).Disk
+			}
+			p.world.WipeVolume("node2", dataVolume, words...)
+			return ""
+		}
+		advice.Look(p.t, person, problem, remedy.VolumeStatus(address, dataVolume), "DATA-2")
+		p.world.PowerBox("node2", false) // silence does not end it
+		time.Sleep(10 * time.Minute)
+		p.does("status "+demo, problem)
+		p.world.PowerBox("node2", true)
+		time.Sleep(5 * time.Minute)
+		advice.Follow(p.t, person, problem, remedy.EraseFailedVolume(address))
+		p.wantVolume("node2", dataVolume, world.VolumeState{Mounted: true, Encrypted: true})
+		p.wantHealthy(workers, "node2")
+	})
+}
+
+// A volume that is removed and added again passes the comparison of the two specs.
+func TestPoolSeesAVolumeThatWasChangedInTwoSteps(t *testing.T) {
+	withDataDisks(t, poolCluster{planes: 1, morePlanes: userVolume("data", onDataDisk)}, 1, func(p *pool) {
+		p.cluster.morePlanes = userVolume("other", strings.Replace(onDataDisk, "!system_disk", "disk.rotational", 1))
+		p.does(applyFile, "u-other is not usable")
+		time.Sleep(10 * time.Minute)
+		if status := p.run("status", demo).out; strings.Contains(status, problemMark) {
+			p.t.Fatalf("no machine needs to have such a disk:\n%s", status)
+		}
+		p.cluster.morePlanes = userVolume("data", sealedVolume)
+		p.says(false, applyFile, "u-data is not usable")
+		p.cluster.morePlanes = ""
+		p.does(applyFile)
+		p.cluster.morePlanes = userVolume("data", onDataDisk)
+		p.does(applyFile)
+		p.wantVolume("node1", dataVolume, world.VolumeState{Mounted: true, Data: true})
+	})
+}

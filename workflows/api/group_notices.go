@@ -36,7 +36,7 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 			Means: "It cannot create, repair or delete machines until it is resumed.", Do: remedy.ResumeGroup(name, s.Group),
 		})
 	}
-	out = append(out, groupWaitNotices(s, standing)...)
+	out = slices.Concat(out, groupWaitNotices(s, standing), FaultNotices(s))
 	if s.Role == cluster.RoleControlPlane {
 		return slices.Concat(out, planeNotices(s, standing), silenceNotices(s, standing), EtcdNotices(name, s.Etcd),
 			LeaderNotices(s), DatabaseNotices(s, standing), WentBackNotices(s))
@@ -231,6 +231,20 @@ func LeaderNotices(s GroupStatus) []cluster.Notice {
 			ID: "leader " + component, Type: cluster.NoticeLeader, What: component + " has no leader", Means: means, Passing: true,
 			Do: "the logs of its pods in kube-system have the cause; if that is a config patch, correct it, and commit it or run: " +
 				remedy.ApplyEdited(remedy.File),
+		})
+	}
+	return out
+}
+
+// FaultNotices tell of the faults of a pool's machines.
+func FaultNotices(s GroupStatus) (out []cluster.Notice) {
+	for _, f := range s.Faults {
+		means := "The node is Ready, but its pods cannot use that volume."
+		if f.Kind == cluster.FaultIdentity {
+			means = "The node works, but Ichor cannot reset its machine."
+		}
+		out = append(out, cluster.Notice{
+			ID: cmp.Or(f.Volume, "machine") + " of " + f.Node, Type: cluster.NoticeMachine, What: f.Node + ": " + f.What, Means: means, Do: f.Do, Passing: true,
 		})
 	}
 	return out

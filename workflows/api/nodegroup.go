@@ -224,6 +224,8 @@ type GroupStatus struct {
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless are the components of Kubernetes that have no leader; only in the group of the control planes.
 	Leaderless []string `json:"leaderless,omitempty"`
+	// Faults are the first of those of a pool's machines.
+	Faults []cluster.MachineFault `json:"faults,omitempty"`
 	// Database is the state of that of a cluster with kine; only in the group of the control planes.
 	Database cluster.DatabaseHealth `json:"database,omitzero"`
 	// Holds are the first of the nodes that ended workflows have left held, as they were at the time HoldsSeen and at each read since.

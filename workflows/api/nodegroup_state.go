@@ -139,6 +139,8 @@ type GroupState struct {
 	Etcd   []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless is GroupStatus.Leaderless.
 	Leaderless []string `json:"leaderless,omitempty"`
+	// Faults are those of the last read, for GroupStatus.Faults.
+	Faults []cluster.MachineFault `json:"faults,omitempty"`
 	// Database is GroupStatus.Database.
 	Database cluster.DatabaseHealth `json:"database,omitzero"`
 	// Store is GroupStatus.Store. Receivers are those that the cluster's spec had last; only the control planes' group knows them.

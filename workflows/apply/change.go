@@ -147,7 +147,7 @@ func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
 	c.course.ForgetNodes()
 	c.members.changed = false
 	if err := all.run(ctx, c.book, planning); err != nil || c.planOnly {
-		return false, err
+		return false, c.planner.resizeDespite(ctx, err)
 	}
 	planned := c.replacing.cluster.ReportingGroups()
 	if err := all.run(ctx, c.book, changing); err != nil || c.round.hasStages(ctx) || c.members.changed {

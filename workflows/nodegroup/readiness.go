@@ -60,7 +60,7 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 		Known: w.lastNodeStatus(nodes), Etcd: w.in.Role == cluster.RoleControlPlane && w.in.Standalone == nil,
 		Once: runbook.Since(ctx, runbook.Release1),
 	}
-	if in.Spot = w.spotMachines(nodes); in.Spot != nil {
+	if in.Spot = w.spotMachines(nodes); in.Spot != nil || w.in.Cloud.HasPool() {
 		in.Cloud = w.in.Cloud
 	}
 	ctx, stop := workflow.WithCancel(ctx)
@@ -116,7 +116,7 @@ func (w *readiness) readyNodesChanged(nodes []string) bool {
 func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 	if w.nodeStatus == nil {
 		w.nodeStatus = &watch.NodesSeen{
-			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers,
+			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers, Faults: w.state.Faults,
 			Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds, Database: w.state.Database, Leaderless: w.state.Leaderless,
 		}
 		for _, m := range w.state.Members {
@@ -137,6 +137,7 @@ func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesInput, out watch.NodesSeen) {
 	now, log := workflow.Now(ctx), workflow.GetLogger(ctx)
 	w.nodeStatus, w.state.Etcd, w.state.Backups, w.state.Database, w.state.Leaderless = &out, out.Etcd, out.Backups, out.Database, out.Leaderless
+	w.state.Faults = out.Faults
 	w.noteStore(ctx, out)
 	switch {
 	case out.Silent && w.state.Silent.IsZero():

@@ -18,7 +18,7 @@ func (g *group) status() api.GroupStatus {
 		Requests: g.state.Requests[max(0, len(g.state.Requests)-maxShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
 		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
 		Store: g.state.Store, Backups: g.state.Backups, Watched: g.watchBegan, Waits: g.waits.Causes(), Database: databaseOf(g),
-		Leaderless: g.state.Leaderless,
+		Leaderless: g.state.Leaderless, Faults: faultsOf(g),
 		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
 		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,
@@ -33,6 +33,16 @@ func (g *group) status() api.GroupStatus {
 	}
 	slices.SortFunc(s.Members, func(a, b api.GroupMember) int { return cmp.Compare(a.ID, b.ID) })
 	return s
+}
+
+// faultsOf returns GroupStatus.Faults, without those of nodes that have left since the last read.
+func faultsOf(g *group) (out []cluster.MachineFault) {
+	for _, f := range g.state.Faults {
+		if g.findMember(func(m *api.Member) bool { return m.Name == f.Node && m.Phase == api.MemberReady }) != nil {
+			out = append(out, f)
+		}
+	}
+	return out
 }
 
 // databaseOf returns GroupStatus.Database. It is read with the ready nodes, so without them nothing is known.

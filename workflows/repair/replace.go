@@ -82,9 +82,33 @@ func (p *replacement) runbook(ctx workflow.Context) error {
 	if err := p.findMachine(ctx); err != nil {
 		return err
 	}
-	if p.group != cluster.ControlPlaneGroup {
-		return p.replaceWorker(ctx)
+	replace := p.replaceWorker
+	if p.group == cluster.ControlPlaneGroup {
+		replace = p.replaceControlPlane
 	}
+	if err := replace(ctx); err != nil {
+		return err
+	}
+	p.warnOfFaults(ctx)
+	return nil
+}
+
+// warnOfFaults adds to the result which volumes the new node of a pool cannot use. The replacement is done all the same.
+func (p *replacement) warnOfFaults(ctx workflow.Context) {
+	if p.result.By == "" || !p.record.Spec.Cloud.HasPool() || !runbook.Since(ctx, runbook.Release2) {
+		return
+	}
+	in := activities.FindMachineFaultsInput{Ref: p.Ref(), Cloud: p.record.Spec.Cloud, Node: p.result.By}
+	if p.source.InPlace {
+		in.Node = p.old.Name
+	}
+	faults, _ := runbook.Call(ctx, &p.Caller, p.Short("check the volumes of "+in.Node), runbook.ACloud.FindMachineFaults, in) // its group reads them, too
+	for _, f := range faults {
+		p.result.Message += fmt.Sprintf("; but %s; %s", f.What, f.Do)
+	}
+}
+
+func (p *replacement) replaceControlPlane(ctx workflow.Context) error {
 	if err := p.Step(ctx, stepEtcd, p.removeEtcdMember); err != nil {
 		if p.cordoned {
 			p.uncordon(ctx)

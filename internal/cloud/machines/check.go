@@ -8,7 +8,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // CheckAccount implements cloud.AccountChecker. It reads the free machines, and shares them out among the groups in their order.
@@ -71,6 +73,9 @@ func (p *Provider) afterReset(ctx context.Context, claims []cluster.Claim, ids [
 		f := freeMachine{Candidate: plan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address}, used: true}
 		if !found {
 			f.missing = seen.instead(c.Identity)
+		}
+		if _, fixed := entry.FixedAddress(); fixed && fault.Is(seen.err, fault.Unavailable) {
+			f.missing += "; with a new mainboard or network card it has no address, until you " + string(remedy.ResetAtConsole())
 		}
 		out = append(out, f)
 	}

@@ -24,6 +24,10 @@ type sighting struct {
 
 func (s sighting) is(i cluster.Identity) bool { return s.err == nil && s.hardware.Is(i) }
 
+func (s sighting) hasSystemDiskOf(c cluster.Claim) bool {
+	return s.err == nil && slices.ContainsFunc(s.hardware.DisksWith(c.Use.Disk), func(d cluster.Disk) bool { return d.System })
+}
+
 // instead says what answers in the place of a machine.
 func (s sighting) instead(i cluster.Identity) string {
 	switch {
@@ -105,7 +109,7 @@ func (p *Provider) survey(ctx context.Context, pool cluster.Pool, since time.Tim
 }
 
 // locate finds a claimed machine: at its own addresses, and now and then at those of the others. If it is not found, the result is
-// that of its last address. pool may be empty.
+// that of its last address, unless a machine waits at its address in maintenance mode. pool may be empty.
 func (p *Provider) locate(ctx context.Context, bundle secrets.Value, pool cluster.Pool, c cluster.Claim) (s sighting, found bool) {
 	entry, _ := pool.Named(c.Name)
 	own := distinct([]string{c.Use.Address, entry.StaticAddress, entry.Address}, nil)
@@ -122,7 +126,10 @@ func (p *Provider) locate(ctx context.Context, bundle secrets.Value, pool cluste
 	if i >= len(own) {
 		p.seen.foundElsewhere(c.MAC)
 	}
-	return seen[max(i, 0)], i >= 0
+	if found = i >= 0; !found {
+		i = slices.IndexFunc(seen[:len(own)], func(s sighting) bool { return s.err == nil && s.hardware.Maintenance })
+	}
+	return seen[max(i, 0)], found
 }
 
 const (

@@ -71,8 +71,7 @@ func namesakes(claims []cluster.Claim, name string) (clusters []string) {
 func (p *Provider) hasNewBoard(ctx context.Context, pool cluster.Pool, c cluster.Claim, s sighting) bool {
 	entry, _ := pool.Named(c.Name)
 	now := entry.Identity()
-	sameDisk := slices.ContainsFunc(s.hardware.DisksWith(c.Use.Disk), func(d cluster.Disk) bool { return d.System })
-	if c.State == cluster.ClaimTaken || !s.is(now) || !s.hardware.Maintenance && !sameDisk {
+	if c.State == cluster.ClaimTaken || !s.is(now) || !s.hardware.Maintenance && !s.hasSystemDiskOf(c) {
 		return false
 	}
 	// A claim is written before a config is sent, so one that is read after the sighting shows whether the machine has been taken again.

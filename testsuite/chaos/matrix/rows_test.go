@@ -144,6 +144,7 @@ var notInApply = map[string]string{
 	"RollbackNode":       "for repairs",
 	"RestoreEtcd":        "for repairs, see TestKillMatrixRestore",
 	"PrepareReplacement": "for replacements on a pool, see TestReinstallationSurvivesKills of testsuite/lives",
+	"FindMachineFaults":  "for replacements on a pool, see TestReinstallationSurvivesKills of testsuite/lives",
 	"PrepareEtcdRemoval": "for replacements, see TestEtcdAlarms of testsuite/lives",
 	"ProveEtcdLost":      "for repairs, see TestKillMatrixRestore",
 	"StopControlPlanes":  "for repairs, see TestKillMatrixRestore",
@@ -166,7 +167,7 @@ func upgrades() []string {
 		WaitEtcdGate ForfeitLeadership SnapshotEtcd StoreSnapshot TakeBackup CheckBackup CheckSnapshot PruneBackups ExpireBackups
 		FindBackup ReopenRecord DeleteLostNodes PrepareEtcdRemoval RemoveEtcdMember ProveEtcdLost RestoreEtcd
 		HoldNode ReleaseNode DrainForWork WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests
-		DiffUpgradeManifests SyncBootstrapManifests WaitRollout
+		DiffUpgradeManifests SyncBootstrapManifests WaitRollout FindMachineFaults
 		LeaseMember PrepareReplacement ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)
 }
 

@@ -83,15 +83,20 @@ func (p *resourcePublisher) publishUserVolumes(c *nodeConfig) {
 	state := p.s.node.read()
 
 	for _, v := range userPartitions(c) {
-		spec := block.VolumeStatusSpec{Type: block.VolumeTypePartition, Phase: block.VolumePhaseFailed}
+		spec := block.VolumeStatusSpec{Type: block.VolumeTypePartition, Phase: block.VolumePhaseFailed, ErrorMessage: "no disk suits it"}
 
 		if on := state.drives.withLabel(v.label()); on != nil {
 			i := on.find(v.label())
 			part := on.Partitions[i]
 			spec.Location, spec.ParentLocation, spec.Size = "/dev/"+on.partition(i), "/dev/"+on.Name, part.Bytes
 
-			if part.Format == v.format() && (part.salt == "" || part.salt == state.nodeID) {
-				spec.Phase, spec.EncryptionLockedToState = block.VolumePhaseReady, v.locked()
+			switch {
+			case part.Format == v.format() && (part.salt == "" || part.salt == state.nodeID):
+				spec.Phase, spec.EncryptionLockedToState, spec.ErrorMessage = block.VolumePhaseReady, v.locked(), ""
+			case v.Encryption() != nil:
+				spec.PreFailPhase, spec.ErrorMessage = block.VolumePhaseProvisioned, "no key\n\topens it"
+			default:
+				spec.PreFailPhase, spec.ErrorMessage = block.VolumePhasePrepared, "it has another format"
 			}
 
 			if spec.Phase == block.VolumePhaseReady && part.Format == formatLUKS {

@@ -35,6 +35,8 @@ type machine struct {
 	hangs int
 	// cutOff is the fault of World.CutOff.
 	cutOff bool
+	// lacksLink says that its config selects a link that it no longer has. Nobody can tell that from a machine that is off.
+	lacksLink bool
 	// brokenKubelet is the fault of World.BreakKubelet.
 	brokenKubelet bool
 	storage       storageFaults
@@ -122,7 +124,9 @@ func (w *World) halt(m *machine) {
 
 // restart stops a machine, and boots its default slot with the saved config.
 func (w *World) restart(m *machine) {
-	w.halt(m)
+	if w.halt(m); m.lacksLink {
+		return
+	}
 	w.later(m, bootTime, func() {
 		if m.switches && m.fallsBack {
 			m.switches, m.fallsBack = false, false

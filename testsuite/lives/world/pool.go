@@ -73,6 +73,8 @@ type box struct {
 	volumes []*volume
 	salt    int
 	mayLose []string
+	// board counts its former mainboards.
+	board int
 }
 
 // plainSchematic is the Image Factory's id of Talos without extensions.

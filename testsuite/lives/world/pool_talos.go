@@ -49,6 +49,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 			h := m.box.hardware()
 			h.Version, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.schematic, m.bootID(), "running"
 			h.Volumes, h.Static = m.box.reportedVolumes(), talos.StaticAddressesOf(m.active.provider)
+			h.Failed = m.box.failedVolumes()
 			if m.services == nil || m.controlPlane() && m.etcd == nil && !m.left {
 				h.Stage = "booting"
 			}
@@ -150,12 +151,10 @@ func (a machineAPI) Reset(ctx context.Context, bundle secrets.Value, address, bo
 		a.w.stops(ctx, Deleted, m)
 		a.w.keepsData(ctx, m)
 		a.w.loseState(m.box, m, func(v *volume) bool { return slices.Contains(also, v.id) })
-		if b := m.box; b.ignoresResets {
+		if m.box.ignoresResets {
 			a.w.restart(m)
 		} else {
-			a.w.halt(m)
-			m.gone, b.node, b.system = true, nil, m.system
-			a.w.bootToMaintenance(b)
+			a.w.leaveCluster(m)
 		}
 		return nil
 	})

@@ -24,6 +24,8 @@ type volume struct {
 	volumeConfig
 	// disk is the index of its disk, and salt that of the STATE with which its keys were written.
 	disk, salt int
+	// board counts the mainboards that its box had before then.
+	board int
 	// openIn is the id of the boot in which it is open.
 	openIn string
 	// data says that people have data on it that can be read.
@@ -84,6 +86,12 @@ func (v *volume) locked() bool {
 	return len(v.keys) > 0 && !slices.ContainsFunc(v.keys, func(k volumeKey) bool { return !k.locked })
 }
 
+// opens reports whether a box can still make a key of a volume.
+func (b *box) opens(v *volume, k volumeKey) bool {
+	ofBoard := k.kind == block.EncryptionKeyNodeID || k.kind == block.EncryptionKeyTPM
+	return slices.Contains(v.keys, k) && (!k.locked || v.salt == b.salt) && (!ofBoard || v.board == b.board)
+}
+
 // openVolumes creates, opens and closes the volumes of a box, as its active config says. An open one stays as it is.
 func (w *World) openVolumes(m *machine) {
 	b := m.box
@@ -104,9 +112,8 @@ func (w *World) openVolumes(m *machine) {
 		if v == nil || b.isOpen(v) || v.kind != c.kind || v.filesystem != c.filesystem {
 			continue
 		}
-		fits := func(k volumeKey) bool { return slices.Contains(v.keys, k) && (!k.locked || v.salt == b.salt) }
-		if len(v.keys)+len(c.keys) == 0 || slices.ContainsFunc(c.keys, fits) {
-			v.keys, v.salt, v.openIn = c.keys, b.salt, m.bootID()
+		if len(v.keys)+len(c.keys) == 0 || slices.ContainsFunc(c.keys, func(k volumeKey) bool { return b.opens(v, k) }) {
+			v.keys, v.salt, v.board, v.openIn = c.keys, b.salt, b.board, m.bootID()
 		}
 	}
 }
@@ -135,7 +142,7 @@ func (w *World) provision(b *box, c volumeConfig) *volume {
 		format = c.filesystem.String()
 	}
 	b.Disks[i].Data = cmp.Or(b.Disks[i].Data, format)
-	b.volumes = append(b.volumes, &volume{volumeConfig: c, disk: i, salt: b.salt})
+	b.volumes = append(b.volumes, &volume{volumeConfig: c, disk: i, salt: b.salt, board: b.board})
 	return b.volume(c.id)
 }
 
@@ -147,6 +154,20 @@ func (b *box) reportedVolumes() (out []cluster.Volume) {
 				ID: v.id, Partition: v.kind == block.VolumeTypePartition, Directory: v.kind == block.VolumeTypeDirectory,
 				Swap: v.filesystem == block.FilesystemTypeSwap, Locked: v.locked(), Open: b.isOpen(v),
 			})
+		}
+	}
+	return out
+}
+
+// failedVolumes are those of the active config that Talos has tried to open, in vain.
+func (b *box) failedVolumes() (out []cluster.FailedVolume) {
+	for _, c := range b.node.active.volumes() {
+		switch v := b.volume(c.id); {
+		case b.node.services != b.node.active:
+		case v == nil:
+			out = append(out, cluster.FailedVolume{ID: c.id, Error: "no disk suits it"})
+		case !b.isOpen(v):
+			out = append(out, cluster.FailedVolume{ID: c.id, Error: "it has another key or format", Located: true, Undecrypted: len(c.keys) > 0})
 		}
 	}
 	return out
@@ -182,9 +203,7 @@ func (w *World) loseState(b *box, m *machine, wiped func(*volume) bool) {
 		}
 		return gone
 	})
-	if b.salt++; m != nil {
-		b.mayLose = nil
-	}
+	b.salt, b.mayLose = b.salt+1, nil
 }
 
 // Losses returns all, in their order.
@@ -210,13 +229,24 @@ func (w *World) FillVolumes() {
 	})
 }
 
-// WipeVolume is talosctl wipe disk --drop-partition. It reports false for a volume that is in use.
-func (w *World) WipeVolume(name, id string) (wiped bool) {
+// WipeVolume is talosctl wipe disk with some flags. It reports false for a volume that is open, or in the config unless that check is skipped.
+// Talos then creates it again.
+//
+// Source: validateDeviceForWipe of storaged.
+func (w *World) WipeVolume(name, id string, flags ...string) (wiped bool) {
 	w.change(func() {
 		b := w.box(name)
 		v := b.volume(id)
-		if wiped = v != nil && !b.isOpen(v); !wiped {
+		m := b.node
+		wanted := m != nil && slices.ContainsFunc(m.active.volumes(), func(c volumeConfig) bool { return c.id == id })
+		if wiped = v != nil && !b.isOpen(v) && (!wanted || slices.Contains(flags, "--skip-volume-check")); !wiped {
 			return
+		}
+		if v.kind == block.VolumeTypeDisk {
+			b.Disks[v.disk].Data = ""
+		}
+		if wanted {
+			defer w.openVolumes(m)
 		}
 		if b.volumes = slices.DeleteFunc(b.volumes, func(o *volume) bool { return o == v }); v.data {
 			w.losses = append(w.losses, Loss{Box: name, Volume: id})
