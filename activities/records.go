@@ -158,6 +158,8 @@ type RecordChange struct {
 	// released when the cluster is deleted before.
 	Released string               `json:"released,omitempty"`
 	Holding  *cluster.FormerImage `json:"holding,omitempty"`
+	// LeftTalos is the version of a former image that is not needed any more. That of a pool has no name.
+	LeftTalos string `json:"leftTalos,omitempty"`
 	// Labels take the place of the cluster's.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Pool takes the place of that of the spec.
@@ -271,8 +273,10 @@ func apply(rec *cluster.Record, in RecordChange) error {
 	if h := in.Holding; h != nil && h.Image != rec.Pinned.Image && !slices.Contains(rec.Former, *h) {
 		rec.Former = append(rec.Former, *h)
 	}
-	if in.Released != "" {
-		rec.Former = slices.DeleteFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Image == in.Released })
+	if in.Released+in.LeftTalos != "" {
+		rec.Former = slices.DeleteFunc(rec.Former, func(f cluster.FormerImage) bool {
+			return f.Image == in.Released && (f.Image != "" || f.TalosVersion == in.LeftTalos)
+		})
 	}
 	return nil
 }

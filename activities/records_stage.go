@@ -223,7 +223,13 @@ func noteFormer(rec *cluster.Record, was cluster.Pinned) {
 	uses := func(image string) bool {
 		return slices.ContainsFunc(rec.Pinned.Images(), func(f cluster.Pinned) bool { return f.Image == image })
 	}
-	rec.Former = slices.DeleteFunc(slices.Clone(rec.Former), func(f cluster.FormerImage) bool { return uses(f.Image) })
+	rec.Former = slices.DeleteFunc(slices.Clone(rec.Former), func(f cluster.FormerImage) bool {
+		return uses(f.Image) || f == cluster.FormerImage{TalosVersion: rec.Pinned.TalosVersion}
+	})
+	// A pool holds no image, but its unfinished upgrade is known, and withdrawn, by the same entry.
+	if rec.Spec.Cloud.HasPool() && plan.Newer(rec.Pinned.TalosVersion, was.TalosVersion) {
+		rec.Former = append(rec.Former, cluster.FormerImage{TalosVersion: was.TalosVersion})
+	}
 	for _, w := range was.Images() {
 		if uses(w.Image) || slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Image == w.Image }) {
 			continue

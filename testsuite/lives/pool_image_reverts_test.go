@@ -55,3 +55,25 @@ func TestPoolRestoresAtAFixedAddressWithAnInstaller(t *testing.T) {
 		p.wantNode("node2", "10.0.0.52", boardInstaller)
 	})
 }
+
+func TestUpgradeOnAPoolIsWithdrawn(t *testing.T) {
+	onPool(t, poolCluster{planes: 1}, boxes(1), func(p *pool) {
+		p.does(applyFile)
+		p.world.FallBack("node1")
+		p.cluster.talos = newerTalos
+		p.does(applyFile + " --detach")
+		p.until("the upgrade is blocked", func() bool { return p.progress().Blocked != "" })
+		p.does("cancel " + demo)
+		p.cluster.talos = olderTalos
+		p.does(applyFile, "withdraws the unfinished upgrade")
+		p.wantHealthy(planes, "node1")
+
+		p.cluster.talos = newerTalos
+		p.does(applyFile)
+		p.cluster.talos = olderTalos
+		p.says(false, "plan -f -", "never downgraded")
+		if left := p.record().Former; len(left) > 0 {
+			p.t.Errorf("the finished upgrade has left %v", left)
+		}
+	})
+}

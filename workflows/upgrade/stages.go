@@ -337,7 +337,7 @@ func (s *Stages) ReleaseFormer(ctx workflow.Context) error {
 		if err := s.Book.ReleaseImage(ctx, runbook.PinnedImage(f)); err != nil {
 			return err
 		}
-		if err := s.Cluster.UpdateRecord(ctx, "update the record", activities.RecordChange{Released: f.Image}); err != nil {
+		if err := s.Cluster.UpdateRecord(ctx, "update the record", activities.RecordChange{Released: f.Image, LeftTalos: f.TalosVersion}); err != nil {
 			return err
 		}
 	}
