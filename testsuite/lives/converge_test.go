@@ -32,6 +32,7 @@ func (l *life) putRight() {
 	helped := time.Time{}
 	l.await("the cluster gets the last good file", func() bool {
 		l.waves.help()
+		l.heed()
 		if !l.arrived() && time.Since(helped) > 10*time.Minute {
 			helped = time.Now()
 			l.help()
@@ -43,10 +44,11 @@ func (l *life) putRight() {
 	if l.ledger.paused() && l.record().Pause.Active() { // the file has changed no node
 		l.ichor("resume", demo)
 	}
-	if !l.within(time.Hour, func() bool { return l.unhealthy() == "" }) {
+	if !l.within(time.Hour, func() bool { l.heed(); return l.unhealthy() == "" }) {
 		l.t.Fatalf("the cluster has its file, but %s", l.unhealthy())
 	}
-	if !l.within(20*time.Minute, func() bool { return l.returning() == 0 }) {
+	attempts := time.Duration(1 + when(l.small != nil, 1)) // the first may ask for a consent
+	if !l.within(attempts*20*time.Minute, func() bool { l.heed(); return l.returning() == 0 }) {
 		l.t.Fatal("a dirty machine is back, and is not reset")
 	}
 	// Groups compare themselves with the cloud every 15 minutes, and back off for up to 30 after failed creates.
@@ -79,6 +81,7 @@ func (l *life) lastGood() file {
 func (l *life) help() {
 	status, c := l.source()
 	source, f := l.origin(l.latest())
+	l.consentTo(l.failure(l.latest()))
 	for _, g := range []string{batch, jobs} {
 		if strings.Contains(l.failure(l.latest()), "run: ichor resume "+demo+"/"+g) { // its first machine has failed
 			l.ichor("resume", demo+"/"+g)
@@ -103,18 +106,15 @@ func (l *life) help() {
 
 // replaceDead replaces the machines that have died, unless Ichor has done so.
 func (l *life) replaceDead() {
+	if l.small != nil && len(l.dead) > 0 && l.world.Quorum(demo) {
+		l.exchangeParts()
+	}
 	for _, name := range slices.Sorted(maps.Keys(l.dead)) {
 		if l.progress().TakesReplacement && l.world.Quorum(demo) && l.try("replace", demo, l.present(name)) {
 			delete(l.dead, name)
 			continue
 		}
-		if l.followed {
-			l.ichor("source", "pause", fleet, "--cluster", demo)
-			l.pass(time.Minute)
-		}
-		if l.busy() {
-			l.cancel()
-		}
+		l.takeLock()
 		l.pass(5 * time.Minute)
 		switch {
 		case !l.world.Quorum(demo):
@@ -130,6 +130,17 @@ func (l *life) replaceDead() {
 	}
 }
 
+// takeLock ends the running operation, and keeps the source from starting another.
+func (l *life) takeLock() {
+	if l.followed {
+		l.ichor("source", "pause", fleet, "--cluster", demo)
+		l.pass(time.Minute)
+	}
+	if l.busy() {
+		l.cancel()
+	}
+}
+
 // succeeds waits for the operation that people have just started.
 func (l *life) succeeds() {
 	l.t.Helper()
@@ -139,7 +150,10 @@ func (l *life) succeeds() {
 		run = all[slices.IndexFunc(all, func(r temporal.Run) bool { return r.RunID == run.RunID })]
 		return !api.Running(run.Status)
 	})
-	if run.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED {
+	if l.consentTo(l.failure(run)) {
+		l.ichor(l.command...)
+		l.succeeds()
+	} else if run.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED {
 		l.t.Fatalf("%s ends as %s: %s", run.Type, run.Status, l.failure(run))
 	}
 }
@@ -165,6 +179,9 @@ func (l *life) settled() {
 	l.steady, l.poisoned = true, false
 	l.good, l.floor = l.file, l.sizes()
 	l.ledger.settle(l.file, l.floor[workers])
+	if l.small != nil {
+		l.world.FillVolumes()
+	}
 }
 
 // unhealthy says what is wrong with a cluster that is left alone; it is empty if nothing is.
@@ -172,6 +189,9 @@ func (l *life) unhealthy() string {
 	for _, m := range l.ownMachines() {
 		if !m.Ready || m.Cordoned || m.ControlPlane != m.EtcdMember {
 			return fmt.Sprintf("%s is ready: %t, cordoned: %t, in etcd: %t", m.Name, m.Ready, m.Cordoned, m.EtcdMember)
+		}
+		if how := l.unfit(m); how != "" {
+			return how
 		}
 	}
 	for g, n := range l.sizes() {
@@ -200,6 +220,8 @@ func (l *life) differs() string {
 			return fmt.Sprintf("%s has Talos %s and kubelet %s", m.Name, m.Talos, m.Kubelet)
 		case len(lacks) > 0:
 			return fmt.Sprintf("the config of %s lacks %s", m.Name, lacks)
+		case !strings.Contains(m.BootConfig, f.ephemeralOf(m.Group)):
+			return m.Name + " has another size of EPHEMERAL"
 		case m.NextConfig != m.Config:
 			return m.Name + " gets another config at its next boot"
 		case m.Group == workers && !strings.Contains(m.BootConfig, f.settings(workers)[1]):

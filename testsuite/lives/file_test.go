@@ -54,6 +54,9 @@ type file struct {
 	private bool
 	// pool takes the machines from lifePool.
 	pool bool
+	// volumeKey, unless empty, gives each node an encrypted volume. ephemeral limits EPHEMERAL on control planes and worker nodes, unless 0.
+	volumeKey string
+	ephemeral [2]int
 	// wave, unless empty, is its label env, and gives it the base of a life with waves. base is a value in that.
 	wave string
 	base int
@@ -83,13 +86,13 @@ var edits = []edit{
 	{"another sysctl", always(3), func(f *file) { f.sysctl++ }},
 	{"another environment of the worker nodes", func(l *life) int { return 4 + when(l.faults[world.BudgetBlocks], 20) }, func(f *file) { f.env++ }},
 	{"another manifest", always(1), func(f *file) { f.manifest++ }},
-	{"another flavor", always(2), func(f *file) { f.flavor = 1 - f.flavor }},
+	{"another flavor", withSpares(2), func(f *file) { f.flavor = 1 - f.flavor }},
 	{"1 control plane for 3, or 3 for 1", always(2), func(f *file) { f.planes = 4 - f.planes }},
-	{"a node group comes or goes", always(3), func(f *file) { f.batch = !f.batch }},
+	{"a node group comes or goes", withSpares(3), func(f *file) { f.batch = !f.batch }},
 	{"a node group is renamed", func(l *life) int { return when(l.file.batch, 4) }, func(f *file) { f.renamed = !f.renamed }},
 	{"an addon comes, or gets other values", always(2), func(f *file) { f.addon++ }},
 	{"the addon goes", func(l *life) int { return when(l.file.addon > 0, 3) }, func(f *file) { f.addon = 0 }},
-	{"a max of 2 for 3, or 3 for 2", always(1), func(f *file) { f.max = 5 - f.max }},
+	{"a max of 2 for 3, or 3 for 2", withSpares(1), func(f *file) { f.max = 5 - f.max }},
 	// Only a healthy cluster gets newer versions.
 	{"a newer Talos", func(l *life) int { return when(!l.poisoned && l.file.talos+1 < len(talosVersions), 2) }, func(f *file) { f.talos++ }},
 	{"a newer Kubernetes", func(l *life) int { return when(!l.poisoned && l.file.kubernetes == 0, 2) }, func(f *file) { f.kubernetes++ }},
@@ -122,6 +125,14 @@ func (f file) settings(group string) []string {
 	return out
 }
 
+// ephemeralOf is the setting that limits EPHEMERAL in a group; empty for none.
+func (f file) ephemeralOf(group string) string {
+	if n := map[string]int{planes: f.ephemeral[0], workers: f.ephemeral[1]}[group]; n > 0 {
+		return fmt.Sprintf("maxSize: %dGB", 40-n)
+	}
+	return ""
+}
+
 func (f file) patches(group string) string {
 	settings := f.settings(group)
 	out := []string{"machine: {sysctls: {" + settings[0] + "}}"}
@@ -133,6 +144,12 @@ func (f file) patches(group string) string {
 	}
 	if f.network != "" {
 		out = append(out, f.network)
+	}
+	if f.volumeKey != "" {
+		out = append(out, "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, "+strings.Replace(lockedVolume, lockedKey, f.volumeKey, 1)+"}")
+	}
+	if size := f.ephemeralOf(group); size != "" {
+		out = append(out, "{apiVersion: v1alpha1, kind: VolumeConfig, name: EPHEMERAL, provisioning: {"+size+"}}")
 	}
 	if f.domain {
 		out = append(out, "cluster: {network: {dnsDomain: other.local}}")

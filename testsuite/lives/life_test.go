@@ -63,6 +63,11 @@ type life struct {
 	onPool   bool
 	poolText string
 	mended   map[string]bool
+	// small is nil unless that pool has no spare. heeded is when people last followed the advice for it.
+	small  *smallPool
+	heeded time.Time
+	// command is the last one that had to succeed.
+	command []string
 
 	// file is the newest one, and good the last one that the cluster has got.
 	file, good file
@@ -186,11 +191,14 @@ func (l *life) tell(args ...string) answer {
 	return a
 }
 
-// ichor runs a command that has to succeed.
+// ichor runs a command that has to succeed, on a small pool with the consents that it asks for.
 func (l *life) ichor(args ...string) {
 	l.t.Helper()
 	l.say("  ichor %s", strings.Join(args, " "))
-	if a := l.run(args...); a.code != 0 {
+	l.command = args
+	if a := l.run(args...); a.code != 0 && l.consentTo(a.errOut) {
+		l.ichor(args...)
+	} else if a.code != 0 {
 		l.t.Fatalf("ichor %s exits with %d:\n%s%s", strings.Join(args, " "), a.code, a.out, a.errOut)
 	}
 }

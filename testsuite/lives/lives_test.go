@@ -25,10 +25,16 @@ const wavesEvery = 5
 // leastSteps is the length of the shortest life.
 const leastSteps = 14
 
+// totals say what all lives have drawn.
+type totals struct {
+	waves waveCounts
+	pools map[string]int
+}
+
 func TestLives(t *testing.T) {
 	onPool := os.Getenv("CLOUD") == "machines"
-	var sum waveCounts
-	defer func() { fmt.Println(sum) }() // a log would need -v, which prints each life
+	sum := totals{pools: map[string]int{}}
+	defer func() { fmt.Printf("%s\nOn pools without a spare: %v\n", sum.waves, sum.pools) }() // a log would need -v, which prints each life
 	// Not in parallel: all workers of a process share one cache of workflows.
 	for _, seed := range seeds(t) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { drawLife(t, seed, onPool, &sum) })
@@ -40,7 +46,7 @@ func TestLives(t *testing.T) {
 	}
 }
 
-func drawLife(t *testing.T, seed uint64, onPool bool, sum *waveCounts) {
+func drawLife(t *testing.T, seed uint64, onPool bool, sum *totals) {
 	for name, value := range map[string]any{"rapid.seed": seed, "rapid.checks": 1, "rapid.steps": 2} {
 		if err := flag.Set(name, fmt.Sprint(value)); err != nil {
 			t.Fatal(err)
@@ -52,12 +58,15 @@ func drawLife(t *testing.T, seed uint64, onPool bool, sum *waveCounts) {
 	})
 }
 
-func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *waveCounts) {
+func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *totals) {
 	l := newLife(t, random)
 	l.alarms = hasAlarms(seed)
 	if l.onPool = onPool; seed%wavesEvery == 0 && !onPool {
 		l.waves = newDrawnWaves(l)
-		defer func() { sum.add(l.waves.counts) }()
+		defer func() { sum.waves.add(l.waves.counts) }()
+	}
+	if onPool && isSmall(seed) {
+		l.small = &smallPool{counts: sum.pools}
 	}
 	defer func() {
 		if t.Failed() || testing.Verbose() {

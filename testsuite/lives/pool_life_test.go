@@ -38,6 +38,10 @@ func lifePool() cluster.Pool {
 
 // providePool boots its machines, each with data on its first disk, and puts its file where commands look for it.
 func (l *life) providePool() {
+	if l.small != nil {
+		l.provideSmallPool()
+		return
+	}
 	pool := lifePool()
 	for i := range pool.Spec.Machines {
 		m := &pool.Spec.Machines[i]
@@ -48,6 +52,10 @@ func (l *life) providePool() {
 			Disks: []world.Disk{{Serial: fmt.Sprintf("DATA-%d-A", i), Data: "xfs"}, {Serial: system}},
 		})
 	}
+	l.writePool(pool)
+}
+
+func (l *life) writePool(pool cluster.Pool) {
 	text, err := yaml.Marshal(pool)
 	l.must(err)
 	l.must(os.WriteFile(poolFile, text, 0o600))
@@ -84,7 +92,9 @@ func (l *life) present(name string) string {
 func (l *life) mendDirty() {
 	l.await("all resets end or time out", func() bool { return !slices.ContainsFunc(l.claims(), isReleasing) })
 	for _, c := range l.claims() {
-		if c.State == cluster.ClaimDirty && !l.mended[c.Use.MachineID] {
+		if c.State == cluster.ClaimDirty && l.small.isScrapped(c.Name) {
+			l.ichor("machines", "forget", c.Name, "--yes")
+		} else if c.State == cluster.ClaimDirty && !l.mended[c.Use.MachineID] {
 			l.say("Machine %s is mended.", c.Name)
 			l.mended[c.Use.MachineID] = true
 			l.disturb()
@@ -104,7 +114,7 @@ func (l *life) returning() int {
 // unreturned returns the machines of a pool that are claimed, or not in maintenance mode.
 func (l *life) unreturned() (out []string) {
 	for _, c := range l.claims() {
-		if !c.Free() || !l.world.Box(c.Name).Maintenance {
+		if !c.Free() || !l.world.Box(c.Name).Maintenance && !l.small.isScrapped(c.Name) {
 			out = append(out, fmt.Sprintf("machine %s (%s)", c.Name, c.State))
 		}
 	}

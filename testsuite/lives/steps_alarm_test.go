@@ -64,13 +64,8 @@ func (l *life) atAlarm() advice.Person {
 			l.must(l.world.TalosctlEtcd(words[2], words[4:]...))
 			return ""
 		}
-		if l.followed {
-			l.ichor("source", "pause", fleet, "--cluster", demo)
-			l.pass(time.Minute)
+		if l.takeLock(); l.followed {
 			defer l.resumeCluster()
-		}
-		if l.busy() {
-			l.cancel()
 		}
 		if words[1] == "restore" {
 			l.floor[planes] = 0

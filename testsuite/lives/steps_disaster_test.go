@@ -76,6 +76,7 @@ func (l *life) loseQuorum() {
 }
 
 func (l *life) restoreLatest() {
+	l.bootDeadPlanes()
 	l.floor[planes], l.forecast = 0, nil
 	l.ichor("restore", demo, "--snapshot", "latest", "--unreachable-is-lost", "--yes", "--detach")
 	l.succeeds()

@@ -92,7 +92,7 @@ func (l *life) drawLimits(f file) file {
 // disruptiveEdits are those that limits hold up.
 var disruptiveEdits = []edit{
 	{"another environment of the worker nodes", always(3), func(f *file) { f.env++ }},
-	{"another flavor", always(2), func(f *file) { f.flavor = 1 - f.flavor }},
+	{"another flavor", withSpares(2), func(f *file) { f.flavor = 1 - f.flavor }},
 	{"a node group is renamed", func(l *life) int { return when(l.file.batch, 4) }, func(f *file) { f.renamed = !f.renamed }},
 	{"a node group goes", func(l *life) int { return when(l.file.batch, 1) }, func(f *file) { f.batch = false }},
 	{"1 control plane for 3", func(l *life) int { return when(l.file.planes == 3, 1) }, func(f *file) { f.planes = 1 }},

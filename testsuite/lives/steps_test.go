@@ -52,6 +52,8 @@ var steps = []step{
 	{func(l *life) int { return 2 + when(l.busy(), 2) }, (*life).pinVolume},
 	{func(l *life) int { return 1 + when(l.file.limits.window.length > 0, 2) }, (*life).weekPasses},
 	{func(l *life) int { return when(l.steady && !l.onPool, 3) }, (*life).claimVolume},
+	{func(l *life) int { return when(l.small != nil && !l.poisoned && len(l.dead) == 0, 16) }, (*life).hardwareFails},
+	{mayReinstall, (*life).reinstall},
 	{mayMeetAnExit, (*life).componentExits},
 
 	{func(l *life) int { return when(l.alarms && !l.poisoned && len(l.dead) == 0, 12) }, (*life).etcdAlarm},

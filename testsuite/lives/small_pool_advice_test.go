@@ -1,0 +1,129 @@
+package lives
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+)
+
+// People with a small pool take each command and each value from what Ichor prints.
+var (
+	advisesConsent = regexp.MustCompile(`ichor (machines allow-reset demo (\S+) --lose ([\w-]+))`)
+	advisesReplace = regexp.MustCompile(`(box-[\w-]+): [^\n]*\n?[^\n]*?(?:replace it|so then run): ichor (replace demo [\w-]+)`)
+	advisesErasure = regexp.MustCompile(`(box-[\w-]+): its volume (\S+) is not usable[^\n]*\n?[^\n]*(talosctl -n \S+ wipe disk [^\n]*)`)
+	advisesDisk    = regexp.MustCompile(`set disk: "(\S+)" for (\S+) in the pool`)
+	namesNewBoard  = regexp.MustCompile(`(box-[\w-]+): (?:it|its entry) has MAC \S+ UUID \S+ but the machine at \S+ has MAC (\S+), UUID ([\w-]+)`)
+	namesSilent    = regexp.MustCompile(`(box-[\w-]+): it does not answer on [^\n]*`)
+)
+
+// heed reads the status of a cluster on a small pool every five minutes, and does what it advises for machines.
+func (l *life) heed() {
+	if l.small == nil || time.Since(l.heeded) < 5*time.Minute {
+		return
+	}
+	defer func() { l.heeded = time.Now() }()
+	status := l.run("status", demo).out
+	l.consentTo(status + l.run("machines", "list").out)
+	for _, m := range advisesErasure.FindAllStringSubmatch(status, -1) {
+		if v := l.world.Volume(m[1], m[2]); v.Data && !v.Mounted && !l.dead[m[1]] {
+			l.t.Fatalf("the status advises to erase a volume that a key can open:\n%s", status)
+		}
+		l.say("  %s", m[3])
+		l.small.counts["volume erased"] += when(l.world.WipeVolume(m[1], m[2], strings.Fields(m[3])...), 1)
+	}
+	l.correctPool(status)
+	if m := advisesReplace.FindStringSubmatch(status); m != nil && (l.dead[m[1]] || strings.Contains(m[0], "so then run")) {
+		l.replaceAsAdvised(m[1], strings.Fields(m[2]))
+	}
+}
+
+// consentTo gives each consent that a text asks for, and reports whether one of them is new.
+func (l *life) consentTo(text string) (given bool) {
+	if l.small == nil {
+		return false
+	}
+	for _, m := range advisesConsent.FindAllStringSubmatch(text, -1) {
+		lacks := func(c cluster.Claim) bool {
+			return c.Name == m[2] && !c.Free() && !slices.Contains(c.Use.Consent.Lose, m[3])
+		}
+		if slices.ContainsFunc(l.claims(), lacks) {
+			l.small.counts["consent"]++
+			given, l.forecast = true, nil
+			l.world.AllowLoss(m[2], m[3])
+			l.try(strings.Fields(m[1])...)
+		}
+	}
+	return given
+}
+
+// replaceAsAdvised types a replacement for as long as its refusals have new advice.
+func (l *life) replaceAsAdvised(name string, command []string) {
+	l.checkDisruptions()
+	l.ledger.of(name).named = true
+	l.floor[groupOf(name)] -= when(!l.dead[name], 1)
+	for {
+		l.forecast = nil
+		l.takeLock()
+		a := l.tell(command...)
+		if l.followed {
+			l.resumeCluster()
+		}
+		if a.code == 0 || !l.consentTo(a.errOut) && !l.resetAtConsole(a.errOut) && !l.correctPool(a.errOut) {
+			return
+		}
+	}
+}
+
+// resetAtConsole reports whether a text has advised that for a machine that is repaired.
+func (l *life) resetAtConsole(text string) bool {
+	m := namesSilent.FindStringSubmatch(text)
+	if m == nil || l.small.scrapped[m[1]] || !strings.Contains(m[0], string(remedy.ResetAtConsole())) || l.world.Box(m[1]).Maintenance {
+		return false
+	}
+	l.say("Machine %s is reset at its console.", m[1])
+	l.small.counts["reset at the console"]++
+	l.world.ResetAtConsole(m[1])
+	l.pass(2 * time.Minute)
+	return true
+}
+
+// correctPool makes the edits that a text advises, and reports whether there were any. Nothing may keep the cluster from getting them.
+func (l *life) correctPool(text string) bool {
+	s, was := l.small, l.poolText
+	for _, m := range advisesDisk.FindAllStringSubmatch(text, -1) {
+		s.entry(m[2]).Disk = m[1]
+	}
+	for _, m := range namesNewBoard.FindAllStringSubmatch(text, -1) {
+		s.entry(m[1]).MAC, s.entry(m[1]).UUID = m[2], m[3]
+	}
+	if m := namesSilent.FindStringSubmatch(text); m != nil && s.scrapped[m[1]] && s.entry(m[1]) != nil && strings.Contains(m[0], "add another machine") {
+		s.Spec.Machines = slices.DeleteFunc(s.Spec.Machines, func(e cluster.PoolMachine) bool { return e.Name == m[1] })
+		l.buyMachine(groupOf(m[1]))
+	}
+	if l.writePool(s.Pool); l.poolText == was {
+		return false
+	}
+	l.say("The pool is corrected.")
+	l.disturb()
+	recorded, helped := l.record().Spec.Cloud.Pool, time.Now()
+	l.stopped = nil
+	l.disrupt(l.lastGood())
+	l.forecast = nil
+	l.await("the cluster gets the pool", func() bool {
+		if time.Since(helped) > 10*time.Minute {
+			helped = time.Now()
+			l.help()
+		}
+		return l.record().Spec.Cloud.Pool != recorded
+	})
+	l.within(10*time.Minute, l.idle)
+	return true
+}
+
+func (l *life) isMember(name string) bool {
+	return slices.ContainsFunc(l.claims(), func(c cluster.Claim) bool { return c.Name == name && c.State == cluster.ClaimMember })
+}
