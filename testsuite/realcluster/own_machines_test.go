@@ -16,17 +16,15 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/vm"
 )
 
+// vip is the virtual IP address of the control plane.
+const vip = "10.77.0.10"
+
 // TestOwnMachines does what docs/guides/own-machines.md says, and then gives the worker node's machine back and takes it again.
 func TestOwnMachines(t *testing.T) {
-	const vip = "10.77.0.10"
 	c := withoutCloud(t, false)
 	data := c.dataDigests()
 
-	flags := []string{"--machines", addressOf(ownPlane) + "," + addressOf(ownWorker), "--vip", vip}
-	for _, m := range ownMachines {
-		flags = append(flags, "--disk", addressOf(m)+"=serial:"+m.SystemSerial())
-	}
-	c.writeSpec("machines", flags...)
+	c.writeOwnSpec()
 	c.logf("%s", c.read("pool.yaml"))
 	c.edit(initFile, "min: 1", "min: 0\n      count: 1")
 	c.ichor("apply", "-f", initFile, "--yes")
@@ -62,6 +60,15 @@ func TestOwnMachines(t *testing.T) {
 	if diff := cmp.Diff(data, c.dataDigests()); diff != "" {
 		t.Errorf("data disks (-before +after):\n%s", diff)
 	}
+}
+
+// writeOwnSpec has ichor init write the spec and pool.yaml.
+func (c *cluster) writeOwnSpec() {
+	flags := []string{"--machines", addressOf(ownPlane) + "," + addressOf(ownWorker), "--vip", vip}
+	for _, m := range ownMachines {
+		flags = append(flags, "--disk", addressOf(m)+"=serial:"+m.SystemSerial())
+	}
+	c.writeSpec("machines", flags...)
 }
 
 // dataDigests returns the SHA-256 of each machine's disk with data.

@@ -73,7 +73,7 @@ $(call assembled,1.13): $(addprefix $(TOOLBIN)/,$(talos_files))
 $(call assembled,1.14): $(addprefix $(TOOLBIN)/newest/,$(talos_files))
 $(call assembled,kubernetes): $(addprefix $(TOOLBIN)/,coredns flanneld) $(REAL_CLUSTER)/kubernetes/checked
 $(call assembled,1.13 1.14 kubernetes): $(call assembled,%): testsuite/realtalos/system.sh $(TOOLBIN)/standin \
-		$(addprefix testsuite/realcluster/,assemble images.sh standin/flannel standin/kubelet)
+		$(addprefix testsuite/realcluster/,assemble images.sh standin/cryptsetup standin/flannel standin/kubelet)
 	@printf '%s\n' '  system  $*'
 	@testsuite/realcluster/assemble $(TOOLBIN) $(@D) $* $(talos_$*)
 
@@ -109,7 +109,7 @@ real-cluster-discovery: $(TOOLBIN)/discovery
 real-cluster: $(if $(filter %Members,$(chosen)),real-cluster-discovery)
 real-cluster: $(if $(filter UpgradeMinor UpgradeMembers,$(chosen)),$(call assembled,1.13 1.14))
 real-cluster: $(if $(filter-out %Members,$(chosen)),$(call assembled,kubernetes) $(addprefix $(BIN)/,ichor ichor-worker devcloud) $(TOOLBIN)/temporal)
-real-cluster: $(if $(filter Import,$(chosen)),$(TOOLBIN)/talosctl)
+real-cluster: $(if $(filter Import OwnMachines Reinstall,$(chosen)),$(TOOLBIN)/talosctl)
 
 # Not by the runner, which shows the lines of a test only at its end.
 .PHONY: real-cluster

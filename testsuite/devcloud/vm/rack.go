@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
@@ -68,14 +69,10 @@ func StartRack(o Options, log *slog.Logger, version string, installed bool, mach
 	return r, err
 }
 
-// add puts the disk for Talos before the boot medium in the boot order. The medium is read-only, like a CD.
 func (r *Rack) add(own Own, installed bool) {
 	h := r.host
 	m := h.add(guest.Server{UUID: own.UUID(), Name: own.Address().String(), VCPUs: 2, MemoryMiB: 4096, DiskGiB: 20, Loopback: own.Address(), Public: true})
-	m.devices = append(strings.Fields(fmt.Sprintf(`-smbios type=1,serial=machine-%d
-		-drive if=none,id=data,format=raw,cache=unsafe,file=%s -device virtio-blk-pci,drive=data,serial=data-%[1]d
-		-device virtio-blk-pci,drive=disk,serial=%[3]s,bootindex=1 -device virtio-blk-pci,drive=medium,bootindex=2`, own, dataDisk, own.SystemSerial())),
-		"-drive", "if=none,id=medium,format=raw,readonly=on,file="+h.image("medium-"+r.version))
+	m.devices = r.devices(own, own.SystemSerial())
 	m.fill = func() error {
 		if err := m.writeData(); err != nil {
 			return err
@@ -85,6 +82,30 @@ func (r *Rack) add(own Own, installed bool) {
 		}
 		return os.WriteFile(h.Disk(own.UUID()), nil, 0o600)
 	}
+}
+
+// devices puts the disk for Talos before the boot medium in the boot order. The medium is read-only, like a CD.
+func (r *Rack) devices(own Own, systemSerial string) []string {
+	return append(strings.Fields(fmt.Sprintf(`-smbios type=1,serial=machine-%d
+		-drive if=none,id=data,format=raw,cache=unsafe,file=%s -device virtio-blk-pci,drive=data,serial=data-%[1]d
+		-device virtio-blk-pci,drive=disk,serial=%[3]s,bootindex=1 -device virtio-blk-pci,drive=medium,bootindex=2`, own, dataDisk, systemSerial)),
+		"-drive", "if=none,id=medium,format=raw,readonly=on,file="+r.host.image("medium-"+r.version))
+}
+
+// ExchangeSystemDisk cuts the power of a machine, gives it a blank disk for Talos with a serial number, and starts it again.
+func (r *Rack) ExchangeSystemDisk(own Own, serial string) error {
+	at := slices.IndexFunc(r.host.machines, func(m *machine) bool { return m.server.UUID == own.UUID() })
+	if at < 0 {
+		return fmt.Errorf("the rack has no machine %s", own.Address())
+	}
+	m, disk := r.host.machines[at], r.host.Disk(own.UUID())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := errors.Join(m.stop(), os.Truncate(disk, 0), os.Truncate(disk, int64(m.server.DiskGiB)<<30)); err != nil {
+		return err
+	}
+	m.devices = r.devices(own, serial)
+	return m.start()
 }
 
 // writeData makes an ext4 file system with a file that no other machine has.
