@@ -270,6 +270,12 @@ func apply(rec *cluster.Record, in RecordChange) error {
 			rec.Due = append(rec.Due, due)
 		}
 	}
+	changeFormer(rec, in)
+	return nil
+}
+
+// changeFormer adds a held image to the former ones, and removes a released one.
+func changeFormer(rec *cluster.Record, in RecordChange) {
 	if h := in.Holding; h != nil && h.Image != rec.Pinned.Image && !slices.Contains(rec.Former, *h) {
 		rec.Former = append(rec.Former, *h)
 	}
@@ -278,7 +284,6 @@ func apply(rec *cluster.Record, in RecordChange) error {
 			return f.Image == in.Released && (f.Image != "" || f.TalosVersion == in.LeftTalos)
 		})
 	}
-	return nil
 }
 
 // relabel gives a record the labels of a workflow's input, if that has any. Errors: Invalid.

@@ -29,7 +29,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if refusals := plan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, r.Clouds, *rec, had, gets, claims)); len(refusals) > 0 {
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
-	rec.Spec.Cloud.Pool, rec.Pinned.OwnImages = pool, gets.OwnImages()
+	setPool(rec, pool, gets)
 	rec.SpecDigest, rec.Due = specDigestOf(*rec), plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
 	return nil
 }
@@ -54,7 +54,9 @@ func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) e
 		return err
 	}
 	if !plan.ChangesNodes(had, gets, in.Answering) {
-		rec.Spec.Cloud.Pool, rec.Pinned.OwnImages = in.Pool, gets.OwnImages()
+		was := rec.Spec
+		setPool(rec, in.Pool, gets)
+		rec.HealthySettings = stillHealthy(*rec, was)
 	}
 	rec.Spec.NodeGroups = slices.Clone(rec.Spec.NodeGroups)
 	for i, g := range rec.Spec.NodeGroups {
@@ -64,6 +66,13 @@ func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) e
 	}
 	rec.SpecDigest = specDigestOf(*rec)
 	return nil
+}
+
+func setPool(rec *cluster.Record, src cluster.Source, pool cluster.Pool) {
+	next := rec.Spec
+	next.Cloud.Pool = src
+	keepDocuments(rec, next)
+	rec.Spec, rec.Pinned.OwnImages = next, pool.OwnImages()
 }
 
 // pools returns the recorded pool and another one.

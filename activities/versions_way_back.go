@@ -2,6 +2,7 @@ package activities
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -52,6 +53,18 @@ func healthySettings(rec cluster.Record) map[string][]string {
 			out[group] = known
 		} else if !IsUnfinished(rec) {
 			out[group] = []string{has}
+		}
+	}
+	return out
+}
+
+// stillHealthy returns the HealthySettings of a record whose spec has changed without an effect on nodes. Otherwise any next change would count
+// as the correction of an unhealthy one.
+func stillHealthy(rec cluster.Record, was cluster.Spec) map[string][]string {
+	out, has := maps.Clone(rec.HealthySettings), nodeSettings(rec.Spec)
+	for group, had := range nodeSettings(was) {
+		if i := slices.Index(out[group], had); i >= 0 {
+			out[group] = slices.Replace(slices.Clone(out[group]), i, i+1, has[group])
 		}
 	}
 	return out

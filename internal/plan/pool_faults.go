@@ -22,8 +22,8 @@ func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault)
 			f.Kind = cluster.FaultNoDisk
 		case v.Undecrypted:
 			// The name of a device may change with a boot, and this text is stored and sent.
-			f.Do = "to keep its data, bring back its former encryption settings, its key server, or the hardware of its key " +
-				"(the system disk for lockToState, the mainboard for nodeID and tpm); to give the data up, read its LOCATION with: " +
+			f.Do = "to keep its data, bring back what its key needs (the key server, the system disk for lockToState, the mainboard for nodeID and tpm); " +
+				"if its settings were changed, remove the volume, apply, and add it again as it was; to give the data up, read its LOCATION with: " +
 				remedy.VolumeStatus(c.Address, v.ID) + "; then erase that device, named without /dev/: " + remedy.EraseFailedVolume(c.Address)
 		}
 		out = append(out, f)

@@ -1,9 +1,12 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // OnlyResizes reports whether a spec differs from the recorded one, and only in what makes up for a dead machine: the pool, the bounds of node
@@ -30,6 +33,43 @@ func LowerMins(was, want cluster.Spec) map[string]int {
 		}
 	}
 	return out
+}
+
+// Resized says what a refused change has recorded.
+func Resized(was, now cluster.Spec) string {
+	var recorded []string
+	if now.Cloud.Pool != was.Cloud.Pool {
+		recorded = append(recorded, "the pool")
+	}
+	if len(LowerMins(was, now)) > 0 {
+		recorded = append(recorded, "the lower min")
+	}
+	if len(recorded) == 0 {
+		return "nothing was changed"
+	}
+	return "recorded only " + strings.Join(recorded, " and ")
+}
+
+// WaysPastUnreachable continues a text with the command for each of the first unreachable nodes. One is removed if its group is too large for
+// the wanted spec. The only control plane has no such command.
+func WaysPastUnreachable(rec cluster.Record, want cluster.Spec, nodes []UpgradeNode) string {
+	const most = 3
+	size := map[string]int{}
+	for _, n := range nodes {
+		size[n.Group]++
+	}
+	var out []string
+	for _, n := range nodes {
+		if n.Problem == "" || len(out) == most || n.Role == cluster.RoleControlPlane && size[n.Group] == 1 {
+			continue
+		}
+		do := remedy.Replace(rec.Ref.Name, rec.UniqueName(n.Group, cluster.NodeAddress{Name: n.Name, MachineID: n.Machine}))
+		if g, ok := groupNamed(want, n.Group); ok && size[n.Group] > g.Max {
+			do = remedy.RemoveDead(rec.Ref.Name, n.Group, n.Machine)
+		}
+		out = append(out, fmt.Sprintf("; if %s does not come back, run: %s", n.Name, do))
+	}
+	return strings.Join(out, "")
 }
 
 // ChangesNodes reports whether a pool gives one of some nodes another config or image.

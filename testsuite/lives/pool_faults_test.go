@@ -199,6 +199,7 @@ func TestRestoreOnANewMainboard(t *testing.T) {
 		p.does("restore " + demo + " --unreachable-is-lost --yes -f -")
 		p.does(applyFile)
 		p.wantHealthy(planes, "node1")
+		p.does("delete " + demo + " --yes") // no claim is left dirty
 	})
 }
 
@@ -234,7 +235,25 @@ func TestMachineOfAPoolDiesDuringAnUpgrade(t *testing.T) {
 		p.does("replace " + demo + " node2")
 
 		p.cluster.datastore = fixedWorkers(2, "")
+		p.says(false, applyFile, "recorded only the lower min;")
 		advice.Follow(p.t, p.reading(applyFile, nil), problem, remedy.RemoveDead(demo, workers, p.claim("node3").Use.MachineID))
 		p.wantHealthy(workers, "node2", "node4")
+	})
+}
+
+// A source repeats such a change by itself.
+func TestRecordedPoolLetsNoRefusedChangeThrough(t *testing.T) {
+	onPool(t, poolCluster{planes: 1, datastore: fixedWorkers(1, "")}, boxes(4), func(p *pool) {
+		p.spec.Machines = p.spec.Machines[:2]
+		p.does(applyFile)
+		p.cluster.datastore = fixedWorkers(1, ", labels: {judged: healthy}")
+		p.does(applyFile)
+		p.world.PowerBox("node2", false)
+		p.addNode4()
+		p.cluster.morePlanes = `, patches: [{inline: "machine: {sysctls: {vm.swappiness: '7'}}"}]`
+		p.wantNothingDone(func() {
+			p.says(false, applyFile, "recorded only the pool")
+			p.says(false, applyFile, "nothing was changed; if node2 does not come back")
+		})
 	})
 }

@@ -313,7 +313,7 @@ func TestPoolSeesAVolumeThatWasChangedInTwoSteps(t *testing.T) {
 			p.t.Fatalf("no machine needs to have such a disk:\n%s", status)
 		}
 		p.cluster.morePlanes = userVolume("data", sealedVolume)
-		p.says(false, applyFile, "u-data is not usable")
+		p.says(false, applyFile, "u-data is not usable", "remove the volume, apply, and add it again as it was")
 		p.cluster.morePlanes = ""
 		p.does(applyFile)
 		p.cluster.morePlanes = userVolume("data", onDataDisk)

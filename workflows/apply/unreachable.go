@@ -1,18 +1,13 @@
 package apply
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -54,43 +49,32 @@ func (p *planner) passOverUnreachable(ctx workflow.Context, from, to plan.Versio
 func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 	was, want := p.cluster.Resolved.Record, p.cluster.Resolved.Spec
 	in := activities.Resize{Pool: want.Cloud.Pool, Min: plan.LowerMins(was.Spec, want)}
-	dead := slices.IndexFunc(p.cluster.Observed, func(n plan.UpgradeNode) bool { return n.Problem != "" })
-	refused := runbook.KindOf(refusal) == fault.Unsafe && len(p.course.Plan.Refusals) > 0 && !p.planOnly && !p.state.Begun
-	if !refused || dead < 0 || !want.Cloud.HasPool() || in.Pool == was.Spec.Cloud.Pool && len(in.Min) == 0 || !runbook.Since(ctx, runbook.Release2) {
-		return refusal
-	}
 	for _, n := range p.cluster.Observed {
 		if n.Problem == "" {
 			in.Answering = append(in.Answering, n.Name)
 		}
 	}
-	ctx, _ = workflow.NewDisconnectedContext(ctx) // the groups learn what is recorded
-	rec, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("record the pool"), runbook.ARecords.UpdateRecord,
-		activities.RecordChange{Ref: was.Ref, Resize: &in})
-	if err != nil || plan.SameSpec(rec.Spec, was.Spec) {
-		return cmp.Or(err, refusal)
+	refused := runbook.KindOf(refusal) == fault.Unsafe && len(p.course.Plan.Refusals) > 0 && !p.planOnly && !p.state.Begun
+	if !refused || len(in.Answering) == len(p.cluster.Observed) || !want.Cloud.HasPool() || !runbook.Since(ctx, runbook.Release2) {
+		return refusal
 	}
-	p.cluster.Resolved.Record = rec
-	if err := p.stages.ConfigureGroups(ctx, rec.SpecDigest); err != nil {
-		return err
+	if in.Pool != was.Spec.Cloud.Pool || len(in.Min) > 0 {
+		if err := p.resize(ctx, in); err != nil {
+			return err
+		}
 	}
-	return p.refuse(resizedText(was, rec, p.cluster.Observed[dead]))
+	rec := p.cluster.Resolved.Record
+	return p.refuse(plan.Resized(was.Spec, rec.Spec) + plan.WaysPastUnreachable(rec, want, p.cluster.Observed) + "; the change is refused: ")
 }
 
-// resizedText says what was recorded, and what that allows for an unreachable node.
-func resizedText(was, rec cluster.Record, n plan.UpgradeNode) string {
-	var recorded []string
-	if rec.Spec.Cloud.Pool != was.Spec.Cloud.Pool {
-		recorded = append(recorded, "the pool")
+// resize is not cancelled between the record and the groups.
+func (p *planner) resize(ctx workflow.Context, in activities.Resize) error {
+	ctx, _ = workflow.NewDisconnectedContext(ctx)
+	rec, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("record the pool"), runbook.ARecords.UpdateRecord,
+		activities.RecordChange{Ref: p.book.Ref(), Resize: &in})
+	if err != nil || plan.SameSpec(rec.Spec, p.cluster.Resolved.Record.Spec) {
+		return err
 	}
-	name := rec.UniqueName(n.Group, cluster.NodeAddress{Name: n.Name, MachineID: n.Machine})
-	next, lower := remedy.Replace(rec.Ref.Name, name), plan.LowerMins(was.Spec, rec.Spec)
-	if len(lower) > 0 {
-		recorded = append(recorded, "the lower min")
-	}
-	if _, ok := lower[n.Group]; ok {
-		next = remedy.RemoveDead(rec.Ref.Name, n.Group, n.Machine)
-	}
-	return fmt.Sprintf("recorded only %s; if %s does not come back, run: %s; then apply the rest again, which is refused: ",
-		strings.Join(recorded, " and "), n.Name, next)
+	p.cluster.Resolved.Record = rec
+	return p.stages.ConfigureGroups(ctx, rec.SpecDigest)
 }

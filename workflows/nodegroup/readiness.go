@@ -55,14 +55,7 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 	if len(nodes) == 0 {
 		return false
 	}
-	in := watch.WatchNodesInput{
-		Cluster: w.in.Cluster, Group: w.in.Group, Kube: w.kubeTarget(), Prefix: w.nodeNamePrefix(), Nodes: nodes,
-		Known: w.lastNodeStatus(nodes), Etcd: w.in.Role == cluster.RoleControlPlane && w.in.Standalone == nil,
-		Once: runbook.Since(ctx, runbook.Release1),
-	}
-	if in.Spot = w.spotMachines(nodes); in.Spot != nil || w.in.Cloud.HasPool() {
-		in.Cloud = w.in.Cloud
-	}
+	in := w.watchInput(ctx, nodes)
 	ctx, stop := workflow.WithCancel(ctx)
 	defer stop()
 	opts := w.Short("watch the ready nodes of " + w.in.Group)
@@ -102,6 +95,18 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 		_ = runbook.Sleep(ctx, w.retryDelay(w.nodeWatchFailures), "read the nodes again after a failure") // the next watch begins even after an error
 	}
 	return false
+}
+
+func (w *readiness) watchInput(ctx workflow.Context, nodes []string) watch.WatchNodesInput {
+	in := watch.WatchNodesInput{
+		Cluster: w.in.Cluster, Group: w.in.Group, Kube: w.kubeTarget(), Prefix: w.nodeNamePrefix(), Nodes: nodes,
+		Known: w.lastNodeStatus(nodes), Etcd: w.in.Role == cluster.RoleControlPlane && w.in.Standalone == nil,
+		Once: runbook.Since(ctx, runbook.Release1),
+	}
+	if in.Spot = w.spotMachines(nodes); in.Spot != nil || w.in.Cloud.HasPool() {
+		in.Cloud = w.in.Cloud
+	}
+	return in
 }
 
 // readyNodesChanged reports whether the list of ready nodes differs from nodes and no

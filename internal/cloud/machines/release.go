@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -61,7 +62,9 @@ func (p *Provider) releaseOnce(ctx context.Context, c cluster.Claim, drain cloud
 	if err != nil {
 		return out, err
 	}
-	pool, _ := p.pool(ctx) // it only adds addresses, and a cluster can be deleted without it
+	// The pool only adds addresses and a new mainboard, and a cluster can be deleted without it. That of a group may be older than the record's.
+	rec, _ := p.store.Record(ctx, c.Use.Cluster)
+	pool, _ := p.store.Pool(ctx, cmp.Or(rec.Spec.Cloud.Pool, p.source))
 	began := time.Now()
 	seen, found := p.locate(ctx, bundle, pool, c)
 	out.state = c.State
@@ -69,7 +72,11 @@ func (p *Provider) releaseOnce(ctx context.Context, c cluster.Claim, drain cloud
 	case ctx.Err() != nil:
 		return out, fault.Wrap(fault.Unavailable, "read "+c.Name, ctx.Err())
 	case !found && c.State == cluster.ClaimReleasing && began.After(silentUntil(c)):
-		return p.leaveDirty(ctx, c, seen.instead(c.Identity))
+		why := seen.instead(c.Identity)
+		if seen.err == nil {
+			why += "; if that is its new mainboard, correct its entry in the pool, and run: " + string(remedy.ApplyEdited(remedy.File))
+		}
+		return p.leaveDirty(ctx, c, why)
 	case !found, h.Maintenance && use.Private == "" && began.Sub(use.Sent) < settle:
 		return out, nil
 	case h.Maintenance:
