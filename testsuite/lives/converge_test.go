@@ -47,8 +47,8 @@ func (l *life) putRight() {
 	if !l.within(time.Hour, func() bool { l.heed(); return l.unhealthy() == "" }) {
 		l.t.Fatalf("the cluster has its file, but %s", l.unhealthy())
 	}
-	attempts := time.Duration(1 + when(l.small != nil, 1)) // the first may ask for a consent
-	if !l.within(attempts*20*time.Minute, func() bool { l.heed(); return l.returning() == 0 }) {
+	attempts := 1 + when(l.small != nil, 1) // the first may ask for a consent
+	if !l.within(time.Duration(20*attempts)*time.Minute, func() bool { l.heed(); return l.returning() == 0 }) {
 		l.t.Fatal("a dirty machine is back, and is not reset")
 	}
 	// Groups compare themselves with the cloud every 15 minutes, and back off for up to 30 after failed creates.
@@ -56,7 +56,7 @@ func (l *life) putRight() {
 		if waits == 2 {
 			l.ichor("status", demo, "--drift")
 		}
-		l.pass(20 * time.Minute)
+		l.within(20*time.Minute, func() bool { l.heed(); return false })
 	}
 	l.settled()
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -96,7 +97,7 @@ func (l *life) mendDirty() {
 			l.ichor("machines", "forget", c.Name, "--yes")
 		} else if c.State == cluster.ClaimDirty && !l.mended[c.Use.MachineID] {
 			l.say("Machine %s is mended.", c.Name)
-			l.mended[c.Use.MachineID] = true
+			l.mended[c.Use.MachineID], l.heeded = true, time.Time{}
 			l.disturb()
 			l.unplanned++
 			l.world.MendBox(c.Name, talosVersions[0])

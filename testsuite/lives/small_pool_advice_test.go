@@ -15,8 +15,9 @@ var (
 	advisesConsent = regexp.MustCompile(`ichor (machines allow-reset demo (\S+) --lose ([\w-]+))`)
 	advisesReplace = regexp.MustCompile(`(box-[\w-]+): [^\n]*\n?[^\n]*?(?:replace it|so then run): ichor (replace demo [\w-]+)`)
 	advisesErasure = regexp.MustCompile(`(box-[\w-]+): its volume (\S+) is not usable[^\n]*\n?[^\n]*(talosctl -n \S+ wipe disk [^\n]*)`)
+	advisesCancel  = regexp.MustCompile(`Blocked: (box-[\w-]+): [^\n]*\n[^\n]*ichor cancel demo`)
 	advisesDisk    = regexp.MustCompile(`set disk: "(\S+)" for (\S+) in the pool`)
-	namesNewBoard  = regexp.MustCompile(`(box-[\w-]+): (?:it|its entry) has MAC \S+ UUID \S+ but the machine at \S+ has MAC (\S+), UUID ([\w-]+)`)
+	namesNewBoard  = regexp.MustCompile(`(box-[\w-]+)(?::| +\S+ +\S+ +dirty [^\n]*?) (?:it|its entry) has MAC \S+ UUID \S+ but the machine at \S+ has MAC (\S+), UUID ([\w-]+)`)
 	namesSilent    = regexp.MustCompile(`(box-[\w-]+): it does not answer on [^\n]*`)
 )
 
@@ -26,14 +27,17 @@ func (l *life) heed() {
 		return
 	}
 	defer func() { l.heeded = time.Now() }()
-	status := l.run("status", demo).out
-	l.consentTo(status + l.run("machines", "list").out)
+	status := l.run("status", demo).out + l.run("machines", "list").out
+	l.consentTo(status)
 	for _, m := range advisesErasure.FindAllStringSubmatch(status, -1) {
 		if v := l.world.Volume(m[1], m[2]); v.Data && !v.Mounted && !l.dead[m[1]] {
 			l.t.Fatalf("the status advises to erase a volume that a key can open:\n%s", status)
 		}
 		l.say("  %s", m[3])
 		l.small.counts["volume erased"] += when(l.world.WipeVolume(m[1], m[2], strings.Fields(m[3])...), 1)
+	}
+	if m := advisesCancel.FindStringSubmatch(status); m != nil && l.dead[m[1]] {
+		l.cancel()
 	}
 	l.correctPool(status)
 	if m := advisesReplace.FindStringSubmatch(status); m != nil && (l.dead[m[1]] || strings.Contains(m[0], "so then run")) {
@@ -98,7 +102,9 @@ func (l *life) correctPool(text string) bool {
 		s.entry(m[2]).Disk = m[1]
 	}
 	for _, m := range namesNewBoard.FindAllStringSubmatch(text, -1) {
-		s.entry(m[1]).MAC, s.entry(m[1]).UUID = m[2], m[3]
+		if e := s.entry(m[1]); e != nil {
+			e.MAC, e.UUID = m[2], m[3]
+		}
 	}
 	if m := namesSilent.FindStringSubmatch(text); m != nil && s.scrapped[m[1]] && s.entry(m[1]) != nil && strings.Contains(m[0], "add another machine") {
 		s.Spec.Machines = slices.DeleteFunc(s.Spec.Machines, func(e cluster.PoolMachine) bool { return e.Name == m[1] })
