@@ -16,6 +16,7 @@ var (
 	advisesReplace = regexp.MustCompile(`(box-[\w-]+): [^\n]*\n?[^\n]*?(?:replace it|so then run): ichor (replace demo [\w-]+)`)
 	advisesErasure = regexp.MustCompile(`(box-[\w-]+): its volume (\S+) is not usable[^\n]*\n?[^\n]*(talosctl -n \S+ wipe disk [^\n]*)`)
 	advisesCancel  = regexp.MustCompile(`Blocked: (box-[\w-]+): [^\n]*\n[^\n]*ichor cancel demo`)
+	advisesFewer   = regexp.MustCompile(`(box-[\w-]+): it does not answer on [^\n]*\n[^\n]*give up these machines: ichor (scale \S+ --to \d)`)
 	advisesDisk    = regexp.MustCompile(`set disk: "(\S+)" for (\S+) in the pool`)
 	namesNewBoard  = regexp.MustCompile(`(box-[\w-]+)(?::| +\S+ +\S+ +dirty [^\n]*?) (?:it|its entry) has MAC \S+ UUID \S+ but the machine at \S+ has MAC (\S+), UUID ([\w-]+)`)
 	namesSilent    = regexp.MustCompile(`(box-[\w-]+): it does not answer on [^\n]*`)
@@ -38,6 +39,9 @@ func (l *life) heed() {
 	}
 	if m := advisesCancel.FindStringSubmatch(status); m != nil && l.dead[m[1]] {
 		l.cancel()
+	}
+	if m := advisesFewer.FindStringSubmatch(status); m != nil && l.small.scrapped[m[1]] {
+		l.ichor(strings.Fields(m[2])...)
 	}
 	l.correctPool(status)
 	if m := advisesReplace.FindStringSubmatch(status); m != nil && (l.dead[m[1]] || strings.Contains(m[0], "so then run")) {
