@@ -60,7 +60,7 @@ const (
 )
 
 // look reads the machines at some addresses.
-func (p *Provider) look(ctx context.Context, bundle secrets.Value, addresses []string) []sighting {
+func (p *Pools) look(ctx context.Context, bundle secrets.Value, addresses []string) []sighting {
 	out := make([]sighting, len(addresses))
 	concurrently(len(addresses), func(i int) {
 		h, err := p.nodes.Hardware(ctx, bundle, addresses[i])
@@ -84,7 +84,7 @@ func concurrently(n int, f func(int)) {
 }
 
 // survey returns what answers in maintenance mode at the addresses of a pool, by address. None is older than since.
-func (p *Provider) survey(ctx context.Context, pool cluster.Pool, since time.Time) (map[string]sighting, error) {
+func (p *Pools) survey(ctx context.Context, pool cluster.Pool, since time.Time) (map[string]sighting, error) {
 	out := map[string]sighting{}
 	var due []string
 	p.seen.mu.Lock()
