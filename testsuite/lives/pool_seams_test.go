@@ -66,7 +66,8 @@ func TestPoolReinstallationAsksForLockedVolume(t *testing.T) {
 		wantBack(world.VolumeState{Mounted: true, Encrypted: true})
 
 		p.newSystemDisk()
-		wantBack(world.VolumeState{Encrypted: true})
+		p.wantVolume("node2", dataVolume, world.VolumeState{Encrypted: true})
+		p.says(false, "status "+demo+" --drift", "its volume u-data is not usable")
 		had := p.cluster
 		p.cluster.datastore = fixedWorkers(2, "")
 		p.does(applyFile)
