@@ -80,10 +80,6 @@ func claimNamed(ctx context.Context, st *store.Store, op, word string) (cluster.
 	}
 	mac, _ := net.ParseMAC(word) // it is empty for a name, and no claim has that
 	found = slices.DeleteFunc(found, func(c cluster.Claim) bool { return c.Name != word && c.MAC != mac.String() })
-	if i := slices.IndexFunc(found, func(c cluster.Claim) bool { return c.State == cluster.ClaimDirty }); i >= 0 {
-		of := found[i].Use.Cluster.Name // a free one with that name was an earlier mainboard
-		found = slices.DeleteFunc(found, func(c cluster.Claim) bool { return c.Free() && c.LastCluster == of })
-	}
 	switch len(found) {
 	case 0:
 		return cluster.Claim{}, fault.New(fault.NotFound, op, "the store %s has no such machine", st.Location())

@@ -94,7 +94,7 @@ func (l *life) mendDirty() {
 	l.await("all resets end or time out", func() bool { return !slices.ContainsFunc(l.claims(), isReleasing) })
 	for _, c := range l.claims() {
 		if c.State == cluster.ClaimDirty && l.small.isScrapped(c.Name) {
-			l.ichor("machines", "forget", c.Name, "--yes")
+			l.ichor("machines", "forget", c.MAC, "--yes") // after a new mainboard, the command asks for that instead of the name
 		} else if c.State == cluster.ClaimDirty && !l.mended[c.Use.MachineID] {
 			l.say("Machine %s is mended.", c.Name)
 			l.mended[c.Use.MachineID], l.heeded = true, time.Time{}
