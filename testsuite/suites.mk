@@ -14,7 +14,7 @@ $(RUNNER): FORCE
 # The pool of testsuite/stack bounds the load, so go test may start many tests. TIMEOUT is that of each package, and includes
 # its waits for the pool.
 TIMEOUT ?= 60m
-suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) $(runner_flags) -- -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') $(1)
+suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) $(split) $(runner_flags) -- -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') $(1)
 below = $(addprefix ./testsuite/,$(1))
 
 # CI names a folder in which failed tests of whole systems are noted, and runs them once more.
@@ -33,6 +33,8 @@ NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrad
 # The longest begin first, so that no core is idle at the end.
 LONGEST := ./testsuite/lives ./workflows ./starter ./internal/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
+# The tests of this package take turns, and are half of all work.
+test unit soak: split = -split testsuite/lives
 # make test-talosctl runs the subtests of this name, so that a first make test need not compile talosctl.
 unit_flags = -skip '$(if $(SKIP),$(SKIP)|)/real_talosctl'
 # Without AWS and Git, the worker of a first demo must refuse what needs them.

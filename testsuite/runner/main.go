@@ -1,7 +1,7 @@
 // Command runner runs go test, shows its progress, and prints the wall and processor time of each package, and the
 // processor time of each program that the tests start:
 //
-//	runner [-name NAME] [-v] [-reruns FOLDER -systems 'PACKAGE…'] -- [FLAG OF GO TEST…] PACKAGE…
+//	runner [-name NAME] [-v] [-split FOLDER] [-reruns FOLDER -systems 'PACKAGE…'] -- [FLAG OF GO TEST…] PACKAGE…
 //	runner -reruns FOLDER
 //	runner -soak ROUNDS [-seed N] [-pause DURATION] [-since COMMIT] -- [FLAG OF GO TEST…] PACKAGE…
 //
@@ -43,6 +43,7 @@ func main() {
 	flag.Uint64Var(&s.seed, "seed", 0, "the seed of every round of -soak")
 	flag.StringVar(&s.since, "since", "", "soak only the packages that the changes since this `commit` concern")
 	flag.DurationVar(&t.pause, "pause", 0, "stop each test binary for so long, every few seconds")
+	flag.StringVar(&t.split, "split", "", "the `folder` of a package whose tests two processes share")
 	timed := flag.Bool("timed", false, "run the arguments as a command and print its times; go test calls this")
 	flag.Parse()
 	t.Env = os.Environ()
@@ -58,7 +59,7 @@ func main() {
 	var err error
 	switch {
 	case *timed:
-		err = runTimed(ctx, t.pause, flag.Args())
+		err = t.runTimed(ctx, flag.Args())
 	case s.rounds > 0:
 		err = s.run(ctx, t)
 	case r.dir == "":
@@ -82,6 +83,7 @@ type tests struct {
 
 	verbose bool
 	pause   time.Duration
+	split   string
 }
 
 func (t tests) run(ctx context.Context) result {
@@ -94,7 +96,7 @@ func (t tests) run(ctx context.Context) result {
 		return result{faults: []error{err}}
 	}
 	defer func() { _, _ = times.Close(), os.Remove(times.Name()) }() // nothing depends on it
-	cmd := command(ctx, "go", "test", "-json", "-count=1", "-exec", fmt.Sprintf("'%s' -timed -pause %s --", self, t.pause))
+	cmd := command(ctx, "go", "test", "-json", "-count=1", "-exec", fmt.Sprintf("'%s' -timed -pause %s -split=%s --", self, t.pause, t.split))
 	cmd.Args = append(append(cmd.Args, t.Flags...), t.Packages...)
 	events, out := io.Pipe()
 	cmd.Env, cmd.Stdout = append(slices.Clip(t.Env), cputime.Variable+"="+times.Name()), out
