@@ -18,7 +18,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if !rec.Spec.Cloud.HasPool() {
 		return fault.New(fault.Invalid, op, "cluster %q is not on a pool", rec.Ref.Name)
 	}
-	had, gets, err := r.pools(ctx, *rec, pool)
+	had, gets, err := readPools(ctx, r.Store, *rec, pool)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) e
 	if in == nil {
 		return nil
 	}
-	had, gets, err := r.pools(ctx, *rec, in.Pool)
+	had, gets, err := readPools(ctx, r.Store, *rec, in.Pool)
 	if err != nil {
 		return err
 	}
@@ -73,14 +73,6 @@ func setPool(rec *cluster.Record, src cluster.Source, pool cluster.Pool) {
 	next.Cloud.Pool = src
 	keepDocuments(rec, next)
 	rec.Spec, rec.Pinned.OwnImages = next, pool.OwnImages()
-}
-
-// pools returns the recorded pool and another one.
-func (r *Records) pools(ctx context.Context, rec cluster.Record, other cluster.Source) (had, gets cluster.Pool, err error) {
-	if had, err = ReadPool(ctx, r.Store, rec.Ref, rec.Spec.Cloud); err == nil {
-		gets, err = ReadPool(ctx, r.Store, rec.Ref, cluster.Cloud{Pool: other})
-	}
-	return had, gets, err
 }
 
 func specDigestOf(rec cluster.Record) string {

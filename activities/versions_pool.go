@@ -40,8 +40,13 @@ func (v *Versions) pools(ctx context.Context, rec cluster.Record, want cluster.S
 	if samePool(rec.Spec, want) {
 		return had, gets, nil
 	}
-	if had, err = ReadPool(ctx, v.Store, rec.Ref, rec.Spec.Cloud); err == nil {
-		gets, err = ReadPool(ctx, v.Store, rec.Ref, want.Cloud)
+	return readPools(ctx, v.Store, rec, want.Cloud.Pool)
+}
+
+// readPools returns the recorded pool and another one.
+func readPools(ctx context.Context, s Store, rec cluster.Record, other cluster.Source) (had, gets cluster.Pool, err error) {
+	if had, err = ReadPool(ctx, s, rec.Ref, rec.Spec.Cloud); err == nil {
+		gets, err = ReadPool(ctx, s, rec.Ref, cluster.Cloud{Pool: other})
 	}
 	return had, gets, err
 }
