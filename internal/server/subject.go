@@ -90,11 +90,11 @@ func subjectOfChange(request any) subject {
 			flag("after its operation has stopped", r.Stopped))
 	case *ops.RestoreRequest:
 		s := ofCluster(&r.ClusterRequest, part("snapshot", r.Snapshot), flag("unreachable is lost", r.UnreachableIsLost))
-		s.forbidden = onlyDirect(r.Pool != cluster.Source{}, "--pool", "restore", r.Cluster)
+		s.forbidden = onlyDirect(r.Pool != cluster.Source{}, "--file", "restore", r.Cluster)
 		return s
 	case *ops.RecoverRequest:
 		s := ofCluster(&r.ClusterRequest, part("backup", r.Backup))
-		s.forbidden = onlyDirect(r.From != "" || r.Pool != cluster.Source{}, "--from or --pool", "recover", r.Cluster)
+		s.forbidden = onlyDirect(r.From != "" || r.Pool != cluster.Source{}, "--from or --file", "recover", r.Cluster)
 		return s
 	case *ops.RotateRequest:
 		s := ofCluster(&r.ClusterRequest, ops.SecretNames(r.Input.Secrets), flag("lock out other nodes", r.Input.LockOutOtherNodes))
