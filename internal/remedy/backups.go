@@ -11,6 +11,14 @@ func RestoreFrom(cluster, key string) Remedy {
 	return ichor("restore", cluster, "--snapshot", key)
 }
 
+// WithFile adds -f to a restore or a recovery, if the command that was refused had a new pool.
+func (r Remedy) WithFile(had bool) Remedy {
+	if had {
+		return r + " -f " + File
+	}
+	return r
+}
+
 // RecoverFrom is Recover with another backup than the newest sound one.
 func RecoverFrom(cluster, key string) Remedy { return ichor("recover", cluster, "--backup", key) }
 

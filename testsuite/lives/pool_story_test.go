@@ -213,7 +213,7 @@ func (p *pool) reading(command string, acts func()) advice.Person {
 					words[i] = name + "=" + p.world.Box(name).Fingerprint
 				}
 			}
-			if words[2] == "forget" || words[1] == "restore" {
+			if words[2] == "forget" || words[1] == "restore" || words[1] == "apply" {
 				words = append(words, "--yes")
 			}
 			p.does(strings.Join(words[1:], " "))

@@ -93,6 +93,8 @@ func GrowthAdvice(s GroupStatus) remedy.Remedy {
 		return "show its machines with: " + remedy.Group(s.Cluster.Name, s.Group)
 	case why.Reason == fault.BeyondMax:
 		return remedy.RaiseMax(file)
+	case why.Kind == fault.Capacity && s.Cloud.HasPool():
+		do = "it retries automatically; repair a machine of its flavor, or add one to the pool, then: " + remedy.ApplyEdited(remedy.File)
 	case why.Kind == fault.Capacity:
 		do = "it retries automatically; add other flavors or zones to its alternatives in " + file
 	case why.Remedy != "" && !slices.Contains([]string{"resume", "status", "group"}, why.Remedy.Subcommand()):

@@ -160,7 +160,8 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 }
 
 func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
-	restore := remedy.RestoreFrom(r.in.Cluster, r.backup.Backup.Key)
+	key, newPool := r.backup.Backup.Key, r.in.Pool != cluster.Source{}
+	restore := remedy.RestoreFrom(r.in.Cluster, key).WithFile(newPool)
 	for _, id := range rec.GroupWorkflows {
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAsk, api.GroupMessage{Cluster: rec.Ref}).Get(ctx, nil)
 		switch {
@@ -173,7 +174,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	}
 	if len(rec.ControlPlanes) > 0 {
 		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepLost, r.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost,
-			activities.EtcdLossInput{Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes)}); err != nil {
+			activities.EtcdLossInput{Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes), Snapshot: key, NewPool: newPool}); err != nil {
 			return err
 		}
 	}

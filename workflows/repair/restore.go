@@ -167,7 +167,7 @@ func (s *restoration) lossInput(ctx workflow.Context) (in activities.EtcdLossInp
 	}
 	in = activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
 	if s.CloudContext.Capabilities.Pool {
-		in.Pool = cmp.Or(s.in.Pool, s.Spec.Cloud.Pool)
+		in.Pool, in.NewPool = cmp.Or(s.in.Pool, s.Spec.Cloud.Pool), s.in.Pool != cluster.Source{}
 	}
 	for _, n := range s.old {
 		s.replaced = append(s.replaced, n.MachineID)
@@ -190,7 +190,7 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 	for _, m := range owned.Machines {
 		if m.State != cloud.MachineDeleting && slices.ContainsFunc(s.old, func(n cluster.NodeAddress) bool { return n.MachineID == m.Ref.ID }) {
 			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists; to replace it and restore etcd, run: %s",
-				m.Name, remedy.RestoreFrom(s.in.Cluster, s.in.Snapshot.Key))
+				m.Name, remedy.RestoreFrom(s.in.Cluster, s.in.Snapshot.Key).WithFile(s.in.Pool != cluster.Source{}))
 		}
 	}
 	if s.Spec.Endpoint.Address != "" {
