@@ -231,9 +231,10 @@ func TestRepairKeepsASilentMachineOfAPool(t *testing.T) {
 	})
 }
 
-// eachActivity stops a worker once before and once after each kind of activity of each kind of workflow.
+// eachActivity stops a worker once before and once after each of some activities of each kind of workflow.
 type eachActivity struct {
 	interceptor.InterceptorBase
+	names   string
 	passed  sync.Map
 	reached chan struct{}
 }
@@ -257,7 +258,7 @@ func (a *stoppedActivity) ExecuteActivity(ctx context.Context, in *interceptor.E
 
 func (e *eachActivity) stop(ctx context.Context, when string) {
 	info := activity.GetInfo(ctx)
-	if ctx.Err() != nil || !strings.Contains(reinstalling, info.ActivityType.Name) {
+	if ctx.Err() != nil || !strings.Contains(e.names, info.ActivityType.Name) {
 		return
 	}
 	if _, passed := e.passed.LoadOrStore(fmt.Sprint(when, " ", info.ActivityType.Name, " of ", info.WorkflowType.Name), true); !passed {
@@ -266,22 +267,27 @@ func (e *eachActivity) stop(ctx context.Context, when string) {
 	}
 }
 
+// stopAt returns a channel that tells when the worker has stopped at one of some activities, and waits to be killed.
+func (p *pool) stopAt(names string) <-chan struct{} {
+	e := &eachActivity{names: names, reached: make(chan struct{}, 100)}
+	p.options.Interceptors = append(p.options.Interceptors, e)
+	p.worker.Kill()
+	p.startWorker()
+	return e.reached
+}
+
 // reinstalling are the activities of a reinstallation.
 const reinstalling = `PrepareReplacement FindMachineFaults ReplaceMember WaitReplaced CordonNode DrainNode RemoveEtcdMember LeaveControlPlane DeleteMachine DeleteNode
 	JoinControlPlane EnsureMachine InstallMachine`
 
 func TestReinstallationSurvivesKills(t *testing.T) {
 	withoutSpare(t, func(p *pool, group string, nodes []string) {
-		e := &eachActivity{reached: make(chan struct{}, 100)}
-		p.options.Interceptors = append(p.options.Interceptors, e)
-		p.worker.Kill()
-		p.startWorker()
-		kills := 0
+		reached, kills := p.stopAt(reinstalling), 0
 		killed := func(command string) {
 			p.does(command + " --detach")
 			for end := time.Now().Add(3 * time.Hour); p.busy() && time.Now().Before(end); {
 				select {
-				case <-e.reached:
+				case <-reached:
 					kills++
 					p.worker.Kill()
 					p.startWorker()

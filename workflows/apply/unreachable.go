@@ -58,23 +58,23 @@ func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 	if !refused || len(in.Answering) == len(p.cluster.Observed) || !want.Cloud.HasPool() || !runbook.Since(ctx, runbook.Release2) {
 		return refusal
 	}
-	if in.Pool != was.Spec.Cloud.Pool || len(in.Min) > 0 {
-		if err := p.resize(ctx, in); err != nil {
-			return err
-		}
+	if err := p.resize(ctx, in); err != nil {
+		return err
 	}
 	rec := p.cluster.Resolved.Record
 	return p.refuse(plan.Resized(was.Spec, rec.Spec) + plan.WaysPastUnreachable(rec, want, p.cluster.Observed) + "; the change is refused: ")
 }
 
-// resize is not cancelled between the record and the groups.
+// resize is not cancelled between the record and the groups. It tells them even if the record has it all: an earlier run may have been terminated there.
 func (p *planner) resize(ctx workflow.Context, in activities.Resize) error {
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
-	rec, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("record the pool"), runbook.ARecords.UpdateRecord,
-		activities.RecordChange{Ref: p.book.Ref(), Resize: &in})
-	if err != nil || plan.SameSpec(rec.Spec, p.cluster.Resolved.Record.Spec) {
-		return err
+	if in.Pool != p.cluster.Resolved.Record.Spec.Cloud.Pool || len(in.Min) > 0 {
+		rec, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("record the pool"), runbook.ARecords.UpdateRecord,
+			activities.RecordChange{Ref: p.book.Ref(), Resize: &in})
+		if err != nil {
+			return err
+		}
+		p.cluster.Resolved.Record = rec
 	}
-	p.cluster.Resolved.Record = rec
-	return p.stages.ConfigureGroups(ctx, rec.SpecDigest)
+	return p.stages.ConfigureGroups(ctx, p.cluster.Resolved.Record.SpecDigest)
 }
