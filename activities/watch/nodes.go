@@ -197,6 +197,9 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 		return NodesSeen{}, ctx.Err()
 	case err != nil:
 		unread.Receivers, unread.Backups, unread.Database = receivers, w.seeBackups(ctx, in), w.seeDatabase(ctx, in, true)
+		if in.Etcd { // a control plane's fault may be the cause
+			unread.Faults = w.seeFaults(ctx, in, nil)
+		}
 		return unread, nil //nolint:nilerr // Silent reports it
 	}
 	ready := map[string]bool{}

@@ -34,6 +34,8 @@ type Hardware struct {
 	Static  []netip.Addr `json:"static,omitempty"`
 	// Failed are the volumes of its config that Talos has tried to set up, in vain.
 	Failed []FailedVolume `json:"failedVolumes,omitempty"`
+	// LacksVIPLink says that its config selects the link for the virtual IP address by a MAC address that it no longer has.
+	LacksVIPLink bool `json:"lacksVIPLink,omitempty"`
 }
 
 // FailedVolume has Talos' name of a volume, and its error.

@@ -24,6 +24,8 @@ const (
 	FaultNoDisk FaultKind = "no-disk"
 	// FaultIdentity is a node with other hardware than its entry names.
 	FaultIdentity FaultKind = "identity"
+	// FaultVIP is a control plane that cannot take the virtual IP address.
+	FaultVIP FaultKind = "vip"
 )
 
 // Same reports whether two reads have found the same fault.

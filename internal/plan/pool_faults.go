@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -9,8 +10,8 @@ import (
 
 // MachineFaults judges what a node of a pool reports. The entry is zero if the pool lacks it.
 func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault) {
-	if c.Entry.Name != "" && !c.Hardware.Is(c.Claim.Identity) && !c.Hardware.Is(c.Entry.Identity()) {
-		out = append(out, identityFault(rec, c))
+	if f := boardFault(rec, c); f.Kind != "" {
+		out = append(out, f)
 	}
 	for _, v := range c.Hardware.Failed {
 		f := cluster.MachineFault{
@@ -31,16 +32,30 @@ func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault)
 	return out
 }
 
-func identityFault(rec cluster.Record, c Candidate) cluster.MachineFault {
-	f := cluster.MachineFault{
-		Node: c.Claim.Name, Kind: cluster.FaultIdentity,
-		What: fmt.Sprintf("its entry has %s, but the machine at %s has %s", c.Entry.Identity(), c.Address, c.Hardware.Identity()),
-		Do:   "after a new mainboard or network card, correct its entry in the pool, and run: " + remedy.ApplyEdited(remedy.File),
+// boardFault returns what is left to do after a new mainboard or network card. It has no kind if there is nothing.
+func boardFault(rec cluster.Record, c Candidate) cluster.MachineFault {
+	f, use := cluster.MachineFault{Node: c.Claim.Name}, c.Claim.Use
+	var what []string
+	var correct remedy.Remedy
+	if c.Entry.Name != "" && !c.Hardware.Is(c.Claim.Identity) && !c.Hardware.Is(c.Entry.Identity()) {
+		what = append(what, fmt.Sprintf("its entry has %s, but the machine at %s has %s", c.Entry.Identity(), c.Address, c.Hardware.Identity()))
+		correct = "after a new mainboard or network card, correct its entry in the pool, and "
+		f.Kind, f.Do = cluster.FaultIdentity, correct+"run: "+remedy.ApplyEdited(remedy.File)
 	}
-	if use := c.Claim.Use; use.Role == cluster.RoleControlPlane && rec.Spec.Endpoint.VIP != "" && rec.Spec.ControlPlane.Replicas > 1 {
-		f.Do += "; its config has the former MAC address for the virtual IP address, so then run: " +
-			remedy.Replace(rec.Ref.Name, rec.UniqueName(use.Group, cluster.NodeAddress{Name: f.Node, MachineID: use.MachineID}))
+	if c.Hardware.LacksVIPLink {
+		what = append(what, "it cannot take the virtual IP address, since its config has a former MAC address")
+		reinstall := "reinstall it: " + remedy.Replace(rec.Ref.Name, rec.UniqueName(use.Group, cluster.NodeAddress{Name: f.Node, MachineID: use.MachineID}))
+		switch f.Kind = cluster.FaultVIP; {
+		case len(rec.ControlPlanes) == 1: // apply and replace need the endpoint
+			f.Do = correct + "run: " + remedy.Backup(rec.Ref.Name) + "; if that succeeds, " + remedy.ResetAtConsole() +
+				", and its local volumes; then run: " + remedy.ConfirmLoss(rec.Ref.Name, "").WithFile(true)
+		case correct != "":
+			f.Do += "; then " + reinstall
+		default:
+			f.Do = reinstall
+		}
 	}
+	f.What = strings.Join(what, "; ")
 	return f
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -172,6 +173,18 @@ func hasVIP(cfg coreconfig.Provider, vip netip.Addr) bool {
 			return is(d.VIPConfig()) || slices.ContainsFunc(d.Vlans(), func(v config.Vlan) bool { return is(v.VIPConfig()) })
 		})
 }
+
+// LacksVIPLink reports whether a config puts a virtual IP address on Ichor's alias, and that selects none of some links.
+func LacksVIPLink(cfg coreconfig.Provider, links []cluster.Link) bool {
+	return slices.ContainsFunc(cfg.NetworkVirtualIPConfigs(), func(v config.NetworkVirtualIPConfig) bool { return v.Link() == vipLink }) &&
+		slices.ContainsFunc(cfg.NetworkLinkAliasConfigs(), func(a config.NetworkLinkAliasConfig) bool {
+			mac := selectedMAC.FindString(a.LinkSelector().String())
+			return a.Name() == vipLink && mac != "" && !slices.ContainsFunc(links, func(l cluster.Link) bool { return l.MAC == mac })
+		})
+}
+
+// selectedMAC finds the argument of linkAlias in its result.
+var selectedMAC = regexp.MustCompile(`(?:[0-9a-f]{2}:){5}[0-9a-f]{2}`)
 
 // staticLink returns the link, bond, bridge or VLAN to which patches give an address in a range; empty if there is none.
 func staticLink(cfg coreconfig.Provider, subnet netip.Prefix) string {

@@ -16,7 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// readVolumes reads what depends on the config of a node: its volumes and its static addresses. The status of a volume tells only of the key
+// readVolumes reads what depends on the config of a node: its volumes and its addresses. The status of a volume tells only of the key
 // that has opened it, so the others are taken from the config.
 func (r *hardwareReader) readVolumes(ctx context.Context) error {
 	const op = "read the volumes"
@@ -38,7 +38,7 @@ func (r *hardwareReader) readVolumes(ctx context.Context) error {
 	}
 	found, err := listResources[*block.DiscoveredVolume](ctx, r.node, op)
 	r.out.Volumes, r.out.Static = volumesOf(active.Provider(), states, found), StaticAddressesOf(active.Provider())
-	r.out.Failed = failedVolumes(states)
+	r.out.Failed, r.out.LacksVIPLink = failedVolumes(states), LacksVIPLink(active.Provider(), r.out.Links)
 	return err
 }
 

@@ -152,12 +152,37 @@ func TestMachineOfAPoolGetsANewMainboard(t *testing.T) {
 		p.says(false, "replace "+demo+" node2", "node2 stays", newMAC)
 		p.entry("node2").MAC, p.entry("node2").UUID = newMAC, newUUID
 		p.does(applyFile)
-		p.wantHealthy(group, nodes...)
-		p.does("replace " + demo + " node2")
+		if time.Sleep(10 * time.Minute); group == planes {
+			p.does("status "+demo, "node2: "+lacksVIP)
+			p.followReplace(cluster.MachineName(demo, group, p.claim("node2").Use.MachineID))
+		} else {
+			p.wantHealthy(group, nodes...)
+			p.does("replace " + demo + " node2")
+		}
 		time.Sleep(time.Hour) // in which nothing resets it for its first claim
 		p.wantHealthy(group, nodes...)
 		p.wantConfigs(1, 2, 1, 0)
 		p.does("delete " + demo + " --yes")
+	})
+}
+
+const lacksVIP = "it cannot take the virtual IP address"
+
+// Its disk is the old one, so etcd works, but nothing has the address of the endpoint.
+func TestOnlyControlPlaneGetsANewMainboard(t *testing.T) {
+	onPool(t, poolCluster{planes: 1, workers: 1}, boxes(2), func(p *pool) {
+		p.does(applyFile)
+		p.world.NewMainboard("node1", newMAC, newUUID)
+		time.Sleep(15 * time.Minute)
+		p.does("status "+demo, "the Kubernetes API has not answered", lacksVIP, newMAC, string(remedy.Backup(demo)), string(remedy.ResetAtConsole()))
+		p.entry("node1").MAC = newMAC
+		p.does("backup " + demo)
+		p.world.ResetAtConsole("node1")
+		advice.Follow(p.t, p.reading("status "+demo, nil), lacksVIP, remedy.ConfirmLoss(demo, "").WithFile(true))
+		p.does(applyFile)
+		p.wantServing(planes, "node1")
+		p.wantServing(workers, "node2")
+		p.wantConfigs(2, 1)
 	})
 }
 

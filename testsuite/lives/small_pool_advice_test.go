@@ -13,7 +13,7 @@ import (
 // People with a small pool take each command and each value from what Ichor prints.
 var (
 	advisesConsent = regexp.MustCompile(`ichor (machines allow-reset demo (\S+) --lose ([\w-]+))`)
-	advisesReplace = regexp.MustCompile(`(box-[\w-]+): [^\n]*\n?[^\n]*?(?:replace it|so then run): ichor (replace demo [\w-]+)`)
+	advisesReplace = regexp.MustCompile(`(box-[\w-]+): [^\n]*\n?[^\n]*?(?:replace it|reinstall it): ichor (replace demo [\w-]+)`)
 	advisesErasure = regexp.MustCompile(`(box-[\w-]+): its volume (\S+) is not usable[^\n]*\n?[^\n]*(talosctl -n \S+ wipe disk [^\n]*)`)
 	advisesCancel  = regexp.MustCompile(`Blocked: (box-[\w-]+): [^\n]*\n[^\n]*ichor cancel demo`)
 	advisesFewer   = regexp.MustCompile(`(box-[\w-]+): it does not answer on [^\n]*\n[^\n]*give up these machines: ichor (scale \S+ --to \d)`)
@@ -44,7 +44,7 @@ func (l *life) heed() {
 		l.ichor(strings.Fields(m[2])...)
 	}
 	l.correctPool(status)
-	if m := advisesReplace.FindStringSubmatch(status); m != nil && (l.dead[m[1]] || strings.Contains(m[0], "so then run")) {
+	if m := advisesReplace.FindStringSubmatch(status); m != nil && (l.dead[m[1]] || strings.Contains(m[0], "reinstall it")) {
 		l.replaceAsAdvised(m[1], strings.Fields(m[2]))
 	}
 }

@@ -239,10 +239,10 @@ func LeaderNotices(s GroupStatus) []cluster.Notice {
 // FaultNotices tell of the faults of a pool's machines.
 func FaultNotices(s GroupStatus) (out []cluster.Notice) {
 	for _, f := range s.Faults {
-		means := "The node is Ready, but its pods cannot use that volume."
-		if f.Kind == cluster.FaultIdentity {
-			means = "The node works, but Ichor cannot reset its machine."
-		}
+		means := cmp.Or(map[cluster.FaultKind]string{
+			cluster.FaultIdentity: "The node works, but Ichor cannot reset its machine.",
+			cluster.FaultVIP:      "The endpoint answers only while another control plane has that address.",
+		}[f.Kind], "The node is Ready, but its pods cannot use that volume.")
 		out = append(out, cluster.Notice{
 			ID: cmp.Or(f.Volume, "machine") + " of " + f.Node, Type: cluster.NoticeMachine, What: f.Node + ": " + f.What, Means: means, Do: f.Do, Passing: true,
 		})

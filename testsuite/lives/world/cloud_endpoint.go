@@ -25,7 +25,7 @@ func (a account) EndpointHost(have []cloud.Resource) string { return a.vendor.En
 func (w *World) behindEndpoint(of cluster.Ref) []*machine {
 	lb := w.resource(of.UID, endpointKey)
 	return slices.DeleteFunc(w.apiServers(of), func(m *machine) bool {
-		return lb != nil && (!slices.Contains(lb.members, m.Ref.ID) || time.Now().Before(lb.checked[m.Ref.ID]))
+		return m.lacksVIP() || lb != nil && (!slices.Contains(lb.members, m.Ref.ID) || time.Now().Before(lb.checked[m.Ref.ID]))
 	})
 }
 

@@ -37,6 +37,8 @@ type machine struct {
 	cutOff bool
 	// lacksLink says that its config selects a link that it no longer has. Nobody can tell that from a machine that is off.
 	lacksLink bool
+	// lostMACs are those of its former mainboards.
+	lostMACs []string
 	// brokenKubelet is the fault of World.BreakKubelet.
 	brokenKubelet bool
 	storage       storageFaults

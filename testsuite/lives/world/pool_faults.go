@@ -33,6 +33,7 @@ func (w *World) NewMainboard(name, mac, uuid string) {
 		if m := b.node; m != nil {
 			_, static := m.saved.staticAddress(netip.MustParseAddr(b.Address))
 			m.lacksLink = m.lacksLink || static && strings.Contains(m.saved.text, b.MAC)
+			m.lostMACs = append(m.lostMACs, b.MAC)
 		}
 		b.MAC, b.UUID, b.board = mac, uuid, b.board+1
 		for _, v := range b.volumes {
@@ -42,6 +43,11 @@ func (w *World) NewMainboard(name, mac, uuid string) {
 		}
 	})
 	w.PowerBox(name, true)
+}
+
+// lacksVIP reports whether the config of a node that is up selects a link of a former mainboard. With DHCP, only the virtual IP address is on it.
+func (m *machine) lacksVIP() bool {
+	return slices.ContainsFunc(m.lostMACs, func(mac string) bool { return strings.Contains(m.active.text, mac) })
 }
 
 // ResetAtConsole is the entry of the boot menu that wipes STATE and EPHEMERAL.

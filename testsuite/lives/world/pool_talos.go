@@ -49,7 +49,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 			h := m.box.hardware()
 			h.Version, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.schematic, m.bootID(), "running"
 			h.Volumes, h.Static = m.box.reportedVolumes(), talos.StaticAddressesOf(m.active.provider)
-			h.Failed = m.box.failedVolumes()
+			h.Failed, h.LacksVIPLink = m.box.failedVolumes(), talos.LacksVIPLink(m.active.provider, h.Links)
 			if m.services == nil || m.controlPlane() && m.etcd == nil && !m.left {
 				h.Stage = "booting"
 			}
