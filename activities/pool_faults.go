@@ -17,7 +17,7 @@ type FindMachineFaultsInput struct {
 
 // FindMachineFaults returns the faults that a node reports; none if it does not answer. It only reads.
 func (c *Cloud) FindMachineFaults(ctx context.Context, in FindMachineFaultsInput) ([]cluster.MachineFault, error) {
-	defer attempt.Heartbeat(ctx, "reading the volumes of "+in.Node)()
+	defer attempt.Heartbeat(ctx, "reading "+in.Node)()
 	found, err := MachineFaults(ctx, c.Clouds, in.Cloud, in.Ref, []string{in.Node})
 	return found[in.Node], err
 }

@@ -34,7 +34,7 @@ type Hardware struct {
 	Static  []netip.Addr `json:"static,omitempty"`
 	// Failed are the volumes of its config that Talos has tried to set up, in vain.
 	Failed []FailedVolume `json:"failedVolumes,omitempty"`
-	// LacksVIPLink says that its config selects the link for the virtual IP address by a MAC address that it no longer has.
+	// LacksVIPLink says that its config puts the virtual IP address on a link that is gone, or has no address.
 	LacksVIPLink bool `json:"lacksVIPLink,omitempty"`
 }
 

@@ -6,6 +6,8 @@ import "github.com/ichor-project/ichor/internal/remedy"
 type MachineFault struct {
 	Node string    `json:"node"`
 	Kind FaultKind `json:"kind"`
+	// MachineID tells the node from a later one of its name.
+	MachineID string `json:"machineID"`
 	// Volume is empty for a fault of the whole machine.
 	Volume string `json:"volume,omitempty"`
 	// What follows the name of the node. It may have an error of Talos, which can differ from read to read.

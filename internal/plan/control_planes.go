@@ -23,6 +23,8 @@ type ControlPlane struct {
 	Zone string
 	// Since is when it came into its state.
 	Since time.Time
+	// LacksVIP says that it cannot take the virtual IP address of a cluster on a pool.
+	LacksVIP bool
 }
 
 // ControlPlaneState tells how far a control plane is.
@@ -103,8 +105,8 @@ func ControlPlanesToKeep(all []ControlPlane, recorded int) int {
 }
 
 // ControlPlaneToRemove chooses the control plane that goes first: one that has left etcd, then one that has failed, then one with former
-// settings, one whose node is not ready, one in the zone that has most of them, one that does not lead etcd, and
-// the youngest. The order of the input does not matter.
+// settings, one whose node is not ready, one that cannot take the virtual IP address, one in the zone that has most of them,
+// one that does not lead etcd, and the youngest. The order of the input does not matter.
 func ControlPlaneToRemove(all []ControlPlane) string {
 	inZone := map[string]int{}
 	for _, c := range all {
@@ -124,6 +126,7 @@ func ControlPlaneToRemove(all []ControlPlane) string {
 			yes(b.State == ControlPlaneFailed)-yes(a.State == ControlPlaneFailed),
 			yes(b.Former)-yes(a.Former),
 			yes(b.NotReady)-yes(a.NotReady),
+			yes(b.LacksVIP)-yes(a.LacksVIP),
 			inZone[b.Zone]-inZone[a.Zone],
 			yes(a.Leader)-yes(b.Leader),
 			b.Since.Compare(a.Since),

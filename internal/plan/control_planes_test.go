@@ -85,6 +85,7 @@ func TestControlPlaneToRemove(t *testing.T) {
 		{ID: "leader", State: ControlPlaneServes, Zone: "z1", Since: at(4), Leader: true},
 		{ID: "youngest", State: ControlPlaneServes, Zone: "z1", Since: at(3)},
 		{ID: "crowded", State: ControlPlaneServes, Zone: "z2", Since: at(1)},
+		{ID: "no VIP", State: ControlPlaneServes, LacksVIP: true, Zone: "z1", Since: at(1)},
 		{ID: "down", State: ControlPlaneServes, NotReady: true, Zone: "z1", Since: at(1)},
 		{ID: "former", State: ControlPlaneServes, Former: true, Zone: "z1", Since: at(1)},
 		{ID: "failed", State: ControlPlaneFailed, Zone: "z1", Since: at(1)},
@@ -96,7 +97,7 @@ func TestControlPlaneToRemove(t *testing.T) {
 		got = append(got, id)
 		all = slices.DeleteFunc(all, func(c ControlPlane) bool { return c.ID == id })
 	}
-	if want := []string{"left", "failed", "former", "down", "youngest", "oldest", "crowded"}; !slices.Equal(got, want) {
+	if want := []string{"left", "failed", "former", "down", "no VIP", "youngest", "oldest", "crowded"}; !slices.Equal(got, want) {
 		t.Errorf("removed %v, want %v", got, want)
 	}
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -15,8 +16,9 @@ func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault)
 	}
 	for _, v := range c.Hardware.Failed {
 		f := cluster.MachineFault{
-			Node: c.Claim.Name, Kind: cluster.FaultVolume, Volume: v.ID, What: fmt.Sprintf("its volume %s is not usable: %s", v.ID, v.Error),
-			Do: "check its disk and its patch; see: " + remedy.VolumeStatus(c.Address, v.ID),
+			Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID, Kind: cluster.FaultVolume, Volume: v.ID,
+			What: fmt.Sprintf("its volume %s is not usable: %s", v.ID, v.Error),
+			Do:   "check its disk and its patch; see: " + remedy.VolumeStatus(c.Address, v.ID),
 		}
 		switch {
 		case !v.Located:
@@ -34,21 +36,24 @@ func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault)
 
 // boardFault returns what is left to do after a new mainboard or network card. It has no kind if there is nothing.
 func boardFault(rec cluster.Record, c Candidate) cluster.MachineFault {
-	f, use := cluster.MachineFault{Node: c.Claim.Name}, c.Claim.Use
+	f, apply := cluster.MachineFault{Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID}, "run: "+remedy.ApplyEdited(remedy.File)
 	var what []string
 	var correct remedy.Remedy
 	if c.Entry.Name != "" && !c.Hardware.Is(c.Claim.Identity) && !c.Hardware.Is(c.Entry.Identity()) {
 		what = append(what, fmt.Sprintf("its entry has %s, but the machine at %s has %s", c.Entry.Identity(), c.Address, c.Hardware.Identity()))
-		correct = "after a new mainboard or network card, correct its entry in the pool, and "
-		f.Kind, f.Do = cluster.FaultIdentity, correct+"run: "+remedy.ApplyEdited(remedy.File)
+		correct = "after a new mainboard or network card, correct its entry in the pool, and patches that name its link; "
+		f.Kind, f.Do = cluster.FaultIdentity, correct+apply
 	}
-	if c.Hardware.LacksVIPLink {
-		what = append(what, "it cannot take the virtual IP address, since its config has a former MAC address")
-		reinstall := "reinstall it: " + remedy.Replace(rec.Ref.Name, rec.UniqueName(use.Group, cluster.NodeAddress{Name: f.Node, MachineID: use.MachineID}))
+	subnet, _ := netip.ParsePrefix(rec.Spec.Network.CIDR) // the spec is valid
+	if link, _, ok := c.Hardware.LinkIn(subnet); ok && c.Hardware.LacksVIPLink && rec.Spec.Endpoint.VIP != "" {
+		what = append(what, "it cannot take the virtual IP address, since its config selects a former link")
+		// Both apply and replace need the endpoint. Without the patch in its entry, its next config would select the former link again.
+		byHand := "run: " + remedy.MoveVIP(c.Address, rec.Spec.Endpoint.VIP, link.Name) + "; add the same patch to its entry, and " + apply
+		reinstall := "reinstall it: " + remedy.Replace(rec.Ref.Name, rec.UniqueName(c.Claim.Use.Group, cluster.NodeAddress{Name: f.Node, MachineID: f.MachineID})) +
+			"; or, also while the endpoint does not answer, " + byHand
 		switch f.Kind = cluster.FaultVIP; {
-		case len(rec.ControlPlanes) == 1: // apply and replace need the endpoint
-			f.Do = correct + "run: " + remedy.Backup(rec.Ref.Name) + "; if that succeeds, " + remedy.ResetAtConsole() +
-				", and its local volumes; then run: " + remedy.ConfirmLoss(rec.Ref.Name, "").WithFile(true)
+		case len(rec.ControlPlanes) == 1:
+			f.Do = correct + byHand
 		case correct != "":
 			f.Do += "; then " + reinstall
 		default:

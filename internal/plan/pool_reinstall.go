@@ -66,6 +66,10 @@ func WaysPastUnreachable(rec cluster.Record, want cluster.Spec, nodes []UpgradeN
 		do := remedy.Replace(rec.Ref.Name, rec.UniqueName(n.Group, cluster.NodeAddress{Name: n.Name, MachineID: n.Machine}))
 		if g, ok := groupNamed(want, n.Group); ok && size[n.Group] > g.Max {
 			do = remedy.RemoveDead(rec.Ref.Name, n.Group, n.Machine)
+			size[n.Group]--
+		}
+		if n.Role == cluster.RoleControlPlane && size[n.Group] > want.ControlPlane.Replicas {
+			do += " (fewer control planes wait for the rest of the change: leave that out, or, if it has begun, add a machine for now)"
 		}
 		out = append(out, fmt.Sprintf("; if %s does not come back, run: %s", n.Name, do))
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -36,6 +37,24 @@ func TestOneAtATime(t *testing.T) {
 	for group, want := range map[string]int{"surge": 1, "plain": 1, "other": 3} {
 		if got := MaxUnavailable(s, group, 10); got != want {
 			t.Errorf("%s: %d at a time, want %d", group, got, want)
+		}
+	}
+}
+
+func TestWaysPastUnreachable(t *testing.T) {
+	rec, want := cluster.Record{Ref: cluster.Ref{Name: "demo"}}, cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "worker", Max: 1}}}
+	rec.Spec.Cloud.Provider, rec.Spec.Cloud.Pool, want.ControlPlane.Replicas = "machines", cluster.Source{Ref: "a", SHA256: "a"}, 1
+	node := func(id, group string, role cluster.Role, problem string) (n UpgradeNode) {
+		n.Name, n.Machine, n.Group, n.Role, n.Problem = "node-"+id, id, group, role, problem
+		return n
+	}
+	got := WaysPastUnreachable(rec, want, []UpgradeNode{
+		node("a", "worker", cluster.RoleWorker, "silent"), node("b", "worker", cluster.RoleWorker, "silent"),
+		node("c", "cp", cluster.RoleControlPlane, "silent"), node("d", "cp", cluster.RoleControlPlane, ""), node("e", "cp", cluster.RoleControlPlane, ""),
+	})
+	for _, text := range []string{"ichor scale demo/worker --delete a", "ichor replace demo demo-worker-b;", "ichor replace demo demo-cp-c (fewer"} {
+		if !strings.Contains(got, text) {
+			t.Errorf("%q lacks %q", got, text)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package remedy
 
-import "fmt"
+import (
+	"fmt"
+	"strconv"
+)
 
 // AddPoolNetwork makes the staticAddress of entries take effect without a patch.
 func AddPoolNetwork() Remedy {
@@ -17,7 +20,16 @@ func AddDHCP() Remedy {
 
 // AddVIP puts the virtual IP address on a link.
 func AddVIP(vip, link string) Remedy {
-	return Remedy(fmt.Sprintf("add the patch {apiVersion: v1alpha1, kind: Layer2VIPConfig, name: %s, link: %s} for the control planes", vip, link))
+	return Remedy("add the patch " + vipPatch(vip, link) + " for the control planes")
+}
+
+// MoveVIP is AddVIP for one running node, and needs no Kubernetes API. The node has named the link, so that is quoted.
+func MoveVIP(address, vip, link string) Remedy {
+	return talosctl(address, "patch", "machineconfig", "--patch", vipPatch(vip, strconv.Quote(link)))
+}
+
+func vipPatch(vip, link string) string {
+	return fmt.Sprintf("{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: %s, link: %s}", vip, link)
 }
 
 // AddressMaster gives a machine's address to a bond or a bridge.

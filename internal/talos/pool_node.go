@@ -174,12 +174,12 @@ func hasVIP(cfg coreconfig.Provider, vip netip.Addr) bool {
 		})
 }
 
-// LacksVIPLink reports whether a config puts a virtual IP address on Ichor's alias, and that selects none of some links.
+// LacksVIPLink reports whether a config puts a virtual IP address on Ichor's alias, and that selects no link with an address.
 func LacksVIPLink(cfg coreconfig.Provider, links []cluster.Link) bool {
 	return slices.ContainsFunc(cfg.NetworkVirtualIPConfigs(), func(v config.NetworkVirtualIPConfig) bool { return v.Link() == vipLink }) &&
 		slices.ContainsFunc(cfg.NetworkLinkAliasConfigs(), func(a config.NetworkLinkAliasConfig) bool {
 			mac := selectedMAC.FindString(a.LinkSelector().String())
-			return a.Name() == vipLink && mac != "" && !slices.ContainsFunc(links, func(l cluster.Link) bool { return l.MAC == mac })
+			return a.Name() == vipLink && mac != "" && !slices.ContainsFunc(links, func(l cluster.Link) bool { return l.MAC == mac && len(l.Addresses) > 0 })
 		})
 }
 

@@ -2,6 +2,7 @@ package talos
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -125,6 +126,29 @@ func TestLinkOfTheVIP(t *testing.T) {
 	}
 	if got := rendered(t, poolRequest(t, versions[0], cluster.RoleWorker, "wwid:1")).NetworkVirtualIPConfigs(); len(got) > 0 {
 		t.Error("a worker node has the address")
+	}
+}
+
+func TestLacksVIPLink(t *testing.T) {
+	address := []netip.Prefix{netip.MustParsePrefix("10.100.0.5/24")}
+	other := cluster.Link{Name: "eth1", MAC: "52:54:00:00:00:02", Addresses: address}
+	for name, c := range map[string]struct {
+		links   []cluster.Link
+		patches []string
+		want    bool
+	}{
+		"as it was taken":          {links: []cluster.Link{other, {MAC: linkMAC, Addresses: address}}},
+		"a new mainboard":          {links: []cluster.Link{other}, want: true},
+		"a card beside a dead one": {links: []cluster.Link{{MAC: linkMAC}, other}, want: true},
+		"a patch has moved it": {
+			links: []cluster.Link{other}, patches: []string{"{apiVersion: v1alpha1, kind: Layer2VIPConfig, name: 10.100.0.10, link: eth1}"},
+		},
+	} {
+		for _, v := range versions {
+			if LacksVIPLink(rendered(t, poolRequest(t, v, cluster.RoleControlPlane, "wwid:1"), c.patches...), c.links) != c.want {
+				t.Errorf("%s, %s: want %t", name, v.contract, c.want)
+			}
+		}
 	}
 }
 

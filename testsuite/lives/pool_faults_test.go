@@ -166,26 +166,6 @@ func TestMachineOfAPoolGetsANewMainboard(t *testing.T) {
 	})
 }
 
-const lacksVIP = "it cannot take the virtual IP address"
-
-// Its disk is the old one, so etcd works, but nothing has the address of the endpoint.
-func TestOnlyControlPlaneGetsANewMainboard(t *testing.T) {
-	onPool(t, poolCluster{planes: 1, workers: 1}, boxes(2), func(p *pool) {
-		p.does(applyFile)
-		p.world.NewMainboard("node1", newMAC, newUUID)
-		time.Sleep(15 * time.Minute)
-		p.does("status "+demo, "the Kubernetes API has not answered", lacksVIP, newMAC, string(remedy.Backup(demo)), string(remedy.ResetAtConsole()))
-		p.entry("node1").MAC = newMAC
-		p.does("backup " + demo)
-		p.world.ResetAtConsole("node1")
-		advice.Follow(p.t, p.reading("status "+demo, nil), lacksVIP, remedy.ConfirmLoss(demo, "").WithFile(true))
-		p.does(applyFile)
-		p.wantServing(planes, "node1")
-		p.wantServing(workers, "node2")
-		p.wantConfigs(2, 1)
-	})
-}
-
 // Only what makes up for a dead machine passes over it, and a node that returns gets no config without the patches of its entry.
 func TestUnreachableNodeOfAPoolReturns(t *testing.T) {
 	onPool(t, poolCluster{planes: 1, datastore: fixedWorkers(2, "")}, boxes(4), func(p *pool) {

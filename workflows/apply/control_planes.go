@@ -246,6 +246,11 @@ func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 		return nil, err
 	}
 	all := m.controlPlaneStates()
+	if len(all) > m.wantedControlPlanes(all) {
+		if err := readVIPs(ctx, m.book, all); err != nil {
+			return nil, err
+		}
+	}
 	if len(m.cluster.Resolved.Spec.ControlPlane.Zones) < 2 {
 		return all, nil
 	}
@@ -259,6 +264,26 @@ func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 		}
 	}
 	return all, err
+}
+
+// readVIPs sets LacksVIP, so that the control planes that stay can serve the endpoint.
+func readVIPs(ctx workflow.Context, book *runbook.Runbook, all []plan.ControlPlane) error {
+	if book.Spec.Endpoint.VIP == "" || !runbook.Since(ctx, runbook.Release2) {
+		return nil
+	}
+	for i, c := range all {
+		if c.NotReady { // it goes first in any case
+			continue
+		}
+		member, _ := book.FindMember(c.ID)
+		faults, err := runbook.Call(ctx, &book.Caller, book.Short("check the link of "+member.Name), runbook.ACloud.FindMachineFaults,
+			activities.FindMachineFaultsInput{Ref: book.Ref(), Cloud: book.Spec.Cloud, Node: member.Name})
+		if err != nil {
+			return err
+		}
+		all[i].LacksVIP = slices.ContainsFunc(faults, func(f cluster.MachineFault) bool { return f.Kind == cluster.FaultVIP })
+	}
+	return nil
 }
 
 // staying are the control planes that are left when there are no more than wanted.

@@ -38,7 +38,7 @@ func (g *group) status() api.GroupStatus {
 // faultsOf returns GroupStatus.Faults, without those of nodes that have left since the last read.
 func faultsOf(g *group) (out []cluster.MachineFault) {
 	for _, f := range g.state.Faults {
-		if g.findMember(func(m *api.Member) bool { return m.Name == f.Node && m.Phase == api.MemberReady }) != nil {
+		if g.findMember(func(m *api.Member) bool { return m.ID == f.MachineID && m.Phase == api.MemberReady }) != nil {
 			out = append(out, f)
 		}
 	}

@@ -45,9 +45,18 @@ func (w *World) NewMainboard(name, mac, uuid string) {
 	w.PowerBox(name, true)
 }
 
-// lacksVIP reports whether the config of a node that is up selects a link of a former mainboard. With DHCP, only the virtual IP address is on it.
+// lacksVIP reports whether a node that is up has its virtual IP address on the alias of a former mainboard's link.
 func (m *machine) lacksVIP() bool {
-	return slices.ContainsFunc(m.lostMACs, func(mac string) bool { return strings.Contains(m.active.text, mac) })
+	for _, mac := range m.lostMACs {
+		for _, alias := range m.active.provider.NetworkLinkAliasConfigs() {
+			for _, vip := range m.active.provider.NetworkVirtualIPConfigs() {
+				if vip.Link() == alias.Name() && strings.Contains(alias.LinkSelector().String(), mac) {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // ResetAtConsole is the entry of the boot menu that wipes STATE and EPHEMERAL.
