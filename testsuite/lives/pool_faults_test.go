@@ -166,6 +166,23 @@ func TestMachineOfAPoolGetsANewMainboard(t *testing.T) {
 	})
 }
 
+// A group without a ready node reads none, so it still has the fault when the next node of that name is ready.
+func TestFaultEndsWithItsNode(t *testing.T) {
+	const problem = "node2: its entry has"
+	onPool(t, poolCluster{planes: 1, datastore: fixedWorkers(1, "")}, boxes(2), func(p *pool) {
+		p.does(applyFile)
+		p.newBoards("node2")
+		p.until("the status shows the mainboard", func() bool { return strings.Contains(p.run("status", demo).out, problem) })
+		p.world.NewSystemDisk("node2", "SYSTEM-2-B", olderTalos)
+		time.Sleep(5 * time.Minute)
+		p.does(applyFile)
+		p.does("replace " + demo + " node2")
+		if status := p.run("status", demo).out; strings.Contains(status, problem) {
+			p.t.Fatal(status)
+		}
+	})
+}
+
 // Only what makes up for a dead machine passes over it, and a node that returns gets no config without the patches of its entry.
 func TestUnreachableNodeOfAPoolReturns(t *testing.T) {
 	onPool(t, poolCluster{planes: 1, datastore: fixedWorkers(2, "")}, boxes(4), func(p *pool) {
