@@ -41,15 +41,20 @@ func TestReinstall(t *testing.T) {
 	c.edit("pool.yaml", "{file: volume-data.yaml}", "{file: volume-data.yaml}, {file: volume-locked.yaml}")
 	c.ichor("apply", "-f", initFile, "--yes")
 	c.wantEncrypted("locked")
-	replace := c.wantFailure(replaceAdvice, "replace", name, node)[1] // two nodes have had that name by now
-	c.wantFailure(`lockToState.*ichor machines allow-reset `+name+` `+node+` --lose u-locked`, strings.Fields(replace)...)
+	consent := c.wantFailure(`lockToState.*ichor (machines allow-reset `+name+` `+node+` --lose u-locked)`, c.replacementOf(node)...)[1]
 	c.wantOwnNodes(ownPlane, fixedWorker)
 	c.wantOnWorker(second[1].Status.NodeInfo.BootID, "read", "/proc/sys/kernel/random/boot_id")
 
 	c.exchangeSystemDisk()
-	c.wantReinstalled(second)
+	third := c.wantReinstalled(second)
 	c.eraseLockedVolume()
 	c.wantOnWorker(keptText, "read", keptFile)
+
+	// This reset wipes one of the two partitions of the data disk.
+	c.ichor(strings.Fields(consent)...)
+	c.ichor(c.replacementOf(node)...)
+	c.wantReinstalled(third)
+	c.wantEncrypted("locked")
 	c.eventually("the status is healthy", func(ctx context.Context) error {
 		text, err := printedBy(c.stack.Ichor(ctx, "status", name))
 		if _, problems, found := strings.Cut(text, "✘"); found { // the exit code does not tell of them
@@ -87,6 +92,12 @@ func (c *cluster) writeKeptFile(node string) {
 	c.eventually("the pod is deleted, so that it cannot write the file again", func(ctx context.Context) error {
 		return pods.DeleteCollection(ctx, *metav1.NewDeleteOptions(0), metav1.ListOptions{FieldSelector: "metadata.name=writer"})
 	})
+}
+
+// replacementOf returns the command for a node whose name is refused, since an earlier one has had it.
+func (c *cluster) replacementOf(node string) []string {
+	c.t.Helper()
+	return strings.Fields(c.wantFailure(replaceAdvice, "replace", name, node)[1])
 }
 
 // exchangeSystemDisk gives the worker node's machine a blank one, and does what Ichor advises.
