@@ -40,6 +40,7 @@
 //	               those scenarios, in which control planes leave the endpoint before etcd and have to keep their leases
 //	release2-apply, release2-source
 //	               those scenarios, in which a control plane waits for a healthy one and the record keeps what is not verified
+//	release2-pool  nodes of a pool that are reinstalled in place, and changes while a machine is dead
 //	running        waiting runs of the released commit f8892d5; see released
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:
@@ -48,7 +49,7 @@
 //
 // Until the release, a later change may outdate these folders: record them again. Those of released commits never change.
 // The scenarios are apply, drift, upgrade, phases (in the folder of upgrade), repair, rotate, nodes, max, typos, ahead,
-// elsewhere, running, backups, recover, notices, addons, source, fleet, leave, update, silent (in the folder of update), and life.
+// elsewhere, running, backups, recover, notices, addons, source, fleet, leave, pool, update, silent (in the folder of update), and life.
 // Each replaces only its own histories:
 //
 //	go run ./testsuite/replay/record -what phases

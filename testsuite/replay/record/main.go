@@ -114,6 +114,7 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 		whatUpdate:  {r.update},
 		whatSilent:  {r.silent},
 		whatLeave:   {r.leave, r.moveIn},
+		whatPool:    {r.pool},
 		"repair":    {r.repair},
 		"rotate":    {r.rotate},
 		"addons":    {r.addons},
@@ -126,7 +127,7 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet,
+	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.
@@ -134,7 +135,8 @@ var scenarioSettings = map[string]map[string]string{
 	// Short times for repairs, and an end for RepairNodes.
 	whatNodes: {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s"},
 	// All requests in one run.
-	whatMax: {"ICHOR_GROUP_HISTORY": "5000"},
+	whatMax:  {"ICHOR_GROUP_HISTORY": "5000"},
+	whatPool: {"ICHOR_GROUP_HISTORY": "5000"},
 	// Only the new worker wakes an idle group.
 	whatUpdate: {"ICHOR_RECONCILE_INTERVAL": "off"},
 	// Few watches, all in one run.
