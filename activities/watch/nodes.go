@@ -200,7 +200,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 		if in.Etcd { // a control plane's fault may be the cause
 			unread.Faults = w.seeFaults(ctx, in, nil)
 		}
-		return unread, nil //nolint:nilerr // Silent reports it
+		return unread, nil // Silent reports the error
 	}
 	ready := map[string]bool{}
 	for _, n := range nodes {

@@ -175,10 +175,12 @@ func nodesUnreadable(s api.GroupStatus) Problem {
 	if s.Store != "" {
 		return Problem{What: "the workers cannot read the store (" + s.Store + "), so the state of the nodes is unknown since " + since, Do: api.StoreAdvice}
 	}
-	return Problem{
-		What: "the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown",
-		Do:   "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup),
+	do := "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup)
+	if s.Cloud.HasPool() && len(s.Faults) == 0 { // no cloud will report that they are gone
+		do += "; if their machines are dead or have lost their configs, correct the pool, and restore the cluster " +
+			"(with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name).WithFile(true)
 	}
+	return Problem{What: "the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown", Do: do}
 }
 
 // problem is a run that has ended without success.

@@ -36,21 +36,24 @@ func MachineFaults(rec cluster.Record, c Candidate) (out []cluster.MachineFault)
 
 // boardFault returns what is left to do after a new mainboard or network card. It has no kind if there is nothing.
 func boardFault(rec cluster.Record, c Candidate) cluster.MachineFault {
+	const keepPatch = "add that patch to its entry, or the next apply undoes it; "
 	f, apply := cluster.MachineFault{Node: c.Claim.Name, MachineID: c.Claim.Use.MachineID}, "run: "+remedy.ApplyEdited(remedy.File)
 	var what []string
 	var correct remedy.Remedy
 	if c.Entry.Name != "" && !c.Hardware.Is(c.Claim.Identity) && !c.Hardware.Is(c.Entry.Identity()) {
 		what = append(what, fmt.Sprintf("its entry has %s, but the machine at %s has %s", c.Entry.Identity(), c.Address, c.Hardware.Identity()))
 		correct = "after a new mainboard or network card, correct its entry in the pool, and patches that name its link; "
+		if c.Claim.Use.Role == cluster.RoleControlPlane && rec.Spec.Endpoint.VIP != "" && !c.Hardware.LacksVIPLink {
+			correct += "if you have moved its virtual IP address by hand, " + keepPatch
+		}
 		f.Kind, f.Do = cluster.FaultIdentity, correct+apply
 	}
 	subnet, _ := netip.ParsePrefix(rec.Spec.Network.CIDR) // the spec is valid
 	if link, _, ok := c.Hardware.LinkIn(subnet); ok && c.Hardware.LacksVIPLink && rec.Spec.Endpoint.VIP != "" {
 		what = append(what, "it cannot take the virtual IP address, since its config selects a former link")
-		// Both apply and replace need the endpoint. Without the patch in its entry, its next config would select the former link again.
-		byHand := "run: " + remedy.MoveVIP(c.Address, rec.Spec.Endpoint.VIP, link.Name) + "; add the same patch to its entry, and " + apply
-		reinstall := "reinstall it: " + remedy.Replace(rec.Ref.Name, rec.UniqueName(c.Claim.Use.Group, cluster.NodeAddress{Name: f.Node, MachineID: f.MachineID})) +
-			"; or, also while the endpoint does not answer, " + byHand
+		byHand := "run: " + remedy.MoveVIP(c.Address, rec.Spec.Endpoint.VIP, link.Name) + "; " + keepPatch + apply // apply and replace need the endpoint
+		name := rec.UniqueName(c.Claim.Use.Group, cluster.NodeAddress{Name: f.Node, MachineID: f.MachineID})
+		reinstall := "reinstall it: " + remedy.Replace(rec.Ref.Name, name) + "; or, also while the endpoint does not answer, " + byHand
 		switch f.Kind = cluster.FaultVIP; {
 		case len(rec.ControlPlanes) == 1:
 			f.Do = correct + byHand

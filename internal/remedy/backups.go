@@ -11,9 +11,9 @@ func RestoreFrom(cluster, key string) Remedy {
 	return ichor("restore", cluster, "--snapshot", key)
 }
 
-// WithFile adds -f to a restore or a recovery, if the command that was refused had a new pool.
-func (r Remedy) WithFile(had bool) Remedy {
-	if had {
+// WithFile adds -f to a restore or a recovery, if it needs a new pool.
+func (r Remedy) WithFile(needed bool) Remedy {
+	if needed {
 		return r + " -f " + File
 	}
 	return r

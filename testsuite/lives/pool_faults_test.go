@@ -218,7 +218,9 @@ func TestRestoreOnANewMainboard(t *testing.T) {
 		p.world.NewMainboard("node1", newMAC, newUUID)
 		p.world.NewSystemDisk("node1", "SYSTEM-1-B", olderTalos)
 		p.entry("node1").MAC = newMAC
-		p.does("restore " + demo + " --unreachable-is-lost --yes -f -")
+		time.Sleep(10 * time.Minute)
+		p.does("status "+demo, "ichor restore "+demo+" -f FILE")
+		p.followUntilItWorks("restore " + demo + " -f FILE")
 		p.does(applyFile)
 		p.wantHealthy(planes, "node1")
 		p.does("delete " + demo + " --yes") // no claim is left dirty

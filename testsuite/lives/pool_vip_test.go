@@ -56,6 +56,7 @@ func TestAllControlPlanesGetNewMainboards(t *testing.T) {
 					}
 					advice.Follow(p.t, person, p.entry(m.Name).MAC+"; "+lacksVIP, remedy.MoveVIP(m.Private, "10.0.0.204", "eth0"))
 				}
+				p.does("status "+demo, "add that patch to its entry")
 				p.does(applyFile)
 				p.wantHealthy(planes, p.names(planes)...)
 				p.wantEvents(0, world.Deleted, 0)
