@@ -575,7 +575,7 @@ linters:
         ichor-kine:
           list-mode: strict
           files: ["${config-path}/cmd/ichor-kine/**", "!$test"]
-          allow: [$gostd, github.com/jackc/pgx/v5, github.com/k3s-io/kine/pkg/, github.com/sirupsen/logrus, google.golang.org/grpc]
+          allow: [$gostd, github.com/jackc/pgx/v5, github.com/k3s-io/kine/pkg/, github.com/sirupsen/logrus, go.etcd.io/etcd/api/v3, google.golang.org/grpc]
 
         # Level 5 is above everything: no product code knows the test suite or a fake.
         no-simulation:

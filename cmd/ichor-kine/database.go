@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/k3s-io/kine/pkg/server"
 	"github.com/sirupsen/logrus"
 )
 
@@ -27,10 +28,10 @@ type database struct {
 }
 
 // session checks the database, calls serve with a new backend, and goes on checking. It returns why that backend must not be used any more.
-func (d database) session(ctx context.Context, serve func(*witnessed)) error {
+func (d database) session(ctx context.Context, serve func(server.Backend)) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	conn, err := d.connect(ctx)
+	conn, err := connect(ctx, d.url)
 	if err != nil {
 		return err
 	}
@@ -38,6 +39,7 @@ func (d database) session(ctx context.Context, serve func(*witnessed)) error {
 	if err := d.check(ctx, conn); err != nil {
 		return err
 	}
+	pool, note := sameServerAs(conn, end), d.seen.noting()
 	checked := make(chan struct{})
 	go func() {
 		defer close(checked)
@@ -47,15 +49,14 @@ func (d database) session(ctx context.Context, serve func(*witnessed)) error {
 			}
 		}
 	}()
-	started := make(chan *witnessed, 1)
+	started := make(chan server.Backend, 1)
 	go func() { // some statements of kine's start have no context, and would wait for a vanished server as long as TCP does
-		backend, err := startBackend(ctx, d.url, d.seen)
+		backend, err := startBackend(ctx, pool, note, end)
 		if err != nil {
 			end(err)
 			return
 		}
 		started <- backend
-		backend.follow(ctx)
 	}()
 	select {
 	case backend := <-started:
@@ -64,16 +65,6 @@ func (d database) session(ctx context.Context, serve func(*witnessed)) error {
 	}
 	<-checked
 	return context.Cause(ctx)
-}
-
-func (d database) connect(ctx context.Context) (*pgx.Conn, error) {
-	config, err := pgx.ParseConfig(d.url)
-	if err != nil {
-		return nil, errors.New("the parameters of its URL are not valid") // pgx repeats the URL
-	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
-	defer cancel()
-	return pgx.ConnectConfig(ctx, config)
 }
 
 // state reads the owner, and whether one of some rows is missing that no compaction has removed. A sequence that is behind the rows, as
@@ -85,7 +76,8 @@ const state = `
 		WHERE seen.id > (SELECT coalesce(max(prev_revision), 0) FROM kine WHERE name = 'compact_rev_key')
 			AND (SELECT name FROM kine WHERE id = seen.id) IS DISTINCT FROM seen.name)
 		OR (SELECT last_value FROM kine_id_seq) < (SELECT coalesce(max(id), 0) FROM kine),
-		filled, EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%'), pg_is_in_recovery()
+		filled, EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%'), pg_is_in_recovery(),
+		(SELECT seqcache > 1 FROM pg_sequence WHERE seqrelid = 'kine_id_seq'::regclass)
 	FROM ichor_cluster`
 
 // check returns nil if the database is the cluster's, and has all that the API server may know. It raises one that has gone back.
@@ -93,13 +85,13 @@ func (d database) check(ctx context.Context, conn *pgx.Conn) error {
 	defer d.seen.save()
 	known := d.seen.snapshot()
 	var (
-		uid                               string
-		epoch                             int64
-		lost, filled, namespaces, standby bool
+		uid                                       string
+		epoch                                     int64
+		lost, filled, namespaces, standby, cached bool
 	)
 	within, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost, &filled, &namespaces, &standby); {
+	switch err := conn.QueryRow(within, state, known.Revisions, known.Keys).Scan(&uid, &epoch, &lost, &filled, &namespaces, &standby, &cached); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return errors.New("its table ichor_cluster names no cluster")
 	case err != nil:
@@ -108,6 +100,8 @@ func (d database) check(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("it belongs to the cluster with the uid %q, not to %q", uid, d.clusterUID)
 	case standby: // a new connection finds the primary
 		return errors.New("it is a standby")
+	case cached: // watches would miss the writes
+		return errors.New("its sessions draw revisions out of order; run: ALTER SEQUENCE kine_id_seq CACHE 1")
 	case filled && !namespaces: // kubelets would end all pods
 		return errors.New("its table kine has lost the cluster's objects; bring them back, or restore a backup")
 	case known.Epoch == nil:
@@ -146,7 +140,7 @@ func raise(ctx context.Context, conn *pgx.Conn, epoch, highest int64) error {
 		if err := tx.QueryRow(ctx, `SELECT epoch = $1 FROM ichor_cluster`, epoch).Scan(&same); err != nil || !same {
 			return err
 		}
-		// Only after a restart is setval undone with the transaction. kine would fill the gap row by row, and no watch would get beyond it.
+		// Only after a restart is setval undone with the transaction. Older images would fill the gap row by row.
 		if _, err := tx.Exec(ctx, `ALTER SEQUENCE kine_id_seq RESTART`); err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/k3s-io/kine/pkg/server"
 	"github.com/sirupsen/logrus"
 )
 
@@ -37,6 +38,7 @@ func main() {
 		fmt.Fprintln(os.Stdout, version)
 		return
 	}
+	logrus.SetFormatter(withoutObjects{&logrus.TextFormatter{}})
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, s)
 	cancel()
@@ -60,6 +62,7 @@ func run(ctx context.Context, s settings) error {
 	}
 	seen := readSeen(filepath.Join(s.folder, "kine-seen.json"))
 	defer seen.save()
+	logrus.RegisterExitHandler(seen.save) // kine ends the process where it finds its own state wrong
 	t, err := openTunnel(ctx, s.folder, keys.serverConfig(), seen.restartIfStale)
 	if err != nil {
 		return err
@@ -69,7 +72,7 @@ func run(ctx context.Context, s settings) error {
 	t.serve(unavailable())
 	for reported := ""; ctx.Err() == nil; {
 		served := false
-		err := db.session(ctx, func(b *witnessed) {
+		err := db.session(ctx, func(b server.Backend) {
 			t.serve(serverOf(b))
 			served = true
 			logrus.Info("serving the database")
