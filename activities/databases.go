@@ -18,6 +18,11 @@ import (
 type Databases interface {
 	// Inspect reads what a database has.
 	Inspect(ctx context.Context, db secrets.Database) (cluster.DatabaseState, error)
+	// Probe commits a write that changes no value, and waits for the open writes before it, until ctx ends. It needs the tables. Errors also
+	// have the reasons NoWrites and OpenWrite.
+	Probe(ctx context.Context, db secrets.Database) error
+	// RequireSessions fails for a pooler that shares sessions among connections.
+	RequireSessions(ctx context.Context, db secrets.Database) error
 	// Claim creates the tables for a cluster, unless it has them. Of two clusters, one succeeds.
 	Claim(ctx context.Context, db secrets.Database, ref cluster.Ref) error
 	// Keep marks the tables of a cluster that has become ready.
@@ -101,6 +106,39 @@ func (d *DatabaseClients) Check(ctx context.Context, db secrets.Database, ref cl
 		return has, err
 	}
 	return has, plan.RefuseDatabase(has, ref, use)
+}
+
+// CheckWrites is Check, and also fails unless the tables that the database has take writes that watches can see.
+func (d *DatabaseClients) CheckWrites(ctx context.Context, db secrets.Database, ref cluster.Ref, use plan.DatabaseUse) (cluster.DatabaseState, error) {
+	has, err := d.Check(ctx, db, ref, use)
+	if err != nil || !has.Objects {
+		return has, err
+	}
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	return has, d.Probe(ctx, db)
+}
+
+// CheckPooler is RequireSessions, and does not wait long.
+func (d *DatabaseClients) CheckPooler(ctx context.Context, db secrets.Database) error {
+	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
+	defer cancel()
+	return d.RequireSessions(ctx, db)
+}
+
+// DatabaseFaultOf returns the fault that an error of Databases stands for; empty for nil.
+func DatabaseFaultOf(err error) cluster.DatabaseFault {
+	switch {
+	case err == nil:
+		return ""
+	case fault.ReasonOf(err) == fault.NoWrites:
+		return cluster.DatabaseUnwritable
+	case fault.ReasonOf(err) == fault.OpenWrite:
+		return cluster.DatabaseBlocked
+	case fault.Is(err, fault.Invalid):
+		return cluster.DatabaseRefuses
+	}
+	return cluster.DatabaseUnreachable
 }
 
 // HasObjects reports whether a database has more than empty tables.

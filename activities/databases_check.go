@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -12,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // DatabaseProblem returns an error of a database or of its references as the problem of a field.
@@ -24,39 +26,67 @@ func DatabaseProblem(err error) plan.Refusal {
 }
 
 // CheckSpec fails unless the cluster with a name can use the database of a spec, whether that cluster is ready, is being created or does
-// not exist. differs says that the control planes of a ready one have another connection. It changes nothing.
-func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, k cluster.Kine) (differs bool, err error) {
+// not exist. It returns warnings, and changes nothing.
+func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, k cluster.Kine, controlPlanes int) ([]plan.Refusal, error) {
 	rec, _, err := d.Store.Record(ctx, name)
 	switch {
 	case fault.Is(err, fault.NotFound), err == nil && rec.Phase == cluster.PhaseDeleted:
 		rec = cluster.Record{Ref: cluster.Ref{Name: name}}
 	case err != nil:
-		return false, err
+		return nil, err
 	}
 	want, err := d.Wanted(ctx, rec.Ref, k)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	use := plan.TakesCluster
 	if rec.Phase == cluster.PhaseReady {
 		use = plan.HoldsCluster
 	}
-	state, err := d.Check(ctx, want.Database, rec.Ref, use)
-	if err != nil || !rec.Spec.UsesKine() {
-		return false, err
+	state, err := d.CheckWrites(ctx, want.Database, rec.Ref, use)
+	if err != nil {
+		return nil, err
+	}
+	used, err := d.inUse(ctx, rec, want.Database, state)
+	if err != nil {
+		return nil, err
+	}
+	var warnings []plan.Refusal
+	if err := d.CheckPooler(ctx, want.Database); err != nil {
+		if used.Address() != state.Address {
+			return nil, err
+		}
+		warnings = append(warnings, DatabaseProblem(err))
+	}
+	if used.Address() != "" && !used.Equal(want.Database) {
+		warnings = append(warnings, plan.Refusal{
+			Field: cluster.KineURLField, Reason: "control planes have another URL or CA than the references have now; run: " + string(plan.RemedyApply),
+		})
+	}
+	if at := want.Database.CAExpiring(time.Now()); !at.IsZero() {
+		warnings = append(warnings, plan.Refusal{Field: cluster.KineCAField, Reason: "it expires on " + at.Format(time.DateOnly) +
+			"; add the renewed CA to its value, then run: " + string(plan.RemedyApply)})
+	}
+	return append(warnings, plan.FewConnections(state, controlPlanes)...), nil
+}
+
+// inUse returns the connection of a ready cluster with kine; zero for any other. It fails if a creation cannot go on with the wanted one.
+func (d *DatabaseClients) inUse(ctx context.Context, rec cluster.Record, want secrets.Database, state cluster.DatabaseState) (none secrets.Database, _ error) {
+	if !rec.Spec.UsesKine() {
+		return none, nil
 	}
 	if len(rec.Pinned.BaseConfig) == 0 {
-		return false, refuseKept(rec, state)
+		return none, refuseKept(rec, state)
 	}
 	has, err := d.Recorded(ctx, rec)
-	if err != nil || has.Database.Equal(want.Database) {
-		return false, err
+	if err != nil || rec.Phase == cluster.PhaseReady {
+		return has.Database, err
 	}
-	if rec.Recovery == nil && (rec.Phase == cluster.PhaseCreating || rec.Phase == cluster.PhaseFailed) {
-		return false, fault.New(fault.Invalid, "", "its value or that of %s has changed since the unfinished creation made its machine configs for %s; "+
-			"set the previous value again, or begin anew after: %s", cluster.KineCAField, has.Database.Address(), remedy.Delete(name))
+	if !has.Database.Equal(want) && rec.Recovery == nil && (rec.Phase == cluster.PhaseCreating || rec.Phase == cluster.PhaseFailed) {
+		return none, fault.New(fault.Invalid, "", "its value or that of %s has changed since the unfinished creation made its machine configs for %s; "+
+			"set the previous value again, or begin anew after: %s", cluster.KineCAField, has.Database.Address(), remedy.Delete(rec.Ref.Name))
 	}
-	return rec.Phase == cluster.PhaseReady, nil
+	return none, nil
 }
 
 // refuseKept fails if a creation finds objects before it has machine configs. A run that is reset after the deletion of its cluster has the
@@ -73,15 +103,12 @@ func (d *DatabaseClients) checkAccount(ctx context.Context, in wire.CheckAccount
 	if !in.Spec.UsesKine() || in.Spec.Kine.URL == "" {
 		return
 	}
-	switch differs, err := d.CheckSpec(ctx, in.Name, in.Spec.Kine); {
-	case err != nil:
+	warnings, err := d.CheckSpec(ctx, in.Name, in.Spec.Kine, in.Spec.ControlPlane.Replicas)
+	if err != nil {
 		p := DatabaseProblem(err)
 		out.Lacks = append(out.Lacks, cloud.AccountProblem{Field: p.Field, Problem: p.Reason})
-	case differs:
-		out.Warnings = append(out.Warnings, plan.Refusal{
-			Field: cluster.KineURLField, Reason: "control planes have another URL or CA than the references have now; run: " + string(plan.RemedyApply),
-		})
 	}
+	out.Warnings = append(out.Warnings, warnings...)
 }
 
 // Outage returns why the recorded database of a cluster cannot be used. It is nil with etcd, and if the record's settings cannot be read.
@@ -93,7 +120,7 @@ func (d *DatabaseClients) Outage(ctx context.Context, rec cluster.Record) error 
 	if err != nil {
 		return nil //nolint:nilerr // that says nothing about the database
 	}
-	_, err = d.Check(ctx, k.Database, rec.Ref, plan.HoldsCluster)
+	_, err = d.CheckWrites(ctx, k.Database, rec.Ref, plan.HoldsCluster)
 	return err
 }
 

@@ -31,6 +31,8 @@ type AddonAPI interface {
 type LeaseAPI interface {
 	// CommitWrite returns nil when the API server has stored an object. It leaves none.
 	CommitWrite(ctx context.Context) error
+	// WatchWrite returns nil when the API server has stored a change, and its watches have seen it. Errors: NotYet if they are behind.
+	WatchWrite(ctx context.Context) error
 	// Lease reads a Lease. Errors: NotFound.
 	Lease(ctx context.Context, name cluster.LeaseName) (cluster.Lease, error)
 	// APIServerLease reads the Lease that the API server of a node renews through itself. Errors: NotFound.

@@ -206,3 +206,27 @@ func lastExit(ctx context.Context, api KubeAPI, node, component string) string {
 	}
 	return ""
 }
+
+// ownLeaseAge is how old the Lease is at most that a working API server renews every ten seconds.
+const ownLeaseAge = time.Minute
+
+// WatchWrite is that of LeaseAPI on one control plane, and does not wait long. A webhook may fail that write alone, so its failure does not
+// count while the API server renews its own Lease.
+func (k *KubeClients) WatchWrite(ctx context.Context, rec cluster.Record, bundle secrets.Value, node cluster.NodeAddress) error {
+	api, err := k.cached(ctx, rec, bundle, node.Address)
+	if err != nil {
+		return err
+	}
+	writing, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	defer cancel()
+	failure := api.WatchWrite(writing)
+	if failure == nil || fault.Is(failure, fault.NotYet) {
+		return failure
+	}
+	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	defer cancel()
+	if own, err := api.APIServerLease(reading, node.Name); err == nil && time.Since(own.Renewed) < ownLeaseAge {
+		return nil
+	}
+	return failure
+}

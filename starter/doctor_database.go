@@ -24,14 +24,18 @@ func (e *doctor) databases(ctx context.Context, t client.Client, st *store.Store
 			continue
 		}
 		name := "database of cluster " + rec.Ref.Name
-		answer, err := e.app.queue.AskAccount(ctx, t, rec.Ref.Name, cluster.Spec{Datastore: rec.Spec.Datastore, Kine: rec.Spec.Kine})
+		asked := cluster.Spec{Datastore: rec.Spec.Datastore, Kine: rec.Spec.Kine}
+		asked.ControlPlane.Replicas = rec.Spec.ControlPlane.Replicas
+		answer, err := e.app.queue.AskAccount(ctx, t, rec.Ref.Name, asked)
 		switch {
 		case err != nil:
 			e.unknown(name, err.Error())
 		case len(answer.Lacks) > 0:
 			e.problem(name, answer.Lacks[0].Field+": "+answer.Lacks[0].Problem, answer.Lacks[0].Remedy)
 		case len(answer.Warnings) > 0:
-			e.findings = append(e.findings, finding{Name: name, State: ops.StateWarning, Detail: answer.Warnings[0].Field + ": " + answer.Warnings[0].Reason})
+			for _, w := range answer.Warnings {
+				e.findings = append(e.findings, finding{Name: name, State: ops.StateWarning, Detail: w.Field + ": " + w.Reason})
+			}
 		default:
 			e.ok(name, "can be used by the worker (%s)", rec.Spec.Kine.URL)
 		}

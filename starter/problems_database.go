@@ -8,8 +8,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func printWentBack(out io.Writer, planes api.GroupStatus) {
-	for _, n := range api.WentBackNotices(planes) {
+func printDatabaseWarnings(out io.Writer, planes api.GroupStatus) {
+	for _, n := range api.DatabaseWarnings(planes) {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(ops.Problem{What: n.What, Do: n.Do}.String()))
 	}
 }

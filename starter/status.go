@@ -83,7 +83,7 @@ func printStatusNotes(out io.Writer, s ops.ClusterStatus) {
 			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
 		}
 	}
-	printWentBack(out, ops.ControlPlanesIn(s.Groups))
+	printDatabaseWarnings(out, ops.ControlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}

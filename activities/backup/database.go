@@ -136,7 +136,10 @@ func wantedDatabase(
 	if want, err = d.Wanted(ctx, rec.Ref, rec.Spec.Kine); err != nil {
 		return want, false, err
 	}
-	has, err := d.Check(ctx, want.Database, rec.Ref, plan.TakesCluster)
+	has, err := d.CheckWrites(ctx, want.Database, rec.Ref, plan.TakesCluster)
+	if err == nil && has.Address != formerAddress(ctx, d, rec, recorded) { // a pooler that the cluster has worked with must not stop a restore
+		err = d.CheckPooler(ctx, want.Database)
+	}
 	holds = activities.HasObjects(has)
 	if err != nil || in.Key != "" && (!in.Recovers || !holds) {
 		return want, holds, err
@@ -162,6 +165,18 @@ func wantedDatabase(
 	}
 	return want, false, refuseURL("the database %s is empty. Name the database that has the objects of cluster %q. If they are lost, load the newest backup, "+
 		"or another one by its key: %s", has.Address, rec.Ref.Name, load(rec.Ref.Name, "latest"))
+}
+
+// formerAddress returns that of the database of the former control planes; empty if it is unknown.
+func formerAddress(ctx context.Context, d *activities.DatabaseClients, rec cluster.Record, recorded *activities.KineSettings) string {
+	if recorded == nil && len(rec.Pinned.BaseConfig) > 0 {
+		k, _ := d.Recorded(ctx, rec) // without it, more is checked
+		recorded = &k
+	}
+	if recorded == nil {
+		return ""
+	}
+	return recorded.Database.Address()
 }
 
 // refuseOther keeps a cluster from leaving a database that still has its objects, since another one may lack the last writes.

@@ -96,14 +96,23 @@ func (d *Datastore) compare(ctx context.Context, in CompareDatabaseInput) (out C
 	return out, want, ctx.Err()
 }
 
-// checkWanted fails unless a database has the cluster's objects. A new one may have got the tables and the owner without them.
+// checkWanted fails unless a database has the cluster's objects. A new one may have got the tables and the owner without them. A new
+// address must also suit kine.
 func (d *Datastore) checkWanted(ctx context.Context, ref cluster.Ref, recorded, want secrets.Database) error {
-	has, err := d.Databases.Check(ctx, want, ref, plan.HoldsCluster)
-	if err != nil || !has.Emptied || want.Equal(recorded) {
-		return err
+	check, moves := d.Databases.Check, want.Address() != recorded.Address()
+	if moves {
+		check = d.Databases.CheckWrites
 	}
-	has.Objects = false
-	return plan.RefuseDatabase(has, ref, plan.HoldsCluster)
+	switch has, err := check(ctx, want, ref, plan.HoldsCluster); {
+	case err != nil:
+		return err
+	case has.Emptied && !want.Equal(recorded):
+		has.Objects = false
+		return plan.RefuseDatabase(has, ref, plan.HoldsCluster)
+	case moves:
+		return d.Databases.CheckPooler(ctx, want)
+	}
+	return nil
 }
 
 // compareNodes reads the control planes. It fails if they or the record have another database than the wanted one, and can still write to it.

@@ -33,7 +33,7 @@ type DatabaseInput struct {
 // the resolver and of ClaimDatabase.
 func (d *Datastore) ProbeDatabase(ctx context.Context, in DatabaseInput) error {
 	defer attempt.Heartbeat(ctx, "checking the database")()
-	_, err := d.Databases.CheckSpec(ctx, in.Ref.Name, in.Kine)
+	_, err := d.Databases.CheckSpec(ctx, in.Ref.Name, in.Kine, 0)
 	if err == nil {
 		return nil
 	}

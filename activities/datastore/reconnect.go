@@ -150,7 +150,7 @@ type RequireDatabaseInput struct {
 	Ref cluster.Ref `json:"ref"`
 }
 
-// RequireDatabase fails if neither the Kubernetes API nor the recorded database works, so that an operation names the cause before it
+// RequireDatabase fails if the recorded database keeps the Kubernetes API from working, so that an operation names the cause before it
 // begins. It changes nothing. Errors: Unsafe, with the reason Unhealthy.
 func (d *Datastore) RequireDatabase(ctx context.Context, in RequireDatabaseInput) error {
 	defer attempt.Heartbeat(ctx, "checking the database")()
@@ -159,7 +159,7 @@ func (d *Datastore) RequireDatabase(ctx context.Context, in RequireDatabaseInput
 		return err
 	}
 	cause := d.Databases.Outage(ctx, rec)
-	if cause == nil || d.Kube.Serves(ctx, rec, bundle, "") {
+	if cause == nil || !activities.DatabaseFaultOf(cause).Stalls() && d.Kube.Serves(ctx, rec, bundle, "") {
 		return nil
 	}
 	f := fault.New(fault.Unsafe, "", "the Kubernetes API needs its database, and nothing was changed: %v; bring the database back, or if it has a new URL, "+

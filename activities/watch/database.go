@@ -41,17 +41,17 @@ func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool
 		out.WentBack = time.Time{}
 	}
 	if !out.Outage(silent) {
-		out.NotServing = w.notServing(ctx, in, rec, bundle, silent)
+		out.NotServing, out.Behind = w.notServing(ctx, in, rec, bundle, silent)
 	}
 	return out
 }
 
-// askDatabase waits as long as for the Kubernetes API, since an attempt asks both twice.
+// askDatabase waits for a read and for a write as long as for the Kubernetes API, since an attempt asks all twice.
 func (w *Watch) askDatabase(ctx context.Context, db secrets.Database, ref cluster.Ref) cluster.DatabaseHealth {
-	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
-	out := cluster.DatabaseHealth{Address: db.Address()}
-	has, err := w.Databases.Inspect(ctx, db)
+	out := cluster.DatabaseHealth{Address: db.Address(), CAExpires: db.CAExpiring(time.Now())}
+	has, err := w.Databases.Inspect(reading, db)
 	foreign := err == nil && (has.Owner.UID != ref.UID || !has.Objects || has.Emptied)
 	if err == nil {
 		err = plan.RefuseDatabase(has, ref, plan.HoldsCluster)
@@ -59,43 +59,48 @@ func (w *Watch) askDatabase(ctx context.Context, db secrets.Database, ref cluste
 	if !foreign {
 		out.WentBack = has.WentBack
 	}
-	switch {
-	case err == nil:
+	if err == nil && !foreign {
+		writing, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+		defer cancel()
+		err = w.Databases.Probe(writing, db)
+	}
+	if err == nil {
 		return out
-	case foreign:
+	}
+	if out.Fault = activities.DatabaseFaultOf(err); foreign {
 		out.Fault = cluster.DatabaseUnusable
-	case fault.Is(err, fault.Invalid):
-		out.Fault = cluster.DatabaseRefuses
-	default:
-		out.Fault = cluster.DatabaseUnreachable
 	}
 	out.Error = strings.TrimPrefix(fault.MessageOf(err), cluster.KineURLField+": ")
 	return out
 }
 
-// notServing returns the watched control planes whose API server does not work, although their etcd does. Without that Talos runs none.
-func (w *Watch) notServing(ctx context.Context, in WatchNodesInput, rec cluster.Record, bundle secrets.Value, silent bool) (out []string) {
-	runs, serves := make([]bool, len(rec.ControlPlanes)), make([]bool, len(rec.ControlPlanes))
-	_ = attempt.Each(rec.ControlPlanes, func(i int, n cluster.NodeAddress) error {
-		if in.watches(n.Name) {
-			runs[i] = w.hasQuorum(ctx, bundle, n.Address)
-			serves[i] = runs[i] && w.Kube.Serves(ctx, rec, bundle, n.Address)
+// notServing returns the watched control planes whose API server commits no write that its watches see, although their etcd works. Without
+// that Talos runs none. behind are those of them that commit it. A write that is refused, as by a policy, says nothing.
+func (w *Watch) notServing(ctx context.Context, in WatchNodesInput, rec cluster.Record, bundle secrets.Value, silent bool) (out, behind []string) {
+	planes := rec.ControlPlanes
+	runs, answers, written := make([]bool, len(planes)), make([]bool, len(planes)), make([]error, len(planes))
+	_ = attempt.Each(planes, func(i int, n cluster.NodeAddress) error {
+		runs[i] = in.watches(n.Name) && w.hasQuorum(ctx, bundle, n.Address)
+		if answers[i] = runs[i] && w.Kube.Serves(ctx, rec, bundle, n.Address); answers[i] {
+			written[i] = w.Kube.WatchWrite(ctx, rec, bundle, n)
 		}
 		return nil // no answer is a result
 	})
-	if !silent && !slices.Contains(serves, true) {
-		return nil // the worker may reach the endpoint only
+	if !silent && !slices.Contains(answers, true) {
+		return nil, nil // the worker may reach the endpoint only
 	}
-	for i, n := range rec.ControlPlanes {
-		if runs[i] && !serves[i] {
-			out = append(out, n.Name)
+	for i, n := range planes {
+		fails := runs[i] && !answers[i] || fault.Is(written[i], fault.NotYet, fault.Unavailable, fault.Ambiguous)
+		if !fails || !silent && !slices.Contains(in.Known.Database.NotServing, n.Name) && w.isChanged(ctx, rec.Ref.Name) {
+			continue // an operation restarts API servers
+		}
+		if out = append(out, n.Name); fault.Is(written[i], fault.NotYet) {
+			behind = append(behind, n.Name)
 		}
 	}
-	if len(out) > 0 && !silent && w.isChanged(ctx, rec.Ref.Name) { // an operation restarts API servers
-		out = slices.DeleteFunc(out, func(name string) bool { return !slices.Contains(in.Known.Database.NotServing, name) })
-	}
 	slices.Sort(out)
-	return out
+	slices.Sort(behind)
+	return out, behind
 }
 
 func (w *Watch) hasQuorum(ctx context.Context, bundle secrets.Value, address string) bool {

@@ -87,9 +87,10 @@ func (s NodesSeen) same(o NodesSeen) bool {
 		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds) && slices.Equal(s.Leaderless, o.Leaderless))
 }
 
-// sameHealth ignores the text of the error, which may differ each time.
+// sameHealth ignores the text of the error, which may differ each time, unless it names the session to end.
 func sameHealth(a, b cluster.DatabaseHealth) bool {
-	return a.Address == b.Address && a.Fault == b.Fault && a.WentBack.Equal(b.WentBack) && slices.Equal(a.NotServing, b.NotServing)
+	return a.Address == b.Address && a.Fault == b.Fault && a.WentBack.Equal(b.WentBack) && a.CAExpires.Equal(b.CAExpires) &&
+		slices.Equal(a.NotServing, b.NotServing) && slices.Equal(a.Behind, b.Behind) && (a.Fault != cluster.DatabaseBlocked || a.Error == b.Error)
 }
 
 // WatchNodes returns the state of nodes if it differs from the known one. Otherwise the attempt ends with NotYet, unless the input

@@ -37,9 +37,9 @@ func (w *Watch) seeOutage(ctx context.Context, in WatchGroupInput) (out outageVi
 // A silent API may be the fault of a new control plane, so there only the database counts.
 func (v outageView) stalls(group string, unseen bool) bool {
 	if group == cluster.ControlPlaneGroup {
-		return v.planes.APISilent && v.planes.Database.Fault != ""
+		return v.planes.Database.StopsAPI(v.planes.APISilent)
 	}
-	return v.kine && (unseen || v.planes.APISilent || len(v.planes.Database.NotServing) > 0)
+	return v.kine && (unseen || v.planes.APISilent || v.planes.Database.Outage(false))
 }
 
 // planesOf returns the state of the control planes' group among those of a record's groups; nil without an answer.
@@ -51,9 +51,17 @@ func planesOf(rec cluster.Record, states []*activities.GroupState) *activities.G
 }
 
 // apiDoubts returns why the Node objects of a cluster with kine prove nothing, although they can be read; empty if they count.
-func apiDoubts(planes *activities.GroupState) string {
-	if planes == nil || len(planes.Database.NotServing) == 0 {
+func (w *Watch) apiDoubts(ctx context.Context, rec cluster.Record, planes *activities.GroupState) string {
+	if planes == nil {
+		if err := w.Databases.Outage(ctx, rec); activities.DatabaseFaultOf(err).Stalls() {
+			return err.Error()
+		}
+	}
+	if planes == nil || !planes.Database.Outage(false) {
 		return ""
+	}
+	if planes.Database.Fault.Stalls() {
+		return planes.Database.Error
 	}
 	return "kubelets may depend on the API server of " + strings.Join(planes.Database.NotServing, ", ") + ", which does not work"
 }

@@ -71,7 +71,7 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 		unseen = "the Kubernetes API lists no nodes"
 	}
 	planes := planesOf(rec, states)
-	if out.Unknown = cmp.Or(unseen, apiDoubts(planes)); out.Unknown != "" {
+	if out.Unknown = cmp.Or(unseen, w.apiDoubts(ctx, rec, planes)); out.Unknown != "" {
 		return out, ctx.Err()
 	}
 	for i, id := range rec.GroupWorkflows {

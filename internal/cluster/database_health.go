@@ -12,7 +12,14 @@ const (
 	DatabaseRefuses DatabaseFault = "refused"
 	// DatabaseUnusable is for one that lacks the cluster's row or objects.
 	DatabaseUnusable DatabaseFault = "unusable"
+	// DatabaseUnwritable is for one that answers, but confirms no write.
+	DatabaseUnwritable DatabaseFault = "unwritable"
+	// DatabaseBlocked is for one with a write that stays open, for which all watches wait.
+	DatabaseBlocked DatabaseFault = "blocked"
 )
+
+// Stalls reports whether Kubernetes stands still for a fault even while its API answers.
+func (f DatabaseFault) Stalls() bool { return f == DatabaseUnwritable || f == DatabaseBlocked }
 
 // WentBackShown is for how long people are told that a database has gone back.
 const WentBackShown = 24 * time.Hour
@@ -28,10 +35,19 @@ type DatabaseHealth struct {
 	WentBack time.Time `json:"wentBack,omitzero"`
 	// NotServing are the names of the control planes that run, and whose API server does not work; sorted.
 	NotServing []string `json:"notServing,omitempty"`
+	// Behind are those of them that commit a write which their watches do not see.
+	Behind []string `json:"behind,omitempty"`
+	// CAExpires is when the control planes' copy of spec.kine.ca expires, if that is soon or past.
+	CAExpires time.Time `json:"caExpires,omitzero"`
 }
 
 // Outage reports whether API servers fail for another reason than their machines, so that nodes may be not ready without a fault of their own.
 // silent says that the Kubernetes API does not answer.
 func (h DatabaseHealth) Outage(silent bool) bool {
-	return silent && h.Fault != "" || len(h.NotServing) > 0
+	return h.StopsAPI(silent) || len(h.NotServing) > 0
+}
+
+// StopsAPI reports whether the fault of the database keeps the Kubernetes API from working.
+func (h DatabaseHealth) StopsAPI(silent bool) bool {
+	return silent && h.Fault != "" || h.Fault.Stalls()
 }

@@ -88,6 +88,8 @@ type DatabaseState struct {
 	// MayCreate says that the user may create tables, and MayUse that it owns those that exist, as kine needs for its indexes.
 	MayCreate bool `json:"mayCreate,omitempty"`
 	MayUse    bool `json:"mayUse,omitempty"`
+	// Connections is how many the user may open, by the lowest limit of the role, the database and the server.
+	Connections int `json:"connections,omitempty"`
 	// WentBack is when a control plane last found the database in an earlier state than it had seen; zero for never.
 	WentBack time.Time `json:"wentBack,omitzero"`
 }

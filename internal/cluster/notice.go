@@ -45,6 +45,7 @@ const (
 	NoticeLeader        NoticeType = "LeaderMissing"
 	NoticeDatabase      NoticeType = "DatabaseUnavailable"
 	NoticeWentBack      NoticeType = "DatabaseWentBack"
+	NoticeDatabaseCA    NoticeType = "DatabaseCAExpiring"
 	NoticeAPIServer     NoticeType = "APIServerDown"
 	NoticeBackup        NoticeType = "BackupFailed"
 	NoticeStore         NoticeType = "StoreUnavailable"

@@ -103,6 +103,10 @@ const (
 	Unidentified Reason = "Unidentified"
 	// RenderLimit says that the templates of a chart have exceeded the time or memory of a rendering.
 	RenderLimit Reason = "RenderLimit"
+	// NoWrites says that a database answers, but confirms no write.
+	NoWrites Reason = "NoWrites"
+	// OpenWrite says that a session of a database does not end its write, for which all watches wait.
+	OpenWrite Reason = "OpenWrite"
 	// OtherReason is for failures without a reason of their own.
 	OtherReason Reason = "Other"
 )

@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	applied "k8s.io/client-go/applyconfigurations/coordination/v1"
 	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -20,6 +21,8 @@ type ControlPlanes struct{ api coordination.LeasesGetter }
 const (
 	// writeCheck is the name of the Lease of CommitWrite.
 	writeCheck = "ichor-write-check"
+	// watchCheck is that of WatchWrite.
+	watchCheck = "ichor-watch-check"
 	// leaseTries limits the calls that lose against another client.
 	leaseTries = 5
 )
@@ -41,6 +44,23 @@ func (l *ControlPlanes) CommitWrite(ctx context.Context) (err error) {
 		}
 	}
 	return apiError("create Lease kube-system/"+writeCheck, err)
+}
+
+// WatchWrite renews a Lease, and returns nil when that has reached the API server's watch cache, which feeds its watches. It waits until ctx
+// ends. Errors: NotYet if the cache is behind.
+func (l *ControlPlanes) WatchWrite(ctx context.Context) error {
+	const op = "renew Lease kube-system/" + watchCheck
+	leases := l.api.Leases(metav1.NamespaceSystem)
+	renewed := applied.Lease(watchCheck, metav1.NamespaceSystem).WithSpec(applied.LeaseSpec().WithRenewTime(metav1.NowMicro()))
+	written, err := leases.Apply(ctx, renewed, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
+	if err != nil {
+		return apiError(op, err)
+	}
+	_, err = leases.Get(ctx, watchCheck, metav1.GetOptions{ResourceVersion: written.ResourceVersion}) // with a version, it reads the cache
+	if err != nil && (ctx.Err() != nil || apierrors.HasStatusCause(err, metav1.CauseTypeResourceVersionTooLarge)) {
+		return fault.New(fault.NotYet, op, "watches have not seen it")
+	}
+	return apiError(op, err)
 }
 
 // Lease reads a Lease. Errors: NotFound.

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"fmt"
+
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -38,4 +40,21 @@ func RefuseDatabase(has cluster.DatabaseState, ref cluster.Ref, use DatabaseUse)
 		return refuse("has tables that its user does not own; make the user their owner, or a member of the role that owns them")
 	}
 	return nil
+}
+
+// The most connections to its database that a control plane opens, and that a check of the worker does.
+const (
+	planeConnections  = 17
+	workerConnections = 2
+)
+
+// FewConnections warns if a database allows fewer connections than some control planes open under load.
+func FewConnections(has cluster.DatabaseState, controlPlanes int) []Refusal {
+	needed := max(controlPlanes, 1)*planeConnections + workerConnections
+	if has.Connections >= needed {
+		return nil
+	}
+	return []Refusal{{Field: cluster.KineURLField, Reason: fmt.Sprintf("the database %s allows its user %d connections, but each control plane opens up to "+
+		"%d, so requests would fail under load; raise max_connections and the CONNECTION LIMIT of the role and the database to allow at least %d",
+		has.Address, has.Connections, planeConnections, needed)}}
 }

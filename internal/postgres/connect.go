@@ -11,6 +11,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"maps"
 	"net/url"
 	"os"
@@ -28,22 +29,50 @@ import (
 // closeTimeout limits the goodbye to a server that has stopped answering.
 const closeTimeout = 5 * time.Second
 
+// sessionSettings end the session of a worker whose machine is lost, since its locks would stop all writes for hours. They also keep it to
+// the schema of ichor_cluster, whichever schemas are created later. cmd/ichor-kine does the same.
+const sessionSettings = `
+	SELECT set_config(name, value, false) FROM pg_settings JOIN (VALUES
+		('idle_in_transaction_session_timeout', '1min'),
+		('tcp_keepalives_idle', '30'), ('tcp_keepalives_interval', '10'), ('tcp_keepalives_count', '3'), ('tcp_user_timeout', '1min'),
+		('search_path', (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('ichor_cluster')))
+	) AS wanted (name, value) USING (name) WHERE value IS NOT NULL`
+
+// secondTable selects the schemas of the tables that the search path finds, if they differ.
+const secondTable = `
+	SELECT objects.relnamespace::regnamespace::text, own.relnamespace::regnamespace::text FROM pg_class objects, pg_class own
+	WHERE objects.oid = to_regclass('kine') AND own.oid = to_regclass('ichor_cluster') AND objects.relnamespace <> own.relnamespace`
+
 // inTransaction calls work in a transaction, and commits it if that succeeds.
 func inTransaction(ctx context.Context, db secrets.Database, opts pgx.TxOptions, work func(pgx.Tx) error) error {
-	config, err := configOf(db)
-	if err != nil {
-		return err
-	}
-	conn, err := pgx.ConnectConfig(ctx, config)
+	return inSession(ctx, db, func(conn *pgx.Conn) error { return pgx.BeginTxFunc(ctx, conn, opts, work) })
+}
+
+// inSession calls work with a new connection.
+func inSession(ctx context.Context, db secrets.Database, work func(*pgx.Conn) error) error {
+	conn, err := connect(ctx, db)
 	if err != nil {
 		return explain(db, err)
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
-		defer cancel()
-		_ = conn.Close(ctx) // the server ends what is left
-	}()
-	return explain(db, pgx.BeginTxFunc(ctx, conn, opts, work))
+	defer hangUp(ctx, conn)
+	var second, own string
+	switch err = conn.QueryRow(ctx, secondTable, pgx.QueryExecModeExec).Scan(&second, &own); {
+	case err == nil: // it is unknown which of the two the control planes serve
+		return refused(db, fmt.Sprintf("has a table kine in the schema %s, which older images of ichor-kine create and serve, but the cluster's "+
+			"tables are in %s; keep the table that has the cluster's objects in %[2]s, drop the other, and rename the schema %[1]s", second, own))
+	case errors.Is(err, pgx.ErrNoRows):
+		_, err = conn.Exec(ctx, sessionSettings)
+	}
+	if err == nil {
+		err = work(conn)
+	}
+	return explain(db, err)
+}
+
+func hangUp(ctx context.Context, conn *pgx.Conn) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+	_ = conn.Close(ctx) // the server ends what is left
 }
 
 // defaults are pgx's, for the parameters that it would take from this machine's environment and files.
@@ -135,11 +164,8 @@ func untrusted(err error) error {
 // Vendor text: pgx has no type for that error, and puts the errors of its attempts in their order.
 func lacksTLS(err error) bool { return strings.HasSuffix(err.Error(), "server refused TLS connection") }
 
-// cause is an error in one line, without the user's name.
+// cause is an error in one line.
 func cause(err error) string {
-	if e, ok := errors.AsType[*pgconn.ConnectError](err); ok && e.Unwrap() != nil {
-		err = e.Unwrap()
-	}
 	return strings.NewReplacer("\n\t", " ", "\n", " ").Replace(err.Error())
 }
 

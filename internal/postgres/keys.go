@@ -18,7 +18,7 @@ import (
 // unhurried lifts the limits that a server may have for statements and transactions, since these take as long as the objects are large. It is a
 // query, because servers before PostgreSQL 17 lack one of them.
 const unhurried = `SELECT set_config(name, '0', true) FROM pg_settings
-	WHERE name IN ('statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'transaction_timeout')`
+	WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout')`
 
 // undefinedTable is an SQLSTATE.
 const undefinedTable = "42P01"
@@ -79,7 +79,7 @@ func Replace(ctx context.Context, db secrets.Database, ref cluster.Ref, id strin
 			return err
 		}
 		// The epoch keeps the highest revision that the rows had. Only after a restart of the sequence is its raise undone with the
-		// transaction; kine would fill the gap row by row, and no watch would get beyond it.
+		// transaction; older images would fill the gap row by row, and no watch would get beyond it.
 		if _, err := tx.Exec(ctx, `LOCK TABLE kine; UPDATE ichor_cluster SET epoch = greatest(epoch, (SELECT max(id) FROM kine));
 			TRUNCATE kine RESTART IDENTITY`); err != nil {
 			return err

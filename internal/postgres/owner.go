@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// tables creates both tables. kine adds its indexes when it starts.
+// tables creates both tables. ichor-kine adds the indexes when it first starts.
 //
 // epoch is the revision to which the database was last raised: every lower one counts as compacted, and ichor-kine restarts its API server
 // when it changes. restored_by names the last restore, and went_back_at is DatabaseState.WentBack. ichor-kine sets filled when it first
@@ -49,9 +49,12 @@ func inspect(ctx context.Context, db secrets.Database, tx pgx.Tx) (cluster.Datab
 	var named, filled bool
 	err := tx.QueryRow(ctx, `
 		SELECT coalesce(bool_or(relname = 'ichor_cluster'), false), coalesce(bool_or(relname = 'kine'), false),
-			coalesce(bool_and(pg_has_role(relowner, 'USAGE')), true), coalesce(has_schema_privilege(current_schema(), 'CREATE'), false)
+			coalesce(bool_and(pg_has_role(relowner, 'USAGE')), true), coalesce(has_schema_privilege(current_schema(), 'CREATE'), false),
+			least(current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
+				(SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
+				(SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database()))
 		FROM pg_class WHERE relname IN ('ichor_cluster', 'kine') AND pg_table_is_visible(oid)`,
-	).Scan(&named, &out.Objects, &out.MayUse, &out.MayCreate)
+	).Scan(&named, &out.Objects, &out.MayUse, &out.MayCreate, &out.Connections)
 	if err != nil || !named {
 		return out, err
 	}
@@ -68,6 +71,9 @@ func inspect(ctx context.Context, db secrets.Database, tx pgx.Tx) (cluster.Datab
 	}
 	err = tx.QueryRow(ctx, `SELECT NOT EXISTS (SELECT FROM kine WHERE name LIKE '/registry/namespaces/%')`).Scan(&out.Emptied)
 	out.Objects = !filled || !out.Emptied
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = noWrites(db, "the table kine may be locked, since it cannot be read either")
+	}
 	return out, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -36,6 +37,22 @@ func (d Database) Address() string {
 		return ""
 	}
 	return u.Host + u.Path
+}
+
+// caWarning is how long before its end a CA counts as expiring. CloudNativePG renews its own a week before.
+const caWarning = 14 * 24 * time.Hour
+
+// CAExpiring returns when the last certificate of the CA expires, if that is soon or past; zero otherwise.
+func (d Database) CAExpiring(now time.Time) (last time.Time) {
+	for block, rest := pem.Decode([]byte(d.CA)); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.NotAfter.After(last) {
+			last = c.NotAfter
+		}
+	}
+	if last.Sub(now) > caWarning {
+		return time.Time{}
+	}
+	return last
 }
 
 const (

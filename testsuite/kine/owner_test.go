@@ -23,7 +23,7 @@ const countTables = `SELECT count(*) FROM pg_tables WHERE schemaname = 'public'`
 func TestClaimAndDrop(t *testing.T) {
 	t.Parallel()
 	d, ctx := newDatabase(t, shared), t.Context()
-	empty := cluster.DatabaseState{Address: fmt.Sprintf("127.0.0.1:%d/%s", shared.Port, d.name), MayCreate: true, MayUse: true}
+	empty := cluster.DatabaseState{Address: fmt.Sprintf("127.0.0.1:%d/%s", shared.Port, d.name), MayCreate: true, MayUse: true, Connections: 297}
 	taken := empty
 	taken.Owner, taken.Objects, taken.Emptied = demo, true, true
 	for i, step := range []struct {

@@ -81,7 +81,7 @@ func New(ctx context.Context, dir string, o Options) (*Server, error) {
 	if err := proc.Run(init); err != nil {
 		return nil, fmt.Errorf("initdb: %w\n%s", err, &out)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "data", "pg_hba.conf"), []byte("host all all all scram-sha-256\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "data", "pg_hba.conf"), []byte("host all,replication all all scram-sha-256\n"), 0o600); err != nil {
 		return nil, err
 	}
 	for range 5 { // another process may take the port first
@@ -126,6 +126,7 @@ func (s *Server) Start(ctx context.Context) error {
 		Path: filepath.Join(s.bin, "postgres"), Dir: s.dir, Log: filepath.Join(s.dir, "postgres.log"), Unprivileged: true,
 		Args: []string{
 			"-D", "data", "-h", s.Host, "-p", strconv.Itoa(s.Port), "--unix_socket_directories=", "--fsync=" + strconv.FormatBool(s.Durable),
+			"--max_connections=300",
 			"--dynamic_shared_memory_type=mmap", "--ssl=" + strconv.FormatBool(!s.NoTLS), "--ssl_cert_file=../server.pem", "--ssl_key_file=../server.pem",
 		},
 	})
@@ -146,7 +147,14 @@ func (s *Server) PID() int { return s.process.PID() }
 
 // Stop ends all sessions and the server. A stopped one is success.
 func (s *Server) Stop() error {
-	if err := s.process.Signal(syscall.SIGINT); err != nil { // after SIGTERM it would wait for its clients
+	return s.end(syscall.SIGINT) // after SIGTERM it would wait for its clients
+}
+
+// Crash is Stop without a checkpoint, and without sending a standby what it lacks.
+func (s *Server) Crash() error { return s.end(syscall.SIGQUIT) }
+
+func (s *Server) end(signal syscall.Signal) error {
+	if err := s.process.Signal(signal); err != nil {
 		return err
 	}
 	<-s.process.Done()
@@ -155,8 +163,35 @@ func (s *Server) Stop() error {
 
 // Copy starts a second server in an empty folder, with the present data and the same CA. It stops this one for a moment.
 func (s *Server) Copy(ctx context.Context, dir string) (*Server, error) {
+	return s.copyWith(ctx, dir, nil)
+}
+
+// Standby is Copy for a server that follows this one until pg_promote. This one then confirms no write that the standby lacks.
+func (s *Server) Standby(ctx context.Context, dir string) (*Server, error) {
+	out, err := s.copyWith(ctx, dir, map[string]string{
+		"standby.signal":       "",
+		"postgresql.auto.conf": "wal_retrieve_retry_interval = 100ms\nprimary_conninfo = '" + s.URL(Admin, adminPassword, Admin) + "?sslmode=disable'\n",
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(s.Set(ctx, "wal_keep_size", "1GB"), s.Set(ctx, "synchronous_standby_names", "*")); err != nil {
+		return nil, errors.Join(err, out.Stop())
+	}
+	return out, nil
+}
+
+// Set changes a setting of the server. Its processes take that a moment later.
+func (s *Server) Set(ctx context.Context, name, value string) error {
+	return errors.Join(s.Exec(ctx, Admin, "ALTER SYSTEM SET "+name+" = '"+value+"'"), s.Exec(ctx, Admin, "SELECT pg_reload_conf()"))
+}
+
+func (s *Server) copyWith(ctx context.Context, dir string, files map[string]string) (*Server, error) {
 	out := &Server{Options: s.Options, dir: dir, bin: s.bin, CAFile: s.CAFile}
 	err := s.whileStopped(ctx, func() error { return copyFolder(ctx, s.dir+"/.", dir) })
+	for name, content := range files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, "data", name), []byte(content), 0o600))
+	}
 	if err == nil {
 		out.Port, err = freePort(s.Host)
 	}

@@ -20,6 +20,16 @@ func (Databases) Inspect(ctx context.Context, db secrets.Database) (cluster.Data
 	return postgres.Inspect(ctx, db)
 }
 
+// Probe implements activities.Databases.
+func (Databases) Probe(ctx context.Context, db secrets.Database) error {
+	return postgres.Probe(ctx, db)
+}
+
+// RequireSessions implements activities.Databases.
+func (Databases) RequireSessions(ctx context.Context, db secrets.Database) error {
+	return postgres.RequireSessions(ctx, db)
+}
+
 // Claim implements activities.Databases.
 func (Databases) Claim(ctx context.Context, db secrets.Database, ref cluster.Ref) error {
 	return postgres.Claim(ctx, db, ref)

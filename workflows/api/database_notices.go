@@ -25,7 +25,7 @@ func (s GroupStatus) APISilent() bool { return !s.Silent.IsZero() && s.Store == 
 func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 	var out []cluster.Notice
 	db := s.Database
-	down := knownSilent(s, standing)
+	down := db.StopsAPI(knownSilent(s, standing))
 	if db.Fault != "" && (!down || slices.Contains(standing, noticeWorkersDatabase)) {
 		means := "The cluster works, but backups and changes fail."
 		if db.Fault != cluster.DatabaseUnreachable {
@@ -36,9 +36,13 @@ func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 			Means: means, Do: databaseAdvice(s, "check the network path from the Ichor workers to the database"), Passing: true,
 		})
 	}
-	if db.Fault != "" && down {
+	if down {
+		what := "the Kubernetes API is down"
+		if db.Fault.Stalls() {
+			what = "Kubernetes cannot make changes"
+		}
 		out = append(out, cluster.Notice{
-			ID: noticeDatabase, Type: cluster.NoticeDatabase, What: "the Kubernetes API is down, because " + db.Error,
+			ID: noticeDatabase, Type: cluster.NoticeDatabase, What: what + ", because " + db.Error,
 			Means: "Pods keep running, and no machine is rebooted or replaced. The API returns with the database.",
 			Do:    databaseAdvice(s, "start the database, or repair the network path to it"), Passing: true,
 		})
@@ -47,9 +51,16 @@ func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 		return out // SilentAdvice names one control plane for all
 	}
 	for _, m := range notServing(s) {
+		what, means := "its API server does not work", "The other control planes serve the Kubernetes API."
+		switch {
+		case slices.Contains(db.Behind, m.Name):
+			what, means = "the watches of its API server do not see new writes", "Controllers and kubelets that use it miss changes."
+		case len(db.NotServing) >= len(s.Members):
+			means = "Kubernetes cannot make changes."
+		}
 		out = append(out, cluster.Notice{
-			ID: "API server " + m.Name, Type: cluster.NoticeAPIServer, What: "control plane " + m.Name + " runs, but its API server does not work",
-			Means: "The other control planes serve the Kubernetes API. Node repair has stopped.", Do: kineAdvice(m), Passing: true,
+			ID: "API server " + m.Name, Type: cluster.NoticeAPIServer, What: "control plane " + m.Name + " runs, but " + what,
+			Means: means + " Node repair has stopped.", Do: kineAdvice(m), Passing: true,
 		})
 	}
 	return out
@@ -78,6 +89,10 @@ func databaseAdvice(s GroupStatus, reach remedy.Remedy) remedy.Remedy {
 		return "undo the change at the database; or, for a new password, " + apply
 	case cluster.DatabaseUnusable:
 		return "if the objects are in another database, " + apply + "; if they are lost, choose a backup to restore: " + remedy.ListBackups(s.Cluster.Name)
+	case cluster.DatabaseBlocked:
+		return "end that session in the database"
+	case cluster.DatabaseUnwritable:
+		reach = "check the database's standby, disk and locks"
 	case cluster.DatabaseUnreachable:
 	}
 	return reach + "; if it has moved, " + apply
@@ -95,8 +110,21 @@ func SilentAdvice(s GroupStatus) remedy.Remedy {
 	return ""
 }
 
-// WentBackNotices tell that a database has lost writes.
-func WentBackNotices(s GroupStatus) []cluster.Notice {
+// DatabaseWarnings tell of a database that works, but has lost writes, or whose CA expires.
+func DatabaseWarnings(s GroupStatus) []cluster.Notice {
+	out := wentBackNotices(s)
+	if at := s.Database.CAExpires; !at.IsZero() {
+		out = append(out, cluster.Notice{
+			ID: "database CA", Type: cluster.NoticeDatabaseCA,
+			What:  "the CA with which the control planes verify the database " + s.Database.Address + " is valid only until " + at.UTC().Format(Minutes),
+			Means: "From then on, the first new connection takes the Kubernetes API down.",
+			Do:    "add the renewed CA to the value of " + cluster.KineCAField + ", then run: " + remedy.ApplyEdited(remedy.File),
+		})
+	}
+	return out
+}
+
+func wentBackNotices(s GroupStatus) []cluster.Notice {
 	db := s.Database
 	if db.WentBack.IsZero() {
 		return nil

@@ -97,7 +97,7 @@ func groupHolds(s api.GroupState, blocked string) []Line {
 	switch db := s.Database; {
 	case s.Store != "":
 		out = append(out, Line{Text: "for the store, without which the state of the nodes is unknown: " + s.Store, Since: s.Silent})
-	case !s.Silent.IsZero() && db.Fault != "":
+	case db.StopsAPI(!s.Silent.IsZero()):
 		out = append(out, Line{Text: "for the database, without which the Kubernetes API is down: " + db.Error, Since: s.Silent})
 	case len(db.NotServing) > 0:
 		out = append(out, Line{Text: "for the API server of " + strings.Join(db.NotServing, ", ") + ", which may not reach the database", Since: s.Silent})

@@ -24,9 +24,13 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/e2e/kinetest"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -42,8 +46,8 @@ type failing struct {
 	told []string
 }
 
-// TestDatabaseOutage stops the database for longer than repairs wait, and then takes it back to an earlier state. ICHOR_OUTAGE sets the length
-// of the outage: `make e2e-long` uses ten minutes.
+// TestDatabaseOutage stops the database for longer than repairs wait, stalls its writes, and then takes it back to an earlier state. ICHOR_OUTAGE
+// sets the length of the outage: `make e2e-long` uses ten minutes.
 func TestDatabaseOutage(t *testing.T) {
 	t.Parallel()
 	f := &failing{}
@@ -56,6 +60,8 @@ func TestDatabaseOutage(t *testing.T) {
 	f.Edit(func(s *cluster.Spec) { s.ControlPlane.Repair = cluster.RepairAuto })
 	f.Step("create", (*kinetest.System).Create)
 	f.Step("situation 6: the database is away", func(*kinetest.System) { f.away() })
+	f.Step("the database confirms no writes", func(*kinetest.System) { f.loseStandby() })
+	f.Step("a write stays open", func(*kinetest.System) { f.leaveWriteOpen() })
 	f.Step("situation 7: the database goes back", func(*kinetest.System) { f.goBack() })
 	f.Step("no password", (*kinetest.System).WantNoPassword)
 }
@@ -83,12 +89,48 @@ func (f *failing) untilTold(prefix string) {
 func (f *failing) status() string { return f.Ichor(e2e.OK, nil, "status", kinetest.Name).Stdout }
 
 func (f *failing) away() {
-	const cause = "the Kubernetes API is down, because the database"
 	outage, err := time.ParseDuration(cmp.Or(os.Getenv("ICHOR_OUTAGE"), (3 * shortRepair).String()))
 	f.Must(err)
 	f.Put("before")
+	f.suffer("the Kubernetes API is down, because the database", outage, f.Postgres.Stop, func() error { return f.Postgres.Start(f.T.Context()) })
+	f.WantObjects("before")
+	f.Put("after")
+}
+
+func (f *failing) stalled() string {
+	return fmt.Sprintf("Kubernetes cannot make changes, because the database %s:%d/%s ", f.Postgres.Host, f.Postgres.Port, kinetest.Database)
+}
+
+func (f *failing) loseStandby() {
+	standby := func(name string) func() error {
+		return func() error { return f.Postgres.Set(f.T.Context(), "synchronous_standby_names", name) }
+	}
+	f.suffer(f.stalled()+"confirms no writes", 4*shortRepair, standby("gone"), standby(""))
+}
+
+func (f *failing) leaveWriteOpen() {
+	ctx := f.T.Context()
+	api, err := kube.New(secrets.NewValue([]byte(f.Ichor(e2e.OK, nil, "kubeconfig", kinetest.Name).Stdout)), kube.Options{})
+	f.Must(err)
+	stack.Eventually(f.T, "watches see a write", api.ControlPlanes.WatchWrite)
+	admin, err := f.Postgres.Connect(ctx, kinetest.Database)
+	f.Must(err)
+	f.suffer(f.stalled()+"has an open write", 0, func() error {
+		f.Until("a write is committed that no watch sees", func() bool {
+			_, err := admin.Exec(ctx, `ROLLBACK; SELECT pg_sleep(1); BEGIN; INSERT INTO kine (name) VALUES ('/registry/open')`)
+			f.Must(err)
+			briefly, cancel := context.WithTimeout(ctx, attempt.NodeTimeout)
+			defer cancel()
+			return fault.Is(api.ControlPlanes.WatchWrite(briefly), fault.NotYet)
+		})
+		return nil
+	}, func() error { return admin.Close(ctx) })
+}
+
+// suffer requires that people are told the cause of an outage that lasts for at least a time, and that all machines are left alone.
+func (f *failing) suffer(cause string, outage time.Duration, begin, mend func() error) {
 	machines, boots := f.MachinesOf(kinetest.Name), f.AllBoots(kinetest.Name)
-	f.Must(f.Postgres.Stop())
+	f.Must(begin())
 	end := time.Now().Add(outage)
 	f.untilTold("DatabaseUnavailable begun: " + cause)
 	time.Sleep(time.Until(end))
@@ -98,10 +140,8 @@ func (f *failing) away() {
 		f.T.Errorf("the status advises to give up a machine:\n%s", text)
 	}
 
-	f.Must(f.Postgres.Start(f.T.Context()))
+	f.Must(mend())
 	f.untilTold("DatabaseUnavailable over: " + cause)
-	f.WantObjects("before")
-	f.Put("after")
 	f.Until("the status has no problem", func() bool { return !strings.Contains(f.status(), "✘") })
 	f.WantKept(machines, boots)
 	f.WantNodes(kinetest.Name, len(machines))

@@ -30,11 +30,14 @@ type Database struct {
 	wentBack   time.Time
 	// damaged says that its rows cannot be read until a restore replaces them.
 	damaged bool
+	// stall is why it answers reads only, and connections is its limit.
+	stall       fault.Reason
+	connections int
 }
 
 // AddDatabase creates an empty database at a host.
 func (w *World) AddDatabase(host, password string) *Database {
-	d := &Database{w: w, password: password}
+	d := &Database{w: w, password: password, connections: defaultConnections}
 	d.AnswerAt(host)
 	return d
 }
@@ -94,7 +97,7 @@ func (d *Database) Owner() (out cluster.Ref) {
 func (d *Database) describe(db secrets.Database) cluster.DatabaseState {
 	return cluster.DatabaseState{
 		Address: db.Address(), Owner: d.owner, Objects: d.state != nil, Emptied: d.state != nil && len(d.state.objects) == 0,
-		MayCreate: true, MayUse: true, WentBack: d.wentBack,
+		MayCreate: true, MayUse: true, Connections: d.connections, WentBack: d.wentBack,
 	}
 }
 

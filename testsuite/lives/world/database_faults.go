@@ -1,8 +1,14 @@
 package world
 
 import (
+	"context"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // DatabaseUnrouted keeps the worker from all databases. Control planes still reach them.
@@ -12,6 +18,8 @@ const DatabaseUnrouted Fault = "the worker has no route to the database"
 type storageFaults struct {
 	// noDatabase says that it has no route to one.
 	noDatabase bool
+	// behind says that the watches of its API server see no writes.
+	behind bool
 	// stalledUntil is until when its kubelet reaches no API server.
 	stalledUntil time.Time
 	// forgottenIn is the boot whose Node object was lost. A kubelet registers only when it starts.
@@ -76,4 +84,40 @@ func (w *World) KineLog(address, container string) (out string) {
 		}
 	})
 	return out
+}
+
+// defaultConnections is PostgreSQL's max_connections without those of superusers.
+const defaultConnections = 97
+
+// SharingPooler is the host of a pooler in transaction mode.
+const SharingPooler = "pooler.example.com"
+
+// LimitConnections sets the CONNECTION LIMIT of its role.
+func (d *Database) LimitConnections(n int) { d.w.change(func() { d.connections = n }) }
+
+// Stall lets the probes of the database hang for a reason, or work again for none. StallKubelets has the effect on nodes.
+func (d *Database) Stall(why fault.Reason) { d.w.change(func() { d.stall = why }) }
+
+// HoldWatches keeps the watches of some API servers from seeing writes, or ends that.
+func (w *World) HoldWatches(on bool, names ...string) {
+	w.changeNamed(names, func(m *machine) { m.storage.behind = on })
+}
+
+func (a databaseAPI) Probe(ctx context.Context, db secrets.Database) error {
+	var why fault.Reason
+	if err := a.w.read(ctx, a.on(db, func(d *Database) error { why = d.stall; return nil })); err != nil || why == "" {
+		return err
+	}
+	<-ctx.Done()
+	text := map[fault.Reason]string{fault.NoWrites: "confirms no writes", fault.OpenWrite: "has an open write that stops all watches"}[why]
+	return &fault.Error{Kind: fault.Unavailable, Reason: why, Message: "the database " + db.Address() + " " + text}
+}
+
+func (a databaseAPI) RequireSessions(ctx context.Context, db secrets.Database) error {
+	return a.w.read(ctx, a.on(db, func(*Database) error {
+		if strings.HasPrefix(db.Address(), SharingPooler) {
+			return fault.New(fault.Invalid, "", "%s: the database %s is behind a pooler that shares sessions", cluster.KineURLField, db.Address())
+		}
+		return nil
+	}))
 }

@@ -36,6 +36,25 @@ func (k kubeAPI) CommitWrite(ctx context.Context) error {
 	})
 }
 
+// LeaseWebhookDown fails WatchWrite, and spares the Leases of Kubernetes' own components.
+const LeaseWebhookDown Fault = "a webhook for Leases does not answer"
+
+func (k kubeAPI) WatchWrite(ctx context.Context) error {
+	if err := k.CommitWrite(ctx); err != nil {
+		return err
+	}
+	return k.w.read(ctx, func() error {
+		m, err := k.server()
+		if err == nil && k.w.faults[LeaseWebhookDown] {
+			err = fault.New(fault.Unavailable, "renew a Lease", "failed calling webhook")
+		}
+		if err == nil && m.storage.behind {
+			err = fault.New(fault.NotYet, "renew a Lease", "watches have not seen it")
+		}
+		return err
+	})
+}
+
 func (k kubeAPI) Lease(ctx context.Context, name cluster.LeaseName) (out cluster.Lease, err error) {
 	err = k.read(ctx, func(*kubeState) error {
 		if out = k.w.election(k.of, name).Lease(time.Now()); out.Holder == "" {
