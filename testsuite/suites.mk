@@ -99,8 +99,10 @@ export ICHOR_TEST_RELEASES = $(RELEASES)
 newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 # e2e/datastore runs the last worker that does not know kine.
 without_kine := $(BIN)/released/31e08832/ichor-worker
+# The suite kine runs the first ichor-kine, too.
+kine_tools := $(TOOLBIN)/newest/etcdutl $(BIN)/released/e5e22c8a/ichor-kine
 
-soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(without_kine) $(TOOLBIN)/newest/etcdutl)
+soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(without_kine) $(kine_tools))
 
 # with-dex SUITES is Dex if one of the suites signs in. These also need Chromium.
 with-dex = $(if $(filter %browser %e2e/console,$(1)),$(TOOLBIN)/dex)
@@ -110,7 +112,7 @@ SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
 systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine))
-systems: $(if $(filter kine,$(SUITES)),$(TOOLBIN)/newest/etcdutl)
+systems: $(if $(filter kine,$(SUITES)),$(kine_tools))
 systems: $(if $(filter programs,$(SUITES)),$(ETCDS))
 systems: $(call with-dex,$(SUITES))
 systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
@@ -151,6 +153,11 @@ chaos: ## Random faults and kills while clusters are created and deleted: SEEDS=
 chaos-upgrade: ## The same while a cluster is upgraded or follows edited specs
 	$(call suite,./testsuite/chaos/upgrade)
 
+.PHONY: robustness
+robustness: export ICHOR_KINE_SEEDS = $(or $(SEED),1-$(SEEDS))
+robustness: $(RUNNER) $(TOOLBIN)/ichor-kine ## Writes, lists and watches through ichor-kine under random faults: SEEDS=100, or one SEED=number
+	$(call suite,-count=1 -run '^TestRobustness$$' ./testsuite/kine)
+
 buttons: export ICHOR_TEST_BUTTONS = all
 buttons: ## Every button of the Temporal UI on every type of workflow; RUN=TestButtons/SYSTEM/TYPE for one
 	$(call suite,./testsuite/e2e/buttons)
@@ -187,6 +194,10 @@ $(BIN)/released/%/ichor $(BIN)/released/%/ichor-worker:
 
 $(BIN)/released/%/ichor-grpcprovider:
 	$(call build-released,ichor-grpcprovider)
+
+$(BIN)/released/%/ichor-kine:
+	$(call build-released,tools/ichor-kine)
+	@mv $(@D)/tools/ichor-kine $@
 
 test-released: $(RELEASES:%=$(BIN)/released/%/ichor-worker) ## Change clusters that released commits created; needs their history
 	$(call suite,./testsuite/e2e/released)

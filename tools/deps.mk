@@ -34,7 +34,7 @@ real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
 systems test-install test-released: release $(lastword $(RELEASES))
-systems test-install: package awscli-chromium-prometheus-alertmanager-and-postgresql .ci/packages
+systems test-install: package awscli-chromium-prometheus-alertmanager-postgresql-and-pgbouncer .ci/packages
 endef
 
 .PHONY: deps

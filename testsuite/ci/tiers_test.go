@@ -13,7 +13,7 @@ import (
 
 // long are the targets of make with tests that CI does not run. CONTRIBUTING.md says when to run each.
 var long = []string{
-	"autoscaler-templates", "chaos", "chaos-upgrade", "demos", "matrix", "never-lost", "real-cluster", "test-devcloud", "test-presets",
+	"autoscaler-templates", "chaos", "chaos-upgrade", "demos", "matrix", "never-lost", "robustness", "real-cluster", "test-devcloud", "test-presets",
 }
 
 // TestEveryTestRuns requires that the gate, the full run or a long suite selects each test of the repository.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"os"
@@ -59,6 +60,8 @@ type apiServer struct {
 	t       *testing.T
 	process *proc.Process
 	conn    *grpc.ClientConn
+	// timeout is that of each request.
+	timeout time.Duration
 }
 
 func (p *plane) connect(certificates []tls.Certificate) *apiServer {
@@ -67,7 +70,7 @@ func (p *plane) connect(certificates []tls.Certificate) *apiServer {
 	self, err := os.Executable()
 	must(t, err)
 	socket := filepath.Join(p.dir, fmt.Sprint("relay", relays.Add(1)))
-	a := &apiServer{t: t}
+	a := &apiServer{t: t, timeout: patience}
 	a.process, err = proc.Start(proc.Spec{Path: self, Args: []string{socket, p.socket()}, Env: []string{relayVariable + "=1"}, Log: socket + ".log"})
 	must(t, err)
 	t.Cleanup(func() { must(t, a.process.Kill()) })
@@ -77,6 +80,7 @@ func (p *plane) connect(certificates []tls.Certificate) *apiServer {
 	a.conn, err = grpc.NewClient("passthrough:///localhost:2379",
 		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: roots, Certificates: certificates})),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: patience}),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) { return tunnel(socket, address) }))
 	must(t, err)
 	t.Cleanup(func() { must(t, a.conn.Close()) })

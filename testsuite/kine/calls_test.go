@@ -1,6 +1,7 @@
 package kine
 
 import (
+	"context"
 	"errors"
 	"strconv"
 
@@ -38,14 +39,45 @@ func (m message) field(want protowire.Number) (message, int64) {
 	return nil, 0
 }
 
+// repeated returns the messages of a field.
+func (m message) repeated(want protowire.Number) (out []message) {
+	for len(m) > 0 {
+		n, _, size := protowire.ConsumeField(m)
+		if n == want {
+			inner, _ := m.field(n)
+			out = append(out, inner)
+		}
+		m = m[size:]
+	}
+	return out
+}
+
+func (m message) integer(n protowire.Number) int64 {
+	_, value := m.field(n)
+	return value
+}
+
+// revision is that in the header of an answer.
+func (m message) revision() int64 {
+	header, _ := m.field(1)
+	return header.integer(3)
+}
+
 // withKey begins a RangeRequest, a PutRequest or a DeleteRangeRequest.
 func withKey(key string) message { return message{}.text(1, []byte(key)) }
 
-// call sends the fields of a request as the unknown ones of an empty message.
+// wire has the fields of a message as the unknown ones of an empty message.
+func (m message) wire() *emptypb.Empty {
+	var out emptypb.Empty
+	out.ProtoReflect().SetUnknown([]byte(m))
+	return &out
+}
+
 func (a *apiServer) call(method string, request message) (message, error) {
-	var in, out emptypb.Empty
-	in.ProtoReflect().SetUnknown([]byte(request))
-	err := a.conn.Invoke(a.t.Context(), "/etcdserverpb.KV/"+method, &in, &out)
+	ctx, cancel := context.WithTimeout(a.t.Context(), a.timeout)
+	defer cancel()
+	var out emptypb.Empty
+	err := a.conn.Invoke(ctx, "/etcdserverpb.KV/"+method, request.wire(), &out)
 	return message(out.ProtoReflect().GetUnknown()), err
 }
 
@@ -70,9 +102,7 @@ func (a *apiServer) swap(key string, former int64, operation message) (int64, er
 	if _, succeeded := answer.field(2); err == nil && succeeded == 0 {
 		err = errConflict
 	}
-	header, _ := answer.field(1)
-	_, revision := header.field(3)
-	return revision, err
+	return answer.revision(), err
 }
 
 func (a *apiServer) tryPut(key, value string, former int64) (int64, error) {
@@ -86,9 +116,13 @@ func (a *apiServer) put(key, value string, former int64) int64 {
 	return revision
 }
 
+func (a *apiServer) tryRemove(key string, former int64) (int64, error) {
+	return a.swap(key, former, message{}.text(3, withKey(key)))
+}
+
 func (a *apiServer) remove(key string, former int64) {
 	a.t.Helper()
-	_, err := a.swap(key, former, message{}.text(3, withKey(key)))
+	_, err := a.tryRemove(key, former)
 	must(a.t, err)
 }
 

@@ -84,7 +84,7 @@ func tool(t *testing.T, name string) string {
 		_, err = os.Stat(file)
 	}
 	if err != nil {
-		t.Fatalf("make bin/tools/%s builds it: %v", name, err)
+		t.Fatalf("make %s builds it: %v", filepath.Join("bin/tools", name), err)
 	}
 	return file
 }

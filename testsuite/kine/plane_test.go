@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -29,6 +31,9 @@ type plane struct {
 	base    secrets.Value
 	etcdCA  *sidero.CertificateAuthority
 	program *proc.Process
+	// path is that of the program, and killed are its processes that the test has killed.
+	path   string
+	killed []*proc.Process
 }
 
 // newPlane renders the config, and starts nothing.
@@ -39,7 +44,7 @@ func newPlane(t *testing.T) *plane {
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
 	bundle, err := talos.NewBundle("v1.13", time.Now().Add(-time.Hour))
 	must(t, err)
-	p := &plane{t: t, dir: dir}
+	p := &plane{t: t, dir: dir, path: tool(t, "ichor-kine")}
 	p.base, err = talos.RenderBase(talos.RenderRequest{
 		Bundle: bundle, Cluster: demo, Role: cluster.RoleControlPlane, Endpoint: "https://endpoint.invalid:6443",
 		Spec: cluster.Spec{
@@ -58,7 +63,11 @@ func newPlane(t *testing.T) *plane {
 // startPlane returns one that serves.
 func startPlane(t *testing.T, db secrets.Database) *plane {
 	t.Helper()
-	p := newPlane(t)
+	return newPlane(t).serving(db)
+}
+
+func (p *plane) serving(db secrets.Database) *plane {
+	p.t.Helper()
 	p.start(db)
 	p.apiServer = p.connect(p.certificate("kube-apiserver"))
 	p.awaitServing()
@@ -90,7 +99,7 @@ func (p *plane) start(db secrets.Database) {
 	files, err := cfg.Machine().Files()
 	must(t, errors.Join(err, os.WriteFile(here(files[0].Path()), []byte(files[0].Content()), 0o600)))
 
-	spec := proc.Spec{Path: tool(t, "ichor-kine"), Log: filepath.Join(p.dir, "kine.log"), Env: []string{}}
+	spec := proc.Spec{Path: p.path, Log: filepath.Join(p.dir, "kine.log"), Env: []string{}}
 	for _, arg := range container.Args {
 		spec.Args = append(spec.Args, here(arg))
 	}
@@ -102,7 +111,7 @@ func (p *plane) start(db secrets.Database) {
 	p.program = program
 	t.Cleanup(func() {
 		must(t, program.Stop())
-		if wantNoPassword(t, p.log()); t.Failed() || program.Err() != nil {
+		if wantNoPassword(t, p.log()); !slices.Contains(p.killed, program) && (t.Failed() || program.Err() != nil) {
 			t.Errorf("ichor-kine ended with %v:\n%s", program.Err(), program.Tail(30))
 		}
 	})
@@ -113,6 +122,23 @@ func (p *plane) start(db secrets.Database) {
 		}
 		return err
 	})
+}
+
+func (p *plane) kill() {
+	p.t.Helper()
+	if !p.program.Running() {
+		p.t.Fatal("ichor-kine has ended by itself")
+	}
+	p.killed = append(p.killed, p.program)
+	must(p.t, p.program.Kill())
+}
+
+// whileStopped calls do while the program gets no processor time.
+func (p *plane) whileStopped(do func()) {
+	p.t.Helper()
+	must(p.t, p.program.Signal(syscall.SIGSTOP))
+	defer func() { must(p.t, p.program.Signal(syscall.SIGCONT)) }()
+	do()
 }
 
 func (p *plane) socket() string { return filepath.Join(p.dir, "kine.sock") }

@@ -22,6 +22,7 @@ const (
 	Budget      Promise = "disruption budgets and limits of unavailable nodes hold"
 	Secret      Promise = "no secret is in a history, log or output"
 	NoPanic     Promise = "no program panics or has a data race"
+	Consistency Promise = "the datastore loses no write, and its lists and watches are complete"
 	// NoSurplus is for a count that is too high, which does not tell NoDuplicate from NoLeak.
 	NoSurplus Promise = "no machine or other resource is created twice or left behind"
 	// None fails a test in the ordinary way.
