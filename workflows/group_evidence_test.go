@@ -188,6 +188,34 @@ func TestRetriedMemberHasANewID(t *testing.T) {
 	})
 }
 
+// Only a comparison finds the node not ready, as in the first seconds after an outage of the datastore.
+func TestNodeThatIsNotReadyForAMoment(t *testing.T) {
+	w := newFakeWorld()
+	lists := -1
+	w.silent = func(cloud.Machine) bool {
+		now := w.calls["nodes"] == lists
+		if now {
+			lists = -1
+		}
+		return now
+	}
+	in := scalable(1, 0, 5)
+	in.CloudContext.Timing.Reconcile = 2 * time.Hour
+	ready := func(want bool) act {
+		return func(env *testsuite.TestWorkflowEnvironment) {
+			if m := status(t, env).Members[0]; m.Ready() != want {
+				t.Errorf("want ready: %t, got %+v", want, m)
+			}
+		}
+	}
+	runGroup(t, w, in, map[time.Duration]act{
+		time.Hour:         func(*testsuite.TestWorkflowEnvironment) { w.change(func() { lists = w.calls["nodes"] + 1 }) },
+		125 * time.Minute: ready(false),
+		3 * time.Hour:     ready(true),
+		4 * time.Hour:     end(demoRef),
+	})
+}
+
 // A node that stops being ready no longer counts as ready until it is ready again. Its
 // machine is not replaced.
 func TestNodeThatIsNotReady(t *testing.T) {

@@ -120,6 +120,7 @@ func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroup
 		case slices.Contains(out.NotReady, m.ID):
 			c.readiness.markStarted(m)
 			c.readiness.markNotReady(ctx, m, nodeNotReady)
+			c.readiness.confirmNotReady(ctx, m)
 		case !c.requiresEvidence || out.Unseen == "" || m.NotReady.IsZero():
 			c.readiness.clearNotReady(ctx, m)
 			m.Note = ""

@@ -192,6 +192,15 @@ func (w *readiness) markNotReady(ctx workflow.Context, m *api.Member, why string
 	w.setPhase(workflow.Now(ctx), m.ID, m.Phase, why)
 }
 
+// confirmNotReady requests another comparison while only the last ones have found a node not ready. If it is ready again before the watch
+// of the nodes has seen that, the watch reports no change.
+func (w *readiness) confirmNotReady(ctx workflow.Context, m *api.Member) {
+	watched := w.nodeStatus != nil && slices.Contains(w.nodeStatus.Down, strings.TrimPrefix(m.Name, w.nodeNamePrefix()))
+	if now := workflow.Now(ctx); !watched && now.Sub(m.NotReady) < 2*w.watchInterval() && runbook.Since(ctx, runbook.Release2) {
+		w.compareSoon(now)
+	}
+}
+
 // markDown makes adopted worker nodes count as having been ready, so that the group settles without them and RepairNodes looks after them.
 func (w *readiness) markDown(ctx workflow.Context, ids []string) {
 	if len(ids) == 0 || w.in.Role != cluster.RoleWorker || workflow.GetVersion(ctx, changeDownAfterRecovery, workflow.DefaultVersion, 1) < 1 {
