@@ -310,6 +310,18 @@ linters:
             - "!$test"
           allow: *below
           deny: *outside
+        sqlite:
+          list-mode: lax
+          files: ["${config-path}/internal/sqlite/**", "${config-path}/internal/replica/**", "!$test"]
+          allow:
+            - github.com/aws/aws-sdk-go-v2/aws
+            - github.com/aws/aws-sdk-go-v2/feature/s3
+            - github.com/aws/aws-sdk-go-v2/service/s3
+            - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/replica$
+            - github.com/ichor-project/ichor/internal/secrets$
+          deny: *outside
         check:
           list-mode: lax
           files: ["${config-path}/internal/check/**", "${config-path}/internal/gatecel/**", "!$test"]
@@ -571,11 +583,21 @@ linters:
             - github.com/ichor-project/ichor/grpcprovider$
             - github.com/ichor-project/ichor/starter$
             - github.com/ichor-project/ichor/worker$
-        # A module of its own, which runs on control planes and imports nothing of Ichor.
+        # A module of its own, which runs on control planes and imports only the replica of Ichor.
         ichor-kine:
           list-mode: strict
           files: ["${config-path}/cmd/ichor-kine/**", "!$test"]
-          allow: [$gostd, github.com/jackc/pgx/v5, github.com/k3s-io/kine/pkg/, github.com/sirupsen/logrus, go.etcd.io/etcd/api/v3, google.golang.org/grpc]
+          allow:
+            - $gostd
+            - github.com/benbjohnson/litestream$
+            - github.com/ichor-project/ichor/internal/replica$
+            - github.com/jackc/pgx/v5
+            - github.com/k3s-io/kine/pkg/
+            - github.com/sirupsen/logrus
+            - github.com/superfly/ltx
+            - go.etcd.io/etcd/api/v3
+            - google.golang.org/grpc
+            - modernc.org/sqlite
 
         # Level 5 is above everything: no product code knows the test suite or a fake.
         no-simulation:

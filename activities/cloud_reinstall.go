@@ -159,6 +159,8 @@ func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, wa
 			hint = cmp.Or(hint, fmt.Sprintf("the nodes of group %s cannot be reinstalled in place: counting their machines, it %s", group, source.Lacks))
 		}
 	}
-	replaced = slices.DeleteFunc(replaced, func(group string) bool { return slices.Contains(inPlace, group) })
+	replaced = slices.DeleteFunc(replaced, func(group string) bool {
+		return slices.Contains(inPlace, group) || group == cluster.ControlPlaneGroup && want.Cloud.HasPool() && !want.AddsControlPlanes() // a restore does so
+	})
 	return inPlace, checkCloud(ctx, p, rec, want, moreMachines(rec.Spec, want, replaced, have, s), hint)
 }

@@ -46,6 +46,8 @@ type KineSettings struct {
 	ClusterUID string
 	Image      string
 	Database   secrets.Database
+	// Generation is that of the replica, if the datastore has one.
+	Generation int
 }
 
 // KineConfigs reads and changes the settings of kine in the configs of control planes, base or complete.
@@ -61,14 +63,21 @@ type KineConfigs interface {
 // DatabaseClients finds and calls the databases of clusters with kine.
 type DatabaseClients struct {
 	Databases
-	Store   Store
-	Secrets secrets.Resolver
-	Configs KineConfigs
+	Replicas Replicas
+	Store    Store
+	// StoreURL is that of Store.
+	StoreURL string
+	Secrets  secrets.Resolver
+	Configs  KineConfigs
 }
 
-// Wanted resolves the references of a spec. Errors: those of the resolver and of secrets.ParseDatabase, naming the field.
-func (d *DatabaseClients) Wanted(ctx context.Context, ref cluster.Ref, k cluster.Kine) (KineSettings, error) {
-	out := KineSettings{ClusterUID: ref.UID, Image: k.Image}
+// Wanted resolves the references of a record's spec. Errors: those of the resolver and of secrets.ParseDatabase, naming the field.
+func (d *DatabaseClients) Wanted(ctx context.Context, rec cluster.Record) (KineSettings, error) {
+	k, parse := rec.Spec.Kine, secrets.ParseDatabase
+	if rec.Spec.HasReplica() {
+		parse = secrets.ParseBucket
+	}
+	out := KineSettings{ClusterUID: rec.Ref.UID, Image: k.Image, Generation: rec.Replica.Generation}
 	resolve := func(field, reference string) (secrets.Value, error) {
 		value, err := secrets.ResolveOptional(ctx, d.Secrets, reference)
 		if err != nil {
@@ -84,7 +93,7 @@ func (d *DatabaseClients) Wanted(ctx context.Context, ref cluster.Ref, k cluster
 	if err != nil {
 		return out, err
 	}
-	out.Database, err = secrets.ParseDatabase(url, ca)
+	out.Database, err = parse(url, ca)
 	return out, err
 }
 
@@ -156,16 +165,21 @@ func (d *DatabaseClients) Former(ctx context.Context, ref cluster.Ref, former, w
 	return true, err == nil && !same, err
 }
 
-// WriteObjects writes a cluster's objects from its recorded database, as a snapshot of etcd.
+// WriteObjects writes a cluster's objects from its recorded database or replica, as a snapshot of etcd.
 func (d *DatabaseClients) WriteObjects(ctx context.Context, rec cluster.Record, to io.Writer) error {
 	k, err := d.Recorded(ctx, rec)
+	if err == nil && !rec.Spec.HasReplica() {
+		return d.Snapshot(ctx, k.Database, rec.Ref, to)
+	}
+	r, err := d.ReplicaOf(k, err)
 	if err != nil {
 		return err
 	}
-	return d.Snapshot(ctx, k.Database, rec.Ref, to)
+	return r.Snapshot(ctx, r.Generation, to)
 }
 
-// Record gives the base config of control planes other settings, and returns the record. Running nodes keep theirs. Safe to repeat.
+// Record gives the base config of control planes other settings, and returns the record. The generation is always the record's. Running nodes
+// keep theirs. Safe to repeat.
 func (d *DatabaseClients) Record(ctx context.Context, now func() time.Time, ref cluster.Ref, k KineSettings) (cluster.Record, error) {
 	return SwapRecord(ctx, d.Store, now, ref, func(rec *cluster.Record) (bool, error) {
 		i := slices.IndexFunc(rec.Pinned.BaseConfig, func(b cluster.BaseConfig) bool { return b.Role == cluster.RoleControlPlane })
@@ -176,6 +190,7 @@ func (d *DatabaseClients) Record(ctx context.Context, now func() time.Time, ref 
 		if err != nil {
 			return false, err
 		}
+		k.Generation = rec.Replica.Generation
 		if has, err := d.Configs.Of(base); err != nil || has.Equal(k) {
 			return false, err
 		}
@@ -191,7 +206,7 @@ func (d *DatabaseClients) Record(ctx context.Context, now func() time.Time, ref 
 
 // Equal reports whether two control planes run the same pod.
 func (k KineSettings) Equal(o KineSettings) bool {
-	return k.ClusterUID == o.ClusterUID && k.Image == o.Image && k.Database.Equal(o.Database)
+	return k.ClusterUID == o.ClusterUID && k.Image == o.Image && k.Database.Equal(o.Database) && k.Generation == o.Generation
 }
 
 // intoBase names the database of a record's spec in a base config that was just rendered.
@@ -199,7 +214,7 @@ func (d *DatabaseClients) intoBase(ctx context.Context, rec cluster.Record, role
 	if !rec.Spec.UsesKine() || role != cluster.RoleControlPlane {
 		return base, nil
 	}
-	k, err := d.Wanted(ctx, rec.Ref, rec.Spec.Kine)
+	k, err := d.Wanted(ctx, rec)
 	if err != nil {
 		return base, err
 	}

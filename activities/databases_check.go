@@ -27,7 +27,7 @@ func DatabaseProblem(err error) plan.Refusal {
 
 // CheckSpec fails unless the cluster with a name can use the database of a spec, whether that cluster is ready, is being created or does
 // not exist. It returns warnings, and changes nothing.
-func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, k cluster.Kine, controlPlanes int) ([]plan.Refusal, error) {
+func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, spec cluster.Spec) ([]plan.Refusal, error) {
 	rec, _, err := d.Store.Record(ctx, name)
 	switch {
 	case fault.Is(err, fault.NotFound), err == nil && rec.Phase == cluster.PhaseDeleted:
@@ -35,28 +35,21 @@ func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, k cluster.
 	case err != nil:
 		return nil, err
 	}
-	want, err := d.Wanted(ctx, rec.Ref, k)
+	asked, check := rec, d.checkServer
+	if asked.Spec = spec; spec.HasReplica() {
+		check = d.checkBucket
+	}
+	want, err := d.Wanted(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
-	use := plan.TakesCluster
-	if rec.Phase == cluster.PhaseReady {
-		use = plan.HoldsCluster
-	}
-	state, err := d.CheckWrites(ctx, want.Database, rec.Ref, use)
+	used, err := d.inUse(ctx, rec, want.Database)
 	if err != nil {
 		return nil, err
 	}
-	used, err := d.inUse(ctx, rec, want.Database, state)
+	warnings, err := check(ctx, asked, used, want.Database)
 	if err != nil {
 		return nil, err
-	}
-	var warnings []plan.Refusal
-	if err := d.CheckPooler(ctx, want.Database); err != nil {
-		if used.Address() != state.Address {
-			return nil, err
-		}
-		warnings = append(warnings, DatabaseProblem(err))
 	}
 	if used.Address() != "" && !used.Equal(want.Database) {
 		warnings = append(warnings, plan.Refusal{
@@ -67,16 +60,41 @@ func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, k cluster.
 		warnings = append(warnings, plan.Refusal{Field: cluster.KineCAField, Reason: "it expires on " + at.Format(time.DateOnly) +
 			"; add the renewed CA to its value, then run: " + string(plan.RemedyApply)})
 	}
-	return append(warnings, plan.FewConnections(state, controlPlanes)...), nil
+	return warnings, nil
+}
+
+// checkServer is the part of CheckSpec for PostgreSQL. rec has the wanted spec.
+func (d *DatabaseClients) checkServer(ctx context.Context, rec cluster.Record, used, want secrets.Database) (warnings []plan.Refusal, err error) {
+	use := plan.TakesCluster
+	if rec.Phase == cluster.PhaseReady {
+		use = plan.HoldsCluster
+	}
+	state, err := d.CheckWrites(ctx, want, rec.Ref, use)
+	if err := cmp.Or(err, refuseKept(rec, state)); err != nil {
+		return nil, err
+	}
+	if err := d.CheckPooler(ctx, want); err != nil {
+		if used.Address() != state.Address {
+			return nil, err
+		}
+		warnings = append(warnings, DatabaseProblem(err))
+	}
+	return append(warnings, plan.FewConnections(state, rec.Spec.ControlPlane.Replicas)...), nil
+}
+
+// checkBucket is the same for a replica.
+func (d *DatabaseClients) checkBucket(ctx context.Context, rec cluster.Record, _, _ secrets.Database) (warnings []plan.Refusal, err error) {
+	has, err := d.CheckReplica(ctx, rec)
+	if lag := plan.RefuseLag(has, rec, time.Now()); lag != nil && rec.Phase == cluster.PhaseReady {
+		warnings = append(warnings, DatabaseProblem(lag))
+	}
+	return warnings, err
 }
 
 // inUse returns the connection of a ready cluster with kine; zero for any other. It fails if a creation cannot go on with the wanted one.
-func (d *DatabaseClients) inUse(ctx context.Context, rec cluster.Record, want secrets.Database, state cluster.DatabaseState) (none secrets.Database, _ error) {
-	if !rec.Spec.UsesKine() {
+func (d *DatabaseClients) inUse(ctx context.Context, rec cluster.Record, want secrets.Database) (none secrets.Database, _ error) {
+	if !rec.Spec.UsesKine() || len(rec.Pinned.BaseConfig) == 0 {
 		return none, nil
-	}
-	if len(rec.Pinned.BaseConfig) == 0 {
-		return none, refuseKept(rec, state)
 	}
 	has, err := d.Recorded(ctx, rec)
 	if err != nil || rec.Phase == cluster.PhaseReady {
@@ -92,7 +110,7 @@ func (d *DatabaseClients) inUse(ctx context.Context, rec cluster.Record, want se
 // refuseKept fails if a creation finds objects before it has machine configs. A run that is reset after the deletion of its cluster has the
 // same uid. Its new keys could not read them, and its rollback would drop them.
 func refuseKept(rec cluster.Record, has cluster.DatabaseState) error {
-	if rec.Recovery != nil || !has.Objects || has.Emptied {
+	if len(rec.Pinned.BaseConfig) > 0 || rec.Recovery != nil || !has.Objects || has.Emptied {
 		return nil
 	}
 	return fault.New(fault.Invalid, "", "the database %s has the objects of the deleted cluster %q; name an empty database", has.Address, rec.Ref.Name)
@@ -103,7 +121,7 @@ func (d *DatabaseClients) checkAccount(ctx context.Context, in wire.CheckAccount
 	if !in.Spec.UsesKine() || in.Spec.Kine.URL == "" {
 		return
 	}
-	warnings, err := d.CheckSpec(ctx, in.Name, in.Spec.Kine, in.Spec.ControlPlane.Replicas)
+	warnings, err := d.CheckSpec(ctx, in.Name, in.Spec)
 	if err != nil {
 		p := DatabaseProblem(err)
 		out.Lacks = append(out.Lacks, cloud.AccountProblem{Field: p.Field, Problem: p.Reason})
@@ -112,8 +130,9 @@ func (d *DatabaseClients) checkAccount(ctx context.Context, in wire.CheckAccount
 }
 
 // Outage returns why the recorded database of a cluster cannot be used. It is nil with etcd, and if the record's settings cannot be read.
+// One with a replica works without its bucket.
 func (d *DatabaseClients) Outage(ctx context.Context, rec cluster.Record) error {
-	if !rec.Spec.UsesKine() {
+	if !rec.Spec.UsesKine() || rec.Spec.HasReplica() {
 		return nil
 	}
 	k, err := d.Recorded(ctx, rec)

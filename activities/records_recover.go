@@ -86,7 +86,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 			return changeBackup(rec, in) || changed, nil
 		}
 		dropAhead(rec, in.TakenBy)
-		if in.Recovery.Key != "" || !rec.Spec.UsesKine() {
+		if in.Recovery.Key != "" || !rec.Spec.UsesKine() || rec.Spec.HasReplica() {
 			rec.Survivors = in.Survivors
 		}
 		plan.KeepSecrets(rec, in.Recovery.ID, r.Now())

@@ -60,6 +60,8 @@ type ReplaceInput struct {
 	By string `json:"by,omitempty"`
 	// RequestID identifies the request; a repeated one counts once.
 	RequestID string `json:"requestID"`
+	// Alone says that the replacement of a control plane shares no etcd with another, so that it is replaced in turn if its machine is gone.
+	Alone bool `json:"alone,omitempty"`
 }
 
 // ReplaceResult names the new machine.

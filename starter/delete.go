@@ -124,7 +124,10 @@ func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool, losses
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
 	if text = fmt.Sprintf(text, name) + losses; spec.UsesKine() {
-		text += " " + staysInDatabase(spec.Kine.URL)
+		text += " " + objectsStay(spec)
+	}
+	if spec.HasReplica() {
+		text += " Writes that the control plane cannot upload are lost; ichor status shows the lag."
 	}
 	return ui.confirmed("delete cluster "+name, text, name)
 }

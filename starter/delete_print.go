@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"time"
@@ -63,8 +64,24 @@ func staysInDatabase(database string) string {
 	return "Its Kubernetes objects stay in the database at " + printable(database) + "."
 }
 
+// objectsStay says where a cluster with kine has its objects.
+func objectsStay(spec cluster.Spec) string {
+	if spec.HasReplica() {
+		return "The replica of its Kubernetes objects stays in the bucket at " + printable(spec.Kine.URL) + "."
+	}
+	return staysInDatabase(spec.Kine.URL)
+}
+
 // printKeptDatabase says what a deletion has left of a cluster with kine.
 func printKeptDatabase(w io.Writer, r api.DeleteResult) {
+	if k := r.KeptReplica; k != nil {
+		fmt.Fprintf(w, "The replica of its Kubernetes objects stays in %s until you delete that.\n",
+			printable(cmp.Or(k.Address, "the bucket's folder "+r.Cluster.UID)))
+		if k.Problem != "" {
+			fmt.Fprintf(w, "It may lack the last writes: %s\n", printable(k.Problem))
+		}
+		fmt.Fprintf(w, "To get the cluster back from the replica, while it has backups: %s\n", remedy.Recover(r.Cluster.Name))
+	}
 	if r.KeptDatabase == "" {
 		return
 	}

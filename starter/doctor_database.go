@@ -24,6 +24,9 @@ func (e *doctor) databases(ctx context.Context, t client.Client, st *store.Store
 			continue
 		}
 		name := "database of cluster " + rec.Ref.Name
+		if rec.Spec.HasReplica() {
+			name = "bucket of cluster " + rec.Ref.Name
+		}
 		asked := cluster.Spec{Datastore: rec.Spec.Datastore, Kine: rec.Spec.Kine}
 		asked.ControlPlane.Replicas = rec.Spec.ControlPlane.Replicas
 		answer, err := e.app.queue.AskAccount(ctx, t, rec.Ref.Name, asked)

@@ -109,7 +109,7 @@ func printReleased(out io.Writer, r api.ReleaseResult, spec cluster.Spec) error 
 	}
 	fmt.Fprintln(out, "\nThe Cluster Autoscaler has lost its provider, and no more backups are taken. Existing backups stay.")
 	if spec.UsesKine() {
-		fmt.Fprintln(out, staysInDatabase(spec.Kine.URL)+" Back that up yourself: Talos' etcd snapshots hold no objects.")
+		fmt.Fprintln(out, objectsStay(spec)+" Back that up yourself: Talos' etcd snapshots hold no objects.")
 	}
 	for _, n := range r.Notes {
 		fmt.Fprintf(out, "Note: %s\n", printable(n))

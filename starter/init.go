@@ -37,7 +37,7 @@ reads your own machines instead, needs no worker, and also writes pool.yaml.
 
 init ends with the checks of ichor doctor -f and ichor plan, and names the next command.
 
-With the datastore kine, the spec gets a reference to the database's URL, never the URL.
+With the datastores kine and sqlite, the spec gets a reference to a URL, never the URL.
 
 On AWS, init also shows the list prices of machines.
 
@@ -93,9 +93,10 @@ func addInitFlags(f *pflag.FlagSet) {
 		"addresses or ranges that may reach the Talos and Kubernetes APIs (default: this machine's public address, or its network with your machines)")
 	f.String("ip-service", defaultIPService, "URL that returns this machine's public IPv4 address as text; queried unless you pass --admin-cidrs")
 	f.StringSlice("addons", nil, "presets to install, see ichor addons list (default: none)")
-	f.String("datastore", "", "where Kubernetes stores its objects: etcd, or kine for your PostgreSQL database (default: etcd; with --kine-url, kine)")
-	f.String("kine-url", "", "reference to the URL of that database, such as env:KINE_URL")
-	f.String("kine-ca", "", "reference to the CA certificates of that database (default: none, which trusts public CAs)")
+	f.String("datastore", "",
+		"where Kubernetes stores its objects: etcd, kine for your PostgreSQL database, or sqlite with your S3 bucket (default: etcd; with --kine-url, kine)")
+	f.String("kine-url", "", "reference to the URL of that database or bucket, such as env:KINE_URL")
+	f.String("kine-ca", "", "reference to the CA certificates of its server (default: none, which trusts public CAs)")
 	f.String("kine-image", "", "the image ichor-kine in your registry, with a tag or digest")
 	f.StringSlice("machines", nil, "IP addresses of your own machines in maintenance mode, control planes first")
 	f.StringArray("disk", nil, "ADDRESS=DISK: the disk for Talos on a machine that has several; repeatable")

@@ -20,14 +20,18 @@ const noCA = "none"
 func (s *setup) askDatastore(ctx context.Context) error {
 	q := initQuestion{
 		flag: "datastore", title: "Where does Kubernetes store its objects? This can never change", fallback: cluster.DefaultDatastore, optional: true,
-		hint: "etcd or kine",
+		hint: "etcd, kine or sqlite",
 		options: []initOption{
 			{cluster.DefaultDatastore, "on the control planes"},
-			{cluster.DatastoreKine, "in your PostgreSQL database; see " + cluster.DatastoreGuide},
+			{cluster.DatastoreKine, "in your PostgreSQL database"},
+			{cluster.DatastoreSQLite, "on a single control plane, replicated to your S3 bucket; see " + cluster.DatastoreChoice},
 		},
 		accept: func(answer string) error {
 			if s.spec.Datastore = strings.ToLower(answer); s.spec.Datastore != cluster.DefaultDatastore && !s.spec.UsesKine() {
-				return errors.New("must be etcd, or kine for PostgreSQL")
+				return errors.New("must be etcd, kine for PostgreSQL, or sqlite")
+			}
+			if n := s.spec.ControlPlane.Replicas; n > 1 && !s.spec.AddsControlPlanes() {
+				return fmt.Errorf("allows only one control plane, not %d; choose another datastore, or --control-planes 1", n)
 			}
 			return nil
 		},
@@ -50,16 +54,16 @@ func (s *setup) askDatastore(ctx context.Context) error {
 // askKine proposes no variable for the URL, since a common name may be set for the database of an application.
 func (s *setup) askKine(ctx context.Context) error {
 	const forms = "env:VARIABLE or file:/PATH"
-	k := &s.spec.Kine
+	k, server := &s.spec.Kine, serverOf(s.spec)
 	for _, q := range []initQuestion{{
-		flag: "kine-url", title: "Where does the worker find the URL of the database? Enter a reference, not the URL:\n" + forms,
-		hint: "a reference to the URL of the database, " + forms,
+		flag: "kine-url", title: "Where does the worker find the URL of the " + server + "? Enter a reference, not the URL:\n" + forms,
+		hint: "a reference to the URL of the " + server + ", " + forms,
 		accept: func(answer string) error {
 			k.URL = answer
 			return s.problemOf(cluster.KineURLField)
 		},
 	}, {
-		flag: "kine-ca", title: "Where does the worker find the CA certificates of the database?\n" + forms + ", or " + noCA + " to trust public CAs",
+		flag: "kine-ca", title: "Where does the worker find the CA certificates of the " + server + "?\n" + forms + ", or " + noCA + " to trust public CAs",
 		fallback: noCA, hint: forms + ", or " + noCA,
 		accept: func(answer string) error {
 			if k.CA = answer; answer == noCA {
@@ -85,7 +89,11 @@ func renderDatastore(spec cluster.Spec, line func(comment, format string, args .
 	if !spec.UsesKine() {
 		return
 	}
-	line("objects are in PostgreSQL; this can never change", "  datastore: %s", spec.Datastore)
+	where := "PostgreSQL"
+	if spec.HasReplica() {
+		where = "SQLite, replicated to a bucket"
+	}
+	line("objects are in "+where+"; this can never change", "  datastore: %s", spec.Datastore)
 	line("", "  kine:")
 	line("a reference, never the URL itself", "    url: %s", yamlScalar(spec.Kine.URL))
 	if spec.Kine.CA != "" {
@@ -97,7 +105,15 @@ func renderDatastore(spec cluster.Spec, line func(comment, format string, args .
 // addUncheckedDatabase says how to check a database, which only a worker can do.
 func (p *poolSetup) addUncheckedDatabase(out *initResult) {
 	if p.spec.UsesKine() {
-		reason := "the database was not checked; with a running worker, check it with: " + string(remedy.CheckSpec(p.file))
+		reason := "the " + serverOf(p.spec) + " was not checked; with a running worker, check it with: " + string(remedy.CheckSpec(p.file))
 		out.Warnings = append(out.Warnings, plan.Refusal{Field: cluster.KineURLField, Reason: reason})
 	}
+}
+
+// serverOf names what the URL of kine leads to.
+func serverOf(spec cluster.Spec) string {
+	if spec.HasReplica() {
+		return "bucket"
+	}
+	return "database"
 }

@@ -30,7 +30,7 @@ func TestInitAsksForTheDatabaseOfKine(t *testing.T) {
 	if result.print(&r.screen); err != nil || !result.Refused || strings.Contains(r.screen.String()+fmt.Sprint(r.asked, r.answers), "canary") {
 		t.Fatalf("%v: the database is not checked, or its URL is repeated:\n%s", err, &r.screen)
 	}
-	wantText(t, r.screen.String(), "datastore [etcd]", "✘ must be etcd, or kine", "✘ enter a reference", "✘ is not a reference", "✘ has a URL in place",
+	wantText(t, r.screen.String(), "datastore [etcd]", "✘ must be etcd, kine", "✘ enter a reference", "✘ is not a reference", "✘ has a URL in place",
 		"✘ must have an absolute path", "with a tag or digest", "spec.kine.url: the variable is not set")
 	text := writtenSpec(t)
 	wantText(t, text, "  datastore: kine #", `    url: "env:KINE_URL" #`, `    ca: "file:/ca.pem"`, `    image: "ichor-kine:v1"`)
@@ -67,14 +67,21 @@ func TestInitOffersKineOnEveryProvider(t *testing.T) {
 	wantText(t, spec+fmt.Sprint(p.result.Warnings), "datastore: kine", "the database was not checked", "ichor doctor -f shop.yaml")
 }
 
+func TestInitGivesSQLiteOneControlPlane(t *testing.T) {
+	p := tryPool(t, newRack(3), nil, "--cloud machines --machines 192.168.1.11,192.168.1.12,192.168.1.13 --datastore sqlite"+withKine)
+	spec, _ := p.files(t)
+	wantText(t, spec+fmt.Sprint(p.result.Warnings), "datastore: sqlite", "replicas: 1", "the bucket was not checked")
+}
+
 func TestInitRefusesBadFlagsOfKine(t *testing.T) {
 	for flags, want := range map[string]string{
-		"--datastore " + typedURL:           "--datastore: must be etcd, or kine",
-		"--datastore kine":                  "--kine-url needs a value",
-		"--kine-url env:URL":                "--kine-image needs a value",
-		"--kine-url " + typedURL:            "--kine-url: is not a reference",
-		"--datastore etcd" + withKine:       "--kine-url is not used with the datastore etcd",
-		withKine + " --kine-ca " + typedURL: "--kine-ca: is not a reference",
+		"--datastore " + typedURL:               "--datastore: must be etcd, kine",
+		"--datastore sqlite --control-planes 3": "allows only one control plane",
+		"--datastore kine":                      "--kine-url needs a value",
+		"--kine-url env:URL":                    "--kine-image needs a value",
+		"--kine-url " + typedURL:                "--kine-url: is not a reference",
+		"--datastore etcd" + withKine:           "--kine-url is not used with the datastore etcd",
+		withKine + " --kine-ca " + typedURL:     "--kine-ca: is not a reference",
 	} {
 		var r initTrial
 		if _, err := r.try(t, nil, "--cloud cloudscale "+flags); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) ||

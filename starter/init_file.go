@@ -78,7 +78,11 @@ func (s *setup) render() []byte {
 	}
 	renderDatastore(spec, line)
 	line("", "  controlPlane:")
-	line("3 or 5 for high availability", "    replicas: %d", spec.ControlPlane.Replicas)
+	replicas := "3 or 5 for high availability"
+	if !spec.AddsControlPlanes() {
+		replicas = "the datastore allows no more"
+	}
+	line(replicas, "    replicas: %d", spec.ControlPlane.Replicas)
 	line(size(spec.ControlPlane.Flavor), "    flavor: %s", yamlScalar(spec.ControlPlane.Flavor))
 	if zones := spec.ControlPlane.Zones; len(zones) > 0 {
 		line("", "    zones: %s", yamlList(zones))

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -88,7 +89,8 @@ func (p *poolSetup) shareSchematic() {
 // askRoles makes the first machines control planes, and the others worker nodes. Flavors by role keep it so, whatever the machines' sizes are.
 func (p *poolSetup) askRoles(ctx context.Context) error {
 	planes, fallback := &p.spec.ControlPlane, "1"
-	if len(p.machines) >= 3 {
+	datastore, _ := p.flags.GetString("datastore") // it is checked later
+	if len(p.machines) >= 3 && (cluster.Spec{Datastore: strings.ToLower(datastore)}).AddsControlPlanes() {
 		fallback = "3"
 	}
 	err := p.ask(ctx, initQuestion{

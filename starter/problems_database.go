@@ -3,7 +3,9 @@ package starter
 import (
 	"fmt"
 	"io"
+	"time"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -12,4 +14,18 @@ func printDatabaseWarnings(out io.Writer, planes api.GroupStatus) {
 	for _, n := range api.DatabaseWarnings(planes) {
 		fmt.Fprintf(out, "\nNote: %s\n", printable(ops.Problem{What: n.What, Do: n.Do}.String()))
 	}
+}
+
+// printReplica prints the lag of a replica, as of the last read of the control plane.
+func printReplica(out io.Writer, planes api.GroupStatus, now time.Time) {
+	r := planes.Database.Replica
+	if r.Generation == 0 || planes.Store != "" {
+		return
+	}
+	since := now.Sub(r.Since).Round(time.Second).String()
+	lag := map[cluster.ReplicaFault]string{
+		"": "less than a minute behind", cluster.ReplicaBehind: since + " behind", cluster.ReplicaUnreadable: "unreadable for " + since,
+		cluster.ReplicaClosed: "closed by a restore",
+	}[r.Fault]
+	fmt.Fprintln(out, printable("Replica "+planes.Database.Address+": "+lag+ops.ReadAgo(planes, now)))
 }

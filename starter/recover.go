@@ -21,6 +21,7 @@ backup. Kubernetes changes since that backup are lost.
 
 With the datastore kine, the objects stay as they are in the database, and no backup is
 needed. An empty database is refused, unless --backup names the backup to load into it.
+With sqlite, the same holds for its replica, which may lack the last writes.
 
 Exit codes: 4 if a control plane machine still exists (use ichor restore), 5 if there is no
 backup.

@@ -21,6 +21,10 @@ With the datastore kine, the objects stay as they are in the database, and no ba
 needed. Only --snapshot replaces them, after a backup of the present ones. That also works
 on a healthy cluster, and with an empty database.
 
+With sqlite, the objects come from the replica, or from --snapshot. A control plane that
+runs uploads its last writes first, so restore is also how it gets a new machine. If its
+disk may have writes that the replica lacks, restore waits for ichor resume.
+
 Exit codes: 4 if etcd may still be working, 5 if there is no snapshot.
 
 Otherwise restore refuses while etcd has a leader or the Kubernetes API is ready. It always

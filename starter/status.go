@@ -118,6 +118,7 @@ func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
 	if len(s.Groups) > 0 {
 		fmt.Fprintln(out)
 	}
+	printReplica(out, ops.ControlPlanesIn(s.Groups), now)
 	printNodes(out, api.Progress{Nodes: s.Nodes}, now)
 	if s.Upgrade != nil {
 		if err := printUpgrade(out, *s.Upgrade, now); err != nil {

@@ -71,7 +71,7 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 
 # The packages below testsuite that can share one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
-E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons console datastore kine)
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons console datastore sqlite kine)
 SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/guides e2e/released peers-talos standalone provider programs kine devcloud/machines browser
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud
@@ -100,7 +100,7 @@ newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 # e2e/datastore runs the last worker that does not know kine.
 without_kine := $(BIN)/released/31e08832/ichor-worker
 # The suite kine runs the first ichor-kine, too.
-kine_tools := $(TOOLBIN)/newest/etcdutl $(BIN)/released/e5e22c8a/ichor-kine
+kine_tools := $(TOOLBIN)/weed $(TOOLBIN)/newest/etcdutl $(BIN)/released/e5e22c8a/ichor-kine
 
 soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(without_kine) $(kine_tools))
 
@@ -112,6 +112,7 @@ SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
 systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine))
+systems: $(if $(filter e2e/sqlite,$(SUITES)),$(TOOLBIN)/weed)
 systems: $(if $(filter kine,$(SUITES)),$(kine_tools))
 systems: $(if $(filter programs,$(SUITES)),$(ETCDS))
 systems: $(call with-dex,$(SUITES))
@@ -123,6 +124,7 @@ systems-aws: ## The suites that depend most on the cloud, on the simulated AWS
 	$(call suite,$(call below,$(ON_AWS)))
 
 e2e: $(if $(filter e2e/datastore,$(E2E)),$(without_kine))
+e2e: $(if $(filter e2e/sqlite,$(E2E)),$(TOOLBIN)/weed)
 e2e: $(call with-dex,$(E2E))
 e2e: ## The end-to-end suites, or some as E2E='e2e/apply e2e/backup'; CLOUD=aws
 	$(call suite,$(call below,$(E2E)))
@@ -155,8 +157,8 @@ chaos-upgrade: ## The same while a cluster is upgraded or follows edited specs
 
 .PHONY: robustness
 robustness: export ICHOR_KINE_SEEDS = $(or $(SEED),1-$(SEEDS))
-robustness: $(RUNNER) $(TOOLBIN)/ichor-kine ## Writes, lists and watches through ichor-kine under random faults: SEEDS=100, or one SEED=number
-	$(call suite,-count=1 -run '^TestRobustness$$' ./testsuite/kine)
+robustness: $(RUNNER) $(TOOLBIN)/weed $(TOOLBIN)/ichor-kine ## Writes, lists and watches through ichor-kine under random faults: SEEDS=100, or one SEED=number
+	$(call suite,-count=1 -run '^TestRobustness(OfSQLite)?$$' ./testsuite/kine)
 
 buttons: export ICHOR_TEST_BUTTONS = all
 buttons: ## Every button of the Temporal UI on every type of workflow; RUN=TestButtons/SYSTEM/TYPE for one
@@ -174,9 +176,10 @@ autoscaler-templates: $(AUTOSCALERS) ## Templates equal their nodes, and the rea
 	$(call suite,-run '^TestTemplates$$' ./testsuite/autoscaler,ICHOR_TEST_CLOUD=cloudscale)
 	$(call suite,-run '^TestTemplates$$' ./testsuite/autoscaler,ICHOR_TEST_CLOUD=aws)
 
+e2e-long: $(TOOLBIN)/weed
 e2e-long: export ICHOR_OUTAGE = 10m
 e2e-long: $(AUTOSCALERS) ## Outages of ten minutes, under the real autoscaler, of a Git server and of a database
-	$(call suite,-run '^Test(Outages|Git|DatabaseOutage)$$' ./testsuite/autoscaler ./testsuite/e2e/gitops ./testsuite/e2e/datastore)
+	$(call suite,-run '^Test(Outages|Git|DatabaseOutage|BucketOutage)$$' ./testsuite/autoscaler $(call below,e2e/gitops e2e/datastore e2e/sqlite))
 
 # build-released PROGRAMS builds programs of a released commit, as that commit says.
 define build-released
@@ -250,7 +253,7 @@ histories: build $(TEST_TOOLS) ## Record the histories that the replay test keep
 	$(GO) run ./testsuite/replay/record
 
 # The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
-bench: $(BIN)/released/31e08832/ichor-grpcprovider
+bench: $(TOOLBIN)/weed $(BIN)/released/31e08832/ichor-grpcprovider
 bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
 	$(if $(ONLY),,$(MAKE) bench-console)
 	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md

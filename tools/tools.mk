@@ -46,16 +46,18 @@ sha256_kubernetes-server := 05062aeefc3ba1cd7cf8cbd5c8a69f03655f3b034c35a61f3e2f
 	2a1ceda5d5bb23ff2c63c7a0fbd955bb5d4efa7446a0bf7170fbd07db63d86fa kube-scheduler
 conda_kubernetes-client  := 1.34.3=h6950dcc_0
 sha256_kubernetes-client := 2b517868691cbf8eb1d628969c6233f8d82ea30397e9ccac92d5cf680e8ea83a kubectl
+conda_seaweedfs  := 4.18=hfc2019e_0
+sha256_seaweedfs := a2493e2560472d9ff5db5b1f46f6ce1ebbd3ac6fd9341a4e541b5da903ca4817 weed
 
 # The file is missing afterwards if the package could not be had.
 conda_packages := $(patsubst %,$(TOOLBIN)/conda/%/checked,temporalio-cli kubernetes-server kubernetes-client)
-$(conda_packages): $(TOOLBIN)/conda/%/checked: tools/tools.mk
+$(conda_packages) $(TOOLBIN)/conda/seaweedfs/checked: $(TOOLBIN)/conda/%/checked: tools/tools.mk
 	@mkdir -p $(TOOLBIN) && rm -f $@
 	@printf '%s\n' '  fetch   $*'
 	@timeout 300 micromamba create --yes --quiet --root-prefix $(TOOLBIN)/conda --prefix $(@D) \
 			--override-channels --channel conda-forge $*=$(conda_$*) >/dev/null 2>&1 && \
 		printf '%s  $(@D)/bin/%s\n' $(sha256_$*) | sha256sum --check --status && touch $@ || \
-		echo 'conda-forge did not deliver $*=$(conda_$*), so it is compiled.'
+		echo 'conda-forge did not deliver $*=$(conda_$*)$(if $(filter $@,$(conda_packages)),; it is compiled instead).'
 
 # conda-for PACKAGE PROGRAMS is the prerequisite of programs that are not there yet.
 conda-for = $(if $(filter-out $(wildcard $(2)),$(2)),$(TOOLBIN)/conda/$(1)/checked)
@@ -118,10 +120,15 @@ $(TOOLBIN)/kine: tools/kine/go.mod tools/kine/main.go
 ## ---------------------------------------------------------------- others
 
 # The datastore's program, which devcloud runs for a cluster with kine.
-$(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.*)
+$(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.* internal/replica/*.go internal/fault/*.go)
 	@mkdir -p $(TOOLBIN)
 	@printf '%s\n' '  tool    $(@F)'
 	@GOWORK=off $(GO) build -C cmd/ichor-kine -ldflags '-s -w' -o $(abspath $@) .
+
+# The S3 server of the tests with SQLite. Its module has no releases, so it is never compiled.
+$(TOOLBIN)/weed: $(call conda-for,seaweedfs,$(TOOLBIN)/weed)
+	@test -e $(TOOLBIN)/conda/seaweedfs/checked || { echo "Install micromamba, or copy SeaweedFS's program weed to $@." >&2; exit 1; }
+	@ln -sf conda/seaweedfs/bin/weed $@
 
 $(TOOLBIN)/talosctl: tools/talosctl/go.mod
 	$(call build-tool,talosctl,github.com/siderolabs/talos/cmd/talosctl)

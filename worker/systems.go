@@ -44,6 +44,7 @@ type Systems struct {
 	Inspect   activities.Inspector
 	Files     backup.SnapshotFiles
 	Databases activities.Databases
+	Replicas  activities.Replicas
 	// Secrets resolves the references in specs, and Own those in the worker's settings.
 	Secrets, Own secrets.Resolver
 	// Boundary is around each activity.
@@ -60,7 +61,7 @@ func newSystems(c config, st *store.Store, seen *telemetry.Telemetry) Systems {
 	files := etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}
 	return Systems{
 		Clouds: accounts(c, resolver, seen), Machines: talos.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},
-		Configs: adapter.Configs{}, Rotating: adapter.Rotating{},
+		Configs: adapter.Configs{}, Rotating: adapter.Rotating{}, Replicas: adapter.Replicas{Files: files},
 		Files: files, Databases: adapter.Databases{Files: files}, Secrets: resolver, Own: seen.Redact.Watch(settingsResolver(st)),
 		Boundary: attempt.Boundary{Observe: seen.ActivityDone},
 	}

@@ -56,7 +56,9 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}, Groups: groups{temporal}}
 	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
-	databases := &activities.DatabaseClients{Databases: sys.Databases, Store: kept, Secrets: resolver, Configs: adapter.Kine{}}
+	databases := &activities.DatabaseClients{
+		Databases: sys.Databases, Replicas: sys.Replicas, Store: kept, StoreURL: c.Store, Secrets: resolver, Configs: adapter.Kine{},
+	}
 	kube.Databases, kube.Resets = databases, &activities.Resets{Store: kept, Clouds: accounts}
 	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}

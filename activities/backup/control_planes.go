@@ -22,11 +22,13 @@ type snapshotSources struct {
 	// rec and databases are for a cluster with kine, whose database is the only source.
 	rec       cluster.Record
 	databases *activities.DatabaseClients
-	machines  activities.Machines
-	bundle    secrets.Value
-	planes    []wire.UpgradeTarget
-	report    func(string)
-	asked     bool
+	// mayLag accepts a replica as it is.
+	mayLag   bool
+	machines activities.Machines
+	bundle   secrets.Value
+	planes   []wire.UpgradeTarget
+	report   func(string)
+	asked    bool
 	// led are those whose member has a leader, alone those whose member has none. Each is removed when it is
 	// tried. why has the error of each that failed.
 	led, alone []wire.UpgradeTarget
@@ -44,6 +46,11 @@ type ensureSnapshot func(name string, write func(io.Writer) error) error
 func (g *snapshotSources) take(ctx context.Context, op, name string, ensure ensureSnapshot) (node string, noLeader bool, err error) {
 	if g.rec.Spec.UsesKine() { // Talos' snapshot has no objects
 		return "", false, ensure(name, func(w io.Writer) error {
+			if !g.mayLag {
+				if err := g.databases.AwaitReplica(ctx, g.rec); err != nil {
+					return err
+				}
+			}
 			return g.databases.WriteObjects(ctx, g.rec, &countingWriter{w: w, report: g.report})
 		})
 	}

@@ -27,19 +27,33 @@ type ObjectsInput struct {
 	Recovers bool `json:"recovers,omitempty"`
 }
 
+// loadLatest is the same command with the newest backup.
+func (in ObjectsInput) loadLatest() remedy.Remedy {
+	if in.Recovers {
+		return remedy.RecoverFrom(in.Ref.Name, "latest")
+	}
+	return remedy.RestoreFrom(in.Ref.Name, "latest")
+}
+
 // FindObjects reports whether the database that the references name now has the cluster's objects. It changes nothing, except for a record that
 // is older than its copy. Errors: those of wantedDatabase; Unsafe after the record was replaced.
 func (rs *Restores) FindObjects(ctx context.Context, in ObjectsInput) (bool, error) {
 	defer attempt.Heartbeat(ctx, "checking the database")()
-	rec, _, err := activities.ReadRecord(ctx, rs.Store, in.Ref)
+	rec, err := rs.currentRecord(ctx, in.Ref)
 	if err != nil {
 		return false, err
 	}
-	if (recordCopies{store: rs.Store, stores: rs.Stores}).tryCatchUp(ctx, rec.Ref, rec.RestoresFrom(), hasLaterSecrets) {
-		return false, fault.New(fault.Unsafe, "compare the record with its copy", "%s; run the command again", outdatedStore)
-	}
 	_, holds, err := wantedDatabase(ctx, rs.Databases, rec, nil, in)
 	return holds, err
+}
+
+// currentRecord reads a record. One that is older than its copy is replaced, which is an error.
+func (rs *Restores) currentRecord(ctx context.Context, ref cluster.Ref) (cluster.Record, error) {
+	rec, _, err := activities.ReadRecord(ctx, rs.Store, ref)
+	if err == nil && (recordCopies{store: rs.Store, stores: rs.Stores}).tryCatchUp(ctx, ref, rec.RestoresFrom(), hasLaterSecrets) {
+		err = fault.New(fault.Unsafe, "compare the record with its copy", "%s; run the command again", outdatedStore)
+	}
+	return rec, err
 }
 
 // PrepareDatabaseInput has what the record must say before control planes are created.
@@ -111,10 +125,10 @@ func (rs *Restores) RestoreObjects(ctx context.Context, in RestoreObjectsInput) 
 }
 
 // endAbandonedRestore forgets the snapshot of an unfinished restore if people have returned to the old control planes, so that "latest" means
-// the newest backup again. Since stays, because the objects may have gone back.
+// the newest backup again. Since stays, because the objects may have gone back. Nobody returns to a closed replica.
 func (b *Backups) endAbandonedRestore(ctx context.Context, rec cluster.Record, bundle secrets.Value) error {
 	seen := rec.Restoring
-	if seen.Key == "" || !activities.OldEtcdWorks(ctx, b.Machines, rec, bundle) {
+	if seen.Key == "" || rec.Spec.HasReplica() || !activities.OldEtcdWorks(ctx, b.Machines, rec, bundle) {
 		return nil
 	}
 	_, err := activities.SwapRecord(ctx, b.Store, time.Now, rec.Ref, func(rec *cluster.Record) (bool, error) {
@@ -133,7 +147,7 @@ func (b *Backups) endAbandonedRestore(ctx context.Context, rec cluster.Record, b
 func wantedDatabase(
 	ctx context.Context, d *activities.DatabaseClients, rec cluster.Record, recorded *activities.KineSettings, in ObjectsInput,
 ) (want activities.KineSettings, holds bool, err error) {
-	if want, err = d.Wanted(ctx, rec.Ref, rec.Spec.Kine); err != nil {
+	if want, err = d.Wanted(ctx, rec); err != nil {
 		return want, false, err
 	}
 	has, err := d.CheckWrites(ctx, want.Database, rec.Ref, plan.TakesCluster)
@@ -159,12 +173,8 @@ func wantedDatabase(
 	if holds {
 		return want, true, nil
 	}
-	load := remedy.RestoreFrom
-	if in.Recovers {
-		load = remedy.RecoverFrom
-	}
 	return want, false, refuseURL("the database %s is empty. Name the database that has the objects of cluster %q. If they are lost, load the newest backup, "+
-		"or another one by its key: %s", has.Address, rec.Ref.Name, load(rec.Ref.Name, "latest"))
+		"or another one by its key: %s", has.Address, rec.Ref.Name, in.loadLatest())
 }
 
 // formerAddress returns that of the database of the former control planes; empty if it is unknown.
@@ -214,29 +224,35 @@ func (c recordCopies) tryCatchUp(ctx context.Context, ref cluster.Ref, where str
 // databaseAttempts limits how often a recovery asks a database before anything is changed, so that a person soon learns that it does not answer.
 const databaseAttempts = 3
 
-// keepsObjects reports whether a recovery goes on with the objects in the database, and needs no backup. Errors: those of wantedDatabase.
-func (b *Backups) keepsObjects(ctx context.Context, l lostRecord, key string) (bool, error) {
+// findKept notes whether a recovery goes on with the objects in the database, and needs no backup. Errors: those of wantedDatabase and findReplica.
+func (b *Backups) findKept(ctx context.Context, l lostRecord, key string, out *FindBackupResult) (err error) {
 	if !l.rec.Spec.UsesKine() {
 		if key == "" {
-			return false, fault.New(fault.Invalid, "", "key: is required for a cluster with etcd, the store key of a backup")
+			return fault.New(fault.Invalid, "", "key: is required for a cluster with etcd, the store key of a backup")
 		}
-		return false, nil
+		return nil
 	}
 	var recorded *activities.KineSettings
 	for _, c := range l.rec.Pinned.BaseConfig {
 		if base, copied := l.objects[c.Ref]; copied && c.Role == cluster.RoleControlPlane {
 			k, err := b.Databases.Configs.Of(base)
 			if err != nil {
-				return false, err
+				return err
 			}
 			recorded = &k
 		}
 	}
-	_, holds, err := wantedDatabase(ctx, b.Databases, l.rec, recorded, ObjectsInput{Ref: l.rec.Ref, Key: key, Recovers: true})
-	if err != nil && activity.GetInfo(ctx).Attempt >= databaseAttempts {
-		return false, attempt.Final(err)
+	if in := (ObjectsInput{Ref: l.rec.Ref, Key: key, Recovers: true}); l.rec.Spec.HasReplica() {
+		var found FoundReplica
+		found, err = findReplica(ctx, b.Databases, l.rec, recorded, in)
+		out.KeepsObjects, out.Generation = found.Holds, found.Generation
+	} else {
+		_, out.KeepsObjects, err = wantedDatabase(ctx, b.Databases, l.rec, recorded, in)
 	}
-	return holds, err
+	if err != nil && activity.GetInfo(ctx).Attempt >= databaseAttempts {
+		return attempt.Final(err)
+	}
+	return err
 }
 
 // aheadOf returns the versions that have written to the database of a deleted cluster, if the copy of its record is older than its last upgrade.

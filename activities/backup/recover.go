@@ -36,6 +36,8 @@ type FindBackupResult struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// KeepsObjects means that the database of kine has the cluster's objects, so that no backup was read.
 	KeepsObjects bool `json:"keepsObjects,omitempty"`
+	// Generation is the one with the last writes, if the datastore has a replica.
+	Generation int `json:"generation,omitempty"`
 }
 
 // whileRecovering is how long the backups of a deleted cluster stay at least when its recovery begins.
@@ -54,7 +56,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	if err = cmp.Or(err, refuseReleased(findOp, rec)); err != nil {
 		return out, err
 	}
-	if out.KeepsObjects, err = b.keepsObjects(ctx, l, in.Key); err == nil && !out.KeepsObjects {
+	if err = b.findKept(ctx, l, in.Key, &out); err == nil && !out.KeepsObjects {
 		out.Backup, out.Etcd, err = b.readWhole(ctx, l, in.Key)
 	}
 	if err != nil {
@@ -144,6 +146,9 @@ func (b *Backups) readCopy(ctx context.Context, l *lostRecord, where string, ref
 		return err
 	}
 	l.rec, l.objects, err = l.backups.CopiedRecord(ctx, ref.Name, ref.UID)
+	if l.last.Ref == l.rec.Ref && l.last.Replica.Generation > l.rec.Replica.Generation { // the bucket may have lost the later one
+		l.rec.Replica = l.last.Replica
+	}
 	return err
 }
 

@@ -192,7 +192,7 @@ func (r *restore) send(ctx context.Context) error {
 // raise raises the revision of kine's database before etcd starts. It may be an earlier copy, which no new control plane can notice, while
 // kubelets know later revisions.
 func (r *restore) raise(ctx context.Context) error {
-	if !r.rec.Spec.UsesKine() {
+	if !r.rec.Spec.UsesKine() || r.rec.Spec.HasReplica() { // each generation begins with a raised one
 		return nil
 	}
 	k, err := r.restores.Databases.Recorded(ctx, r.rec)

@@ -74,6 +74,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 	planes := slices.DeleteFunc(activities.ControlPlanes(rec.ControlPlanes),
 		func(t wire.UpgradeTarget) bool { return slices.Contains(in.Without, t.Node.Name) })
 	from := snapshotSources{rec: rec, databases: b.Databases, machines: b.Machines, bundle: bundle, report: report, planes: planes}
+	from.mayLag = in.At.Equal(rec.Restoring.Since) // a restore has asked before it keeps what there is
 	var out TakeBackupResult
 	out.Node, out.Leaderless, err = from.take(ctx, "take a backup", name, func(name string, write func(io.Writer) error) (err error) {
 		out.Backup, err = backups.EnsureBackup(ctx, in.Ref, name, write)

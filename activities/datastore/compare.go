@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -83,9 +84,10 @@ func (d *Datastore) compare(ctx context.Context, in CompareDatabaseInput) (out C
 	if err != nil {
 		return out, want, err
 	}
-	if want, err = d.Databases.Wanted(ctx, rec.Ref, in.Kine); err == nil {
+	rec.Spec.Kine = in.Kine
+	if want, err = d.Databases.Wanted(ctx, rec); err == nil {
 		out.Changes = changes(recorded, want)
-		err = d.checkWanted(ctx, rec.Ref, recorded.Database, want.Database)
+		err = d.checkWanted(ctx, rec, recorded.Database, want.Database)
 	}
 	if err == nil && !in.OnlyRecord {
 		out.Nodes, err = d.compareNodes(ctx, rec, bundle, recorded, want)
@@ -98,8 +100,14 @@ func (d *Datastore) compare(ctx context.Context, in CompareDatabaseInput) (out C
 
 // checkWanted fails unless a database has the cluster's objects. A new one may have got the tables and the owner without them. A new
 // address must also suit kine.
-func (d *Datastore) checkWanted(ctx context.Context, ref cluster.Ref, recorded, want secrets.Database) error {
-	check, moves := d.Databases.Check, want.Address() != recorded.Address()
+func (d *Datastore) checkWanted(ctx context.Context, rec cluster.Record, recorded, want secrets.Database) error {
+	if rec.Spec.HasReplica() {
+		if _, err := d.Databases.CheckReplica(ctx, rec); !fault.Is(err, fault.Unavailable) || !want.Equal(recorded) {
+			return err
+		}
+		return nil // the pre-flight refuses the changes that need the replica
+	}
+	ref, check, moves := rec.Ref, d.Databases.Check, want.Address() != recorded.Address()
 	if moves {
 		check = d.Databases.CheckWrites
 	}
@@ -130,6 +138,9 @@ func (d *Datastore) compareNodes(
 		}
 		return nil
 	})
+	if rec.Spec.HasReplica() { // the control plane serves without its bucket
+		return nodes, d.checkMove(ctx, rec, nodes, recorded, want)
+	}
 	tried := []secrets.Database{want.Database}
 	for _, db := range append(slices.Clone(uses), recorded.Database) {
 		if slices.ContainsFunc(tried, db.Equal) {
@@ -153,6 +164,19 @@ func (d *Datastore) compareNodes(
 		}
 	}
 	return nodes, nil
+}
+
+// checkMove fails unless a new URL leads to the replica, or to a place that the control plane can fill.
+func (d *Datastore) checkMove(ctx context.Context, rec cluster.Record, nodes []plan.KineNode, recorded, want activities.KineSettings) error {
+	if recorded.Database.Equal(want.Database) || !rec.RestoresReplica() && slices.ContainsFunc(nodes, func(n plan.KineNode) bool { return n.Serves }) {
+		return nil
+	}
+	has, err := d.Databases.CheckReplica(ctx, rec)
+	if err != nil || has.Position > 0 {
+		return err
+	}
+	return fault.New(fault.Invalid, "", "%s, and the control plane does not serve, so it cannot fill that; name the bucket and prefix that have the "+
+		"replica. If it is lost, load a backup: %s", plan.LastWrite(has), remedy.RestoreFrom(rec.Ref.Name, "latest"))
 }
 
 // refuseCopy reports whether a former connection still leads to the cluster's objects, and fails if the wanted one leads to a copy of them.

@@ -107,7 +107,7 @@ func (d *Datastore) WaitKine(ctx context.Context, in WaitKineInput) error {
 		return err
 	}
 	hold := attempt.Stable{Need: in.Stable}
-	return attempt.Poll(ctx, "wait for kine on "+in.Node.Name, d.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, "wait for kine on "+in.Node.Name, d.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		lacks, err := podLacks(ctx, own, in.Node.Name, want)
 		if err != nil || lacks == "" && !d.Kube.Serves(ctx, rec, bundle, in.Node.Address) {
 			lacks, _ = podLacks(ctx, endpoint, in.Node.Name, want) // another API server may know why
@@ -119,6 +119,12 @@ func (d *Datastore) WaitKine(ctx context.Context, in WaitKineInput) error {
 		}
 		done, saw := hold.Holds()
 		return done, saw, nil
+	})
+	if err != nil || !rec.Spec.HasReplica() {
+		return err
+	}
+	return attempt.Poll(ctx, "wait for an upload of "+in.Node.Name, d.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		return true, "", d.Databases.AwaitReplica(ctx, rec)
 	})
 }
 
@@ -157,6 +163,11 @@ func (d *Datastore) RequireDatabase(ctx context.Context, in RequireDatabaseInput
 	rec, bundle, err := activities.OpenCluster(ctx, d.Store, in.Ref)
 	if err != nil {
 		return err
+	}
+	if rec.RestoresReplica() {
+		f := fault.New(fault.Unsafe, "", "%s", plan.FinishRestore(rec))
+		f.Reason = fault.Unhealthy
+		return f
 	}
 	cause := d.Databases.Outage(ctx, rec)
 	if cause == nil || !activities.DatabaseFaultOf(cause).Stalls() && d.Kube.Serves(ctx, rec, bundle, "") {

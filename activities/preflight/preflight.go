@@ -256,4 +256,9 @@ func (c *findings) store(ctx context.Context) {
 	if err := c.Store.Probe(ctx, c.in.Ref); err != nil {
 		c.problem("store", "snapshots of etcd could not be stored: %v; check the worker's store settings", err)
 	}
+	if c.rec.Spec.HasReplica() {
+		if err := c.Kube.Databases.ReplicaLag(ctx, c.rec); err != nil {
+			c.unhealthy(cluster.KineURLField, "the control plane may have the only copy of the last changes: %v", err)
+		}
+	}
 }

@@ -33,7 +33,12 @@ func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool
 	if err != nil {
 		return known
 	}
-	out := w.askDatabase(ctx, k.Database, rec.Ref)
+	var out cluster.DatabaseHealth
+	if rec.Spec.HasReplica() {
+		out = w.askReplica(ctx, k, known.Replica)
+	} else {
+		out = w.askDatabase(ctx, k.Database, rec.Ref)
+	}
 	if err := w.protectWorkers(ctx, rec, out.WentBack); err != nil {
 		activity.GetLogger(ctx).Warn("the database has gone back, and the worker nodes are not protected yet", "cluster", rec.Ref.Name, "error", err)
 	}

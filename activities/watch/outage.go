@@ -68,5 +68,6 @@ func (w *Watch) apiDoubts(ctx context.Context, rec cluster.Record, planes *activ
 
 // mayHaveGoneBack reports whether the database may have lost writes without protectWorkers knowing it.
 func mayHaveGoneBack(rec cluster.Record, planes *activities.GroupState) bool {
-	return rec.Spec.UsesKine() && (planes == nil || planes.Database.Fault != "" || rec.Survivors.Since.Before(planes.Database.WentBack))
+	return rec.Spec.UsesKine() && (planes == nil || planes.Database.Fault != "" || planes.Database.Replica.Fault == cluster.ReplicaUnreadable ||
+		rec.Survivors.Since.Before(planes.Database.WentBack))
 }

@@ -3,7 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
-	"database/sql/driver"
+	"database/sql"
 	"errors"
 	"sync"
 
@@ -14,6 +14,15 @@ import (
 	"github.com/k3s-io/kine/pkg/ttl"
 )
 
+// dialect is the SQL of one kind of database.
+type dialect interface {
+	server.Dialect
+	// awaitWrites returns when each revision that has been drawn has its row, or never gets one.
+	awaitWrites(ctx context.Context, conn *sql.Conn) error
+	// compact moves the compacted revision, and deletes the rows that no later revision needs.
+	compact(ctx context.Context, from, to int64) error
+}
+
 // backend is kine's, wrapped where that breaks a guarantee of etcd.
 type backend struct {
 	server.Backend
@@ -21,11 +30,7 @@ type backend struct {
 }
 
 // startBackend returns one that works until ctx ends, or until it calls end. The API server tells it when to compact.
-func startBackend(ctx context.Context, pool driver.Connector, note func(revision int64, key string), end context.CancelCauseFunc) (server.Backend, error) {
-	d, err := openDialect(ctx, pool)
-	if err != nil {
-		return nil, err
-	}
+func startBackend(ctx context.Context, d dialect, note func(revision int64, key string), end context.CancelCauseFunc) (server.Backend, error) {
 	log := sqllog.New(d, &sync.WaitGroup{}, &drivers.Config{CompactBatchSize: retained}) // it does not start without a size
 	if err := log.Start(ctx); err != nil {
 		return nil, err

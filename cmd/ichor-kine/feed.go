@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,8 +18,9 @@ const (
 	pollInterval = 50 * time.Millisecond
 	// pollTimeout is how far watches may fall behind. It exceeds the times after which sessionSettings end the write of a lost machine.
 	pollTimeout = 30 * time.Second
-	// keptPolls is for how many polls with changes a slow watch need not read the database.
+	// keptPolls is for how many polls with changes a slow watch need not read the database. keptBytes limits their values.
 	keptPolls = 100
+	keptBytes = 32 << 20
 )
 
 // feed follows the writes of all control planes in the order of their revisions.
@@ -56,11 +58,13 @@ func startFeed(ctx context.Context, d dialect, note func(revision int64, key str
 	if f.statement, err = d.PrepareAfter(starting, 0); err != nil {
 		return nil, err
 	}
-	context.AfterFunc(ctx, func() { _ = f.statement.Close() }) // the server ends what is left
 	if err := d.awaitWrites(starting, f.statement.Conn); err != nil {
-		return nil, err
+		return nil, cmp.Or(err, f.statement.Close())
 	}
-	go func() { end(f.run(ctx)) }()
+	go func() {
+		end(f.run(ctx))
+		_ = f.statement.Close() // the server ends what is left
+	}()
 	return f, nil
 }
 
@@ -105,10 +109,24 @@ func (f *feed) poll(ctx context.Context) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.recent = append(f.recent[max(len(f.recent)-keptPolls, 0):], batch)
+	f.recent = append(newest(f.recent), batch)
 	close(f.changed)
 	f.changed = make(chan struct{})
 	return nil
+}
+
+// newest returns a copy of the last polls that are within the limits, after a mark of the revision before them.
+func newest(polls []server.EventBatch) []server.EventBatch {
+	mark := len(polls) - 1
+	for size := 0; mark > max(len(polls)-keptPolls, 0); mark-- {
+		for _, e := range polls[mark].Events {
+			size += 2 * len(e.KV.Value) // with the former one
+		}
+		if size > keptBytes {
+			break
+		}
+	}
+	return append([]server.EventBatch{{CurrentRev: polls[mark].CurrentRev}}, polls[mark+1:]...)
 }
 
 func (f *feed) after(ctx context.Context, revision int64) (server.EventBatch, error) {

@@ -1,8 +1,8 @@
-// Command ichor-kine runs as a static pod on the control planes of a cluster with the datastore kine. It serves etcd's API from PostgreSQL to
-// the kube-apiserver beside it, whose egress selector leads its storage connections to a Unix socket.
+// Command ichor-kine runs as a static pod on the control planes of a cluster with the datastore kine or sqlite. It serves etcd's API from
+// PostgreSQL or SQLite to the kube-apiserver beside it, whose egress selector leads its storage connections to a Unix socket.
 //
 // It serves only a database that names its cluster, and only the API server's client certificate. If the database goes back to an earlier
-// state, it raises the revision and restarts the API server. internal/talos/kine.go renders its pod.
+// state, it raises the revision and restarts the API server. internal/talos/kine_pod.go renders its pod.
 package main
 
 import (
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -32,12 +33,22 @@ func main() {
 	flag.StringVar(&s.keysFile, "keys", "", "PEM file with the server's certificate, the CA of etcd, and the server's key")
 	flag.StringVar(&s.folder, "folder", "", "folder shared with kube-apiserver, for the socket and the egress file")
 	flag.StringVar(&s.urlFile, "url-file", "", "file with the URL of the database, instead of the variable "+sealedURLVariable)
+	flag.StringVar(&s.data, "data", "", "folder for the SQLite database")
+	flag.IntVar(&s.generation, "generation", 0, "generation of the replica of the SQLite database; without one the database is PostgreSQL")
+	owner := flag.Int("chown", -1, "give the folder of --data to the user with this id, and exit")
 	printVersion := flag.Bool("version", false, "print the version and exit")
 	flag.Parse()
 	if *printVersion {
 		fmt.Fprintln(os.Stdout, version)
 		return
 	}
+	if *owner >= 0 {
+		if err := os.Chown(s.data, *owner, -1); err != nil {
+			logrus.Fatal(err)
+		}
+		return
+	}
+	slog.SetLogLoggerLevel(slog.LevelWarn) // Litestream reports each compaction
 	logrus.SetFormatter(withoutObjects{&logrus.TextFormatter{}})
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, s)
@@ -45,6 +56,12 @@ func main() {
 	if err != nil {
 		logrus.Fatal(err)
 	}
+}
+
+// database is where the objects are.
+type database interface {
+	// session calls serve with a new backend, and returns why that must not be used any more. After serve(nil), no write is confirmed.
+	session(ctx context.Context, serve func(server.Backend)) error
 }
 
 // run serves until ctx ends. It outlasts every failure of the database, since the kubelet would wait up to five minutes with a restart.
@@ -56,11 +73,11 @@ func run(ctx context.Context, s settings) error {
 	if err != nil {
 		return err
 	}
-	url, err := s.databaseURL(keys)
+	seen := readSeen(filepath.Join(s.folder, "kine-seen.json"))
+	db, err := s.database(keys, seen)
 	if err != nil {
 		return err
 	}
-	seen := readSeen(filepath.Join(s.folder, "kine-seen.json"))
 	defer seen.save()
 	logrus.RegisterExitHandler(seen.save) // kine ends the process where it finds its own state wrong
 	t, err := openTunnel(ctx, s.folder, keys.serverConfig(), seen.restartIfStale)
@@ -68,11 +85,14 @@ func run(ctx context.Context, s settings) error {
 		return err
 	}
 	defer t.close()
-	db := database{url: url, clusterUID: s.clusterUID, seen: seen}
 	t.serve(unavailable())
 	for reported := ""; ctx.Err() == nil; {
 		served := false
 		err := db.session(ctx, func(b server.Backend) {
+			if b == nil {
+				t.serve(unavailable())
+				return
+			}
 			t.serve(serverOf(b))
 			served = true
 			logrus.Info("serving the database")

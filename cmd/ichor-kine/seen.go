@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/sirupsen/logrus"
@@ -30,6 +31,8 @@ type seen struct {
 	mu    sync.Mutex
 	known knowledge
 	saved []byte
+	// asked says that an API server has connected to this process.
+	asked atomic.Bool
 }
 
 func readSeen(file string) *seen {
@@ -90,9 +93,18 @@ func (s *seen) enter(epoch int64, stale bool) {
 	s.known = knowledge{Epoch: &epoch, Stale: stale}
 }
 
+// follow begins an epoch, unless it is the present one.
+func (s *seen) follow(epoch int64) {
+	if known := s.snapshot().Epoch; known == nil || *known != epoch {
+		s.enter(epoch, known != nil)
+		s.save()
+	}
+}
+
 // restartIfStale ends an API server whose caches are of an earlier epoch; the kubelet starts it again. A graceful end would go on serving
 // them for a minute. If that fails, the raised revision still makes it list anew.
 func (s *seen) restartIfStale(pid int) {
+	s.asked.Store(true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.known.Stale {

@@ -26,7 +26,12 @@ const (
 	apiServerName = "kube-apiserver"
 )
 
-type settings struct{ clusterUID, keysFile, folder, urlFile string }
+type settings struct {
+	clusterUID, keysFile, folder, urlFile string
+	// data and generation are set for SQLite.
+	data       string
+	generation int
+}
 
 // keys are the server's, and the CA of its clients.
 type keys struct {
@@ -88,8 +93,8 @@ func (k keys) open(sealed string) ([]byte, error) {
 	return bytes.TrimRight(plain, "\x00"), err
 }
 
-// databaseURL returns the URL, with a file for the CA if there is one. No error repeats it.
-func (s settings) databaseURL(k keys) (string, error) {
+// database returns the one of the URL. No error repeats that.
+func (s settings) database(k keys, seen *seen) (database, error) {
 	from := sealedURLVariable
 	raw, err := k.open(os.Getenv(from))
 	if s.urlFile != "" {
@@ -97,9 +102,19 @@ func (s settings) databaseURL(k keys) (string, error) {
 		raw, err = os.ReadFile(from)
 	}
 	if err != nil {
-		return "", fmt.Errorf("read %s: %w", from, err)
+		return nil, fmt.Errorf("read %s: %w", from, err)
 	}
-	u, err := url.Parse(strings.TrimSpace(string(raw)))
+	text := strings.TrimSpace(string(raw))
+	if s.generation > 0 {
+		return newSQLite(s, text, seen)
+	}
+	text, err = s.postgresURL(from, text)
+	return postgresDatabase{url: text, clusterUID: s.clusterUID, seen: seen}, err
+}
+
+// postgresURL completes a URL, with a file for the CA if there is one.
+func (s settings) postgresURL(from, text string) (string, error) {
+	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "postgres" && u.Scheme != "postgresql" {
 		return "", fmt.Errorf("%s has no URL of the form postgres://USER:PASSWORD@HOST/DATABASE", from)
 	}

@@ -430,8 +430,8 @@ func TestBadSpecs(t *testing.T) {
 			want: cluster.Problems{problem("spec.kine.url", "is required for kine: a reference such as env:DATABASE_URL, never the URL itself")},
 		},
 		{
-			name: "another datastore", edit: []string{"  controlPlane:", "  datastore: sqlite\n  controlPlane:"},
-			want: cluster.Problems{problem("spec.datastore", "must be etcd or kine; see docs/guides/datastore.md")},
+			name: "another datastore", edit: []string{"  controlPlane:", "  datastore: mysql\n  controlPlane:"},
+			want: cluster.Problems{problem("spec.datastore", "must be etcd, kine or sqlite; see docs/guides/choose-datastore.md")},
 		},
 		{
 			name: "two control planes", edit: []string{"replicas: 3", "replicas: 2"},

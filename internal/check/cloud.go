@@ -26,6 +26,8 @@ const (
 	// RDS. The margins of the other sizes cover the largest one.
 	kineConfig = 4 << 10
 	kineCA     = 5 << 10
+	// kineData is for the volume of a SQLite database, and its init container.
+	kineData = 1 << 10
 )
 
 func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
@@ -216,6 +218,9 @@ func (k cloudLimits) userData(s cluster.Spec, have map[string][]byte, p *cluster
 	plane := controlPlaneConfig
 	if s.UsesKine() {
 		plane += kineConfig
+	}
+	if s.HasReplica() {
+		plane += kineData
 	}
 	if s.Kine.CA != "" {
 		plane += kineCA

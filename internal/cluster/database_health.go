@@ -26,8 +26,10 @@ const WentBackShown = 24 * time.Hour
 
 // DatabaseHealth is what a worker has found at the recorded database of a cluster with kine. It is zero with etcd.
 type DatabaseHealth struct {
-	// Address is HOST:PORT/DATABASE.
+	// Address is HOST:PORT/DATABASE, or that of the replica.
 	Address string `json:"address"`
+	// Replica takes the place of Fault for a database that is on the control plane.
+	Replica ReplicaHealth `json:"replica,omitzero"`
 	// Fault is empty if the worker can use the database. Error has the cause.
 	Fault DatabaseFault `json:"fault,omitempty"`
 	Error string        `json:"error,omitempty"`

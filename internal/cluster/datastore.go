@@ -5,15 +5,31 @@ import (
 	"time"
 )
 
-// DatastoreKine is the Spec.Datastore of a cluster whose objects are in PostgreSQL.
-const DatastoreKine = "kine"
+// Values of Spec.Datastore beside the default: PostgreSQL, and a file on the control plane with a replica in a bucket.
+const (
+	DatastoreKine   = "kine"
+	DatastoreSQLite = "sqlite"
+)
 
-// DatastoreGuide explains the datastores.
-const DatastoreGuide = "docs/guides/datastore.md"
+// datastores says what each can do. Other packages ask the methods of Spec.
+var datastores = map[string]struct{ kine, replica, oneControlPlane bool }{
+	DefaultDatastore: {},
+	DatastoreKine:    {kine: true},
+	DatastoreSQLite:  {kine: true, replica: true, oneControlPlane: true},
+}
+
+// DatastoreChoice compares the datastores, and DatastoreGuide explains the one with PostgreSQL.
+const (
+	DatastoreChoice = "docs/guides/choose-datastore.md"
+	DatastoreGuide  = "docs/guides/datastore.md"
+)
 
 // KineSchema is the Record.Schema of a cluster with kine, in every phase. An Ichor that does not know kine refuses the record for it, and so
 // neither backs up the empty etcd nor renders a config whose API server uses that.
 const KineSchema = 3
+
+// ReplicaSchema is the same for a cluster with a replica.
+const ReplicaSchema = 4
 
 // Fields of the spec that messages name.
 const (
@@ -21,20 +37,27 @@ const (
 	KineCAField  = "spec.kine.ca"
 )
 
-// Kine has the settings of the datastore "kine".
+// Kine has the settings of the datastores "kine" and "sqlite".
 type Kine struct {
-	// URL is a reference (env:, file:, kube:, store:) to the URL of the database,
-	// postgres://USER:PASSWORD@HOST/DATABASE, never the URL itself.
+	// URL is a reference (env:, file:, kube:, store:) to a URL, never the URL itself:
+	// postgres://USER:PASSWORD@HOST/DATABASE, or for sqlite that of its replica,
+	// s3://KEY:SECRET@BUCKET/PREFIX?region=REGION.
 	URL string `json:"url"`
-	// CA is a reference to the CA certificates of the database server, in PEM. By
+	// CA is a reference to the CA certificates of that server, in PEM. By
 	// default, public CAs are trusted.
 	CA string `json:"ca,omitempty"`
 	// Image is the image ichor-kine in your registry, with a tag or digest.
 	Image string `json:"image"`
 }
 
-// UsesKine reports whether the objects of Kubernetes are in PostgreSQL. Talos' etcd then has only Talos' own locks.
-func (s Spec) UsesKine() bool { return s.Datastore == DatastoreKine }
+// UsesKine reports whether the objects of Kubernetes are in an SQL database. Talos' etcd then has only Talos' own locks.
+func (s Spec) UsesKine() bool { return datastores[s.Datastore].kine }
+
+// HasReplica reports whether that database is lost with its control plane, and the worker reaches only a replica, which may lack the last writes.
+func (s Spec) HasReplica() bool { return datastores[s.Datastore].replica }
+
+// AddsControlPlanes reports whether a control plane can join beside another. Otherwise only a restore replaces it.
+func (s Spec) AddsControlPlanes() bool { return !datastores[s.Datastore].oneControlPlane }
 
 // imageReference is the grammar of distribution/reference, with a required tag or digest.
 var imageReference = regexp.MustCompile(
@@ -43,15 +66,18 @@ var imageReference = regexp.MustCompile(
 func (s Spec) validateDatastore(p *Problems) {
 	switch {
 	case s.Datastore != "" && s.Datastore != DefaultDatastore && !s.UsesKine():
-		p.Add("spec.datastore", "must be etcd or kine; see %s", DatastoreGuide)
+		p.Add("spec.datastore", "must be etcd, kine or sqlite; see %s", DatastoreChoice)
 		return
 	case !s.UsesKine():
 		if s.Kine != (Kine{}) {
-			p.Add("spec.kine", "has no effect with etcd; write datastore: kine, or remove it")
+			p.Add("spec.kine", "has no effect with etcd; write datastore: kine or sqlite, or remove it")
 		}
 		return
 	case s.Talos.IsPlain():
 		p.Add("spec.datastore", "must be etcd for an imported cluster; see %s", DatastoreGuide)
+	}
+	if s.ControlPlane.Replicas > 1 && !s.AddsControlPlanes() {
+		p.Add("spec.controlPlane.replicas", "must be 1 with the datastore %s, whose database is on the control plane; see %s", s.Datastore, DatastoreChoice)
 	}
 	if s.Kine.URL == "" {
 		p.Add(KineURLField, "is required for kine: a reference such as env:DATABASE_URL, never the URL itself")
@@ -67,6 +93,8 @@ func (s Spec) validateDatastore(p *Problems) {
 // unknown fields.
 func SchemaOf(rec Record) int {
 	switch {
+	case rec.Spec.HasReplica():
+		return ReplicaSchema
 	case rec.Spec.UsesKine():
 		return KineSchema
 	case rec.Phase == PhaseReleased:

@@ -12,7 +12,8 @@ func TestValidateDatastore(t *testing.T) {
 	digest := "@sha256:" + strings.Repeat("a", 64)
 	for text, want := range map[string][]string{
 		"datastore: etcd":        nil,
-		"datastore: sqlite":      {"spec.datastore"},
+		"datastore: mysql":       {"spec.datastore"},
+		"datastore: sqlite":      {"spec.controlPlane.replicas", KineURLField, "spec.kine.image"},
 		"datastore: kine":        {KineURLField, "spec.kine.image"},
 		"kine: {url: 'env:URL'}": {"spec.kine"},
 

@@ -103,9 +103,11 @@ type Record struct {
 	Recovery *Recovery `json:"recovery,omitempty"`
 	// Restoring is set while a restore that replaces the objects in the database of kine is not finished.
 	Restoring Restoring `json:"restoring,omitzero"`
+	// Replica counts the generations of the replica, if the datastore has one.
+	Replica Replica `json:"replica,omitzero"`
 	// Temporal is the namespace whose workers alone may work on the cluster, since it was recovered or taken over there. It is zero for any.
 	Temporal TemporalNamespace `json:"temporal,omitzero"`
-	// Epoch counts the changes of the cluster's secrets, and its moves to another namespace. It tells a store that was
+	// Epoch counts the changes of the cluster's secrets and of its replica's generation, and its moves to another namespace. It tells a store that was
 	// restored from an old archive.
 	Epoch int `json:"epoch,omitempty"`
 	// Rotation is the replacement of a secret that is not finished.

@@ -38,10 +38,11 @@ type Spec struct {
 	Kubernetes Kubernetes `json:"kubernetes"`
 	Network    Network    `json:"network"`
 	Endpoint   Endpoint   `json:"endpoint,omitzero"`
-	// Datastore holds the objects of Kubernetes: "etcd" (default), or "kine" for a
-	// PostgreSQL database. It cannot be changed.
-	Datastore string `json:"datastore,omitempty" jsonschema:"enum=etcd,enum=kine"`
-	// Kine names the database of the datastore "kine".
+	// Datastore holds the objects of Kubernetes: "etcd" (default), "kine" for a
+	// PostgreSQL database, or "sqlite" for a file on the only control plane that is
+	// replicated to an S3 bucket. It cannot be changed.
+	Datastore string `json:"datastore,omitempty" jsonschema:"enum=etcd,enum=kine,enum=sqlite"`
+	// Kine names the database of the datastore "kine", or the bucket of "sqlite".
 	Kine         Kine         `json:"kine,omitzero"`
 	ControlPlane ControlPlane `json:"controlPlane"`
 	// NodeGroups are the groups of worker nodes.

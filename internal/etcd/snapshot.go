@@ -160,7 +160,13 @@ func fill(ctx context.Context, file *os.File, write func(io.Writer) error) error
 // half an hour.
 const leftBehind = 2 * time.Hour
 
-// sweep deletes folders of Start that killed processes have left. What it cannot delete, a later one does.
+// Folder creates one for the data of a cluster, which the caller deletes. It first deletes those that killed processes have left.
+func (f Files) Folder() (string, error) {
+	sweep(f.disk())
+	return os.MkdirTemp(f.disk(), prefix+"*")
+}
+
+// sweep deletes folders that killed processes have left. What it cannot delete, a later one does.
 func sweep(dir string) {
 	found, _ := filepath.Glob(filepath.Join(dir, prefix+"*")) // the pattern is right
 	for _, name := range found {

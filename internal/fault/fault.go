@@ -103,6 +103,8 @@ const (
 	Unidentified Reason = "Unidentified"
 	// RenderLimit says that the templates of a chart have exceeded the time or memory of a rendering.
 	RenderLimit Reason = "RenderLimit"
+	// DamagedReplica says that the replica of a SQLite database is empty, incomplete, unreadable or that of another cluster.
+	DamagedReplica Reason = "DamagedReplica"
 	// NoWrites says that a database answers, but confirms no write.
 	NoWrites Reason = "NoWrites"
 	// OpenWrite says that a session of a database does not end its write, for which all watches wait.

@@ -221,7 +221,7 @@ func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 }
 
 // controlPlaneAdvice is the remedy for a control plane that does not come back. A replacement needs the quorum of the others, and a restore
-// needs proof that it is lost, which only the cloud gives. The only control plane has neither while its machine runs.
+// needs proof that it is lost, which only the cloud gives. The only control plane has neither while its machine runs, unless it has a replica.
 func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	return map[ActionKind]remedy.Remedy{
 		ActionRestore: "restore the cluster (with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name),
@@ -240,7 +240,7 @@ func controlPlaneAction(s api.GroupStatus, m api.GroupMember) ActionKind {
 		}
 	}
 	switch {
-	case down > 0 && (down == voters || voters > 2 && 2*down >= voters):
+	case s.Database.Replica.Generation > 0, down > 0 && (down == voters || voters > 2 && 2*down >= voters):
 		return ActionRestore
 	case voters == 1 && m.Phase == api.MemberReady:
 		return ""

@@ -26,7 +26,11 @@ func databaseProblems(planes api.GroupStatus) (out []Problem) {
 		out = append(out, Problem{What: n.What + ". " + n.Means, Do: n.Do})
 	}
 	if do := api.SilentAdvice(planes); do != "" && planes.APISilent() {
-		out = append(out, Problem{What: nodesUnreadable(planes).What + "; the database answers the Ichor workers, and control planes run", Do: do})
+		known := "; the database answers the Ichor workers, and control planes run"
+		if planes.Database.Replica.Generation > 0 {
+			known = "; the control plane runs"
+		}
+		out = append(out, Problem{What: nodesUnreadable(planes).What + known, Do: do})
 	}
 	return out
 }

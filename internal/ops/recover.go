@@ -59,6 +59,10 @@ func recoverText(rec cluster.Record, from chosen) string {
 	switch {
 	case !rec.Spec.UsesKine():
 		return text + fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
+	case rec.Spec.HasReplica() && from.Key == "":
+		return text + ". " + fromReplica
+	case rec.Spec.HasReplica():
+		return text + fmt.Sprintf(". %s Only if the replica is empty or damaged, they come from %s. In that case: %s", fromReplica, from, from.lost(time.Now()))
 	case from.Key == "":
 		return text + ". " + objectsStay
 	}

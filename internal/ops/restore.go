@@ -21,6 +21,8 @@ func restoreText(name string, rec cluster.Record, from chosen) string {
 	switch {
 	case !rec.Spec.UsesKine():
 		text += fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
+	case from.Key == "" && rec.Spec.HasReplica():
+		text = fmt.Sprintf("This replaces the control plane of cluster %q, and the Kubernetes API is down until the new one runs. ", name) + fromReplica
 	case from.Key == "":
 		text += ". " + objectsStay
 	default:
@@ -33,7 +35,10 @@ func restoreText(name string, rec cluster.Record, from chosen) string {
 	return text
 }
 
-const objectsStay = "The objects in its database stay as they are."
+const (
+	objectsStay = "The objects in its database stay as they are."
+	fromReplica = "The objects come from its replica. Writes that the old control plane has not uploaded, and cannot any more, are lost."
+)
 
 // RestoreRequest replaces all control planes of a cluster.
 type RestoreRequest struct {

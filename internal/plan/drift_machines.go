@@ -41,6 +41,10 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 			joined[m.Group]++
 		}
 		d := Difference{Where: "node " + m.Name, Remedy: remedy.Replace(name, m.Name)}
+		restored := m.Group == cluster.ControlPlaneGroup && !s.AddsControlPlanes()
+		if restored {
+			d.Remedy = OnlyByRestore(name)
+		}
 		i := slices.IndexFunc(machines, func(c CloudMachine) bool { return c.ID == m.ID })
 		switch {
 		case !m.Joined:
@@ -53,6 +57,8 @@ func MachineDrift(name string, s cluster.Spec, groups []string, members []GroupM
 		case machines[i].Stopped:
 			d.What = "its machine was stopped"
 			d.Remedy = "start it in the cloud, or: " + d.Remedy
+		case m.Former && restored:
+			d.What = "its machine has former settings of its group"
 		case m.Former:
 			d.What = "its machine has former settings of its group"
 			d.Blocks, d.Remedy = true, RemedyApply

@@ -33,6 +33,9 @@ var exposures = []Exposure{
 // DatabaseExposure is that of a cluster with kine, beside the others.
 var DatabaseExposure = Exposure{"the password of the database", "it can read and write all objects; change it, and apply the spec"}
 
+// BucketExposure takes its place for a datastore with a replica.
+var BucketExposure = Exposure{"the key of the bucket", "it can read the replica, and write what the next restore loads; replace it, and apply the spec"}
+
 // Exposures returns what stays open when these secrets are replaced.
 func Exposures(replaced []cluster.SecretName) []Exposure {
 	return slices.DeleteFunc(slices.Clone(exposures), func(e Exposure) bool { return slices.Contains(replaced, cluster.SecretName(e.Name)) })

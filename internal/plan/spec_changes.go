@@ -110,6 +110,8 @@ func groupNote(d difference, want cluster.Spec, sizes map[string]int) string {
 	n, known := sizes[d.group]
 	noExecute := func(t cluster.Taint) bool { return t.Effect == "NoExecute" }
 	switch {
+	case d.group == cluster.ControlPlaneGroup && d.rule.effect == EffectReplace && !want.AddsControlPlanes():
+		return "apply only records it; " + string(OnlyByRestore("NAME"))
 	case d.key == "nodeGroups[].min" && known && n < g.Min:
 		return fmt.Sprintf("the group has %d, so it creates %s", n, countOf(g.Min-n, "machine"))
 	case d.key == "nodeGroups[].taints" && slices.ContainsFunc(g.Taints, noExecute):

@@ -17,7 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// Database is how the worker and the control planes connect to a PostgreSQL database.
+// Database is how the worker and the control planes connect to a PostgreSQL database, or to the bucket with the replica of a SQLite database.
 type Database struct {
 	// URL is complete, so that neither the environment nor a file of the connecting machine adds to it.
 	URL Value
@@ -30,11 +30,14 @@ func (d Database) Equal(o Database) bool {
 	return d.URL.RevealString() == o.URL.RevealString() && d.CA == o.CA
 }
 
-// Address returns HOST:PORT/DATABASE, for messages.
+// Address returns HOST:PORT/DATABASE or s3://BUCKET/PREFIX, for messages.
 func (d Database) Address() string {
 	u, err := url.Parse(d.URL.RevealString())
 	if err != nil {
 		return ""
+	}
+	if u.Scheme == "s3" {
+		return "s3://" + u.Host + u.Path
 	}
 	return u.Host + u.Path
 }
@@ -105,6 +108,8 @@ func parseDatabaseURL(text string) (u *url.URL, problem string) {
 	switch {
 	case len(text) > maxDatabaseURL:
 		return nil, "its value is longer than " + strconv.Itoa(maxDatabaseURL) + " bytes; it must be one URL"
+	case strings.HasPrefix(text, "s3://"):
+		return nil, "its value names a bucket, which needs the datastore sqlite; the datastore kine needs a URL postgres://…"
 	case err != nil, u.Scheme != "postgres" && u.Scheme != "postgresql", u.User.Username() == "", strings.Contains(text, "#"),
 		strings.Contains(u.Path+u.RawQuery, "@"), len(u.Path) < 2:
 		return nil, form

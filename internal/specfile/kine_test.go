@@ -15,7 +15,7 @@ func TestAURLInPlaceOfAReferenceIsNotRepeated(t *testing.T) {
 		kine + "    url: env:URL\n    ca: " + database + "\n":                      "spec.kine.ca (line ",
 		"  datastore: kine\n  kine: {url: 'env:URL', image: '" + database + "'}\n": "spec.kine.image (line ",
 		"  datastore: kine\n  kine: " + database + "\n":                            "must be a mapping",
-		"  datastore: " + database + "\n":                                          "must be etcd or kine",
+		"  datastore: " + database + "\n":                                          "must be etcd, kine or sqlite",
 	} {
 		if problems, _ := verdict(t, Reader{}, shortSpec+text); len(problems) > 0 {
 			wantReasons(t, problems[:1], want)

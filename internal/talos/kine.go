@@ -25,7 +25,10 @@ const (
 	// kineFolder is below one that only root may enter, so its file is readable only where it is mounted.
 	kineFolder = "/var/lib/ichor-kine"
 	kineKeys   = kineFolder + "/keys.pem"
-	egressFlag = "egress-selector-config-file"
+	// kineData has the SQLite database. It is not in kineShared, which collectors of the audit log read.
+	kineData       = kineFolder + "-data"
+	generationFlag = "--generation="
+	egressFlag     = "egress-selector-config-file"
 
 	kineURLVariable = "KINE_SEALED_URL"
 	kineCAVariable  = "KINE_DATABASE_CA"
@@ -38,6 +41,8 @@ type Kine struct {
 	ClusterUID string
 	Image      string
 	Database   secrets.Database
+	// Generation is that of the replica of a SQLite database; 0 for PostgreSQL.
+	Generation int
 }
 
 // WithKine returns a control plane's config, base or complete, with other settings of kine. Only the static pod changes, which needs no reboot.
@@ -71,6 +76,7 @@ func KineOf(config secrets.Value) (Kine, error) {
 	container, _ := first(at(pods[0], "spec", "containers")).(map[string]any)
 	uid, _ := first(container["args"]).(string)
 	out := Kine{ClusterUID: strings.TrimPrefix(uid, "--cluster-uid=")}
+	out.Generation = generationOf(container)
 	out.Image, _ = container["image"].(string)
 	out.Database.CA = variableOf(container, kineCAVariable)
 	keys, err := kineKeysOf(cfg)
@@ -107,7 +113,11 @@ func (req RenderRequest) addKine(cfg coreconfig.Provider, contract *coreconfig.V
 	}}}); err != nil {
 		return nil, err
 	}
-	return putKine(cfg, Kine{ClusterUID: req.Cluster.UID, Image: req.Spec.Kine.Image})
+	k := Kine{ClusterUID: req.Cluster.UID, Image: req.Spec.Kine.Image}
+	if req.Spec.HasReplica() {
+		k.Generation = 1
+	}
+	return putKine(cfg, k)
 }
 
 // putKine replaces the pod in its place, or adds it. It is in the first document, with which some machines boot.
@@ -132,40 +142,6 @@ func putKine(cfg coreconfig.Provider, k Kine) (coreconfig.Provider, error) {
 		}
 		return nil
 	})
-}
-
-// pod runs as the API server's user, whose folder it shares. It sees the host's processes, to end an API server whose cache is
-// ahead of the database. It opens no port.
-func (k Kine) pod(sealedURL string) map[string]any {
-	type m = map[string]any
-	env := []any{m{"name": kineURLVariable, "value": sealedURL}}
-	if k.Database.CA != "" {
-		env = append(env, m{"name": kineCAVariable, "value": k.Database.CA})
-	}
-	return m{
-		"apiVersion": "v1", "kind": "Pod",
-		"metadata": m{
-			"name": kinePod, "namespace": "kube-system", "labels": m{"tier": "control-plane", "k8s-app": kinePod},
-			"annotations": m{kineVersion: k.version(sealedURL)},
-		},
-		"spec": m{
-			"hostNetwork": true, "hostPID": true, "priorityClassName": "system-node-critical", "priority": 2000001000,
-			"securityContext": m{
-				"runAsNonRoot": true, "runAsUser": constants.KubernetesAPIServerRunUser, "runAsGroup": constants.KubernetesAPIServerRunGroup,
-			},
-			"containers": []any{m{
-				"name": "kine", "image": k.Image, "env": env, "workingDir": "/", // that of the image is another user's
-				"args":      []any{"--cluster-uid=" + k.ClusterUID, "--keys=" + kineKeys, "--folder=" + kineShared},
-				"resources": m{"requests": m{"cpu": "100m", "memory": "128Mi"}},
-				"securityContext": m{
-					"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": m{"drop": []any{"ALL"}},
-					"seccompProfile": m{"type": "RuntimeDefault"},
-				},
-				"volumeMounts": []any{m{"name": "keys", "mountPath": kineFolder, "readOnly": true}, m{"name": "shared", "mountPath": kineShared}},
-			}},
-			"volumes": []any{m{"name": "keys", "hostPath": m{"path": kineFolder}}, m{"name": "shared", "hostPath": m{"path": kineShared}}},
-		},
-	}
 }
 
 func isKinePod(pod map[string]any) bool { return at(pod, "metadata", "name") == kinePod }

@@ -20,7 +20,7 @@ const (
 	// datastoreTimeout only ends a hang.
 	datastoreTimeout = time.Hour
 
-	etcdName, kineName = "etcd", "kine"
+	etcdName, kineName, sqliteName = "etcd", "kine", "sqlite"
 )
 
 // datastoreSettings are the flags of the section.
@@ -28,10 +28,13 @@ type datastoreSettings struct {
 	// pods are in ascending order.
 	pods              []int
 	rounds, megabytes int
+	// restFor is for how long the load at rest is measured.
+	restFor time.Duration
 }
 
 func (d *datastoreSettings) flags(fs *flag.FlagSet) {
 	*d = datastoreSettings{pods: []int{300, 3000}, rounds: 2, megabytes: 2000}
+	fs.DurationVar(&d.restFor, "datastore-rest", 2*time.Minute, "time for which datastores are measured at rest")
 	fs.Func("pods", "pods in each datastore, comma-separated (default 300,3000)", func(text string) error {
 		pods, err := each(text, parseCount)
 		d.pods = slices.Compact(slices.Sorted(slices.Values(pods)))
@@ -41,7 +44,7 @@ func (d *datastoreSettings) flags(fs *flag.FlagSet) {
 		d.rounds, err = parseCount(text)
 		return err
 	})
-	fs.Func("objects", "megabytes of objects in the backup of kine (default 2000)", func(text string) (err error) {
+	fs.Func("objects", "megabytes of objects in the backup of kine, and in the larger replica of SQLite (default 2000)", func(text string) (err error) {
 		d.megabytes, err = parseCount(text)
 		return err
 	})
@@ -52,20 +55,21 @@ func (d datastoreSettings) String() string {
 	for _, n := range d.pods {
 		pods = append(pods, strconv.Itoa(n))
 	}
-	return fmt.Sprintf("-pods %s -datastore-rounds %d -objects %d", strings.Join(pods, ","), d.rounds, d.megabytes)
+	return fmt.Sprintf("-pods %s -datastore-rounds %d -datastore-rest %s -objects %d", strings.Join(pods, ","), d.rounds, d.restFor, d.megabytes)
 }
 
 // datastoreFigures are the sums and samples of all rounds.
 type datastoreFigures struct {
 	// versions names the programs.
 	versions string
-	// busy has etcd and kine for each number of pods, and rest both for the last.
-	busy   []traffic
-	rest   [2]resting
-	backup objectBackup
+	// busy has each datastore for each number of pods, and rest for the last.
+	busy    []traffic
+	rest    [3]resting
+	backup  objectBackup
+	replica replicaFigures
 }
 
-// datastores measures etcd and kine below the same API servers, and a backup of kine's objects.
+// datastores measures all three below the same API servers, a backup of kine's objects, and the replica of SQLite.
 func datastores(ctx context.Context, s settings) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, datastoreTimeout)
 	defer cancel()
@@ -78,7 +82,9 @@ func datastores(ctx context.Context, s settings) (string, error) {
 		return "", err
 	}
 	err = s.withPlanes(etcdName, func(etcd *planes) error {
-		return s.withPlanes(kineName, func(kine *planes) error { return f.compare(ctx, s.datastore, [2]*planes{etcd, kine}) })
+		return s.withPlanes(kineName, func(kine *planes) error {
+			return s.withPlanes(sqliteName, func(sqlite *planes) error { return f.compare(ctx, s.datastore, [3]*planes{etcd, kine, sqlite}) })
+		})
 	})
 	if err != nil {
 		return "", err
@@ -91,31 +97,34 @@ func datastores(ctx context.Context, s settings) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := s.measureReplica(ctx, &f.replica); err != nil {
+		return "", err
+	}
 	return datastoreText(s.datastore, host(), f), f.check()
 }
 
-// compare starts etcd and kine, and gives them their load in turn.
-func (f *datastoreFigures) compare(ctx context.Context, d datastoreSettings, both [2]*planes) error {
-	names := [2]string{etcdName, kineName}
-	for i, p := range both {
+// compare starts the datastores, and gives them their load in turn.
+func (f *datastoreFigures) compare(ctx context.Context, d datastoreSettings, all [3]*planes) error {
+	names := [3]string{etcdName, kineName, sqliteName}
+	for i, p := range all {
 		if err := p.start(ctx, names[i]); err != nil {
 			return err
 		}
 		f.rest[i].datastore = names[i]
 	}
 	for _, pods := range d.pods {
-		var busy [2]traffic
-		for i, p := range both {
+		var busy [3]traffic
+		for i, p := range all {
 			fmt.Fprintf(os.Stderr, "creating %d pods in %s\n", pods, names[i])
 			if err := p.grow(ctx, pods); err != nil {
 				return fmt.Errorf("create pods: %w", err)
 			}
 			busy[i] = traffic{datastore: names[i], pods: pods}
 		}
-		for turn := range 2 * d.rounds {
-			i := (turn + 1) / 2 % 2 // 0, 1, 1, 0: a host that gets slower or faster favours neither
+		for turn := range len(all) * d.rounds {
+			i := []int{0, 1, 2, 2, 1, 0}[turn%6] // a host that gets slower or faster favours none
 			fmt.Fprintf(os.Stderr, "  measuring %s\n", names[i])
-			if err := both[i].measure(ctx, &busy[i]); err != nil {
+			if err := all[i].measure(ctx, &busy[i]); err != nil {
 				return fmt.Errorf("%s: %w", names[i], err)
 			}
 		}
@@ -125,9 +134,7 @@ func (f *datastoreFigures) compare(ctx context.Context, d datastoreSettings, bot
 	if err := pause(ctx, restAfter); err != nil {
 		return err
 	}
-	other := make(chan error)
-	go func() { other <- both[0].measureRest(ctx, &f.rest[0]) }()
-	return errors.Join(both[1].measureRest(ctx, &f.rest[1]), <-other)
+	return parallel(len(all), func(i int) error { return all[i].measureRest(ctx, d.restFor, &f.rest[i]) })
 }
 
 func (t traffic) tooSlow() bool { return t.datastore == kineName && median(t.watch) > watchBound }
@@ -141,7 +148,10 @@ func (f datastoreFigures) check() error {
 				errMissed, t.pods, median(t.watch), watchBound))
 		}
 	}
-	for _, step := range f.backup.steps {
+	if f.replica.oldestLost > lossBound {
+		missed = append(missed, fmt.Errorf("%w: a kill has lost a write of %s before; want at most %s", errMissed, f.replica.oldestLost, lossBound))
+	}
+	for _, step := range slices.Concat(f.backup.steps, f.replica.restores) {
 		if step.Memory >= backupBound {
 			missed = append(missed, fmt.Errorf("%w: %s: %s; want less than %s", errMissed, step.Name, mebibytes(step.Memory), mebibytes(backupBound)))
 		}
@@ -159,10 +169,11 @@ func bounded(figure string, missed bool) string {
 
 func datastoreText(d datastoreSettings, host string, f datastoreFigures) string {
 	notes := fmt.Sprintf(`Two API servers share one member of etcd, or one PostgreSQL server with an `+"`ichor-kine`"+` for each of them (%s).
-Both datastores use TLS and fsync, on loopback and without replicas, so the figures exclude network latency. No controllers or kubelets run.
-A stored pod has %.1f KB. All four API servers run throughout, and share the processors with the datastores and the clients.
+With SQLite they share one `+"`ichor-kine`"+`, so that the load is the same; a cluster has only one API server. Its bucket is in SeaweedFS.
+All datastores use TLS and fsync, on loopback and without other members or standbys, so the figures exclude network latency. No controllers or kubelets run.
+A stored pod has %.1f KB. All six API servers run throughout, and share the processors with the datastores and the clients.
 
-The figures at each size combine the rounds (%d), in which the two datastores take turns in alternating order. In each turn:
+The figures at each size combine the rounds (%d), in which the datastores take turns in alternating order. In each turn:
 
 - %d clients, half of them on each API server, patch pods %d times. The datastore's CPU time includes that of `+"`ichor-kine`"+`.
 - One client patches pods %d times on the first API server, with random pauses of up to %s. The time is from the start of a request until a
@@ -171,8 +182,8 @@ The figures at each size combine the rounds (%d), in which the two datastores ta
   the watch cache. A list of an exact revision reads them from the datastore, since the feature gate `+"`ListFromCacheSnapshot`"+` is off.
   The API server's metrics confirm the source. Times are medians.`,
 		f.versions, float64(f.busy[0].podBytes)/1e3, d.rounds, concurrency, patches, watched, longestPause, watchBound, lists)
-	return introduction("Datastores: etcd and kine", "-only datastore "+d.String(), host, notes) +
-		trafficText(f.busy) + restText(d, f.rest[:]) + objectBackupText(f.backup)
+	return introduction("Datastores", "-only datastore "+d.String(), host, notes) +
+		trafficText(f.busy) + restText(d, f.rest[:]) + objectBackupText(f.backup) + f.replica.text()
 }
 
 func trafficText(all []traffic) string {
@@ -193,20 +204,27 @@ func restText(d datastoreSettings, all []resting) string {
 	share := func(used time.Duration, r resting) string {
 		return fmt.Sprintf("%.1f%%", 100*used.Seconds()/r.took.Seconds())
 	}
-	kineRow := func(name string, cell func(resting) string) {
+	row := func(name string, cell func(resting) string, of ...string) {
 		t.row(name, func(r resting) string {
-			if r.datastore != kineName {
+			if !slices.Contains(of, r.datastore) {
 				return "–"
 			}
 			return cell(r)
 		})
 	}
-	t.row("CPU usage of etcd or PostgreSQL (100% is one core)", func(r resting) string { return share(r.server, r) })
-	kineRow("CPU usage of both `ichor-kine` together", func(r resting) string { return share(r.kine, r) })
-	kineRow("Transactions per second", func(r resting) string { return fmt.Sprintf("%.0f", float64(r.transactions)/r.took.Seconds()) })
-	kineRow("Connections to PostgreSQL", func(r resting) string { return strconv.Itoa(r.connections) })
-	return fmt.Sprintf("The load at rest is measured for %s, with %d pods, the API servers and no clients. It begins %s after the last request,\n"+
-		"when `ichor-kine` still keeps the connections of the writes open.\n\n", restFor, slices.Max(d.pods), restAfter) + t.String()
+	row("CPU usage of etcd or PostgreSQL (100% is one core)", func(r resting) string { return share(r.server, r) }, etcdName, kineName)
+	row("CPU usage of all `ichor-kine` together", func(r resting) string { return share(r.kine, r) }, kineName, sqliteName)
+	t.row("Peak resident memory of etcd or one `ichor-kine`, with the load before", func(r resting) string { return mebibytes(r.memory) })
+	row("Transactions per second", func(r resting) string { return fmt.Sprintf("%.0f", float64(r.transactions)/r.took.Seconds()) }, kineName)
+	row("Connections to PostgreSQL", func(r resting) string { return strconv.Itoa(r.connections) }, kineName)
+	for kind, name := range requestKinds {
+		row(name+" requests to the bucket, extrapolated to 30 days", func(r resting) string {
+			return fmt.Sprintf("%.2f million", float64(r.requests[kind])/r.took.Hours()*30*24/1e6)
+		}, sqliteName)
+	}
+	return fmt.Sprintf("The load at rest is measured for %s, with %d pods. One client writes every %s, like the leases of a small cluster. It begins %s\n"+
+		"after the last other request, when `ichor-kine` still keeps the connections of the writes open. The worker's requests are not included.\n\n",
+		d.restFor, slices.Max(d.pods), leaseEvery, restAfter) + t.String()
 }
 
 func objectBackupText(b objectBackup) string {

@@ -27,6 +27,7 @@ const (
 	stepArgument = "datastore-step"
 	backupStep   = "Backup and verification"
 	restoreStep  = "Restore"
+	replicaStep  = "Restore of a replica"
 
 	// Of each largeEvery objects, one is large.
 	smallObject, largeObject, largeEvery = 3 << 10, 250 << 10, 1000
@@ -153,6 +154,9 @@ func doStep(ctx context.Context) error {
 func (r stepRequest) do(ctx context.Context, backups adapter.Backups) error {
 	databases := adapter.Databases{Files: etcd.Files{Dir: r.Dir}}
 	db := secrets.Database{URL: secrets.NewValue([]byte(r.URL)), CA: r.CA}
+	if r.Name == replicaStep {
+		return copyReplica(ctx, db, databases.Files)
+	}
 	stored, err := backups.EnsureBackup(ctx, kineOwner, "bench", func(w io.Writer) error { return databases.Snapshot(ctx, db, kineOwner, w) })
 	if err != nil {
 		return err

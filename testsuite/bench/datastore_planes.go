@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config"
@@ -24,6 +25,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/postgres"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/sqlite"
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/testsuite/devcloud/kube/pki"
 	pgserver "github.com/ichor-project/ichor/testsuite/postgres"
@@ -52,8 +54,12 @@ type planes struct {
 	etcd     *proc.Process
 	postgres *pgserver.Server
 	database secrets.Database
-	kines    []*proc.Process
-	apis     []*kubernetes.Clientset
+	// generation is that of the replica of SQLite, and requests counts those to its bucket.
+	replica    sqlite.Replica
+	generation int
+	requests   [len(requestKinds)]atomic.Int64
+	kines      []*proc.Process
+	apis       []*kubernetes.Clientset
 	// created counts the pods, and serial makes each patch a change.
 	created, serial int
 }
@@ -129,23 +135,25 @@ func (p *planes) start(ctx context.Context, datastore string) error {
 	if err != nil {
 		return err
 	}
-	if datastore == kineName {
+	switch datastore {
+	case kineName:
 		err = p.startPostgres(ctx)
-	} else {
+	case sqliteName:
+		err = p.startBucket(ctx, nil)
+	default:
 		err = p.startEtcd(address)
 	}
 	if err != nil {
 		return err
 	}
+	var egress string
 	for range 2 {
-		args := []string{"--etcd-servers=https://" + address}
-		if datastore == kineName {
-			egress, err := p.startKine(ctx)
-			if err != nil {
+		if datastore == kineName || datastore == sqliteName && egress == "" {
+			if egress, err = p.startKine(ctx); err != nil {
 				return err
 			}
-			args = append(args, "--"+egressFlag+"="+egress)
 		}
+		args := []string{"--etcd-servers=https://" + address, "--" + egressFlag + "=" + egress}
 		if err := p.startAPIServer(ctx, args); err != nil {
 			return err
 		}
@@ -189,7 +197,7 @@ func (p *planes) startPostgres(ctx context.Context) (err error) {
 // startKine runs the static pod of the machine config, with a folder in place of the machine's root. It returns the egress file.
 func (p *planes) startKine(ctx context.Context) (egress string, err error) {
 	root := p.file(fmt.Sprint("kine-", len(p.kines)))
-	raw, err := talos.WithKine(p.base, talos.Kine{ClusterUID: kineOwner.UID, Image: "ichor-kine:bench", Database: p.database})
+	raw, err := talos.WithKine(p.base, talos.Kine{ClusterUID: kineOwner.UID, Image: "ichor-kine:bench", Database: p.database, Generation: p.generation})
 	if err != nil {
 		return "", err
 	}
@@ -215,6 +223,9 @@ func (p *planes) startKine(ctx context.Context) (egress string, err error) {
 	p.kines, egress = append(p.kines, kine), filepath.Join(root, cfg.K8sAPIServerConfig().ExtraArgs()[egressFlag][0])
 	return egress, kine.WaitReady(ctx, readyEvery, func(ctx context.Context) error {
 		_, absent := os.Stat(egress)
+		if p.postgres == nil {
+			return absent
+		}
 		// kine writes its first rows when it has created its indexes.
 		_, err := pgserver.Value[int64](ctx, p.postgres, databaseName, `SELECT id FROM kine LIMIT 1`)
 		return errors.Join(absent, err)

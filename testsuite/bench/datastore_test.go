@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// roundFigures meet both bounds exactly. etcd has none.
+// roundFigures meet the bounds exactly. etcd has none.
 func roundFigures() datastoreFigures {
 	const ms = time.Millisecond
 	busy := func(name string, watch time.Duration) traffic {
@@ -18,11 +18,13 @@ func roundFigures() datastoreFigures {
 	}
 	return datastoreFigures{
 		busy: []traffic{busy(etcdName, 2*watchBound), busy(kineName, watchBound)},
-		rest: [2]resting{
+		rest: [3]resting{
 			{datastore: etcdName, took: 20 * time.Second, server: 100 * ms},
 			{datastore: kineName, took: 20 * time.Second, server: 200 * ms, kine: 400 * ms, transactions: 900, connections: 12},
+			{datastore: sqliteName, took: 20 * time.Second, requests: [3]int64{20}},
 		},
-		backup: objectBackup{objects: 7000, bytes: 21e6, steps: []stepResult{{Name: backupStep, Memory: backupBound - 1}}},
+		replica: replicaFigures{lost: []int{7, 2}, oldestLost: lossBound},
+		backup:  objectBackup{objects: 7000, bytes: 21e6, steps: []stepResult{{Name: backupStep, Memory: backupBound - 1}}},
 	}
 }
 
@@ -33,11 +35,11 @@ func TestDatastoreText(t *testing.T) {
 	}
 	text := datastoreText(s.datastore, "a machine", roundFigures())
 	for _, want := range []string{
-		"-only datastore -pods 3,30 -datastore-rounds 2 -objects 20 -out", "pod has 4.5 KB", "| What | etcd, 30 pods | kine, 30 pods |",
+		"-only datastore -pods 3,30 -datastore-rounds 2 -datastore-rest 2m0s -objects 20 -out", "pod has 4.5 KB", "| What | etcd, 30 pods | kine, 30 pods |",
 		"| Writes per second | 200 | 200 |", "per write | 2.00 ms | 2.00 ms |", "median | **0.20 s** | **0.10 s** |",
 		"| – 99th percentile | 0.50 s | 0.50 s |", "watch cache | 20 ms | 20 ms |", "| List from the datastore | 40 ms | 40 ms |",
 		"one core) | 0.5% | 1.0% |", "together | – | 2.0% |", "| Transactions per second | – | 45 |", "| Connections to PostgreSQL | – | 12 |",
-		"7000 objects with 21 MB", "| **Peak resident memory** | **511 MiB** |",
+		"30 days | – | – | 2.59 million |", "lacked 2 to 7", "7000 objects with 21 MB", "| **Peak resident memory** | **511 MiB** |",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -52,6 +54,7 @@ func TestDatastoreBounds(t *testing.T) {
 	}{
 		"at the bounds": {func(*datastoreFigures) {}, false},
 		"a slow watch":  {func(f *datastoreFigures) { f.busy[1].watch[2]++ }, true},
+		"an older loss": {func(f *datastoreFigures) { f.replica.oldestLost++ }, true},
 		"more memory":   {func(f *datastoreFigures) { f.backup.steps[0].Memory++ }, true},
 	} {
 		f := roundFigures()

@@ -25,7 +25,9 @@ const (
 	// longestPause separates two watched writes. Random pauses keep them out of step with kine's polling, whatever its interval.
 	longestPause = 30 * time.Millisecond
 	// restAfter is longer than the ten seconds after which an idle session of PostgreSQL reports its transactions.
-	restAfter, restFor = 11 * time.Second, 20 * time.Second
+	restAfter = 11 * time.Second
+	// leaseEvery is that of two leaders, who renew theirs every two seconds, and of ten kubelets.
+	leaseEvery = 500 * time.Millisecond
 
 	podNamespace     = "shop"
 	serialAnnotation = "example.com/serial"
@@ -48,6 +50,8 @@ type resting struct {
 	took, server, kine time.Duration
 	transactions       int64
 	connections        int
+	memory             int64
+	requests           [len(requestKinds)]int64
 }
 
 // createNamespace also creates the service account of its pods, since no controller does.
@@ -243,7 +247,9 @@ func (p *planes) processor() (server, kine time.Duration, err error) {
 		server, err = processorOf(p.etcd.PID())
 		return server, 0, err
 	}
-	server, err = processorOfFamily(p.postgres.PID())
+	if p.postgres != nil {
+		server, err = processorOfFamily(p.postgres.PID())
+	}
 	for _, process := range p.kines {
 		used, unread := processorOf(process.PID())
 		kine, err = kine+used, errors.Join(err, unread)
@@ -252,11 +258,23 @@ func (p *planes) processor() (server, kine time.Duration, err error) {
 }
 
 // measureRest asks PostgreSQL before and after the time that counts, and in another database.
-func (p *planes) measureRest(ctx context.Context, r *resting) error {
+func (p *planes) measureRest(ctx context.Context, restFor time.Duration, r *resting) error {
 	transactions, _, err := p.statistics(ctx)
 	server, kine, unread := p.processor()
 	began := time.Now()
-	if err := errors.Join(err, unread, pause(ctx, restFor)); err != nil {
+	for kind := range p.requests {
+		p.requests[kind].Store(0)
+	}
+	for err = errors.Join(err, unread); err == nil && time.Since(began) < restFor; p.serial++ {
+		err = errors.Join(pause(ctx, leaseEvery), patchPod(ctx, p.pods(0), 0, p.serial))
+	}
+	for kind := range p.requests {
+		r.requests[kind] = p.requests[kind].Load()
+	}
+	if err == nil {
+		r.memory, err = peakMemoryOf(p.started[0].PID()) // the datastore is started first
+	}
+	if err != nil {
 		return err
 	}
 	serverAfter, kineAfter, unread := p.processor()

@@ -44,8 +44,9 @@ func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "ichor-kine-*")
 	if err == nil {
 		if shared, err = postgres.New(context.Background(), dir, postgres.Options{}); err == nil {
+			s3.dir = filepath.Join(dir, "s3")
 			code = m.Run()
-			err = shared.Stop()
+			err = errors.Join(shared.Stop(), stopS3())
 		}
 	}
 	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {

@@ -34,6 +34,8 @@ type plane struct {
 	// path is that of the program, and killed are its processes that the test has killed.
 	path   string
 	killed []*proc.Process
+	// generation is that of its replica; 0 with PostgreSQL.
+	generation int
 }
 
 // newPlane renders the config, and starts nothing.
@@ -74,11 +76,11 @@ func (p *plane) serving(db secrets.Database) *plane {
 	return p
 }
 
-// start runs the pod of a config with a database. Its two volumes are the plane's folder.
+// start runs the pod of a config with a database. Its volumes are in the plane's folder.
 func (p *plane) start(db secrets.Database) {
 	t := p.t
 	t.Helper()
-	config, err := talos.WithKine(p.base, talos.Kine{ClusterUID: demo.UID, Image: "ichor-kine:v1", Database: db})
+	config, err := talos.WithKine(p.base, talos.Kine{ClusterUID: demo.UID, Image: "ichor-kine:v1", Database: db, Generation: p.generation})
 	must(t, err)
 	cfg, err := configloader.NewFromBytes(config.Reveal())
 	must(t, err)
@@ -95,11 +97,13 @@ func (p *plane) start(db secrets.Database) {
 	must(t, errors.Join(err, yaml.Unmarshal(manifest, &pod)))
 	wantNoPassword(t, string(manifest))
 	container := pod.Spec.Containers[0]
-	here := strings.NewReplacer(container.VolumeMounts[0].MountPath, p.dir, container.VolumeMounts[1].MountPath, p.dir).Replace
+	must(t, os.MkdirAll(p.data(), 0o700))
+	here := strings.NewReplacer("/var/lib/ichor-kine-data", p.data(),
+		container.VolumeMounts[0].MountPath, p.dir, container.VolumeMounts[1].MountPath, p.dir).Replace
 	files, err := cfg.Machine().Files()
 	must(t, errors.Join(err, os.WriteFile(here(files[0].Path()), []byte(files[0].Content()), 0o600)))
 
-	spec := proc.Spec{Path: p.path, Log: filepath.Join(p.dir, "kine.log"), Env: []string{}}
+	spec := proc.Spec{Path: p.path, Log: filepath.Join(p.dir, "kine.log"), Env: []string{}, Grace: patience}
 	for _, arg := range container.Args {
 		spec.Args = append(spec.Args, here(arg))
 	}
@@ -140,6 +144,8 @@ func (p *plane) whileStopped(do func()) {
 	defer func() { must(p.t, p.program.Signal(syscall.SIGCONT)) }()
 	do()
 }
+
+func (p *plane) data() string { return filepath.Join(p.dir, "data") }
 
 func (p *plane) socket() string { return filepath.Join(p.dir, "kine.sock") }
 

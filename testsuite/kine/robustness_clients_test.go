@@ -36,13 +36,13 @@ type caller struct {
 	done   atomic.Int64
 }
 
-func startClients(ctx context.Context, r *trial) *clients {
-	c := &clients{t: r.t, began: time.Now()}
-	for _, m := range r.members {
+func startClients(ctx context.Context, t *testing.T, random *rand.Rand, planes ...*plane) *clients {
+	c := &clients{t: t, began: time.Now()}
+	for _, m := range planes {
 		for _, work := range []func(*caller, context.Context){
 			(*caller).write, (*caller).write, (*caller).write, (*caller).follow, (*caller).relist,
 		} {
-			one := &caller{clients: c, api: m.apiServer, id: len(c.all), random: rand.New(rand.NewPCG(r.random.Uint64(), 0))}
+			one := &caller{clients: c, api: m.apiServer, id: len(c.all), random: rand.New(rand.NewPCG(random.Uint64(), 0))}
 			c.all = append(c.all, one)
 			c.running.Go(func() { work(one, ctx) })
 		}

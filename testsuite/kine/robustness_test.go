@@ -27,10 +27,16 @@ const (
 
 // TestRobustness lets clients write, list and watch through two programs, on a server with a synchronous standby, while faults follow each
 // other. It then judges all that the clients were told. A seed fixes the faults and the clients' choices, but not how they interleave.
-//
-// ICHOR_KINE_SEEDS names the seeds, as 7 or 1-100. The default ones draw every fault.
 func TestRobustness(t *testing.T) {
 	t.Parallel()
+	eachSeed(t, func(t *testing.T, seed int) { newTrial(t, seed).run() })
+}
+
+// turns limits how many seeds run at once.
+var turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
+
+// eachSeed runs those that ICHOR_KINE_SEEDS names, as 7 or 1-100. The default ones draw every fault.
+func eachSeed(t *testing.T, run func(t *testing.T, seed int)) {
 	from, to, _ := strings.Cut(cmp.Or(os.Getenv("ICHOR_KINE_SEEDS"), "1-4"), "-")
 	first, err := strconv.Atoi(from)
 	must(t, err)
@@ -38,13 +44,12 @@ func TestRobustness(t *testing.T) {
 	if must(t, err); last < first {
 		t.Fatalf("there is no seed from %d to %d", first, last)
 	}
-	turns := make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	for seed := first; seed <= last; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
 			turns <- struct{}{}
 			t.Cleanup(func() { <-turns })
-			newTrial(t, seed).run()
+			run(t, seed)
 		})
 	}
 }
@@ -111,18 +116,12 @@ func newTrial(t *testing.T, seed int) *trial {
 
 func (r *trial) run() {
 	ctx, stop := context.WithCancel(r.t.Context())
-	c := startClients(ctx, r)
+	c := startClients(ctx, r.t, r.random, r.members[0].plane, r.members[1].plane)
 	defer c.running.Wait()
 	defer stop()
-	drawn := make([]int, faultsOfASeed)
-	for i := range drawn { // three in turn, so that a few seeds have all
-		if drawn[i] = (3*r.seed + i) % len(faults); i >= 3 {
-			drawn[i] = r.random.IntN(len(faults))
-		}
-	}
-	for _, i := range r.random.Perm(len(drawn)) {
+	for _, i := range drawFaults(r.random, r.seed, len(faults)) {
 		c.awaitWork()
-		f, victim := faults[drawn[i]], r.random.IntN(2)
+		f, victim := faults[i], r.random.IntN(2)
 		r.t.Logf("%s: %s, control plane %d", c.now().Round(time.Millisecond), f.name, victim)
 		f.cause(r, r.members[victim], r.members[1-victim])
 		r.awaitHealth(r.members[:]...)
@@ -134,6 +133,18 @@ func (r *trial) run() {
 	for _, m := range r.members {
 		m.wantRestarts(0)
 	}
+}
+
+// drawFaults returns the indexes of a seed's faults. Three are taken in turn, so that a few seeds have all.
+func drawFaults(random *rand.Rand, seed, among int) []int {
+	drawn := make([]int, faultsOfASeed)
+	for i := range drawn {
+		if drawn[i] = (3*seed + i) % among; i >= 3 {
+			drawn[i] = random.IntN(among)
+		}
+	}
+	random.Shuffle(len(drawn), func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
+	return drawn
 }
 
 // awaitHealth waits until each of some control planes has a write that its watches see.

@@ -15,7 +15,7 @@ var (
 	// disruptiveActivities cordon, drain or reboot nodes, restart workloads or delete machines, or have a node group do so.
 	disruptiveActivities = strings.Fields(`ApplyMachineConfig CordonNode DeleteMachine DeleteMachines DrainForWork DrainNode EvictOldPods HandOverLeases HoldNode
 		LeaveControlPlane RebootNode RemoveEtcdMember ReplaceMember RestartClients RestartKine RestartSilentMachine RestoreEtcd RollbackNode
-		StopControlPlanes UpgradeTalosWhole`)
+		CloseReplica StopControlPlanes UpgradeTalosWhole`)
 	// disruptiveMessages are the signals and child workflows that do so.
 	disruptiveMessages = strings.Fields("SignalDeleteNodes SignalEnd SignalSetTarget TypeUpgradeNode UpgradeNode")
 	// disruptiveCalls are the methods of clients that do so.

@@ -93,6 +93,8 @@ var table = []layer{
 	{path: "internal/check", may: append([]string{"internal/gatecel"}, below...), never: join(temporal, clouds)},
 	{path: "internal/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/postgres", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/replica", may: []string{"internal/fault"}, never: join(temporal, kubernetes, talos)},
+	{path: "internal/sqlite", may: append([]string{"internal/replica"}, below...), never: join(temporal, kubernetes, talos)},
 	{path: "internal/etcd", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/helm", may: append([]string{"internal/kube"}, below...), never: join(temporal, clouds, stores)},
 	// Helm's media types come with the types of Kubernetes.

@@ -60,6 +60,8 @@ type file struct {
 	// wave, unless empty, is its label env, and gives it the base of a life with waves. base is a value in that.
 	wave string
 	base int
+	// datastore is empty for etcd.
+	datastore string
 	// more are further lines of the spec.
 	more string
 	flaws
@@ -87,7 +89,7 @@ var edits = []edit{
 	{"another environment of the worker nodes", func(l *life) int { return 4 + when(l.faults[world.BudgetBlocks], 20) }, func(f *file) { f.env++ }},
 	{"another manifest", always(1), func(f *file) { f.manifest++ }},
 	{"another flavor", withSpares(2), func(f *file) { f.flavor = 1 - f.flavor }},
-	{"1 control plane for 3, or 3 for 1", always(2), func(f *file) { f.planes = 4 - f.planes }},
+	{"1 control plane for 3, or 3 for 1", mayAddPlanes, func(f *file) { f.planes = 4 - f.planes }},
 	{"a node group comes or goes", withSpares(3), func(f *file) { f.batch = !f.batch }},
 	{"a node group is renamed", func(l *life) int { return when(l.file.batch, 4) }, func(f *file) { f.renamed = !f.renamed }},
 	{"an addon comes, or gets other values", always(2), func(f *file) { f.addon++ }},
@@ -100,6 +102,8 @@ var edits = []edit{
 	{"a patch that breaks control planes", mayBreak, func(f *file) { f.breaks = planes }},
 	{"another DNS domain", always(1), func(f *file) { f.domain = true }},
 }
+
+func mayAddPlanes(l *life) int { return when(l.file.datastore != cluster.DatastoreSQLite, 2) }
 
 // mayBreak keeps broken patches and dead machines apart, since people would have to choose which to repair first.
 func mayBreak(l *life) int { return when(len(l.dead) == 0 && !l.poisoned, 2) }
@@ -204,6 +208,9 @@ spec:
 	}
 	if f.wave != "" {
 		text = strings.NewReplacer("{name: demo}", "{name: demo, labels: {env: "+f.wave+"}}", "v1.13}", "v1.13, "+f.shared().patches()+"}").Replace(text)
+	}
+	if f.datastore != "" {
+		text += kineLines(f.datastore)
 	}
 	text += f.more
 	if f.typo {

@@ -139,7 +139,7 @@ func (l *life) startWorker() {
 	systems := worker.Systems{
 		Clouds: w.Clouds(), Machines: w.Talos(), Kube: w.Kube(), Factory: w.Factory(), Inspect: w.Inspector(), Files: w.Files(),
 		Configs: cmp.Or(l.configs, w.Configs()), Rotating: w.Rotating(), Secrets: w.Secrets(), Own: w.Secrets(), Databases: w.Databases(),
-		Payloads: l.options.DataConverter,
+		Replicas: w.Bucket(), Payloads: l.options.DataConverter,
 	}
 	l.worker = l.temporal.StartWorker(l.options, func(c client.Client, life context.Context) sdk.Worker {
 		flags := append([]string{"--poll", "5s", "--sweep", "delete", "--store", store.URL, "--store-key", store.Key}, l.workerFlags...)

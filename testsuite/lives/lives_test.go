@@ -10,11 +10,13 @@ import (
 	"testing/synctest"
 
 	"pgregory.net/rapid"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // fixedSeeds run without LIVES. They have a pause with a newer commit, a renamed group, starts through Temporal and a silent survivor.
-// Seed 5 has waves, with a halt and an approval.
-var fixedSeeds = []uint64{3, 4, 5, 7}
+// Seed 5 has waves, with a halt and an approval. Seeds 8 and 9 have the two kinds of kine.
+var fixedSeeds = []uint64{3, 4, 5, 7, 8, 9}
 
 // poolSeeds run on a pool with them. They have a replacement that outlasts a revert, and a dirty machine that returns.
 // Seed 47 has no spare, and a machine that gets a new mainboard and later dies.
@@ -66,7 +68,7 @@ func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *totals) 
 		l.waves = newDrawnWaves(l)
 		defer func() { sum.waves.add(l.waves.counts) }()
 	}
-	if onPool && isSmall(seed) {
+	if onPool && isSmall(seed) && datastoreOf(seed) != cluster.DatastoreSQLite { // a small pool has three control planes
 		l.small = &smallPool{counts: sum.pools}
 	}
 	defer func() {
@@ -74,7 +76,7 @@ func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *totals) 
 			t.Logf("%s\nTo repeat it: %sLIVES=1 FIRST=%d go test ./testsuite/lives", l.story(), map[bool]string{true: "CLOUD=machines "}[onPool], seed)
 		}
 	}()
-	l.begin()
+	l.begin(datastoreOf(seed))
 	for l.taken < leastSteps {
 		random.Repeat(map[string]func(*rapid.T){
 			"step": func(*rapid.T) { l.step() },

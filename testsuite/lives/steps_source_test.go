@@ -13,6 +13,9 @@ func (l *life) addSource(name string, flags ...string) {
 	if l.waves != nil && name == fleet {
 		flags = append(flags, "--waves", "waves.yaml", "--every", "1m")
 	}
+	if l.file.datastore != "" {
+		flags = append(flags, "--allow", restoredURL)
+	}
 	l.ichor(append([]string{
 		"source", "add", name, "--repository", l.world.Repository(name).URL, "--allow", "env:TOKEN", "--every", readEvery.String(),
 	}, flags...)...)

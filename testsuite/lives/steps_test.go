@@ -57,6 +57,7 @@ var steps = []step{
 	{mayMeetAnExit, (*life).componentExits},
 
 	{func(l *life) int { return when(l.alarms && !l.poisoned && len(l.dead) == 0, 12) }, (*life).etcdAlarm},
+	{func(l *life) int { return when(l.file.datastore == cluster.DatastoreSQLite && l.steady, 12) }, (*life).restoreFromReplica},
 	{always(1), (*life).backup},
 	{func(l *life) int { return when(l.steady, 4) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
@@ -97,11 +98,12 @@ func (l *life) disturb() {
 }
 
 // begin creates the cluster, from Git or by hand. Another source may have had its name first.
-func (l *life) begin() {
+func (l *life) begin(datastore string) {
 	l.provideChart()
 	l.file = file{
 		planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, true, false), talos: oneOf(l, 0, 0, 0, 2), private: oneOf(l, true, false, false, false),
 	}
+	l.provideDatastore(datastore)
 	if l.onPool {
 		l.providePool()
 		l.file.pool, l.file.private = true, false

@@ -21,6 +21,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/selfsigned"
 )
 
 const (
@@ -259,4 +260,9 @@ func Value[T any](ctx context.Context, s *Server, database, sql string, args ...
 	}
 	err = conn.QueryRow(ctx, sql, args...).Scan(&out)
 	return out, errors.Join(err, conn.Close(ctx))
+}
+
+func (s *Server) writeCertificate() error {
+	public, withKey, err := selfsigned.New(s.Host)
+	return errors.Join(err, os.WriteFile(s.CAFile, public, 0o600), os.WriteFile(filepath.Join(s.dir, "server.pem"), withKey, 0o600))
 }

@@ -33,7 +33,9 @@ const (
 func TestKine(t *testing.T) {
 	c := empty(t)
 	db := c.startDatabase()
-	c.watch, c.patience = &kineWatch{c: c, db: db}, 20*time.Minute
+	c.patience, c.watch = 20*time.Minute, &kineWatch{c: c, lastLease: func(ctx context.Context) (int64, error) {
+		return postgres.Value[int64](ctx, db, name, `SELECT coalesce(max(id), 0) FROM kine WHERE name LIKE '/registry/%leases/%'`)
+	}}
 	c.writeSpec("cloudscale", "--datastore", "kine", "--kine-url", "file:"+c.createDatabase(db), "--kine-ca", "file:"+db.CAFile, "--kine-image", kineImage)
 	c.ichor("apply", "-f", initFile, "--yes")
 	c.wantSystem(talosBuilt, kubernetesNew)

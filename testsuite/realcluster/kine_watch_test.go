@@ -19,7 +19,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/ichor-project/ichor/internal/talos"
-	"github.com/ichor-project/ichor/testsuite/postgres"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -35,10 +34,10 @@ const (
 )
 
 // crashLoop is the number of restarts at which a container counts as failed. The API server exits until kine has written its egress file.
-var crashLoop = map[string]int{kineContainer: 2, apiContainer: 5}
+var crashLoop = map[string]int{kineContainer: 2, "chown": 2, apiContainer: 5}
 
 // containerLog matches the file of one run of a container, which is named by the number of restarts.
-var containerLog = regexp.MustCompile(`^/var/log/pods/kube-system_[^/]+/(kine|kube-apiserver)/(\d+)\.log$`)
+var containerLog = regexp.MustCompile(`^/var/log/pods/kube-system_[^/]+/(kine|chown|kube-apiserver)/(\d+)\.log$`)
 
 // containerRun is one run of a container.
 type containerRun struct {
@@ -46,12 +45,13 @@ type containerRun struct {
 	restarts        int
 }
 
-// kineWatch tells early that a control plane will not work with its database. It asks only Talos and PostgreSQL, since the Kubernetes API is
+// kineWatch tells early that a control plane will not work with its database. It asks only Talos and the database, since the Kubernetes API is
 // then down.
 type kineWatch struct {
-	c      *cluster
-	db     *postgres.Server
-	looked time.Time
+	c *cluster
+	// lastLease returns the revision of the last write of a lease.
+	lastLease func(context.Context) (int64, error)
+	looked    time.Time
 	// talosconfig is a file, once the cluster has its keys.
 	talosconfig string
 
@@ -89,7 +89,7 @@ func (w *kineWatch) trouble() error {
 		problem = errors.Join(problem, w.follow(ctx, r))
 	}
 	// Leases are renewed all the time. Only an API server writes them, and there is no table before the creation has begun.
-	revision, err := postgres.Value[int64](ctx, w.db, name, `SELECT coalesce(max(id), 0) FROM kine WHERE name LIKE '/registry/%leases/%'`)
+	revision, err := w.lastLease(ctx)
 	if err == nil && w.started && revision != w.revision {
 		w.revision, w.deadline = revision, time.Now().Add(untilWrite)
 	}

@@ -96,7 +96,8 @@ real-cluster-images: IMAGE_ARCH = amd64
 real-cluster-images: $(call assembled,kubernetes) image-ichor-kine
 	@testsuite/realcluster/add-image $(BIN)/image/ichor-kine.tar $(REAL_CLUSTER)/images
 
-real-cluster: $(if $(filter Kine,$(chosen)),real-cluster-images)
+real-cluster: $(if $(filter SQLite,$(chosen)),$(TOOLBIN)/weed)
+real-cluster: $(if $(filter Kine SQLite,$(chosen)),real-cluster-images)
 
 # Control planes without Kubernetes find each other only by a discovery service. Talos' own client tests it.
 $(TOOLBIN)/discovery: tools/talos/go.mod tools/talos/discovery/main.go

@@ -145,6 +145,8 @@ type DeleteResult struct {
 	OmittedObjects int `json:"omittedObjects,omitempty"`
 	// KeptDatabase is spec.kine.url of a cluster with kine: the reference to the database in which its objects stay.
 	KeptDatabase string `json:"keptDatabase,omitempty"`
+	// KeptReplica takes its place for a datastore with a replica.
+	KeptReplica *KeptReplica `json:"keptReplica,omitempty"`
 }
 
 // StoredList says why a deletion went by the record's list of load balancers and volumes.
@@ -399,4 +401,12 @@ type SweepResult struct {
 	Deleted bool     `json:"deleted,omitempty"`
 	Seen    int      `json:"seen"`
 	Skipped string   `json:"skipped,omitempty"`
+}
+
+// KeptReplica is the replica of a deleted cluster.
+type KeptReplica struct {
+	// Address is s3://BUCKET/PREFIX/UID; empty if the bucket could not be used.
+	Address string `json:"address,omitempty"`
+	// Problem says why it may lack the last writes.
+	Problem string `json:"problem,omitempty"`
 }

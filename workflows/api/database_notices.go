@@ -23,8 +23,7 @@ func (s GroupStatus) APISilent() bool { return !s.Silent.IsZero() && s.Store == 
 // DatabaseNotices tell of a database that cannot be used, and of control planes whose API server does not work. standing are the ids of the
 // notices that people know: none of them is over while its cause lasts.
 func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
-	var out []cluster.Notice
-	db := s.Database
+	out, db := replicaNotices(s, standing), s.Database
 	down := db.StopsAPI(knownSilent(s, standing))
 	if db.Fault != "" && (!down || slices.Contains(standing, noticeWorkersDatabase)) {
 		means := "The cluster works, but backups and changes fail."
@@ -60,7 +59,7 @@ func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 		}
 		out = append(out, cluster.Notice{
 			ID: "API server " + m.Name, Type: cluster.NoticeAPIServer, What: "control plane " + m.Name + " runs, but " + what,
-			Means: means + " Node repair has stopped.", Do: kineAdvice(m), Passing: true,
+			Means: means + " Node repair has stopped.", Do: kineAdvice(s, m), Passing: true,
 		})
 	}
 	return out
@@ -98,14 +97,20 @@ func databaseAdvice(s GroupStatus, reach remedy.Remedy) remedy.Remedy {
 	return reach + "; if it has moved, " + apply
 }
 
-func kineAdvice(m GroupMember) remedy.Remedy {
+func kineAdvice(s GroupStatus, m GroupMember) remedy.Remedy {
+	switch r := s.Database.Replica; {
+	case r.Fault == cluster.ReplicaClosed:
+		return finishRestore(s)
+	case r.Generation > 0:
+		return "read the log of kine: " + remedy.KineLog(m.Address, m.Name) + "; if the machine is broken, replace it: " + remedy.Restore(s.Cluster.Name)
+	}
 	return "check the network path from " + remedy.Remedy(m.Name) + " to the database, and the log of kine: " + remedy.KineLog(m.Address, m.Name)
 }
 
 // SilentAdvice is the remedy for a Kubernetes API that is silent although the database answers and control planes run; empty otherwise.
 func SilentAdvice(s GroupStatus) remedy.Remedy {
 	if planes := notServing(s); len(planes) > 0 {
-		return kineAdvice(planes[0])
+		return kineAdvice(s, planes[0])
 	}
 	return ""
 }
@@ -129,9 +134,13 @@ func wentBackNotices(s GroupStatus) []cluster.Notice {
 	if db.WentBack.IsZero() {
 		return nil
 	}
+	what := "the database " + db.Address + " was found in an earlier state at " + db.WentBack.UTC().Format(Minutes) + ", so its last writes were lost"
+	if db.Replica.Generation > 0 {
+		what = "the database on the control plane was missing, damaged or outdated at " + db.WentBack.UTC().Format(Minutes) + ", so the replica " +
+			db.Address + " took its place, which may lack the last writes"
+	}
 	return []cluster.Notice{{
-		ID: "went back " + db.WentBack.UTC().String(), Type: cluster.NoticeWentBack, Since: db.WentBack,
-		What: "the database " + db.Address + " was found in an earlier state at " + db.WentBack.UTC().Format(Minutes) + ", so its last writes were lost",
+		ID: "went back " + db.WentBack.UTC().String(), Type: cluster.NoticeWentBack, Since: db.WentBack, What: what,
 		Means: "The API servers were restarted. Newer objects are gone and deleted ones are back, also Nodes and PersistentVolumes. " +
 			"Worker nodes are protected from deletion as after a restore.",
 		Do: "find what the cluster has lost: " + remedy.Drift(s.Cluster.Name),

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -50,6 +51,9 @@ func (m *membership) controlPlaneStates() []plan.ControlPlane {
 	former = slices.DeleteFunc(former, func(id string) bool {
 		return slices.Contains(m.cluster.NewControlPlanes, id) && !m.cluster.NeedsNewMachine(cluster.ControlPlaneGroup, id)
 	})
+	if !m.book.Spec.AddsControlPlanes() { // its group gets the settings for the next restore, which the last comparison names
+		former = nil
+	}
 	var out []plan.ControlPlane
 	for _, s := range m.book.Group(cluster.ControlPlaneGroup).Members {
 		if !s.Counted() {
@@ -154,23 +158,33 @@ func (m *membership) grow(ctx workflow.Context) error {
 // number is recorded with the rest, after the last has joined: a group that starts again creates as many as the
 // record says.
 func (m *membership) recordSettings(ctx workflow.Context) error {
-	spec, want := m.book.Spec, m.cluster.Resolved.Spec.ControlPlane
-	cp := spec.ControlPlane
-	cp.Flavor, cp.DiskGiB, cp.Zone, cp.Zones, cp.AntiAffinity = want.Flavor, want.DiskGiB, want.Zone, want.Zones, want.AntiAffinity
-	if api.Equal(cp, spec.ControlPlane) {
+	spec := m.withWantedMachines()
+	if api.Equal(spec.ControlPlane, m.book.Spec.ControlPlane) {
 		return nil
 	}
 	if err := m.awaitFirstTurn(ctx); err != nil {
 		return err
 	}
-	spec.ControlPlane = cp
-	stage, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: m.book.Ref(), Spec: spec, To: activities.VersionsOf(m.cluster.Resolved.Record.Pinned)})
+	stage, err := m.pin(ctx, spec)
 	if err != nil {
 		return err
 	}
 	m.state.Begun = true
 	return m.stages.CommitAndApply(ctx, &stage)
+}
+
+// withWantedMachines returns the recorded spec with the wanted settings of the control planes' machines.
+func (m *membership) withWantedMachines() cluster.Spec {
+	spec, want := m.book.Spec, m.cluster.Resolved.Spec.ControlPlane
+	cp := &spec.ControlPlane
+	cp.Flavor, cp.DiskGiB, cp.Zone, cp.Zones, cp.AntiAffinity = want.Flavor, want.DiskGiB, want.Zone, want.Zones, want.AntiAffinity
+	return spec
+}
+
+// pin renders a spec with the recorded versions.
+func (m *membership) pin(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
+	return runbook.Call(ctx, &m.book.Caller, m.book.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
+		activities.PinStageInput{Ref: m.book.Ref(), Spec: spec, To: activities.VersionsOf(m.cluster.Resolved.Record.Pinned)})
 }
 
 // finish replaces and removes control planes, after the wanted spec has been recorded.

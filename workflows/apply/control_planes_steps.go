@@ -21,6 +21,9 @@ import (
 // add asks the group for a control plane, or to try one again, and waits until it votes in etcd and its node is
 // ready. The record names it before it can vote, so that a restore of etcd knows all members.
 func (m *membership) add(ctx workflow.Context, key, zone string) error {
+	if !m.book.Spec.AddsControlPlanes() {
+		return runbook.Fail(fault.Unsafe, "%s", plan.OnlyByRestore(m.book.Ref().Name))
+	}
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("ask for a control plane"), runbook.AGroups.JoinControlPlane,
 		activities.JoinInput{Ref: m.book.Ref(), Key: key, Zone: zone})
 	if err != nil {

@@ -103,6 +103,9 @@ func (d *database) change(ctx workflow.Context) (err error) {
 
 // problem returns why the cluster does not get the wanted settings; nil if it does.
 func (d *database) problem() *plan.Refusal {
+	if rec := d.cluster.Resolved.Record; d.found.Problem == nil && rec.RestoresReplica() {
+		return &plan.Refusal{Field: "spec.datastore", Reason: string(plan.FinishRestore(rec))}
+	}
 	nodes := d.found.Nodes
 	if d.found.Problem == nil && len(nodes) == 1 && nodes[0].Differs && !nodes[0].IsDown() && !d.strategy.SingleControlPlane {
 		return &plan.Refusal{

@@ -18,6 +18,7 @@ func order(a *application, c *change) phases {
 		{in: correcting, do: a.correctCloud},
 
 		{in: planning, step: stepResolve, when: c.planner.isUnresolved, do: c.planner.resolve},
+		{in: planning, when: c.database.awaitsRestore, do: c.database.recordForRestore},
 		{in: planning, when: c.database.isUsed, do: c.database.connect}, // before all that needs the Kubernetes API
 		{in: planning, when: c.database.endsPlan, do: c.database.endPlan, last: true},
 		{in: planning, when: a.lackedAPI, do: a.awaitRevived},

@@ -27,7 +27,7 @@ type newTables struct {
 func (t *newTables) call(ctx workflow.Context, summary string, activity func(context.Context, datastore.DatabaseInput) error) error {
 	opts := t.book.Short(summary)
 	opts.RetryPolicy.MaximumAttempts = databaseAttempts
-	return runbook.Do(ctx, &t.book.Caller, opts, activity, datastore.DatabaseInput{Ref: t.book.Ref(), Kine: t.book.Spec.Kine})
+	return runbook.Do(ctx, &t.book.Caller, opts, activity, datastore.DatabaseInput{Ref: t.book.Ref(), Kine: t.book.Spec.Kine, Datastore: t.book.Spec.Datastore})
 }
 
 // claim writes the cluster's name into its database, before any machine exists. It reads first, so that a database which refuses or
@@ -56,7 +56,11 @@ func (t *newTables) drop(ctx workflow.Context) {
 	if !t.claimed || !t.book.Spec.UsesKine() {
 		return
 	}
-	if err := t.call(ctx, "drop the tables", runbook.ADatastore.DropTables); err != nil {
+	switch err := t.call(ctx, "drop the tables", runbook.ADatastore.DropTables); {
+	case err == nil:
+	case t.book.Spec.HasReplica():
+		t.left = "; its replica may stay in the bucket (" + runbook.MessageOf(err) + "); delete the folder " + t.book.Ref().UID + " there"
+	default:
 		t.left = "; its tables may stay in the database (" + runbook.MessageOf(err) + "); before another cluster can use that, run there: " +
 			string(remedy.DropTables(t.book.Ref().UID))
 	}

@@ -80,6 +80,11 @@ func (d *deletion) run(ctx workflow.Context, list, remove, end []runbook.Phase) 
 	if err := d.Sequential(ctx, list); err != nil {
 		return err
 	}
+	if d.record.Replica.Generation > 0 && !d.rollsBack { // no run of an older release has such a cluster
+		if err := d.Step(ctx, runbook.StepCloseReplica, d.closeReplica); err != nil {
+			return err
+		}
+	}
 	if err := d.deleteAll(ctx, remove); err != nil {
 		return err
 	}
@@ -261,7 +266,9 @@ func (d *deletion) closeRecord(ctx workflow.Context) error {
 	if d.Spec.Cloud.HasPool() {
 		d.result.Message = fmt.Sprintf("cluster %q is deleted: it has no machine of the pool any more", d.Ref().Name)
 	}
-	d.result.KeptDatabase = d.Spec.Kine.URL
+	if !d.Spec.HasReplica() {
+		d.result.KeptDatabase = d.Spec.Kine.URL
+	}
 	if d.attached = out.Kept; len(out.Kept) > 0 {
 		d.result.Message += "; not detached: " + strings.Join(out.Kept, "; ")
 	}

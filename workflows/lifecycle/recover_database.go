@@ -1,12 +1,15 @@
 package lifecycle
 
 import (
+	"strconv"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -15,6 +18,9 @@ import (
 func (r *recovery) configs(ctx workflow.Context) error {
 	if err := r.baseConfigs(ctx); err != nil || !r.Spec.UsesKine() {
 		return err
+	}
+	if r.Spec.HasReplica() {
+		return r.nextGeneration(ctx)
 	}
 	// An earlier run may have rendered them, with other values of the references.
 	_, err := runbook.Call(ctx, &r.Caller, r.Short("record the database"), runbook.ARestores.PrepareDatabase, backup.PrepareDatabaseInput{
@@ -27,15 +33,32 @@ func (r *recovery) configs(ctx workflow.Context) error {
 		backup.RestoreObjectsInput{Ref: r.Ref(), Snapshot: r.snapshot()})
 }
 
+// nextGeneration gives the new control plane a generation of the replica, unless an earlier run of this recovery has, and that is intact and unused.
+func (r *recovery) nextGeneration(ctx workflow.Context) error {
+	had, recovery := r.backup.Record.Replica, "recovery "+r.backup.Record.Recovery.ID
+	in := backup.GenerationInput{Ref: r.Ref(), From: r.backup.Generation, By: had.FilledBy, Snapshot: r.snapshot()}
+	in.Follows = strings.HasPrefix(had.FilledBy, recovery)
+	if !in.Follows || !r.backup.KeepsObjects || had.Generation != in.From || r.backup.Record.BootstrapMachine != "" {
+		in.By = recovery + " after " + strconv.Itoa(in.From)
+		if _, err := runbook.CloseReplica(ctx, &r.Runbook, plan.ForRestore, in); err != nil {
+			return err
+		}
+	}
+	rec, err := runbook.FillReplica(ctx, &r.Runbook, in)
+	r.backup.Record.Replica = rec.Replica
+	return err
+}
+
 func (r *recovery) snapshot() wire.SnapshotResult {
 	from := r.backup.Backup
 	return wire.SnapshotResult{Key: from.Key, SHA256: from.SHA256, Bytes: from.Bytes}
 }
 
-// goesBack reports whether the objects are those of a backup. With kine, an earlier run or an unfinished restore may have loaded them.
+// goesBack reports whether the objects are those of a backup, or lack the last writes.
+// With kine, an earlier run or an unfinished restore may have loaded them.
 func (r *recovery) goesBack() bool {
 	rec := r.backup.Record
-	return !r.backup.KeepsObjects || rec.Recovery.Key != "" || !rec.Restoring.Since.IsZero()
+	return !r.backup.KeepsObjects || rec.Recovery.Key != "" || !rec.Restoring.Since.IsZero() || rec.Spec.HasReplica() && !rec.Replica.Complete
 }
 
 // dataText says which objects the cluster has, and what it means that a backup was not needed. That follows a sentence.
@@ -45,6 +68,9 @@ func (r *recovery) dataText() (data, unused string) {
 	}
 	if r.in.Key != r.backup.Record.Recovery.Key {
 		unused = api.UnusedBackup(r.in.Cluster, r.in.Key)
+	}
+	if r.Spec.HasReplica() {
+		return api.ReplicaObjects(r.backup.Record.Replica), unused
 	}
 	return "the objects in its database", unused
 }

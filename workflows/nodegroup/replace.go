@@ -320,7 +320,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 		}
 		if replacement.Phase == api.MemberFailed {
 			r.state.Failure = nil
-			r.limits.retry(workflow.Now(ctx), replacement)
+			replacement = r.retryReplacement(workflow.Now(ctx), replacement, in)
 		}
 		return activities.ReplaceResult{By: replacement.Name, Message: "already requested"}, nil
 	}
@@ -355,6 +355,18 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 	}
 	r.dirty, r.fullReportDue = true, true
 	return activities.ReplaceResult{By: replacement.Name, Message: "added"}, nil
+}
+
+// retryReplacement tries the failed replacement of a control plane again, and returns the member that is it from now on.
+func (r *replacer) retryReplacement(now time.Time, failed *api.Member, in activities.ReplaceInput) *api.Member {
+	if !failed.Lost || !in.Alone {
+		r.limits.retry(now, failed)
+		return failed
+	}
+	id := failed.For
+	failed.For, r.dirty, r.fullReportDue = "", true, true
+	r.removeMember(now, failed, reasonOf(in), false)
+	return r.addControlPlaneFor(now, id, in.Machine)
 }
 
 // addControlPlaneFor adds the replacement of a control plane, which may be no member any more.

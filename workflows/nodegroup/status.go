@@ -56,7 +56,7 @@ func databaseOf(g *group) cluster.DatabaseHealth {
 // hasDatabaseProblem reports whether the database, or a control plane's way to it, does not work.
 func hasDatabaseProblem(g *group) bool {
 	db := databaseOf(g)
-	return db.Fault != "" || len(db.NotServing) > 0
+	return db.Fault != "" || db.Replica.Fault != "" || len(db.NotServing) > 0
 }
 
 // missedReads is how many reads of the nodes may be missing before their state counts as unknown.

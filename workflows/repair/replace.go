@@ -76,6 +76,9 @@ type replacement struct {
 }
 
 func (p *replacement) runbook(ctx workflow.Context) error {
+	if p.group == cluster.ControlPlaneGroup && !p.record.Spec.AddsControlPlanes() {
+		return runbook.Fail(fault.Unsafe, "%s was not replaced: %s", p.old.Name, plan.OnlyByRestore(p.in.Cluster))
+	}
 	if err := runbook.RequireDatabase(ctx, p.Runbook); err != nil {
 		return runbook.Failed("check the database", err)
 	}

@@ -34,7 +34,7 @@ const (
 // control planes, starts a new etcd from a snapshot on one of them, and adds the others. Then the
 // old machines are deleted. It runs under cluster.LifecycleID, the lock of the cluster. Until the
 // end the record names the old machines, so that a repetition finds their replacements. With kine
-// the snapshot is optional; see kineRestoration.
+// the snapshot is optional; see kineRestoration and replicaRestoration.
 func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResult, error) {
 	s := &restoration{in: in, keepsOld: workflow.GetVersion(ctx, changeKeepOld, workflow.DefaultVersion, 1) >= 1}
 	steps := []runbook.Phase{
@@ -85,6 +85,8 @@ func (s *restoration) run(ctx workflow.Context, steps []runbook.Phase) error {
 	switch err := s.Sequential(ctx, steps[:1]); {
 	case err != nil:
 		return err
+	case s.Spec.HasReplica(): // no run of an older release has such a cluster
+		return (&replicaRestoration{kineRestoration: kineRestoration{restoration: s}}).run(ctx, steps[1:])
 	case s.Spec.UsesKine():
 		return (&kineRestoration{restoration: s}).run(ctx, steps[1:])
 	case s.in.Snapshot.Key == "":
@@ -136,8 +138,10 @@ func (s *restoration) withOldMachines(err error) error {
 	for _, n := range s.old {
 		names = append(names, n.Name)
 	}
-	text := fmt.Sprintf("the old control planes are turned off and kept with their disks: %s. Run the same command to continue; "+
-		"docs/guides/control-plane.md explains how to go back to them", strings.Join(names, ", "))
+	text := fmt.Sprintf("the old control planes are turned off and kept with their disks: %s. Run the same command to continue", strings.Join(names, ", "))
+	if !s.Spec.HasReplica() { // a closed generation is never served again
+		text += "; docs/guides/control-plane.md explains how to go back to them"
+	}
 	if temporal.IsCanceledError(err) {
 		s.Progress.Notes = append(s.Progress.Notes, text)
 		return err
@@ -277,7 +281,7 @@ func (s *restoration) replacePool(ctx workflow.Context) error {
 func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster.NodeAddress, keep bool) (activities.ReplaceResult, error) {
 	return runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), s.Short(summary), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
 		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, Out: true, Lost: true, Keep: keep, Replaced: s.oldKept && !keep,
-		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Alone: len(s.old) == 1 && keep == s.keepsOld,
 	})
 }
 

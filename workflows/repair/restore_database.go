@@ -20,11 +20,12 @@ import (
 
 // Steps of RestoreCluster for a cluster with kine.
 const (
-	stepDatabase = "check the database"
-	stepPrepare  = "record the database"
-	stepSave     = "back up the present objects"
-	stepObjects  = "replace the objects"
-	stepLostNode = "delete Node objects of lost machines"
+	stepDatabase  = "check the database"
+	stepPrepare   = "record the database"
+	stepSave      = "back up the present objects"
+	stepSaveAgain = "back up the restored objects"
+	stepObjects   = "replace the objects"
+	stepLostNode  = "delete Node objects of lost machines"
 )
 
 // databaseAttempts limits the calls of a database before anything is changed, so that a person soon learns that it does not answer.
@@ -50,27 +51,39 @@ func (k *kineRestoration) run(ctx workflow.Context, steps []runbook.Phase) error
 	if err := k.Step(ctx, stepDatabase, k.findObjects); err != nil {
 		return err
 	}
-	steps = k.plan(steps)
-	for _, p := range steps {
-		k.Progress.Steps = append(k.Progress.Steps, api.StepStatus{Name: p.Name, State: api.StepPending})
-	}
-	if err := k.Sequential(ctx, steps); err != nil {
+	if err := k.take(ctx, steps, k.plan()); err != nil {
 		return err
 	}
-	k.result.Message = k.message()
+	k.result.Message = k.message("the objects in its database")
 	return nil
+}
+
+// take shows and takes the steps for etcd, with others instead of some.
+func (k *kineRestoration) take(ctx workflow.Context, steps []runbook.Phase, instead map[string][]runbook.Phase) error {
+	var all []runbook.Phase
+	for _, p := range steps {
+		others, replaced := instead[p.Name]
+		if !replaced {
+			others = []runbook.Phase{p}
+		}
+		all = append(all, others...)
+	}
+	for _, p := range all {
+		k.Progress.Steps = append(k.Progress.Steps, api.StepStatus{Name: p.Name, State: api.StepPending})
+	}
+	return k.Sequential(ctx, all)
 }
 
 func (k *kineRestoration) loads() bool { return k.in.Snapshot.Key != "" }
 
 // plan replaces the objects before any new control plane exists: these then get a Kubernetes that fits the objects, whichever run creates them.
-func (k *kineRestoration) plan(steps []runbook.Phase) (out []runbook.Phase) {
+func (k *kineRestoration) plan() map[string][]runbook.Phase {
 	prepare := runbook.Phase{Name: stepPrepare, Do: k.prepare}
 	instead := map[string][]runbook.Phase{}
 	switch {
 	case k.loads():
 		instead[stepProtect] = nil
-		instead[stepRejoin] = []runbook.Phase{{Name: stepRejoin, Do: k.rejoin}, {Name: "back up the restored objects", Do: k.saveAgain}}
+		instead[stepRejoin] = []runbook.Phase{{Name: stepRejoin, Do: k.rejoin}, {Name: stepSaveAgain, Do: k.saveAgain}}
 		instead[stepConfirm] = []runbook.Phase{
 			{Name: "check the old control planes", Do: k.proveStoppable},
 			{Name: "stop the old control planes", Do: k.retire},
@@ -87,14 +100,7 @@ func (k *kineRestoration) plan(steps []runbook.Phase) (out []runbook.Phase) {
 		instead[stepRead] = nil
 		instead[stepConfirm] = []runbook.Phase{{Name: stepConfirm, Do: k.proveLost}, prepare}
 	}
-	for _, p := range steps {
-		others, replaced := instead[p.Name]
-		if !replaced {
-			others = []runbook.Phase{p}
-		}
-		out = append(out, others...)
-	}
-	return out
+	return instead
 }
 
 func (k *kineRestoration) objects() backup.ObjectsInput {
@@ -243,10 +249,15 @@ func (k *kineRestoration) saveAt(ctx workflow.Context, at time.Time, before stri
 
 // awaitConsent blocks the run until a person accepts that objects are replaced without a backup.
 func (k *kineRestoration) awaitConsent(ctx workflow.Context, before string, cause error) error {
-	seen := k.Resumed
-	k.Blocked = fmt.Sprintf("the objects from before %s cannot be backed up: %s — the Kubernetes API is down. To try once more, and otherwise "+
+	return k.ask(ctx, fmt.Sprintf("the objects from before %s cannot be backed up: %s — the Kubernetes API is down. To try once more, and otherwise "+
 		"replace them without a backup, which loses them for good, run: %s. To keep what the database has, cancel, then run: %s",
-		before, runbook.MessageOf(cause), remedy.Resume(k.in.Cluster), remedy.Restore(k.in.Cluster))
+		before, runbook.MessageOf(cause), remedy.Resume(k.in.Cluster), remedy.Restore(k.in.Cluster)))
+}
+
+// ask blocks the run until a person resumes it.
+func (k *kineRestoration) ask(ctx workflow.Context, question string) error {
+	seen := k.Resumed
+	k.Blocked = question
 	k.Details(ctx)
 	err := workflow.Await(ctx, func() bool { return k.Resumed > seen })
 	k.Blocked = ""
@@ -294,10 +305,10 @@ func (k *kineRestoration) deleteLostNodes(ctx workflow.Context) error {
 	return ctx.Err()
 }
 
-func (k *kineRestoration) message() string {
+func (k *kineRestoration) message(objects string) string {
 	if k.loads() {
 		return k.restoredText() + k.undo + k.leftText()
 	}
-	return fmt.Sprintf("cluster %q is restored on the control planes %s, with the objects in its database",
-		k.in.Cluster, strings.Join(k.result.ControlPlanes, ", ")) + api.UnusedBackup(k.in.Cluster, k.unused) + k.leftText()
+	return fmt.Sprintf("cluster %q is restored on the control planes %s, with %s",
+		k.in.Cluster, strings.Join(k.result.ControlPlanes, ", "), objects) + api.UnusedBackup(k.in.Cluster, k.unused) + k.leftText()
 }

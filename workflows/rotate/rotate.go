@@ -310,7 +310,10 @@ func (r *rotation) finish(ctx workflow.Context, err error) (api.RotateResult, er
 		return r.result, err
 	}
 	r.result.Exposures = plan.Exposures(r.result.Secrets)
-	if r.Spec.UsesKine() { // the machine configs of control planes have it
+	switch { // the machine configs of control planes have these
+	case r.Spec.HasReplica():
+		r.result.Exposures = append(r.result.Exposures, plan.BucketExposure)
+	case r.Spec.UsesKine():
 		r.result.Exposures = append(r.result.Exposures, plan.DatabaseExposure)
 	}
 	r.result.Message = r.message()

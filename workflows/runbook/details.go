@@ -103,6 +103,8 @@ func groupHolds(s api.GroupState, blocked string) []Line {
 		out = append(out, Line{Text: "for the API server of " + strings.Join(db.NotServing, ", ") + ", which may not reach the database", Since: s.Silent})
 	case !s.Silent.IsZero():
 		out = append(out, Line{Text: "for the Kubernetes API, without which the state of the nodes is unknown", Since: s.Silent})
+	case db.Replica.Error != "":
+		out = append(out, Line{Text: "for the replica, without which backups fail: " + db.Replica.Error, Since: db.Replica.Since})
 	case db.Fault != "":
 		out = append(out, Line{Text: "for the database, without which backups fail: " + db.Error})
 	}

@@ -155,6 +155,18 @@ func removesAdministrators(ctx workflow.Context, had []string, want cluster.Spec
 
 // CommitAndApply records a stage that installs no Talos, and applies its manifests.
 func (s *Stages) CommitAndApply(ctx workflow.Context, want *wire.PinnedStage) error {
+	had := s.Book.Spec
+	if err := s.Commit(ctx, want); err != nil {
+		return err
+	}
+	if len(s.State.Unhealthy) > 0 && s.Course.Done < len(s.Course.Plan.Stages) {
+		return nil // the Kubernetes API may need the nodes first; the record says what is due after them
+	}
+	return s.ApplyObjects(ctx, had)
+}
+
+// Commit is the part of CommitAndApply that needs no Kubernetes API.
+func (s *Stages) Commit(ctx workflow.Context, want *wire.PinnedStage) error {
 	for _, f := range s.Cluster.Resolved.Record.Pinned.Images() {
 		want.Pinned = want.Pinned.WithImageID(f.Image, f.ImageID)
 	}
@@ -167,14 +179,7 @@ func (s *Stages) CommitAndApply(ctx workflow.Context, want *wire.PinnedStage) er
 			return err
 		}
 	}
-	had := s.Book.Spec
-	if err := s.commit(ctx, *want); err != nil {
-		return err
-	}
-	if len(s.State.Unhealthy) > 0 && s.Course.Done < len(s.Course.Plan.Stages) {
-		return nil // the Kubernetes API may need the nodes first; the record says what is due after them
-	}
-	return s.ApplyObjects(ctx, had)
+	return s.commit(ctx, *want)
 }
 
 // lacksGroupImage reports whether the cloud may not have the own image of a group.

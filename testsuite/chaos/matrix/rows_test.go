@@ -50,6 +50,11 @@ var notHere = map[string]string{
 	"PrepareDatabase": "for restores and recoveries of clusters with kine",
 	"RestoreObjects":  "for backups that a database gets",
 
+	// TestSQLiteRestore of testsuite/lives loses their results, and e2e/sqlite kills the worker in each of their writes.
+	"FindReplica":  "for restores of clusters with SQLite",
+	"CloseReplica": "for restores, recoveries and deletions of clusters with SQLite",
+	"FillReplica":  "for restores and recoveries of clusters with SQLite",
+
 	"ProbeDatabase":    "for clusters with kine, see TestKineIsCheckedBeforeACreation of testsuite/lives",
 	"RequireDatabase":  "for clusters with kine, see TestKineGetsANewURL of testsuite/lives",
 	"CompareDatabase":  "as RequireDatabase",

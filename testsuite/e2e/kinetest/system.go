@@ -1,4 +1,4 @@
-// Package kinetest is the harness of clusters with the datastore kine: a system of package e2e with a real PostgreSQL server, whose certificate is
+// Package kinetest is the harness of clusters with kine: a system of package e2e with a real PostgreSQL or S3 server, whose certificate is
 // verified. devcloud runs the real ichor-kine on each control plane, beside an API server of its own.
 package kinetest
 
@@ -57,8 +57,20 @@ func Start(t *testing.T, o e2e.Options, controlPlanes int) *System {
 // StartWithoutWorker is Start without the worker.
 func StartWithoutWorker(t *testing.T, o e2e.Options, controlPlanes int) *System {
 	t.Helper()
-	s := &System{Edited: e2e.NewEdited(e2e.StartWithoutWorker(t, o))}
+	s := StartWithoutServer(t, o, cluster.DatastoreKine, controlPlanes)
 	s.Postgres = postgres.Test(t, postgres.Options{})
+	ca, err := os.ReadFile(s.Postgres.CAFile)
+	s.Must(err)
+	s.Must(os.WriteFile(s.CAFile, ca, 0o600))
+	s.URL = s.NewDatabase(Database)
+	s.SetURL(s.URL)
+	return s
+}
+
+// StartWithoutServer is StartWithoutWorker for a datastore whose server the caller starts, and names in URLFile and CAFile.
+func StartWithoutServer(t *testing.T, o e2e.Options, datastore string, controlPlanes int) *System {
+	t.Helper()
+	s := &System{Edited: e2e.NewEdited(e2e.StartWithoutWorker(t, o))}
 	t.Cleanup(func() {
 		for _, log := range s.Logs() {
 			stack.WantNoCrashIn(t, log)
@@ -68,13 +80,8 @@ func StartWithoutWorker(t *testing.T, o e2e.Options, controlPlanes int) *System 
 		}
 	})
 	s.URLFile, s.CAFile = filepath.Join(s.Dir(), "database-url"), filepath.Join(s.Dir(), "database-ca.pem")
-	ca, err := os.ReadFile(s.Postgres.CAFile)
-	s.Must(err)
-	s.Must(os.WriteFile(s.CAFile, ca, 0o600))
-	s.URL = s.NewDatabase(Database)
-	s.SetURL(s.URL)
 	spec := s.Upgradable(Name, 1)
-	spec.Spec.ControlPlane.Replicas, spec.Spec.Datastore = controlPlanes, cluster.DatastoreKine
+	spec.Spec.ControlPlane.Replicas, spec.Spec.Datastore = controlPlanes, datastore
 	spec.Spec.Kine = cluster.Kine{URL: "file:" + s.URLFile, CA: "file:" + s.CAFile, Image: Image}
 	s.Save(spec)
 	return s

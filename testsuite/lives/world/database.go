@@ -133,12 +133,18 @@ func (w *World) hasStorage(m *machine) bool {
 	if k == nil || strings.HasSuffix(k.Image, MissingTag) {
 		return k == nil
 	}
-	d, err := w.connect(k.Database)
-	if err != nil || m.storage.noDatabase || d.state == nil || d.owner.UID != k.ClusterUID {
+	var state *kubeState
+	if k.Generation > 0 {
+		state = w.bucket.fileOf(m)
+	} else if d, err := w.connect(k.Database); err == nil && !m.storage.noDatabase && d.owner.UID == k.ClusterUID {
+		state = d.state
+	}
+	if state == nil {
 		return false
 	}
-	if m.etcd.state = d.state; len(d.state.objects) == 0 { // Talos applies its manifests when the API answers
-		_, err = d.state.apply("of Talos", m.active.bootstrapManifests(), false)
+	var err error
+	if m.etcd.state = state; len(state.objects) == 0 { // Talos applies its manifests when the API answers
+		_, err = state.apply("of Talos", m.active.bootstrapManifests(), false)
 	}
 	return err == nil
 }

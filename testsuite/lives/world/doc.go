@@ -34,7 +34,8 @@
 // No installation fails, and the ISO answers only the call that reads the hardware.
 //
 // A database (database.go) has a password and one owner, and no certificate. A control plane with kine uses the one that its config names as
-// soon as that answers and its static pods have restarted. Only an image with MissingTag cannot be pulled.
+// soon as that answers and its static pods have restarted. Only an image with MissingTag cannot be pulled. With SQLite, the bucket (bucket.go) has each
+// write at once while the control plane reaches it, and no file on a machine is ever damaged.
 //
 // Prometheus (prometheus.go) evaluates nothing: a test sets the answer to each query. The product's client reads it.
 //

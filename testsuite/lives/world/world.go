@@ -40,6 +40,7 @@ type World struct {
 	snapshots    []*kubeState
 	etcds        etcdsim.Registry
 	databases    map[string]*Database // by host
+	bucket       *Bucket
 	secrets      map[secrets.Ref]string
 	repositories map[string]*Repository
 	prometheus   simulatedPrometheus
@@ -72,6 +73,7 @@ func newCloud(t testing.TB) *World {
 	t.Helper()
 	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
 	w.firstCalls, w.drains = map[string]time.Time{}, map[string]drain{}
+	w.bucket = &Bucket{w: w, generations: map[string]*generation{}, kept: map[string]bool{}}
 	w.databases, w.secrets = map[string]*Database{}, map[secrets.Ref]string{}
 	w.elections = map[electionKey]*components.Election{}
 	w.cloud.speed = 1
@@ -100,6 +102,7 @@ func (w *World) change(f func()) {
 	defer w.mu.Unlock()
 	f()
 	w.removeParts()
+	w.bucket.replicate()
 	for _, m := range w.machines {
 		w.runTrustd(m)
 		w.runEtcd(m)

@@ -488,10 +488,13 @@ spec:
                 type: object
               datastore:
                 description: 'Datastore holds the objects of Kubernetes: "etcd" (default),
-                  or "kine" for a PostgreSQL database. It cannot be changed.'
+                  "kine" for a PostgreSQL database, or "sqlite" for a file on the
+                  only control plane that is replicated to an S3 bucket. It cannot
+                  be changed.'
                 enum:
                 - etcd
                 - kine
+                - sqlite
                 type: string
               endpoint:
                 description: 'Endpoint is the address of the Kubernetes API: a load
@@ -542,10 +545,11 @@ spec:
                     type: string
                 type: object
               kine:
-                description: Kine names the database of the datastore "kine".
+                description: Kine names the database of the datastore "kine", or the
+                  bucket of "sqlite".
                 properties:
                   ca:
-                    description: CA is a reference to the CA certificates of the database
+                    description: CA is a reference to the CA certificates of that
                       server, in PEM. By default, public CAs are trusted.
                     type: string
                   image:
@@ -553,9 +557,9 @@ spec:
                       a tag or digest.
                     type: string
                   url:
-                    description: URL is a reference (env:, file:, kube:, store:) to
-                      the URL of the database, postgres://USER:PASSWORD@HOST/DATABASE,
-                      never the URL itself.
+                    description: 'URL is a reference (env:, file:, kube:, store:)
+                      to a URL, never the URL itself: postgres://USER:PASSWORD@HOST/DATABASE,
+                      or for sqlite that of its replica, s3://KEY:SECRET@BUCKET/PREFIX?region=REGION.'
                     type: string
                 required:
                 - url

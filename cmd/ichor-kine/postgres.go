@@ -21,14 +21,14 @@ const (
 
 var errRaised = errors.New("its revision was raised, after a restore or because it went back to an earlier state")
 
-// database has the tables that internal/postgres creates.
-type database struct {
+// postgresDatabase has the tables that internal/postgres creates.
+type postgresDatabase struct {
 	url, clusterUID string
 	seen            *seen
 }
 
-// session checks the database, calls serve with a new backend, and goes on checking. It returns why that backend must not be used any more.
-func (d database) session(ctx context.Context, serve func(server.Backend)) error {
+// session checks the database before it serves, and goes on checking.
+func (d postgresDatabase) session(ctx context.Context, serve func(server.Backend)) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	conn, err := connect(ctx, d.url)
@@ -51,7 +51,11 @@ func (d database) session(ctx context.Context, serve func(server.Backend)) error
 	}()
 	started := make(chan server.Backend, 1)
 	go func() { // some statements of kine's start have no context, and would wait for a vanished server as long as TCP does
-		backend, err := startBackend(ctx, pool, note, end)
+		var backend server.Backend
+		opened, err := openPostgres(ctx, pool)
+		if err == nil {
+			backend, err = startBackend(ctx, opened, note, end)
+		}
 		if err != nil {
 			end(err)
 			return
@@ -81,7 +85,7 @@ const state = `
 	FROM ichor_cluster`
 
 // check returns nil if the database is the cluster's, and has all that the API server may know. It raises one that has gone back.
-func (d database) check(ctx context.Context, conn *pgx.Conn) error {
+func (d postgresDatabase) check(ctx context.Context, conn *pgx.Conn) error {
 	defer d.seen.save()
 	known := d.seen.snapshot()
 	var (

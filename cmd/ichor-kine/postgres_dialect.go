@@ -23,9 +23,9 @@ const (
 	uniqueViolation  = "23505"
 )
 
-// dialect is kine's generic SQL, set up for PostgreSQL. kine's own driver cannot give its sessions any settings. At each start it also runs
+// postgresDialect is kine's generic SQL for PostgreSQL. kine's own driver cannot give its sessions any settings. At each start it also runs
 // CREATE TABLE, which makes a second table in a new schema, and CREATE INDEX, which waits for a VACUUM while all writes queue behind it.
-type dialect struct{ *generic.Generic }
+type postgresDialect struct{ *generic.Generic }
 
 // unlessRaced ends the conditions of kine's INSERT, whose ikv is the key's former row. Of two writes that name the same one, one succeeds.
 // A creation locks the row of the deletion before it: if that were compacted meanwhile, a second creation would name none, and succeed too.
@@ -33,13 +33,13 @@ const unlessRaced = `
 	AND NOT EXISTS (SELECT FROM ikv WHERE CASE WHEN deleted <> 0 THEN NOT EXISTS (SELECT FROM kine WHERE id = ikv.id FOR KEY SHARE) END)
 	ON CONFLICT (name, prev_revision) DO NOTHING`
 
-// openDialect opens a pool of connections, until ctx ends.
-func openDialect(ctx context.Context, connector driver.Connector) (dialect, error) {
+// openPostgres opens a pool of connections, until ctx ends.
+func openPostgres(ctx context.Context, connector driver.Connector) (postgresDialect, error) {
 	syntax := query.Options{ParamCharacter: "$", Numbered: true, IntegerType: "integer", ConflictPost: unlessRaced}
 	pool := generic.ConnectionPoolConfig{MaxOpen: maxConnections, MaxIdle: maxConnections, MaxIdleTime: 2 * time.Minute}
 	g, err := generic.OpenDB(ctx, &sync.WaitGroup{}, "pgx", connector, pool, syntax, nil)
 	if err != nil {
-		return dialect{}, err
+		return postgresDialect{}, err
 	}
 	g.GetSizeSQL = query.New(`SELECT pg_total_relation_size('kine')`, syntax, "Size")
 	g.GetRevisionAfterSQL = query.New(page(generic.Columns), syntax, "ListKeys")
@@ -49,7 +49,7 @@ func openDialect(ctx context.Context, connector driver.Connector) (dialect, erro
 	g.InsertRetry = func(err error) bool { return sqlState(err) == uniqueViolation }
 	// The next page of a list starts at the last key with a zero byte, which no text of PostgreSQL has.
 	g.TranslateStartKeyFunc = strings.NewReplacer("\x00", "\x01").Replace
-	d := dialect{g}
+	d := postgresDialect{g}
 	return d, d.createIndexes(ctx)
 }
 
@@ -80,7 +80,7 @@ var indexes = []struct{ kind, name, columns string }{
 }
 
 // createIndexes locks the table only for one that is missing, and does not wait long for that.
-func (d dialect) createIndexes(ctx context.Context) error {
+func (d postgresDialect) createIndexes(ctx context.Context) error {
 	for _, index := range indexes {
 		var missing bool
 		err := d.DB.QueryRowContext(ctx, `SELECT to_regclass($1) IS NULL`, index.name).Scan(&missing)
@@ -103,7 +103,7 @@ const openWrites = `
 		AND mode = 'RowExclusiveLock' AND granted AND coalesce(virtualtransaction = ANY ($1::text::text[]), true)`
 
 // awaitWrites returns when the writes that are open now have ended. Each revision that was drawn before then has its row, or never gets one.
-func (dialect) awaitWrites(ctx context.Context, conn *sql.Conn) error {
+func (postgresDialect) awaitWrites(ctx context.Context, conn *sql.Conn) error {
 	var open, sessions sql.NullString
 	for pause := time.Millisecond; ; pause = min(2*pause, pollInterval) {
 		err := conn.QueryRowContext(ctx, openWrites, open).Scan(&open, &sessions)
@@ -129,7 +129,7 @@ const compactBatch = `
 	TABLE moved`
 
 // compact moves the compacted revision, unless another control plane does so meanwhile.
-func (d dialect) compact(ctx context.Context, from, to int64) (err error) {
+func (d postgresDialect) compact(ctx context.Context, from, to int64) (err error) {
 	for from < to && err == nil {
 		err = d.DB.QueryRowContext(ctx, compactBatch, from, to).Scan(&from)
 	}

@@ -1,0 +1,200 @@
+package lives
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+var replicaActivities = []string{"FindReplica", "CloseReplica", "FillReplica"}
+
+func TestSQLiteRestore(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		key := s.backUp()
+		s.put(shopObject)
+		s.losingResults(replicaActivities, func() { s.does("restore demo --yes", noWriteLost) })
+		s.serves(shopObject)
+		s.wantProtected(0)
+
+		// The bucket is lost to the control plane too late for the first question.
+		s.world.CutOffDatabase(true, s.names(planes)...)
+		s.put(lastObject)
+		s.blocks("restore demo", "may have later writes", "stops serving when it reaches the bucket")
+		s.exits(6, "backup demo", "the last write in the replica")
+		s.does("status demo", "stops serving as soon as it reaches its replica")
+		s.resumes()
+		s.serves(shopObject)
+		s.wantProtected(2)
+
+		var said string
+		s.losingResults(replicaActivities, func() { said = s.does("restore demo --yes --snapshot "+key, "from before the restore back") })
+		s.serves()
+		s.follow(said, "from before the restore", remedy.RestoreFrom(demo, undoAdvice.FindStringSubmatch(said)[1]))
+		s.serves(shopObject)
+		if all, _ := s.world.Bucket().Generations(); all != 5 {
+			s.t.Fatalf("four restores have left %d generations", all)
+		}
+
+		s.vanish(s.names(planes)...)
+		s.world.Bucket().Erase()
+		s.follow(s.refuses("restore demo --yes"), "is empty", remedy.RestoreFrom(demo, "latest"))
+		s.serves(shopObject)
+	})
+}
+
+func TestSQLiteRestoreIsInterrupted(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		first := s.backUp()
+		s.put(shopObject)
+		s.cancelWhen("restore demo", "the replica is closed", func() bool { _, open := s.world.Bucket().Generations(); return open == 0 })
+		time.Sleep(5 * time.Minute)
+		s.does("status demo", "a restore has closed the replica", string(remedy.Restore(demo)))
+		s.cancelWhen("restore demo", "the next generation is recorded", func() bool { return s.record().Replica.Generation > 1 })
+		s.follow(s.exits(exitConflict, applyFile), "is not finished", remedy.Restore(demo))
+		s.serves(shopObject)
+		s.wantProtected(0)
+
+		second, old := s.backUp(), s.record().BootstrapMachine
+		writes := func() bool {
+			return s.record().BootstrapMachine != old && s.world.PutObject(s.record().Ref, lastObject)
+		}
+		s.cancelWhen("restore demo --snapshot "+first, "the API is back", writes)
+		s.does("restore demo --yes --snapshot latest", first)
+		s.serves(lastObject)
+
+		old = s.record().BootstrapMachine
+		s.cancelWhen("restore demo --snapshot "+first, "the API is back", writes)
+		s.does("restore demo --yes --snapshot " + second)
+		s.serves(shopObject)
+	})
+}
+
+func TestSQLiteRecovery(t *testing.T) {
+	const recovery = "recover demo --yes"
+	withSQLite(t, func(s *replicated) {
+		lose := func() {
+			s.loseTemporal()
+			s.vanish(s.names(planes)...)
+		}
+		key := s.backUp()
+		s.vanish(s.names(planes)...)
+		s.does(recovery+" --backup "+key, lastWriteOf, "The backup was not loaded")
+		s.wantProtected(2)
+		s.does("unprotect demo")
+
+		// The copy of the record names the first generation.
+		s.put(shopObject)
+		lose()
+		s.world.LoseStore()
+		s.losingResults([]string{"FindBackup", "CloseReplica", "FillReplica"}, func() { s.does(recovery, lastWriteOf) })
+		s.serves(shopObject)
+		s.wantProtected(2)
+
+		s.backUp()
+		s.put(lastObject)
+		s.does("delete demo --yes", "stays in s3://replicas/shop/"+s.record().Ref.UID+" ")
+		s.startByHand(api.TypeRecoverCluster, `{"cluster": "demo"}`)
+		s.soon("there is a control plane", func() bool { return len(s.names(planes)) > 0 })
+		s.does("cancel demo")
+		s.startByHand(api.TypeRecoverCluster, `{"cluster": "demo"}`)
+		s.soon("the API is back", func() bool { return s.world.PutObject(s.record().Ref, lastObject) })
+		s.does("cancel demo")
+		s.does(recovery, noWriteLost)
+		s.serves(shopObject, lastObject)
+
+		lose()
+		s.world.Bucket().Erase()
+		s.refuses(recovery, "is empty", string(remedy.RecoverFrom(demo, "latest")))
+		s.does(recovery + " --backup " + key)
+		s.serves()
+
+		s.world.Bucket().SetAway(true)
+		s.does("delete demo --yes", "It may lack the last writes")
+	})
+}
+
+// The pool has no spare machine, so the control plane is taken again.
+func TestSQLiteOnAPool(t *testing.T) {
+	onPool(t, poolCluster{planes: 1, datastore: kineLines(cluster.DatastoreSQLite)}, boxes(1), func(p *pool) {
+		s := &replicated{stricken: &stricken{life: p.life, types: p.run}}
+		s.useBucketSecret(databasePassword)
+		s.does(applyFile)
+		s.backUp()
+		s.put(shopObject)
+		s.losingResults(replicaActivities, func() { s.does("restore demo --yes", noWriteLost) })
+		s.put(lastObject)
+		s.does("delete demo --yes")
+		s.does("recover demo --yes", noWriteLost)
+		s.serves(shopObject, lastObject)
+	})
+}
+
+// The old control plane never serves again, so each of these needs a way forward.
+func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
+	for name, story := range map[string]func(*replicated){
+		"the key has changed": func(s *replicated) {
+			s.useBucketSecret(laterPassword)
+			s.put(lastObject)
+			s.does("restore demo --yes", noWriteLost)
+		},
+		"the flavor is sold out": func(s *replicated) {
+			s.edits = []string{"replicas: 1, flavor: " + flavors[0], "replicas: 1, flavor: " + flavors[1]}
+			s.exits(1, applyFile)
+			s.world.SellOut(flavors[1])
+			s.put(lastObject)
+			s.exits(1, "restore demo --yes")
+			s.edits = nil
+			s.exits(exitConflict, applyFile, "were recorded")
+			s.does("restore demo --yes", noWriteLost)
+		},
+		"the image is missing": func(s *replicated) {
+			s.put(lastObject)
+			s.edits = []string{"ichor-kine:v1", "ichor-kine:" + world.MissingTag}
+			s.blocks("apply -f -")
+			s.does("cancel demo")
+			s.blocks("restore demo", "may have later writes")
+			s.does("resume demo")
+			s.soon("there is a new control plane", func() bool { return len(s.names(planes)) == 2 })
+			s.does("cancel demo")
+			s.edits = nil
+			s.exits(exitConflict, applyFile, "were recorded")
+			s.does("restore demo --yes", lastWriteOf)
+		},
+		"Temporal is lost": func(s *replicated) {
+			s.put(lastObject)
+			s.cancelWhen("restore demo", "the next generation is recorded", func() bool { return s.record().Replica.Generation > 1 })
+			s.loseTemporal()
+			s.follow(s.exits(exitConflict, applyFile), "is not finished", remedy.Restore(demo))
+		},
+		"the new machine is lost": func(s *replicated) {
+			old := s.record().BootstrapMachine
+			s.cancelWhen("restore demo", "the API is back", func() bool {
+				return s.record().BootstrapMachine != old && s.world.PutObject(s.record().Ref, lastObject)
+			})
+			s.vanish(s.runningPlanes()...)
+			time.Sleep(20 * time.Minute)
+			s.does("restore demo --yes", lastWriteOf)
+			s.wantProtected(2)
+		},
+		"the last generation is deleted": func(s *replicated) {
+			s.put(lastObject)
+			s.backUp()
+			s.does("restore demo --yes")
+			s.does("delete demo --yes")
+			s.world.Bucket().Delete(2)
+			s.exits(exitInvalid, "recover demo --yes", "/2 is empty")
+			s.does("recover demo --yes --backup latest")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSQLite(t, func(s *replicated) {
+				story(s)
+				s.serves(lastObject)
+			})
+		})
+	}
+}

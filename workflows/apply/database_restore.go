@@ -1,0 +1,33 @@
+package apply
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// awaitsRestore reports whether only a restore can bring the cluster back. A plan reports that as its problem.
+func (d *database) awaitsRestore(workflow.Context) bool {
+	return d.cluster.Resolved.Record.RestoresReplica() && !d.planner.planOnly
+}
+
+// recordForRestore records what may keep that restore from finishing, such as a wrong image or a sold-out flavor, and ends the change.
+func (d *database) recordForRestore(ctx workflow.Context) error {
+	if err := d.record(ctx); err != nil {
+		return err
+	}
+	if spec := d.planner.members.withWantedMachines(); !api.Equal(spec.ControlPlane, d.book.Spec.ControlPlane) {
+		stage, err := d.planner.members.pin(ctx, spec)
+		if err == nil {
+			err = d.planner.stages.Commit(ctx, &stage)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "only spec.kine and the machine settings of the control plane were recorded, because %s",
+		plan.FinishRestore(d.cluster.Resolved.Record))
+}
