@@ -583,13 +583,14 @@ linters:
             - github.com/ichor-project/ichor/grpcprovider$
             - github.com/ichor-project/ichor/starter$
             - github.com/ichor-project/ichor/worker$
-        # A module of its own, which runs on control planes and imports only the replica of Ichor.
+        # A module of its own, which runs on control planes and imports only the replica and the remedies of Ichor.
         ichor-kine:
           list-mode: strict
           files: ["${config-path}/cmd/ichor-kine/**", "!$test"]
           allow:
             - $gostd
             - github.com/benbjohnson/litestream$
+            - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/replica$
             - github.com/jackc/pgx/v5
             - github.com/k3s-io/kine/pkg/

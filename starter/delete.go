@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -127,7 +128,7 @@ func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool, losses
 		text += " " + objectsStay(spec)
 	}
 	if spec.HasReplica() {
-		text += " Writes that the control plane cannot upload are lost; ichor status shows the lag."
+		text += " Writes that the control plane cannot upload are lost (for the lag, see: " + string(remedy.Status(name)) + ")."
 	}
 	return ui.confirmed("delete cluster "+name, text, name)
 }

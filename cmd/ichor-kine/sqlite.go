@@ -13,6 +13,7 @@ import (
 	"github.com/k3s-io/kine/pkg/server"
 	"github.com/sirupsen/logrus"
 
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/replica"
 )
 
@@ -27,7 +28,7 @@ const (
 )
 
 var (
-	errClosed     = errors.New("its generation is closed, so this machine never serves it again; see: ichor status NAME")
+	errClosed     = fmt.Errorf("its generation is closed, so this machine never serves it again; see: %s", remedy.Status("NAME"))
 	errBucketBack = errors.New("the bucket answers, so the file is compared with the replica")
 )
 
@@ -146,7 +147,7 @@ func (d *sqliteDatabase) prepare(ctx context.Context, has replica.State, away er
 		d.notBefore = time.Now().Add(failedPause)
 	}
 	if replica.IsDamaged(err) {
-		return fmt.Errorf("%w; load a backup with: ichor restore NAME --snapshot latest", err)
+		return fmt.Errorf("%w; load a backup with: %s", err, remedy.RestoreFrom("NAME", "latest"))
 	}
 	return err
 }
