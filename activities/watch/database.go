@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -33,12 +32,7 @@ func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool
 	if err != nil {
 		return known
 	}
-	var out cluster.DatabaseHealth
-	if rec.Spec.HasReplica() {
-		out = w.askReplica(ctx, k, known.Replica)
-	} else {
-		out = w.askDatabase(ctx, k.Database, rec.Ref)
-	}
+	out := databaseProbe{w.Databases}.ask(ctx, rec, k, known)
 	if err := w.protectWorkers(ctx, rec, out.WentBack); err != nil {
 		activity.GetLogger(ctx).Warn("the database has gone back, and the worker nodes are not protected yet", "cluster", rec.Ref.Name, "error", err)
 	}
@@ -48,34 +42,6 @@ func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool
 	if !out.Outage(silent) {
 		out.NotServing, out.Behind = w.notServing(ctx, in, rec, bundle, silent)
 	}
-	return out
-}
-
-// askDatabase waits for a read and for a write as long as for the Kubernetes API, since an attempt asks all twice.
-func (w *Watch) askDatabase(ctx context.Context, db secrets.Database, ref cluster.Ref) cluster.DatabaseHealth {
-	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-	defer cancel()
-	out := cluster.DatabaseHealth{Address: db.Address(), CAExpires: db.CAExpiring(time.Now())}
-	has, err := w.Databases.Inspect(reading, db)
-	foreign := err == nil && (has.Owner.UID != ref.UID || !has.Objects || has.Emptied)
-	if err == nil {
-		err = plan.RefuseDatabase(has, ref, plan.HoldsCluster)
-	}
-	if !foreign {
-		out.WentBack = has.WentBack
-	}
-	if err == nil && !foreign {
-		writing, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-		defer cancel()
-		err = w.Databases.Probe(writing, db)
-	}
-	if err == nil {
-		return out
-	}
-	if out.Fault = activities.DatabaseFaultOf(err); foreign {
-		out.Fault = cluster.DatabaseUnusable
-	}
-	out.Error = strings.TrimPrefix(fault.MessageOf(err), cluster.KineURLField+": ")
 	return out
 }
 

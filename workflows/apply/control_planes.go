@@ -8,7 +8,6 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -158,33 +157,20 @@ func (m *membership) grow(ctx workflow.Context) error {
 // number is recorded with the rest, after the last has joined: a group that starts again creates as many as the
 // record says.
 func (m *membership) recordSettings(ctx workflow.Context) error {
-	spec := m.withWantedMachines()
-	if api.Equal(spec.ControlPlane, m.book.Spec.ControlPlane) {
+	machines := machineSettings{book: m.book, cluster: m.cluster}
+	spec, differs := machines.wanted()
+	if !differs {
 		return nil
 	}
 	if err := m.awaitFirstTurn(ctx); err != nil {
 		return err
 	}
-	stage, err := m.pin(ctx, spec)
+	stage, err := machines.pin(ctx, spec)
 	if err != nil {
 		return err
 	}
 	m.state.Begun = true
 	return m.stages.CommitAndApply(ctx, &stage)
-}
-
-// withWantedMachines returns the recorded spec with the wanted settings of the control planes' machines.
-func (m *membership) withWantedMachines() cluster.Spec {
-	spec, want := m.book.Spec, m.cluster.Resolved.Spec.ControlPlane
-	cp := &spec.ControlPlane
-	cp.Flavor, cp.DiskGiB, cp.Zone, cp.Zones, cp.AntiAffinity = want.Flavor, want.DiskGiB, want.Zone, want.Zones, want.AntiAffinity
-	return spec
-}
-
-// pin renders a spec with the recorded versions.
-func (m *membership) pin(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
-	return runbook.Call(ctx, &m.book.Caller, m.book.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: m.book.Ref(), Spec: spec, To: activities.VersionsOf(m.cluster.Resolved.Record.Pinned)})
 }
 
 // finish replaces and removes control planes, after the wanted spec has been recorded.

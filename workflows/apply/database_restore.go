@@ -5,7 +5,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -19,8 +18,9 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 	if err := d.record(ctx); err != nil {
 		return err
 	}
-	if spec := d.planner.members.withWantedMachines(); !api.Equal(spec.ControlPlane, d.book.Spec.ControlPlane) {
-		stage, err := d.planner.members.pin(ctx, spec)
+	machines := machineSettings{book: d.book, cluster: d.cluster}
+	if spec, differs := machines.wanted(); differs {
+		stage, err := machines.pin(ctx, spec)
 		if err == nil {
 			err = d.planner.stages.Commit(ctx, &stage)
 		}
