@@ -307,8 +307,8 @@ func hold(rec *cluster.Record, pause cluster.Pause, soak cluster.Soak) {
 // enter changes the phase, and forgets what belongs to the one before.
 func enter(rec *cluster.Record, phase cluster.Phase) {
 	rec.Phase, rec.Failure = phase, ""
-	if phase == cluster.PhaseReady {
-		rec.Recovery = nil
+	if phase == cluster.PhaseReady && rec.Recovery != nil {
+		rec.Recovery, rec.Replica.PendingLoss = nil, false
 	}
 }
 
@@ -466,6 +466,7 @@ func OpenCluster(ctx context.Context, s Store, ref cluster.Ref) (cluster.Record,
 
 func recordControlPlanes(rec *cluster.Record, in RecordChange) {
 	if rec.ControlPlanes = in.ControlPlanes; !in.StillRestoring {
+		rec.Replica.PendingLoss = rec.Replica.PendingLoss && !rec.RestoresReplica()
 		rec.Restoring = cluster.Restoring{}
 	}
 }

@@ -177,6 +177,7 @@ func (d *DatabaseClients) NewGeneration(
 			return false, fault.New(fault.NotYet, "fill the replica", "another attempt has reserved a later generation")
 		}
 		rec.Replica = cluster.Replica{Generation: n, Reserved: n, FilledBy: by, LastWrite: from.Written, Complete: from.Final}
+		rec.Replica.PendingLoss = r.Generation > 0 && !from.Final
 		rec.Epoch++
 		return true, nil
 	})

@@ -245,7 +245,7 @@ func (b *Backups) findKept(ctx context.Context, l lostRecord, key string, out *F
 	if in := (ObjectsInput{Ref: l.rec.Ref, Key: key, Recovers: true}); l.rec.Spec.HasReplica() {
 		var found FoundReplica
 		found, err = findReplica(ctx, b.Databases, l.rec, recorded, in)
-		out.KeepsObjects, out.Generation = found.Holds, found.Generation
+		out.KeepsObjects, out.Generation, out.Closed = found.Holds, found.Generation, found.Closed
 	} else {
 		_, out.KeepsObjects, err = wantedDatabase(ctx, b.Databases, l.rec, recorded, in)
 	}

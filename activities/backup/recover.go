@@ -36,8 +36,9 @@ type FindBackupResult struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// KeepsObjects means that the database of kine has the cluster's objects, so that no backup was read.
 	KeepsObjects bool `json:"keepsObjects,omitempty"`
-	// Generation is the one with the last writes, if the datastore has a replica.
-	Generation int `json:"generation,omitempty"`
+	// Generation is the one with the last writes, if the datastore has a replica. Closed says that it serves no more.
+	Generation int  `json:"generation,omitempty"`
+	Closed     bool `json:"closed,omitempty"`
 }
 
 // whileRecovering is how long the backups of a deleted cluster stay at least when its recovery begins.
@@ -146,7 +147,7 @@ func (b *Backups) readCopy(ctx context.Context, l *lostRecord, where string, ref
 		return err
 	}
 	l.rec, l.objects, err = l.backups.CopiedRecord(ctx, ref.Name, ref.UID)
-	if l.last.Ref == l.rec.Ref && l.last.Replica.Generation > l.rec.Replica.Generation { // the bucket may have lost the later one
+	if l.last.Ref == l.rec.Ref && l.last.Replica.Generation >= l.rec.Replica.Generation { // the bucket may have lost the later one
 		l.rec.Replica = l.last.Replica
 	}
 	return err

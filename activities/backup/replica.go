@@ -83,8 +83,6 @@ type GenerationInput struct {
 	From int         `json:"from"`
 	// By is the same for all runs of the operation: see cluster.Replica.
 	By string `json:"by"`
-	// Follows says that an unfinished operation has made that generation, whose losses count for this one.
-	Follows bool `json:"follows,omitempty"`
 	// Restoring is for the record; zero unless the operation is a restore.
 	Restoring cluster.Restoring `json:"restoring,omitzero"`
 	// Snapshot has the objects for the next generation; zero for those of this one.
@@ -112,7 +110,7 @@ func (rs *Restores) CloseReplica(ctx context.Context, in GenerationInput) (has c
 		if has, err = r.Inspect(ctx, in.From); has.Position != before {
 			moved = time.Now()
 		}
-		if err != nil || !plan.AwaitsFinal(has, slices.Contains(unanswered, nil), moved, time.Now()) {
+		if err != nil || !plan.AwaitsFinal(has, slices.Contains(unanswered, nil) || rec.BootstrapsSuccessor(), moved, time.Now()) {
 			return has, err
 		}
 	}
@@ -154,7 +152,7 @@ func (rs *Restores) FillReplica(ctx context.Context, in GenerationInput) (cluste
 	if _, err = rs.Databases.NewGeneration(ctx, in.Ref, r, in.By, func(n int) (none cluster.ReplicaState, _ error) {
 		if in.Snapshot.Key == "" {
 			read, err := r.Copy(ctx, in.From, n)
-			if in.Follows && !rec.Replica.Complete {
+			if rec.Replica.PendingLoss {
 				read = cluster.ReplicaState{Written: rec.Replica.LastWrite}
 			}
 			return read, err

@@ -1,6 +1,9 @@
 package cluster
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // MaxReplicaLag is the age of its last write from which a replica counts as behind. A control plane writes at least every few seconds.
 const MaxReplicaLag = time.Minute
@@ -15,11 +18,18 @@ type Replica struct {
 	// LastWrite is that of the generation from which it was filled; zero for none. Complete says that there was no later one.
 	LastWrite time.Time `json:"lastWrite,omitzero"`
 	Complete  bool      `json:"complete,omitempty"`
+	// PendingLoss says that no restore or recovery has finished since writes were lost, so that they count for the next one.
+	PendingLoss bool `json:"pendingLoss,omitempty"`
 }
 
 // RestoresReplica reports whether a restore has closed a generation, and is not finished. Nothing else may change the config of a control plane
 // then: the old one would get the generation of the new one.
 func (r Record) RestoresReplica() bool { return r.Spec.HasReplica() && !r.Restoring.Since.IsZero() }
+
+// BootstrapsSuccessor reports whether an unfinished restore or recovery may have started a control plane that ControlPlanes lacks.
+func (r Record) BootstrapsSuccessor() bool {
+	return r.BootstrapMachine != "" && !slices.ContainsFunc(r.ControlPlanes, func(n NodeAddress) bool { return n.MachineID == r.BootstrapMachine })
+}
 
 // ReplicaState is what a bucket has of a generation.
 type ReplicaState struct {

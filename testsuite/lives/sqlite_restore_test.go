@@ -180,6 +180,34 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.does("restore demo --yes", lastWriteOf)
 			s.wantProtected(2)
 		},
+		"a loss is two runs ago": func(s *replicated) {
+			key := s.backUp()
+			s.vanish(s.names(planes)...)
+			s.cancelWhen("restore demo", "the API is back", func() bool { return s.world.PutObject(s.record().Ref, lastObject) })
+			s.cancelWhen("restore demo --snapshot "+key, "the replica is closed", func() bool { _, open := s.world.Bucket().Generations(); return open == 0 })
+			s.does("restore demo --yes", lastWriteOf)
+			s.does("restore demo --yes", noWriteLost)
+		},
+		"only the former disk was given up": func(s *replicated) {
+			key := s.backUp()
+			s.vanish(s.names(planes)...)
+			s.cancelWhen("restore demo", "the API is back", func() bool { return s.world.PutObject(s.record().Ref, lastObject) })
+			s.world.CutOffDatabase(true, s.names(planes)...)
+			time.Sleep(2 * time.Minute)
+			s.blocks("restore demo --unreachable-is-lost --snapshot "+key, "may have later writes")
+			s.does("cancel demo")
+			s.does("restore demo --yes")
+		},
+		"a recovery is repeated while uploads fail": func(s *replicated) {
+			s.backUp()
+			s.does("delete demo --yes")
+			s.startByHand(api.TypeRecoverCluster, `{"cluster": "demo"}`)
+			s.soon("the API is back", func() bool { return s.world.PutObject(s.record().Ref, "Namespace early") })
+			s.does("cancel demo")
+			s.useBucketSecret(laterPassword)
+			s.put(lastObject)
+			s.does("recover demo --yes", noWriteLost)
+		},
 		"the last generation is deleted": func(s *replicated) {
 			s.put(lastObject)
 			s.backUp()

@@ -8,9 +8,9 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// awaitsRestore reports whether only a restore can bring the cluster back. A plan reports that as its problem.
+// awaitsRestore reports whether only a restore can bring the cluster back. A plan and drift correction only report that.
 func (d *database) awaitsRestore(workflow.Context) bool {
-	return d.cluster.Resolved.Record.RestoresReplica() && !d.planner.planOnly
+	return d.cluster.Resolved.Record.RestoresReplica() && !d.planner.planOnly && !d.planner.driftOnly
 }
 
 // recordForRestore records what may keep that restore from finishing, such as a wrong image or a sold-out flavor, and ends the change.

@@ -212,9 +212,7 @@ func (r *recovery) restore(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(machines, func(m cloud.Machine) bool {
-		return m.Ref.ID == rec.BootstrapMachine && m.State != cloud.MachineDeleting
-	}) {
+	if hasMachine(machines, rec.BootstrapMachine) {
 		return runbook.Fail(fault.Unsafe,
 			"etcd was restored on machine %s, which exists and does not answer. "+
 				"Restart it in the cloud, or delete it there if that does not help; then run: %s",
@@ -229,6 +227,10 @@ func (r *recovery) restore(ctx workflow.Context) error {
 		before = t.Node.MachineID
 	}
 	return err
+}
+
+func hasMachine(machines []cloud.Machine, id string) bool {
+	return slices.ContainsFunc(machines, func(m cloud.Machine) bool { return m.Ref.ID == id && m.State != cloud.MachineDeleting })
 }
 
 // restoreOn starts etcd on one of the control planes. before is the machine that the record names for another one.

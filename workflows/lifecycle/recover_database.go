@@ -33,12 +33,18 @@ func (r *recovery) configs(ctx workflow.Context) error {
 		backup.RestoreObjectsInput{Ref: r.Ref(), Snapshot: r.snapshot()})
 }
 
-// nextGeneration gives the new control plane a generation of the replica, unless an earlier run of this recovery has, and that is intact and unused.
+// nextGeneration gives the new control plane a generation of the replica, unless an earlier run of this recovery has, and that is intact and has not
+// lost its machine. A machine keeps its generation, since its disk may have later writes.
 func (r *recovery) nextGeneration(ctx workflow.Context) error {
+	machines, err := listMachines(ctx, &r.Runbook)
+	if err != nil {
+		return err
+	}
+	user := r.backup.Record.BootstrapMachine
+	lost := user != "" && !hasMachine(machines, user)
 	had, recovery := r.backup.Record.Replica, "recovery "+r.backup.Record.Recovery.ID
 	in := backup.GenerationInput{Ref: r.Ref(), From: r.backup.Generation, By: had.FilledBy, Snapshot: r.snapshot()}
-	in.Follows = strings.HasPrefix(had.FilledBy, recovery)
-	if !in.Follows || !r.backup.KeepsObjects || had.Generation != in.From || r.backup.Record.BootstrapMachine != "" {
+	if !strings.HasPrefix(had.FilledBy, recovery) || !r.backup.KeepsObjects || had.Generation != in.From || r.backup.Closed || lost {
 		in.By = recovery + " after " + strconv.Itoa(in.From)
 		if _, err := runbook.CloseReplica(ctx, &r.Runbook, plan.ForRestore, in); err != nil {
 			return err

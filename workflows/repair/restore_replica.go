@@ -91,15 +91,16 @@ func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	}
 	began := r.record.Restoring
 	follows := r.record.Replica.FilledBy == restoreID(began)
-	usable := r.found.Holds && !r.found.Closed && r.found.Generation == r.record.Replica.Generation && (r.found.Position == 1 || r.disk != "")
+	unused := r.found.Position == 1 && !r.record.BootstrapsSuccessor() // one may serve without uploading
+	usable := r.found.Holds && !r.found.Closed && r.found.Generation == r.record.Replica.Generation && (unused || r.disk != "")
 	if !follows || !usable || r.loads() && began.Key != r.in.Snapshot.Key {
 		began = cluster.Restoring{Key: r.in.Snapshot.Key, Since: workflow.Now(ctx).UTC()}
 	} else if r.loads() {
 		r.undo = ". If the objects from before the restore could be read, they are in the backup of " + began.Since.Format(time.RFC3339) + ": " +
 			string(remedy.ListBackups(r.in.Cluster))
 	}
-	r.consents = follows && r.found.Position == 1 // no control plane has used what an earlier run has filled
-	r.next = backup.GenerationInput{Ref: r.Ref(), From: r.found.Generation, By: restoreID(began), Follows: follows, Restoring: began, Snapshot: r.in.Snapshot}
+	r.consents = follows && unused // the earlier run has asked
+	r.next = backup.GenerationInput{Ref: r.Ref(), From: r.found.Generation, By: restoreID(began), Restoring: began, Snapshot: r.in.Snapshot}
 	return nil
 }
 
@@ -127,7 +128,7 @@ func (r *replicaRestoration) checkOld(ctx workflow.Context) error {
 	}
 	if in.UnreachableIsLost { // if it is unreachable, the person has given up its disk
 		if err := r.proveLoss(ctx, in); runbook.KindOf(err) != fault.Unsafe {
-			r.consents = true
+			r.consents = !r.record.BootstrapsSuccessor()
 			return err
 		}
 	}
