@@ -68,7 +68,7 @@ func TestInitOffersKineOnEveryProvider(t *testing.T) {
 }
 
 func TestInitGivesSQLiteOneControlPlane(t *testing.T) {
-	p := tryPool(t, newRack(3), nil, "--cloud machines --machines 192.168.1.11,192.168.1.12,192.168.1.13 --datastore sqlite"+withKine)
+	p := tryPool(t, newRack(3), nil, "--cloud machines --machines 192.168.1.11,192.168.1.12,192.168.1.13 --vip 192.168.1.10 --datastore sqlite"+withKine)
 	spec, _ := p.files(t)
 	wantText(t, spec+fmt.Sprint(p.result.Warnings), "datastore: sqlite", "replicas: 1", "the bucket was not checked")
 }
