@@ -2,6 +2,7 @@ package activities_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
 // bucketAt resolves each reference to its URL. Any request to its replica panics.
@@ -35,5 +37,35 @@ func TestReplicaInTheBucketOfTheStoreIsRefused(t *testing.T) {
 				t.Errorf("%s counts as in %q", url, store)
 			}
 		}
+	}
+}
+
+// emptyReplica has no generation, as a bucket does while the first upload is under way.
+type emptyReplica struct{ activities.Replica }
+
+func (emptyReplica) Generations(context.Context) ([]int, error) { return nil, nil }
+
+// An attempt that Temporal has given up still fills its generation, while the next one runs from start to end.
+func TestTwoAttemptsMakeOneGeneration(t *testing.T) {
+	s := fixture.New()
+	d := activities.DatabaseClients{Store: s.Activities().Records.Store}
+	var filled []int
+	attempt := func(by string, meanwhile func()) error {
+		_, err := d.NewGeneration(t.Context(), s.Rec.Ref, activities.OpenedReplica{Replica: emptyReplica{}}, by, func(n int) (cluster.ReplicaState, error) {
+			filled = append(filled, n)
+			meanwhile()
+			return cluster.ReplicaState{}, nil
+		})
+		return err
+	}
+	var second error
+	if first := attempt("a", func() { second = attempt("a", func() {}) }); !fault.Is(first, fault.NotYet) || second != nil {
+		t.Errorf("the first attempt: %v; the second: %v", first, second)
+	}
+	if again, other := attempt("a", func() {}), attempt("b", func() {}); again != nil || !fault.Is(other, fault.Unsafe) {
+		t.Errorf("a repetition: %v; an overtaken operation: %v", again, other)
+	}
+	if want := (cluster.Replica{Generation: 2, Reserved: 2, FilledBy: "a"}); s.Rec.Replica != want || !slices.Equal(filled, []int{1, 2}) {
+		t.Errorf("the record has %+v after the generations %v were filled", s.Rec.Replica, filled)
 	}
 }
