@@ -37,8 +37,8 @@ units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 test unit soak: split = -split testsuite/lives
 # make test-talosctl runs the subtests of this name, so that a first make test need not compile talosctl.
 unit_flags = -skip '$(if $(SKIP),$(SKIP)|)/real_talosctl'
-# Without AWS and Git, the worker of a first demo must refuse what needs them.
-test_slim = $(call suite,-tags slim -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource)
+# Without AWS, Git and SQLite, the worker of a first demo must refuse what needs them.
+test_slim = $(call suite,-tags slim -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource ./worker/adapter)
 # This test is in kine's module, which has etcd's client. Go's cache of results does not see the page that it reads outside the module.
 test_kine = GOWORK=off $(GO) test -C tools/kine -vet=off -count=1 .
 

@@ -1,0 +1,17 @@
+//go:build slim
+
+package adapter
+
+import (
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// make unit runs this test with the tag.
+func TestWithoutSQLite(t *testing.T) {
+	if _, err := (Replicas{}).Open(secrets.Database{}, "uid"); !fault.Is(err, fault.Invalid) {
+		t.Errorf("Open: %v", err)
+	}
+}
