@@ -99,8 +99,9 @@ export ICHOR_TEST_RELEASES = $(RELEASES)
 newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 # e2e/datastore runs the last worker that does not know kine.
 without_kine := $(BIN)/released/31e08832/ichor-worker
-# The suite kine runs the first ichor-kine, too.
-kine_tools := $(TOOLBIN)/weed $(TOOLBIN)/newest/etcdutl $(BIN)/released/e5e22c8a/ichor-kine
+# It and the suite kine also run the first release that does.
+first_kine := $(addprefix $(BIN)/released/e5e22c8a/,ichor-kine ichor-worker)
+kine_tools := $(TOOLBIN)/weed $(TOOLBIN)/newest/etcdutl $(first_kine)
 
 soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(without_kine) $(kine_tools))
 
@@ -111,7 +112,7 @@ soak: $(call with-dex,$(PACKAGES))
 SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
-systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine))
+systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine) $(first_kine))
 systems: $(if $(filter e2e/sqlite,$(SUITES)),$(TOOLBIN)/weed)
 systems: $(if $(filter kine,$(SUITES)),$(kine_tools))
 systems: $(if $(filter programs,$(SUITES)),$(ETCDS))

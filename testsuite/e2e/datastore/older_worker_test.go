@@ -21,10 +21,7 @@ const withoutKine = "31e08832"
 // withOlderWorker runs do while the only worker is of that release. Temporal is empty before and after, so that no workflow of one is run by the other.
 func withOlderWorker(s *kinetest.System, do func()) {
 	s.T.Helper()
-	folder := filepath.Join(e2e.Bin, "released", withoutKine)
-	if _, err := os.Stat(filepath.Join(folder, "ichor-worker")); err != nil {
-		s.T.Fatalf("%v; build it from the history of the repository, and run this test, with: make systems SUITES=e2e/datastore", err)
-	}
+	folder := filepath.Dir(releasedProgram(s.T, withoutKine, "ichor-worker"))
 	emptyTemporal := func() {
 		s.Must(s.StopTemporal(true))
 		s.Must(s.StartTemporal(s.T.Context()))
