@@ -42,8 +42,9 @@ show), groups (read is the time of the last read, silent is set while nodes are 
 and doing (what, node, group, since, until, waits, seen, retried, do).
 pause and soak are set while they hold up changes, and nodeWork
 while a node is still being changed by an operation that has ended. With kine, the group cp
-has database: address, fault (unreachable, refused or unusable), error, wentBack and
-notServing (control planes whose API server does not work).
+has database: address, fault (unreachable, refused, unusable, unwritable or blocked), error,
+wentBack and notServing (control planes whose API server does not work). With sqlite,
+database has replica: generation, fault (unreadable, behind or closed), error and since.
 
 JSON with --drift: cluster, want, nodes (each with differs), drifted, differences (where,
 what, remedy, correctable), unknown and running.`,
