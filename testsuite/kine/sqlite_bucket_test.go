@@ -49,7 +49,8 @@ func TestSQLiteKeysPassThroughGenerations(t *testing.T) {
 	t.Parallel()
 	want, random := []cluster.StoredKey{aNamespace}, rand.NewChaCha8([32]byte{})
 	for i := range int64(12) {
-		k := cluster.StoredKey{Key: fmt.Sprint("/registry/secrets/ü'%", i), Value: make([]byte, 1<<20), Created: 10 + i - i%2*8, Modified: 10 + i, Lease: i}
+		k := cluster.StoredKey{Key: fmt.Sprint("/registry/secrets/ü'%", i), Value: make([]byte, 1<<20), Created: 10 + i - i%2*8, Modified: 10 + i}
+		k.Lease = i * 86400         // seconds, so that none expires during the test
 		_, _ = random.Read(k.Value) // it never fails
 		want = append(want, k)
 	}
