@@ -30,7 +30,7 @@ func TestClusterOfTheFirstRelease(t *testing.T) {
 	current, _ := filepath.Glob(filepath.Join(e2e.Bin, "tools", "*")) // the pattern is right
 	link(append(current, releasedProgram(t, firstWithKine, "ichor-kine"))...)
 
-	s := kinetest.StartWithoutWorker(t, e2e.Options{CloudArgs: []string{"--tools", tools}}, 1)
+	s := kinetest.StartWithoutWorker(t, e2e.Options{CloudArgs: []string{"--tools", tools}}, 3)
 	s.Use(released)
 	s.StartWorker()
 	s.Create()
