@@ -121,6 +121,7 @@ func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.T
 	if err := b.copyClaims(ctx, rec, objects); err != nil {
 		return err
 	}
+	rec.Replica.PendingLoss = false // the copy outlasts the operation that reports the loss
 	return backups.CopyRecord(ctx, at, rec, objects)
 }
 

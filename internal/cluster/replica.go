@@ -26,7 +26,7 @@ type Replica struct {
 // then: the old one would get the generation of the new one.
 func (r Record) RestoresReplica() bool { return r.Spec.HasReplica() && !r.Restoring.Since.IsZero() }
 
-// BootstrapsSuccessor reports whether an unfinished restore or recovery may have started a control plane that ControlPlanes lacks.
+// BootstrapsSuccessor reports whether an unfinished restore may have started a control plane that ControlPlanes lacks.
 func (r Record) BootstrapsSuccessor() bool {
 	return r.BootstrapMachine != "" && !slices.ContainsFunc(r.ControlPlanes, func(n NodeAddress) bool { return n.MachineID == r.BootstrapMachine })
 }

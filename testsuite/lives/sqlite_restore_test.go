@@ -188,6 +188,23 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.does("restore demo --yes", lastWriteOf)
 			s.does("restore demo --yes", noWriteLost)
 		},
+		"the store is lost after a backup was loaded": func(s *replicated) {
+			s.does("restore demo --yes --snapshot " + s.backUp())
+			s.put(lastObject)
+			s.loseTemporal()
+			s.vanish(s.names(planes)...)
+			s.world.LoseStore()
+			s.does("recover demo --yes", lastWriteOf)
+		},
+		"the machine that has loaded a backup is lost": func(s *replicated) {
+			old := s.record().BootstrapMachine
+			s.cancelWhen("restore demo --snapshot "+s.backUp(), "the API is back", func() bool {
+				return s.record().BootstrapMachine != old && s.world.PutObject(s.record().Ref, lastObject)
+			})
+			s.vanish(s.runningPlanes()...)
+			time.Sleep(20 * time.Minute)
+			s.does("restore demo --yes", "an earlier run has loaded", "other writes are lost")
+		},
 		"only the former disk was given up": func(s *replicated) {
 			key := s.backUp()
 			s.vanish(s.names(planes)...)
