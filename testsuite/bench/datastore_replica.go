@@ -198,7 +198,8 @@ func (p *planes) greet(ctx context.Context, socket string) error {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: "localhost", RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
 	config.RootCAs.AppendCertsFromPEM(p.ca.PEM())
-	return tls.Client(conn, config).HandshakeContext(ctx)
+	secure := tls.Client(conn, config)
+	return errors.Join(secure.HandshakeContext(ctx), secure.CloseWrite()) // gRPC would wait two minutes for a first frame
 }
 
 // copyReplica makes the calls of the activities FindReplica and FillReplica.
