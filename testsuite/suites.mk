@@ -109,6 +109,9 @@ soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest
 with-dex = $(if $(filter %browser %e2e/console,$(1)),$(TOOLBIN)/dex)
 soak: $(call with-dex,$(PACKAGES))
 
+# The unit tests of this module run where it is compiled anyway, so that make test does not need it.
+test_ichor_kine = GOWORK=off $(GO) test -C cmd/ichor-kine -vet=off .
+
 SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
@@ -118,6 +121,7 @@ systems: $(if $(filter kine,$(SUITES)),$(kine_tools))
 systems: $(if $(filter programs,$(SUITES)),$(ETCDS))
 systems: $(call with-dex,$(SUITES))
 systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
+	$(if $(filter %kine,$(SUITES)),$(test_ichor_kine))
 	$(call suite,$(call below,$(SUITES)))
 
 systems-aws: ICHOR_TEST_CLOUD = aws

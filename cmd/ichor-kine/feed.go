@@ -107,12 +107,17 @@ func (f *feed) poll(ctx context.Context) error {
 	for _, e := range batch.Events {
 		f.note(e.KV.ModRevision, e.KV.Key)
 	}
+	f.publish(batch)
+	return nil
+}
+
+// publish moves the revision to that of a poll, and wakes the watches.
+func (f *feed) publish(batch server.EventBatch) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.recent = append(newest(f.recent), batch)
 	close(f.changed)
 	f.changed = make(chan struct{})
-	return nil
 }
 
 // newest returns a copy of the last polls that are within the limits, after a mark of the revision before them.

@@ -20,7 +20,8 @@ type changes struct {
 func (f *feed) watch(ctx context.Context, start int64) server.WatchResult {
 	events, failed := make(chan server.EventBatch), make(chan error, 1)
 	var next changes
-	known, err := f.reach(ctx, start-1)
+	now, err := f.reach(ctx, start-1)
+	known := now
 	if start > 0 {
 		known = start - 1
 	}
@@ -36,7 +37,7 @@ func (f *feed) watch(ctx context.Context, start int64) server.WatchResult {
 			failed <- err
 		}
 	}()
-	return server.WatchResult{CurrentRevision: next.CurrentRev, CompactRevision: next.compacted, Eventc: events, Errorc: failed}
+	return server.WatchResult{CurrentRevision: now, CompactRevision: next.compacted, Eventc: events, Errorc: failed}
 }
 
 func (f *feed) send(ctx context.Context, next changes, to chan<- server.EventBatch) (err error) {
