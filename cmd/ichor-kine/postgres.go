@@ -40,12 +40,13 @@ func (d postgresDatabase) session(ctx context.Context, serve func(server.Backend
 		return err
 	}
 	pool, note := sameServerAs(conn, end), d.seen.noting()
-	checked := make(chan struct{})
+	checked := make(chan error, 1)
 	go func() {
 		defer close(checked)
 		for sleep(ctx, checkEvery); ctx.Err() == nil; sleep(ctx, checkEvery) {
 			if err := d.check(ctx, conn); err != nil {
 				end(err)
+				checked <- err
 			}
 		}
 	}()
@@ -67,7 +68,9 @@ func (d postgresDatabase) session(ctx context.Context, serve func(server.Backend
 		serve(backend)
 	case <-ctx.Done():
 	}
-	<-checked
+	if err := <-checked; errors.Is(err, errRaised) { // the feed may have failed on it first, and no later check finds it again
+		return err
+	}
 	return context.Cause(ctx)
 }
 

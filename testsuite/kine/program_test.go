@@ -73,6 +73,26 @@ func TestOnlyTheAPIServerIsServed(t *testing.T) {
 	p.wantRestarts(1)
 }
 
+// The check and the poll for watches both wait for a restore, and either may end the session.
+func TestTheLogNamesEachRaise(t *testing.T) {
+	t.Parallel()
+	d := claimed(t, shared)
+	p := startPlane(t, d.Database)
+	must(t, p.process.Kill())
+	for n := 1; n <= 10; n++ {
+		must(t, client.Replace(t.Context(), d.Database, demo, fmt.Sprint(n), func(visit func(cluster.StoredKey) error) error {
+			d.awaitSessions(true, `wait_event_type = 'Lock' AND query LIKE '%ichor_cluster%'`)
+			return giving(objects)(visit)
+		}))
+		until(t, func() error {
+			if after := strings.Split(p.log(), "its revision was raised"); len(after) != 1+n || !strings.Contains(after[n], `msg="serving the database"`) {
+				return fmt.Errorf("the log names %d of %d raises, or no session follows", len(after)-1, n)
+			}
+			return nil
+		})
+	}
+}
+
 func TestOnlyTheClustersDatabaseIsServed(t *testing.T) {
 	t.Parallel()
 	d, p := newDatabase(t, shared), newPlane(t)
