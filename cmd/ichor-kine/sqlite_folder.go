@@ -87,7 +87,18 @@ func (f sqliteFolder) restore(ctx context.Context, from replica.Generation) erro
 	if err != nil {
 		return err
 	}
-	return cmp.Or(syncFolder(string(next)), os.Rename(string(next), string(f)), syncFolder(filepath.Dir(string(f))))
+	return next.moveTo(f)
+}
+
+// moveTo gives a folder its name once its entries are on the disk.
+func (f sqliteFolder) moveTo(to sqliteFolder) error {
+	if err := syncFolder(string(f)); err != nil {
+		return err
+	}
+	if err := os.Rename(string(f), string(to)); err != nil {
+		return err
+	}
+	return syncFolder(filepath.Dir(string(to)))
 }
 
 // continueAt gives Litestream a last transaction, after which it reads the whole file.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -42,7 +41,10 @@ func (r *replication) open(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := cmp.Or(r.db.Open(), r.file.write(ctx, r.db.Sync)); err != nil {
+	if err := r.db.Open(); err != nil {
+		return err
+	}
+	if err := r.file.write(ctx, r.db.Sync); err != nil {
 		return err
 	}
 	return r.store.Open(ctx)

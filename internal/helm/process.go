@@ -30,7 +30,10 @@ func startProcess(ctx context.Context, env []string) (process, error) {
 	cmd.Args, cmd.Env = []string{childName}, append([]string{}, env...) // nil would pass on the environment
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
-	return process{cmd, in, json.NewDecoder(out)}, cmp.Or(err, inErr, outErr, cmd.Start())
+	if err := cmp.Or(err, inErr, outErr); err != nil {
+		return process{}, err
+	}
+	return process{cmd, in, json.NewDecoder(out)}, cmd.Start()
 }
 
 // ask sends a request and returns its result; hook gets the replies before that. The child is killed when ctx ends. Without an error, it
