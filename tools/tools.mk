@@ -120,7 +120,7 @@ $(TOOLBIN)/kine: tools/kine/go.mod tools/kine/main.go
 ## ---------------------------------------------------------------- others
 
 # The datastore's program, which devcloud runs for a cluster with kine.
-$(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.* internal/replica/*.go internal/fault/*.go)
+$(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.* $(patsubst %,internal/%/*.go,replica remedy fault))
 	@mkdir -p $(TOOLBIN)
 	@printf '%s\n' '  tool    $(@F)'
 	@GOWORK=off $(GO) build -C cmd/ichor-kine -ldflags '-s -w' -o $(abspath $@) .
