@@ -129,7 +129,7 @@ func (d *sqliteDatabase) noteClosed(has replica.Markers) {
 
 // prepare returns nil if the file has all that the replica is known to have. It restores any other.
 func (d *sqliteDatabase) prepare(ctx context.Context, has replica.State, away error) error {
-	problem, err := d.folder.problem(ctx, d.clusterUID, has.Position)
+	problem, err := d.folder.problem(ctx, d.clusterUID, has)
 	if d.ended = d.closed && (problem != "" || has.Has(replica.Final)); d.ended {
 		return errClosed
 	}

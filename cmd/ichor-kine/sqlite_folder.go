@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -44,17 +46,38 @@ func (f sqliteFolder) isMarked(name string) bool {
 }
 
 // problem says why the file must not be served, given the last transaction of the replica; empty if it may.
-func (f sqliteFolder) problem(ctx context.Context, clusterUID string, replicated ltx.TXID) (string, error) {
+func (f sqliteFolder) problem(ctx context.Context, clusterUID string, has replica.State) (string, error) {
 	if _, err := os.Stat(f.file()); errors.Is(err, fs.ErrNotExist) {
 		return "does not exist", nil
 	}
 	switch _, last, err := litestream.NewDB(f.file()).MaxLTX(); {
 	case err != nil:
 		return "", err
-	case last < replicated: // Litestream would overwrite the replica with it
+	case last < has.Position, f.logEndsBefore(ctx, has.Last): // Litestream would overwrite the replica with it
 		return "is behind the replica", nil
 	}
 	return replica.Check(ctx, f.file(), clusterUID)
+}
+
+// logEndsBefore reports whether a transaction was read from the present write-ahead log, and is no longer in it. SQLite silently ends a log
+// before a damaged page.
+func (f sqliteFolder) logEndsBefore(ctx context.Context, tx ltx.Header) bool {
+	log, err := os.Open(f.file() + "-wal")
+	if err != nil {
+		return false
+	}
+	defer log.Close() //nolint:errcheck // it was read
+	const saltOffset = 16
+	var salt [8]byte
+	if _, err := log.ReadAt(salt[:], saltOffset); err != nil || binary.BigEndian.Uint64(salt[:]) != uint64(tx.WALSalt1)<<32|uint64(tx.WALSalt2) {
+		return false
+	}
+	frames, err := litestream.NewWALReader(log, slog.Default())
+	if err != nil {
+		return false
+	}
+	_, end, _, err := frames.PageMap(ctx)
+	return err == nil && max(end, litestream.WALHeaderSize) < tx.WALOffset+tx.WALSize
 }
 
 // setAside keeps the folder under another name, in place of the last such one.

@@ -67,6 +67,8 @@ type State struct {
 	Position ltx.TXID
 	// Written is when the control plane took that from its file, by its own clock. An upload may be much later.
 	Written time.Time
+	// Last is the header of that transaction, with its place in the write-ahead log. Only the method State reads it.
+	Last ltx.Header
 }
 
 // State reads the markers before the files, so that these are complete if Final is among them.
@@ -92,7 +94,7 @@ func (g Generation) State(ctx context.Context) (out State, err error) {
 	var header ltx.Header
 	raw, err := g.Head(ctx, fileName(newest), ltx.HeaderSize)
 	if err == nil && header.UnmarshalBinary(raw) == nil { // a restore reports the damage
-		out.Written = time.UnixMilli(header.Timestamp).UTC()
+		out.Last, out.Written = header, time.UnixMilli(header.Timestamp).UTC()
 	}
 	return out, err
 }

@@ -279,3 +279,24 @@ func TestSQLiteRunningNodeFallsBehind(t *testing.T) {
 	})
 	n.awaitLog("has later transactions", 1)
 }
+
+// A disk with a volatile cache loses confirmed writes with its power. SQLite then ends the log before them, and finds nothing wrong.
+func TestSQLiteLogLacksReplicatedWrites(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	n := b.serving(1)
+	first := n.put(oneKey, "earlier", 0)
+	log := filepath.Join(n.data(), demo.UID+"-1", "kine.db-wal")
+	earlier, err := os.ReadFile(log)
+	must(t, err)
+	last := n.put(oneKey, "later", first)
+	b.await(1, oneKey, "later")
+	n.kill()
+	must(t, os.WriteFile(log, earlier, 0o600))
+	n.start(n.db)
+	n.restartKilled()
+	n.want(oneKey, "later")
+	if n.wantCompacted(last); b.state(1).Restored.IsZero() {
+		t.Error("the worker cannot tell")
+	}
+}
