@@ -86,6 +86,9 @@ func (d *sqliteDatabase) session(ctx context.Context, serve func(server.Backend)
 		return err
 	}
 	defer file.close()
+	if d.closed && d.unreplicable != nil {
+		return d.finishDirectly(ctx)
+	}
 	if away == nil {
 		return d.replicate(ctx, file, has, serve)
 	}
@@ -176,6 +179,22 @@ func (d *sqliteDatabase) replicate(ctx context.Context, file sqliteDialect, has 
 	}
 	logrus.Info("the generation is closed; uploading the rest")
 	d.ended = r.finish(ctx, d.clusterUID)
+	return errClosed
+}
+
+// finishDirectly ends a closed generation without Litestream, which needs room for a copy. The file must just have been opened.
+func (d *sqliteDatabase) finishDirectly(ctx context.Context) error {
+	_, last, err := litestream.NewDB(d.folder.file()).MaxLTX()
+	if err != nil {
+		return err
+	}
+	if err := d.replica.Snapshot(ctx, d.folder.file(), last); err != nil {
+		return err
+	}
+	if err := d.replica.Mark(ctx, replica.Final, last); err != nil {
+		return err
+	}
+	d.ended = true
 	return errClosed
 }
 

@@ -109,16 +109,27 @@ func apply(to *os.File, from io.Reader) (header ltx.Header, err error) {
 
 // Fill uploads a closed database file as the first transaction, whole or not at all.
 func (g Generation) Fill(ctx context.Context, name string) error {
+	return g.upload(ctx, name, 0, 1)
+}
+
+// Snapshot uploads a database file with an empty write-ahead log in place of the transactions up to one.
+func (g Generation) Snapshot(ctx context.Context, name string, last ltx.TXID) error {
+	return g.upload(ctx, name, litestream.SnapshotLevel, last)
+}
+
+func (g Generation) upload(ctx context.Context, name string, level int, last ltx.TXID) error {
 	from, to := io.Pipe()
 	defer from.Close() //nolint:errcheck // it never fails
-	go func() { to.CloseWithError(Encode(to, name, 1)) }()
-	_, err := g.WriteLTXFile(ctx, 0, 1, 1, from)
+	go func() { to.CloseWithError(encode(to, name, 1, last)) }()
+	_, err := g.WriteLTXFile(ctx, level, 1, last, from)
 	return err
 }
 
 // Encode writes a transaction that leaves a database as a closed file has it. The first has all pages. A later one must follow that state, and
 // only repeats a page. It belongs to no write-ahead log, so Litestream puts the whole database into the next one.
-func Encode(to io.Writer, name string, id ltx.TXID) error {
+func Encode(to io.Writer, name string, id ltx.TXID) error { return encode(to, name, id, id) }
+
+func encode(to io.Writer, name string, first, last ltx.TXID) error {
 	file, err := os.Open(name)
 	if err != nil {
 		return err
@@ -135,10 +146,10 @@ func Encode(to io.Writer, name string, id ltx.TXID) error {
 	}
 	pages := uint32(info.Size() / pageSize)
 	err = encoder.EncodeHeader(ltx.Header{
-		Version: ltx.Version, Flags: ltx.HeaderFlagNoChecksum, PageSize: pageSize, Commit: pages, MinTXID: id, MaxTXID: id,
+		Version: ltx.Version, Flags: ltx.HeaderFlagNoChecksum, PageSize: pageSize, Commit: pages, MinTXID: first, MaxTXID: last,
 		Timestamp: time.Now().UnixMilli(), WALOffset: litestream.WALHeaderSize,
 	})
-	if id > 1 {
+	if first > 1 {
 		pages = 1
 	}
 	for n, page := uint32(1), make([]byte, pageSize); n <= pages && err == nil; n++ {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/superfly/ltx"
+
 	"github.com/ichor-project/ichor/testsuite/seaweedfs"
 )
 
@@ -299,4 +301,20 @@ func TestSQLiteLogLacksReplicatedWrites(t *testing.T) {
 	if n.wantCompacted(last); b.state(1).Restored.IsZero() {
 		t.Error("the worker cannot tell")
 	}
+}
+
+// A disk without room for a copy is a reason to replace the machine, whose last writes are then only in its file.
+func TestSQLiteClosingNeedsNoRoom(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	n := b.serving(1)
+	must(t, n.program.Stop())
+	last := slices.Max(n.transactions())
+	_, id, err := ltx.ParseFilename(filepath.Base(last))
+	must(t, errors.Join(err, os.Mkdir(filepath.Join(filepath.Dir(last), ltx.FormatFilename(id+1, id+1)+".tmp"), 0o700))) // in the way of the copy
+	n.serving(n.db).put(oneKey, "kept", 0)
+	n.awaitLog("changes stay on this machine", 1)
+	must(t, b.Close(t.Context(), 1))
+	b.awaitFinal(1)
+	must(t, b.has(1, oneKey, "kept"))
 }
