@@ -159,7 +159,7 @@ func (d *sqliteDatabase) prepare(ctx context.Context, has replica.State, away er
 func (d *sqliteDatabase) replicate(ctx context.Context, file sqliteDialect, has replica.State, serve func(server.Backend)) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	r, err := startReplication(ctx, file, &uploader{db: litestream.NewDB(d.folder.file()), replica: d.replica, uploaded: has.Position, end: end})
+	r, err := startReplication(ctx, file, d.clusterUID, &uploader{db: litestream.NewDB(d.folder.file()), replica: d.replica, uploaded: has.Position, end: end})
 	if err != nil {
 		d.unreplicable = err
 		return err

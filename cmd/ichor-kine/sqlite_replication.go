@@ -50,8 +50,8 @@ func (r *replication) open(ctx context.Context) error {
 	return r.store.Open(ctx)
 }
 
-func startReplication(ctx context.Context, file sqliteDialect, u *uploader) (*replication, error) {
-	u.db.Replica = litestream.NewReplicaWithClient(u.db, u.replica)
+func startReplication(ctx context.Context, file sqliteDialect, clusterUID string, u *uploader) (*replication, error) {
+	u.db.Replica = litestream.NewReplicaWithClient(u.db, &guarded{Generation: u.replica, file: u.db.Path(), clusterUID: clusterUID, checked: time.Now()})
 	u.db.MonitorInterval, u.db.Replica.MonitorEnabled = 0, false
 	r := &replication{uploader: u, file: file, store: litestream.NewStore([]*litestream.DB{u.db}, litestream.DefaultCompactionLevels)}
 	err := r.open(ctx)

@@ -63,12 +63,17 @@ func Create(ctx context.Context, name, clusterUID string) error {
 	})
 }
 
-// Check reads a whole file, and returns what keeps it from being the database of a cluster; empty for nothing.
+// Check reads a whole file, and returns what keeps it from being the database of a cluster; empty for nothing. Writers do not wait for it.
 func Check(ctx context.Context, name, clusterUID string) (problem string, err error) {
+	db, err := sql.Open("sqlite", DSN(name))
+	if err != nil {
+		return "", err
+	}
 	var uid, integrity string
-	err = InTransaction(ctx, name, func(tx *sql.Tx) error {
-		return tx.QueryRowContext(ctx, `SELECT coalesce((SELECT uid FROM ichor_cluster), ''), * FROM pragma_integrity_check`).Scan(&uid, &integrity)
-	})
+	err = db.QueryRowContext(ctx, `SELECT coalesce((SELECT uid FROM ichor_cluster), ''), * FROM pragma_integrity_check`).Scan(&uid, &integrity)
+	if closing := db.Close(); err == nil {
+		err = closing
+	}
 	switch answer, ok := errors.AsType[*sqlite.Error](err); {
 	case ok && slices.Contains([]int{codes.SQLITE_CORRUPT, codes.SQLITE_NOTADB, codes.SQLITE_ERROR}, answer.Code()&0xff): // the last is for a missing table
 		return fmt.Sprintf("is damaged (%v)", err), nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/superfly/ltx"
 
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/seaweedfs"
 )
 
@@ -317,4 +318,38 @@ func TestSQLiteClosingNeedsNoRoom(t *testing.T) {
 	must(t, b.Close(t.Context(), 1))
 	b.awaitFinal(1)
 	must(t, b.has(1, oneKey, "kept"))
+}
+
+// The snapshot after a long outage stands for the daily one.
+func TestSQLiteDamagedFileLeavesTheReplicaSound(t *testing.T) {
+	t.Parallel()
+	const pageSize = 4096
+	b := newBucket(t, cluster.StoredKey{Key: otherKey, Value: make([]byte, 100*pageSize), Created: 2, Modified: 2})
+	n := b.serving(1)
+	revision := n.put(oneKey, "kept", 0)
+	b.await(1, oneKey, "kept")
+	until(t, func() error {
+		if len(b.objects(b.folder(1)+"0009/")) == 0 {
+			return errors.New("the first snapshot is missing")
+		}
+		return nil
+	})
+	n.gateway.Intercept(seaweedfs.Away)
+	file, err := os.OpenFile(filepath.Join(n.data(), demo.UID+"-1", "kine.db"), os.O_WRONLY, 0)
+	must(t, err)
+	_, err = file.WriteAt(make([]byte, pageSize), 50*pageSize)
+	must(t, errors.Join(err, file.Close()))
+	oldest := slices.Max(n.transactions())
+	until(t, func() error {
+		if revision = n.put(oneKey, "kept", revision); slices.Contains(n.transactions(), oldest) {
+			time.Sleep(time.Second / 2)
+			return errors.New("all transactions stay")
+		}
+		return nil
+	})
+	n.gateway.Intercept(nil)
+	n.awaitLog("gets no snapshot", 1)
+	n.restart()
+	n.restartKilled()
+	n.want(oneKey, "kept")
 }
