@@ -54,6 +54,7 @@ func startReplication(ctx context.Context, file sqliteDialect, clusterUID string
 	u.db.Replica = litestream.NewReplicaWithClient(u.db, &guarded{Generation: u.replica, file: u.db.Path(), clusterUID: clusterUID, checked: time.Now()})
 	u.db.MonitorInterval, u.db.Replica.MonitorEnabled = 0, false
 	r := &replication{uploader: u, file: file, store: litestream.NewStore([]*litestream.DB{u.db}, litestream.DefaultCompactionLevels)}
+	u.db.ShutdownSyncTimeout = 0 // stop uploads the rest; Litestream would report its own attempt as failed
 	err := r.open(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	var loops sync.WaitGroup
