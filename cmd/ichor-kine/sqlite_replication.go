@@ -67,7 +67,7 @@ func startReplication(ctx context.Context, file sqliteDialect, clusterUID string
 		_ = r.store.Close(ctx) // it only frees the file
 		return nil, err
 	}
-	due := make(chan struct{}, 1)
+	due := make(chan struct{})
 	loops.Go(func() { r.read(ctx, due) })
 	loops.Go(func() {
 		var log failures
@@ -78,14 +78,16 @@ func startReplication(ctx context.Context, file sqliteDialect, clusterUID string
 	return r, nil
 }
 
-// read turns the writes of each interval into a transaction on this machine, also while uploads hang.
+// read turns the writes of each interval into a transaction on this machine, also while uploads hang. Each transaction needs a request, so a
+// slow bucket gets fewer and larger ones.
 func (r *replication) read(ctx context.Context, due chan<- struct{}) {
 	defer close(due)
 	var log failures
 	for ticks, beat := time.Tick(syncEvery), time.Now(); ctx.Err() == nil; {
 		select {
 		case due <- struct{}{}:
-		default:
+		case <-time.After(heartbeatEvery):
+		case <-ctx.Done():
 		}
 		select {
 		case <-ticks:

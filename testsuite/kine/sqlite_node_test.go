@@ -3,9 +3,11 @@ package kine
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -352,4 +354,31 @@ func TestSQLiteDamagedFileLeavesTheReplicaSound(t *testing.T) {
 	n.restart()
 	n.restartKilled()
 	n.want(oneKey, "kept")
+}
+
+func TestSQLiteKeepsUpWithASlowBucket(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	n := b.serving(1)
+	revision := n.put(oneKey, "kept", 0)
+	b.await(1, oneKey, "kept")
+	n.gateway.Intercept(func(w http.ResponseWriter, r *http.Request, pass http.Handler) {
+		if r.Method == http.MethodPut {
+			time.Sleep(2 * time.Second) // two of the intervals in which the node reads its writes
+		}
+		pass.ServeHTTP(w, r)
+	})
+	from := b.state(1).Position
+	until(t, func() error {
+		revision = n.put(oneKey, "kept", revision)
+		uploaded := b.state(1).Position
+		_, read, err := ltx.ParseFilename(filepath.Base(slices.Max(n.transactions())))
+		if err == nil && (uploaded < from+8 || uint64(read) > uploaded+2) {
+			return fmt.Errorf("the node has transaction %d, and the replica %d", read, uploaded)
+		}
+		return err
+	})
+	if log := n.log(); strings.Contains(log, "uploading the whole database") {
+		t.Errorf("only a snapshot has ended the backlog:\n%s", log)
+	}
 }
