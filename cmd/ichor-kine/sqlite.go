@@ -178,7 +178,7 @@ func (d *sqliteDatabase) replicate(ctx context.Context, file sqliteDialect, has 
 		return err
 	}
 	logrus.Info("the generation is closed; uploading the rest")
-	d.ended = r.finish(ctx, d.clusterUID)
+	d.ended = r.finish(ctx)
 	return errClosed
 }
 

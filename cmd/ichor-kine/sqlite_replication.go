@@ -28,6 +28,7 @@ type replication struct {
 	*uploader
 	store *litestream.Store
 	file  sqliteDialect
+	guard *guarded
 	// pause ends the loops, and waits for them.
 	pause func()
 }
@@ -51,9 +52,10 @@ func (r *replication) open(ctx context.Context) error {
 }
 
 func startReplication(ctx context.Context, file sqliteDialect, clusterUID string, u *uploader) (*replication, error) {
-	u.db.Replica = litestream.NewReplicaWithClient(u.db, &guarded{Generation: u.replica, file: u.db.Path(), clusterUID: clusterUID, checked: time.Now()})
+	guard := &guarded{Generation: u.replica, file: u.db.Path(), clusterUID: clusterUID, checked: time.Now()}
+	u.db.Replica = litestream.NewReplicaWithClient(u.db, guard)
 	u.db.MonitorInterval, u.db.Replica.MonitorEnabled = 0, false
-	r := &replication{uploader: u, file: file, store: litestream.NewStore([]*litestream.DB{u.db}, litestream.DefaultCompactionLevels)}
+	r := &replication{uploader: u, file: file, guard: guard, store: litestream.NewStore([]*litestream.DB{u.db}, litestream.DefaultCompactionLevels)}
 	u.db.ShutdownSyncTimeout = 0 // stop uploads the rest; Litestream would report its own attempt as failed
 	err := r.open(ctx)
 	ctx, cancel := context.WithCancel(ctx)
@@ -124,18 +126,15 @@ func (r *replication) flush(ctx context.Context, last func() error) (done bool) 
 }
 
 // finish marks the replica as final. The disk is deleted next, so a snapshot first replaces all objects, any of which may be damaged.
-func (r *replication) finish(ctx context.Context, clusterUID string) (done bool) {
+func (r *replication) finish(ctx context.Context) (done bool) {
 	r.pause()
 	r.verified = time.Time{}
+	r.guard.forget()
 	return r.flush(ctx, func() error {
 		within, cancel := context.WithTimeout(ctx, stopTimeout) // the worker waits a minute
 		defer cancel()
-		problem, err := replica.Check(within, r.db.Path(), clusterUID)
-		if problem == "" && err == nil {
-			_, err = r.db.Snapshot(within)
-		}
-		if problem != "" || err != nil {
-			logrus.WithError(err).WithField("file", problem).Warn("the replica gets no last snapshot")
+		if _, err := r.db.Snapshot(within); err != nil {
+			logrus.WithError(err).Warn("the replica gets no last snapshot")
 		}
 		return r.replica.Mark(ctx, replica.Final, r.uploaded)
 	})

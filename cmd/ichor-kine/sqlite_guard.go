@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/benbjohnson/litestream"
+	"github.com/superfly/ltx"
+
+	"github.com/ichor-project/ichor/internal/replica"
+)
+
+// guarded is a replica that takes no snapshot of a damaged file. A restore begins with the last one, while the transactions before it are sound.
+type guarded struct {
+	replica.Generation
+	file, clusterUID string
+
+	mu sync.Mutex
+	// checked and problem are of the last check, since a snapshot that fails is repeated every second.
+	checked time.Time
+	problem string
+}
+
+func (g *guarded) WriteLTXFile(ctx context.Context, level int, first, last ltx.TXID, body io.Reader) (*ltx.FileInfo, error) {
+	if level == litestream.SnapshotLevel {
+		if err := g.check(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return g.Generation.WriteLTXFile(ctx, level, first, last, body)
+}
+
+func (g *guarded) check(ctx context.Context) (err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.checked) >= failedPause {
+		if g.problem, err = replica.Check(ctx, g.file, g.clusterUID); err != nil {
+			return err
+		}
+		g.checked = time.Now()
+	}
+	if g.problem != "" {
+		return fmt.Errorf("the replica gets no snapshot, since the file %s", g.problem)
+	}
+	return nil
+}
+
+// forget has the next snapshot check the file again.
+func (g *guarded) forget() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.checked = time.Time{}
+}
