@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -163,6 +164,22 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.edits = nil
 			s.exits(exitConflict, applyFile, "were recorded")
 			s.does("restore demo --yes", lastWriteOf)
+		},
+		"a patch breaks the control plane": func(s *replicated) {
+			s.put(lastObject)
+			s.file.breaks = planes
+			s.cancelWhen("apply -f -", "it is broken", func() bool { return strings.Contains(s.machines(planes)[0].Config, world.Broken) })
+			s.await("the run ends", s.idle)
+			s.does("restore demo --yes --detach")
+			s.await("the restore fails", s.idle)
+			s.file.breaks = ""
+			s.exits(exitConflict, applyFile, "were recorded", "delete its machine")
+			s.vanish(s.runningPlanes()...)
+			time.Sleep(20 * time.Minute)
+			if s.types("restore", demo, "--yes").code != 0 { // the group does not watch a failed machine, so it learns of the loss only now
+				s.does("restore demo --yes")
+			}
+			s.does(applyFile)
 		},
 		"Temporal is lost": func(s *replicated) {
 			s.put(lastObject)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -13,13 +14,16 @@ func (d *database) awaitsRestore(workflow.Context) bool {
 	return d.cluster.Resolved.Record.RestoresReplica() && !d.planner.planOnly && !d.planner.driftOnly
 }
 
-// recordForRestore records what may keep that restore from finishing, such as a wrong image or a sold-out flavor, and ends the change.
+// recordForRestore records what may keep that restore from finishing, such as a wrong image, a harmful patch or a sold-out flavor, and ends the change.
 func (d *database) recordForRestore(ctx workflow.Context) error {
 	if err := d.record(ctx); err != nil {
 		return err
 	}
 	machines := machineSettings{book: d.book, cluster: d.cluster}
-	if spec, differs := machines.wanted(); differs {
+	spec, _ := machines.wanted()
+	want := d.cluster.Resolved.Spec
+	spec.Talos.Patches, spec.ControlPlane.Patches = want.Talos.Patches, want.ControlPlane.Patches
+	if !api.Equal(spec, d.book.Spec) {
 		stage, err := machines.pin(ctx, spec)
 		if err == nil {
 			err = d.planner.stages.Commit(ctx, &stage)
@@ -28,6 +32,6 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 			return err
 		}
 	}
-	return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "only spec.kine and the machine settings of the control plane were recorded, because %s",
-		plan.FinishRestore(d.cluster.Resolved.Record))
+	return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "only spec.kine, and the patches and machine settings for a new control plane were recorded. "+
+		"If the restore has made one that needs other patches, delete its machine. The rest waits, because %s", plan.FinishRestore(d.cluster.Resolved.Record))
 }
