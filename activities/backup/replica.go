@@ -56,9 +56,8 @@ func findReplica(
 	if out.ReplicaState, err = r.Newest(ctx); err != nil {
 		return out, err
 	}
-	if former.Generation == out.Generation && former.Position > out.Position {
-		return out, refuseURL("%s lacks writes of the cluster's replica %s, which still answers; name that one, and apply another URL afterwards",
-			out.Address, former.Address)
+	if err := plan.RefuseFormer(out.ReplicaState, former); err != nil {
+		return out, refuseURL("%v", err)
 	}
 	out.Behind = out.IsBehind(time.Now())
 	err = r.Verify(ctx, out.Generation)

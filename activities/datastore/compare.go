@@ -171,9 +171,16 @@ func (d *Datastore) checkMove(ctx context.Context, rec cluster.Record, nodes []p
 	if recorded.Database.Equal(want.Database) || !rec.RestoresReplica() && slices.ContainsFunc(nodes, func(n plan.KineNode) bool { return n.Serves }) {
 		return nil
 	}
+	var former cluster.ReplicaState // before the other, which may be the same with a new key
+	if was, err := d.Databases.ReplicaOf(recorded, nil); err == nil {
+		former, _ = was.State(ctx) // it may be lost
+	}
 	has, err := d.Databases.CheckReplica(ctx, rec)
-	if err != nil || has.Position > 0 {
+	if err != nil {
 		return err
+	}
+	if has.Position > 0 {
+		return plan.RefuseFormer(has, former)
 	}
 	return fault.New(fault.Invalid, "", "%s, and the control plane does not serve, so it cannot fill that; name the bucket and prefix that have the "+
 		"replica. If it is lost, load a backup: %s", plan.LastWrite(has), remedy.RestoreFrom(rec.Ref.Name, "latest"))

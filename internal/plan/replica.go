@@ -21,6 +21,15 @@ func RefuseReplica(has cluster.ReplicaState, rec cluster.Record) error {
 	return nil
 }
 
+// RefuseFormer returns why a cluster must not leave the replica former for another, or nil. Errors: Invalid.
+func RefuseFormer(has, former cluster.ReplicaState) error {
+	if former.Generation != has.Generation || former.Position <= has.Position {
+		return nil
+	}
+	return fault.New(fault.Invalid, "", "%s lacks writes of the cluster's replica %s, which still answers; name that one, and apply another URL afterwards",
+		has.Address, former.Address)
+}
+
 // FinishRestore says what to do about a record that RestoresReplica.
 func FinishRestore(rec cluster.Record) remedy.Remedy {
 	return "a restore has closed the replica of the control plane, and is not finished; run: " + remedy.RestoreFrom(rec.Ref.Name, rec.Restoring.Key)

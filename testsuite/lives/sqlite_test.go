@@ -186,3 +186,19 @@ func TestSQLiteBucketOutage(t *testing.T) {
 		s.wantProtected(0)
 	})
 }
+
+// The former prefix keeps an open generation with the same number.
+func TestSQLiteStaysAwayFromAFormerReplica(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.world.SetSecret(restoredURL, world.BucketURL(databasePassword, "other"))
+		s.does(applyFile)
+		s.put(lastObject)
+		s.vanish(s.names(planes)...)
+		s.world.SetSecret(restoredURL, world.BucketURL(databasePassword, "shop"))
+		s.exits(exitConflict, applyFile, "lacks writes")
+		s.refuses("restore demo --yes", "lacks writes")
+		s.world.SetSecret(restoredURL, world.BucketURL(databasePassword, "other"))
+		s.does("restore demo --yes")
+		s.serves(lastObject)
+	})
+}

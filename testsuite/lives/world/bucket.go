@@ -1,7 +1,6 @@
 package world
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/url"
@@ -142,7 +141,7 @@ func (b *Bucket) replicate() {
 		}
 		switch uses, reaches := b.generationOf(g.user); {
 		case uses == g && reaches:
-			g.state, g.Written, g.Position = g.file, time.Now().UTC(), cmp.Or(g.Position, 2)
+			g.state, g.Written, g.Position = g.file, time.Now().UTC(), max(g.Position, 2+uint64(len(g.file.objects))) // it grows with the writes
 			g.Final = g.Closed && time.Since(g.closedAt) >= closeTime
 		case g.state == g.file:
 			g.state, g.Written = g.file.clone(), time.Now().UTC()
