@@ -30,7 +30,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
 	setPool(rec, pool, gets)
-	rec.SpecDigest, rec.Due = specDigestOf(*rec), plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
+	rec.SpecDigest, rec.Due = SpecDigestOf(*rec), plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
 	return nil
 }
 
@@ -64,7 +64,7 @@ func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) e
 			rec.Spec.NodeGroups[i].Min = min(g.Min, least)
 		}
 	}
-	rec.SpecDigest = specDigestOf(*rec)
+	rec.SpecDigest = SpecDigestOf(*rec)
 	return nil
 }
 
@@ -75,7 +75,8 @@ func setPool(rec *cluster.Record, src cluster.Source, pool cluster.Pool) {
 	rec.Spec, rec.Pinned.OwnImages = next, pool.OwnImages()
 }
 
-func specDigestOf(rec cluster.Record) string {
+// SpecDigestOf returns the digest that the spec of a record has.
+func SpecDigestOf(rec cluster.Record) string {
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}
 	return c.Normalise().Digest()
 }

@@ -202,3 +202,17 @@ func TestSQLiteStaysAwayFromAFormerReplica(t *testing.T) {
 		s.serves(lastObject)
 	})
 }
+
+func TestSQLiteRecoversFromItsLastBucket(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.backUp()
+		s.world.SetSecret("env:OTHER_URL", world.BucketURL(databasePassword, "other"))
+		s.edits = []string{restoredURL, "env:OTHER_URL"}
+		s.does(applyFile)
+		s.put(lastObject)
+		s.does("delete demo --yes", "stays in s3://replicas/other/")
+		s.does("recover demo --yes", noWriteLost)
+		s.serves(lastObject)
+		s.does(planKine, "No changes")
+	})
+}
