@@ -115,17 +115,17 @@ func (d *DatabaseClients) CheckReplica(ctx context.Context, rec cluster.Record) 
 	return has, plan.RefuseReplica(has, rec)
 }
 
-// ReplicaLag fails unless the recorded replica of a cluster is known to have all but its last writes.
-func (d *DatabaseClients) ReplicaLag(ctx context.Context, rec cluster.Record) error {
+// ReplicaLag fails unless the recorded replica of a cluster is known to have all but its last writes. readable says that it has some.
+func (d *DatabaseClients) ReplicaLag(ctx context.Context, rec cluster.Record) (readable bool, err error) {
 	r, err := d.ReplicaOf(d.Recorded(ctx, rec))
 	if err != nil {
-		return err
+		return false, err
 	}
 	has, err := r.State(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
-	return plan.RefuseLag(has, rec, time.Now())
+	return has.Position > 0, plan.RefuseLag(has, rec, time.Now())
 }
 
 // AwaitReplica returns when the recorded replica of a cluster, if it has one, has all writes that were confirmed before the call, or gets no more.

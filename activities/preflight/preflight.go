@@ -3,6 +3,7 @@ package preflight
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
@@ -257,8 +258,19 @@ func (c *findings) store(ctx context.Context) {
 		c.problem("store", "snapshots of etcd could not be stored: %v; check the worker's store settings", err)
 	}
 	if c.rec.Spec.HasReplica() {
-		if err := c.Kube.Databases.ReplicaLag(ctx, c.rec); err != nil {
-			c.unhealthy(cluster.KineURLField, "the control plane may have the only copy of the last changes: %v", err)
-		}
+		c.replica(ctx)
 	}
+}
+
+// replica accepts a lag for machine configs, which may cure it: they have the control plane's routes, proxy, name servers and time servers.
+func (c *findings) replica(ctx context.Context) {
+	readable, err := c.Kube.Databases.ReplicaLag(ctx, c.rec)
+	if err == nil {
+		return
+	}
+	report := c.unhealthy
+	if readable && !slices.ContainsFunc(c.in.Stages, func(s plan.Stage) bool { return s.Kind != plan.StageConfig }) {
+		report = c.warning
+	}
+	report(cluster.KineURLField, "the control plane may have the only copy of the last changes: %v", err)
 }

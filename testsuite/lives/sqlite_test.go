@@ -216,3 +216,16 @@ func TestSQLiteRecoversFromItsLastBucket(t *testing.T) {
 		s.does(planKine, "No changes")
 	})
 }
+
+func TestSQLiteGetsAConfigWhileItIsBehind(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.world.CutOffDatabase(true, s.names(planes)...)
+		time.Sleep(5 * time.Minute)
+		s.file.network = "machine: {network: {nameservers: [192.0.2.53]}}"
+		s.does(applyFile, "may have the only copy")
+
+		s.world.Bucket().SetAway(true)
+		s.file.sysctl++
+		s.exits(exitConflict, applyFile, "nothing was changed", "does not answer")
+	})
+}
