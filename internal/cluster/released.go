@@ -59,6 +59,9 @@ func (r Record) Unreleasable() string {
 	case r.Rotation != nil:
 		return fmt.Sprintf("the rotation of the %s has not finished; first run: %s",
 			r.Rotation.Secret, remedy.ContinueRotation(name, string(r.Rotation.Secret)))
+	case r.RestoresReplica():
+		return fmt.Sprintf("a restore has closed the replica of the control plane, and is not finished; first run: %s",
+			remedy.RestoreFrom(name, r.Restoring.Key))
 	}
 	return ""
 }

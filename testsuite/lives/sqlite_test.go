@@ -229,3 +229,11 @@ func TestSQLiteGetsAConfigWhileItIsBehind(t *testing.T) {
 		s.exits(exitConflict, applyFile, "nothing was changed", "does not answer")
 	})
 }
+
+func TestSQLiteIsNotHandedOverDuringARestore(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.cancelWhen("restore demo", "the replica is closed", func() bool { _, open := s.world.Bucket().Generations(); return open == 0 })
+		s.follow(s.exits(exitConflict, "export demo --unmanage --yes"), "is not finished", remedy.Restore(demo))
+		s.serves()
+	})
+}
