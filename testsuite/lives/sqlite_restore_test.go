@@ -220,7 +220,7 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			})
 			s.vanish(s.runningPlanes()...)
 			time.Sleep(20 * time.Minute)
-			s.does("restore demo --yes", "an earlier run has loaded", "other writes are lost")
+			s.does("restore demo --yes", "may have loaded", "an earlier run has loaded", "other writes are lost")
 		},
 		"only the former disk was given up": func(s *replicated) {
 			key := s.backUp()
