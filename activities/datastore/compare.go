@@ -27,7 +27,9 @@ type Comparison struct {
 	// Changes are the differences between the recorded settings and the wanted ones.
 	Changes []plan.SettingChange `json:"changes,omitempty"`
 	// Problem says why the cluster cannot get the wanted ones.
-	Problem *plan.Refusal   `json:"problem,omitempty"`
+	Problem *plan.Refusal `json:"problem,omitempty"`
+	// Warning says why its replica may lack writes.
+	Warning *plan.Refusal   `json:"warning,omitempty"`
 	Nodes   []plan.KineNode `json:"nodes,omitempty"`
 }
 
@@ -84,13 +86,19 @@ func (d *Datastore) compare(ctx context.Context, in CompareDatabaseInput) (out C
 	if err != nil {
 		return out, want, err
 	}
+	reference := rec.Spec.Kine.URL
 	rec.Spec.Kine = in.Kine
 	if want, err = d.Databases.Wanted(ctx, rec); err == nil {
-		out.Changes = changes(recorded, want)
-		err = d.checkWanted(ctx, rec, recorded.Database, want.Database)
+		if out.Changes = changes(recorded, want); rec.Spec.HasReplica() {
+			out.Warning, err = d.checkReplica(ctx, rec, recorded.Database.Equal(want.Database))
+		} else {
+			err = d.checkWanted(ctx, rec, recorded.Database, want.Database)
+		}
 	}
 	if err == nil && !in.OnlyRecord {
-		out.Nodes, err = d.compareNodes(ctx, rec, bundle, recorded, want)
+		if out.Nodes, err = d.compareNodes(ctx, rec, bundle, recorded, want); err == nil && rec.Spec.HasReplica() {
+			err = d.checkMove(ctx, rec, reference, out.Nodes, recorded, want)
+		}
 	}
 	if err != nil {
 		out.Problem = new(activities.DatabaseProblem(err))
@@ -98,15 +106,21 @@ func (d *Datastore) compare(ctx context.Context, in CompareDatabaseInput) (out C
 	return out, want, ctx.Err()
 }
 
+// checkReplica only warns of a bucket in use that is away or behind: the pre-flight refuses the changes that need the replica.
+func (d *Datastore) checkReplica(ctx context.Context, rec cluster.Record, inUse bool) (warning *plan.Refusal, _ error) {
+	has, err := d.Databases.CheckReplica(ctx, rec)
+	if err == nil && inUse {
+		err = plan.RefuseLag(has, rec, time.Now())
+	}
+	if inUse && fault.Is(err, fault.Unavailable) {
+		return new(activities.DatabaseProblem(err)), nil
+	}
+	return nil, err
+}
+
 // checkWanted fails unless a database has the cluster's objects. A new one may have got the tables and the owner without them. A new
 // address must also suit kine.
 func (d *Datastore) checkWanted(ctx context.Context, rec cluster.Record, recorded, want secrets.Database) error {
-	if rec.Spec.HasReplica() {
-		if _, err := d.Databases.CheckReplica(ctx, rec); !fault.Is(err, fault.Unavailable) || !want.Equal(recorded) {
-			return err
-		}
-		return nil // the pre-flight refuses the changes that need the replica
-	}
 	ref, check, moves := rec.Ref, d.Databases.Check, want.Address() != recorded.Address()
 	if moves {
 		check = d.Databases.CheckWrites
@@ -139,7 +153,7 @@ func (d *Datastore) compareNodes(
 		return nil
 	})
 	if rec.Spec.HasReplica() { // the control plane serves without its bucket
-		return nodes, d.checkMove(ctx, rec, nodes, recorded, want)
+		return nodes, nil
 	}
 	tried := []secrets.Database{want.Database}
 	for _, db := range append(slices.Clone(uses), recorded.Database) {
@@ -166,8 +180,11 @@ func (d *Datastore) compareNodes(
 	return nodes, nil
 }
 
-// checkMove fails unless a new URL leads to the replica, or to a place that the control plane can fill.
-func (d *Datastore) checkMove(ctx context.Context, rec cluster.Record, nodes []plan.KineNode, recorded, want activities.KineSettings) error {
+// checkMove fails unless a new URL leads to the replica, or to a place that the control plane can fill. reference is the recorded one,
+// which a restore reads.
+func (d *Datastore) checkMove(
+	ctx context.Context, rec cluster.Record, reference string, nodes []plan.KineNode, recorded, want activities.KineSettings,
+) error {
 	if recorded.Database.Equal(want.Database) || !rec.RestoresReplica() && slices.ContainsFunc(nodes, func(n plan.KineNode) bool { return n.Serves }) {
 		return nil
 	}
@@ -183,7 +200,8 @@ func (d *Datastore) checkMove(ctx context.Context, rec cluster.Record, nodes []p
 		return plan.RefuseFormer(has, former)
 	}
 	return fault.New(fault.Invalid, "", "%s, and the control plane does not serve, so it cannot fill that; name the bucket and prefix that have the "+
-		"replica. If it is lost, load a backup: %s", plan.LastWrite(has), remedy.RestoreFrom(rec.Ref.Name, "latest"))
+		"replica. If it is lost, give the new URL to the cluster's present reference %s, and load a backup: %s",
+		plan.LastWrite(has), reference, remedy.RestoreFrom(rec.Ref.Name, "latest"))
 }
 
 // refuseCopy reports whether a former connection still leads to the cluster's objects, and fails if the wanted one leads to a copy of them.

@@ -163,9 +163,12 @@ func LackingDrift(rec cluster.Record, n UpgradeNode) []Difference {
 	}
 	loss := ReplacementLoss(rec.Spec.Cloud.HasPool())
 	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + loss, Check: CheckConfig}
-	if slices.Contains(rec.Due, cluster.DueRenewal(n.Group)) {
+	switch {
+	case slices.Contains(rec.Due, cluster.DueRenewal(n.Group)):
 		d.Remedy, d.Blocks, d.Replaces = RemedyApply, true, true
-	} else {
+	case n.Group == cluster.ControlPlaneGroup && !rec.Spec.AddsControlPlanes():
+		d.Remedy, d.Tolerated = OnlyByRestore(rec.Ref.Name), true
+	default:
 		d.Remedy, d.Tolerated = remedy.Renew(rec.Ref.Name, n.Name), true
 	}
 	return []Difference{d}

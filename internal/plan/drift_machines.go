@@ -137,7 +137,10 @@ func settingsDrift(name string, s cluster.Spec, member GroupMachine, m CloudMach
 			Where: "node " + member.Name, What: "its machine " + what, Remedy: remedy.Renew(name, member.Name),
 			Check: c.Check, Group: member.Group, Tolerated: slices.Contains(lenient, c.Check) && !moves,
 		}
-		if moves || plane && s.ControlPlane.Replicas == 1 && setting != "" {
+		switch {
+		case plane && !s.AddsControlPlanes():
+			d.Remedy = OnlyByRestore(name)
+		case moves || plane && s.ControlPlane.Replicas == 1 && setting != "":
 			d.Remedy = remedy.RenewControlPlanes(setting)
 		}
 		out = append(out, d)

@@ -154,7 +154,6 @@ func TestSQLiteNeverHasTwoControlPlanes(t *testing.T) {
 func TestSQLiteBucketOutage(t *testing.T) {
 	withSQLite(t, func(s *replicated) {
 		told, since, plane := s.notify(), len(s.world.Events()), s.names(planes)[0]
-		s.file.talos = 1
 		for cause, cut := range map[string]func(bool){
 			"does not answer":               s.world.Bucket().SetAway,
 			"the last write in the replica": func(off bool) { s.world.CutOffDatabase(off, plane) },
@@ -163,6 +162,9 @@ func TestSQLiteBucketOutage(t *testing.T) {
 			told(10*time.Minute, "ReplicaBehind begun")
 			s.put(shopObject)
 			s.does("status demo", cause, "only on the control plane's disk")
+			s.file.talos = 0
+			s.does(planKine, "Warnings", cause)
+			s.file.talos = 1
 			s.exits(exitConflict, applyFile, cause)
 			cut(false)
 			told(4*time.Minute, "ReplicaBehind over")
@@ -235,5 +237,35 @@ func TestSQLiteIsNotHandedOverDuringARestore(t *testing.T) {
 		s.cancelWhen("restore demo", "the replica is closed", func() bool { _, open := s.world.Bucket().Generations(); return open == 0 })
 		s.follow(s.exits(exitConflict, "export demo --unmanage --yes"), "is not finished", remedy.Restore(demo))
 		s.serves()
+	})
+}
+
+func TestSQLiteLosesItsBucketAndItsControlPlane(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.put(shopObject)
+		s.backUp()
+		s.vanish(s.names(planes)...)
+		s.world.Bucket().Delete(1)
+		other := world.BucketURL(databasePassword, "other")
+		s.world.SetSecret("env:OTHER_URL", other)
+		s.edits = []string{restoredURL, "env:OTHER_URL"}
+		said := s.exits(exitConflict, applyFile, "give the new URL to the cluster's present reference "+restoredURL)
+		s.world.SetSecret(restoredURL, other)
+		s.follow(said, "cannot fill that", remedy.RestoreFrom(demo, "latest"))
+		s.does(applyFile)
+		s.serves(shopObject)
+	})
+}
+
+func TestSQLiteGetsAnotherDiskLayoutByARestore(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.put(lastObject)
+		s.file.ephemeral[0] = 1
+		s.does(applyFile)
+		s.follow(s.does(planKine), "needs a new machine", remedy.Restore(demo))
+		if said := s.does(planKine, "No changes"); strings.Contains(said, "needs a new machine") {
+			s.t.Fatal(said)
+		}
+		s.serves(lastObject)
 	})
 }

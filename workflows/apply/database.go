@@ -72,6 +72,9 @@ func (d *database) connect(ctx workflow.Context) error {
 func (d *database) change(ctx workflow.Context) (err error) {
 	d.found, err = runbook.Call(ctx, &d.book.Caller, d.book.Waiting("check the database", databaseWithin), runbook.ADatastore.CompareDatabase,
 		datastore.CompareDatabaseInput{DatabaseInput: d.input()})
+	if w := d.found.Warning; w != nil && !slices.Contains(d.outcome.warnings, *w) {
+		d.outcome.warnings = append(d.outcome.warnings, *w)
+	}
 	if err != nil || d.planner.planOnly {
 		d.plan()
 		return err
