@@ -103,10 +103,6 @@ func readFile(ctx context.Context, talosconfig string, server stack.Resource, pa
 		return "", err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
-	return readWith(ctx, client, path)
-}
-
-func readWith(ctx context.Context, client *talos.Client, path string) (string, error) {
 	file, err := client.Read(ctx, path)
 	if err != nil {
 		return "", err

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	talos "github.com/siderolabs/talos/pkg/machinery/client"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -23,8 +22,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// mostLost is how long before the loss of its machine a write may have been confirmed, and be lost. It is in the machine's own time: the
-// timers of an emulated one, such as that of the uploads, run several times slower than the host's while it is busy.
+// mostLost is how long before the loss of its machine a write may have been confirmed, and be lost.
 const mostLost = 2 * time.Second
 
 // TestSQLite keeps a cluster's objects on its only control plane, and loses that with its disk while objects are written.
@@ -40,12 +38,9 @@ func TestSQLite(t *testing.T) {
 	c.ichor("backup", name)
 	c.ichor("status", name)
 
-	var lost moment
-	now := c.clockOf(plane)
-	confirmed := c.writeEachSecond(30, now, func() {
-		var err error
-		lost, err = now(t.Context())
-		c.must(err)
+	var lost time.Time
+	confirmed := c.writeEachSecond(30, func() {
+		lost = time.Now()
 		c.must(c.stack.ByHand(t.Context(), plane, stack.Vanish))
 	})
 	c.ichor("recover", name, "--yes")
@@ -65,55 +60,28 @@ func TestSQLite(t *testing.T) {
 	}
 	c.logf("%d of %d confirmed writes are lost", len(confirmed), all)
 	for name, at := range confirmed {
-		age := lost.uptime - at.uptime
-		if c.logf("%s was sent %s before the loss, or %s of the host's time", name, age, lost.host.Sub(at.host)); age > mostLost {
+		if c.logf("%s was confirmed %s before the loss", name, lost.Sub(at)); lost.Sub(at) > mostLost {
 			t.Errorf("%s is lost, although it is older than %s", name, mostLost)
 		}
 	}
 	c.wantKine(c.server(controlPlanes))
 }
 
-// moment is a time by the clocks of a machine and of the host.
-type moment struct {
-	uptime time.Duration
-	host   time.Time
-}
-
-// clockOf keeps its connection, since a new one for each reading would slow the machine down.
-func (c *cluster) clockOf(server stack.Resource) func(context.Context) (moment, error) {
-	client, err := talos.New(c.t.Context(), talos.WithConfigFromFile(c.talosconfig("talosconfig")), talos.WithEndpoints(server.Address))
-	c.must(err)
-	c.t.Cleanup(func() { c.must(client.Close()) })
-	return func(ctx context.Context) (moment, error) {
-		text, err := readWith(ctx, client, "/proc/uptime")
-		if err != nil {
-			return moment{}, err
-		}
-		seconds, _, _ := strings.Cut(text, " ")
-		uptime, err := time.ParseDuration(seconds + "s")
-		return moment{uptime, time.Now()}, err
-	}
-}
-
-// writeEachSecond calls then after some confirmed writes, and goes on until that returns. It returns when each was sent, by its name.
-func (c *cluster) writeEachSecond(writes int, now func(context.Context) (moment, error), then func()) map[string]moment {
+// writeEachSecond calls then after some confirmed writes, and goes on until that returns. It returns when each was confirmed, by its name.
+func (c *cluster) writeEachSecond(writes int, then func()) map[string]time.Time {
 	ctx, stop := context.WithTimeout(c.t.Context(), c.patience)
-	confirmed, enough := map[string]moment{}, make(chan struct{})
+	confirmed, enough := map[string]time.Time{}, make(chan struct{})
 	var writer sync.WaitGroup
 	defer writer.Wait()
 	defer stop()
 	writer.Go(func() {
 		for n, ticks := 0, time.Tick(time.Second); ctx.Err() == nil; n++ {
 			<-ticks
-			sent, err := now(ctx)
-			if err != nil {
-				continue
-			}
 			m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("second-", n)}}
 			if _, err := c.kube.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, m, metav1.CreateOptions{}); err != nil {
 				continue
 			}
-			if confirmed[m.Name] = sent; len(confirmed) == writes {
+			if confirmed[m.Name] = time.Now(); len(confirmed) == writes {
 				close(enough)
 			}
 		}
