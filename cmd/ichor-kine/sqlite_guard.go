@@ -25,12 +25,17 @@ type guarded struct {
 }
 
 func (g *guarded) WriteLTXFile(ctx context.Context, level int, first, last ltx.TXID, body io.Reader) (*ltx.FileInfo, error) {
-	if level == litestream.SnapshotLevel {
-		if err := g.check(ctx); err != nil {
-			return nil, err
-		}
+	if level != litestream.SnapshotLevel {
+		return g.Generation.WriteLTXFile(ctx, level, first, last, body)
 	}
-	return g.Generation.WriteLTXFile(ctx, level, first, last, body)
+	if err := g.check(ctx); err != nil {
+		return nil, err
+	}
+	written, err := g.Generation.WriteLTXFile(ctx, level, first, last, body)
+	if err == nil {
+		g.forget()
+	}
+	return written, err
 }
 
 func (g *guarded) check(ctx context.Context) (err error) {
