@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -309,17 +311,60 @@ func TestSQLiteLogLacksReplicatedWrites(t *testing.T) {
 // A disk without room for a copy is a reason to replace the machine, whose last writes are then only in its file.
 func TestSQLiteClosingNeedsNoRoom(t *testing.T) {
 	t.Parallel()
-	b := newBucket(t)
-	n := b.serving(1)
-	must(t, n.program.Stop())
-	last := slices.Max(n.transactions())
-	_, id, err := ltx.ParseFilename(filepath.Base(last))
-	must(t, errors.Join(err, os.Mkdir(filepath.Join(filepath.Dir(last), ltx.FormatFilename(id+1, id+1)+".tmp"), 0o700))) // in the way of the copy
-	n.serving(n.db).put(oneKey, "kept", 0)
-	n.awaitLog("changes stay on this machine", 1)
-	must(t, b.Close(t.Context(), 1))
-	b.awaitFinal(1)
-	must(t, b.has(1, oneKey, "kept"))
+	for name, kill := range map[string]struct {
+		object string
+		stored bool
+	}{
+		"not killed":                 {},
+		"killed before the snapshot": {"/0009/", false},
+		"killed after the snapshot":  {"/0009/", true},
+		"killed before final":        {"/final", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newBucket(t)
+			n := b.serving(1)
+			must(t, n.program.Stop())
+			last := slices.Max(n.transactions())
+			_, id, err := ltx.ParseFilename(filepath.Base(last))
+			must(t, errors.Join(err, os.Mkdir(filepath.Join(filepath.Dir(last), ltx.FormatFilename(id+1, id+1)+".tmp"), 0o700))) // in the way of the copy
+			n.serving(n.db).put(oneKey, "kept", 0)
+			n.awaitLog("changes stay on this machine", 1)
+			if kill.object == "" {
+				must(t, b.Close(t.Context(), 1))
+			} else {
+				n.killAtUpload(kill.object, kill.stored, func() { must(t, b.Close(t.Context(), 1)) })
+			}
+			b.awaitFinal(1)
+			must(t, b.has(1, oneKey, "kept"))
+		})
+	}
+}
+
+// killAtUpload restarts the node when cause has made it upload an object, which gets no answer.
+func (n *node) killAtUpload(object string, stored bool, cause func()) {
+	var sent atomic.Bool
+	n.gateway.Intercept(func(w http.ResponseWriter, r *http.Request, pass http.Handler) {
+		if r.Method != http.MethodPut || !strings.Contains(r.URL.Path, object) {
+			pass.ServeHTTP(w, r)
+			return
+		}
+		if stored {
+			pass.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		sent.Store(true)
+		seaweedfs.Cut()
+	})
+	cause()
+	until(n.t, func() error {
+		if !sent.Load() {
+			return fmt.Errorf("the node does not upload %s", object)
+		}
+		return nil
+	})
+	n.kill()
+	n.gateway.Intercept(nil)
+	n.start(n.db)
 }
 
 // The snapshot after a long outage stands for the daily one.
@@ -364,7 +409,7 @@ func TestSQLiteKeepsUpWithASlowBucket(t *testing.T) {
 	b.await(1, oneKey, "kept")
 	n.gateway.Intercept(func(w http.ResponseWriter, r *http.Request, pass http.Handler) {
 		if r.Method == http.MethodPut {
-			time.Sleep(2 * time.Second) // two of the intervals in which the node reads its writes
+			time.Sleep(2 * time.Second) // more than the longest interval in which the node reads its writes
 		}
 		pass.ServeHTTP(w, r)
 	})

@@ -173,7 +173,9 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.does("restore demo --yes --detach")
 			s.await("the restore fails", s.idle)
 			s.file.breaks = ""
-			s.exits(exitConflict, applyFile, "were recorded", "delete its machine")
+			s.losingResults([]string{"RecordDatabase", "FreezeLeg", "CommitLeg"}, func() {
+				s.exits(exitConflict, applyFile, "were recorded", "delete its machine")
+			})
 			s.vanish(s.runningPlanes()...)
 			time.Sleep(20 * time.Minute)
 			if s.types("restore", demo, "--yes").code != 0 { // the group does not watch a failed machine, so it learns of the loss only now
