@@ -21,6 +21,7 @@ type sqliteDialect struct {
 	*generic.Generic
 	// writing queues the writers. SQLite lets them sleep and try again, which starves some.
 	writing chan struct{}
+	pace    pace
 }
 
 // openSQLite opens a file that nothing else uses, until ctx ends. It begins a new write-ahead log, so that Litestream relies on nothing
@@ -49,7 +50,7 @@ func openSQLite(ctx context.Context, name string, replicated bool) (none sqliteD
 	if err = g.DB.QueryRowContext(ctx, `PRAGMA wal_checkpoint(TRUNCATE)`).Scan(&busy, new(int), new(int)); busy {
 		err = errors.New("another program uses its file")
 	}
-	return sqliteDialect{Generic: g, writing: make(chan struct{}, 1)}, err
+	return sqliteDialect{Generic: g, writing: make(chan struct{}, 1), pace: newPace()}, err
 }
 
 // newestRows selects a range of keys at a revision, from the index alone. SQLite takes deleted from the row with the maximum.
@@ -87,6 +88,9 @@ func (d sqliteDialect) Insert(ctx context.Context, key string, created, deleted 
 		revision, err = d.Generic.Insert(ctx, key, created, deleted, former, lease, value)
 		return err
 	})
+	if err == nil {
+		d.pace.wrote(key, lease)
+	}
 	return revision, err
 }
 

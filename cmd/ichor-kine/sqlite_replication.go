@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// syncEvery is how many of the last writes a lost machine takes with it, beside those of a running upload.
-	syncEvery = time.Second
 	// heartbeatEvery is the longest time without a transaction.
 	heartbeatEvery = 5 * time.Second
 	// stopTimeout limits the last upload. The kubelet kills a pod after 30 seconds, and after 10 when Talos shuts down.
@@ -85,16 +83,14 @@ func startReplication(ctx context.Context, file sqliteDialect, clusterUID string
 func (r *replication) read(ctx context.Context, due chan<- struct{}) {
 	defer close(due)
 	var log failures
-	for ticks, beat := time.Tick(syncEvery), time.Now(); ctx.Err() == nil; {
+	for last, beat := time.Now(), time.Now(); ctx.Err() == nil; {
 		select {
 		case due <- struct{}{}:
 		case <-time.After(heartbeatEvery):
 		case <-ctx.Done():
 		}
-		select {
-		case <-ticks:
-		case <-ctx.Done():
-		}
+		r.file.pace.await(ctx, last)
+		last = time.Now()
 		var err error
 		if time.Since(beat) >= heartbeatEvery {
 			err = r.file.exec(ctx, `UPDATE ichor_cluster SET heartbeats = heartbeats + 1`)

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	coordinationv1 "k8s.io/client-go/applyconfigurations/coordination/v1"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	pgserver "github.com/ichor-project/ichor/testsuite/postgres"
@@ -265,8 +266,8 @@ func (p *planes) measureRest(ctx context.Context, restFor time.Duration, r *rest
 	for kind := range p.requests {
 		p.requests[kind].Store(0)
 	}
-	for err = errors.Join(err, unread); err == nil && time.Since(began) < restFor; p.serial++ {
-		err = errors.Join(pause(ctx, leaseEvery), patchPod(ctx, p.pods(0), 0, p.serial))
+	for err = errors.Join(err, unread); err == nil && time.Since(began) < restFor; {
+		err = errors.Join(pause(ctx, leaseEvery), p.renewLease(ctx))
 	}
 	for kind := range p.requests {
 		r.requests[kind] = p.requests[kind].Load()
@@ -282,6 +283,12 @@ func (p *planes) measureRest(ctx context.Context, restFor time.Duration, r *rest
 	transactionsAfter, connections, err := p.statistics(ctx)
 	r.transactions, r.connections = transactionsAfter-transactions, int(connections)
 	return errors.Join(err, unread)
+}
+
+func (p *planes) renewLease(ctx context.Context) error {
+	lease := coordinationv1.Lease("leader", podNamespace).WithSpec(coordinationv1.LeaseSpec().WithRenewTime(metav1.NowMicro()))
+	_, err := p.apis[0].CoordinationV1().Leases(podNamespace).Apply(ctx, lease, metav1.ApplyOptions{FieldManager: "leader"})
+	return err
 }
 
 // statistics are those of kine's database; none for etcd.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,7 +29,7 @@ const mostLost = 2 * time.Second
 // TestSQLite keeps a cluster's objects on its only control plane, and loses that with its disk while objects are written.
 func TestSQLite(t *testing.T) {
 	c := empty(t)
-	urlFile, caFile := c.startBucket()
+	gateway, urlFile, caFile := c.startBucket()
 	c.writeSpec("cloudscale", "--datastore", "sqlite", "--kine-url", "file:"+urlFile, "--kine-ca", "file:"+caFile, "--kine-image", kineImage)
 	c.ichor("apply", "-f", initFile, "--yes")
 	c.wantSystem(talosBuilt, kubernetesNew)
@@ -39,10 +40,12 @@ func TestSQLite(t *testing.T) {
 	c.ichor("status", name)
 
 	var lost time.Time
+	uploads := countUploads(gateway)
 	confirmed := c.writeEachSecond(30, func() {
 		lost = time.Now()
 		c.must(c.stack.ByHand(t.Context(), plane, stack.Vanish))
 	})
+	c.logf("%s", uploads())
 	c.ichor("recover", name, "--yes")
 
 	c.wantNodes(2, talosBuilt, kubernetesNew)
@@ -95,12 +98,35 @@ func (c *cluster) writeEachSecond(writes int, then func()) map[string]time.Time 
 	return confirmed
 }
 
+// countUploads watches the uploads of transactions until its result is called, which describes them.
+func countUploads(gateway *seaweedfs.Gateway) func() string {
+	var (
+		mu      sync.Mutex
+		count   int
+		longest time.Duration
+		last    = time.Now()
+	)
+	gateway.Intercept(func(w http.ResponseWriter, r *http.Request, pass http.Handler) {
+		if pass.ServeHTTP(w, r); r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/0000/") {
+			mu.Lock()
+			defer mu.Unlock()
+			count, longest, last = count+1, max(longest, time.Since(last)), time.Now()
+		}
+	})
+	return func() string {
+		gateway.Intercept(nil)
+		mu.Lock()
+		defer mu.Unlock()
+		return fmt.Sprintf("the bucket got %d uploads, at most %s apart", count, longest.Round(time.Millisecond))
+	}
+}
+
 // startBucket runs an S3 server at the address at which both the worker and the machines reach this host, and watches its replica.
-func (c *cluster) startBucket() (urlFile, caFile string) {
+func (c *cluster) startBucket() (gateway *seaweedfs.Gateway, urlFile, caFile string) {
 	server, err := seaweedfs.New(c.t.Context(), c.stack.Program("tools/weed"), filepath.Join(c.dir, "s3"), canary)
 	c.must(err)
 	c.t.Cleanup(func() { c.must(server.Stop()) })
-	gateway, err := server.Gateway(vm.Gateway.String())
+	gateway, err = server.Gateway(vm.Gateway.String())
 	c.must(err)
 	c.t.Cleanup(func() { c.must(gateway.Close()) })
 	url := []byte(gateway.URL(seaweedfs.Writer, name))
@@ -127,5 +153,5 @@ func (c *cluster) startBucket() (urlFile, caFile string) {
 		})
 		return revision, err
 	}}
-	return urlFile, caFile
+	return gateway, urlFile, caFile
 }
