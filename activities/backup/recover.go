@@ -149,8 +149,8 @@ func (b *Backups) readCopy(ctx context.Context, l *lostRecord, where string, ref
 	l.rec, l.objects, err = l.backups.CopiedRecord(ctx, ref.Name, ref.UID)
 	if l.last.Ref == l.rec.Ref && l.last.Replica.Generation >= l.rec.Replica.Generation { // the bucket may have lost the later one
 		l.rec.Replica = l.last.Replica
-		if l.rec.Spec.HasReplica() { // a former bucket still answers, and lacks the last writes
-			l.rec.Spec.Kine = l.last.Spec.Kine
+		if l.rec.Spec.HasReplica() { // a former bucket still answers, and lacks the last writes; the last image may never have run
+			l.rec.Spec.Kine.URL, l.rec.Spec.Kine.CA = l.last.Spec.Kine.URL, l.last.Spec.Kine.CA
 			l.rec.SpecDigest = activities.SpecDigestOf(l.rec)
 		}
 	}

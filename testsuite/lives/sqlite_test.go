@@ -219,6 +219,20 @@ func TestSQLiteRecoversFromItsLastBucket(t *testing.T) {
 	})
 }
 
+// Nothing changes the spec of an unfinished recovery.
+func TestSQLiteRecoversWithTheImageOfItsBackup(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.backUp()
+		s.put(lastObject)
+		s.edits = []string{"ichor-kine:v1", "ichor-kine:" + world.MissingTag}
+		s.blocks("apply -f -")
+		s.does("cancel demo")
+		s.does("delete demo --yes")
+		s.does("recover demo --yes")
+		s.serves(lastObject)
+	})
+}
+
 func TestSQLiteGetsAConfigWhileItIsBehind(t *testing.T) {
 	withSQLite(t, func(s *replicated) {
 		s.world.CutOffDatabase(true, s.names(planes)...)
