@@ -40,7 +40,7 @@ type sqliteDatabase struct {
 	seen       *seen
 	// closed and ended say that the generation is closed, and that nothing is left to upload.
 	closed, ended bool
-	// unreplicable is why Litestream has failed to start, as on a disk without room for a copy. The next session serves without it.
+	// unreplicable is why Litestream has failed to start or to read the rest, as on a disk without room for a copy. The next session does without it.
 	unreplicable error
 	// notBefore is the time of the next session.
 	notBefore time.Time
@@ -178,7 +178,9 @@ func (d *sqliteDatabase) replicate(ctx context.Context, file sqliteDialect, has 
 		return err
 	}
 	logrus.Info("the generation is closed; uploading the rest")
-	d.ended = r.finish(ctx)
+	if d.unreplicable = r.readRest(ctx); d.unreplicable == nil {
+		d.ended = r.finish(ctx)
+	}
 	return errClosed
 }
 

@@ -29,6 +29,8 @@ type replication struct {
 	guard *guarded
 	// pause ends the loops, and waits for them.
 	pause func()
+	// unread is the error of readRest.
+	unread error
 }
 
 // open takes the first transaction before any write, and before the first snapshot, which must be of one that has read this write-ahead log.
@@ -106,7 +108,7 @@ func (r *replication) read(ctx context.Context, due chan<- struct{}) {
 // flush uploads the rest of a file that gets no more writes, and then calls last. It tries until ctx ends.
 func (r *replication) flush(ctx context.Context, last func() error) (done bool) {
 	r.pause()
-	for log := failures(""); ctx.Err() == nil && !r.overtaken; sleep(ctx, retryAfter) {
+	for log := failures(""); ctx.Err() == nil && !r.overtaken && r.unread == nil; sleep(ctx, retryAfter) {
 		err := r.file.write(ctx, r.db.Sync)
 		if err == nil {
 			err = r.upload(ctx)
@@ -121,9 +123,15 @@ func (r *replication) flush(ctx context.Context, last func() error) (done bool) 
 	return false
 }
 
+// readRest ends the loops, and takes the last transaction. If that fails, as on a full disk, stop uploads nothing.
+func (r *replication) readRest(ctx context.Context) error {
+	r.pause()
+	r.unread = r.file.write(context.WithoutCancel(ctx), r.db.Sync)
+	return r.unread
+}
+
 // finish marks the replica as final. The disk is deleted next, so a snapshot first replaces all objects, any of which may be damaged.
 func (r *replication) finish(ctx context.Context) (done bool) {
-	r.pause()
 	r.verified = time.Time{}
 	r.guard.forget()
 	return r.flush(ctx, func() error {

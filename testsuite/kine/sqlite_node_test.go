@@ -367,6 +367,23 @@ func (n *node) killAtUpload(object string, stored bool, cause func()) {
 	n.start(n.db)
 }
 
+// The write-ahead log reuses its room, so a disk that fills up goes on confirming writes.
+func TestSQLiteClosingAfterTheDiskHasFilled(t *testing.T) {
+	t.Parallel()
+	b := newBucket(t)
+	n := b.serving(1)
+	n.whileStopped(func() {
+		last := slices.Max(n.transactions())
+		_, id, err := ltx.ParseFilename(filepath.Base(last))
+		must(t, errors.Join(err, os.Mkdir(filepath.Join(filepath.Dir(last), ltx.FormatFilename(id+2, id+2)+".tmp"), 0o700))) // the next may have begun
+	})
+	n.awaitLog("cannot read changes", 1)
+	n.put(oneKey, "kept", 0)
+	must(t, b.Close(t.Context(), 1))
+	b.awaitFinal(1)
+	must(t, b.has(1, oneKey, "kept"))
+}
+
 // The snapshot after a long outage stands for the daily one.
 func TestSQLiteDamagedFileLeavesTheReplicaSound(t *testing.T) {
 	t.Parallel()
