@@ -75,20 +75,23 @@ func (d *sqliteDatabase) session(ctx context.Context, serve func(server.Backend)
 	if err := d.prepare(ctx, has, away); err != nil {
 		return err
 	}
+	if d.closed && d.unreplicable != nil {
+		return d.finishDirectly(ctx)
+	}
 	retryAt := time.Now()
-	if away == nil && d.unreplicable != nil && !d.closed {
+	if away == nil && d.unreplicable != nil {
 		away, d.unreplicable, retryAt = d.unreplicable, nil, retryAt.Add(failedPause)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	file, err := openSQLite(ctx, d.folder.file(), away == nil)
 	if err != nil {
+		if d.closed { // the file may have no room for its log
+			d.unreplicable = err
+		}
 		return err
 	}
 	defer file.close()
-	if d.closed && d.unreplicable != nil {
-		return d.finishDirectly(ctx)
-	}
 	if away == nil {
 		return d.replicate(ctx, file, has, serve)
 	}
@@ -138,7 +141,7 @@ func (d *sqliteDatabase) prepare(ctx context.Context, has replica.State, away er
 	}
 	if problem == "" {
 		if err == nil && away == nil { // only now is it known not to be behind
-			err = d.folder.skipDamaged()
+			err = d.folder.skipDamaged(ctx)
 		}
 		return err
 	}
@@ -184,7 +187,7 @@ func (d *sqliteDatabase) replicate(ctx context.Context, file sqliteDialect, has 
 	return errClosed
 }
 
-// finishDirectly ends a closed generation without Litestream, which needs room for a copy. The file must just have been opened.
+// finishDirectly ends a closed generation without Litestream, which needs room for a copy.
 func (d *sqliteDatabase) finishDirectly(ctx context.Context) error {
 	_, last, err := litestream.NewDB(d.folder.file()).MaxLTX()
 	if err != nil {

@@ -101,7 +101,7 @@ func (f sqliteFolder) restore(ctx context.Context, from replica.Generation) erro
 		return err
 	}
 	// Litestream would go on after the last file of level 0, and use a number again that a snapshot has.
-	if err := next.continueAt(has.Position + 1); err != nil {
+	if err := next.continueAt(ctx, has.Position+1); err != nil {
 		return err
 	}
 	if err = replica.Raise(ctx, next.file()); err == nil && has.Position > 1 {
@@ -125,24 +125,24 @@ func (f sqliteFolder) moveTo(to sqliteFolder) error {
 }
 
 // continueAt gives Litestream a last transaction, after which it reads the whole file.
-func (f sqliteFolder) continueAt(id ltx.TXID) error {
+func (f sqliteFolder) continueAt(ctx context.Context, id ltx.TXID) error {
 	name := litestream.NewDB(f.file()).LTXPath(0, id, id)
 	last, err := os.Create(name)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(replica.Encode(last, f.file(), id), last.Sync(), last.Close(), syncFolder(filepath.Dir(name)))
+	return cmp.Or(replica.Encode(ctx, last, f.file(), id), last.Sync(), last.Close(), syncFolder(filepath.Dir(name)))
 }
 
 // skipDamaged leaves a gap after a last transaction that Litestream cannot read, so that the replica gets a snapshot.
-func (f sqliteFolder) skipDamaged() error {
+func (f sqliteFolder) skipDamaged(ctx context.Context) error {
 	files := litestream.NewDB(f.file())
 	if _, err := files.Pos(); !errors.Is(err, litestream.ErrLTXCorrupted) {
 		return nil
 	}
 	_, last, err := files.MaxLTX()
 	if err == nil {
-		err = f.continueAt(last + 2)
+		err = f.continueAt(ctx, last+2)
 	}
 	if err == nil {
 		removeBefore(files, last+2)

@@ -112,7 +112,7 @@ func (g Generation) Fill(ctx context.Context, name string) error {
 	return g.upload(ctx, name, 0, 1)
 }
 
-// Snapshot uploads a database file with an empty write-ahead log in place of the transactions up to one.
+// Snapshot uploads a database file to which nothing writes, with its write-ahead log, in place of the transactions up to one.
 func (g Generation) Snapshot(ctx context.Context, name string, last ltx.TXID) error {
 	return g.upload(ctx, name, litestream.SnapshotLevel, last)
 }
@@ -120,31 +120,29 @@ func (g Generation) Snapshot(ctx context.Context, name string, last ltx.TXID) er
 func (g Generation) upload(ctx context.Context, name string, level int, last ltx.TXID) error {
 	from, to := io.Pipe()
 	defer from.Close() //nolint:errcheck // it never fails
-	go func() { to.CloseWithError(encode(to, name, 1, last)) }()
+	go func() { to.CloseWithError(encode(ctx, to, name, 1, last)) }()
 	_, err := g.WriteLTXFile(ctx, level, 1, last, from)
 	return err
 }
 
 // Encode writes a transaction that leaves a database as a closed file has it. The first has all pages. A later one must follow that state, and
 // only repeats a page. It belongs to no write-ahead log, so Litestream puts the whole database into the next one.
-func Encode(to io.Writer, name string, id ltx.TXID) error { return encode(to, name, id, id) }
+func Encode(ctx context.Context, to io.Writer, name string, id ltx.TXID) error {
+	return encode(ctx, to, name, id, id)
+}
 
-func encode(to io.Writer, name string, first, last ltx.TXID) error {
-	file, err := os.Open(name)
+func encode(ctx context.Context, to io.Writer, name string, first, last ltx.TXID) error {
+	file, err := openPages(ctx, name)
 	if err != nil {
 		return err
 	}
-	defer file.Close() //nolint:errcheck // it was read
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
+	defer file.close()
 	buffer := bufio.NewWriterSize(to, 1<<20)
 	encoder, err := ltx.NewEncoder(buffer)
 	if err != nil {
 		return err
 	}
-	pages := uint32(info.Size() / pageSize)
+	pages := file.count
 	err = encoder.EncodeHeader(ltx.Header{
 		Version: ltx.Version, Flags: ltx.HeaderFlagNoChecksum, PageSize: pageSize, Commit: pages, MinTXID: first, MaxTXID: last,
 		Timestamp: time.Now().UnixMilli(), WALOffset: litestream.WALHeaderSize,
@@ -153,7 +151,10 @@ func encode(to io.Writer, name string, first, last ltx.TXID) error {
 		pages = 1
 	}
 	for n, page := uint32(1), make([]byte, pageSize); n <= pages && err == nil; n++ {
-		if _, err = io.ReadFull(file, page); err == nil && n != ltx.LockPgno(pageSize) {
+		if n == ltx.LockPgno(pageSize) {
+			continue
+		}
+		if err = file.read(n, page); err == nil {
 			err = encoder.EncodePage(ltx.PageHeader{Pgno: n}, page)
 		}
 	}
