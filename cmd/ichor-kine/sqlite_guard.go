@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/replica"
 )
+
+var errNoSnapshot = errors.New("the replica gets no snapshot")
 
 // guarded is a replica that takes no snapshot of a damaged file. A restore begins with the last one, while the transactions before it are sound.
 type guarded struct {
@@ -48,7 +51,7 @@ func (g *guarded) check(ctx context.Context) (err error) {
 		g.checked = time.Now()
 	}
 	if g.problem != "" {
-		return fmt.Errorf("the replica gets no snapshot, since the file %s", g.problem)
+		return fmt.Errorf("%w, since the file %s", errNoSnapshot, g.problem)
 	}
 	return nil
 }

@@ -29,8 +29,6 @@ type replication struct {
 	guard *guarded
 	// pause ends the loops, and waits for them.
 	pause func()
-	// unread is the error of readRest.
-	unread error
 }
 
 // open takes the first transaction before any write, and before the first snapshot, which must be of one that has read this write-ahead log.
@@ -108,7 +106,7 @@ func (r *replication) read(ctx context.Context, due chan<- struct{}) {
 // flush uploads the rest of a file that gets no more writes, and then calls last. It tries until ctx ends.
 func (r *replication) flush(ctx context.Context, last func() error) (done bool) {
 	r.pause()
-	for log := failures(""); ctx.Err() == nil && !r.overtaken && r.unread == nil; sleep(ctx, retryAfter) {
+	for log := failures(""); ctx.Err() == nil && r.halted == nil; sleep(ctx, retryAfter) {
 		err := r.file.write(ctx, r.db.Sync)
 		if err == nil {
 			err = r.upload(ctx)
@@ -126,8 +124,10 @@ func (r *replication) flush(ctx context.Context, last func() error) (done bool) 
 // readRest ends the loops, and takes the last transaction. If that fails, as on a full disk, stop uploads nothing.
 func (r *replication) readRest(ctx context.Context) error {
 	r.pause()
-	r.unread = r.file.write(context.WithoutCancel(ctx), r.db.Sync)
-	return r.unread
+	if err := r.file.write(context.WithoutCancel(ctx), r.db.Sync); err != nil {
+		return r.halt(err)
+	}
+	return nil
 }
 
 // finish marks the replica as final. The disk is deleted next, so a snapshot first replaces all objects, any of which may be damaged.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -34,15 +35,22 @@ type uploader struct {
 	uploaded ltx.TXID
 	// compared and verified are the times of the last checks, by the wall clock, which also counts while a machine is suspended.
 	compared, verified time.Time
-	// overtaken says that end was called, and that nothing may be uploaded any more.
-	overtaken bool
-	end       context.CancelCauseFunc
+	// halted is why nothing may be uploaded any more.
+	halted error
+	end    context.CancelCauseFunc
+}
+
+// halt ends the uploads, and the session.
+func (u *uploader) halt(cause error) error {
+	u.halted = cause
+	u.end(cause)
+	return cause
 }
 
 // upload sends the transactions that the replica lacks. If it lacks others too, as after a deletion or in a new bucket, it gets a snapshot.
 func (u *uploader) upload(ctx context.Context) error {
 	local, err := u.db.Pos()
-	if err != nil {
+	if err = cmp.Or(u.halted, err); err != nil {
 		return err
 	}
 	if file, err := os.Stat(u.db.Path()); err == nil && local.TXID > u.uploaded+leastBacklog+ltx.TXID(file.Size()/requestBytes) {
@@ -75,9 +83,8 @@ func (u *uploader) compare(ctx context.Context, local ltx.TXID) error {
 		return nil
 	}
 	later, err := u.replica.Files(ctx, 0, local+1)
-	if u.overtaken = u.overtaken || len(later) > 0; u.overtaken {
-		u.end(errOvertaken)
-		return errOvertaken
+	if len(later) > 0 {
+		return u.halt(errOvertaken)
 	}
 	if err == nil {
 		u.compared = time.Now().Round(0)
@@ -108,6 +115,9 @@ func (u *uploader) verify(ctx context.Context) error {
 // replaceAll uploads a snapshot, and deletes the files before it. If that fails, the next verification repeats it.
 func (u *uploader) replaceAll(ctx context.Context) error {
 	snapshot, err := u.db.Snapshot(ctx)
+	if errors.Is(err, errNoSnapshot) { // each later write would be confirmed, and lost at the next start
+		return u.halt(err)
+	}
 	if err != nil {
 		return err
 	}

@@ -413,9 +413,10 @@ func TestSQLiteDamagedFileLeavesTheReplicaSound(t *testing.T) {
 	})
 	n.gateway.Intercept(nil)
 	n.awaitLog("gets no snapshot", 1)
-	n.restart()
 	n.restartKilled()
 	n.want(oneKey, "kept")
+	n.put(lateKey, "late", 0)
+	b.await(1, lateKey, "late")
 }
 
 func TestSQLiteKeepsUpWithASlowBucket(t *testing.T) {
