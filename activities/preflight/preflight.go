@@ -268,9 +268,13 @@ func (c *findings) replica(ctx context.Context) {
 	if err == nil {
 		return
 	}
-	report := c.unhealthy
-	if readable && !slices.ContainsFunc(c.in.Stages, func(s plan.Stage) bool { return s.Kind != plan.StageConfig }) {
+	report, advice := c.unhealthy, ""
+	switch {
+	case slices.ContainsFunc(c.in.Stages, func(s plan.Stage) bool { return s.Kind != plan.StageConfig }):
+	case readable:
 		report = c.warning
+	default:
+		advice = ". If it needs a patch to reach a new bucket, apply that with the former URL first"
 	}
-	report(cluster.KineURLField, "the control plane may have the only copy of the last changes: %v", err)
+	report(cluster.KineURLField, "the control plane may have the only copy of the last changes: %v%s", err, advice)
 }

@@ -24,8 +24,8 @@ func restoreText(name string, rec cluster.Record, from chosen) string {
 	case from.Key == "" && rec.Spec.HasReplica():
 		text = fmt.Sprintf("This replaces the control plane of cluster %q, and the Kubernetes API is down until the new one runs. ", name) + fromReplica
 		if r := rec.Restoring; r.Key != "" {
-			text += fmt.Sprintf(" An unfinished restore may have loaded %s into the replica. This one does not undo that: the objects from before "+
-				"are then in the backup of %s (%s).", r.Key, r.Since.UTC().Format(time.RFC3339), remedy.ListBackups(name))
+			text += fmt.Sprintf(" An unfinished restore may have loaded %s into the replica. This one does not undo that. If the objects from before "+
+				"could be read, they are in the backup of %s (%s).", r.Key, r.Since.UTC().Format(time.RFC3339), remedy.ListBackups(name))
 		}
 	case from.Key == "":
 		text += ". " + objectsStay

@@ -233,6 +233,19 @@ func TestSQLiteRecoversWithTheImageOfItsBackup(t *testing.T) {
 	})
 }
 
+func TestSQLiteNeedsAPatchForANewBucket(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.world.CutOffDatabase(true, s.names(planes)...)
+		s.world.SetSecret(restoredURL, world.BucketURL(databasePassword, "other"))
+		s.file.network = "machine: {network: {nameservers: [192.0.2.53]}}"
+		s.exits(1, applyFile, "revert the change")
+		s.exits(exitConflict, applyFile, "with the former URL first")
+		s.useBucketSecret(databasePassword)
+		s.world.CutOffDatabase(false, s.names(planes)...)
+		s.does(applyFile)
+	})
+}
+
 func TestSQLiteGetsAConfigWhileItIsBehind(t *testing.T) {
 	withSQLite(t, func(s *replicated) {
 		s.world.CutOffDatabase(true, s.names(planes)...)
