@@ -1,6 +1,8 @@
 package lives
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,7 +53,7 @@ func TestSQLiteRestoreIsInterrupted(t *testing.T) {
 	withSQLite(t, func(s *replicated) {
 		first := s.backUp()
 		s.put(shopObject)
-		s.cancelWhen("restore demo", "the replica is closed", func() bool { _, open := s.world.Bucket().Generations(); return open == 0 })
+		s.closeReplica()
 		time.Sleep(5 * time.Minute)
 		s.does("status demo", "a restore has closed the replica", string(remedy.Restore(demo)))
 		s.cancelWhen("restore demo", "the next generation is recorded", func() bool { return s.record().Replica.Generation > 1 })
@@ -131,7 +133,29 @@ func TestSQLiteOnAPool(t *testing.T) {
 		s.does("delete demo --yes")
 		s.does("recover demo --yes", noWriteLost)
 		s.serves(shopObject, lastObject)
+
+		p.cluster.morePlanes = ", patches: [{inline: 'machine: {kubelet: {extraArgs: {cgroup-root: /" + world.Broken + "}}}'}]"
+		s.failRestoreByPatch()
+		p.cluster.morePlanes = ""
+		s.exits(exitConflict, applyFile, "were recorded")
+		s.does("restore demo --yes")
+		s.serves(shopObject, lastObject)
 	})
+}
+
+// closeReplica cancels a restore after that step.
+func (s *replicated) closeReplica() {
+	s.cancelWhen("restore demo", "the replica is closed", func() bool { _, open := s.world.Bucket().Generations(); return open == 0 })
+}
+
+// failRestoreByPatch has a recorded patch break the control plane and its successor, and takes it out of the file.
+func (s *replicated) failRestoreByPatch() {
+	s.put(lastObject)
+	s.file.breaks = planes
+	s.cancelWhen("apply -f -", "it is broken", func() bool { return strings.Contains(s.machines(planes)[0].Config, world.Broken) })
+	s.soon("the run ends", s.idle)
+	s.exits(1, "restore demo --yes", "its config breaks it")
+	s.file.breaks = ""
 }
 
 // The old control plane never serves again, so each of these needs a way forward.
@@ -166,22 +190,50 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.does("restore demo --yes", lastWriteOf)
 		},
 		"a patch breaks the control plane": func(s *replicated) {
-			s.put(lastObject)
-			s.file.breaks = planes
-			s.cancelWhen("apply -f -", "it is broken", func() bool { return strings.Contains(s.machines(planes)[0].Config, world.Broken) })
-			s.await("the run ends", s.idle)
-			s.does("restore demo --yes --detach")
-			s.await("the restore fails", s.idle)
-			s.file.breaks = ""
+			s.failRestoreByPatch()
 			s.losingResults([]string{"RecordDatabase", "FreezeLeg", "CommitLeg"}, func() {
-				s.exits(exitConflict, applyFile, "were recorded", "delete its machine")
+				s.exits(exitConflict, applyFile, "were recorded", "the next one replaces it")
 			})
-			s.vanish(s.runningPlanes()...)
-			time.Sleep(20 * time.Minute)
-			if s.types("restore", demo, "--yes").code != 0 { // the group does not watch a failed machine, so it learns of the loss only now
-				s.does("restore demo --yes")
-			}
+			s.losingResults([]string{"CloseReplica", "FillReplica", "StopControlPlanes", "ReplaceMember", "UpdateRecord"}, func() { s.does("restore demo --yes") })
 			s.does(applyFile)
+		},
+		"the failed machine is deleted": func(s *replicated) {
+			s.failRestoreByPatch()
+			s.exits(exitConflict, applyFile)
+			s.vanish(s.runningPlanes()...)
+			s.does("restore demo --yes")
+		},
+		"the restore that replaces a failed machine is interrupted": func(s *replicated) {
+			s.failRestoreByPatch()
+			s.exits(exitConflict, applyFile)
+			s.closeReplica()
+			s.cancelWhen("restore demo", "the first machine is gone", func() bool { return len(s.names(planes)) == 1 })
+			s.cancelWhen("restore demo", "the failed machine counts as old", func() bool { return !s.record().BootstrapsSuccessor() })
+			s.cancelWhen("restore demo", "the next generation is recorded", func() bool { return s.record().Replica.Generation > 2 })
+			s.does("restore demo --yes", noWriteLost)
+		},
+		"a patch needs a newer Kubernetes": func(s *replicated) {
+			s.put(lastObject)
+			s.closeReplica()
+			s.file.kubernetes = 1
+			s.edits = []string{"replicas: 1, flavor: " + flavors[0] + ", patches: [", "replicas: 1, flavor: " + flavors[0] +
+				", patches: [{inline: 'cluster: {apiServer: {extraArgs: {feature-gates: ImageVolumeWithDigest=true}}}'}, "}
+			s.exits(exitConflict, applyFile, "a file with the present versions")
+			s.does("restore demo --yes", noWriteLost)
+		},
+		"a patch needs a trial": func(s *replicated) {
+			const network = "192.0.2.0/24"
+			s.put(lastObject)
+			s.closeReplica()
+			s.edits = []string{"contract: v1.13}", "contract: v1.13, patches: [{inline: '" + blackhole(network) + "'}]}"}
+			s.exits(exitConflict, applyFile, "spec.talos.patches wait")
+			s.does("restore demo --yes", noWriteLost)
+			s.does("scale demo/worker --to 3 --wait")
+			for _, m := range s.world.Machines() {
+				if strings.Contains(m.Config, network) {
+					s.t.Errorf("%s has a patch that no node has tried", m.Name)
+				}
+			}
 		},
 		"Temporal is lost": func(s *replicated) {
 			s.put(lastObject)
@@ -258,6 +310,9 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			withSQLite(t, func(s *replicated) {
 				story(s)
 				s.serves(lastObject)
+				if nodes := s.world.NodeObjects(demo); len(nodes) != len(s.world.Machines()) {
+					s.t.Errorf("the Node objects are %v", slices.Sorted(maps.Keys(nodes)))
+				}
 			})
 		})
 	}

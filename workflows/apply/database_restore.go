@@ -3,6 +3,8 @@ package apply
 import (
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -21,8 +23,7 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 	}
 	machines := machineSettings{book: d.book, cluster: d.cluster}
 	spec, _ := machines.wanted()
-	want := d.cluster.Resolved.Spec
-	spec.Talos.Patches, spec.ControlPlane.Patches = want.Talos.Patches, want.ControlPlane.Patches
+	patches := takePatches(&spec, d.cluster.Resolved)
 	if !api.Equal(spec, d.book.Spec) {
 		stage, err := machines.pin(ctx, spec)
 		if err == nil {
@@ -32,6 +33,19 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 			return err
 		}
 	}
-	return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "only spec.kine, and the patches and machine settings for a new control plane were recorded. "+
-		"If the restore has made one that needs other patches, delete its machine. The rest waits, because %s", plan.FinishRestore(d.cluster.Resolved.Record))
+	return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "only spec.kine and the settings for a new control plane were recorded, %s. "+
+		"If the restore has made one that has failed, the next one replaces it. The rest waits, because %s", patches, plan.FinishRestore(d.cluster.Resolved.Record))
+}
+
+// takePatches gives a spec those of the wanted patches that need neither an upgrade nor a trial on a worker node, and says which.
+func takePatches(spec *cluster.Spec, want activities.ResolveUpgradeResult) string {
+	if activities.VersionsOf(want.Pinned) != activities.VersionsOf(want.Record.Pinned) {
+		return "without patches; to correct these, apply a file with the present versions"
+	}
+	spec.ControlPlane.Patches = want.Spec.ControlPlane.Patches
+	if len(want.Trials) > 0 && want.Back != plan.Reverts {
+		return "with spec.controlPlane.patches; spec.talos.patches wait until a node can try network settings"
+	}
+	spec.Talos.Patches = want.Spec.Talos.Patches
+	return "with its patches"
 }

@@ -133,9 +133,15 @@ func (k *kineRestoration) proveStoppable(ctx workflow.Context) error {
 			return err
 		}
 	}
-	k.record.Restoring, in.MayWork = cluster.Restoring{}, true
+	k.record.Restoring = cluster.Restoring{}
 	// Without an etcd, control planes run no API server. RestoreEtcd records its machine first.
 	k.supersedes = slices.ContainsFunc(k.controlPlanes().Members(), func(m api.MemberStatus) bool { return m.ID == k.record.BootstrapMachine })
+	return k.proveStoppableAll(ctx, in)
+}
+
+// proveStoppableAll checks the old control planes, and those of a run that this one supersedes.
+func (k *kineRestoration) proveStoppableAll(ctx workflow.Context, in activities.EtcdLossInput) error {
+	in.MayWork = true
 	if err := k.proveLoss(ctx, in); err != nil || !k.supersedes {
 		return err
 	}
@@ -145,17 +151,19 @@ func (k *kineRestoration) proveStoppable(ctx workflow.Context) error {
 
 // retire stops the old control planes, and those of a run that this one supersedes.
 func (k *kineRestoration) retire(ctx workflow.Context) error {
-	if err := k.endEtcd(ctx); err != nil || !k.supersedes {
-		return err
-	}
-	if err := k.adopt(ctx); err != nil {
-		return err
+	if k.supersedes {
+		if err := k.adopt(ctx); err != nil {
+			return err
+		}
 	}
 	return k.endEtcd(ctx)
 }
 
-// adopt makes the control planes of the superseded run the old ones, so that this run and its repetitions replace them.
+// adopt ends the old control planes, and makes those of the superseded run the old ones, so that this run and its repetitions replace them.
 func (k *kineRestoration) adopt(ctx workflow.Context) error {
+	if err := k.endEtcd(ctx); err != nil {
+		return err
+	}
 	if k.oldKept {
 		if err := k.deleteOld(ctx); err != nil {
 			return err

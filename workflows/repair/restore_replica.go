@@ -44,6 +44,9 @@ func (r *replicaRestoration) run(ctx workflow.Context, steps []runbook.Phase) er
 			first = append(first, runbook.Phase{Name: stepSave, Do: r.saveClosed})
 		}
 	}
+	if r.supersedes { // before the next generation exists, which a repetition would take for that of the failed machine
+		first = append(first, runbook.Phase{Name: "record the failed control plane as the old one", Do: r.adopt})
+	}
 	instead := map[string][]runbook.Phase{
 		stepConfirm: append(first, runbook.Phase{Name: runbook.StepFillReplica, Do: r.fill}, runbook.Phase{Name: "stop the old control plane", Do: r.endEtcd}),
 		stepProtect: {{Name: stepProtect, Do: r.afterLoss(r.protect, nil)}},
@@ -76,7 +79,7 @@ func (r *replicaRestoration) afterLoss(do, otherwise func(workflow.Context) erro
 }
 
 // find fails unless the replica has the objects, or the input a snapshot. A run continues an unfinished restore, unless it names another
-// snapshot, or the generation of that restore cannot be used or has lost its machine.
+// snapshot, or the generation of that restore cannot be used, or its machine is lost or has failed.
 func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	opts := r.Transferring(stepReplica, r.Timing().Image)
 	opts.RetryPolicy.MaximumAttempts = databaseAttempts
@@ -89,11 +92,18 @@ func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	if r.disk, err = r.lastControlPlane(ctx); err != nil {
 		return err
 	}
+	if r.record.BootstrapsSuccessor() {
+		if err := r.AskGroups(ctx, r.record.GroupWorkflows); err != nil {
+			return err
+		}
+		m, ok := r.FindMember(r.record.BootstrapMachine)
+		r.supersedes = ok && m.Phase == api.MemberFailed
+	}
 	began := r.record.Restoring
 	follows := r.record.Replica.FilledBy == restoreID(began)
 	unused := r.found.Position == 1 && !r.record.BootstrapsSuccessor() // one may serve without uploading
 	usable := r.found.Holds && !r.found.Closed && r.found.Generation == r.record.Replica.Generation && (unused || r.disk != "")
-	if !follows || !usable || r.loads() && began.Key != r.in.Snapshot.Key {
+	if !follows || !usable || r.supersedes || r.loads() && began.Key != r.in.Snapshot.Key {
 		began = cluster.Restoring{Key: r.in.Snapshot.Key, Since: workflow.Now(ctx).UTC()}
 	} else if r.loads() {
 		r.undo = ". If the objects from before the restore could be read, they are in the backup of " + began.Since.Format(time.RFC3339) + ": " +
@@ -132,8 +142,7 @@ func (r *replicaRestoration) checkOld(ctx workflow.Context) error {
 			return err
 		}
 	}
-	in.MayWork = true
-	return r.proveLoss(ctx, in)
+	return r.proveStoppableAll(ctx, in)
 }
 
 // close ends the old generation. It asks first if the replica is behind, while a cancellation still leaves the cluster as it is, and
