@@ -148,14 +148,18 @@ func (s *replicated) closeReplica() {
 	s.cancelWhen("restore demo", "the replica is closed", func() bool { _, open := s.world.Bucket().Generations(); return open == 0 })
 }
 
-// failRestoreByPatch has a recorded patch break the control plane and its successor, and takes it out of the file.
-func (s *replicated) failRestoreByPatch() {
+// breakByPatch has a recorded patch break the control plane and its successors, and takes it out of the file.
+func (s *replicated) breakByPatch() {
 	s.put(lastObject)
 	s.file.breaks = planes
 	s.cancelWhen("apply -f -", "it is broken", func() bool { return strings.Contains(s.machines(planes)[0].Config, world.Broken) })
 	s.soon("the run ends", s.idle)
-	s.exits(1, "restore demo --yes", "its config breaks it")
 	s.file.breaks = ""
+}
+
+func (s *replicated) failRestoreByPatch() {
+	s.breakByPatch()
+	s.exits(1, "restore demo --yes", "its config breaks it")
 }
 
 // The old control plane never serves again, so each of these needs a way forward.
@@ -211,6 +215,24 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.cancelWhen("restore demo", "the failed machine counts as old", func() bool { return !s.record().BootstrapsSuccessor() })
 			s.cancelWhen("restore demo", "the next generation is recorded", func() bool { return s.record().Replica.Generation > 2 })
 			s.does("restore demo --yes", noWriteLost)
+		},
+		"a recovery is repeated after its machine has failed": func(s *replicated) {
+			s.backUp()
+			s.breakByPatch()
+			s.vanish(s.names(planes)...)
+			s.exits(1, "recover demo --yes", "its config breaks it")
+			s.exits(1, "recover demo --yes", "its config breaks it")
+			s.put(lastObject) // it still serves
+			s.follow(s.exits(exitConflict, applyFile), "is not finished", remedy.Restore(demo))
+		},
+		"the machine that has loaded a backup fails": func(s *replicated) {
+			s.put(lastObject)
+			restore := "restore demo --yes --snapshot " + s.backUp()
+			s.breakByPatch()
+			s.exits(1, restore, "its config breaks it")
+			began := s.record().Restoring.Since
+			s.exits(exitConflict, applyFile)
+			s.does(restore, "the backup of "+began.Format(time.RFC3339), "from before this run back")
 		},
 		"a patch needs a newer Kubernetes": func(s *replicated) {
 			s.put(lastObject)

@@ -92,7 +92,7 @@ func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	if r.disk, err = r.lastControlPlane(ctx); err != nil {
 		return err
 	}
-	if r.record.BootstrapsSuccessor() {
+	if r.record.BootstrapsSuccessor() && (!r.in.OnlyIfGone || r.disk == "") { // a recovery deletes no machine
 		if err := r.AskGroups(ctx, r.record.GroupWorkflows); err != nil {
 			return err
 		}
@@ -103,11 +103,12 @@ func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	follows := r.record.Replica.FilledBy == restoreID(began)
 	unused := r.found.Position == 1 && !r.record.BootstrapsSuccessor() // one may serve without uploading
 	usable := r.found.Holds && !r.found.Closed && r.found.Generation == r.record.Replica.Generation && (unused || r.disk != "")
-	if !follows || !usable || r.supersedes || r.loads() && began.Key != r.in.Snapshot.Key {
-		began = cluster.Restoring{Key: r.in.Snapshot.Key, Since: workflow.Now(ctx).UTC()}
-	} else if r.loads() {
+	if r.continues = follows && r.loads() && began.Key == r.in.Snapshot.Key; r.continues {
 		r.undo = ". If the objects from before the restore could be read, they are in the backup of " + began.Since.Format(time.RFC3339) + ": " +
 			string(remedy.ListBackups(r.in.Cluster))
+	}
+	if !follows || !usable || r.supersedes || r.loads() && !r.continues {
+		began = cluster.Restoring{Key: r.in.Snapshot.Key, Since: workflow.Now(ctx).UTC()}
 	}
 	r.consents = follows && unused // the earlier run has asked
 	r.next = backup.GenerationInput{Ref: r.Ref(), From: r.found.Generation, By: restoreID(began), Restoring: began, Snapshot: r.in.Snapshot}
@@ -193,8 +194,12 @@ func (r *replicaRestoration) askForDisk(ctx workflow.Context, state string) erro
 
 // saveClosed backs up the objects that the snapshot replaces. A control plane uploads missing files before it finishes.
 func (r *replicaRestoration) saveClosed(ctx workflow.Context) (err error) {
+	before := "the restore"
+	if r.continues {
+		before = "this run"
+	}
 	if r.found.Holds || r.found.Final {
-		_, err = r.saveAt(ctx, r.next.Restoring.Since, "the restore")
+		_, err = r.saveAt(ctx, r.next.Restoring.Since, before)
 	}
 	return err
 }
