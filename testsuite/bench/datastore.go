@@ -222,7 +222,7 @@ func restText(d datastoreSettings, all []resting) string {
 			return fmt.Sprintf("%.2f million", float64(r.requests[kind])/r.took.Hours()*30*24/1e6)
 		}, sqliteName)
 	}
-	return fmt.Sprintf("The load at rest is measured for %s, with %d pods. One client renews a lease every %s, as often as all of a small cluster. It begins %s\n"+
+	return fmt.Sprintf("The load at rest is measured for %s, with %d pods. One client renews a lease every %s, like a whole small cluster. It begins %s\n"+
 		"after the last other request, when `ichor-kine` still keeps the connections of the writes open. The worker's requests are not included.\n\n",
 		d.restFor, slices.Max(d.pods), leaseEvery, restAfter) + t.String()
 }

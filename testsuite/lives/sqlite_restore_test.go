@@ -198,7 +198,9 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.losingResults([]string{"RecordDatabase", "FreezeLeg", "CommitLeg"}, func() {
 				s.exits(exitConflict, applyFile, "were recorded", "the next one replaces it")
 			})
-			s.losingResults([]string{"CloseReplica", "FillReplica", "StopControlPlanes", "ReplaceMember", "UpdateRecord"}, func() { s.does("restore demo --yes") })
+			s.losingResults([]string{"CloseReplica", "FillReplica", "StopControlPlanes", "ReplaceMember", "UpdateRecord"}, func() {
+				s.does("restore demo --yes")
+			})
 			s.does(applyFile)
 		},
 		"the failed machine is deleted": func(s *replicated) {
@@ -233,6 +235,14 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			began := s.record().Restoring.Since
 			s.exits(exitConflict, applyFile)
 			s.does(restore, "the backup of "+began.Format(time.RFC3339), "from before this run back")
+		},
+		"the failed machine is dead": func(s *replicated) {
+			s.failRestoreByPatch()
+			s.exits(exitConflict, applyFile)
+			s.world.Kill(s.runningPlanes()[0])
+			s.blocks("restore demo --unreachable-is-lost", "may have later writes")
+			s.resumes()
+			s.soon("its group has deleted it", func() bool { return len(s.names(planes)) == 1 })
 		},
 		"a patch needs a newer Kubernetes": func(s *replicated) {
 			s.put(lastObject)

@@ -34,7 +34,8 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 		}
 	}
 	return runbook.FailFor(fault.Unsafe, fault.Unhealthy, "only spec.kine and the settings for a new control plane were recorded, %s. "+
-		"If the restore has made one that has failed, the next one replaces it. The rest waits, because %s", patches, plan.FinishRestore(d.cluster.Resolved.Record))
+		"If the restore has made one that has failed, the next one replaces it. The rest waits, because %s",
+		patches, plan.FinishRestore(d.cluster.Resolved.Record))
 }
 
 // takePatches gives a spec those of the wanted patches that need neither an upgrade nor a trial on a worker node, and says which.
