@@ -92,12 +92,8 @@ func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	if r.disk, err = r.lastControlPlane(ctx); err != nil {
 		return err
 	}
-	if r.record.BootstrapsSuccessor() && (!r.in.OnlyIfGone || r.disk == "") { // a recovery deletes no machine
-		if err := r.AskGroups(ctx, r.record.GroupWorkflows); err != nil {
-			return err
-		}
-		m, ok := r.FindMember(r.record.BootstrapMachine)
-		r.supersedes = ok && m.Phase == api.MemberFailed
+	if r.supersedes, err = r.successorFailed(ctx); err != nil {
+		return err
 	}
 	began := r.record.Restoring
 	follows := r.record.Replica.FilledBy == restoreID(began)
@@ -113,6 +109,18 @@ func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	r.consents = follows && unused // the earlier run has asked
 	r.next = backup.GenerationInput{Ref: r.Ref(), From: r.found.Generation, By: restoreID(began), Restoring: began, Snapshot: r.in.Snapshot}
 	return nil
+}
+
+// successorFailed reports whether an earlier run has made a control plane that this one has to replace. A recovery deletes no machine.
+func (r *replicaRestoration) successorFailed(ctx workflow.Context) (bool, error) {
+	if !r.record.BootstrapsSuccessor() || r.in.OnlyIfGone && r.disk != "" {
+		return false, nil
+	}
+	if err := r.AskGroups(ctx, r.record.GroupWorkflows); err != nil {
+		return false, err
+	}
+	m, ok := r.FindMember(r.record.BootstrapMachine)
+	return ok && m.Phase == api.MemberFailed, nil
 }
 
 // lastControlPlane returns the name of the machine that has served last; empty if it is gone.
