@@ -152,12 +152,9 @@ func renderEntry(e cluster.PoolMachine) string {
 	return out + fmt.Sprintf("      cpus: %d\n      memoryMiB: %d\n", e.CPUs, e.MemoryMiB)
 }
 
-// entryComment is one line of comment, whatever a machine has reported. YAML refuses more characters than a terminal does.
+// entryComment is one line of comment, whatever a machine has reported. YAML refuses more characters than a terminal does, and a
+// setting after several spaces would be taken for a line that has lost its break.
 func entryComment(format string, args ...any) string {
-	return "      # " + strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, fmt.Sprintf(format, args...)) + "\n"
+	words := strings.FieldsFunc(strings.ToValidUTF8(fmt.Sprintf(format, args...), "\ufffd"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+	return "      # " + strings.Join(words, " ") + "\n"
 }

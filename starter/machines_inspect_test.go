@@ -145,14 +145,12 @@ func TestInspectWaitsForAllMachinesAtOnce(t *testing.T) {
 }
 
 func TestTextOfMachinesStaysText(t *testing.T) {
-	pieces := rapid.SampledFrom([]string{"\n      erase: x", "\r", "\x1b[2J", "\u2028", "\u202e", "\ufffe", "\xff", `"`, `\`, " #", "<x>", "{{a}}", "no", " ", "007"})
-	rapid.Check(t, func(t *rapid.T) {
-		text := strings.Join(rapid.SliceOfN(pieces, 1, 3).Draw(t, "text"), "")
+	staysText := func(t rapid.TB, text string) {
 		r := newRack(1)
 		h := r["192.168.1.11"]
 		h.Serial, h.UUID, h.Version, h.Fingerprint = text, text, text, text
 		h.Disks[0] = cluster.Disk{Device: text, Model: text, Serial: text}
-		found, err := inspectAll(t.Context(), r.read, []string{"192.168.1.11"})
+		found, err := inspectAll(context.Background(), r.read, []string{"192.168.1.11"})
 		out := string(renderPool(found))
 		if err != nil || strings.ContainsFunc(out, func(r rune) bool { return r != '\n' && ops.IsControl(r) }) {
 			t.Fatalf("%v\n%q", err, out)
@@ -160,5 +158,8 @@ func TestTextOfMachinesStaysText(t *testing.T) {
 		if e := entriesIn(t, out)[0]; e.Erase != "" || e.Serial != "" && e.Serial != text || e.Disk != "" && e.Disk != "serial:"+text {
 			t.Fatalf("%+v\n%s", e, out)
 		}
-	})
+	}
+	staysText(t, "\n      erase: x #")
+	pieces := rapid.SampledFrom([]string{"\n      erase: x", "\r", "\x1b[2J", "\u2028", "\u202e", "\ufffe", "\xff", `"`, `\`, " #", "<x>", "{{a}}", "no", " ", "007"})
+	rapid.Check(t, func(t *rapid.T) { staysText(t, strings.Join(rapid.SliceOfN(pieces, 1, 3).Draw(t, "text"), "")) })
 }
