@@ -49,6 +49,10 @@ type BackupsQuery struct {
 	From string `json:"from,omitempty"`
 }
 
+func (r *BackupsQuery) subject() Subject {
+	return Subject{Cluster: r.Cluster, OnlyDirect: onlyDirect(r.From != "", "--from", "backups", r.Cluster)}
+}
+
 // BackupList has the backups of a cluster, the oldest first.
 type BackupList struct {
 	// Store has Own, and Former, those of deleted clusters with the same name.

@@ -41,6 +41,11 @@ type DeleteRequest struct {
 	Stopped bool `json:"stopped,omitempty"`
 }
 
+func (r *DeleteRequest) subject() Subject {
+	return ofCluster(&r.ClusterRequest, partIf("with its volumes", r.DeleteVolumes), partIf("reset imported machines", r.ResetImported),
+		partIf("after its operation has stopped", r.Stopped))
+}
+
 // DeletionPreview has what a deletion would remove.
 type DeletionPreview struct {
 	// Record is empty if there is none, or if the store cannot be read.

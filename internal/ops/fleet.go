@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -32,6 +33,12 @@ type FleetRequest struct {
 	All      bool     `json:"all,omitempty"`
 	// Detach answers before a worker has read the request.
 	Detach bool `json:"detach,omitempty"`
+}
+
+func (r *FleetRequest) subject() Subject {
+	return Subject{Source: r.Source, Request: &r.Request, Detail: Details(
+		Part("fleet", r.Action), Part("wave", r.Wave), Part("digest", Short(r.Seen.Digest)), strings.Join(r.Clusters, " "), partIf("all", r.All),
+	)}
 }
 
 // FleetPreview says what a FleetRequest would do.

@@ -27,6 +27,8 @@ type Run struct {
 	Replacing string `json:"replacing,omitempty"`
 }
 
+func (r *Run) subject() Subject { return Subject{Cluster: r.Cluster} }
+
 func (r Run) isBackup() bool { return r.Type == api.TypeBackupCluster }
 
 // WorkflowID is that of the run.
@@ -65,6 +67,8 @@ type OutcomeQuery struct {
 	Refusals bool `json:"refusals,omitempty"`
 }
 
+func (r *OutcomeQuery) subject() Subject { return r.Run.subject() }
+
 // RunOutcome is the end of a run: its result, which has the type of package api for its workflow, or its failure.
 type RunOutcome struct {
 	Done     bool            `json:"done"`
@@ -92,6 +96,13 @@ type ObstaclesQuery struct {
 	Unanswered string `json:"unanswered,omitempty"`
 }
 
+func (r *ObstaclesQuery) subject() Subject {
+	if r.Group != "" {
+		return ofGroup(r.Group, nil)
+	}
+	return r.Run.subject()
+}
+
 // Obstacles are what keeps something from going on. An error instead says that waiting is useless.
 type Obstacles struct {
 	Texts []string `json:"texts,omitempty"`
@@ -103,6 +114,8 @@ type NodeWorkQuery struct {
 	Cluster string     `json:"cluster"`
 	Work    []NodeWork `json:"work"`
 }
+
+func (r *NodeWorkQuery) subject() Subject { return Subject{Cluster: r.Cluster} }
 
 // NodeWorkOutcome says what has become of each node.
 type NodeWorkOutcome struct {

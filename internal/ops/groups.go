@@ -40,6 +40,8 @@ type GroupQuery struct {
 	Group string `json:"group"`
 }
 
+func (r *GroupQuery) subject() Subject { return ofGroup(r.Group, nil) }
+
 // GroupList has node groups. Those whose workflows do not run come first.
 type GroupList struct {
 	Groups []GroupView `json:"groups"`

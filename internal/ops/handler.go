@@ -14,15 +14,18 @@ type Call struct {
 	Send func(context.Context, API) error
 }
 
+type hasSubject interface{ subject() Subject }
+
+// Subject returns what the request is about.
+func (c Call) Subject() Subject { return c.Request.(hasSubject).subject() }
+
 // Change returns the common part of the request if the method changes something, and otherwise nil.
 func (c Call) Change() *Request {
-	if r, ok := c.Request.(interface{ common() *Request }); ok && !strings.HasPrefix(c.Method, "Describe") {
-		return r.common()
+	if strings.HasPrefix(c.Method, "Describe") {
+		return nil
 	}
-	return nil
+	return c.Subject().Request
 }
-
-func (r *Request) common() *Request { return r }
 
 // Warn adds warnings to the answer.
 func (c Call) Warn(warnings []Warning) {
@@ -41,11 +44,25 @@ func (h Handler) API() API {
 	return API{handledReader{h}, handledFollower{h}, handledOperator{h}, handledLifecycles{h}, handledSources{h}}
 }
 
-func handle[R, A any](ctx context.Context, h Handler, name string, method func(API, context.Context, R) (A, error), request R) (answer A, err error) {
-	err = h(ctx, Call{Method: name, Request: &request, Answer: &answer, Send: func(ctx context.Context, to API) (err error) {
+// NameOf returns the name of a method, such as API.Status.
+func NameOf[R, A any](method func(API, context.Context, R) (A, error)) (name string) {
+	var request R
+	_, _ = method(Handler(func(_ context.Context, c Call) error {
+		name = c.Method
+		return nil
+	}).API(), context.Background(), request) // the handler has no error
+	return name
+}
+
+func handle[R, A any, P interface {
+	*R
+	hasSubject
+}](ctx context.Context, h Handler, name string, method func(API, context.Context, R) (A, error), request R) (answer A, err error) {
+	send := func(ctx context.Context, to API) (err error) {
 		answer, err = method(to, ctx, request)
 		return err
-	}})
+	}
+	err = h(ctx, Call{Method: name, Request: P(&request), Answer: &answer, Send: send})
 	return answer, err
 }
 

@@ -60,6 +60,8 @@ type ListQuery struct {
 	Overview bool `json:"overview,omitempty"`
 }
 
+func (*ListQuery) subject() Subject { return Subject{} }
+
 // Scope has the clusters with one of its names, and those with all labels of one of its sets.
 type Scope struct {
 	Names  []string            `json:"names,omitempty"`

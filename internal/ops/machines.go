@@ -29,6 +29,8 @@ type MachinesQuery struct {
 	Pool []cluster.PoolMachine `json:"pool,omitempty"`
 }
 
+func (*MachinesQuery) subject() Subject { return Subject{} }
+
 // MachineList has machines by name.
 type MachineList struct {
 	Store    string          `json:"store"`

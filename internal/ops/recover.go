@@ -23,6 +23,12 @@ type RecoverRequest struct {
 	Pool cluster.Source `json:"pool,omitzero"`
 }
 
+func (r *RecoverRequest) subject() Subject {
+	s := ofCluster(&r.ClusterRequest, Part("backup", r.Backup))
+	s.OnlyDirect = onlyDirect(r.From != "" || r.Pool != cluster.Source{}, "--from or --file", "recover", r.Cluster)
+	return s
+}
+
 func (a lifecycler) DescribeRecovery(ctx context.Context, r RecoverRequest) (Preview, error) {
 	find := &backupFinder{in: a.in}
 	defer find.close()

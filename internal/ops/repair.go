@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -49,10 +50,24 @@ type RollbackRequest struct {
 	SingleControlPlane *bool             `json:"singleControlPlane,omitempty"`
 }
 
+func (r *RollbackRequest) subject() Subject {
+	return ofCluster(&r.ClusterRequest, Part("node", r.Node), Part("other slot", r.OtherSlot))
+}
+
 // RotateRequest replaces CAs and keys. The cluster of its input is ignored.
 type RotateRequest struct {
 	ClusterRequest
 	Input api.RotateInput `json:"input"`
+}
+
+func (r *RotateRequest) subject() Subject {
+	s := ofCluster(&r.ClusterRequest, SecretNames(r.Input.Secrets), partIf("lock out other nodes", r.Input.LockOutOtherNodes))
+	if r.Input.State != nil {
+		s.Invalid = fault.New(fault.Invalid, "", "input.state belongs to a running rotation; leave it out")
+	} else if r.Input.Problem != "" { // it would not reach the run, which without secrets rotates all
+		s.Invalid = fault.New(fault.Invalid, "read the request", "input: %s", fault.Clip(Printable(r.Input.Problem), 300))
+	}
+	return s
 }
 
 func (a operator) Replace(ctx context.Context, r NodeRequest) (Started, error) {

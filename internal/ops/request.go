@@ -46,16 +46,24 @@ type ClusterQuery struct {
 	Cluster string `json:"cluster"`
 }
 
+func (r *ClusterQuery) subject() Subject { return Subject{Cluster: r.Cluster} }
+
 // ClusterRequest is a request for a cluster.
 type ClusterRequest struct {
 	Request
 	Cluster string `json:"cluster"`
 }
 
+func (r *ClusterRequest) subject() Subject { return ofCluster(r) }
+
 // NodeRequest is a request for a node. Only an approval may leave it out.
 type NodeRequest struct {
 	ClusterRequest
 	Node string `json:"node,omitempty"`
+}
+
+func (r *NodeRequest) subject() Subject {
+	return ofCluster(&r.ClusterRequest, Part("node", r.Node), Part("step", r.Seen.Asks))
 }
 
 // complete checks a request, and sets its defaults.

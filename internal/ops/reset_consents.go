@@ -20,6 +20,11 @@ type AllowResetRequest struct {
 	Revoke  bool                 `json:"revoke,omitempty"`
 }
 
+func (r *AllowResetRequest) subject() Subject {
+	return ofCluster(&r.ClusterRequest, Part("node", r.Node), Part("lose", strings.Join(r.Consent.Lose, " ")), partIf("retire", r.Consent.Retire),
+		partIf("same address", r.Consent.SameAddress), partIf("revoke", r.Revoke))
+}
+
 // AllowedReset has the consent that is stored now.
 type AllowedReset struct {
 	Cluster string               `json:"cluster"`

@@ -54,6 +54,12 @@ type RestoreRequest struct {
 	Pool cluster.Source `json:"pool,omitzero"`
 }
 
+func (r *RestoreRequest) subject() Subject {
+	s := ofCluster(&r.ClusterRequest, Part("snapshot", r.Snapshot), partIf("unreachable is lost", r.UnreachableIsLost))
+	s.OnlyDirect = onlyDirect(r.Pool != cluster.Source{}, "--file", "restore", r.Cluster)
+	return s
+}
+
 func (a lifecycler) DescribeRestore(ctx context.Context, r RestoreRequest) (Preview, error) {
 	find := &backupFinder{in: a.in}
 	defer find.close()

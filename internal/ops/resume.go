@@ -23,6 +23,8 @@ type ResumeRequest struct {
 	Flag string `json:"flag,omitempty"`
 }
 
+func (r *ResumeRequest) subject() Subject { return ofCluster(&r.ClusterRequest) }
+
 // Resumed is what a ResumeRequest has reached.
 type Resumed struct {
 	// Paused are the groups that stay paused.

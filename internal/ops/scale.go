@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -22,6 +23,8 @@ type GroupRequest struct {
 	Group string `json:"group"`
 }
 
+func (r *GroupRequest) subject() Subject { return ofGroup(r.Group, &r.Request) }
+
 // ScaleRequest has exactly one of To, By and Delete.
 type ScaleRequest struct {
 	GroupRequest
@@ -31,6 +34,14 @@ type ScaleRequest struct {
 	Delete []string `json:"delete,omitzero"`
 	// Force skips the drain and the check for local volumes.
 	Force bool `json:"force,omitempty"`
+}
+
+func (r *ScaleRequest) subject() Subject {
+	to := ""
+	if r.To != nil {
+		to = fmt.Sprint("to ", *r.To)
+	}
+	return ofGroup(r.Group, &r.Request, to, Part("by", r.By), Part("delete", strings.Join(r.Delete, " ")), partIf("force", r.Force))
 }
 
 // GroupReply is the answer of a node group.

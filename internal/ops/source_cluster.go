@@ -25,6 +25,10 @@ type SourceRequest struct {
 	Commit string `json:"commit,omitempty"`
 }
 
+func (r *SourceRequest) subject() Subject {
+	return Subject{Source: r.Source, Cluster: r.Cluster, Request: &r.Request, Detail: Part("commit", r.Commit)}
+}
+
 // SourceReply says what a request for a source has done.
 type SourceReply struct {
 	Message string `json:"message"`

@@ -25,6 +25,10 @@ type DeletionsRequest struct {
 	IfAny bool `json:"ifAny,omitempty"`
 }
 
+func (r *DeletionsRequest) subject() Subject {
+	return ofCluster(&r.ClusterRequest, Part("commit", r.Seen.Commit), Part("digest", Short(r.Seen.Digest)))
+}
+
 func (a sources) ApproveDeletions(ctx context.Context, r DeletionsRequest) (out SourceReply, err error) {
 	if err := r.check(); err != nil {
 		return out, err

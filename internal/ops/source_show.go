@@ -42,10 +42,14 @@ type SourceView struct {
 // SourcesQuery asks for all sources.
 type SourcesQuery struct{}
 
+func (*SourcesQuery) subject() Subject { return Subject{} }
+
 // SourceQuery names a source.
 type SourceQuery struct {
 	Source string `json:"source"`
 }
+
+func (r *SourceQuery) subject() Subject { return Subject{Source: r.Source} }
 
 // SourceList has sources by name.
 type SourceList struct {

@@ -20,8 +20,8 @@ func (s *Server) reloadAccess(ctx context.Context) error {
 func (s *Server) recordAccess(ctx context.Context, digest string, f access.File) error {
 	ctx, cancel := context.WithTimeout(ctx, recordAccessTimeout)
 	defer cancel()
-	detail := details("sha256 "+digest, ops.Count(len(f.Grants), "grant"), part("issuer", s.c.Issuer), part("client", s.c.ClientID),
-		part("groups claim", s.c.GroupsClaim))
+	detail := ops.Details("sha256 "+digest, ops.Count(len(f.Grants), "grant"), ops.Part("issuer", s.c.Issuer), ops.Part("client", s.c.ClientID),
+		ops.Part("groups claim", s.c.GroupsClaim))
 	if err := s.trail.RecordGrants(ctx, detail); err != nil {
 		return fmt.Errorf("new grants need an entry in the audit trail; check that the server can write to its store: %w", err)
 	}

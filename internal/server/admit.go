@@ -165,7 +165,8 @@ func (s *Server) serve(rt route, w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if !isCall(r) { // the guard checks a call once its body is read
-		if _, err := v.guard.check(r.Context(), rt, &subject{cluster: r.PathValue("cluster"), source: r.PathValue("source")}); err != nil {
+		about := ops.Subject{Cluster: r.PathValue("cluster"), Source: r.PathValue("source")}
+		if _, err := v.guard.check(r.Context(), rt, &subject{Subject: about}); err != nil {
 			return err
 		}
 	}

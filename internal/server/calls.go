@@ -53,11 +53,14 @@ func refuse(w http.ResponseWriter, err error, warnings []ops.Warning) {
 	_ = writeJSON(w, statusOf(err), remote.Refusal{Error: ops.FailureOf(err), Warnings: warnings}) // it has only texts and numbers
 }
 
-// asJSON serves a method of the guarded API.
-func asJSON[R, A any, P interface {
+// warned is a pointer to an answer.
+type warned[A any] interface {
 	*A
 	TakeWarnings() []ops.Warning
-}](method func(ops.API, context.Context, R) (A, error)) handler {
+}
+
+// asJSON serves a method of the guarded API.
+func asJSON[R, A any, P warned[A]](method func(ops.API, context.Context, R) (A, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request, v *visitor) error {
 		request, err := decode[R](r)
 		if err != nil {

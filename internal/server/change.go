@@ -48,45 +48,46 @@ func (a attempt) key() string {
 }
 
 // reply is what an attempt has answered.
-type reply[A any] struct {
-	Answer  A            `json:"answer"`
+type reply struct {
+	// Answer is a pointer.
+	Answer  any          `json:"answer"`
 	Failure *ops.Failure `json:"failure,omitempty"`
 }
 
 // change writes the entry, sends a request unless that was done before, and writes the outcome. It goes on if the sender leaves: a browser
 // drops the first request of a double click.
-func change[A any](ctx context.Context, g *guard, a attempt, send func(context.Context) (A, error)) (out A, err error) {
+func (g *guard) change(ctx context.Context, a attempt, c ops.Call) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 	defer cancel()
 	defer context.AfterFunc(g.s.changing, cancel)()
 	before, err := g.begin(ctx, &a)
 	if err != nil {
-		return out, err
+		return err
 	}
 	first := false
 	if a.entry.Outcome == audit.Unknown && time.Since(a.entry.Time) < requestLifetime {
 		err = g.s.create(ctx, a.key(), before)
 		if first = err == nil; !first && !fault.Is(err, fault.Conflict) {
-			return out, g.s.storeFault(err)
+			return g.s.storeFault(err)
 		}
 	}
 	found := false
 	if !first {
-		if r, ok := awaitReply[A](ctx, g.s, a); ok {
-			return r.Answer, r.Failure.Err()
+		if r := (reply{Answer: c.Answer}); g.s.awaitReply(ctx, a, &r) {
+			return r.Failure.Err()
 		}
-		if found, err = g.repeat(ctx, a, before, &out); err != nil {
-			return out, err
+		if found, err = g.repeat(ctx, a, before, c.Answer); err != nil {
+			return err
 		}
 	}
 	if found {
 		before = ops.Latest{} // that run is its own
 	} else {
-		out, err = send(ctx)
+		err = c.Send(ctx, g.direct)
 	}
 	err = g.tellFirstApprover(ctx, a, before, err)
-	g.finish(ctx, a, runOf(out, before), reply[A]{out, ops.FailureOf(err)}, err)
-	return out, err
+	g.finish(ctx, a, runOf(c.Answer, before), reply{c.Answer, ops.FailureOf(err)}, err)
+	return err
 }
 
 // begin completes a request and writes its entry. It returns the run that the request would meet.
@@ -147,19 +148,19 @@ func (g *guard) refuseUsedID(ctx context.Context, a attempt) error {
 		own.RequestID, own.Cluster, remedy.Status(own.Cluster))
 }
 
-// awaitReply returns the final reply of an earlier attempt, if there is one or it comes soon.
-func awaitReply[A any](ctx context.Context, s *Server, a attempt) (r reply[A], ok bool) {
+// awaitReply reads the final reply of an earlier attempt, if there is one or it comes soon.
+func (s *Server) awaitReply(ctx context.Context, a attempt, r *reply) bool {
 	for end := time.Now().Add(awaitFirst); ; {
-		if s.read(ctx, a.key()+".answer", &r) == nil {
-			return r, true
+		if s.read(ctx, a.key()+".answer", r) == nil {
+			return true
 		}
 		late := time.Now().After(end) || time.Since(a.entry.Time) > changeTimeout
 		if a.entry.Outcome != audit.Unknown || late || s.read(ctx, a.key()+".open", new(bool)) == nil {
-			return r, false
+			return false
 		}
 		select {
 		case <-ctx.Done():
-			return r, false
+			return false
 		case <-time.After(pollFirst):
 		}
 	}
@@ -237,8 +238,8 @@ func startedOf(answer any) *ops.Started {
 }
 
 // runOf returns the run that a request has started, or else the one that it has met.
-func runOf[A any](answer A, before ops.Latest) audit.Run {
-	if s := startedOf(&answer); s != nil && s.Run.RunID != "" {
+func runOf(answer any, before ops.Latest) audit.Run {
+	if s := startedOf(answer); s != nil && s.Run.RunID != "" {
 		return audit.Run{WorkflowID: s.Run.WorkflowID(), RunID: s.Run.RunID, Started: s.Run.RunID != before.Run.RunID}
 	}
 	if before.Running {

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 )
@@ -30,7 +31,7 @@ func (s *Server) certify(w http.ResponseWriter, r *http.Request, v *visitor) err
 }
 
 func (g *guard) certify(ctx context.Context, rt route, r remote.CredentialsRequest) (c credentials.Certificate, err error) {
-	on, err := g.check(ctx, rt, &subject{cluster: r.Cluster})
+	on, err := g.check(ctx, rt, &subject{Subject: ops.Subject{Cluster: r.Cluster}})
 	e := audit.Entry{Actor: g.actor(), Action: rt.records, Cluster: on.Name, UID: on.uid, Labels: on.Labels}
 	switch {
 	case err != nil:

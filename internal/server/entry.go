@@ -13,9 +13,9 @@ import (
 func EntryOf(c ops.Call) (audit.Entry, bool) {
 	for _, rt := range operationRoutes() {
 		if rt.pattern == remote.PathOf(c.Method) && rt.records != "" {
-			s := subjectOf(c.Request)
+			s := subjectOf(c)
 			return audit.Entry{
-				Action: cmp.Or(s.action, rt.records), Cluster: s.cluster, Source: s.source, Detail: s.detail, Reason: s.request.Reason, RequestID: s.request.ID,
+				Action: cmp.Or(s.action, rt.records), Cluster: s.Cluster, Source: s.Source, Detail: s.Detail, Reason: s.Request.Reason, RequestID: s.Request.ID,
 			}, true
 		}
 	}

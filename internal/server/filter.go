@@ -2,6 +2,7 @@ package server
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -72,7 +73,13 @@ func (f filter) within(asked *ops.Scope) *ops.Scope {
 // show returns what a person may see of an answer of ops.API, or of a page of the trail. It leaves the original as it is. An answer about
 // one cluster or source must have passed guard.check.
 func show[A any](f filter, answer A) A {
-	switch a := any(&answer).(type) {
+	f.apply(&answer)
+	return answer
+}
+
+// apply is show for a pointer to an answer, which it sets.
+func (f filter) apply(answer any) {
+	switch a := answer.(type) {
 	case *ops.ClusterList:
 		a.Clusters = without(a.Clusters, func(c ops.ListedCluster) bool { // the list or the directory may be the newer one
 			return f.hidden[c.Name] || !f.rights.Sees(access.Cluster{Name: c.Name, Labels: c.Labels})
@@ -100,7 +107,8 @@ func show[A any](f filter, answer A) A {
 	case *ops.FleetView:
 		*a = f.fleet(*a)
 	}
-	return scrub(f, maskGates(f, answer))
+	v := reflect.ValueOf(answer).Elem()
+	v.Set(reflect.ValueOf(scrub(f, maskGates(f, v.Interface()))))
 }
 
 // without returns a copy of a list that lacks some items. It is nil only if the list is.

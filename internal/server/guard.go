@@ -28,56 +28,71 @@ type guard struct {
 
 func (g *guard) actor() audit.Actor { return audit.Verified(g.rights.Person()) }
 
-// through makes a call as the row of its method allows.
-func through[R, A any](ctx context.Context, g *guard, name string, method func(context.Context, R) (A, error), request R) (out A, err error) {
-	rt, sub := g.s.table["POST "+remote.PathOf(name)], subjectOf(&request)
+func (g *guard) api() ops.API { return ops.Handler(g.handle).API() }
+
+// handle makes a call as the row of its method allows.
+func (g *guard) handle(ctx context.Context, c ops.Call) error {
+	if r, is := c.Request.(*ops.DeletionsRequest); is && r.IfAny {
+		if none, err := g.awaitsNoDeletions(ctx, r.Cluster); none {
+			return err
+		}
+	}
+	rt, sub := g.s.table["POST "+remote.PathOf(c.Method)], subjectOf(c)
 	if g.shown != nil {
-		return out, g.offer(ctx, rt, &sub, &request)
+		return g.offer(ctx, rt, &sub, c.Request)
 	}
 	on, err := g.check(ctx, rt, &sub)
 	e := audit.Entry{
-		Actor: g.actor(), Action: cmp.Or(sub.action, rt.records), Cluster: on.Name, UID: on.uid, Labels: on.Labels, Source: sub.source, Detail: sub.detail,
+		Actor: g.actor(), Action: cmp.Or(sub.action, rt.records), Cluster: on.Name, UID: on.uid, Labels: on.Labels, Source: sub.Source, Detail: sub.Detail,
 	}
-	a := attempt{rt: rt, request: sub.request}
-	if r := sub.request; r != nil {
+	a := attempt{rt: rt, request: sub.Request}
+	if r := sub.Request; r != nil {
 		e.Reason, e.RequestID, a.chosenID, a.byName = r.Reason, r.ID, r.ID != "" && on.uid != "", r.Seen.UID == ""
 	}
 	a.entry = e
-	if err == nil && rt.needs == access.PlanConfigs { // it starts a run that asks every node
-		err = g.mayChangeNow()
-	}
-	if err == nil {
-		err = g.checkLoss(ctx, rt, &request, on)
-	}
 	var f filter
 	if err == nil {
-		f, err = g.filter(ctx, map[scope]time.Duration{onCluster: directoryAge}[rt.on])
-	}
-	if err == nil {
-		f = f.sparing(request)
-		err = g.bind(f, rt, &request, on)
+		f, err = g.admit(ctx, rt, c, on)
 	}
 	if err != nil && rt.records != "" {
 		err = g.refuse(ctx, e, err)
 	}
 	if err != nil {
-		return out, err
+		return err
 	}
 	if rt.records == "" {
-		out, err = method(ctx, request)
+		err = c.Send(ctx, g.direct)
 	} else {
-		out, err = change(ctx, g, a, func(ctx context.Context) (A, error) { return method(ctx, request) })
+		err = g.change(ctx, a, c)
 	}
 	if _, stopped := errors.AsType[ops.InterruptedError](err); stopped || errors.Is(err, context.Canceled) {
 		err = fault.New(fault.Unavailable, "", "the server has stopped waiting for the answer; what was sent may still be applied")
-		if rt.records != "" && sub.request != nil {
+		if rt.records != "" && sub.Request != nil {
 			err = &ops.Failure{
-				Kind: fault.Ambiguous, ExitCode: ops.ExitUnanswered, RequestID: sub.request.ID,
-				Message: "the server has stopped waiting for the answer; request " + sub.request.ID + " may still be applied",
+				Kind: fault.Ambiguous, ExitCode: ops.ExitUnanswered, RequestID: sub.Request.ID,
+				Message: "the server has stopped waiting for the answer; request " + sub.Request.ID + " may still be applied",
 			}
 		}
 	}
-	return show(f, out), f.failure(err)
+	f.apply(c.Answer)
+	return f.failure(err)
+}
+
+// admit checks what the role alone does not decide, and returns the filter for the answer.
+func (g *guard) admit(ctx context.Context, rt route, c ops.Call, on target) (f filter, err error) {
+	if rt.needs == access.PlanConfigs { // it starts a run that asks every node
+		if err := g.mayChangeNow(); err != nil {
+			return f, err
+		}
+	}
+	if err := g.checkLoss(ctx, rt, c.Request, on); err != nil {
+		return f, err
+	}
+	if f, err = g.filter(ctx, map[scope]time.Duration{onCluster: directoryAge}[rt.on]); err != nil {
+		return f, err
+	}
+	f = f.sparing(c.Request)
+	return f, g.bind(f, rt, c, on)
 }
 
 // target is the cluster of a request, as its record was when the role was checked. It is empty if there is no single one.
@@ -94,19 +109,19 @@ func (g *guard) check(ctx context.Context, rt route, sub *subject) (on target, e
 	needs := cmp.Or(sub.action, rt.needs)
 	switch {
 	case rt.on == signedIn:
-	case rt.on == granted && sub.cluster == "":
+	case rt.on == granted && sub.Cluster == "":
 		if !g.rights.Any() {
 			err = fault.New(fault.Unauthorized, "", "%s has no role on any cluster; ask an administrator for a grant in the access file", g.actor().User)
 		}
-	case sub.invalid != nil:
+	case sub.Invalid != nil:
 	case rt.on == granted, rt.on == onCluster:
-		on, err = g.checkCluster(ctx, needs, sub.cluster)
+		on, err = g.checkCluster(ctx, needs, sub.Cluster)
 	case rt.on == onSource:
 		on, err = g.checkSource(ctx, needs, sub)
 	default:
 		err = fault.New(fault.Internal, "", "the route %q has no row", rt.pattern)
 	}
-	return on, cmp.Or(err, sub.invalid, sub.forbidden)
+	return on, cmp.Or(err, sub.Invalid, sub.OnlyDirect)
 }
 
 // checkCluster reads the present labels of a cluster. Without a readable record it has none, so only grants by name or for all clusters
@@ -151,9 +166,9 @@ func (g *guard) filter(ctx context.Context, age time.Duration) (filter, error) {
 }
 
 // bind keeps a request to the cluster whose labels were checked. For people with the role on all clusters, any cluster of that name will do.
-func (g *guard) bind(f filter, rt route, request any, on target) error {
+func (g *guard) bind(f filter, rt route, c ops.Call, on target) error {
 	anyCluster := g.rights.MayOnAll(rt.needs)
-	switch r := request.(type) {
+	switch r := c.Request.(type) {
 	case *ops.ListQuery:
 		r.Within = f.within(r.Within)
 	case *ops.OutcomeQuery:
@@ -172,7 +187,7 @@ func (g *guard) bind(f filter, rt route, request any, on target) error {
 			return fault.New(fault.Unauthorized, "", "the backup is not of this cluster; %s", remedy.AskForGrant(string(access.Admin), ""))
 		}
 	}
-	r := subjectOf(request).request
+	r := c.Subject().Request
 	switch {
 	case r == nil || on.Name == "":
 	case r.Seen.UID == "":
@@ -220,13 +235,11 @@ func (s *Server) storeFault(err error) error {
 	return fault.New(fault.Unavailable, "", "the server cannot use its store, so nothing was done; its log says why; try again later")
 }
 
-// approveDeletions lets operators approve upgrades: ichor approve first asks for deletions, which only administrators may approve.
-func (g *guard) approveDeletions(ctx context.Context, r ops.DeletionsRequest) (ops.SourceReply, error) {
-	if _, err := g.checkCluster(ctx, access.View, r.Cluster); r.IfAny && err == nil {
-		d, err := g.directory(ctx)
-		if err != nil || !slices.Contains(d.awaitingApproval, r.Cluster) {
-			return ops.SourceReply{}, g.s.storeFault(err)
-		}
+// awaitsNoDeletions lets operators approve upgrades: ichor approve first asks for deletions, which only administrators may approve.
+func (g *guard) awaitsNoDeletions(ctx context.Context, name string) (bool, error) {
+	if _, err := g.checkCluster(ctx, access.View, name); err != nil {
+		return false, nil //nolint:nilerr // the check of the request reports it
 	}
-	return through(ctx, g, "ApproveDeletions", g.direct.ApproveDeletions, r)
+	d, err := g.directory(ctx)
+	return err != nil || !slices.Contains(d.awaitingApproval, name), g.s.storeFault(err)
 }

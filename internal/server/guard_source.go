@@ -25,7 +25,7 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 	if err != nil {
 		return on, g.s.storeFault(err)
 	}
-	src, names := d.sources[sub.source], sub.named()
+	src, names := d.sources[sub.Source], sub.named()
 	if len(names) == 1 {
 		on = target{Cluster: d.cluster(names[0]), uid: d.clusters[names[0]].uid}
 	}
@@ -38,7 +38,7 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 		}
 		// The answer of ops would suggest the names of other clusters.
 		if !g.rights.MayOnAll(access.View) && !slices.Contains(src.affects, name) {
-			return on, fault.New(fault.NotFound, "find cluster "+name, "source %s has no such cluster", sub.source)
+			return on, fault.New(fault.NotFound, "find cluster "+name, "source %s has no such cluster", sub.Source)
 		}
 	}
 	if len(names) == 0 && sub.fleet != nil {
@@ -53,7 +53,7 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 	// Unlike a halt of its waves, the pause of a source also ends its checks and requests, for all teams.
 	if err == nil && needs == access.Pause && sub.fleet == nil && g.rights.CheckFleet(access.Resume, d.all(names)) != nil {
 		err = fault.New(fault.Unauthorized, "", "%s needs the role %s on all clusters of source %s to pause it; pause one of them with --cluster",
-			g.actor().User, needs.Needs(), sub.source)
+			g.actor().User, needs.Needs(), sub.Source)
 	}
 	return on, err
 }

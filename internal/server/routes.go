@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"time"
@@ -63,53 +64,53 @@ func (s *Server) routes() []route {
 // operationRoutes has a row for each method of ops.API.
 func operationRoutes() []route {
 	return []route{
-		reads("Status", onCluster, access.View, asJSON(ops.API.Status)),
-		reads("List", granted, access.View, asJSON(ops.API.List)),
-		reads("Groups", granted, access.View, asJSON(ops.API.Groups)),
-		reads("Group", onCluster, access.View, asJSON(ops.API.Group)),
-		reads("Backups", onCluster, access.View, asJSON(ops.API.Backups)),
-		reads("LastDrift", onCluster, access.View, asJSON(ops.API.LastDrift)),
-		slow(reads("CheckDrift", onCluster, access.PlanConfigs, asJSON(ops.API.CheckDrift))),
-		reads("Machines", granted, access.View, asJSON(ops.API.Machines)),
+		reads(ops.API.Status, onCluster, access.View),
+		reads(ops.API.List, granted, access.View),
+		reads(ops.API.Groups, granted, access.View),
+		reads(ops.API.Group, onCluster, access.View),
+		reads(ops.API.Backups, onCluster, access.View),
+		reads(ops.API.LastDrift, onCluster, access.View),
+		slow(reads(ops.API.CheckDrift, onCluster, access.PlanConfigs)),
+		reads(ops.API.Machines, granted, access.View),
 
-		reads("LatestRun", onCluster, access.View, asJSON(ops.API.LatestRun)),
-		reads("Progress", onCluster, access.View, asJSON(ops.API.Progress)),
-		reads("Outcome", onCluster, access.View, asJSON(ops.API.Outcome)),
-		reads("GroupProgress", onCluster, access.View, asJSON(ops.API.GroupProgress)),
-		reads("Obstacles", onCluster, access.View, asJSON(ops.API.Obstacles)),
-		slow(reads("NodeWorkOutcome", onCluster, access.View, asJSON(ops.API.NodeWorkOutcome))),
+		reads(ops.API.LatestRun, onCluster, access.View),
+		reads(ops.API.Progress, onCluster, access.View),
+		reads(ops.API.Outcome, onCluster, access.View),
+		reads(ops.API.GroupProgress, onCluster, access.View),
+		reads(ops.API.Obstacles, onCluster, access.View),
+		slow(reads(ops.API.NodeWorkOutcome, onCluster, access.View)),
 
-		changes("Pause", onCluster, access.Pause, byRun, asJSON(ops.API.Pause)),
-		changes("Resume", onCluster, access.Resume, byRun, asJSON(ops.API.Resume)),
-		changes("Cancel", onCluster, access.Cancel, byRun, asJSON(ops.API.Cancel)),
-		changes("Approve", onCluster, access.Approve, byRun, asJSON(ops.API.Approve)),
-		changes("SkipNode", onCluster, access.Skip, byRun, asJSON(ops.API.SkipNode)),
-		changes("Scale", onCluster, access.Scale, byGroup, asJSON(ops.API.Scale)),
-		changes("PauseGroup", onCluster, access.Pause, byGroup, asJSON(ops.API.PauseGroup)),
-		changes("ResumeGroup", onCluster, access.Resume, byGroup, asJSON(ops.API.ResumeGroup)),
-		changes("Replace", onCluster, access.Replace, byStart, asJSON(ops.API.Replace)),
-		changes("Backup", onCluster, access.Backup, byStart, asJSON(ops.API.Backup)),
+		changes(ops.API.Pause, onCluster, access.Pause, byRun),
+		changes(ops.API.Resume, onCluster, access.Resume, byRun),
+		changes(ops.API.Cancel, onCluster, access.Cancel, byRun),
+		changes(ops.API.Approve, onCluster, access.Approve, byRun),
+		changes(ops.API.SkipNode, onCluster, access.Skip, byRun),
+		changes(ops.API.Scale, onCluster, access.Scale, byGroup),
+		changes(ops.API.PauseGroup, onCluster, access.Pause, byGroup),
+		changes(ops.API.ResumeGroup, onCluster, access.Resume, byGroup),
+		changes(ops.API.Replace, onCluster, access.Replace, byStart),
+		changes(ops.API.Backup, onCluster, access.Backup, byStart),
 
-		reads("DescribeDeletion", onCluster, access.Delete, asJSON(ops.API.DescribeDeletion)),
-		changes("Delete", onCluster, access.Delete, byStart, asJSON(ops.API.Delete)),
-		reads("DescribeRestore", onCluster, access.Restore, asJSON(ops.API.DescribeRestore)),
-		changes("Restore", onCluster, access.Restore, byStart, asJSON(ops.API.Restore)),
-		reads("DescribeRecovery", onCluster, access.Recover, asJSON(ops.API.DescribeRecovery)),
-		changes("Recover", onCluster, access.Recover, byStart, asJSON(ops.API.Recover)),
-		reads("DescribeRotation", onCluster, access.Rotate, asJSON(ops.API.DescribeRotation)),
-		changes("Rotate", onCluster, access.Rotate, byStart, asJSON(ops.API.Rotate)),
-		changes("Rollback", onCluster, access.Rollback, byStart, asJSON(ops.API.Rollback)),
-		changes("AllowReset", onCluster, access.AllowReset, 0, asJSON(ops.API.AllowReset)),
+		reads(ops.API.DescribeDeletion, onCluster, access.Delete),
+		changes(ops.API.Delete, onCluster, access.Delete, byStart),
+		reads(ops.API.DescribeRestore, onCluster, access.Restore),
+		changes(ops.API.Restore, onCluster, access.Restore, byStart),
+		reads(ops.API.DescribeRecovery, onCluster, access.Recover),
+		changes(ops.API.Recover, onCluster, access.Recover, byStart),
+		reads(ops.API.DescribeRotation, onCluster, access.Rotate),
+		changes(ops.API.Rotate, onCluster, access.Rotate, byStart),
+		changes(ops.API.Rollback, onCluster, access.Rollback, byStart),
+		changes(ops.API.AllowReset, onCluster, access.AllowReset, 0),
 
-		reads("ListSources", granted, access.View, asJSON(ops.API.ListSources)),
-		reads("Source", onSource, access.View, asJSON(ops.API.Source)),
-		changes("PauseSource", onSource, access.Pause, 0, asJSON(ops.API.PauseSource)),
-		changes("ResumeSource", onSource, access.Resume, 0, asJSON(ops.API.ResumeSource)),
-		changes("ApproveDeletions", onCluster, access.ApproveDeletion, 0, asJSON(ops.API.ApproveDeletions)),
-		reads("Fleet", onSource, access.View, asJSON(ops.API.Fleet)),
+		reads(ops.API.ListSources, granted, access.View),
+		reads(ops.API.Source, onSource, access.View),
+		changes(ops.API.PauseSource, onSource, access.Pause, 0),
+		changes(ops.API.ResumeSource, onSource, access.Resume, 0),
+		changes(ops.API.ApproveDeletions, onCluster, access.ApproveDeletion, 0),
+		reads(ops.API.Fleet, onSource, access.View),
 		// For these two, fleetActions has the action.
-		reads("DescribeFleetRequest", onSource, access.Approve, asJSON(ops.API.DescribeFleetRequest)),
-		changes("SendFleetRequest", onSource, access.Approve, 0, asJSON(ops.API.SendFleetRequest)),
+		reads(ops.API.DescribeFleetRequest, onSource, access.Approve),
+		changes(ops.API.SendFleetRequest, onSource, access.Approve, 0),
 	}
 }
 
@@ -135,12 +136,12 @@ func (s *Server) ownRoutes() []route {
 	}
 }
 
-func reads(name string, on scope, needs access.Action, serve handler) route {
-	return route{method: http.MethodPost, pattern: remote.PathOf(name), on: on, needs: needs, serve: serve}
+func reads[R, A any, P warned[A]](method func(ops.API, context.Context, R) (A, error), on scope, needs access.Action) route {
+	return route{method: http.MethodPost, pattern: remote.PathOf(ops.NameOf(method)), on: on, needs: needs, serve: asJSON[R, A, P](method)}
 }
 
-func changes(name string, on scope, action access.Action, repeats repetition, serve handler) route {
-	rt := reads(name, on, action, serve)
+func changes[R, A any, P warned[A]](method func(ops.API, context.Context, R) (A, error), on scope, action access.Action, repeats repetition) route {
+	rt := reads[R, A, P](method, on, action)
 	rt.records, rt.repeats = action, repeats
 	return rt
 }
