@@ -156,7 +156,7 @@ linters:
           allow: [$gostd, github.com/ichor-project/ichor/internal/remedy$]
         build:
           list-mode: strict
-          files: ["${config-path}/internal/build/**", "${config-path}/internal/download/**", "${config-path}/internal/remedy/**", "!$test"]
+          files: ["${config-path}/internal/build/**", "${config-path}/internal/download/**", "${config-path}/internal/phrase/**", "${config-path}/internal/remedy/**", "!$test"]
           allow: [$gostd]
         docs:
           list-mode: strict
@@ -175,6 +175,7 @@ linters:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         access:
           list-mode: strict
@@ -183,6 +184,7 @@ linters:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         audit:
           list-mode: strict
@@ -192,6 +194,7 @@ linters:
             - github.com/ichor-project/ichor/internal/access$
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
         catalog:
@@ -200,6 +203,7 @@ linters:
           allow:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         cloud:
           list-mode: strict
@@ -208,6 +212,7 @@ linters:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
 
@@ -227,6 +232,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
@@ -242,6 +248,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cloud
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
@@ -259,6 +266,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/program$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
@@ -283,6 +291,7 @@ linters:
             - github.com/ichor-project/ichor/internal/audit$
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
         kube:
@@ -297,6 +306,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/kube$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny: *outside
@@ -338,6 +348,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/preset$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/talos$
@@ -349,6 +360,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/secrets/store$
@@ -365,6 +377,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/kube$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/specfile$
@@ -386,6 +399,7 @@ linters:
           files: ["${config-path}/internal/codec/**", "${config-path}/internal/connect/**", "${config-path}/internal/settings/**", "${config-path}/internal/telemetry/**", "!$test"]
           allow:
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
@@ -400,6 +414,7 @@ linters:
             - github.com/ichor-project/ichor/internal/build$
             - github.com/ichor-project/ichor/internal/connect$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$
           deny:
@@ -417,6 +432,7 @@ linters:
             - github.com/blang/semver/v4
             - github.com/ichor-project/ichor/internal/download$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         externalgrpc:
           list-mode: lax
@@ -437,6 +453,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/preset$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
         activities-wire:
@@ -458,6 +475,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/workflows/
 
@@ -473,6 +491,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/installation$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$
             - github.com/ichor-project/ichor/workflows/api$
@@ -493,6 +512,7 @@ linters:
             - github.com/ichor-project/ichor/internal/credentials$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/ops$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         server:
           list-mode: lax
@@ -507,6 +527,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/ops$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/remote$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -549,6 +570,7 @@ linters:
             - github.com/ichor-project/ichor/internal/externalgrpc
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/settings$
@@ -571,6 +593,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/connect$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets
             - github.com/ichor-project/ichor/workflows/api$

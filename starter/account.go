@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // planDialTimeout is how long a plan waits for Temporal. It does not need the answer.
@@ -89,9 +90,9 @@ func printLacks(out io.Writer, lacks []cloud.AccountProblem) error {
 			if field == "" {
 				field = "the cluster"
 			}
-			fmt.Fprintf(w, "  %s\t%s\n", field, printable(l.Problem))
+			fmt.Fprintf(w, "  %s\t%s\n", field, phrase.Printable(l.Problem))
 			if l.Remedy != "" {
-				fmt.Fprintf(w, "  \t→ %s\n", printable(string(l.Remedy)))
+				fmt.Fprintf(w, "  \t→ %s\n", phrase.Printable(string(l.Remedy)))
 			}
 		}
 		if err := w.Flush(); err != nil {
@@ -114,6 +115,6 @@ func missingError(lacks []cloud.AccountProblem) error {
 	}
 	return &ops.RunError{
 		Kind:    fault.Invalid,
-		Message: fmt.Sprintf("the cluster cannot be created: %s missing", count(n, "requirement")+map[bool]string{true: " is", false: " are"}[n == 1]),
+		Message: fmt.Sprintf("the cluster cannot be created: %s missing", phrase.Count(n, "requirement")+map[bool]string{true: " is", false: " are"}[n == 1]),
 	}
 }

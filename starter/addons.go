@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -176,6 +177,6 @@ func addonsError(name string, failed []string) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return &ops.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", count(len(failed), "addon"), name,
-		someNames(failed), remedy.ContinueApply(remedy.File))}
+	return &ops.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", phrase.Count(len(failed), "addon"), name,
+		phrase.SomeNames(failed), remedy.ContinueApply(remedy.File))}
 }

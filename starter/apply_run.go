@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -93,7 +94,7 @@ func unmetError(name string, r api.ApplyResult) error {
 
 // originText says where a spec comes from, as far as that is known.
 func originText(o api.SpecOrigin) string {
-	text := strings.Join(nonEmpty(o.Path, o.Repository), " of ")
+	text := strings.Join(phrase.NonEmpty(o.Path, o.Repository), " of ")
 	if o.Commit != "" {
 		text += fmt.Sprintf(" at %.12s", o.Commit)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // mostEntries limits what one command holds in memory.
@@ -146,7 +147,7 @@ func printEntries(out io.Writer, entries []audit.Entry) error {
 		via := string(e.Actor.Via) + onlyIf(!e.Actor.Verified, " (unverified)")
 		row := []string{e.Time.Local().Format(time.DateTime), via, e.Actor.User, string(e.Action), e.Cluster, string(e.Outcome), entryDetail(e)}
 		for i, cell := range row {
-			row[i] = printable(cmp.Or(cell, "-"))
+			row[i] = phrase.Printable(cmp.Or(cell, "-"))
 		}
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
@@ -155,8 +156,8 @@ func printEntries(out io.Writer, entries []audit.Entry) error {
 
 func entryDetail(e audit.Entry) string {
 	o := e.Origin
-	commit := nonEmpty(labelled("commit", cluster.GitCommit{ID: o.Commit}.Short()), labelled("by", o.Author), labelled("signed by", o.Signer))
-	return strings.Join(nonEmpty(
+	commit := phrase.NonEmpty(labelled("commit", cluster.GitCommit{ID: o.Commit}.Short()), labelled("by", o.Author), labelled("signed by", o.Signer))
+	return strings.Join(phrase.NonEmpty(
 		onlyIf(e.Actor.Via != audit.ViaSource, labelled("source", e.Source)), e.Detail, strings.Join(commit, " "), labelled("object", o.Object),
 		labelled("reason:", e.Reason), labelled("error:", e.Error),
 	), "; ")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -105,10 +106,10 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	}
 	if l.Snapshot != "" {
 		fmt.Fprintf(a.out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: %s\n",
-			printable(l.Snapshot), remedy.RestoreFrom(name, ops.NewestSnapshot))
+			phrase.Printable(l.Snapshot), remedy.RestoreFrom(name, ops.NewestSnapshot))
 	}
 	if l.SnapshotUnread != "" {
-		fmt.Fprintf(a.out, "\nThe snapshots of upgrades cannot be read: %s\n", printable(l.SnapshotUnread))
+		fmt.Fprintf(a.out, "\nThe snapshots of upgrades cannot be read: %s\n", phrase.Printable(l.SnapshotUnread))
 	}
 	if len(l.Former) > 0 {
 		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: %s\n", remedy.RecoverFrom(name, ops.AnyKey))
@@ -130,9 +131,9 @@ func printMoved(out io.Writer, all []ops.FormerStore) error {
 		switch {
 		case f.Unread != "":
 			fmt.Fprintf(out, "\nThe previous store %s cannot be read: %s\nIts backups do not expire until the workers can read it.\n",
-				printable(f.Location), printable(f.Unread))
+				phrase.Printable(f.Location), phrase.Printable(f.Unread))
 		case len(f.Backups) > 0:
-			fmt.Fprintf(out, "\nIn the previous store %s, until newer ones replace them:\n", printable(f.Location))
+			fmt.Fprintf(out, "\nIn the previous store %s, until newer ones replace them:\n", phrase.Printable(f.Location))
 			if err := backupTable(out, f.Backups); err != nil {
 				return err
 			}
@@ -150,7 +151,7 @@ func backupTable(out io.Writer, all []cluster.StoredBackup) error {
 		if b.Proven() {
 			objects = fmt.Sprint(b.Proof.Keys)
 		}
-		fmt.Fprintf(w, "%s\t%d KiB\t%s\t%s\t%s\n", b.At.Local().Format(time.DateTime), (b.Bytes+1023)>>10, objects, printable(checkText(b)), b.Key)
+		fmt.Fprintf(w, "%s\t%d KiB\t%s\t%s\t%s\n", b.At.Local().Format(time.DateTime), (b.Bytes+1023)>>10, objects, phrase.Printable(checkText(b)), b.Key)
 	}
 	return w.Flush()
 }

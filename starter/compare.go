@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 func newCompare(a *app) *cobra.Command {
@@ -83,10 +84,10 @@ func (a *app) compare(ctx context.Context, files ...string) error {
 func verdict(r compare.Result) error {
 	if n := r.Count(compare.Unexplained); n > 0 {
 		return &ops.RunError{Message: fmt.Sprintf("%s differ although neither the clouds nor the files require it; this is a bug in Ichor, please report it",
-			count(n, "field"))}
+			phrase.Count(n, "field"))}
 	}
 	if n := r.Count(compare.Asked); n > 0 {
-		return &ops.RunError{Message: fmt.Sprintf("%s and %s specify different clusters: %s", r.A.File, r.B.File, count(n, "difference"))}
+		return &ops.RunError{Message: fmt.Sprintf("%s and %s specify different clusters: %s", r.A.File, r.B.File, phrase.Count(n, "difference"))}
 	}
 	return nil
 }
@@ -183,7 +184,7 @@ func printDifferences(out io.Writer, list []compare.Difference) {
 		fmt.Fprintf(out, "  %s:\n", why)
 		for i, d := range groups[why] {
 			if i == maxFieldsPerReason && len(d.Because) > 0 {
-				fmt.Fprintf(out, "    and %s more; -o json has them all\n", count(len(groups[why])-i, "field"))
+				fmt.Fprintf(out, "    and %s more; -o json has them all\n", phrase.Count(len(groups[why])-i, "field"))
 				break
 			}
 			printDifference(out, d)
@@ -223,5 +224,5 @@ func brief(s *string) string {
 	if s == nil {
 		return "(nothing)"
 	}
-	return printable(digits.ReplaceAllStringFunc(*s, short))
+	return phrase.Printable(digits.ReplaceAllStringFunc(*s, short))
 }

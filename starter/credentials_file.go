@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -55,7 +56,7 @@ func (f credentialsFile) add(v secrets.Value, notes io.Writer) error {
 	case err != nil:
 		return err
 	case merged.Drops != nil && !f.force:
-		return fault.New(fault.Conflict, "write "+f.path, "%s; correct that, or add --force to merge without it", printable(merged.Drops.Error()))
+		return fault.New(fault.Conflict, "write "+f.path, "%s; correct that, or add --force to merge without it", phrase.Printable(merged.Drops.Error()))
 	}
 	if err = writePrivate(name, merged.File); err == nil && merged.Context != merged.Wanted {
 		fmt.Fprintf(notes, "The current context is %s, since the file has other entries with the names of %s.\n", merged.Context, merged.Wanted)

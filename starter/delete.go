@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -84,7 +85,7 @@ frees its name. Its machines and backups stay.`,
 			return a.printResult(result)
 		}
 		fmt.Fprintln(a.out)
-		printMessage(a.out, fmt.Sprintf("%s (%s, %s)", result.Message, count(result.Machines, "machine"), count(result.Resources, "resource")))
+		printMessage(a.out, fmt.Sprintf("%s (%s, %s)", result.Message, phrase.Count(result.Machines, "machine"), phrase.Count(result.Resources, "resource")))
 		if !pool {
 			printKept(a.out, result, time.Now())
 		}

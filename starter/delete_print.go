@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -61,13 +62,13 @@ func printKept(w io.Writer, r api.DeleteResult, now time.Time) {
 }
 
 func staysInDatabase(database string) string {
-	return "Its Kubernetes objects stay in the database at " + printable(database) + "."
+	return "Its Kubernetes objects stay in the database at " + phrase.Printable(database) + "."
 }
 
 // objectsStay says where a cluster with kine has its objects.
 func objectsStay(spec cluster.Spec) string {
 	if spec.HasReplica() {
-		return "The replica of its Kubernetes objects stays in the bucket at " + printable(spec.Kine.URL) + "."
+		return "The replica of its Kubernetes objects stays in the bucket at " + phrase.Printable(spec.Kine.URL) + "."
 	}
 	return staysInDatabase(spec.Kine.URL)
 }
@@ -76,9 +77,9 @@ func objectsStay(spec cluster.Spec) string {
 func printKeptDatabase(w io.Writer, r api.DeleteResult) {
 	if k := r.KeptReplica; k != nil {
 		fmt.Fprintf(w, "The replica of its Kubernetes objects stays in %s until you delete that.\n",
-			printable(cmp.Or(k.Address, "the bucket's folder "+r.Cluster.UID)))
+			phrase.Printable(cmp.Or(k.Address, "the bucket's folder "+r.Cluster.UID)))
 		if k.Problem != "" {
-			fmt.Fprintf(w, "It may lack the last writes: %s\n", printable(k.Problem))
+			fmt.Fprintf(w, "It may lack the last writes: %s\n", phrase.Printable(k.Problem))
 		}
 		fmt.Fprintf(w, "To get the cluster back from the replica, while it has backups: %s\n", remedy.Recover(r.Cluster.Name))
 	}

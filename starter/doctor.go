@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -107,7 +108,7 @@ func (e *doctor) verdict() error {
 	if n == 0 {
 		return nil
 	}
-	return &ops.RunError{Message: count(n, "problem")}
+	return &ops.RunError{Message: phrase.Count(n, "problem")}
 }
 
 func (e *doctor) all(ctx context.Context, l *loaded) {
@@ -213,13 +214,13 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 			stores = append(stores, w.Store)
 		}
 	}
-	versions, stores = distinct(versions), distinct(stores)
+	versions, stores = phrase.Distinct(versions), phrase.Distinct(stores)
 	own := build.Version()
 	if !slices.Equal(versions, []string{own}) {
 		e.problem("worker", fmt.Sprintf("has version %s, but this command has %s", strings.Join(versions, " and "), own),
 			"install the same version of both, the worker first")
 	} else {
-		e.ok("worker", "%s on task queue %s, version %s", count(len(pollers), "worker"), e.app.cfg.TaskQueue, own)
+		e.ok("worker", "%s on task queue %s, version %s", phrase.Count(len(pollers), "worker"), e.app.cfg.TaskQueue, own)
 	}
 	if st != nil && len(stores) > 0 && !slices.Equal(stores, []string{st.Location()}) {
 		e.problem("store of the workers", fmt.Sprintf("is %s; this command uses %s", strings.Join(stores, " and "), st.Location()),
@@ -358,9 +359,9 @@ func printFindings(out io.Writer, findings []finding) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	marks := map[string]string{ops.StateOK: "✔", ops.StateWarning: "!", ops.StateProblem: "✘", ops.StateUnknown: "?"}
 	for _, f := range findings {
-		fmt.Fprintf(w, "%s %s\t%s\n", marks[f.State], f.Name, printable(f.Detail))
+		fmt.Fprintf(w, "%s %s\t%s\n", marks[f.State], f.Name, phrase.Printable(f.Detail))
 		if f.Remedy != "" {
-			fmt.Fprintf(w, "  \t→ %s\n", printable(string(f.Remedy)))
+			fmt.Fprintf(w, "  \t→ %s\n", phrase.Printable(string(f.Remedy)))
 		}
 	}
 	return w.Flush()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -106,6 +107,6 @@ func printInterrupted(out io.Writer, all []runningOperation) {
 		if len(o.Nodes) > 0 {
 			text += "; " + strings.Join(o.Nodes, ", ") + " may stay cordoned"
 		}
-		fmt.Fprintln(out, printable(text)+".")
+		fmt.Fprintln(out, phrase.Printable(text)+".")
 	}
 }

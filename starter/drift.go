@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -46,9 +47,9 @@ func showDrift(ctx context.Context, a *app, name string) error {
 // foundText counts what a comparison has found.
 func foundText(differences, unknown int) string {
 	if unknown == 0 {
-		return count(differences, "difference")
+		return phrase.Count(differences, "difference")
 	}
-	return fmt.Sprintf("%s, %d unknown", count(differences, "difference"), unknown)
+	return fmt.Sprintf("%s, %d unknown", phrase.Count(differences, "difference"), unknown)
 }
 
 // nodesOnly compares the versions and machine configs of nodes, as workers of earlier releases can.
@@ -85,12 +86,12 @@ func printDriftReport(out io.Writer, d ops.Drift) error {
 		switch {
 		case n.Problem != "":
 		case n.ConfigSHA256 == n.WantSHA256:
-			config = "ok " + short(n.ConfigSHA256)
+			config = "ok " + phrase.Short(n.ConfigSHA256)
 		default:
-			config = "drifted " + short(n.ConfigSHA256)
+			config = "drifted " + phrase.Short(n.ConfigSHA256)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, dash(n.Talos), dash(short(cmp.Or(n.Variant, n.Schematic))), dash(n.Kubelet),
-			dash(n.APIServer), dash(n.ControllerManager), dash(n.Scheduler), config, dash(printable(strings.Join(n.Differs, ", "))))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, dash(n.Talos), dash(phrase.Short(cmp.Or(n.Variant, n.Schematic))), dash(n.Kubelet),
+			dash(n.APIServer), dash(n.ControllerManager), dash(n.Scheduler), config, dash(phrase.Printable(strings.Join(n.Differs, ", "))))
 	}
 	if err := errors.Join(w.Flush(), printDriftFound(out, d)); err != nil || d.Running == nil {
 		return err
@@ -107,7 +108,7 @@ func printDriftFound(out io.Writer, d ops.Drift) error {
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 		fmt.Fprintln(w, "WHERE\tDIFFERENCE\tREMEDY")
 		for _, x := range d.Differences {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", printable(x.Where), printable(x.What), printable(string(plan.CurrentAdvice(x.Remedy))))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", phrase.Printable(x.Where), phrase.Printable(x.What), phrase.Printable(string(plan.CurrentAdvice(x.Remedy))))
 		}
 		if err := w.Flush(); err != nil {
 			return err
@@ -116,7 +117,7 @@ func printDriftFound(out io.Writer, d ops.Drift) error {
 	if len(d.Unknown) > 0 {
 		fmt.Fprintln(out, "\nUnknown:")
 		for _, u := range d.Unknown {
-			fmt.Fprintf(out, "  %s\n", printable(u))
+			fmt.Fprintf(out, "  %s\n", phrase.Printable(u))
 		}
 	}
 	if d.NodesOnly {

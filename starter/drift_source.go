@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -16,18 +17,18 @@ func printFollowedDrift(out io.Writer, name string, d cluster.FollowedDrift) {
 	}
 	fmt.Fprintf(out, "\n%s, drift on %s:\n", name, d.Read.Local().Format(time.DateTime))
 	for _, text := range d.Found {
-		fmt.Fprintf(out, "  %s\n", printable(plan.CurrentAdvice(text)))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(plan.CurrentAdvice(text)))
 	}
 	for _, text := range d.Unknown {
-		fmt.Fprintf(out, "  unknown: %s\n", printable(text))
+		fmt.Fprintf(out, "  unknown: %s\n", phrase.Printable(text))
 	}
 	switch {
 	case d.Correcting != "" && d.Failure != "":
-		fmt.Fprintf(out, "  correction is blocked: %s\n", printable(d.Failure))
+		fmt.Fprintf(out, "  correction is blocked: %s\n", phrase.Printable(d.Failure))
 	case d.Correcting != "":
 		fmt.Fprintln(out, "  being corrected")
 	case d.Failure != "":
-		fmt.Fprintf(out, "  not corrected: %s\n", printable(d.Failure))
+		fmt.Fprintf(out, "  not corrected: %s\n", phrase.Printable(d.Failure))
 	case d.Tried != "":
 		fmt.Fprintln(out, "  a correction had no effect and will not be retried")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // The exit codes, under short names.
@@ -70,7 +71,7 @@ func (ui *terminal) report(err error) int {
 			for _, p := range problems {
 				fmt.Fprintf(ui.err, "  %s\n", p)
 				if clusters := f.affects[p]; len(clusters) > 0 {
-					fmt.Fprintf(ui.err, "    affects %s\n", printable(someNames(clusters)))
+					fmt.Fprintf(ui.err, "    affects %s\n", phrase.Printable(phrase.SomeNames(clusters)))
 				}
 			}
 		}

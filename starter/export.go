@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -121,12 +122,12 @@ func printExport(a *app, r exportResult) error {
 		return a.printJSON(r)
 	}
 	fmt.Fprintf(a.out, "Exported cluster %q with %s to %s. Keep the folder secret, and read its %s first.\n",
-		r.Cluster.Name, count(len(r.Nodes), "node"), printable(r.Folder), exportPageFile)
+		r.Cluster.Name, phrase.Count(len(r.Nodes), "node"), phrase.Printable(r.Folder), exportPageFile)
 	if len(r.Unknown) > 0 {
 		fmt.Fprintln(a.out, "\nNot confirmed:")
 	}
 	for _, u := range r.Unknown {
-		fmt.Fprintf(a.out, "  %s\n", printable(u))
+		fmt.Fprintf(a.out, "  %s\n", phrase.Printable(u))
 	}
 	return nil
 }

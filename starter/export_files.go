@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
 )
@@ -60,7 +61,7 @@ func (e *clusterExport) files(ctx context.Context, ttl time.Duration) (files map
 	}
 	page.Nodes = e.nodes
 	for _, u := range e.unknown {
-		page.Unknown = append(page.Unknown, printable(u))
+		page.Unknown = append(page.Unknown, phrase.Printable(u))
 	}
 	var text bytes.Buffer
 	layout, err := template.New(exportPageFile).Parse(exportPageText)

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -41,7 +42,7 @@ func releaseCluster(ctx context.Context, a *app, name string, folder *exportFold
 		if result, err = exportCluster(ctx, a, name, folder, o.ttl); err != nil {
 			return err
 		}
-		fmt.Fprintf(a.err, "The export is in %s.\n", printable(folder.path))
+		fmt.Fprintf(a.err, "The export is in %s.\n", phrase.Printable(folder.path))
 	}
 	run, err := a.runs.start(ctx, t, name, api.TypeReleaseCluster, name+": unmanage", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(rec.Phase))}, api.ReleaseInput{Name: name, UID: rec.Ref.UID})
@@ -99,10 +100,10 @@ func printReleased(out io.Writer, r api.ReleaseResult, spec cluster.Spec) error 
 	}
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	for _, n := range r.Nodes {
-		fmt.Fprintf(w, "  machine\t%s\t%s\n", printable(n.Name), printable(n.CloudID))
+		fmt.Fprintf(w, "  machine\t%s\t%s\n", phrase.Printable(n.Name), phrase.Printable(n.CloudID))
 	}
 	for _, o := range r.Resources {
-		fmt.Fprintf(w, "  %s\t%s\t%s\n", printable(o.Kind), printable(o.Name), printable(o.ID))
+		fmt.Fprintf(w, "  %s\t%s\t%s\n", phrase.Printable(o.Kind), phrase.Printable(o.Name), phrase.Printable(o.ID))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -112,7 +113,7 @@ func printReleased(out io.Writer, r api.ReleaseResult, spec cluster.Spec) error 
 		fmt.Fprintln(out, objectsStay(spec)+" Back that up yourself: Talos' etcd snapshots hold no objects.")
 	}
 	for _, n := range r.Notes {
-		fmt.Fprintf(out, "Note: %s\n", printable(n))
+		fmt.Fprintf(out, "Note: %s\n", phrase.Printable(n))
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -17,13 +18,13 @@ import (
 // printFleet prints a fleet. Without all, its length does not grow with the number of clusters.
 func printFleet(out io.Writer, v ops.FleetView, all bool) error {
 	printProblems(out, v.Problems)
-	fmt.Fprintf(out, "Source %s, with the waves of %s\n", v.Source, printable(v.File))
+	fmt.Fprintf(out, "Source %s, with the waves of %s\n", v.Source, phrase.Printable(v.File))
 	if v.Commit.ID != "" {
 		fmt.Fprintf(out, "  commit:   %s %q\n", v.Commit.Short(), v.Commit.Subject)
 	}
 	fmt.Fprintf(out, "  rollout:  %s\n", rolloutText(cluster.Fleet{Since: v.Since, Canary: v.Canary}))
 	for _, r := range v.Requests {
-		fmt.Fprintf(out, "  request:  %s of %s, which no worker has read yet\n", printable(string(r.Action)), ops.LocalMinute(r.At))
+		fmt.Fprintf(out, "  request:  %s of %s, which no worker has read yet\n", phrase.Printable(string(r.Action)), ops.LocalMinute(r.At))
 	}
 	if len(v.Waves) > 0 {
 		fmt.Fprintln(out)
@@ -85,7 +86,7 @@ func printWaveClusters(out io.Writer, v ops.FleetView, title, wave string, all b
 				fmt.Fprintf(out, "  %-8s  and %d more; --all lists them\n", stage, len(slices.Concat(lines[i:]...)))
 				break
 			}
-			fmt.Fprintf(out, "  %-8s  %s\n", stage, printable(lineText(line)))
+			fmt.Fprintf(out, "  %-8s  %s\n", stage, phrase.Printable(lineText(line)))
 		}
 	}
 }
@@ -130,13 +131,13 @@ func lineText(clusters []ops.FleetCluster) string {
 	case c.Stage == plan.FleetHeld && !c.Since.IsZero():
 		parts = append(parts, "held since "+ops.LocalMinute(c.Since))
 	}
-	return strings.TrimSuffix(someNames(names)+": "+strings.Join(parts, "; "), ": ")
+	return strings.TrimSuffix(phrase.SomeNames(names)+": "+strings.Join(parts, "; "), ": ")
 }
 
 // printEqualChanges names every cluster, since people approve what they see.
 func printEqualChanges(out io.Writer, groups []ops.EqualChanges) {
 	for _, g := range groups {
-		fmt.Fprintf(out, "%s: %s\n", sentence(count(len(g.Clusters), "cluster")), strings.Join(g.Clusters, ", "))
+		fmt.Fprintf(out, "%s: %s\n", phrase.Sentence(phrase.Count(len(g.Clusters), "cluster")), strings.Join(g.Clusters, ", "))
 		printEqualChange(out, g)
 		fmt.Fprintln(out)
 	}
@@ -157,12 +158,12 @@ func printSourceWaves(out io.Writer, v ops.SourceView, now time.Time) {
 	if v.Source.Waves == "" {
 		return
 	}
-	fmt.Fprintf(out, "  waves:    %s\n", printable(v.Source.Waves))
+	fmt.Fprintf(out, "  waves:    %s\n", phrase.Printable(v.Source.Waves))
 	if f := v.Status.Fleet; !f.Since.IsZero() {
 		fmt.Fprintf(out, "  rollout:  %s; see: %s\n", rolloutText(f), remedy.FleetShow(v.Source.Name))
 	}
 	for _, p := range v.WavesNeed(now) {
-		fmt.Fprintf(out, "  problem:  %s\n", printable(p.String()))
+		fmt.Fprintf(out, "  problem:  %s\n", phrase.Printable(p.String()))
 	}
 }
 
@@ -179,6 +180,6 @@ func printHeld(out io.Writer, clusters []cluster.FollowedCluster) {
 		}
 	}
 	for _, message := range order {
-		fmt.Fprintf(out, "\n%s: %s\n", someNames(names[message]), printable(message))
+		fmt.Fprintf(out, "\n%s: %s\n", phrase.SomeNames(names[message]), phrase.Printable(message))
 	}
 }

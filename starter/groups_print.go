@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -68,7 +69,7 @@ func printGroups(out io.Writer, views []ops.GroupView, now time.Time) error {
 			state = []string{"ok"}
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", v.Name, bounds(v.GroupStatus), v.Target,
-			v.Counts.Ready, v.Counts.Creating, v.Counts.Failed, v.Counts.Deleting, lastRequest(v.GroupStatus, now), printable(strings.Join(state, "; ")))
+			v.Counts.Ready, v.Counts.Creating, v.Counts.Failed, v.Counts.Deleting, lastRequest(v.GroupStatus, now), phrase.Printable(strings.Join(state, "; ")))
 	}
 	return w.Flush()
 }
@@ -87,7 +88,7 @@ func printGroup(out io.Writer, v ops.GroupView, now time.Time) error {
 	printProblems(out, troubles)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	row := func(key, format string, args ...any) {
-		fmt.Fprintf(w, "%s\t%s\n", key, printable(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(w, "%s\t%s\n", key, phrase.Printable(fmt.Sprintf(format, args...)))
 	}
 	row("Group", "%s, %s", v.Name, v.Role)
 	if v.Flavor != "" {
@@ -115,7 +116,7 @@ func printGroup(out io.Writer, v ops.GroupView, now time.Time) error {
 		if !r.Accepted {
 			answer = fmt.Sprintf("refused (%s): %s", r.Kind, r.Message)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", r.RequestID, r.Op, clock(now.Sub(r.At)), r.Target, printable(answer))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", r.RequestID, r.Op, clock(now.Sub(r.At)), r.Target, phrase.Printable(answer))
 	}
 	return w.Flush()
 }

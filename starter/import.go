@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/importer"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -188,7 +189,7 @@ func (i importSteps) describe(ctx context.Context, name string) error {
 
 func (i importSteps) printDescribed(d described) {
 	fmt.Fprintf(i.out, "Described cluster %q with %s in %s. The spec gives each node the config that it runs.\n",
-		d.Cluster, count(len(d.Nodes), "node"), printable(d.Folder))
+		d.Cluster, phrase.Count(len(d.Nodes), "node"), phrase.Printable(d.Folder))
 	var withheld []plan.Refusal
 	for _, w := range d.Withheld {
 		line := plan.Refusal{Field: w.For, Reason: strings.Join(w.Settings, ", ")}

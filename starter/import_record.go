@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/importer"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -149,7 +150,7 @@ func (i importSteps) start(ctx context.Context, t client.Client, st *store.Store
 	if err != nil {
 		return nil, undo(err)
 	}
-	run, err := i.runs.start(ctx, t, name, api.TypeImportCluster, name+": import "+count(len(p.Nodes), "node"), details(in.Cluster),
+	run, err := i.runs.start(ctx, t, name, api.TypeImportCluster, name+": import "+phrase.Count(len(p.Nodes), "node"), details(in.Cluster),
 		[]temporal.SearchAttributeUpdate{
 			api.AttrPhase.ValueSet(string(cluster.PhaseCreating)), api.AttrCloud.ValueSet(in.Cluster.Spec.Cloud.Provider),
 		}, in)

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -167,7 +168,7 @@ func (r initResult) print(out io.Writer) {
 			r.MonthlyPrice, r.Currency)
 	}
 	for _, w := range r.Warnings {
-		fmt.Fprintf(out, "Warning: %s\n", printable(cluster.Problem{Field: w.Field, Reason: w.Reason}.String()))
+		fmt.Fprintf(out, "Warning: %s\n", phrase.Printable(cluster.Problem{Field: w.Field, Reason: w.Reason}.String()))
 	}
 	switch {
 	case r.Exists:

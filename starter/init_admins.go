@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -79,7 +80,7 @@ func (s *setup) ownAddress(ctx context.Context) (string, error) {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case s.interactive:
-		fmt.Fprintf(s.out, "  ✘ %s returned no address: %s\n", service.Host, printable(err.Error()))
+		fmt.Fprintf(s.out, "  ✘ %s returned no address: %s\n", service.Host, phrase.Printable(err.Error()))
 		return "", nil
 	}
 	return "", usageError{fmt.Errorf("%s returned no address (%w); give it with --admin-cidrs, or another service with --ip-service", service.Host, err)}
@@ -104,7 +105,7 @@ func (s *setup) seenAddresses(ctx context.Context, service *url.URL) (string, er
 	switch {
 	case err != nil:
 		fmt.Fprintf(s.out, "The address of the proxy in HTTPS_PROXY is unknown (%s). If requests to nodes use the proxy, add it to adminCIDRs.\n",
-			printable(err.Error()))
+			phrase.Printable(err.Error()))
 	case proxied != own:
 		fmt.Fprintf(s.out, "Nodes will see this machine's address %s and the proxy's address %s (HTTPS_PROXY). adminCIDRs needs both.\n", own, proxied)
 		return fmt.Sprintf("%s/32, %s/32", own, proxied), nil

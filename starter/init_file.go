@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
 )
 
@@ -37,7 +38,7 @@ func (s *setup) render() []byte {
 	var b strings.Builder
 	line := func(comment, format string, args ...any) {
 		if fmt.Fprintf(&b, format, args...); comment != "" {
-			b.WriteString(" # " + printable(comment))
+			b.WriteString(" # " + phrase.Printable(comment))
 		}
 		b.WriteByte('\n')
 	}
@@ -110,7 +111,7 @@ func renderAddons(addons []cluster.Addon, line func(comment, format string, args
 	for _, a := range addons {
 		p := presets[a.Preset]
 		if needs := p.AllNeeds(); len(needs) > 0 {
-			line("", "    # Needs %s.", printable(strings.Join(needs, "; ")))
+			line("", "    # Needs %s.", phrase.Printable(strings.Join(needs, "; ")))
 		}
 		line(p.Summary, "    - preset: %s", a.Preset)
 	}

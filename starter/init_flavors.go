@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -39,7 +40,7 @@ func (r roleSize) refuse(f cloud.Flavor) error {
 }
 
 func flavorSize(f cloud.Flavor) string {
-	return fmt.Sprintf("%s, %g GiB", count(f.VCPUs, "vCPU"), float64(f.MemoryMiB)/1024)
+	return fmt.Sprintf("%s, %g GiB", phrase.Count(f.VCPUs, "vCPU"), float64(f.MemoryMiB)/1024)
 }
 
 // zonesOf returns the zones of a flavor in which Ichor creates machines. A flavor that names none is in all.
@@ -58,7 +59,7 @@ func (s *setup) zones() []string {
 			out = append(out, s.zonesOf(f)...)
 		}
 	}
-	return distinct(out)
+	return phrase.Distinct(out)
 }
 
 func (s *setup) flavorIn(zone, name string) (cloud.Flavor, bool) {
@@ -106,9 +107,9 @@ func (s *setup) askFlavor(ctx context.Context, flag string, role roleSize, fallb
 		q.title += fmt.Sprintf(" (or the name of one of %d more)", more)
 	}
 	for _, f := range listed {
-		detail := printable(flavorSize(f) + ", " + f.Arch)
+		detail := phrase.Printable(flavorSize(f) + ", " + f.Arch)
 		if p := s.prices[f.Name]; p.Hourly > 0 {
-			detail += fmt.Sprintf("\t%4.0f %s a month", p.Monthly(), printable(p.Currency))
+			detail += fmt.Sprintf("\t%4.0f %s a month", p.Monthly(), phrase.Printable(p.Currency))
 		}
 		q.options = append(q.options, initOption{f.Name, detail})
 	}
@@ -125,7 +126,7 @@ func (s *setup) askFlavor(ctx context.Context, flag string, role roleSize, fallb
 
 // readPrices requests the prices of flavors that it has not requested before. A failure is reported once, and stops nothing.
 func (s *setup) readPrices(ctx context.Context, flavors ...string) {
-	flavors = slices.DeleteFunc(distinct(slices.Clone(flavors)), func(name string) bool {
+	flavors = slices.DeleteFunc(phrase.Distinct(slices.Clone(flavors)), func(name string) bool {
 		_, requested := s.prices[name]
 		return requested
 	})
@@ -141,6 +142,6 @@ func (s *setup) readPrices(ctx context.Context, flavors ...string) {
 		why = err.Error()
 	}
 	if s.noPrices = why != ""; s.noPrices && ctx.Err() == nil {
-		fmt.Fprintf(s.out, "Prices are unavailable: %s\n", printable(why))
+		fmt.Fprintf(s.out, "Prices are unavailable: %s\n", phrase.Printable(why))
 	}
 }

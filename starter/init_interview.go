@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // interview gets the answers of ichor init: from flags, from a person, or from defaults.
@@ -107,7 +108,7 @@ func (v *interview) repeat(ctx context.Context, q initQuestion, accept func(line
 		if err = accept(line); err == nil {
 			return nil
 		}
-		fmt.Fprintf(v.out, "  ✘ %s\n", printable(err.Error()))
+		fmt.Fprintf(v.out, "  ✘ %s\n", phrase.Printable(err.Error()))
 	}
 }
 
@@ -123,7 +124,7 @@ func (v *interview) list(q initQuestion) error {
 	fmt.Fprintf(v.out, "\n%s\n", q.title)
 	w := tabwriter.NewWriter(v.out, 0, 4, 2, ' ', 0)
 	for i, o := range q.options {
-		fmt.Fprintln(w, strings.TrimSuffix(fmt.Sprintf("%4d\t%s\t%s", i+1, printable(o.value), o.detail), "\t"))
+		fmt.Fprintln(w, strings.TrimSuffix(fmt.Sprintf("%4d\t%s\t%s", i+1, phrase.Printable(o.value), o.detail), "\t"))
 	}
 	return w.Flush()
 }
@@ -137,7 +138,7 @@ func (inputEnded) Error() string {
 // prompt reads one line. It returns when the context ends, although a read from a terminal cannot be canceled.
 func (v *interview) prompt(ctx context.Context, label, fallback string) (string, error) {
 	if fallback != "" {
-		label += " [" + printable(fallback) + "]"
+		label += " [" + phrase.Printable(fallback) + "]"
 	}
 	fmt.Fprintf(v.out, "%s: ", label)
 	type read struct {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/talos"
 )
 
@@ -70,7 +71,7 @@ func (p *poolSetup) askMachines(ctx context.Context) error {
 	for _, m := range p.machines {
 		running = append(running, m.Hardware.Version)
 	}
-	p.offer.Versions = talos.VersionRules(distinct(running))
+	p.offer.Versions = talos.VersionRules(phrase.Distinct(running))
 	p.shareSchematic()
 	return err
 }
@@ -101,7 +102,7 @@ func (p *poolSetup) askRoles(ctx context.Context) error {
 				return errors.New("must be 1, 3 or 5")
 			}
 			if planes.Replicas > len(p.machines) {
-				return errors.New("is more than the " + count(len(p.machines), "machine") + " given")
+				return errors.New("is more than the " + phrase.Count(len(p.machines), "machine") + " given")
 			}
 			shared := slices.DeleteFunc(slices.Clone(p.machines[:planes.Replicas]), func(m inspected) bool { return m.entry.HasImage() })
 			if slices.ContainsFunc(shared, func(m inspected) bool { return m.entry.Arch != shared[0].entry.Arch }) {

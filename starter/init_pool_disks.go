@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -58,19 +59,19 @@ func (p *poolSetup) askDisk(ctx context.Context, m *inspected, given string) err
 	switch {
 	case given != "":
 		if err := choose(given); err != nil {
-			return usageError{errors.New(printable(err.Error()))}
+			return usageError{errors.New(phrase.Printable(err.Error()))}
 		}
 		return nil
 	case m.entry.Disk != "" || len(candidates) < 2 || slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System }):
 		return nil
 	case !p.interactive:
 		return usageError{fmt.Errorf("%s has the disks %s; choose the one for Talos with --disk %[1]s=DISK",
-			m.Address, printable(plan.DescribeDisks(h, candidates)))}
+			m.Address, phrase.Printable(plan.DescribeDisks(h, candidates)))}
 	}
 	q := initQuestion{flag: "disk", title: fmt.Sprintf("Disk for Talos on %s (%s)", m.entry.Name, m.Address)}
 	for _, d := range candidates {
 		detail := fmt.Sprintf("%s, %s, %s %s", d.Device, plan.DiskSize(d), cmp.Or(strings.Join(d.Contents, ", "), "blank"), diskRemarks(d))
-		q.options = append(q.options, initOption{h.DiskID(d), printable(detail)})
+		q.options = append(q.options, initOption{h.DiskID(d), phrase.Printable(detail)})
 	}
 	return p.repeat(ctx, q, func(line string) error {
 		if len(h.DisksWith(line)) == 0 { // an identifier may have spaces
@@ -91,7 +92,7 @@ func (p *poolSetup) askErase(ctx context.Context, m *inspected, given string) er
 		return nil
 	case given == "":
 		fmt.Fprintf(p.out, "\nThe disk %s of %s is not blank. Installing Talos destroys its data.\n",
-			printable(plan.DescribeDisks(h, []cluster.Disk{d})), m.Address)
+			phrase.Printable(plan.DescribeDisks(h, []cluster.Disk{d})), m.Address)
 		if answer, err := p.prompt(ctx, `Type "erase" to allow that, or nothing to keep the data`, ""); answer != "erase" {
 			return err
 		}

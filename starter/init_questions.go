@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -159,7 +160,7 @@ func (s *setup) readOffer(ctx context.Context) error {
 	answer, err := s.worker(ctx, api.CheckAccountInput{Name: s.name, Spec: cluster.Spec{Cloud: s.spec.Cloud}, Offer: true})
 	switch {
 	case kindOf(err) == fault.Unauthorized:
-		return fmt.Errorf("%w\n%s", err, sentence(string(credentialsRemedy(s.spec.Cloud.Credentials))))
+		return fmt.Errorf("%w\n%s", err, phrase.Sentence(string(credentialsRemedy(s.spec.Cloud.Credentials))))
 	case err != nil:
 		return err
 	case answer.Offer == nil:
@@ -266,7 +267,7 @@ func (s *setup) askVersions(ctx context.Context) error {
 	}
 	err := s.ask(ctx, initQuestion{
 		flag: "talos", title: "Talos version", options: options, fallback: proposed,
-		hint: "a version that this Ichor supports, since the machines run " + printable(strings.Join(rules.TalosReleases, ", ")),
+		hint: "a version that this Ichor supports, since the machines run " + phrase.Printable(strings.Join(rules.TalosReleases, ", ")),
 		accept: func(answer string) error {
 			s.spec.Talos.Version = complete(answer, talos)
 			err := s.problemOf("spec.talos.version")

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // listFlags select the clusters of ichor list.
@@ -42,7 +43,7 @@ kubernetesSupportEnds, behind (reason, what) and behindUnknown.`,
 	c.Flags().BoolVar(&f.behind, "behind", false, "list only clusters that are behind, and exit with 1 if there are any")
 	selectors := c.Flags().StringArrayP("selector", "l", nil, "list only clusters whose labels match, as in kubectl; repeatable")
 	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		selector := strings.Join(nonEmpty(*selectors...), ",")
+		selector := strings.Join(phrase.NonEmpty(*selectors...), ",")
 		if f.selector, err = ops.ParseSelector(selector); err != nil {
 			return err
 		}
@@ -62,9 +63,9 @@ func (f listFlags) list(ctx context.Context, a *app, selector string) error {
 	}
 	behind := len(slices.DeleteFunc(slices.Clone(items), func(i ops.ListedCluster) bool { return len(i.Behind) == 0 }))
 	if behind < len(items) {
-		return ops.FailRun("", "behind: %s; unreadable: %s", count(behind, "cluster"), count(len(items)-behind, "record"))
+		return ops.FailRun("", "behind: %s; unreadable: %s", phrase.Count(behind, "cluster"), phrase.Count(len(items)-behind, "record"))
 	}
-	return ops.FailRun("", "behind: %s", count(behind, "cluster"))
+	return ops.FailRun("", "behind: %s", phrase.Count(behind, "cluster"))
 }
 
 func (f listFlags) print(ui *terminal, location string, items []ops.ListedCluster) error {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // printClusters prints the table of ichor list. Scripts rely on its first four columns, and on PROBLEM being the last.
@@ -25,9 +26,9 @@ func printClusters(out io.Writer, items []ops.ListedCluster) error {
 		for _, cell := range []string{
 			i.Talos, string(i.TalosSupport), i.Kubernetes, cmp.Or(i.KubernetesSupportEnds, string(i.KubernetesSupport)), labelsText(i.Labels),
 		} {
-			fmt.Fprintf(w, "%s\t", printable(cmp.Or(cell, "-")))
+			fmt.Fprintf(w, "%s\t", phrase.Printable(cmp.Or(cell, "-")))
 		}
-		fmt.Fprintln(w, printable(i.Problem))
+		fmt.Fprintln(w, phrase.Printable(i.Problem))
 	}
 	return w.Flush()
 }
@@ -42,7 +43,7 @@ func printBehind(out io.Writer, items []ops.ListedCluster) {
 			fmt.Fprintf(out, "\n%s:\n", i.Name)
 		}
 		for _, l := range i.Behind {
-			fmt.Fprintf(out, "  %s\n", printable(l.What))
+			fmt.Fprintf(out, "  %s\n", phrase.Printable(l.What))
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
@@ -145,7 +146,8 @@ func showLogin(ctx context.Context, a *app, saved *savedLogin) error {
 func printLogin(a *app, url string, who remote.Identity) error {
 	if !who.Granted {
 		groups := labelled("your groups are", strings.Join(who.Person.Groups, ", "))
-		fmt.Fprintln(a.err, printable(strings.Join(nonEmpty("Warning: you have no role on any cluster", groups, "ask an administrator for a grant."), "; ")))
+		parts := phrase.NonEmpty("Warning: you have no role on any cluster", groups, "ask an administrator for a grant.")
+		fmt.Fprintln(a.err, phrase.Printable(strings.Join(parts, "; ")))
 	}
 	if variable := a.directVariable(); variable != "" {
 		fmt.Fprintf(a.err, "Warning: commands work directly while %s is set. Unset it to use the server.\n", variable)
@@ -156,6 +158,6 @@ func printLogin(a *app, url string, who remote.Identity) error {
 			remote.Identity
 		}{url, who})
 	}
-	fmt.Fprintf(a.out, "Signed in to %s as %s, until %s.\n", url, printable(who.User), who.Expires.Local().Format(time.DateTime))
+	fmt.Fprintf(a.out, "Signed in to %s as %s, until %s.\n", url, phrase.Printable(who.User), who.Expires.Local().Format(time.DateTime))
 	return nil
 }

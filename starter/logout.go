@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
@@ -48,7 +49,7 @@ JSON: ended (the number of sign-ins).`,
 		if err != nil {
 			return err
 		}
-		return printLogout(a, ended, fmt.Sprintf("Ended %s of %s.", count(ended, "sign-in"), printable(*user)))
+		return printLogout(a, ended, fmt.Sprintf("Ended %s of %s.", phrase.Count(ended, "sign-in"), phrase.Printable(*user)))
 	}
 	return c
 }
@@ -84,7 +85,8 @@ func endLogin(ctx context.Context, a *app, saved savedLogin) int {
 		out, err = a.cfg.route.server.Logout(ctx, remote.LogoutRequest{})
 	}
 	if err != nil && !fault.Is(err, fault.Unauthorized) && time.Now().Before(saved.Expires) {
-		fmt.Fprintln(a.err, printable(fmt.Sprintf("Warning: %v. A copy of the deleted token works until %s. To end it sooner, sign in there again and run: %s",
+		fmt.Fprintln(a.err, phrase.Printable(fmt.Sprintf(
+			"Warning: %v. A copy of the deleted token works until %s. To end it sooner, sign in there again and run: %s",
 			err, saved.Expires.Local().Format(time.DateTime), remedy.LogoutUser(saved.User))))
 	}
 	return out.Ended

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
 )
@@ -137,14 +138,14 @@ func inspectAll(ctx context.Context, read hardwareReader, addresses []string) ([
 			m.entry, err = entryOf(m, found)
 		}
 		if err != nil {
-			lines += "\n  " + m.Address + ": " + printable(err.Error())
+			lines += "\n  " + m.Address + ": " + phrase.Printable(err.Error())
 			continue
 		}
 		found = append(found, m)
 	}
 	addOptional(found)
 	if lines != "" {
-		return found, ops.FailRun(fault.Unavailable, "%d of %s cannot be used:%s", len(all)-len(found), count(len(all), "machine"), lines)
+		return found, ops.FailRun(fault.Unavailable, "%d of %s cannot be used:%s", len(all)-len(found), phrase.Count(len(all), "machine"), lines)
 	}
 	return found, nil
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -152,7 +152,7 @@ func TestTextOfMachinesStaysText(t *testing.T) {
 		h.Disks[0] = cluster.Disk{Device: text, Model: text, Serial: text}
 		found, err := inspectAll(context.Background(), r.read, []string{"192.168.1.11"})
 		out := string(renderPool(found))
-		if err != nil || strings.ContainsFunc(out, func(r rune) bool { return r != '\n' && ops.IsControl(r) }) {
+		if err != nil || strings.ContainsFunc(out, func(r rune) bool { return r != '\n' && phrase.IsControl(r) }) {
 			t.Fatalf("%v\n%q", err, out)
 		}
 		if e := entriesIn(t, out)[0]; e.Erase != "" || e.Serial != "" && e.Serial != text || e.Disk != "" && e.Disk != "serial:"+text {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 func newMachinesList(a *app) *cobra.Command {
@@ -61,7 +62,7 @@ func printMachines(out io.Writer, rows []ops.ListedMachine) error {
 		if !r.Since.IsZero() {
 			since = r.Since.Local().Format(time.DateTime)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, printable(cmp.Or(r.Address, "-")), r.MAC, r.State, group, since, printable(r.Note))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, phrase.Printable(cmp.Or(r.Address, "-")), r.MAC, r.State, group, since, phrase.Printable(r.Note))
 	}
 	return w.Flush()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -58,9 +59,9 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 	} else {
 		for _, s := range r.Sent {
 			if s.Problem == "" {
-				fmt.Fprintf(a.out, "✔ %s\n", printable(s.Receiver.String()))
+				fmt.Fprintf(a.out, "✔ %s\n", phrase.Printable(s.Receiver.String()))
 			} else {
-				fmt.Fprintf(a.out, "✘ %s\n  %s\n", printable(s.Receiver.String()), printable(s.Problem))
+				fmt.Fprintf(a.out, "✘ %s\n  %s\n", phrase.Printable(s.Receiver.String()), phrase.Printable(s.Problem))
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/credentials"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -33,7 +34,7 @@ func personalTalosconfig(ctx context.Context, a *app, name string) (secrets.Valu
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	fmt.Fprintf(a.err, "These credentials of %s expire at %s; then create new ones.\n", printable(c.User), c.ExpiresAt.Local().Format(time.DateTime))
+	fmt.Fprintf(a.err, "These credentials of %s expire at %s; then create new ones.\n", phrase.Printable(c.User), c.ExpiresAt.Local().Format(time.DateTime))
 	if c.Retiring {
 		warnOfRotation(a.err, cluster.TalosCA)
 	}

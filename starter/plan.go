@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -355,7 +356,7 @@ func (p planAnswer) print(out io.Writer) error {
 	if err := p.printContent(out); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "\n%s\n", sentence(p.Verdict))
+	fmt.Fprintf(out, "\n%s\n", phrase.Sentence(p.Verdict))
 	return nil
 }
 
@@ -427,13 +428,13 @@ func (p planAnswer) notAskedText() string {
 // printUnknown says what was not asked, and which operation may still change the plan.
 func (p planAnswer) printUnknown(out io.Writer) {
 	if text := p.notAskedText(); text != "" {
-		fmt.Fprintf(out, "\n%s\n", printable(text))
+		fmt.Fprintf(out, "\n%s\n", phrase.Printable(text))
 	}
 	if len(p.Unknown) > 0 {
 		fmt.Fprintln(out, "\nUnknown:")
 	}
 	for _, u := range p.Unknown {
-		fmt.Fprintf(out, "  %s\n", printable(u))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(u))
 	}
 	p.printRunning(out)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -100,7 +101,7 @@ func (p *planAnswer) takeDryRun(r api.UpgradeResult) {
 	p.Addons = slices.DeleteFunc(p.Addons, func(o cluster.ObjectChange) bool { return slices.Contains(d.Addons, o.Addon) })
 	p.Addons = append(p.Addons, slices.DeleteFunc(slices.Clone(d.Changes), func(o cluster.ObjectChange) bool { return o.Addon == "" })...)
 	if d.Omitted > 0 && len(d.Addons) > 0 {
-		p.Unknown = append(p.Unknown, count(d.Omitted, "more changed object")+", which the worker does not list")
+		p.Unknown = append(p.Unknown, phrase.Count(d.Omitted, "more changed object")+", which the worker does not list")
 	}
 	for _, f := range d.Failing {
 		field := "addon " + f.Addon
@@ -126,7 +127,7 @@ func (p *planAnswer) failDryRun() {
 	if p.failing > 0 {
 		p.Verdict = "apply would fail, as the warnings say"
 		p.refused = &ops.RunError{Kind: fault.Unsafe, Message: fmt.Sprintf("the dry run for cluster %q has found %s; nothing was changed", p.Cluster,
-			count(p.failing, "problem"))}
+			phrase.Count(p.failing, "problem"))}
 	}
 }
 
@@ -135,7 +136,7 @@ func (p planAnswer) addonsTitle() string {
 	if len(p.Rendered) == 0 {
 		return "Objects of addons"
 	}
-	return "Objects of addons (" + someNames(p.Rendered) + " rendered without the cluster, so generated values may differ)"
+	return "Objects of addons (" + phrase.SomeNames(p.Rendered) + " rendered without the cluster, so generated values may differ)"
 }
 
 // printObjectChanges lists the objects that a change creates, changes and deletes.
@@ -152,7 +153,7 @@ func printObjectChanges(out io.Writer, title string, objects []cluster.ObjectCha
 		} else if n > 0 {
 			text += " in " + strings.Join(o.Fields, ", ")
 		}
-		fmt.Fprintf(out, "  %s: %s\n", printable(o.String()), printable(text))
+		fmt.Fprintf(out, "  %s: %s\n", phrase.Printable(o.String()), phrase.Printable(text))
 	}
 }
 

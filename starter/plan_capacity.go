@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -29,5 +30,5 @@ func capacityWarnings(was, want cluster.Spec, sizes map[string]int) []plan.Refus
 	}
 	return []plan.Refusal{{Field: "spec.nodeGroups[" + first + "].count", Reason: fmt.Sprintf(
 		"new node groups start with %s, but the removed ones have %d, so their pods may not fit and stay Pending; raise count to keep the capacity",
-		count(added, "machine"), removed)}}
+		phrase.Count(added, "machine"), removed)}}
 }

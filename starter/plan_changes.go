@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -37,7 +38,7 @@ func nameRemoved(changes []plan.FieldChange, machines map[string][]string) {
 		if !isGroup || c.Effect != plan.EffectDelete || c.To != "" {
 			continue
 		}
-		changes[i].Note = someNames(machines[strings.TrimSuffix(group, "]")])
+		changes[i].Note = phrase.SomeNames(machines[strings.TrimSuffix(group, "]")])
 	}
 }
 
@@ -47,7 +48,7 @@ func keepRestored(changes []plan.FieldChange, machines map[string][]string) {
 		group, isGroup := strings.CutPrefix(c.Field, "spec.nodeGroups[")
 		if n := len(machines[strings.TrimSuffix(group, "]")]); isGroup && c.Effect == plan.EffectCreate && n > 0 {
 			changes[i].Effect, changes[i].Machines = plan.EffectNow, nil
-			changes[i].Note = "its removal is canceled, and it keeps " + count(n, "machine")
+			changes[i].Note = "its removal is canceled, and it keeps " + phrase.Count(n, "machine")
 		}
 	}
 }
@@ -80,7 +81,7 @@ func shrinks(changes []plan.FieldChange) bool {
 func printWithoutEffect(out io.Writer, rec cluster.Record, l loaded) {
 	for _, c := range plan.ChangedFields(rec.Spec, l.Wanted(), nil) {
 		if c.Effect == plan.EffectNone {
-			fmt.Fprintf(out, "%s has no effect: %s\n", printable(c.Field), c.Note)
+			fmt.Fprintf(out, "%s has no effect: %s\n", phrase.Printable(c.Field), c.Note)
 		}
 	}
 }
@@ -97,7 +98,7 @@ func (p planAnswer) refusal() error {
 		return p.refused
 	}
 	return &ops.RunError{Kind: fault.Invalid, Message: fmt.Sprintf("cluster %q cannot be changed in this way: %s; nothing was changed", p.Cluster,
-		count(refused, "refused field"))}
+		phrase.Count(refused, "refused field"))}
 }
 
 // askGroups reads how many machines the groups of a cluster have, and finds the operation that runs. That needs no
@@ -213,7 +214,7 @@ func (p planAnswer) refuseStale(reviewed planAnswer) error {
 	}{{"only reviewed", reviewed.Changes, p.Changes}, {"not reviewed", p.Changes, reviewed.Changes}} {
 		for _, c := range side.has {
 			if !slices.ContainsFunc(side.less, func(o plan.FieldChange) bool { return o.SettingChange == c.SettingChange && o.Effect == c.Effect }) {
-				text += "\n  " + side.title + ": " + printable(changeText(c.SettingChange)+": "+ops.EffectText(c))
+				text += "\n  " + side.title + ": " + phrase.Printable(changeText(c.SettingChange)+": "+ops.EffectText(c))
 			}
 		}
 	}
@@ -230,7 +231,7 @@ func printFieldChanges(out io.Writer, changes []plan.FieldChange) {
 
 func printChangedFields(out io.Writer, changes []plan.FieldChange) {
 	for _, c := range changes {
-		fmt.Fprintf(out, "  %s\n    %s\n", printable(changeText(c.SettingChange)), printable(ops.EffectText(c)))
+		fmt.Fprintf(out, "  %s\n    %s\n", phrase.Printable(changeText(c.SettingChange)), phrase.Printable(ops.EffectText(c)))
 	}
 }
 

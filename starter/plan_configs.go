@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -40,7 +41,7 @@ func replacements(groups []cluster.GroupConfig) []plan.FieldChange {
 		if !r.Any() {
 			continue
 		}
-		c := plan.FieldChange{Effect: plan.EffectReplace, Note: someNames(r.Nodes)}
+		c := plan.FieldChange{Effect: plan.EffectReplace, Note: phrase.SomeNames(r.Nodes)}
 		c.Field = "spec.nodeGroups[" + g.Group + "]"
 		if g.Group == cluster.ControlPlaneGroup {
 			c.Field = "spec.controlPlane"
@@ -124,7 +125,7 @@ func printConfigs(out io.Writer, groups []cluster.GroupConfig, updates *cluster.
 			if c.From == c.To {
 				text = c.Path + " changes " + c.To
 			}
-			fmt.Fprintf(w, "  %s\t%s\n", configEffect(g, c), printable(text))
+			fmt.Fprintf(w, "  %s\t%s\n", configEffect(g, c), phrase.Printable(text))
 		}
 	}
 	if err := w.Flush(); err != nil {
@@ -185,7 +186,7 @@ func printChangedConfigs(out io.Writer, groups []cluster.GroupConfig) {
 			paths = append(paths, c.Path)
 		}
 		if len(paths) > 0 {
-			fmt.Fprintf(out, "  config:  %s: %s\n", nodesText(g), printable(someNames(paths)))
+			fmt.Fprintf(out, "  config:  %s: %s\n", nodesText(g), phrase.Printable(phrase.SomeNames(paths)))
 		}
 	}
 }

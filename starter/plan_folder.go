@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -122,7 +123,7 @@ type folderRefused struct {
 }
 
 func (e folderRefused) Error() string {
-	return fmt.Sprintf("%s cannot be applied: %s; nothing was changed", count(len(e.clusters), "spec"), someNames(e.clusters))
+	return fmt.Sprintf("%s cannot be applied: %s; nothing was changed", phrase.Count(len(e.clusters), "spec"), phrase.SomeNames(e.clusters))
 }
 
 // refusal returns the error of the clusters whose specs apply would refuse, or that could not be planned; nil if there are none.

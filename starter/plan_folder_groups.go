@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -75,11 +76,11 @@ func groupAlone(p filePlan) *planGroup {
 	case g.refused:
 		g.Summary = "refused"
 	case len(p.Create) > 0 && p.Exists == "":
-		g.Summary = fmt.Sprintf("created on %s, with %s", placeOf(p.wanted.Spec.Cloud), count(p.wanted.Spec.Machines(), "machine"))
+		g.Summary = fmt.Sprintf("created on %s, with %s", placeOf(p.wanted.Spec.Cloud), phrase.Count(p.wanted.Spec.Machines(), "machine"))
 	case p.Exists != cluster.PhaseReady:
 		g.Summary = p.Verdict
 	case len(p.Changes)+len(p.Configs)+len(p.Addons) > 0:
-		g.Summary = count(len(p.Changes), "changed field")
+		g.Summary = phrase.Count(len(p.Changes), "changed field")
 	case len(p.Stages) > 0:
 		g.Summary = "no changed field, but nodes lack the spec"
 	default:
@@ -135,7 +136,7 @@ func joinChanges(a, b plan.FieldChange) plan.FieldChange {
 
 // print names all clusters, since no other line does.
 func (g *planGroup) print(out io.Writer) error {
-	fmt.Fprintf(out, "\n== %s: %s\n%s\n", count(len(g.Clusters), "cluster"), printable(g.Summary), strings.Join(g.Clusters, ", "))
+	fmt.Fprintf(out, "\n== %s: %s\n%s\n", phrase.Count(len(g.Clusters), "cluster"), phrase.Printable(g.Summary), strings.Join(g.Clusters, ", "))
 	printFieldChanges(out, g.Changes)
 	err := printConfigs(out, g.first.Configs, g.first.wanted.Spec.Updates)
 	printObjectChanges(out, "Objects of manifests", g.first.Objects)
@@ -160,7 +161,7 @@ func (f folderPlan) totals() string {
 		}
 	}
 	return fmt.Sprintf("%s: %d to create, %d to change, %d unchanged, %d refused or not planned",
-		count(len(f.Plans), "cluster"), created, changed, same, refused)
+		phrase.Count(len(f.Plans), "cluster"), created, changed, same, refused)
 }
 
 func (f folderPlan) print(out io.Writer) error {

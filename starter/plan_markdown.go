@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -25,7 +26,7 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 		needs    = &commentPart{title: "Addons"}
 		warnings = &commentPart{title: "Warnings"}
 	)
-	head.line("%s", sentence(p.Verdict))
+	head.line("%s", phrase.Sentence(p.Verdict))
 	p.printHead(head)
 	p.printUnknown(head)
 	for _, c := range p.Changes {
@@ -75,13 +76,13 @@ func (p planAnswer) summary(disrupts bool) string {
 	case missingError(p.Lacks) != nil:
 		text = "the account lacks what the cluster needs"
 	case len(p.Create) > 0:
-		text = "creates the cluster with " + count(p.wanted.Spec.Machines(), "machine")
+		text = "creates the cluster with " + phrase.Count(p.wanted.Spec.Machines(), "machine")
 	case p.Exists != cluster.PhaseReady:
 		text = "the cluster is not ready for a change"
 	case disrupts:
-		text = count(len(p.Changes), "changed field") + "; deletes, replaces or reboots"
+		text = phrase.Count(len(p.Changes), "changed field") + "; deletes, replaces or reboots"
 	case len(p.Changes)+len(p.Configs)+len(p.Addons) > 0:
-		text = count(len(p.Changes), "changed field")
+		text = phrase.Count(len(p.Changes), "changed field")
 	case len(p.Unknown) > 0:
 		text = "no changed field; the cluster was not compared in full"
 	case len(p.Drift) > 0:
@@ -90,12 +91,12 @@ func (p planAnswer) summary(disrupts bool) string {
 		text = "no changes"
 	}
 	if len(p.Drift) > 0 {
-		text += "; drift: " + count(len(p.Drift), "difference")
+		text += "; drift: " + phrase.Count(len(p.Drift), "difference")
 	}
 	if len(p.Warnings) > 0 {
-		text += "; " + count(len(p.Warnings), "warning")
+		text += "; " + phrase.Count(len(p.Warnings), "warning")
 	}
-	return fmt.Sprintf("### Plan for `%.100s`: %s", strings.ReplaceAll(printable(p.Cluster), "`", "'"), text)
+	return fmt.Sprintf("### Plan for `%.100s`: %s", strings.ReplaceAll(phrase.Printable(p.Cluster), "`", "'"), text)
 }
 
 // diffConfigs adds the changed paths of machine configs to diff, and the groups that they replace or reboot to disrupts.

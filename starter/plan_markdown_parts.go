@@ -3,6 +3,8 @@ package starter
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 const (
@@ -26,7 +28,7 @@ func (c *commentPart) Write(p []byte) (int, error) { return c.text.Write(p) }
 
 // line adds one line, whatever its values are.
 func (c *commentPart) line(format string, values ...any) {
-	fmt.Fprintln(c, printable(fmt.Sprintf(format, values...)))
+	fmt.Fprintln(c, phrase.Printable(fmt.Sprintf(format, values...)))
 }
 
 // comment returns a summary, which is Markdown, and the parts that have text. If they are too long, the longest are shortened.
@@ -53,7 +55,7 @@ func (c *commentPart) markdown(most int) string {
 	var kept strings.Builder
 	note := ""
 	for i, line := range lines {
-		line = printable(line)
+		line = phrase.Printable(line)
 		if strings.HasPrefix(strings.TrimSpace(line), "```") {
 			line = "    " + line // an indented fence does not end the block
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -109,6 +110,6 @@ func printRemoved(out io.Writer, objects []string) {
 	}
 	fmt.Fprintln(out, "\n"+removedTitle+":")
 	for _, o := range objects {
-		fmt.Fprintf(out, "  %s\n", printable(o))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(o))
 	}
 }

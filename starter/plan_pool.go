@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -37,7 +38,7 @@ func (p *planAnswer) explainPool(ctx context.Context, rec cluster.Record, from c
 			p.pool = poolChange{plan.PoolChanges(had, gets), plan.OtherImages(rec, gets, p.addresses)}
 			p.pool.describe(c)
 		} else if kept := plan.KeptImages(c.Field, rec.Spec, gets, p.addresses); len(kept) > 0 && c.Machines != nil {
-			c.Machines, c.Note = new(max(*c.Machines-len(kept), 0)), "the pool has the image of "+someNames(kept)
+			c.Machines, c.Note = new(max(*c.Machines-len(kept), 0)), "the pool has the image of "+phrase.SomeNames(kept)
 		}
 	}
 	return nil
@@ -52,7 +53,7 @@ type poolChange struct {
 func (p poolChange) describe(c *plan.FieldChange) {
 	c.Effect, c.Machines, c.Note = plan.EffectNow, nil, p.entries
 	if len(p.reimaged) > 0 {
-		c.Effect, c.Machines, c.Note = plan.EffectReboot, new(len(p.reimaged)), p.entries+"; another image for "+someNames(p.reimaged)
+		c.Effect, c.Machines, c.Note = plan.EffectReboot, new(len(p.reimaged)), p.entries+"; another image for "+phrase.SomeNames(p.reimaged)
 	}
 }
 

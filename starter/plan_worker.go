@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -119,7 +120,7 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 	}
 	p.Verdict = "apply would refuse this spec now"
 	p.refused = &ops.RunError{Kind: kind, Message: fmt.Sprintf("cluster %q cannot be changed now: %s; nothing was changed", p.Cluster,
-		count(len(p.Problems), "problem"))}
+		phrase.Count(len(p.Problems), "problem"))}
 	return nil
 }
 
@@ -172,9 +173,9 @@ func stageNodesText(s plan.StagePlan) string {
 		if rebooted := s.Rebooted(); len(rebooted) == len(names) {
 			verb = "drains and reboots"
 		} else if len(rebooted) > 0 {
-			verb = "drains and reboots " + someNames(rebooted) + "; changes"
+			verb = "drains and reboots " + phrase.SomeNames(rebooted) + "; changes"
 			names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(rebooted, n) })
 		}
 	}
-	return stageText(s.Stage) + ": " + verb + " " + someNames(names)
+	return stageText(s.Stage) + ": " + verb + " " + phrase.SomeNames(names)
 }

@@ -5,14 +5,15 @@ import (
 	"io"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // printProblems prints the problems at the beginning of a report.
 func printProblems(out io.Writer, all []ops.Problem) {
 	for _, t := range all {
-		fmt.Fprintf(out, "✘ %s\n", printable(t.What))
+		fmt.Fprintf(out, "✘ %s\n", phrase.Printable(t.What))
 		if t.Do != "" {
-			fmt.Fprintf(out, "  → %s\n", printable(string(t.Do)))
+			fmt.Fprintf(out, "  → %s\n", phrase.Printable(string(t.Do)))
 		}
 	}
 	if len(all) > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -137,7 +138,7 @@ func missingNodesError(name string, missing []api.MissingNode) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	text := fmt.Sprintf("cluster %q is ready, but lacks %s:", name, count(len(missing), "worker node"))
+	text := fmt.Sprintf("cluster %q is ready, but lacks %s:", name, phrase.Count(len(missing), "worker node"))
 	for _, m := range missing {
 		text += fmt.Sprintf("\n  group %s: %s", m.Group, m.Reason)
 	}
@@ -153,7 +154,7 @@ func summary(c cluster.Cluster) string {
 	if s.Cloud.HasPool() {
 		place = placeOf(s.Cloud)
 	}
-	return fmt.Sprintf("%s: %s and %s on %s", c.Metadata.Name, count(s.ControlPlane.Replicas, "control plane"), count(workers, "worker"), place)
+	return fmt.Sprintf("%s: %s and %s on %s", c.Metadata.Name, phrase.Count(s.ControlPlane.Replicas, "control plane"), phrase.Count(workers, "worker"), place)
 }
 
 // details is the fixed part of the run's page in the Temporal UI.

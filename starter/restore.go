@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 func newRestore(a *app) *cobra.Command {
@@ -72,6 +73,6 @@ func (ui *terminal) confirmOrTell(op, text, name string, yes bool) error {
 	if !yes {
 		return ui.confirmed(op, text, name)
 	}
-	fmt.Fprintln(ui.err, printable(text))
+	fmt.Fprintln(ui.err, phrase.Printable(text))
 	return nil
 }

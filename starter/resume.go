@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -54,9 +55,9 @@ resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 
 // printResumed prints what has become of the upgrade, the pause and the paused groups.
 func printResumed(w io.Writer, name string, r ops.Resumed) {
-	fmt.Fprintf(w, "Resumed %s.\n", count(r.Told, "run"))
+	fmt.Fprintf(w, "Resumed %s.\n", phrase.Count(r.Told, "run"))
 	if r.RequestID != "" {
-		fmt.Fprintf(w, "The upgrade: %s\n", printable(r.Upgrade))
+		fmt.Fprintf(w, "The upgrade: %s\n", phrase.Printable(r.Upgrade))
 	}
 	if r.Unpaused {
 		fmt.Fprintf(w, "The pause has ended. See what is left to do with: %s\n", remedy.Status(name))

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 )
@@ -113,7 +114,7 @@ func routeTo(a *app, login savedLogin) (err error) {
 	r.login = login
 	r.server, err = remote.New(remote.Config{
 		URL: login.URL, Token: login.Token, CA: login.CA, Transport: a.systems.Transport,
-		Waiting: func(text string) { fmt.Fprintln(a.err, printable(text)) },
+		Waiting: func(text string) { fmt.Fprintln(a.err, phrase.Printable(text)) },
 	})
 	return err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -159,7 +160,7 @@ func steerGroup(ctx context.Context, ui *terminal, operation func(context.Contex
 func (ui *terminal) printGroupReply(group string, res ops.GroupReply, wait bool) error {
 	switch {
 	case !ui.isJSON():
-		fmt.Fprintf(ui.out, "%s: %s (request %s)\n", group, printable(res.Message), res.RequestID)
+		fmt.Fprintf(ui.out, "%s: %s (request %s)\n", group, phrase.Printable(res.Message), res.RequestID)
 	case !wait:
 		return ui.printJSON(res)
 	}

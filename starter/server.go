@@ -24,6 +24,7 @@ import (
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/server"
@@ -99,7 +100,7 @@ func checkAccessFile(ui *terminal, path string) error {
 	case ui.isJSON():
 		return ui.printResult(map[string]any{"file": path, "grants": len(file.Grants)})
 	}
-	fmt.Fprintf(ui.out, "%s is valid: %s\n", path, count(len(file.Grants), "grant"))
+	fmt.Fprintf(ui.out, "%s is valid: %s\n", path, phrase.Count(len(file.Grants), "grant"))
 	return nil
 }
 

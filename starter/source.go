@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -167,7 +168,7 @@ func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, 
 		return err
 	}
 	return a.confirmed("remove the waves of source "+src.Name, fmt.Sprintf("This ends any halt of source %q, and starts the changes of %s at once.",
-		src.Name, count(len(held), "held cluster")), src.Name)
+		src.Name, phrase.Count(len(held), "held cluster")), src.Name)
 }
 
 // settings changes the settings whose flags are given, and checks all of them.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -71,7 +72,7 @@ func printSources(out io.Writer, views []ops.SourceView) error {
 			trouble = needs[0].What
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", v.Source.Name, v.Source.Branch, cmp.Or(v.Status.Commit.Short(), "-"), countStates(v.Status.Clusters),
-			printable(trouble))
+			phrase.Printable(trouble))
 	}
 	return w.Flush()
 }
@@ -94,19 +95,19 @@ func countStates(clusters []cluster.FollowedCluster) string {
 
 func printSource(out io.Writer, v ops.SourceView) error {
 	src, s := v.Source, v.Status
-	fmt.Fprintf(out, "Source %s: branch %s of %s\n", src.Name, src.Branch, printable(src.Repository))
+	fmt.Fprintf(out, "Source %s: branch %s of %s\n", src.Name, src.Branch, phrase.Printable(src.Repository))
 	if src.Folder != "" {
 		fmt.Fprintf(out, "  folder:   %s\n", src.Folder)
 	}
 	if s.Commit.ID != "" {
-		fmt.Fprintf(out, "  commit:   %s %q by %s, %s\n", s.Commit.Short(), s.Commit.Subject, printable(s.Commit.Author),
+		fmt.Fprintf(out, "  commit:   %s %q by %s, %s\n", s.Commit.Short(), s.Commit.Subject, phrase.Printable(s.Commit.Author),
 			s.Commit.Time.Local().Format(time.DateTime))
 	}
 	if !v.Schedule.Checked.IsZero() {
 		fmt.Fprintf(out, "  checked:  %s\n", v.Schedule.Checked.Local().Format(time.DateTime))
 	}
 	if t := v.Trouble(); t != "" {
-		fmt.Fprintf(out, "  problem:  %s\n", printable(t))
+		fmt.Fprintf(out, "  problem:  %s\n", phrase.Printable(t))
 	}
 	printSourceWaves(out, v, time.Now())
 	for _, name := range src.Paused {
@@ -116,10 +117,10 @@ func printSource(out io.Writer, v ops.SourceView) error {
 		fmt.Fprintf(out, "  remedy:   if that commit is correct, accept it with: %s\n", remedy.AcceptCommit(src.Name, s.Head))
 	}
 	for _, w := range s.Warnings {
-		fmt.Fprintf(out, "  warning:  %s\n", printable(w))
+		fmt.Fprintf(out, "  warning:  %s\n", phrase.Printable(w))
 	}
 	if s.Unreported != "" {
-		fmt.Fprintf(out, "  webhook:  %s\n", printable(s.Unreported))
+		fmt.Fprintf(out, "  webhook:  %s\n", phrase.Printable(s.Unreported))
 	}
 	if src.StatusToken != "" {
 		printUnwritten(out, s)
@@ -142,7 +143,7 @@ func printSourceClusters(out io.Writer, v ops.SourceView) error {
 	}
 	row("CLUSTER", "WAVE", "STATE", "COMMIT", "FILE")
 	for _, c := range v.Status.Clusters {
-		row(cmp.Or(c.Name, "-"), cmp.Or(c.Wave, "-"), string(c.State), cmp.Or(cluster.GitCommit{ID: c.Commit}.Short(), "-"), printable(c.File))
+		row(cmp.Or(c.Name, "-"), cmp.Or(c.Wave, "-"), string(c.State), cmp.Or(cluster.GitCommit{ID: c.Commit}.Short(), "-"), phrase.Printable(c.File))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -150,10 +151,10 @@ func printSourceClusters(out io.Writer, v ops.SourceView) error {
 	printHeld(out, v.Status.Clusters)
 	for _, c := range v.Status.Clusters {
 		if c.Message != "" && c.State != cluster.FollowHeld {
-			fmt.Fprintf(out, "\n%s: %s\n", cmp.Or(c.Name, printable(c.File)), c.Message)
+			fmt.Fprintf(out, "\n%s: %s\n", cmp.Or(c.Name, phrase.Printable(c.File)), c.Message)
 		}
 		if why := v.Waits[c.Name]; why != "" {
-			fmt.Fprintf(out, "\n%s: %s\n", c.Name, printable(why))
+			fmt.Fprintf(out, "\n%s: %s\n", c.Name, phrase.Printable(why))
 		}
 		printHolds(out, v.Holds[c.Name], c.Name)
 		if c.ShowsDrift() {
@@ -171,14 +172,14 @@ func printUnwritten(out io.Writer, s cluster.SourceStatus) {
 		if w.Problem == "" {
 			return
 		}
-		reason := printable(w.Problem)
+		reason := phrase.Printable(w.Problem)
 		if after := w.Retry.After; !after.IsZero() {
 			reason += "; tried again after " + after.Local().Format(time.DateTime)
 		}
 		if names[reason] == nil {
 			order = append(order, reason)
 		}
-		names[reason] = append(names[reason], printable(name))
+		names[reason] = append(names[reason], phrase.Printable(name))
 	}
 	for _, c := range s.Clusters {
 		add(cmp.Or(c.Name, c.File), c.Written)

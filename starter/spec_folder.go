@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -244,6 +245,6 @@ func (f findings) print(out io.Writer, title string) {
 		fmt.Fprintf(out, "\n%s:\n", title)
 	}
 	for _, line := range slices.Sorted(maps.Keys(f)) {
-		fmt.Fprintf(out, "  %s\n    affects %s\n", printable(line), printable(someNames(slices.Compact(f[line]))))
+		fmt.Fprintf(out, "  %s\n    affects %s\n", phrase.Printable(line), phrase.Printable(phrase.SomeNames(slices.Compact(f[line]))))
 	}
 }

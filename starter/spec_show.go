@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -75,7 +76,7 @@ func printOrigins(out io.Writer, values []cluster.Origin) error {
 		if plain, err := strconv.Unquote(value); err == nil && plain != "" {
 			value = plain
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", printable(v.Field), printable(origin), printable(value))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", phrase.Printable(v.Field), phrase.Printable(origin), phrase.Printable(value))
 	}
 	return w.Flush()
 }

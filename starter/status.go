@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -77,25 +78,25 @@ func printStatusNotes(out io.Writer, s ops.ClusterStatus) {
 		if len(p.Remaining) > 0 {
 			fmt.Fprintf(out, "\nResources that the failed run left (remove them with: %s):\n", remedy.FinishDeletion(s.Cluster.Name))
 			for _, r := range p.Remaining {
-				fmt.Fprintf(out, "  %s\n", printable(r))
+				fmt.Fprintf(out, "  %s\n", phrase.Printable(r))
 			}
 		}
 		for _, n := range p.Notes {
-			fmt.Fprintf(out, "\nNote: %s\n", printable(n))
+			fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(n))
 		}
 	}
 	printDatabaseWarnings(out, ops.ControlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
 	if o := s.Owner; o != nil && o.Turn != nil && o.Turn.Note != "" {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(o.Turn.Note))
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(o.Turn.Note))
 	}
 	if s.Soak != nil && s.Upgrade == nil {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(s.SoakText()))
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(s.SoakText()))
 	}
 	if l := s.Lifecycle; l != nil && l.ChangedNothing {
-		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", printable(l.Failure))
+		fmt.Fprintf(out, "\nNote: the last run has changed nothing: %s\n", phrase.Printable(l.Failure))
 	}
 }
 
@@ -112,9 +113,9 @@ func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
 		}
 		text += ops.ReadAgo(g, now)
 		if n := len(g.Unknown); n > 0 {
-			text += fmt.Sprintf("; %s with its tags that it did not create", count(n, "machine"))
+			text += fmt.Sprintf("; %s with its tags that it did not create", phrase.Count(n, "machine"))
 		}
-		fmt.Fprintf(out, "\n%s", printable(text))
+		fmt.Fprintf(out, "\n%s", phrase.Printable(text))
 	}
 	if len(s.Groups) > 0 {
 		fmt.Fprintln(out)
@@ -137,7 +138,7 @@ func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
 		fmt.Fprintln(out, "\nUnknown:")
 	}
 	for _, u := range s.Unknown {
-		fmt.Fprintf(out, "  %s\n", printable(u))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(u))
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
 func printRecord(out io.Writer, s ops.ClusterStatus) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	row := func(key, format string, args ...any) {
-		fmt.Fprintf(w, "%s\t%s\n", key, printable(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(w, "%s\t%s\n", key, phrase.Printable(fmt.Sprintf(format, args...)))
 	}
 	if s.Cluster.UID == "" {
 		row("Cluster", "%s", s.Cluster.Name)
@@ -195,7 +196,7 @@ func printRecord(out io.Writer, s ops.ClusterStatus) error {
 		row("Last backup", "%s", s.Backup)
 	}
 	if s.LastUpgrade != "" {
-		row("Last upgrade", "%s", printable(s.LastUpgrade))
+		row("Last upgrade", "%s", phrase.Printable(s.LastUpgrade))
 	}
 	if len(s.Nodes) == 0 && s.Phase != cluster.PhaseDeleted {
 		for _, n := range s.ControlPlanes {

@@ -5,14 +5,15 @@ import (
 	"io"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // printHolds prints both with the name of their cluster.
 func printHolds(out io.Writer, h ops.Holds, name string) {
 	for _, p := range h.PauseProblem(name) {
-		fmt.Fprintf(out, "\n%s: %s\n", name, printable(p.String()))
+		fmt.Fprintf(out, "\n%s: %s\n", name, phrase.Printable(p.String()))
 	}
 	if h.Soak != nil {
-		fmt.Fprintf(out, "\n%s: %s\n", name, printable(h.SoakText()))
+		fmt.Fprintf(out, "\n%s: %s\n", name, phrase.Printable(h.SoakText()))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -13,6 +14,6 @@ func printRefused(out io.Writer, receiver string, refused []api.RefusedSignal) {
 		fmt.Fprintln(out)
 	}
 	for _, r := range refused {
-		fmt.Fprintf(out, "Note: %s\n", printable(receiver+r.String()))
+		fmt.Fprintf(out, "Note: %s\n", phrase.Printable(receiver+r.String()))
 	}
 }

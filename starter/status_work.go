@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // workShown limits the work that is printed; a large group creates many machines at once.
@@ -30,13 +31,13 @@ func printWork(out io.Writer, all []ops.Work, now time.Time) {
 		if !w.Until.IsZero() {
 			line += ", at most until " + w.Until.Local().Format(time.TimeOnly)
 		}
-		fmt.Fprintf(out, "  %s\n", printable(line))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(line))
 		if !w.Seen.IsZero() {
 			w.Waits = w.Seen.Local().Format(time.TimeOnly) + " " + w.Waits
 		}
 		for _, more := range [][2]string{{"", w.Waits}, {"the last attempt failed: ", w.Retried}, {"→ ", string(w.Do)}} {
 			if more[1] != "" {
-				fmt.Fprintf(out, "    %s%s\n", more[0], printable(more[1]))
+				fmt.Fprintf(out, "    %s%s\n", more[0], phrase.Printable(more[1]))
 			}
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // resultWidth is the length above which a statement of a result is broken into lines.
@@ -13,7 +15,7 @@ const resultWidth = 100
 // The line break replaces the punctuation, which would be copied with a command.
 func printMessage(out io.Writer, message string) {
 	indent := ""
-	statements := splitAfterAny(sentence(strings.TrimSpace(printable(message))), "; ", ". ")
+	statements := splitAfterAny(phrase.Sentence(strings.TrimSpace(phrase.Printable(message))), "; ", ". ")
 	for i, statement := range statements {
 		if i < len(statements)-1 {
 			statement = statement[:len(statement)-1]

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // cleanWriter does the same for all output of commands, except for line ends and tabs. In JSON it escapes such
@@ -23,7 +23,7 @@ func (c cleanWriter) Write(p []byte) (int, error) {
 		r, size := utf8.DecodeRune(rest)
 		rest = rest[size:]
 		switch {
-		case r == '\n' || r == '\t' || !ops.IsControl(r):
+		case r == '\n' || r == '\t' || !phrase.IsControl(r):
 			b.WriteRune(r) // bytes that are no text become U+FFFD
 		case c.json():
 			fmt.Fprintf(&b, `\u%04x`, r)

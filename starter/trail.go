@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/server"
 )
@@ -58,7 +59,7 @@ func (d *directTrail) doRun(ctx context.Context, e audit.Entry, action func() (a
 	unconfigured := errors.Is(d.failure, store.ErrNoStore) && d.in.cfg.Store == ""
 	if err == nil && d.failure != nil && !d.warned && !unconfigured {
 		d.warned = true
-		fmt.Fprintf(d.in.ui.err, "Warning: the audit trail lacks this action or its outcome: %s\n", printable(d.failure.Error()))
+		fmt.Fprintf(d.in.ui.err, "Warning: the audit trail lacks this action or its outcome: %s\n", phrase.Printable(d.failure.Error()))
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 func newUnprotect(a *app) *cobra.Command {
@@ -47,7 +48,7 @@ Exit codes: 5 if a named node is not protected.`,
 		case len(ended) == 0:
 			fmt.Fprintf(a.out, "No node of cluster %q is protected as the survivor of a restore; nothing was changed.\n", name)
 		default:
-			fmt.Fprintf(a.out, "No longer protected: %s\n", printable(strings.Join(ended, ", ")))
+			fmt.Fprintf(a.out, "No longer protected: %s\n", phrase.Printable(strings.Join(ended, ", ")))
 		}
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -146,7 +147,7 @@ func (u *changeFlags) start(ctx context.Context, a *app, t client.Client, st *st
 		err = followUpgrade(ctx, a, a.runs.over(t), in.Cluster, run.GetRunID())
 	}
 	if advice := outdatedSpecAdvice(rec.Spec, in); err == nil && advice != "" && !a.isJSON() {
-		fmt.Fprintf(a.out, "\n%s\n", printable(advice))
+		fmt.Fprintf(a.out, "\n%s\n", phrase.Printable(advice))
 	}
 	return err
 }
@@ -310,7 +311,7 @@ func upgradeSummary(in api.UpgradeInput) string {
 	}
 	switch {
 	case in.Schematic != "":
-		to = append(to, "schematic "+short(in.Schematic))
+		to = append(to, "schematic "+phrase.Short(in.Schematic))
 	case in.Extensions != nil && len(in.Extensions) == 0:
 		to = append(to, "no extensions")
 	case len(in.Extensions) > 0:
@@ -350,7 +351,8 @@ func planUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Recor
 	case err == nil:
 		err = &ops.RunError{Kind: fault.Unsafe}
 	}
-	return &ops.RunError{Kind: kindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster, count(n, "problem"))}
+	return &ops.RunError{Kind: kindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster,
+		phrase.Count(n, "problem"))}
 }
 
 // planOnly runs an upgrade that ends after the pre-flight. If it is refused, the known part of the plan is
@@ -404,7 +406,7 @@ func printUpgraded(a *app, r api.UpgradeResult) error {
 	}
 	printBootstrap(a.out, r)
 	for _, w := range r.Warnings {
-		fmt.Fprintf(a.out, "  warning: %s\n", printable(w.Field+": "+w.Reason))
+		fmt.Fprintf(a.out, "  warning: %s\n", phrase.Printable(w.Field+": "+w.Reason))
 	}
 	fmt.Fprintf(a.out, "  compare: %s\n", remedy.Drift(r.Cluster.Name))
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -98,7 +99,7 @@ func (ui *terminal) printReply(r ops.Reply, err error) error {
 	case ui.isJSON():
 		return ui.printJSON(r)
 	}
-	fmt.Fprintf(ui.out, "%s: %s\n", r.Cluster, printable(r.Message))
+	fmt.Fprintf(ui.out, "%s: %s\n", r.Cluster, phrase.Printable(r.Message))
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -35,9 +36,9 @@ func printManifestDiff(out io.Writer, r api.UpgradeResult) error {
 		}
 	}
 	if len(d.Changes)+len(d.Bootstrap) > 0 {
-		fmt.Fprintf(out, "\n%s would not change.", count(d.Unchanged, "other object"))
+		fmt.Fprintf(out, "\n%s would not change.", phrase.Count(d.Unchanged, "other object"))
 		if d.Omitted > 0 {
-			fmt.Fprintf(out, " %s are not shown.", count(d.Omitted, "more object"))
+			fmt.Fprintf(out, " %s are not shown.", phrase.Count(d.Omitted, "more object"))
 		}
 		fmt.Fprintln(out)
 	}
@@ -45,7 +46,7 @@ func printManifestDiff(out io.Writer, r api.UpgradeResult) error {
 		if i == 0 {
 			fmt.Fprintln(out, "\nAssumptions:")
 		}
-		fmt.Fprintf(out, "  %s\n", printable(n))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(n))
 	}
 	return nil
 }
@@ -65,9 +66,9 @@ func printObjects(out io.Writer, title string, changes []cluster.ObjectChange) e
 		if len(fields) == 0 {
 			fields = []string{""}
 		}
-		fmt.Fprintf(w, "  %s\t%s\t%s\n", printable(c.String()), cmp.Or(changeTexts[c.Change], c.Change), printable(fields[0]))
+		fmt.Fprintf(w, "  %s\t%s\t%s\n", phrase.Printable(c.String()), cmp.Or(changeTexts[c.Change], c.Change), phrase.Printable(fields[0]))
 		for _, f := range fields[1:] {
-			fmt.Fprintf(w, "  \t\t%s\n", printable(f))
+			fmt.Fprintf(w, "  \t\t%s\n", phrase.Printable(f))
 		}
 	}
 	return w.Flush()
@@ -96,7 +97,7 @@ func printBootstrap(out io.Writer, r api.UpgradeResult) {
 		{"kept", r.Pruned.Kept},
 	} {
 		for _, n := range l.names {
-			fmt.Fprintf(out, "  %-8s %s\n", l.label+":", printable(n))
+			fmt.Fprintf(out, "  %-8s %s\n", l.label+":", phrase.Printable(n))
 		}
 	}
 }
@@ -107,5 +108,5 @@ func terminatingError(r api.UpgradeResult) error {
 		return nil
 	}
 	return &ops.RunError{Message: fmt.Sprintf("cluster %q still has pruned objects, which wait for their finalizers: %s", r.Cluster.Name,
-		someNames(r.Pruned.Terminating))}
+		phrase.SomeNames(r.Pruned.Terminating))}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -68,7 +69,7 @@ func printStages(out io.Writer, stages []plan.StagePlan) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "STAGE\tCHANGE\tNODES\tBATCHES\tREASON")
 	for i, l := range stages {
-		fmt.Fprintf(w, "%d\t%s\t%d\t%d\t%s\n", i+1, stageText(l.Stage), len(l.Nodes), l.Batches, printable(l.Reason))
+		fmt.Fprintf(w, "%d\t%s\t%d\t%d\t%s\n", i+1, stageText(l.Stage), len(l.Nodes), l.Batches, phrase.Printable(l.Reason))
 	}
 	return w.Flush()
 }
@@ -80,7 +81,7 @@ func printChanges(out io.Writer, changes []plan.SettingChange) {
 	}
 	fmt.Fprintln(out, "\nSettings:")
 	for _, c := range changes {
-		fmt.Fprintf(out, "  %s\n", printable(c.String()))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(c.String()))
 	}
 }
 
@@ -90,7 +91,7 @@ func printRefusals(out io.Writer, title string, all []plan.Refusal) {
 	}
 	fmt.Fprintf(out, "\n%s:\n", title)
 	for _, r := range all {
-		fmt.Fprintf(out, "  %s\n", printable(strings.TrimPrefix(r.Field+": "+r.Reason, ": ")))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(strings.TrimPrefix(r.Field+": "+r.Reason, ": ")))
 	}
 }
 
@@ -109,13 +110,13 @@ func printUpgrade(out io.Writer, s api.UpgradeStatus, now time.Time) error {
 	}
 	printNodes(out, api.Progress{Kind: api.TypeRollingUpgrade, Nodes: ops.RolloutRows(s.Nodes)}, now)
 	for _, text := range ops.WaitReasons(s) {
-		fmt.Fprintf(out, "\nNo node is started now: %s\n", printable(text))
+		fmt.Fprintf(out, "\nNo node is started now: %s\n", phrase.Printable(text))
 	}
 	for _, snap := range s.State.Snapshots {
 		fmt.Fprintf(out, "\nSnapshot of etcd: %s (%d bytes)\n", snap.Key, snap.Bytes)
 	}
 	for _, n := range s.State.Notes {
-		fmt.Fprintf(out, "\nNote: %s\n", printable(n))
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(n))
 	}
 	printRefusals(out, "Warnings", s.Warnings)
 	return nil

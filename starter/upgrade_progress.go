@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -13,9 +14,9 @@ func stageText(l plan.Stage) string {
 	case plan.StageTalos:
 		switch {
 		case l.From.Talos == l.To.Talos:
-			return fmt.Sprintf("Talos %s with schematic %s", l.To.Talos, short(l.To.Schematic))
+			return fmt.Sprintf("Talos %s with schematic %s", l.To.Talos, phrase.Short(l.To.Schematic))
 		case l.From.Schematic != l.To.Schematic && l.To.Schematic != "":
-			return fmt.Sprintf("Talos %s to %s with schematic %s", l.From.Talos, l.To.Talos, short(l.To.Schematic))
+			return fmt.Sprintf("Talos %s to %s with schematic %s", l.From.Talos, l.To.Talos, phrase.Short(l.To.Schematic))
 		}
 		return fmt.Sprintf("Talos %s to %s", l.From.Talos, l.To.Talos)
 	case plan.StageKubernetes:
@@ -34,7 +35,7 @@ func versionsText(v plan.Versions) string {
 		out = append(out, "Talos "+v.Talos)
 	}
 	if v.Schematic != "" {
-		out = append(out, "schematic "+short(v.Schematic))
+		out = append(out, "schematic "+phrase.Short(v.Schematic))
 	}
 	if v.Kubernetes != "" {
 		out = append(out, "Kubernetes "+v.Kubernetes)

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/docs/reference"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -78,7 +79,7 @@ func checkFleetFile(kind string, data []byte) (what string, err error) {
 		return "a base; its values are checked with the clusters that name it", cluster.CheckBase(data)
 	}
 	w, err := specfile.Reader{}.Waves(data)
-	return count(len(w.Waves), "wave"), err
+	return phrase.Count(len(w.Waves), "wave"), err
 }
 
 func validateFolder(ctx context.Context, a *app, folder string) error {
@@ -106,7 +107,8 @@ func validateFolder(ctx context.Context, a *app, folder string) error {
 			Warnings []plan.Refusal `json:"warnings,omitempty"`
 		}{true, clusters, f.bases, f.waves, f.unread, f.emptyWaves()})
 	}
-	fmt.Fprintf(a.out, "%s is valid: %s, %s, %s of waves\n", folder, count(len(clusters), "cluster"), count(len(f.bases), "base"), count(len(f.waves), "file"))
+	fmt.Fprintf(a.out, "%s is valid: %s, %s, %s of waves\n", folder,
+		phrase.Count(len(clusters), "cluster"), phrase.Count(len(f.bases), "base"), phrase.Count(len(f.waves), "file"))
 	warnings.print(a.out, "Warnings")
 	printRefusals(a.out, "Warnings about waves", f.emptyWaves())
 	f.printUnread(a.out)

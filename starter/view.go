@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -93,7 +94,7 @@ func (v *quietView) progress(p api.Progress) {
 	v.blocked, v.waits = p.Blocked, p.Waits
 }
 
-func (v *quietView) notice(text string) { fmt.Fprintln(v.out, printable(text)) }
+func (v *quietView) notice(text string) { fmt.Fprintln(v.out, phrase.Printable(text)) }
 func (v *quietView) tick()              {}
 func (v *quietView) end()               {}
 

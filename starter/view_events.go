@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -69,7 +70,9 @@ func newWaits(old, now []api.Wait) []api.Wait {
 }
 
 // waitText is a cause with its remedy.
-func waitText(w api.Wait) string { return strings.Join(nonEmpty(w.String(), string(w.Advice())), "; ") }
+func waitText(w api.Wait) string {
+	return strings.Join(phrase.NonEmpty(w.String(), string(w.Advice())), "; ")
+}
 
 // eventList collects events.
 type eventList struct {
@@ -170,7 +173,7 @@ func (e event) line() string {
 	if e.Detail != "" {
 		text += ": " + e.Detail
 	}
-	return printable(fmt.Sprintf("%8.1fs  %s", e.Elapsed, text))
+	return phrase.Printable(fmt.Sprintf("%8.1fs  %s", e.Elapsed, text))
 }
 
 // added returns the notes that are new. Those about refused signals come last, and the oldest of them are dropped.

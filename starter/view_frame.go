@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -165,7 +166,7 @@ func printNodes(out io.Writer, p api.Progress, now time.Time) {
 
 // paint cuts a line to the width, removes control characters and adds the colour.
 func (f frame) paint(color, text string) string {
-	text = printable(strings.TrimRight(text, " "))
+	text = phrase.Printable(strings.TrimRight(text, " "))
 	if utf8.RuneCountInString(text) > f.width && f.width > 1 {
 		text = string([]rune(text)[:f.width-1]) + "…"
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -77,7 +78,7 @@ func EffectText(c plan.FieldChange) string {
 		if c.Machines == nil {
 			return verb + " " + what + "s"
 		}
-		return verb + " " + Count(*c.Machines, what)
+		return verb + " " + phrase.Count(*c.Machines, what)
 	}
 	text := map[plan.Effect]string{
 		plan.EffectNone: "none", plan.EffectNow: "at once", plan.EffectNewMachines: "new machines only", plan.EffectRefused: "refused",

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -37,7 +38,7 @@ type FleetRequest struct {
 
 func (r *FleetRequest) subject() Subject {
 	return Subject{Source: r.Source, Request: &r.Request, Detail: Details(
-		Part("fleet", r.Action), Part("wave", r.Wave), Part("digest", Short(r.Seen.Digest)), strings.Join(r.Clusters, " "), partIf("all", r.All),
+		Part("fleet", r.Action), Part("wave", r.Wave), Part("digest", phrase.Short(r.Seen.Digest)), strings.Join(r.Clusters, " "), partIf("all", r.All),
 	)}
 }
 
@@ -131,7 +132,7 @@ func (a sources) DescribeFleetRequest(ctx context.Context, r FleetRequest) (Flee
 		names = append(names, c.Name)
 	}
 	return FleetPreview{
-		Operation: o.op, Clusters: Distinct(names), Changes: d.changes, Question: o.question, Answer: o.answer,
+		Operation: o.op, Clusters: phrase.Distinct(names), Changes: d.changes, Question: o.question, Answer: o.answer,
 		Seen: Seen{Digest: o.request.Digest, Digests: o.request.Clusters},
 	}, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -56,7 +57,7 @@ func (v FleetView) resumeOrder() (fleetOrder, error) {
 	order := fleetOrder{op: "end the halt of source " + v.Source, request: cluster.FleetRequest{Action: cluster.FleetResume}}
 	if !v.Halt.Active() && !slices.ContainsFunc(v.Requests, func(r cluster.FleetRequest) bool { return r.Action == cluster.FleetPause }) {
 		if failed := v.Names(func(c FleetCluster) bool { return c.State == cluster.FollowFailed }); len(failed) > 0 {
-			return order, fault.New(fault.Conflict, order.op, "it is not halted; to retry %s: %s", SomeNames(failed), remedy.ResumeSource(v.Source))
+			return order, fault.New(fault.Conflict, order.op, "it is not halted; to retry %s: %s", phrase.SomeNames(failed), remedy.ResumeSource(v.Source))
 		}
 		return order, fault.New(fault.Conflict, order.op, "it is not halted; %s says what its clusters wait for", remedy.FleetShow(v.Source))
 	}
@@ -77,11 +78,11 @@ func (v FleetView) runningText() (text string) {
 		})
 	}
 	if names := running(false); len(names) > 0 {
-		text = fmt.Sprintf("The changes of %s continue with their remaining nodes, unless you have paused them.\n", SomeNames(names))
+		text = fmt.Sprintf("The changes of %s continue with their remaining nodes, unless you have paused them.\n", phrase.SomeNames(names))
 	}
 	if names := running(true); len(names) > 0 {
 		text += fmt.Sprintf("The changes of %s stay paused, since they were skipped, or reverted for the held clusters; to finish one: %s\n",
-			SomeNames(names), remedy.FleetExpedite(v.Source, names[0]))
+			phrase.SomeNames(names), remedy.FleetExpedite(v.Source, names[0]))
 	}
 	return text
 }
@@ -107,7 +108,7 @@ func (v FleetView) approveOrder(name, digest string) (fleetOrder, error) {
 			return "", cmp.Or(err, v.changedSince(order.op, name))
 		}
 		return fmt.Sprintf("Approved: wave %s with %s (digest %s); watch it with: %s",
-			name, Count(len(order.changes), "cluster"), Short(w.Digest), remedy.FleetShow(v.Source)), nil
+			name, phrase.Count(len(order.changes), "cluster"), phrase.Short(w.Digest), remedy.FleetShow(v.Source)), nil
 	}
 	return order, nil
 }
@@ -140,7 +141,7 @@ func meantOf(word string, names []string) string {
 	if meant := cluster.Closest(word, known); meant != "" {
 		return "did you mean " + meant + "?"
 	}
-	return "it has " + cmp.Or(SomeNames(names), "none")
+	return "it has " + cmp.Or(phrase.SomeNames(names), "none")
 }
 
 // chosen returns clusters by their names, each once. Errors: NotFound for one that the source lacks; Conflict, with the reason that unfit
@@ -152,7 +153,7 @@ func (v FleetView) chosen(op string, names []string, unfit func(FleetCluster) st
 			known, states[c.Name] = append(known, c.Name), c.State
 		}
 	}
-	for _, name := range Distinct(names) {
+	for _, name := range phrase.Distinct(names) {
 		if _, has := states[name]; !has {
 			return nil, fault.New(fault.NotFound, op, "source %s has no cluster %q; %s", v.Source, name, meantOf(name, known))
 		}
@@ -183,9 +184,9 @@ func (v FleetView) clustersOrder(op string, action cluster.FleetAction, clusters
 		}
 		if len(late) > 0 {
 			return "", fault.New(fault.Conflict, op, "a newer commit has changed the specs of %s, for which the request does not count; see: %s",
-				SomeNames(late), remedy.FleetShow(v.Source))
+				phrase.SomeNames(late), remedy.FleetShow(v.Source))
 		}
-		text := fmt.Sprintf("%s: %s.", done, SomeNames(names))
+		text := fmt.Sprintf("%s: %s.", done, phrase.SomeNames(names))
 		if action == cluster.FleetSkip && after.Halt.Active() {
 			return fmt.Sprintf("%s The source stays halted; continue with: %s", text, remedy.FleetResume(v.Source)), nil
 		}
@@ -195,7 +196,7 @@ func (v FleetView) clustersOrder(op string, action cluster.FleetAction, clusters
 }
 
 func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
-	op := "skip " + SomeNames(names)
+	op := "skip " + phrase.SomeNames(names)
 	clusters, err := v.chosen(op, names, func(c FleetCluster) string {
 		if c.Wave == "" {
 			return "is " + string(c.State) + ", and not in a fleet rollout"
@@ -207,7 +208,7 @@ func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
 
 // expediteOrder expedites clusters; without names all that are held and not skipped.
 func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
-	op := "expedite " + cmp.Or(SomeNames(names), "all held clusters")
+	op := "expedite " + cmp.Or(phrase.SomeNames(names), "all held clusters")
 	if len(names) == 0 {
 		if names = v.Names(func(c FleetCluster) bool { return c.Stage == plan.FleetHeld }); len(names) == 0 {
 			return fleetOrder{op: op}, fault.New(fault.Conflict, op, "source %s holds none; see: %s", v.Source, remedy.FleetShow(v.Source))
@@ -223,7 +224,7 @@ func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
 	order := v.clustersOrder(op, cluster.FleetExpedite, clusters, "Expedited")
 	const regardless = "now, regardless of waves, gates and a halt."
 	order.changes, order.answer = clusters, v.Source
-	order.question = fmt.Sprintf("This changes %s at once and %s They belong to source %q.", Count(len(clusters), "cluster"), regardless, v.Source)
+	order.question = fmt.Sprintf("This changes %s at once and %s They belong to source %q.", phrase.Count(len(clusters), "cluster"), regardless, v.Source)
 	if len(clusters) == 1 {
 		order.question, order.answer = fmt.Sprintf("This changes cluster %q %s", clusters[0].Name, regardless), clusters[0].Name
 	}

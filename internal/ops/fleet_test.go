@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -145,7 +146,7 @@ func TestAnOlderDialogEndsNoHaltOfAPerson(t *testing.T) {
 func TestOrdersAreForTheSpecsShown(t *testing.T) {
 	before, later := largeFleet().Fleet(t0), largeFleet()
 	later.Status.Clusters[100].Digest = "another"
-	approve, err := before.approveOrder("prod", Short(before.Waves[2].Digest))
+	approve, err := before.approveOrder("prod", phrase.Short(before.Waves[2].Digest))
 	if err != nil || approve.request.Digest != before.Waves[2].Digest || len(approve.changes) != 180 {
 		t.Fatalf("%+v, %v", approve.request, err)
 	}

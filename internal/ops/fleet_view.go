@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -230,7 +231,7 @@ func (v FleetView) waveProblems() (out []Problem) {
 		if names := v.Names(func(c FleetCluster) bool {
 			return c.Wave == w.Name && c.Failure != "" && !slices.Contains(v.Halt.Clusters, c.Name)
 		}); len(names) > 0 {
-			out = append(out, Problem{What: SomeNames(names) + " failed in wave " + w.Name, Do: afterFailure(v.Source)})
+			out = append(out, Problem{What: phrase.SomeNames(names) + " failed in wave " + w.Name, Do: afterFailure(v.Source)})
 		}
 		if w.State == plan.WaveWaiting {
 			continue
@@ -238,13 +239,13 @@ func (v FleetView) waveProblems() (out []Problem) {
 		if w.NeedsApproval && w.State != plan.WaveHalted {
 			out = append(out, Problem{
 				What:    "wave " + w.Name + " waits for an approval",
-				Do:      "approve these specs with: " + remedy.FleetApproveDigest(v.Source, w.Name, Short(w.Digest)),
+				Do:      "approve these specs with: " + remedy.FleetApproveDigest(v.Source, w.Name, phrase.Short(w.Digest)),
 				Actions: []Action{{Kind: ActionFleetApprove, Source: v.Source, Wave: w.Name, Seen: Seen{Digest: w.Digest}}},
 			})
 		}
 		if names := v.Names(func(c FleetCluster) bool { return c.Wave == w.Name && c.stalls() }); len(names) > 0 {
 			out = append(out, Problem{
-				What:    "wave " + w.Name + " cannot finish because of " + SomeNames(names),
+				What:    "wave " + w.Name + " cannot finish because of " + phrase.SomeNames(names),
 				Do:      "fix that, or leave a cluster out with: " + remedy.FleetSkip(v.Source, names[0]),
 				Actions: v.skipActions(names),
 			})

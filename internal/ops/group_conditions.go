@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -169,7 +170,7 @@ func GroupConditions(s api.GroupStatus, now time.Time) []string {
 		out = append(out, fmt.Sprintf("backs off until %s after failing %s", b.Until.Local().Format(time.TimeOnly), times(b.Failures)))
 	}
 	if n := len(s.Unknown); n > 0 {
-		out = append(out, fmt.Sprintf("%s with the group's tags that it did not create", Count(n, "machine")))
+		out = append(out, fmt.Sprintf("%s with the group's tags that it did not create", phrase.Count(n, "machine")))
 	}
 	return out
 }
@@ -239,7 +240,7 @@ func MemberRows(s api.GroupStatus) []api.MemberStatus {
 			row.Note = fmt.Sprintf("%s (%s)", m.Failure.Message, m.Failure.Kind)
 		}
 		if m.Replaces > 0 {
-			row.Note = strings.TrimSpace(fmt.Sprintf("%s [replaces %s]", row.Note, Count(m.Replaces, "failed machine")))
+			row.Note = strings.TrimSpace(fmt.Sprintf("%s [replaces %s]", row.Note, phrase.Count(m.Replaces, "failed machine")))
 		}
 		out = append(out, row)
 	}

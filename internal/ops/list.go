@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -127,7 +128,7 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 func ParseSelector(text string) (labels.Selector, error) {
 	selector, err := labels.Parse(text)
 	if err != nil {
-		return nil, badRequest{fmt.Errorf("--selector: %s; write it like env=prod,team!=shop", Printable(err.Error()))}
+		return nil, badRequest{fmt.Errorf("--selector: %s; write it like env=prod,team!=shop", phrase.Printable(err.Error()))}
 	}
 	return selector, nil
 }
@@ -199,7 +200,7 @@ func (a reader) withProblems(ctx context.Context, st *store.Store, items []Liste
 	wg.Wait()
 	for _, i := range items {
 		if len(i.Unknown) > 0 && i.Problem == "" {
-			w.fail("the status of %s is incomplete: %s", i.Name, Printable(i.Unknown[0]))
+			w.fail("the status of %s is incomplete: %s", i.Name, phrase.Printable(i.Unknown[0]))
 		}
 	}
 	return items
@@ -225,6 +226,6 @@ func tellBehindUnknown(w *Warned, items []ListedCluster) {
 		}
 	}
 	for _, text := range slices.Sorted(maps.Keys(names)) {
-		w.fail("unknown for %s: %s", SomeNames(names[text]), Printable(text))
+		w.fail("unknown for %s: %s", phrase.SomeNames(names[text]), phrase.Printable(text))
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -63,7 +64,7 @@ func listNodeWork(ctx context.Context, t client.Client, name string) (ids []stri
 // outlivingWork returns those of some workflows of nodes that run, and do not belong to a running operation. l is the latest one.
 func outlivingWork(ctx context.Context, t client.Client, l *Lifecycle, ids []string) ([]NodeWork, error) {
 	var out []NodeWork
-	for _, id := range Distinct(ids) {
+	for _, id := range phrase.Distinct(ids) {
 		runs := l != nil && l.Running
 		if runs && slices.ContainsFunc(l.children, func(c *workflowpb.PendingChildExecutionInfo) bool { return c.GetWorkflowId() == id }) {
 			continue

@@ -14,6 +14,14 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
+// The health of a cluster, and the results of checks.
+const (
+	StateOK      = "ok"
+	StateWarning = "warning"
+	StateProblem = "problem"
+	StateUnknown = "unknown"
+)
+
 // Problem is a problem and its remedy.
 type Problem struct {
 	What string        `json:"what"`

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -65,7 +66,7 @@ func (r *RotateRequest) subject() Subject {
 	if r.Input.State != nil {
 		s.Invalid = fault.New(fault.Invalid, "", "input.state belongs to a running rotation; leave it out")
 	} else if r.Input.Problem != "" { // it would not reach the run, which without secrets rotates all
-		s.Invalid = fault.New(fault.Invalid, "read the request", "input: %s", fault.Clip(Printable(r.Input.Problem), 300))
+		s.Invalid = fault.New(fault.Invalid, "read the request", "input: %s", fault.Clip(phrase.Printable(r.Input.Problem), 300))
 	}
 	return s
 }

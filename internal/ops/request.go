@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -91,7 +92,8 @@ var errNoNode = badRequest{errors.New("the name of the node is empty")}
 
 // changedMeanwhile is the error of a request for something that is not as it was seen.
 func changedMeanwhile(name, format string, args ...any) error {
-	return fault.New(fault.Conflict, "work on cluster "+name, "%s; nothing was done; see: %s", Printable(fmt.Sprintf(format, args...)), remedy.Status(name))
+	return fault.New(fault.Conflict, "work on cluster "+name, "%s; nothing was done; see: %s",
+		phrase.Printable(fmt.Sprintf(format, args...)), remedy.Status(name))
 }
 
 func (s Seen) checkCluster(name string, rec cluster.Record) error {

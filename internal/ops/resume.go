@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -123,7 +124,7 @@ func (a requester) tellMisplaced(ctx context.Context, t client.Client, name stri
 		if s.mistaken() && s.id == cluster.LifecycleID(name) {
 			return s.err(fault.Unavailable, "resume cluster "+name)
 		}
-		a.warned.tell("%s", Printable(s.Problem().String()))
+		a.warned.tell("%s", phrase.Printable(s.Problem().String()))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -61,7 +62,7 @@ func (q *TaskQueue) startFor(ctx context.Context, c client.Client, requestID, na
 // Locked returns the error for a held lock. It names the run that holds it, if that is known.
 func (q *TaskQueue) Locked(ctx context.Context, c client.Client, name, runID string) error {
 	if s := q.StrandedRun(ctx, c, cluster.LifecycleID(name)); s != nil {
-		return fault.New(fault.Conflict, "lock cluster "+name, "run %s holds the lock: %s", s.runID, Printable(s.Problem().String()))
+		return fault.New(fault.Conflict, "lock cluster "+name, "run %s holds the lock: %s", s.runID, phrase.Printable(s.Problem().String()))
 	}
 	who := "another run"
 	if l, err := DescribeRun(ctx, c, name); err == nil && l != nil && l.RunID == runID {

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -130,7 +131,7 @@ func (a requester) sendUpdate(ctx context.Context, t client.Client, u updateRequ
 	case s.mistaken():
 		return s.err(fault.Unavailable, u.op+" "+u.receiver)
 	case s.misplaced():
-		a.warned.tell("%s", Printable(s.Problem().String()))
+		a.warned.tell("%s", phrase.Printable(s.Problem().String()))
 	}
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -151,7 +152,7 @@ func tellHeld(ctx context.Context, st *store.Store, source string, w *Warned) {
 		return
 	}
 	if v.Status.Fleet.Halt.Active() {
-		w.tell("%s", Printable(Sentence(haltProblem(source, v.Status.Fleet).String())))
+		w.tell("%s", phrase.Printable(phrase.Sentence(haltProblem(source, v.Status.Fleet).String())))
 	}
 	for _, c := range v.Status.Clusters {
 		state := string(c.State)

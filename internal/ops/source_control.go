@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -26,7 +27,7 @@ type DeletionsRequest struct {
 }
 
 func (r *DeletionsRequest) subject() Subject {
-	return ofCluster(&r.ClusterRequest, Part("commit", r.Seen.Commit), Part("digest", Short(r.Seen.Digest)))
+	return ofCluster(&r.ClusterRequest, Part("commit", r.Seen.Commit), Part("digest", phrase.Short(r.Seen.Digest)))
 }
 
 func (a sources) ApproveDeletions(ctx context.Context, r DeletionsRequest) (out SourceReply, err error) {
@@ -42,7 +43,7 @@ func (a sources) ApproveDeletions(ctx context.Context, r DeletionsRequest) (out 
 	}
 	st, err := storeOf(ctx, a.in)
 	if err != nil && r.IfAny {
-		out.tell("Cannot check whether a Git source is waiting for approval: %s", Printable(err.Error()))
+		out.tell("Cannot check whether a Git source is waiting for approval: %s", phrase.Printable(err.Error()))
 		return out, nil
 	}
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -69,7 +70,7 @@ func (o *Owner) notice(name, effect string) string {
 	if o == nil {
 		return ""
 	}
-	return fmt.Sprintf("Cluster %s syncs from %s. %s", name, Printable(o.String()), effect)
+	return fmt.Sprintf("Cluster %s syncs from %s. %s", name, phrase.Printable(o.String()), effect)
 }
 
 // tellOwner adds the ownerNotice to an answer. It is silent if the store cannot be read, which calls that need it report.
@@ -95,7 +96,7 @@ func (a direct) tellCancel(ctx context.Context, name string, w *Warned) {
 		return
 	}
 	if err := requestCancel(ctx, st, name, *o); err != nil {
-		w.tell("The source could not be notified, and will use the run's result instead: %s", Printable(err.Error()))
+		w.tell("The source could not be notified, and will use the run's result instead: %s", phrase.Printable(err.Error()))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -147,7 +148,7 @@ func (s ClusterStatus) leftControlPlanes() []Problem {
 		}}
 	case len(out) == 0 && len(members) != want:
 		return []Problem{{
-			What: fmt.Sprintf("the cluster has %s, and its spec has %d", Count(len(members), "control plane"), want),
+			What: fmt.Sprintf("the cluster has %s, and its spec has %d", phrase.Count(len(members), "control plane"), want),
 			Do:   "finish the change with: " + remedy.ContinueApply(remedy.File),
 		}}
 	}

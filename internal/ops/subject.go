@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -38,7 +39,7 @@ func onlyDirect(given bool, flags string, command ...string) error {
 }
 
 // Details joins the parts of the detail of an entry in the trail.
-func Details(parts ...string) string { return strings.Join(NonEmpty(parts...), ", ") }
+func Details(parts ...string) string { return strings.Join(phrase.NonEmpty(parts...), ", ") }
 
 // Part names a value in a detail. It is empty for the zero value.
 func Part[T comparable](name string, value T) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -134,7 +135,7 @@ func (s *Stranded) Problem() Problem {
 
 // err is the error of a command that the run keeps from working.
 func (s *Stranded) err(kind fault.Kind, op string) error {
-	return fault.New(kind, op, "%s", Printable(s.Problem().String()))
+	return fault.New(kind, op, "%s", phrase.Printable(s.Problem().String()))
 }
 
 // ClusterOfID returns the cluster that a workflow id belongs to; empty if there is none.
@@ -156,7 +157,7 @@ func (q *TaskQueue) MisplacedRuns(ctx context.Context, t client.Client, prefixes
 // misplacedOf returns the misplaced runs with these workflow ids.
 func (q *TaskQueue) misplacedOf(ctx context.Context, t client.Client, ids []string) StrandedRuns {
 	var out StrandedRuns
-	for _, id := range Distinct(ids) {
+	for _, id := range phrase.Distinct(ids) {
 		if s := q.strandedOn(ctx, t, id, false); s.misplaced() {
 			out = append(out, s)
 		}
@@ -203,5 +204,5 @@ func (q *TaskQueue) endUnbegun(ctx context.Context, t client.Client, name, runID
 	if err := t.TerminateWorkflow(ctx, s.id, s.runID, "canceled before it began"); err != nil && !Ended(err) {
 		return "", connect.CLI.Fault("end "+s.kind, err)
 	}
-	return Printable(fmt.Sprintf("%s waited on task queue %s, where no worker started it; it changed nothing and was terminated", s.kind, s.queue)), nil
+	return phrase.Printable(fmt.Sprintf("%s waited on task queue %s, where no worker started it; it changed nothing and was terminated", s.kind, s.queue)), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -67,7 +68,7 @@ func RolloutProgress(p api.Progress, s api.UpgradeStatus, name string) api.Progr
 	}
 	for i := range p.Steps {
 		if step := &p.Steps[i]; step.State == api.StepDoing || step.State == api.StepPaused {
-			step.Detail = strings.Join(append(NonEmpty(step.Detail, count), WaitReasons(s)...), "; ")
+			step.Detail = strings.Join(append(phrase.NonEmpty(step.Detail, count), WaitReasons(s)...), "; ")
 		}
 	}
 	if s.Blocked != "" {

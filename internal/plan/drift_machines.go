@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -154,18 +155,18 @@ func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Di
 	g, _ := groupNamed(s, group)
 	switch want := s.ControlPlane.Replicas; {
 	case group == cluster.ControlPlaneGroup && size > want:
-		d.What, d.Blocks = fmt.Sprintf("%s instead of %d", countOf(size, "control plane"), want), true
+		d.What, d.Blocks = fmt.Sprintf("%s instead of %d", phrase.Count(size, "control plane"), want), true
 		d.Remedy = RemedyApply + ", which asks before it deletes any"
 	case group == cluster.ControlPlaneGroup && size != want:
-		d.What, d.Correctable = fmt.Sprintf("%s instead of %d", countOf(size, "control plane"), want), true
+		d.What, d.Correctable = fmt.Sprintf("%s instead of %d", phrase.Count(size, "control plane"), want), true
 	case group == cluster.ControlPlaneGroup && joined < want:
-		d.What, d.Remedy = fmt.Sprintf("%s instead of %d", countOf(joined, "joined control plane"), want), "see: "+remedy.Status(name)
+		d.What, d.Remedy = fmt.Sprintf("%s instead of %d", phrase.Count(joined, "joined control plane"), want), "see: "+remedy.Status(name)
 	case group == cluster.ControlPlaneGroup:
 		return nil
 	case size > g.Max:
-		d.What, d.Remedy = fmt.Sprintf("%s, more than its max of %d", countOf(size, "machine"), g.Max), RemedyApply+", which asks before it deletes any"
+		d.What, d.Remedy = fmt.Sprintf("%s, more than its max of %d", phrase.Count(size, "machine"), g.Max), RemedyApply+", which asks before it deletes any"
 	case joined < g.Min:
-		d.What = fmt.Sprintf("%s, fewer than its min of %d", countOf(joined, "machine"), g.Min)
+		d.What = fmt.Sprintf("%s, fewer than its min of %d", phrase.Count(joined, "machine"), g.Min)
 		d.Remedy = "its group creates them; if it cannot, see why: " + remedy.Status(name)
 	default:
 		return nil

@@ -1,6 +1,10 @@
 package plan
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/ichor-project/ichor/internal/phrase"
+)
 
 // Quorum returns how many of the voting members must be healthy for etcd to accept changes.
 func Quorum(voters int) int { return voters/2 + 1 }
@@ -14,7 +18,7 @@ func QuorumAllows(voters, healthy, learners, out int) (bool, string) {
 	case voters < 1:
 		return no("etcd has no voters")
 	case learners > 0:
-		return no("etcd has %s, which must be promoted first", countOf(learners, "learner"))
+		return no("etcd has %s, which must be promoted first", phrase.Count(learners, "learner"))
 	case out > 0 && voters == 1:
 		return no("etcd has one member, so the Kubernetes API is down while its node is; this must be allowed explicitly")
 	case out > 0 && voters == 2:
@@ -32,7 +36,7 @@ func QuorumAllows(voters, healthy, learners, out int) (bool, string) {
 func QuorumAllowsRemoval(voters, healthy, learners int) (bool, string) {
 	switch {
 	case learners > 0:
-		return false, fmt.Sprintf("etcd has %s, which must be promoted or removed first", countOf(learners, "learner"))
+		return false, fmt.Sprintf("etcd has %s, which must be promoted or removed first", phrase.Count(learners, "learner"))
 	case healthy < Quorum(voters):
 		return false, fmt.Sprintf("etcd has no quorum: %d of %d members are healthy and %d are needed", healthy, voters, Quorum(voters))
 	}
@@ -44,7 +48,7 @@ func QuorumAllowsRemoval(voters, healthy, learners int) (bool, string) {
 func QuorumAllowsLeaving(voters, healthy, learners int) (bool, string) {
 	switch {
 	case learners > 0:
-		return false, fmt.Sprintf("etcd has %s, which must be promoted or removed first", countOf(learners, "learner"))
+		return false, fmt.Sprintf("etcd has %s, which must be promoted or removed first", phrase.Count(learners, "learner"))
 	case voters < 2:
 		return false, "it is the only member of etcd, so the data would be lost"
 	case healthy < Quorum(voters):
@@ -54,12 +58,4 @@ func QuorumAllowsLeaving(voters, healthy, learners int) (bool, string) {
 			Quorum(voters-1))
 	}
 	return true, ""
-}
-
-// countOf writes "1 learner" or "2 learners".
-func countOf(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -261,7 +262,7 @@ func (c repairCase) sparedControlPlane() string {
 	case g.Manual:
 		return "control planes must be replaced manually"
 	case g.Size < leastControlPlanes:
-		return fmt.Sprintf("with only %s, none can be taken out", countOf(g.Size, "control plane"))
+		return fmt.Sprintf("with only %s, none can be taken out", phrase.Count(g.Size, "control plane"))
 	case down > 1:
 		return fmt.Sprintf("%d of %d control planes are not ready", down, g.Size)
 	case c.record.Answers:

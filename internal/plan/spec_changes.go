@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // SettingChange is a setting of a cluster that an upgrade changes, beside the versions and machine
@@ -113,7 +114,7 @@ func groupNote(d difference, want cluster.Spec, sizes map[string]int) string {
 	case d.group == cluster.ControlPlaneGroup && d.rule.effect == EffectReplace && !want.AddsControlPlanes():
 		return "apply only records it; " + string(OnlyByRestore("NAME"))
 	case d.key == "nodeGroups[].min" && known && n < g.Min:
-		return fmt.Sprintf("the group has %d, so it creates %s", n, countOf(g.Min-n, "machine"))
+		return fmt.Sprintf("the group has %d, so it creates %s", n, phrase.Count(g.Min-n, "machine"))
 	case d.key == "nodeGroups[].taints" && slices.ContainsFunc(g.Taints, noExecute):
 		return "pods that do not tolerate NoExecute are evicted first, as disruption budgets allow; those of DaemonSets end at once"
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // recordAccessTimeout ends an attempt that hangs, since the file is not read meanwhile.
@@ -20,7 +21,7 @@ func (s *Server) reloadAccess(ctx context.Context) error {
 func (s *Server) recordAccess(ctx context.Context, digest string, f access.File) error {
 	ctx, cancel := context.WithTimeout(ctx, recordAccessTimeout)
 	defer cancel()
-	detail := ops.Details("sha256 "+digest, ops.Count(len(f.Grants), "grant"), ops.Part("issuer", s.c.Issuer), ops.Part("client", s.c.ClientID),
+	detail := ops.Details("sha256 "+digest, phrase.Count(len(f.Grants), "grant"), ops.Part("issuer", s.c.Issuer), ops.Part("client", s.c.ClientID),
 		ops.Part("groups claim", s.c.GroupsClaim))
 	if err := s.trail.RecordGrants(ctx, detail); err != nil {
 		return fmt.Errorf("new grants need an entry in the audit trail; check that the server can write to its store: %w", err)

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
 )
@@ -30,7 +31,7 @@ func decode[R any](r *http.Request) (request R, err error) {
 		return request, errTooLarge
 	}
 	if !errors.Is(err, io.EOF) {
-		return request, fault.New(fault.Invalid, "read the request", "%s", fault.Clip(ops.Printable(err.Error()), 300))
+		return request, fault.New(fault.Invalid, "read the request", "%s", fault.Clip(phrase.Printable(err.Error()), 300))
 	}
 	return request, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 )
@@ -194,7 +195,7 @@ func (g *guard) bind(f filter, rt route, c ops.Call, on target) error {
 		r.Seen.UID = on.uid
 	case r.Seen.UID != on.uid && !anyCluster:
 		return fault.New(fault.Conflict, "work on cluster "+on.Name, "the cluster with uid %s was deleted; nothing was done; see: %s",
-			fault.Clip(ops.Printable(r.Seen.UID), audit.MaxName), remedy.Status(on.Name))
+			fault.Clip(phrase.Printable(r.Seen.UID), audit.MaxName), remedy.Status(on.Name))
 	}
 	return nil
 }

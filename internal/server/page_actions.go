@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	ui "github.com/ichor-project/ichor/internal/server/pages"
 )
 
@@ -155,7 +156,7 @@ func (b pressed) resume(ctx context.Context) (string, ops.Warned, error) {
 	r, err := b.api.Resume(ctx, ops.ResumeRequest{ClusterRequest: b.forCluster()})
 	text := "Cluster " + b.Cluster + ": " + cmp.Or(r.Upgrade, "resumed")
 	if len(r.Paused) > 0 {
-		text += "; these groups stay paused: " + ops.SomeNames(r.Paused)
+		text += "; these groups stay paused: " + phrase.SomeNames(r.Paused)
 	}
 	return text, r.Warned, err
 }
@@ -210,7 +211,7 @@ func (b pressed) resumeSource(ctx context.Context) (string, ops.Warned, error) {
 func (b pressed) steerFleet(ctx context.Context) (string, ops.Warned, error) {
 	r, err := b.api.SendFleetRequest(ctx, ops.FleetRequest{
 		Request: b.request, Source: b.Source, Action: cluster.FleetAction(strings.TrimPrefix(string(b.Kind), "fleet-")), Wave: b.Wave,
-		Clusters: ops.NonEmpty(b.Cluster),
+		Clusters: phrase.NonEmpty(b.Cluster),
 	})
 	return r.Message, r.Warned, err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // subject is what a request is about, with what only roles depend on.
@@ -34,5 +35,5 @@ func (s *subject) named() []string {
 	if s.fleet != nil && (s.fleet.Action == cluster.FleetSkip || s.fleet.Action == cluster.FleetExpedite) {
 		return s.fleet.Clusters
 	}
-	return ops.NonEmpty(s.Cluster)
+	return phrase.NonEmpty(s.Cluster)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -85,7 +86,7 @@ func (o *observer) observe(ctx context.Context) error {
 	for kind := range observedActions {
 		types = append(types, kind)
 	}
-	runs, err := o.s.service.StartedRuns(ctx, ops.Distinct(types), o.since)
+	runs, err := o.s.service.StartedRuns(ctx, phrase.Distinct(types), o.since)
 	if err != nil {
 		return err
 	}

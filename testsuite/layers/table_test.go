@@ -44,6 +44,7 @@ var table = []layer{
 	{path: "internal/build", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/download", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "docs/reference", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/phrase", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/remedy", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/fault", never: join(temporal, kubernetes, talos, clouds, stores)},
 
@@ -237,9 +238,9 @@ func rowOf(path string) (layer, bool) {
 	return layer{}, false
 }
 
-// allows reports whether the row may import a package of the module. All may import internal/remedy.
+// allows reports whether the row may import a package of the module. All may import internal/remedy and internal/phrase.
 func (l layer) allows(path string) bool {
-	for _, m := range append([]string{"internal/remedy"}, l.may...) {
+	for _, m := range append([]string{"internal/phrase", "internal/remedy"}, l.may...) {
 		if matches(m, path) {
 			return true
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -81,7 +82,7 @@ func (a *releases) installAddons(ctx workflow.Context) (left []string, err error
 				a.left = append(a.left, plan.DueOf([]string{name})...)
 			}
 		}
-		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), upgrade.Count(len(names), "addon"))
+		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), phrase.Count(len(names), "addon"))
 		return nil
 	})
 	return a.left, err
@@ -170,7 +171,7 @@ func (a *releases) pruneAddons(ctx workflow.Context, names []string) error {
 		a.book.Note(ctx, "not deleted: %s", object)
 	}
 	if out.Count > 0 {
-		a.outcome.others = append(a.outcome.others, upgrade.Count(out.Count, "object")+" of removed addons deleted")
+		a.outcome.others = append(a.outcome.others, phrase.Count(out.Count, "object")+" of removed addons deleted")
 	}
 	return a.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{PrunedAddons: out.Done})
 }

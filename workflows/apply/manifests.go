@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -72,7 +73,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 		return nil
 	}
 	m.diff = &out
-	m.book.SetDetail(ctx, stepCompare, "%s to change", upgrade.Count(len(out.Changes)+len(out.Bootstrap), "object"))
+	m.book.SetDetail(ctx, stepCompare, "%s to change", phrase.Count(len(out.Changes)+len(out.Bootstrap), "object"))
 	return nil
 }
 
@@ -122,7 +123,7 @@ func (m *manifests) prune(ctx workflow.Context) error {
 	out.Done = nil
 	m.pruned = out
 	if out.Count > 0 {
-		m.outcome.others = append(m.outcome.others, upgrade.Count(out.Count, "object")+" of previous manifests deleted")
+		m.outcome.others = append(m.outcome.others, phrase.Count(out.Count, "object")+" of previous manifests deleted")
 	}
 	if len(out.Terminating) > 0 {
 		m.outcome.others = append(m.outcome.others, wire.TerminatingText(out.Terminating))
@@ -211,7 +212,7 @@ func union(a, b []string) []string {
 // bootstrapText counts the changed objects of Talos' bootstrap manifests.
 func (m *manifests) bootstrapText() string {
 	if n := len(m.bootstrap.Created) + len(m.bootstrap.Changed); n > 0 {
-		return fmt.Sprintf("; %s of Talos' bootstrap manifests updated", upgrade.Count(n, "object"))
+		return fmt.Sprintf("; %s of Talos' bootstrap manifests updated", phrase.Count(n, "object"))
 	}
 	return ""
 }

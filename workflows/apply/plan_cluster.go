@@ -3,9 +3,9 @@ package apply
 import (
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // PlanCluster plans an upgrade as RollingUpgrade does with planOnly. It needs no lock, so it also answers
@@ -33,7 +33,7 @@ func failsIfRefused(ctx workflow.Context) bool {
 // verdict returns the error of a run, or else that of a plan whose refusals are all collected.
 func (p *planner) verdict(err error) error {
 	if n := len(p.course.Plan.Refusals); err == nil && p.planOnly && p.failsIfRefused && n > 0 {
-		return p.refuse(upgrade.Count(n, "problem") + ", nothing was changed: ")
+		return p.refuse(phrase.Count(n, "problem") + ", nothing was changed: ")
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -135,7 +136,7 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 	if p.state.From == (plan.Versions{}) {
 		p.state.From = activities.VersionsOf(p.cluster.Resolved.Record.Pinned)
 	}
-	p.book.SetDetail(ctx, stepObserve, "%s", upgrade.Count(len(p.cluster.Observed), "node"))
+	p.book.SetDetail(ctx, stepObserve, "%s", phrase.Count(len(p.cluster.Observed), "node"))
 	return nil
 }
 
@@ -186,7 +187,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 			return p.refuse("")
 		}
 	}
-	p.book.SetDetail(ctx, stepPlan, "%s", upgrade.Count(len(p.course.Plan.Stages), "stage"))
+	p.book.SetDetail(ctx, stepPlan, "%s", phrase.Count(len(p.course.Plan.Stages), "stage"))
 	return nil
 }
 
@@ -258,14 +259,14 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	switch n := len(p.course.Plan.Refusals); {
 	case n == 0 || p.planOnly:
 	case p.state.Begun:
-		return p.refuse(upgrade.Count(n, "problem") + " before nodes with older versions are upgraded: ")
+		return p.refuse(phrase.Count(n, "problem") + " before nodes with older versions are upgraded: ")
 	default:
-		return p.refuse(upgrade.Count(n, "problem") + ", nothing was changed: ")
+		return p.refuse(phrase.Count(n, "problem") + ", nothing was changed: ")
 	}
 	if !cures {
 		p.state.Cure = ""
 	}
-	p.book.SetDetail(ctx, stepPreflight, "%s", upgrade.Count(len(p.outcome.warnings), "warning"))
+	p.book.SetDetail(ctx, stepPreflight, "%s", phrase.Count(len(p.outcome.warnings), "warning"))
 	return nil
 }
 
@@ -358,7 +359,7 @@ func (p *planner) failingMachines() []plan.Refusal {
 		if n > 0 {
 			out = append(out, plan.Refusal{
 				Field:  name,
-				Reason: fmt.Sprintf("%s of the group failed: %s; see: %s", upgrade.Count(n, "machine"), why, remedy.Group(p.book.Ref().Name, name)),
+				Reason: fmt.Sprintf("%s of the group failed: %s; see: %s", phrase.Count(n, "machine"), why, remedy.Group(p.book.Ref().Name, name)),
 			})
 		}
 	}

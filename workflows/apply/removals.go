@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -77,7 +78,7 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.ADrift.RestoreNodes,
 		drift.RestoreNodesInput{Ref: r.book.Ref(), Uncordon: names})
 	if err == nil {
-		r.outcome.others = append(r.outcome.others, "the removal of "+upgrade.Count(len(names), "node")+" was reverted")
+		r.outcome.others = append(r.outcome.others, "the removal of "+phrase.Count(len(names), "node")+" was reverted")
 	}
 	return runbook.Failed("uncordon "+strings.Join(names, ", "), err)
 }

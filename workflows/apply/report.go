@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -145,7 +146,7 @@ func (r *reporter) planText() string {
 	}
 	var out []string
 	for _, l := range p.Stages {
-		out = append(out, fmt.Sprintf("%s: %s", upgrade.DescribeStage(l.Stage), upgrade.Count(len(l.Nodes), "node")))
+		out = append(out, fmt.Sprintf("%s: %s", upgrade.DescribeStage(l.Stage), phrase.Count(len(l.Nodes), "node")))
 	}
 	for _, c := range p.Changes {
 		out = append(out, c.String())

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -78,7 +79,7 @@ func (s *sizes) oversized() []cluster.NodeGroup {
 func (s *sizes) oversizedText() string {
 	var out []string
 	for _, g := range s.oversized() {
-		out = append(out, fmt.Sprintf("%s (%s, max %d)", g.Name, upgrade.Count(s.sizeOf(g.Name), "machine"), g.Max))
+		out = append(out, fmt.Sprintf("%s (%s, max %d)", g.Name, phrase.Count(s.sizeOf(g.Name), "machine"), g.Max))
 	}
 	if len(out) == 0 {
 		return ""
@@ -102,7 +103,7 @@ func (s *sizes) shrink(ctx workflow.Context, x *runbook.Disruption, g cluster.No
 				g.Max, why, remedy.ResumeGroup(s.book.Ref().Name, g.Name))
 		case try > maxRequests:
 			return runbook.Fail(fault.Conflict, "the group keeps %s, more than its max of %d; see: %s",
-				upgrade.Count(s.sizeOf(g.Name), "machine"), g.Max, remedy.Group(s.book.Ref().Name, g.Name))
+				phrase.Count(s.sizeOf(g.Name), "machine"), g.Max, remedy.Group(s.book.Ref().Name, g.Name))
 		}
 		if err := s.setTarget(ctx, x, g); err != nil {
 			return err
@@ -123,7 +124,7 @@ func (s *sizes) shrink(ctx workflow.Context, x *runbook.Disruption, g cluster.No
 	}
 	if had > g.Max {
 		s.outcome.reduced = append(s.outcome.reduced, g.Name)
-		s.outcome.others = append(s.outcome.others, fmt.Sprintf("group %s was reduced from %d to %s", g.Name, had, upgrade.Count(g.Max, "machine")))
+		s.outcome.others = append(s.outcome.others, fmt.Sprintf("group %s was reduced from %d to %s", g.Name, had, phrase.Count(g.Max, "machine")))
 	}
 	return nil
 }
@@ -153,7 +154,7 @@ func (s *sizes) awaitRemovals(ctx workflow.Context, g cluster.NodeGroup, before 
 			return err
 		}
 		if n := s.sizeOf(g.Name); n > g.Max {
-			return runbook.Fail(fault.Unsafe, "the group keeps %s, more than its max of %d; %s", upgrade.Count(n, "machine"), g.Max, why)
+			return runbook.Fail(fault.Unsafe, "the group keeps %s, more than its max of %d; %s", phrase.Count(n, "machine"), g.Max, why)
 		}
 		before = rest
 	}
@@ -172,7 +173,7 @@ func (s *sizes) setTarget(ctx workflow.Context, x *runbook.Disruption, g cluster
 	s.requests++
 	err := x.Signal(ctx, cluster.GroupID(s.book.Ref().Name, g.Name), api.SignalSetTarget, api.ScaleRequest{
 		RequestID: fmt.Sprintf("%s-size-%s-%d", workflow.GetInfo(ctx).WorkflowExecution.RunID, g.Name, s.requests),
-		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", upgrade.Count(g.Max, "machine")),
+		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", phrase.Count(g.Max, "machine")),
 		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name).Request(), Removal: true,
 	})
 	if runbook.IsNotRunning(err) {

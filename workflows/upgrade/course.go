@@ -121,11 +121,3 @@ func (w *Warnings) AddDrain(node, note string) {
 		*w = append(*w, plan.Refusal{Field: node, Reason: note})
 	}
 }
-
-// Count is a number with its noun.
-func Count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -93,7 +94,7 @@ func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSt
 		if len(r.course.nodes) == 0 {
 			return nil
 		}
-		r.book.SetDetail(ctx, r.course.stepName, "%s on %s", work, Count(len(r.course.nodes), "node"))
+		r.book.SetDetail(ctx, r.course.stepName, "%s on %s", work, phrase.Count(len(r.course.nodes), "node"))
 		if err := r.rolloutNodes(ctx, want, work); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // The buttons that answer no problem.
@@ -102,7 +103,7 @@ func wordsOf(a ops.Action) words {
 func (v *view) form(a ops.Action) form {
 	seen, _ := json.Marshal(a.Seen) // it has only strings and numbers
 	f := form{
-		Action: a, ID: strings.Join(ops.NonEmpty(string(a.Kind), cmp.Or(a.Cluster, a.Source), a.Group, a.Node, a.Wave), "-"), Path: ActionPath(a.Kind),
+		Action: a, ID: strings.Join(phrase.NonEmpty(string(a.Kind), cmp.Or(a.Cluster, a.Source), a.Group, a.Node, a.Wave), "-"), Path: ActionPath(a.Kind),
 		SeenJSON: string(seen), RequestID: v.RequestID, Back: v.URL, Submit: wordsOf(a).submit, Reason: a.Kind != ops.ActionBackup,
 		Danger: a.Kind == ops.ActionCancel || a.Kind == ops.ActionApproveDeletions,
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -192,7 +193,7 @@ func (f Frame) drift(d *cluster.FollowedDrift) badge {
 	case d == nil:
 		return badge{toneUnknown, "Not compared"}
 	case len(d.Found) > 0:
-		return badge{toneWarn, ops.Count(len(d.Found), "difference")}
+		return badge{toneWarn, phrase.Count(len(d.Found), "difference")}
 	case len(d.Unknown) > 0:
 		return badge{toneUnknown, "Partly compared"}
 	case f.Now.Sub(d.Read) > driftOldAfter:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -118,7 +119,7 @@ func link(path string, pairs ...string) string {
 }
 
 func (r clusterRow) tiles() []string {
-	keys := ops.NonEmpty(map[tone]string{toneOK: "healthy", toneBad: "attention", toneWait: "attention", toneUnknown: "unknown"}[r.Health.Tone])
+	keys := phrase.NonEmpty(map[tone]string{toneOK: "healthy", toneBad: "attention", toneWait: "attention", toneUnknown: "unknown"}[r.Health.Tone])
 	if r.Running != nil {
 		keys = append(keys, "changing")
 	}

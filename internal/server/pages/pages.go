@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 //go:embed templates static
@@ -81,7 +82,7 @@ func Render(p Page) ([]byte, error) {
 
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	layout := template.Must(template.New("").Funcs(template.FuncMap{
-		"at": at, "prose": prose, "sentence": sentence, "count": ops.Count, "short": ops.Short, "asset": AssetPath,
+		"at": at, "prose": prose, "sentence": sentence, "count": phrase.Count, "short": phrase.Short, "asset": AssetPath,
 		"clusterPath": ClusterPath, "changePath": ChangePath, "sourcePath": SourcePath, "size": size, "every": every,
 	}).ParseFS(files, "templates/layout.html", "templates/parts.html"))
 	names, _ := fs.Glob(files, "templates/*.html") // the pattern is valid

@@ -219,7 +219,7 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 }
 
 func TestProseMarksCommandsAndTimes(t *testing.T) {
-	want := []phrase{
+	want := []fragment{
 		{Text: "held until "},
 		{Text: "2026-12-14 10:30 UTC", Time: at(now)},
 		{Text: "; stop it: "},

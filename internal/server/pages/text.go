@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // Moment is a time. The script puts it into the viewer's zone: into the text, or into the title if Text is relative.
@@ -74,8 +75,8 @@ func sentence(text string) string {
 	return string(unicode.ToUpper(first)) + text[n:]
 }
 
-// phrase is a part of a message.
-type phrase struct {
+// fragment is a part of a message.
+type fragment struct {
 	Text    string
 	Command bool
 	Time    Moment
@@ -86,11 +87,11 @@ var marked = regexp.MustCompile(`(?:: |, then )((?:ichor|temporal|kubectl|talosc
 	`(\d{4}-\d\d-\d\d \d\d:\d\d(?::\d\d)?)( UTC)?`)
 
 // prose divides a message that was written for a terminal. That only changes its look. A time without a zone is in that of this process.
-func prose(message any) (out []phrase) {
-	text := ops.Printable(fmt.Sprint(message))
+func prose(message any) (out []fragment) {
+	text := phrase.Printable(fmt.Sprint(message))
 	for m := marked.FindStringSubmatchIndex(text); m != nil; m = marked.FindStringSubmatchIndex(text) {
 		if m[2] >= 0 {
-			out, text = append(out, phrase{Text: text[:m[2]]}, phrase{Text: text[m[2]:m[3]], Command: true}), text[m[3]:]
+			out, text = append(out, fragment{Text: text[:m[2]]}, fragment{Text: text[m[2]:m[3]], Command: true}), text[m[3]:]
 			continue
 		}
 		zone := time.Local
@@ -98,7 +99,7 @@ func prose(message any) (out []phrase) {
 			zone = time.UTC
 		}
 		t, _ := time.ParseInLocation(time.DateTime[:m[5]-m[4]], text[m[4]:m[5]], zone) // what is no time stays text
-		out, text = append(out, phrase{Text: text[:m[0]]}, phrase{Text: text[m[0]:m[1]], Time: at(t)}), text[m[1]:]
+		out, text = append(out, fragment{Text: text[:m[0]]}, fragment{Text: text[m[0]:m[1]], Time: at(t)}), text[m[1]:]
 	}
-	return append(out, phrase{Text: text})
+	return append(out, fragment{Text: text})
 }

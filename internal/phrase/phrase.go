@@ -1,4 +1,5 @@
-package ops
+// Package phrase has the small parts of texts for people: numbers with nouns, lists of names, and text that is safe to print.
+package phrase
 
 import (
 	"fmt"
@@ -23,21 +24,13 @@ func IsControl(r rune) bool {
 	return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) || unicode.In(r, unicode.Zl, unicode.Zp)
 }
 
-// The health of a cluster, and the results of checks.
-const (
-	StateOK      = "ok"
-	StateWarning = "warning"
-	StateProblem = "problem"
-	StateUnknown = "unknown"
-)
-
 // Distinct sorts names, and removes repetitions.
 func Distinct(names []string) []string {
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// mostNamed limits the machines that a plan names for each group.
+// mostNamed limits the names in a list.
 const mostNamed = 10
 
 // SomeNames lists the first of some names, and says how many more there are.
