@@ -170,11 +170,12 @@ linters:
           allow: [$gostd, github.com/ichor-project/ichor/internal/cluster$, github.com/ichor-project/ichor/internal/fault$]
         plan:
           list-mode: strict
-          files: ["${config-path}/internal/plan/**", "!$test"]
+          files: ["${config-path}/internal/plan/**", "${config-path}/internal/preview/**", "!$test"]
           allow:
             - $gostd
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         access:
@@ -453,6 +454,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/preset$
+            - github.com/ichor-project/ichor/internal/preview$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -491,6 +493,10 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/installation$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/compare$
+            - github.com/ichor-project/ichor/internal/preview$
+            - github.com/ichor-project/ichor/internal/secrets$
+            - github.com/ichor-project/ichor/internal/talos$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$
@@ -527,6 +533,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/ops$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/preview$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/remote$

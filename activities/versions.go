@@ -167,7 +167,7 @@ func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in Resol
 	problems = append(problems, unchangeable(was.Spec, want.Spec)...)
 	problems = append(problems, renderedForAnother(was.Spec, want.Spec)...)
 	if !in.PlanOnly {
-		problems = append(problems, unconsented(was.Spec, want.Spec, in.Change.RemoveGroups)...)
+		problems = append(problems, unconsented(rec, want.Spec, in.Change.RemoveGroups)...)
 	}
 	problems = append(problems, v.lockedOut(rec, want.Spec)...)
 	unresolved, err := v.unresolved(ctx, was.Spec, want.Spec)

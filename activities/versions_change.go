@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -78,14 +79,11 @@ func renderedForAnother(was, want cluster.Spec) ProblemList {
 }
 
 // unconsented lists the node groups that a change would delete without consent.
-func unconsented(was, want cluster.Spec, consented []string) ProblemList {
+func unconsented(rec cluster.Record, want cluster.Spec, consented []string) ProblemList {
 	var out ProblemList
-	for _, g := range plan.RemovedGroups(was, want) {
-		if !slices.Contains(consented, g.Name) {
-			out.Add("spec.nodeGroups",
-				"group %q is missing: to drain its nodes and delete its machines, approve this with removeGroups (ichor upgrade asks, or takes --yes)",
-				g.Name)
-		}
+	for _, name := range preview.RemovalsOf(rec, want, nil).Without(consented).GroupsToConfirm() {
+		out.Add("spec.nodeGroups",
+			"group %q is missing: to drain its nodes and delete its machines, approve this with removeGroups (ichor upgrade asks, or takes --yes)", name)
 	}
 	return out
 }

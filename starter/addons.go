@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -142,24 +143,12 @@ func (a storeAccess) addonsFor(ctx context.Context, st *store.Store, rec cluster
 	return published.Spec.Addons, err
 }
 
-// removedAddons returns the names of the addons that a cluster has or had, and that another spec lacks.
-func removedAddons(rec cluster.Record, spec cluster.Spec) []string {
-	var out []string
-	for _, f := range cluster.FormerAddons(rec, spec) {
-		name := cluster.AddonOf(f.Manifest)
-		if !f.StaysIn(spec) && !slices.Contains(out, name) {
-			out = append(out, name)
-		}
-	}
-	return out
-}
-
 // consentAddons names the addons that the spec of -f lacks, after a person has confirmed their removal.
 func (u *changeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]string, error) {
 	if l == nil || u.plan {
 		return nil, nil
 	}
-	gone := removedAddons(rec, l.Cluster.Spec)
+	gone := preview.RemovalsOf(rec, l.Cluster.Spec, nil).Names(preview.Addon)
 	for _, name := range gone {
 		if u.yes {
 			break

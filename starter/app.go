@@ -25,7 +25,7 @@ func newApp(s Systems, in io.Reader, out, errOut io.Writer) *app {
 	a.out, a.err = cleanWriter{out, a.isJSON}, cleanWriter{errOut, a.isJSON}
 	a.temporal = &connection{cfg: &a.cfg, ui: a.terminal, dialOptions: s.Temporal}
 	a.store = storeAccess{cfg: &a.cfg, ui: a.terminal, temporal: a.temporal, trail: &directTrail{}}
-	own := &installed{storeAccess: a.store}
+	own := &installed{storeAccess: a.store, systems: s}
 	a.store.trail.in = own
 	service := ops.New(own)
 	a.queue = service.TaskQueue()

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -125,7 +126,7 @@ func (u *changeFlags) applyFile(ctx context.Context, a *app, file, planFile stri
 	if err != nil {
 		return err
 	}
-	in.Shrink, in.Prune = shrinks(p.Changes), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
+	in.Shrink, in.Prune = p.Removals.Has(preview.AboveMax), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
 	u.configs = p.Configs
 	return u.apply(ctx, a, t, st, rec, l, in)
 }
@@ -245,7 +246,7 @@ func (ui *terminal) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 	}
 	ends := p.Supersedes != "" || prune && len(p.Removed) > 0
 	switch {
-	case yes || len(p.Create)+len(p.Addons) == 0 && !hasEffects(p.Changes) && !ends && !asksForDrift(p.Drift, ui.isInteractive()):
+	case yes || len(p.Create)+len(p.Addons) == 0 && !p.HasEffects() && !ends && !asksForDrift(p.Drift, ui.isInteractive()):
 		return nil
 	case len(p.Create) > 0:
 		return ui.confirmed("apply "+ui.specName(), fmt.Sprintf("This creates cluster %q.", p.Cluster), p.Cluster)

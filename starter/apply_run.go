@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -32,7 +33,7 @@ func (u *changeFlags) applyCluster(
 		if in.RemoveGroups, err = u.consent(a, rec, &l); err != nil {
 			return err
 		}
-		in.RemoveAddons = removedAddons(rec, l.Cluster.Spec) // the plan has listed their objects
+		in.RemoveAddons = preview.RemovalsOf(rec, l.Cluster.Spec, nil).Names(preview.Addon) // the plan has listed their objects
 	}
 	if in.Cluster, err = publish(ctx, st, l); err != nil {
 		return err

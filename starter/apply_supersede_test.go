@@ -5,12 +5,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 )
 
 func TestPlanExceedsTheConfirmedOne(t *testing.T) {
 	changes := func(effect plan.Effect, machines int) planAnswer {
 		flavor := plan.SettingChange{Field: "flavor", To: "large"}
-		return planAnswer{Changes: []plan.FieldChange{{SettingChange: flavor, Effect: effect, Machines: &machines}}}
+		return planAnswer{Preview: preview.Preview{Changes: []plan.FieldChange{{SettingChange: flavor, Effect: effect, Machines: &machines}}}}
 	}
 	for name, tc := range map[string]struct {
 		now  planAnswer
@@ -21,7 +22,7 @@ func TestPlanExceedsTheConfirmedOne(t *testing.T) {
 		"nothing":        {},
 		"more machines":  {changes(plan.EffectReplace, 3), true},
 		"another effect": {changes(plan.EffectDelete, 1), true},
-		"a reboot":       {planAnswer{Configs: []cluster.GroupConfig{{Group: "db", Reboots: true}}}, true},
+		"a reboot":       {planAnswer{Preview: preview.Preview{Configs: []cluster.GroupConfig{{Group: "db", Reboots: true}}}}, true},
 		"drift":          {planAnswer{Drift: []plan.Difference{{Where: "node a", Remedy: plan.RemedyApply}}}, true},
 		"an object":      {planAnswer{Removed: []string{"Namespace shop"}}, true},
 	} {

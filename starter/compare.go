@@ -224,5 +224,5 @@ func brief(s *string) string {
 	if s == nil {
 		return "(nothing)"
 	}
-	return phrase.Printable(digits.ReplaceAllStringFunc(*s, short))
+	return phrase.Printable(digits.ReplaceAllStringFunc(*s, phrase.Short))
 }

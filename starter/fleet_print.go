@@ -151,6 +151,9 @@ func printEqualChange(out io.Writer, g ops.EqualChanges) {
 		fmt.Fprintln(out, "  no field differs from the record; the source finishes what an earlier change has left")
 	}
 	printChangedFields(out, g.Changes)
+	for _, text := range g.Configs {
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(text))
+	}
 }
 
 // printSourceWaves adds the waves of a source to the head of its report.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/importer"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -67,4 +68,11 @@ func (s Systems) Run(ctx context.Context, args []string, in io.Reader, out, errO
 		a.cfg.Output = outputOf(args, a.getenv) // nothing was read yet, perhaps
 	}
 	return a.report(err)
+}
+
+func (s Systems) nodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
+	if s.NodeConfig != nil {
+		return s.NodeConfig(ctx, bundle, address)
+	}
+	return ops.Opened{}.NodeConfig(ctx, bundle, address)
 }

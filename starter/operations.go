@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -71,6 +72,7 @@ func invoke[R, A any, P interface {
 // installed is the Installation of a command. It connects to Temporal and opens the store when they are first needed.
 type installed struct {
 	storeAccess
+	systems Systems
 
 	mu     sync.Mutex
 	client client.Client
@@ -121,6 +123,10 @@ func (in *installed) StartWorker(queue string) remedy.Remedy { return in.cfg.sta
 
 func (in *installed) Stopped() bool {
 	return in.cfg.local != nil && !in.cfg.local.folder.State(local.Temporal).Running
+}
+
+func (in *installed) NodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
+	return in.systems.nodeConfig(ctx, bundle, address)
 }
 
 // connected is an Installation with a connection that a command has made.

@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -46,10 +47,8 @@ type planAnswer struct {
 	Differences []string `json:"differences,omitempty"`
 	// Unchangeable are those that no upgrade can change, with the reasons.
 	Unchangeable []string `json:"unchangeable,omitempty"`
-	// Changes are the same differences by field, with what each of them does to a ready cluster.
-	Changes []plan.FieldChange `json:"changes,omitempty"`
-	// Configs are the paths of machine configs that changed patches change, by group.
-	Configs []cluster.GroupConfig `json:"configs,omitempty"`
+	// Preview has the same differences by field, with what each of them does to a ready cluster.
+	preview.Preview
 	// Removed are objects that only former manifests have. ichor apply --prune deletes them.
 	Removed []string `json:"removed,omitempty"`
 	// Addons are the objects that a change of the addons of a ready cluster creates, changes and deletes.
@@ -76,15 +75,10 @@ type planAnswer struct {
 	specReview
 
 	wanted cluster.Cluster
-	pool   poolChange
-	// addresses are those of the nodes of each group that has answered, by their names.
-	addresses map[string]map[string]string
 	// unread is why the size of a group is not known although Temporal was reached. Changes may lack its deletions.
 	unread error
 	// refused is the error with which apply would end for Problems.
 	refused error
-	// sizes are the target sizes of the groups, as far as they are known.
-	sizes map[string]int
 	// failing counts the Warnings of objects that the API server will refuse.
 	failing int
 }
@@ -126,10 +120,11 @@ groups (clusters, summary, changes) and plans: each cluster's plan with file, ex
 -o markdown prints a pull request comment of at most 60,000 bytes.
 
 JSON: changes (field, from, to, effect, machines, note), configs (group, reboots, replaces,
-changes), objects, addons, rendered (addons without a dry run), removed (what --prune
-deletes), stages, inPlace (groups whose nodes are reinstalled in place), drift, problems,
-warnings, unknown, lacks, notAsked, running, supersedes (the run that apply cancels),
-onlyLabels (apply starts no operation) and planDigest.`,
+changes), removes (deletions for which a Git source needs an approval), objects, addons,
+rendered (addons without a dry run), removed (what --prune deletes), stages, inPlace (groups
+whose nodes are reinstalled in place), drift, problems, warnings, unknown, lacks, notAsked,
+running, supersedes (the run that apply cancels), onlyLabels (apply starts no operation) and
+planDigest.`,
 		Args: cobra.NoArgs,
 	}
 	file := fileOrFolderFlag(c)
@@ -216,12 +211,9 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	case len(p.Create) > 0:
 		p.askAccount(ctx, a, l, via)
 	case p.Exists == cluster.PhaseReady:
-		p.compare(ctx, a, rec, l, via)
-		p.Changes = slices.DeleteFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == "spec.onFailure" }) // only for creations
-		if err := p.compareConfigs(ctx, a.systems, rec, l, st); err != nil {
+		if err := p.compare(ctx, a, st, rec, l, via); err != nil {
 			return p, err
 		}
-		p.warnOfUntried()
 	}
 	if p.refusal() != nil {
 		p.Supersedes = ""
@@ -231,9 +223,6 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	}
 	addLabelChanges(rec, &p)
 	p.PlanDigest = p.contentDigest(rec)
-	p.Changes = append(p.Changes, replacements(p.Configs)...) // they depend on which nodes answer, so the digest has only their patches
-	p.Changes = plan.WithResets(p.Changes, rec.Spec.Cloud)
-	p.markWaiting()
 	return p, nil
 }
 

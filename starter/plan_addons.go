@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preset"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/specfile"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -34,7 +35,7 @@ func (p *planAnswer) renderAddons(ctx context.Context, r specfile.Reader, rec cl
 		}
 		return nil, nil
 	}
-	names := removedAddons(rec, l.Cluster.Spec)
+	names := preview.RemovalsOf(rec, l.Cluster.Spec, nil).Names(preview.Addon)
 	for _, a := range l.Cluster.Spec.Addons {
 		if was, _ := rec.Spec.Addon(a.Name); was.Rendered.From != a.Rendered.From || rec.LacksAddon(a.Name) {
 			names = append(names, a.Name)

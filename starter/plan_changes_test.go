@@ -2,7 +2,6 @@ package starter
 
 import (
 	"encoding/json"
-	"fmt"
 	"net"
 	"strings"
 	"testing"
@@ -83,22 +82,6 @@ func TestPlanDuringAnOperation(t *testing.T) {
 	var p planAnswer
 	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || len(p.Changes) != 2 || p.Running == nil || p.Changes[0].Effect != plan.EffectReboot {
 		t.Errorf("%+v, %v", p, err)
-	}
-}
-
-func TestRemovedGroupsNameTheirMachines(t *testing.T) {
-	var names []string
-	for i := range 12 {
-		names = append(names, fmt.Sprint("m", i))
-	}
-	removed := plan.SettingChange{Field: "spec.nodeGroups[db]", From: "1 to 3 machines"}
-	changes := []plan.FieldChange{
-		{SettingChange: removed, Effect: plan.EffectDelete},
-		{SettingChange: plan.SettingChange{Field: "spec.nodeGroups[web].max", From: "3", To: "2"}, Effect: plan.EffectDelete, Note: "the group has 3"},
-	}
-	nameRemoved(changes, map[string][]string{"db": names, "web": names})
-	if got, want := changes[0].Note, "m0, m1, m2, m3, m4, m5, m6, m7, m8, m9 and 2 more"; got != want || changes[1].Note != "the group has 3" {
-		t.Errorf("%+v, want %q", changes, want)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 )
 
 // folderPlan is what ichor plan prints for a folder.
@@ -66,7 +67,7 @@ func groupAlone(p filePlan) *planGroup {
 	g.disrupts = len(p.Removed) > 0 || slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool {
 		return c.Effect == plan.EffectDelete || c.Effect == plan.EffectReplace || c.Effect == plan.EffectReboot
 	}) || slices.ContainsFunc(p.Configs, func(c cluster.GroupConfig) bool {
-		_, disrupts := configTitle(c, p.wanted.Spec.Updates)
+		_, disrupts := preview.ConfigTitle(c, p.wanted.Spec.Updates)
 		return disrupts
 	}) || slices.ContainsFunc(p.Stages, func(s plan.StagePlan) bool { return s.Drains() || len(s.Rebooted()) > 0 }) ||
 		slices.ContainsFunc(p.Addons, func(o cluster.ObjectChange) bool { return o.Change == cluster.ChangeDeleted })
@@ -100,7 +101,7 @@ func (g *planGroup) key() string {
 		parts = append(parts, c.Field, c.Effect, c.WithNodes, withoutDigests(c))
 	}
 	for _, c := range g.first.Configs {
-		title, _ := configTitle(c, g.first.wanted.Spec.Updates)
+		title, _ := preview.ConfigTitle(c, g.first.wanted.Spec.Updates)
 		parts = append(parts, title, c.Changes)
 	}
 	text, _ := json.Marshal(parts) // texts and numbers always encode

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 )
 
 func TestEqualChangesAreGrouped(t *testing.T) {
@@ -24,12 +25,17 @@ func TestEqualChangesAreGrouped(t *testing.T) {
 	}
 	var plans []filePlan
 	for i, p := range []planAnswer{
-		{Changes: change("spec.talos.version", "v1.13.5", "v1.13.9", plan.EffectReboot, 3), Drift: []plan.Difference{{Where: "node", What: "differs"}}},
-		{Changes: change("spec.talos.version", "v1.13.5", "v1.13.9", plan.EffectReboot, 4)},
-		{Changes: change("spec.talos.version", "v1.13.4", "v1.13.9", plan.EffectReboot, 1)},
-		{Changes: change("spec.talos.patches", "", "aaaaaaaaaaaa", plan.EffectConfig, 1), Configs: config("x")},
-		{Changes: change("spec.talos.patches", "cccccccccccc", "cccccccccccc, aaaaaaaaaaaa", plan.EffectConfig, 1), Configs: config("x")},
-		{Changes: change("spec.talos.patches", "", "bbbbbbbbbbbb", plan.EffectConfig, 1), Configs: config("y")},
+		{
+			Preview: preview.Preview{Changes: change("spec.talos.version", "v1.13.5", "v1.13.9", plan.EffectReboot, 3)},
+			Drift:   []plan.Difference{{Where: "node", What: "differs"}},
+		},
+		{Preview: preview.Preview{Changes: change("spec.talos.version", "v1.13.5", "v1.13.9", plan.EffectReboot, 4)}},
+		{Preview: preview.Preview{Changes: change("spec.talos.version", "v1.13.4", "v1.13.9", plan.EffectReboot, 1)}},
+		{Preview: preview.Preview{Changes: change("spec.talos.patches", "", "aaaaaaaaaaaa", plan.EffectConfig, 1), Configs: config("x")}},
+		{Preview: preview.Preview{
+			Changes: change("spec.talos.patches", "cccccccccccc", "cccccccccccc, aaaaaaaaaaaa", plan.EffectConfig, 1), Configs: config("x"),
+		}},
+		{Preview: preview.Preview{Changes: change("spec.talos.patches", "", "bbbbbbbbbbbb", plan.EffectConfig, 1), Configs: config("y")}},
 		{},
 		{Problems: []plan.Refusal{{Reason: "a node is not ready"}}},
 	} {

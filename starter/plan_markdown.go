@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 )
 
 // printMarkdown prints a plan as a comment for a pull request, with what a reviewer must not miss first.
@@ -34,7 +34,7 @@ func (p planAnswer) printMarkdown(out io.Writer) error {
 			plan.EffectRefused: refused, plan.EffectDelete: disrupts, plan.EffectReplace: disrupts, plan.EffectReboot: disrupts,
 		}[c.Effect], changes)
 		part.line("%s", changeText(c.SettingChange))
-		part.line("  → %s", ops.EffectText(c))
+		part.line("  → %s", preview.EffectText(c))
 	}
 	for _, r := range cluster.RefusedConfigs(p.Configs) {
 		refused.line("%s", strings.TrimPrefix(r.Field+": "+r.Reason, ": "))
@@ -102,7 +102,7 @@ func (p planAnswer) summary(disrupts bool) string {
 // diffConfigs adds the changed paths of machine configs to diff, and the groups that they replace or reboot to disrupts.
 func (p planAnswer) diffConfigs(diff, disrupts *commentPart) {
 	for _, g := range p.Configs {
-		title, disruptive := configTitle(g, p.wanted.Spec.Updates)
+		title, disruptive := preview.ConfigTitle(g, p.wanted.Spec.Updates)
 		if disruptive {
 			disrupts.line("%s", title)
 		}

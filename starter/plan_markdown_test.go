@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -21,15 +22,17 @@ func planWith(text string) planAnswer {
 	}
 	p := planAnswer{
 		Cluster: "demo", Digest: "0123456789abcdef", Exists: cluster.PhaseReady, Verdict: "the cluster exists with another spec: " + text,
-		Changes: []plan.FieldChange{
-			field("spec.nodeGroups[general].labels", plan.EffectConfig, ""), field("spec.nodeGroups[general].flavor", plan.EffectReplace, ""),
-			field("spec.cloud.zone", plan.EffectRefused, text),
-		},
-		Configs: []cluster.GroupConfig{
-			{Group: cluster.ControlPlaneGroup, Reboots: true, Changes: []cluster.ConfigChange{
-				{Path: text, From: "1", To: text, Effect: cluster.ConfigReboot},
-			}},
-			{Group: text, Changes: []cluster.ConfigChange{{Path: "machine.type", From: text, Patch: "spec.patches[0]", Refusal: text}}},
+		Preview: preview.Preview{
+			Changes: []plan.FieldChange{
+				field("spec.nodeGroups[general].labels", plan.EffectConfig, ""), field("spec.nodeGroups[general].flavor", plan.EffectReplace, ""),
+				field("spec.cloud.zone", plan.EffectRefused, text),
+			},
+			Configs: []cluster.GroupConfig{
+				{Group: cluster.ControlPlaneGroup, Reboots: true, Changes: []cluster.ConfigChange{
+					{Path: text, From: "1", To: text, Effect: cluster.ConfigReboot},
+				}},
+				{Group: text, Changes: []cluster.ConfigChange{{Path: "machine.type", From: text, Patch: "spec.patches[0]", Refusal: text}}},
+			},
 		},
 		Addons: []cluster.ObjectChange{
 			{Kind: "Service", Name: text, Change: cluster.ChangeCreated},

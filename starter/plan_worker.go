@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -94,7 +95,7 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 	p.takeDryRun(r)
 	p.InPlace = r.Plan.InPlace
 	for _, group := range p.InPlace {
-		reason := "has no free machine for " + groupText(group) + ", so " + reinstalledText
+		reason := "has no free machine for " + preview.GroupText(group) + ", so " + reinstalledText
 		p.Warnings = append(p.Warnings, plan.Refusal{Field: cluster.PoolField, Reason: reason})
 	}
 	return r, err
@@ -105,9 +106,9 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 	r, err := p.planByWorker(ctx, a, t, l, strategy)
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
 	if err == nil && len(p.Problems) == 0 {
-		p.omitUpToDate()
+		p.OmitUpToDate(p.Stages)
 	}
-	p.markWaiting()
+	p.MarkWaiting(p.Stages)
 	kind := fault.Unsafe
 	if failed, ok := errors.AsType[*ops.RunError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {
 		if kind = failed.Kind; len(p.Problems) == 0 {

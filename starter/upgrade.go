@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -266,16 +267,15 @@ func (u *changeFlags) consent(a *app, rec cluster.Record, l *loaded) ([]string, 
 			}
 		}
 	}
-	var gone []string
-	for _, g := range plan.RemovedGroups(rec.Spec, l.Cluster.Spec) {
-		if !u.yes {
-			text := fmt.Sprintf("The spec no longer has the node group %q of cluster %q: its nodes will be drained and its machines deleted.",
-				g.Name, rec.Ref.Name)
-			if err := a.confirmed("remove node group "+g.Name, text, g.Name); err != nil {
-				return nil, err
-			}
+	gone := preview.RemovalsOf(rec, l.Cluster.Spec, nil).GroupsToConfirm()
+	for _, name := range gone {
+		if u.yes {
+			break
 		}
-		gone = append(gone, g.Name)
+		text := fmt.Sprintf("The spec no longer has the node group %q of cluster %q: its nodes will be drained and its machines deleted.", name, rec.Ref.Name)
+		if err := a.confirmed("remove node group "+name, text, name); err != nil {
+			return nil, err
+		}
 	}
 	return gone, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -23,20 +24,20 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Clien
 	}
 	file := *l
 	file.ReuseRecorded(ctx, rec, st)
-	p := planAnswer{wanted: file.WithDigests()}
-	p.wanted.Spec.Talos.Version = cmp.Or(talos, p.wanted.Spec.Talos.Version)
-	err := p.compareConfigs(ctx, a.systems, rec, file, st)
-	if err != nil || !slices.ContainsFunc(p.Configs, func(g cluster.GroupConfig) bool { return g.Replaces.Any() }) {
+	want := file.WithDigests().Spec
+	want.Talos.Version = cmp.Or(talos, want.Talos.Version)
+	docs, err := a.existing(st, rec, file, preview.Observed{}).Compare(ctx, want)
+	if err != nil || !slices.ContainsFunc(docs.Configs, func(g cluster.GroupConfig) bool { return g.Replaces.Any() }) {
 		return err
 	}
-	p.askGroups(ctx, a, rec, planTemporal{connected: t}) // for the addresses of the nodes, which may have the settings already
-	if err := p.compareConfigs(ctx, a.systems, rec, file, st); err != nil {
+	seen, _ := a.queue.Groups().Observe(ctx, t, rec) // for the addresses of the nodes, which may have the settings already
+	if docs, err = a.existing(st, rec, file, seen).Compare(ctx, want); err != nil {
 		return err
 	}
 	var groups []string
-	for _, g := range p.Configs {
+	for _, g := range docs.Configs {
 		if g.Replaces.Any() {
-			groups = append(groups, nodesText(g))
+			groups = append(groups, preview.NodesText(g))
 		}
 	}
 	if len(groups) == 0 {

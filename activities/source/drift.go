@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 )
 
 const (
@@ -105,8 +106,12 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 // mayCorrect reports whether the recorded spec may be applied for what a comparison has found. That run finishes all that
 // is left, and what is not known may be a difference that people want.
 func (f *follower) mayCorrect(ctx context.Context, report wire.DriftReport) bool {
-	return f.src.Drift == cluster.DriftCorrect && f.owns() && !f.src.Pauses(f.c.Name) && !f.fleet.Halts(*f.c) && len(report.Unknown) == 0 &&
-		len(f.removedGroups(ctx, f.rec.Spec)) == 0
+	if f.src.Drift != cluster.DriftCorrect || !f.owns() || f.src.Pauses(f.c.Name) || f.fleet.Halts(*f.c) || len(report.Unknown) > 0 {
+		return false
+	}
+	sizes, _ := f.sizes(ctx, f.rec.Spec)                 // the recorded spec lowers no max
+	left := preview.RemovalsOf(f.rec, f.rec.Spec, sizes) // a run deletes these two kinds without a flag
+	return !left.Has(preview.Group) && !left.Has(preview.ControlPlanes)
 }
 
 func texts(all []plan.Difference) []string {

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -44,8 +44,7 @@ type SourceChange struct {
 	Spec cluster.Cluster `json:"spec"`
 	// From is the digest of the recorded spec for which it was decided.
 	From string `json:"from,omitempty"`
-	// RemoveGroups are the deletions that are allowed; ApplyCluster needs the node groups among them. Removals allows to
-	// delete all else that the spec lacks.
+	// RemoveGroups are the node groups that may be deleted. Removals allows to delete all else that the spec lacks.
 	RemoveGroups []string `json:"removeGroups,omitempty"`
 	Removals     bool     `json:"removals,omitempty"`
 	// Shrink allows to delete machines above the max of ShrinkGroups, and RemoveAddons the objects of these addons.
@@ -287,24 +286,19 @@ func (f *follower) overtaken(latest ClusterRun) bool {
 
 // permitted reports whether the cluster may get the wanted spec, and returns its deletions. If not, it sets the state that
 // says why.
-func (f *follower) permitted(ctx context.Context) (removed []string, ok bool, err error) {
+func (f *follower) permitted(ctx context.Context) (removed preview.Removals, ok bool, err error) {
 	c := f.c
 	spec, err := f.spec(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	var refused, ask []string
-	for _, d := range plan.WithWithdrawnTalos(plan.ChangedFields(f.rec.Spec, spec.Spec, nil), f.rec) {
-		if d.Effect == plan.EffectRefused {
-			refused = append(refused, d.String()+": "+d.Note)
-		}
+	sizes, unknown := f.sizes(ctx, spec.Spec)
+	p := preview.Of(f.rec, spec.Spec, preview.Observed{Sizes: sizes})
+	var refused []string
+	for _, d := range p.Refused() {
+		refused = append(refused, d.String()+": "+d.Note)
 	}
-	removed, unknown := f.deletions(ctx, spec.Spec)
-	for _, what := range removed {
-		if !f.src.Removals && !slices.Contains(c.Approved, what) {
-			ask = append(ask, what)
-		}
-	}
+	ask := p.Removals.Without(c.Approved).Strings()
 	switch {
 	case len(refused) > 0:
 		f.set(cluster.FollowRefused, "%s", strings.Join(refused, "; "))
@@ -312,13 +306,13 @@ func (f *follower) permitted(ctx context.Context) (removed []string, ok bool, er
 	case unknown != nil:
 		f.set(cluster.FollowWaiting, "it is not known yet whether the file deletes machines: %s", unknown)
 		return nil, false, nil
-	case len(ask) > 0:
-		c.Removes = removed
+	case len(ask) > 0 && !f.src.Removals:
+		c.Removes = p.Removals.Strings()
 		f.set(cluster.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: %s",
 			strings.Join(ask, ", "), remedy.ApproveCommit(c.Name, cluster.GitCommit{ID: c.Commit}.Short()))
 		return nil, false, nil
 	}
-	return removed, true, nil
+	return p.Removals, true, nil
 }
 
 // spec reads the wanted spec. Its digest differs while a newer one is being written.
@@ -330,19 +324,18 @@ func (f *follower) spec(ctx context.Context) (cluster.Cluster, error) {
 	return spec, err
 }
 
-func (f *follower) change(ctx context.Context, remove []string) (*SourceChange, error) {
+func (f *follower) change(ctx context.Context, remove preview.Removals) (*SourceChange, error) {
 	spec, err := f.spec(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := &SourceChange{Spec: spec, RemoveGroups: remove, Removals: f.src.Removals, Repository: f.src.Repository, Commit: f.c.Commit}
-	for _, what := range f.c.Approved {
-		if name, ok := strings.CutPrefix(what, removedAddon); ok {
-			out.RemoveAddons = append(out.RemoveAddons, name)
-		}
-		if name, ok := strings.CutSuffix(what, aboveMax); ok && !f.src.Removals {
-			out.Shrink, out.ShrinkGroups = true, append(out.ShrinkGroups, name)
-		}
+	approved := preview.ParseRemovals(f.c.Approved)
+	out := &SourceChange{
+		Spec: spec, RemoveGroups: remove.Names(preview.Group), RemoveAddons: approved.Names(preview.Addon), Removals: f.src.Removals,
+		Repository: f.src.Repository, Commit: f.c.Commit,
+	}
+	if !f.src.Removals {
+		out.Shrink, out.ShrinkGroups = approved.Has(preview.AboveMax), approved.Names(preview.AboveMax)
 	}
 	if f.rec.Phase == cluster.PhaseReady {
 		out.From = f.rec.SpecDigest

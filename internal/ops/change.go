@@ -2,12 +2,14 @@ package ops
 
 import (
 	"context"
+	"fmt"
+	"sync"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/internal/preview"
+	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // Change is the spec that a source has for a cluster, compared with the cluster's record.
@@ -21,14 +23,14 @@ type Change struct {
 	Digest       string
 	// Removes is what the source deletes only after an approval.
 	Removes []string
-	Changes []plan.FieldChange
+	Effects
 	// Actions are those for which the source waits. They are bound to Digest.
 	Actions []Action
 }
 
-// Change compares a cluster with its file. It asks no node; groups only give the numbers of machines. Errors: NotFound for the cluster, and
-// Conflict while the source reads a newer commit.
-func (s *Service) Change(ctx context.Context, name string, groups []api.GroupStatus) (Change, error) {
+// Change compares a cluster with its file. With askNodes it says what ichor plan does; without, a patch may seem to replace machines that have
+// its settings already. Errors: NotFound for the cluster, and Conflict while the source reads a newer commit.
+func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Change, error) {
 	st, rec, err := recordOf(ctx, s.queue.in, name)
 	if err != nil {
 		return Change{}, err
@@ -59,41 +61,66 @@ func (s *Service) Change(ctx context.Context, name string, groups []api.GroupSta
 	case spec.Digest() != c.Digest:
 		return out, fault.New(fault.Conflict, "read the spec of "+name, "the source is reading a newer commit")
 	}
-	sizes := map[string]int{}
-	for _, g := range groups {
-		sizes[g.Group] = g.Target
+	var seen preview.Observed
+	if t, err := s.queue.in.Temporal(ctx); err == nil {
+		seen, _ = s.queue.Groups().Observe(ctx, t, rec) // the texts leave out the numbers that are not known
 	}
-	out.Changes = plan.WithResets(plan.WithWithdrawnTalos(plan.ChangedFields(rec.Spec, spec.Spec, sizes), rec), rec.Spec.Cloud)
+	out.Effects = s.queue.effectsOf(ctx, st, rec, spec, seen, askNodes)
 	return out, nil
 }
 
-// Replaces reports whether a changed field replaces machines.
-func Replaces(c plan.FieldChange) bool {
-	return c.Effect == plan.EffectReplace && (c.Machines == nil || *c.Machines > 0)
+// Effects is what the spec of a source does to a cluster.
+type Effects struct {
+	Changes []plan.FieldChange `json:"changes,omitempty"`
+	// Configs say what changed patches do to the nodes of each group, or why that is not known. They have no values of machine configs.
+	Configs []string `json:"configs,omitempty"`
 }
 
-// EffectText says what a changed field does to the cluster.
-func EffectText(c plan.FieldChange) string {
-	affects := func(verb, what string) string {
-		if c.Machines == nil {
-			return verb + " " + what + "s"
+func (q *TaskQueue) effectsOf(ctx context.Context, st *store.Store, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
+	var out Effects
+	var err error
+	switch from := (Existing{Store: st, Record: rec, NodeConfig: q.in.NodeConfig}); {
+	case rec.Phase != cluster.PhaseReady:
+	case askNodes:
+		from.Addresses = seen.Addresses
+		seen.Documents, err = from.Compare(ctx, spec.Spec)
+	default:
+		seen.Documents, err = q.compared.of(ctx, from, spec)
+	}
+	if err != nil {
+		out.Configs = []string{"The machine configs were not compared: " + err.Error()}
+	}
+	p := preview.Of(rec, spec.Spec, seen)
+	if out.Changes = p.Changes; !askNodes {
+		out.Changes = p.Fields()
+	}
+	for _, g := range p.Configs {
+		title, _ := preview.ConfigTitle(g, spec.Spec.Updates)
+		if !askNodes && (g.Replaces.Any() || len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0) {
+			title += ", unless its nodes run these settings already"
 		}
-		return verb + " " + phrase.Count(*c.Machines, what)
+		out.Configs = append(out.Configs, title)
 	}
-	text := map[plan.Effect]string{
-		plan.EffectNone: "none", plan.EffectNow: "at once", plan.EffectNewMachines: "new machines only", plan.EffectRefused: "refused",
-		plan.EffectConfig: affects("changes", "node"), plan.EffectReboot: affects("drains and reboots", "node"),
-		plan.EffectReplace: affects("replaces", "machine"),
-		plan.EffectCreate:  affects("creates", "machine"), plan.EffectDelete: affects("drains and deletes", "machine"),
-	}[c.Effect]
-	if c.WithNodes {
-		text = "together with the node changes (at once if applied alone)"
+	return out
+}
+
+// comparisons has the last comparison without nodes of each cluster. A page repeats those of a whole wave every few seconds.
+type comparisons struct{ byName sync.Map }
+
+type comparison struct {
+	of   string
+	docs preview.Documents
+}
+
+func (c *comparisons) of(ctx context.Context, from Existing, spec cluster.Cluster) (preview.Documents, error) {
+	rec := from.Record
+	key := fmt.Sprint(rec.Ref.UID, rec.SpecDigest, rec.GroupWorkflows, rec.Pinned.TalosVersion, spec.Digest())
+	if last, ok := c.byName.Load(rec.Ref.Name); ok && last.(comparison).of == key {
+		return last.(comparison).docs, nil
 	}
-	if c.Note != "" {
-		text += ": " + c.Note
+	docs, err := from.Compare(ctx, spec.Spec)
+	if err == nil {
+		c.byName.Store(rec.Ref.Name, comparison{key, docs})
 	}
-	if Replaces(c) {
-		text += "; " + plan.ReplacementLoss(c.Resets)
-	}
-	return text
+	return docs, err
 }

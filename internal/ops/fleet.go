@@ -117,7 +117,7 @@ func (a sources) decide(ctx context.Context, r FleetRequest) (d fleetDecision, e
 	if d.order, err = d.fleet.order(r, a.by); err != nil {
 		return d, err
 	}
-	d.changes, err = ChangesOf(ctx, d.st, src, d.order.changes)
+	d.changes, err = a.queue.ChangesOf(ctx, d.st, src, d.order.changes)
 	return d, err
 }
 

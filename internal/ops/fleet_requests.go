@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -260,13 +261,13 @@ func awaitGrant(ctx context.Context, t client.Client, st *store.Store, src clust
 type EqualChanges struct {
 	Clusters []string `json:"clusters"`
 	// Creates says that they do not exist yet.
-	Creates bool               `json:"creates,omitempty"`
-	Changes []plan.FieldChange `json:"changes,omitempty"`
+	Creates bool `json:"creates,omitempty"`
+	Effects
 }
 
 // ChangesOf compares the specs that a source has for clusters with their records. It asks no node, so it is quick and works while they are down.
 // Errors: Conflict if the source has other specs by now.
-func ChangesOf(ctx context.Context, st *store.Store, src cluster.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
+func (q *TaskQueue) ChangesOf(ctx context.Context, st *store.Store, src cluster.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
 	groups := map[string]int{}
 	for _, c := range clusters {
 		spec, err := st.Sources().Spec(ctx, src, c.Name)
@@ -282,7 +283,7 @@ func ChangesOf(ctx context.Context, st *store.Store, src cluster.GitSource, clus
 		}
 		one := EqualChanges{Creates: !IsLive(rec)}
 		if !one.Creates {
-			one.Changes = plan.WithResets(plan.WithWithdrawnTalos(plan.ChangedFields(rec.Spec, spec.Spec, nil), rec), rec.Spec.Cloud)
+			one.Effects = q.effectsOf(ctx, st, rec, spec, preview.Observed{}, false)
 		}
 		text, err := json.Marshal(one)
 		if err != nil {

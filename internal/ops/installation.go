@@ -12,7 +12,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -47,6 +49,8 @@ type Installation interface {
 	StartWorker(queue string) remedy.Remedy
 	// Stopped reports whether Temporal is known to be that of ichor up, and not to run.
 	Stopped() bool
+	// NodeConfig returns the machine config that a node runs.
+	NodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
 }
 
 // Opened is an Installation whose client and store are open.
@@ -104,6 +108,11 @@ func (Opened) StartWorker(queue string) remedy.Remedy { return remedy.StartWorke
 
 // Stopped implements Installation.
 func (Opened) Stopped() bool { return false }
+
+// NodeConfig implements Installation.
+func (Opened) NodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
+	return talos.Machines{}.Config(ctx, bundle, address)
+}
 
 // storeOf returns the store. If there is none, the error names that of the workers, if it is known.
 func storeOf(ctx context.Context, in Installation) (*store.Store, error) {

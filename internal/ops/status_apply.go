@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -31,8 +32,8 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 	for _, u := range r.Unknown {
 		out = append(out, Problem{What: "not verified after the last apply: " + u, Do: "compare again: " + remedy.Drift(name)})
 	}
-	if more := len(out) - mostNamed; more > 0 {
-		out = append(out[:mostNamed], Problem{What: fmt.Sprintf("after the last apply: %d more", more), Do: "list all: " + remedy.Drift(name)})
+	if more := len(out) - phrase.MostNamed; more > 0 {
+		out = append(out[:phrase.MostNamed], Problem{What: fmt.Sprintf("after the last apply: %d more", more), Do: "list all: " + remedy.Drift(name)})
 	}
 	return out, nil
 }

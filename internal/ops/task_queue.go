@@ -25,6 +25,7 @@ type TaskQueue struct {
 	// workerTypes is the last answer of the workers; nil until they were asked.
 	workerTypes atomic.Pointer[askedTypes]
 	monitors    monitors
+	compared    comparisons
 }
 
 // Name is that of the task queue.

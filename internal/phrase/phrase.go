@@ -30,13 +30,13 @@ func Distinct(names []string) []string {
 	return slices.Compact(names)
 }
 
-// mostNamed limits the names in a list.
-const mostNamed = 10
+// MostNamed limits the names in a list.
+const MostNamed = 10
 
 // SomeNames lists the first of some names, and says how many more there are.
 func SomeNames(names []string) string {
-	text := strings.Join(names[:min(len(names), mostNamed)], ", ")
-	if more := len(names) - mostNamed; more > 0 {
+	text := strings.Join(names[:min(len(names), MostNamed)], ", ")
+	if more := len(names) - MostNamed; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text

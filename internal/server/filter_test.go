@@ -37,10 +37,10 @@ func TestAnswersHaveNoTokenOfAGate(t *testing.T) {
 		return cluster.Spec{Updates: &cluster.UpgradeStrategy{Gates: gates}}
 	}
 	viewer, changes := filter{all: true}, plan.ChangedFields(spec("t0ken1"), spec("t0ken2"), nil)
-	change := show(viewer, ops.Change{Changes: changes})
+	change := show(viewer, ops.Change{Effects: ops.Effects{Changes: changes}})
 	for _, answer := range []any{
 		change,
-		show(viewer, ops.FleetPreview{Changes: []ops.EqualChanges{{Changes: changes}}}),
+		show(viewer, ops.FleetPreview{Changes: []ops.EqualChanges{{Effects: ops.Effects{Changes: changes}}}}),
 		show(viewer, ops.DeletionPreview{Record: cluster.Record{Spec: spec("t0ken1")}}),
 	} {
 		if text, err := json.Marshal(answer); err != nil || strings.Contains(string(text), "t0ken") || !strings.Contains(string(text), "gate.example.com") {

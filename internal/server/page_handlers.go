@@ -148,7 +148,8 @@ func (v *visit) change(ctx context.Context) (ui.Page, error) {
 	if err != nil || s.at.IsZero() {
 		return nil, cmp.Or(err, s.err)
 	}
-	c := v.loop.changeOf(ctx, s.value.Cluster.Name, s.value.Groups)
+	name := s.value.Cluster.Name
+	c := v.loop.changeOf(ctx, name, v.Rights.May(access.PlanConfigs, access.Cluster{Name: name, Labels: s.value.Labels}))
 	if ops.KindOf(c.err) == fault.Conflict && c.at.IsZero() { // the source is reading a commit
 		return nil, nil
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // The times between two reads of a value that a page shows.
@@ -130,9 +130,9 @@ func (l *loop) trailOf(ctx context.Context, name string) sample[audit.Page] {
 	}})
 }
 
-func (l *loop) changeOf(ctx context.Context, name string, groups []api.GroupStatus) sample[ops.Change] {
-	return l.change.get(ctx, l.s, query[ops.Change]{name, fastEvery, func(ctx context.Context) (ops.Change, error) {
-		return l.s.service.Change(ctx, name, groups)
+func (l *loop) changeOf(ctx context.Context, name string, askNodes bool) sample[ops.Change] {
+	return l.change.get(ctx, l.s, query[ops.Change]{l.key(fmt.Sprint(name, "/", askNodes)), fastEvery, func(ctx context.Context) (ops.Change, error) {
+		return l.s.service.Change(ctx, name, askNodes)
 	}})
 }
 

@@ -30,7 +30,7 @@ var (
 var below = []string{"internal/catalog", "internal/cloud", "internal/cluster", "internal/download", "internal/fault", "internal/plan", "internal/secrets"}
 
 // acts are the packages below the activities of a feature.
-var acts = join([]string{"activities", "activities/attempt", "activities/wire", "internal/preset"}, below)
+var acts = join([]string{"activities", "activities/attempt", "activities/wire", "internal/preset", "internal/preview"}, below)
 
 // anyActivity is a package that all activities import.
 var anyActivity = []string{module + "/activities/attempt"}
@@ -54,6 +54,7 @@ var table = []layer{
 		may:   []string{"internal/cluster", "internal/fault"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
+	{path: "internal/preview", may: []string{"internal/cluster", "internal/plan"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/access", may: []string{"internal/cluster", "internal/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
 		path:  "internal/audit",
@@ -168,7 +169,7 @@ var table = []layer{
 		path: "internal/ops",
 		may: []string{
 			"workflows/api", "internal/cloud", "internal/cluster", "internal/codec", "internal/connect", "internal/fault", "internal/installation",
-			"internal/plan", "internal/secrets/store",
+			"internal/compare", "internal/plan", "internal/preview", "internal/secrets", "internal/secrets/store", "internal/talos",
 		},
 		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
@@ -180,7 +181,7 @@ var table = []layer{
 		path: "internal/server/...",
 		may: []string{
 			"workflows/api", "internal/access", "internal/audit", "internal/build", "internal/cluster", "internal/connect",
-			"internal/credentials", "internal/fault",
+			"internal/credentials", "internal/fault", "internal/preview",
 			"internal/ops", "internal/plan", "internal/remote", "internal/secrets", "internal/secrets/store", "internal/server/...", "internal/signin",
 		},
 		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
@@ -191,7 +192,7 @@ var table = []layer{
 			"docs/reference", "workflows/api", "internal/build", "internal/catalog", "internal/chart", "internal/check", "internal/cloud", "internal/cluster",
 			"internal/codec", "internal/helm", "internal/local", "internal/ops",
 			"internal/access", "internal/audit", "internal/credentials", "internal/remote", "internal/server", "internal/signin",
-			"internal/compare", "internal/connect", "internal/fault", "internal/importer",
+			"internal/compare", "internal/connect", "internal/fault", "internal/importer", "internal/preview",
 			"internal/installation", "internal/plan", "internal/preset", "internal/secrets/...", "internal/specfile", "internal/talos", "internal/telemetry",
 		},
 		// The store may speak S3 and KMS, so only the services of machines are named.

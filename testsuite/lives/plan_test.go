@@ -24,6 +24,7 @@ const (
 type forecast struct {
 	code    int
 	effects effects
+	removes []string
 	// owed is how many deletions were decided before: of dirty machines that are back, and of nodes whose replacements have begun for an earlier file.
 	owed int
 	// reboots are the groups whose nodes it reboots.
@@ -52,6 +53,7 @@ type planned struct {
 	}
 	Changes []plan.FieldChange
 	Configs []cluster.GroupConfig
+	Removes []string
 	Stages  []plan.StagePlan
 	Drift   []plan.Difference
 }
@@ -67,7 +69,7 @@ func (l *life) plan() *forecast {
 	out.owed = l.returning() + len(slices.DeleteFunc(l.machines(workers), func(m world.Machine) bool { return m.Ready || m.Flavor == flavors[l.file.flavor] }))
 	out.code, out.exact = a.code, l.steady && out.owed == 0 || len(p.Create) > 0
 	out.early = slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early })
-	out.effects = l.effectsOf(p)
+	out.effects, out.removes = l.effectsOf(p), p.Removes
 	for _, c := range p.Configs {
 		out.reboots[c.Group] = c.Reboots
 	}
@@ -130,6 +132,9 @@ func (l *life) checkForecast() {
 		status, c := l.source()
 		if status.Commit.ID == l.head && (c.State == cluster.FollowRefused || c.State == cluster.FollowInvalid) {
 			l.t.Fatalf("the source refuses a file that its plan accepts: %s", c.Message)
+		}
+		if c.Commit == l.head && c.State == cluster.FollowApproval && !slices.Equal(c.Removes, f.removes) {
+			l.t.Fatalf("the source asks to delete %v, and the plan names %v", c.Removes, f.removes)
 		}
 		if run := l.latest(); !run.Started.Before(f.at) && l.wasRefused(run) && len(l.ownEvents()) == f.events && !l.away {
 			l.t.Fatalf("the run refuses a file that its plan accepts: %s", l.failure(run))

@@ -57,6 +57,7 @@ func (s *served) restart() {
 		<-ctx.Done()
 		return nil
 	}}
+	systems.NodeConfig = s.world.Talos().Config
 	go func() {
 		defer close(ended)
 		systems.Run(ctx, []string{

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/preview"
 )
 
 // Change is the page of what a source changes in a cluster. Deletions are approved there.
@@ -75,7 +76,7 @@ func changeRows(all []plan.FieldChange) (out []changeRow) {
 	sorted := slices.Clone(all)
 	slices.SortStableFunc(sorted, func(a, b plan.FieldChange) int { return cmp.Compare(rank[a.Effect], rank[b.Effect]) })
 	for _, c := range sorted {
-		out = append(out, changeRow{c.SettingChange, cmp.Or(badges[c.Effect], badge{toneUnknown, string(c.Effect)}), ops.EffectText(c)})
+		out = append(out, changeRow{c.SettingChange, cmp.Or(badges[c.Effect], badge{toneUnknown, string(c.Effect)}), preview.EffectText(c)})
 	}
 	return out
 }

@@ -171,12 +171,12 @@ func deletion() ops.Change {
 		Cluster: cluster.Ref{Name: "shop-us"}, Source: "main", File: "clusters/shop-us.yaml", Commit: commit, State: cluster.FollowApproval,
 		Digest: "9f2c41d07b3e55aa", Removes: []string{"node group batch"},
 		Actions: []ops.Action{{Kind: ops.ActionApproveDeletions, Source: "main", Cluster: "shop-us", Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"}}},
-		Changes: []plan.FieldChange{
+		Effects: ops.Effects{Configs: []string{"Machine config of node group web: replaces machines"}, Changes: []plan.FieldChange{
 			{SettingChange: plan.SettingChange{Field: "spec.talos.version", From: "v1.13.0", To: "v1.13.2"}, Effect: plan.EffectReboot, Machines: new(8)},
 			{SettingChange: plan.SettingChange{Field: "spec.talos.patches[0]", From: "41d07b3e9f2c", To: "07a9d2f64be8"}, Effect: plan.EffectConfig},
 			{SettingChange: plan.SettingChange{Field: "spec.nodeGroups[web].max", From: "10", To: "20"}, Effect: plan.EffectNow},
 			{SettingChange: plan.SettingChange{Field: "spec.nodeGroups[batch]", From: "flex-32-8"}, Effect: plan.EffectDelete, Machines: new(24)},
-		},
+		}},
 	}
 }
 
@@ -211,7 +211,7 @@ func examples() map[string]Page {
 		"change": Change{frame(), deletion()}, "change-refused": Change{refused, deletion()},
 		"wave": Wave{Frame: frame(), Source: "main", Wave: "production", Commit: commit, Preview: ops.FleetPreview{
 			Clusters: []string{"shop-eu", "shop-us"}, Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"},
-			Changes: []ops.EqualChanges{{Clusters: []string{"shop-eu", "shop-us"}, Changes: deletion().Changes[:3]}},
+			Changes: []ops.EqualChanges{{Clusters: []string{"shop-eu", "shop-us"}, Effects: ops.Effects{Changes: deletion().Changes[:3]}}},
 		}},
 		"sources": Sources{frame(), []Followed{followed(true)}}, "source": Source{frame(), followed(false)}, "source-broken": Source{frame(), followed(true)},
 		"machines": Machines{frame(), ops.Pools{MachineList: ops.MachineList{Machines: []ops.ListedMachine{
