@@ -176,6 +176,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         access:
@@ -249,6 +250,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cloud
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/settings$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -433,6 +435,7 @@ linters:
             - github.com/blang/semver/v4
             - github.com/ichor-project/ichor/internal/download$
             - github.com/ichor-project/ichor/internal/fault$
+            - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
         externalgrpc:
@@ -477,6 +480,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cluster$
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
+            - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/workflows/
@@ -497,6 +501,7 @@ linters:
             - github.com/ichor-project/ichor/internal/preview$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/talos$
+            - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$

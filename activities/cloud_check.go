@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -74,7 +75,7 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 	pinned, unresolved := resolveVersions(ctx, c.Factory, spec, p.Capabilities(), flavors)
 	if asker, ok := p.(cloud.AccountChecker); ok && len(sizes) == 0 { // the needs of an unknown flavor are not known
 		needs := needsOf(in.Name, spec)
-		if p.Capabilities().Pool {
+		if catalog.Of(spec.Cloud).Installs {
 			needs.Targets = targetsOf(spec, pinned)
 		}
 		lacks, err := asker.CheckAccount(ctx, needs)

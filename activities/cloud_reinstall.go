@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -160,7 +161,8 @@ func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, wa
 		}
 	}
 	replaced = slices.DeleteFunc(replaced, func(group string) bool {
-		return slices.Contains(inPlace, group) || group == cluster.ControlPlaneGroup && want.Cloud.HasPool() && !want.AddsControlPlanes() // a restore does so
+		byRestore := group == cluster.ControlPlaneGroup && catalog.Of(want.Cloud).Resets && !want.AddsControlPlanes()
+		return byRestore || slices.Contains(inPlace, group)
 	})
 	return inPlace, checkCloud(ctx, p, rec, want, moreMachines(rec.Spec, want, replaced, have, s), hint)
 }

@@ -211,7 +211,7 @@ func (k KineSettings) Equal(o KineSettings) bool {
 
 // intoBase names the database of a record's spec in a base config that was just rendered.
 func (d *DatabaseClients) intoBase(ctx context.Context, rec cluster.Record, role cluster.Role, base secrets.Value) (secrets.Value, error) {
-	if !rec.Spec.UsesKine() || role != cluster.RoleControlPlane {
+	if !rec.Spec.RunsKine() || role != cluster.RoleControlPlane {
 		return base, nil
 	}
 	k, err := d.Wanted(ctx, rec)

@@ -93,7 +93,7 @@ func (d *DatabaseClients) checkBucket(ctx context.Context, rec cluster.Record, _
 
 // inUse returns the connection of a ready cluster with kine; zero for any other. It fails if a creation cannot go on with the wanted one.
 func (d *DatabaseClients) inUse(ctx context.Context, rec cluster.Record, want secrets.Database) (none secrets.Database, _ error) {
-	if !rec.Spec.UsesKine() || len(rec.Pinned.BaseConfig) == 0 {
+	if !rec.Spec.HasDatabase() || len(rec.Pinned.BaseConfig) == 0 {
 		return none, nil
 	}
 	has, err := d.Recorded(ctx, rec)
@@ -118,7 +118,7 @@ func refuseKept(rec cluster.Record, has cluster.DatabaseState) error {
 
 // checkAccount adds the problem of a spec's database to the result of CheckAccount.
 func (d *DatabaseClients) checkAccount(ctx context.Context, in wire.CheckAccountInput, out *wire.CheckAccountResult) {
-	if !in.Spec.UsesKine() || in.Spec.Kine.URL == "" {
+	if !in.Spec.HasDatabase() || in.Spec.Kine.URL == "" {
 		return
 	}
 	warnings, err := d.CheckSpec(ctx, in.Name, in.Spec)
@@ -132,7 +132,7 @@ func (d *DatabaseClients) checkAccount(ctx context.Context, in wire.CheckAccount
 // Outage returns why the recorded database of a cluster cannot be used. It is nil with etcd, and if the record's settings cannot be read.
 // One with a replica works without its bucket.
 func (d *DatabaseClients) Outage(ctx context.Context, rec cluster.Record) error {
-	if !rec.Spec.UsesKine() || rec.Spec.HasReplica() {
+	if !rec.Spec.HasDatabaseServer() {
 		return nil
 	}
 	k, err := d.Recorded(ctx, rec)

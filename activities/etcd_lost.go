@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -204,7 +205,7 @@ func (p *etcdPlane) judge(h cluster.EtcdHealth, retaken, corruptIsLost bool) {
 // retaken returns the ids of those of some nodes whose machines were given back to a pool. A replacement may have the name and the address of such a one.
 func (e *Etcd) retaken(ctx context.Context, rec cluster.Record, nodes []wire.UpgradeTarget) (map[string]bool, error) {
 	out := map[string]bool{}
-	if !rec.Spec.Cloud.HasPool() {
+	if !catalog.Of(rec.Spec.Cloud).ReusesNames {
 		return out, nil
 	}
 	have, err := readAccount(ctx, e.Clouds, e.Store, rec)
@@ -226,7 +227,7 @@ func otherMember(h cluster.EtcdHealth, t wire.UpgradeTarget) string {
 // OldEtcdWorks reports whether one of the recorded control planes, which a restore has stopped, has an etcd leader again. Those of a pool were
 // reset, and their replacements have their names.
 func OldEtcdWorks(ctx context.Context, machines Machines, rec cluster.Record, bundle secrets.Value) bool {
-	if rec.Spec.Cloud.HasPool() {
+	if catalog.Of(rec.Spec.Cloud).ReusesNames {
 		return false
 	}
 	nodes := ControlPlanes(rec.ControlPlanes)
@@ -281,7 +282,7 @@ func (e *Etcd) firewallHint(rec cluster.Record, groups bool, silent []etcdPlane)
 		rule = "the cluster's security groups"
 	}
 	check := "The cloud reports that it is running, so check"
-	if rec.Spec.Cloud.HasPool() {
+	if catalog.Of(rec.Spec.Cloud).NoPowerControl {
 		check = "If it is running, check"
 	}
 	return fmt.Sprintf("%s the firewalls: this worker connects%s and spec.network.adminCIDRs (%s), "+

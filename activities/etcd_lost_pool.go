@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -59,7 +60,7 @@ func goneText(rec cluster.Record, node string) string {
 
 // stopText begins the advice for machines that are lost. A pool knows nothing of power, so it needs a confirmation in any case.
 func stopText(rec cluster.Record) string {
-	if rec.Spec.Cloud.HasPool() {
+	if catalog.Of(rec.Spec.Cloud).NoPowerControl {
 		return "switch them off, and"
 	}
 	return "stop them in the cloud's panel, or"

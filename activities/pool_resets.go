@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -23,7 +24,7 @@ func (r *Resets) Check(ctx context.Context, ref cluster.Ref, q cloud.ResetQuery)
 		return nil, nil
 	}
 	rec, _, err := r.Store.Record(ctx, ref.Name)
-	if fault.Is(err, fault.NotFound) || err == nil && (rec.Ref.UID != ref.UID || !rec.Spec.Cloud.HasPool()) {
+	if fault.Is(err, fault.NotFound) || err == nil && (rec.Ref.UID != ref.UID || !catalog.Of(rec.Spec.Cloud).Resets) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err

@@ -86,7 +86,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 			return changeBackup(rec, in) || changed, nil
 		}
 		dropAhead(rec, in.TakenBy)
-		if in.Recovery.Key != "" || !rec.Spec.UsesKine() || rec.Spec.HasReplica() {
+		if in.Recovery.Key != "" || !rec.Spec.HasDatabaseServer() {
 			rec.Survivors = in.Survivors
 		}
 		plan.KeepSecrets(rec, in.Recovery.ID, r.Now())
@@ -104,7 +104,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 func changeBackup(rec *cluster.Record, in ReopenRecordInput) bool {
 	had := *rec.Recovery
 	next := cluster.Recovery{ID: had.ID, Key: cmp.Or(in.Recovery.Key, had.Key), Where: cmp.Or(in.Recovery.Where, had.Where)}
-	if next == had || rec.BootstrapMachine != "" && !rec.Spec.UsesKine() {
+	if next == had || rec.BootstrapMachine != "" && !rec.Spec.HasDatabase() {
 		return false
 	}
 	if had.Key == "" && next.Key != "" { // the database was lost meanwhile

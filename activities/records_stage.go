@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -227,7 +228,7 @@ func noteFormer(rec *cluster.Record, was cluster.Pinned) {
 		return uses(f.Image) || f == cluster.FormerImage{TalosVersion: rec.Pinned.TalosVersion}
 	})
 	// A pool holds no image, but its unfinished upgrade is known, and withdrawn, by the same entry.
-	if rec.Spec.Cloud.HasPool() && plan.Newer(rec.Pinned.TalosVersion, was.TalosVersion) {
+	if catalog.Of(rec.Spec.Cloud).Installs && plan.Newer(rec.Pinned.TalosVersion, was.TalosVersion) {
 		rec.Former = append(rec.Former, cluster.FormerImage{TalosVersion: was.TalosVersion})
 	}
 	for _, w := range was.Images() {

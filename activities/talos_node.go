@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -147,7 +148,7 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 		}
 		return err == nil, "", err
 	})
-	if err == nil && !out.Earlier && rec.Spec.Cloud.HasPool() {
+	if err == nil && !out.Earlier && catalog.Of(rec.Spec.Cloud).Installs {
 		err = noteSlots(ctx, a.Store, in.NodeWorkInput, func(n cluster.NodeRecord) cluster.NodeRecord { return n.AfterInstall(in.Image, in.BootID) })
 	}
 	return out, err

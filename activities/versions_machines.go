@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -111,7 +112,7 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 	}
 	infrastructure.LoadBalancer = nil // which the cluster has
 	needs := cloud.Needs{Infrastructure: infrastructure, Machines: more, Exists: true}
-	if p.Capabilities().Pool {
+	if catalog.Of(want.Cloud).Installs {
 		needs.Targets = targetsOf(want, cluster.Pinned{}) // the stage decides which version they get
 	}
 	lacks, err := asker.CheckAccount(ctx, needs)

@@ -15,7 +15,7 @@ type clouds struct{ accounts *registry.Registry }
 
 func newClouds(c config, resolver secrets.Resolver, tel *telemetry.Telemetry) clouds {
 	return clouds{registry.New(registry.Options{
-		Secrets: resolver, Rate: c.RequestRate, CloudscaleURL: c.CloudscaleURL, Logger: tel.Logger(), Observe: tel.CloudCalls,
+		Secrets: resolver, Rate: c.RequestRate, Settings: c.Clouds, Logger: tel.Logger(), Observe: tel.CloudCalls,
 	})}
 }
 

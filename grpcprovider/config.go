@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -32,15 +33,15 @@ type config struct {
 	Refresh     time.Duration
 	StopDelay   time.Duration
 
-	TaskQueue     string
-	CodecKeys     []string
-	CodecClear    codec.Clear
-	Store         string
-	StoreKey      string
-	SecretEnv     []string
-	SecretFiles   []string
-	CloudscaleURL string
-	RequestRate   float64
+	TaskQueue   string
+	CodecKeys   []string
+	CodecClear  codec.Clear
+	Store       string
+	StoreKey    string
+	SecretEnv   []string
+	SecretFiles []string
+	Clouds      registry.Settings
+	RequestRate float64
 
 	MetricsListen string
 	OTLPEndpoint  string
@@ -53,7 +54,7 @@ type config struct {
 func defaultConfig() config {
 	return config{
 		Listen: ":8086", GPULabel: "ichor.dev/gpu", Refresh: 30 * time.Second, TaskQueue: api.TaskQueue, CodecClear: codec.Accept,
-		CloudscaleURL: "https://api.cloudscale.ch/", RequestRate: 2,
+		RequestRate:   2,
 		MetricsListen: "127.0.0.1:9091", LogFormat: "text", LogLevel: "info",
 	}
 }
@@ -61,13 +62,11 @@ func defaultConfig() config {
 // parseConfig reads environment and flags and reports every problem at once.
 func parseConfig(args []string, getenv func(string) string, out io.Writer) (config, error) {
 	c := defaultConfig()
-	if v := getenv("CLOUDSCALE_API_URL"); v != "" {
-		c.CloudscaleURL = v
-	}
 	s := settings.New("ichor-grpcprovider", getenv, out)
 	// The CLI's ICHOR_CONFIG is another file, and both may run in one shell.
 	s.Variables = map[string]string{"config": "ICHOR_PROVIDER_CONFIG"}
 	c.define(s)
+	c.Clouds = registry.DefineSettings(s, getenv, true)
 	err := s.Parse(args)
 	if errors.Is(err, flag.ErrHelp) || errors.Is(err, settings.ErrVersion) {
 		return c, err
@@ -95,7 +94,6 @@ func (c *config) define(s *settings.Set) {
 	s.Text("store-key", &c.StoreKey, "URL of the store's key (default: a key file beside a file store)")
 	s.List("secret-env", &c.SecretEnv, "environment variables that references may name, comma-separated; empty for any")
 	s.List("secret-files", &c.SecretFiles, "folders whose files references may name, comma-separated; empty for any, or for none when secret-env is set")
-	s.Text("cloudscale-url", &c.CloudscaleURL, "cloudscale.ch API; CLOUDSCALE_API_URL is read too")
 	s.Number("request-rate", &c.RequestRate, "requests per second to one cloud account")
 	s.Text("metrics-listen", &c.MetricsListen, "address of /metrics, /healthz and /readyz; empty for none")
 	s.Text("otlp-endpoint", &c.OTLPEndpoint, "where to send OpenTelemetry traces; empty for none")
@@ -124,9 +122,7 @@ func (c *config) validate() []error {
 	if c.StoreKey != "" && c.Store == "" {
 		bad("store-key: needs --store")
 	}
-	if !strings.HasSuffix(c.CloudscaleURL, "/") {
-		c.CloudscaleURL += "/"
-	}
+	problems = append(problems, c.Clouds.Problems()...)
 	return problems
 }
 

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/cloud/registry"
 )
 
 func none(string) string { return "" }
@@ -71,7 +74,7 @@ func TestFlagsWinOverEnvironment(t *testing.T) {
 	}
 	want := defaultConfig()
 	want.Listen, want.Insecure, want.Cluster, want.SecretEnv = "127.0.0.1:3", true, "a", []string{"c", "d"}
-	want.Refresh, want.CloudscaleURL = 5*time.Second, "http://127.0.0.1:2/"
+	want.Refresh, want.Clouds = 5*time.Second, registry.Settings{catalog.CloudscaleURL: new("http://127.0.0.1:2")}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("config (-want +got):\n%s", diff)
 	}

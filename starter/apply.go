@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -256,7 +257,7 @@ func (ui *terminal) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 		question += " It cancels the running " + p.Running.Type + "."
 	}
 	if p.replacesMachines() {
-		question += " It replaces machines: " + plan.ReplacementLoss(p.wanted.Spec.Cloud.HasPool()) + "."
+		question += " It replaces machines: " + plan.ReplacementLoss(catalog.Of(p.wanted.Spec.Cloud).Resets) + "."
 	}
 	if len(p.InPlace) > 0 {
 		question += " The pool has no free machine, so " + reinstalledText + "."

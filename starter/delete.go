@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
@@ -120,12 +121,12 @@ func (rc *runControl) deletion(ctx context.Context, r ops.DeleteRequest) (run op
 func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool, losses string) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
 	switch {
-	case spec.Cloud.HasPool():
+	case catalog.Of(spec.Cloud).Resets:
 		text = "This deletes cluster %q. Its machines are reset, which wipes the data on their system disks, and return to the pool. Their data disks are kept."
 	case volumes:
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
-	if text = fmt.Sprintf(text, name) + losses; spec.UsesKine() {
+	if text = fmt.Sprintf(text, name) + losses; spec.HasDatabase() {
 		text += " " + objectsStay(spec)
 	}
 	if spec.HasReplica() {

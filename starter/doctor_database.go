@@ -20,7 +20,7 @@ func (e *doctor) databases(ctx context.Context, t client.Client, st *store.Store
 		all = slices.Insert(all, 0, cluster.Record{Ref: cluster.Ref{Name: name}, Spec: l.Cluster.Spec})
 	}
 	for _, rec := range all {
-		if !rec.Spec.UsesKine() {
+		if !rec.Spec.HasDatabase() {
 			continue
 		}
 		name := "database of cluster " + rec.Ref.Name

@@ -3,6 +3,7 @@ package starter
 import (
 	"context"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -29,7 +30,7 @@ func (e *clusterExport) addClaimedNodes(ctx context.Context) bool {
 
 // runningInstaller asks a node of a pool for its system. It is empty on a cloud, and if that is not known.
 func (e *clusterExport) runningInstaller(ctx context.Context, n exportedNode) string {
-	if !e.rec.Spec.Cloud.HasPool() {
+	if !catalog.Of(e.rec.Spec.Cloud).Installs {
 		return ""
 	}
 	h, err := e.via.hardware(ctx, e.bundle, n.Address)
@@ -41,7 +42,7 @@ func (e *clusterExport) runningInstaller(ctx context.Context, n exportedNode) st
 
 // withInstaller returns the config of a pool's node with the installer of its system. The node's own keeps that of its first installation.
 func (e *clusterExport) withInstaller(n *exportedNode, config secrets.Value) secrets.Value {
-	if !e.rec.Spec.Cloud.HasPool() {
+	if !catalog.Of(e.rec.Spec.Cloud).Installs {
 		return config
 	}
 	if n.Installer == "" {

@@ -83,7 +83,7 @@ func confirmRelease(ctx context.Context, a *app, name string, yes bool) (cluster
 		return rec, nil
 	}
 	text := fmt.Sprintf("Ichor stops managing cluster %q for good: no scaling, repair, backups or upgrades. Nothing is deleted.", name)
-	if rec.Spec.UsesKine() {
+	if rec.Spec.HasDatabase() {
 		text += " A cluster with kine cannot be imported again."
 	}
 	return rec, a.confirmed("stop managing cluster "+name, text, name)
@@ -109,7 +109,7 @@ func printReleased(out io.Writer, r api.ReleaseResult, spec cluster.Spec) error 
 		return err
 	}
 	fmt.Fprintln(out, "\nThe Cluster Autoscaler has lost its provider, and no more backups are taken. Existing backups stay.")
-	if spec.UsesKine() {
+	if spec.HasDatabase() {
 		fmt.Fprintln(out, objectsStay(spec)+" Back that up yourself: Talos' etcd snapshots hold no objects.")
 	}
 	for _, n := range r.Notes {

@@ -25,6 +25,7 @@ import (
 )
 
 func newInit(a *app) *cobra.Command {
+	words := cloudWordsOf(catalog.Clouds())
 	c := &cobra.Command{
 		Use:   "init NAME",
 		Short: "Write the spec of a new cluster to NAME.yaml",
@@ -33,14 +34,14 @@ the cloud and never overwrites a file. Run ichor up first, because init needs an
 worker to list your account's zones, flavors and versions.
 
 Every question has a flag. With --yes or without a terminal, omitted flags take their
-defaults. You must still specify --cloud and, on AWS, a region. With --cloud machines, init
+defaults. You must still specify --cloud and, on ` + words.regional + `, a region. With --cloud machines, init
 reads your own machines instead, needs no worker, and also writes pool.yaml.
 
 init ends with the checks of ichor doctor -f and ichor plan, and names the next command.
 
 With the datastores kine and sqlite, the spec gets a reference to a URL, never the URL.
 
-On AWS, init also shows the list prices of machines.
+Where a cloud publishes them, init also shows the list prices of machines.
 
 Of your own machines, the first become control planes and the others worker nodes. A disk
 with data is overwritten only if you allow that when asked, or with --erase.`,
@@ -80,9 +81,10 @@ with data is overwritten only if you allow that when asked, or with --erase.`,
 }
 
 func addInitFlags(f *pflag.FlagSet) {
-	f.String("cloud", "", "cloud provider: aws, cloudscale, or machines for your own")
-	f.String("credentials", "", "reference to the cloud credentials (default: env:CLOUDSCALE_API_TOKEN; on AWS, \"chain:\")")
-	f.String("region", "", "region on AWS (default: that of --zone, AWS_REGION or AWS_DEFAULT_REGION)")
+	words := cloudWordsOf(catalog.Clouds())
+	f.String("cloud", "", "cloud provider: "+words.names)
+	f.String("credentials", "", "reference to the cloud credentials (default: "+words.credentials+")")
+	f.String("region", "", "region on "+words.regional+" (default: that of --zone, "+words.regionVariables+")")
 	f.String("zone", "", "zone of the machines (default: the account's first zone)")
 	f.String("control-planes", "", "number of control planes: 1, 3 or 5 (default: 1; with three or more own machines, 3)")
 	f.String("control-plane-flavor", "", "flavor of the control planes (default: the smallest suitable one)")

@@ -27,7 +27,7 @@ func (s *setup) askDatastore(ctx context.Context) error {
 			{cluster.DatastoreSQLite, "on a single control plane, replicated to your S3 bucket; see " + cluster.DatastoreChoice},
 		},
 		accept: func(answer string) error {
-			if s.spec.Datastore = strings.ToLower(answer); s.spec.Datastore != cluster.DefaultDatastore && !s.spec.UsesKine() {
+			if s.spec.Datastore = strings.ToLower(answer); s.spec.Datastore != cluster.DefaultDatastore && !s.spec.RunsKine() {
 				return errors.New("must be etcd, kine for PostgreSQL, or sqlite")
 			}
 			if n := s.spec.ControlPlane.Replicas; n > 1 && !s.spec.AddsControlPlanes() {
@@ -43,7 +43,7 @@ func (s *setup) askDatastore(ctx context.Context) error {
 	switch err := s.ask(ctx, q); {
 	case err != nil:
 		return err
-	case s.spec.UsesKine():
+	case s.spec.RunsKine():
 		return s.askKine(ctx)
 	case given >= 0:
 		return usageError{fmt.Errorf("--%s is not used with the datastore etcd", kineFlags[given])}
@@ -86,7 +86,7 @@ func (s *setup) askKine(ctx context.Context) error {
 }
 
 func renderDatastore(spec cluster.Spec, line func(comment, format string, args ...any)) {
-	if !spec.UsesKine() {
+	if !spec.RunsKine() {
 		return
 	}
 	where := "PostgreSQL"
@@ -104,7 +104,7 @@ func renderDatastore(spec cluster.Spec, line func(comment, format string, args .
 
 // addUncheckedDatabase says how to check a database, which only a worker can do.
 func (p *poolSetup) addUncheckedDatabase(out *initResult) {
-	if p.spec.UsesKine() {
+	if p.spec.RunsKine() {
 		reason := "the " + serverOf(p.spec) + " was not checked; with a running worker, check it with: " + string(remedy.CheckSpec(p.file))
 		out.Warnings = append(out.Warnings, plan.Refusal{Field: cluster.KineURLField, Reason: reason})
 	}

@@ -123,7 +123,7 @@ func (s *setup) cloudFields() string {
 	switch {
 	case s.pool != nil:
 		return "pool: {file: " + yamlScalar(c.Pool.File) + "}"
-	case c.Credentials != s.defaults.Credentials:
+	case c.Credentials != s.cloud.Defaults.Credentials:
 		return "zone: " + yamlScalar(c.Zone) + yamlField("credentials", c.Credentials)
 	}
 	return "zone: " + yamlScalar(c.Zone)

@@ -36,10 +36,9 @@ type setup struct {
 	// testedTalos are the minor versions that have run on real nodes.
 	testedTalos []string
 
-	cloud    catalog.Cloud
-	defaults preset.Cloud
-	offer    api.Offer
-	spec     cluster.Spec
+	cloud catalog.Cloud
+	offer api.Offer
+	spec  cluster.Spec
 	// pool is nil for a cloud.
 	pool *poolSetup
 	// prices has the flavors whose price was requested; it is zero if there is none. noPrices is set once the price list has failed.
@@ -102,7 +101,6 @@ func (s *setup) askCloud(ctx context.Context) error {
 				return errors.New("must be " + choices)
 			}
 			s.cloud, s.spec.Cloud.Provider, s.spec.Talos.Extensions = k, k.Name, k.ImageExtensions
-			s.defaults, _ = preset.CloudNamed(k.Name)
 			return nil
 		},
 	})
@@ -111,11 +109,11 @@ func (s *setup) askCloud(ctx context.Context) error {
 func (s *setup) askCredentials(ctx context.Context) error {
 	forms := "env:VARIABLE or file:/PATH"
 	if s.cloud.Chain {
-		forms = "chain: for the AWS SDK's default chain, chain:PROFILE, " + forms
+		forms = "chain: for the " + s.cloud.Title + " SDK's default chain, chain:PROFILE, " + forms
 	}
 	return s.ask(ctx, initQuestion{
 		flag: "credentials", title: "Where does the worker find the credentials? Enter a reference, not the secret:\n" + forms,
-		fallback: s.defaults.Credentials, hint: forms,
+		fallback: s.cloud.Defaults.Credentials, hint: forms,
 		accept: func(answer string) error {
 			s.spec.Cloud.Credentials = answer
 			return s.problemOf("spec.cloud.credentials")
@@ -137,10 +135,13 @@ func (s *setup) askRegion(ctx context.Context) error {
 		s.spec.Cloud.Zone = cmp.Or(zone, k.Zone)
 		return nil
 	}
-	example := k.RegionOf(k.Zone)
+	example, region := k.RegionOf(k.Zone), ""
+	for _, name := range k.Environment.Region {
+		region = cmp.Or(region, s.getenv(name))
+	}
 	return s.ask(ctx, initQuestion{
 		flag: "region", title: "Region, for example " + example, hint: "a region such as " + example,
-		fallback: cmp.Or(s.getenv("AWS_REGION"), s.getenv("AWS_DEFAULT_REGION")),
+		fallback: region,
 		accept: func(answer string) error {
 			if k.RegionOf(answer) != answer {
 				return errors.New("must be a region such as " + example)

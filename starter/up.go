@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/internal/ops"
@@ -42,7 +43,7 @@ func newUp(a *app) *cobra.Command {
 		Long: `up starts a Temporal server, an Ichor worker and the console in the background. They listen on
 loopback and keep their state in your data folder. Other commands find them automatically.
 
-Your shell's ICHOR_*, AWS_* and CLOUDSCALE_* variables are saved for the worker.
+Your shell's ` + cloudWordsOf(catalog.Clouds()).saved + ` variables are saved for the worker.
 
 up uses the temporal CLI in PATH, or downloads a release and verifies its checksum.
 

@@ -9,6 +9,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -44,7 +45,7 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Clien
 		return nil
 	}
 	text := fmt.Sprintf("The given patches replace machines of %s in cluster %q: %s.", strings.Join(groups, ", "), rec.Ref.Name,
-		plan.ReplacementLoss(rec.Spec.Cloud.HasPool()))
+		plan.ReplacementLoss(catalog.Of(rec.Spec.Cloud).Resets))
 	if rec.Spec.Cloud.HasPool() {
 		text += " If the pool has no free machine, " + reinstalledText + "."
 	}

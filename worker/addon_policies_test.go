@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -64,7 +65,9 @@ func TestClustersShareTheRoleOfMachines(t *testing.T) {
 		}
 	}
 	kept := keptStore(t)
-	clouds := registry.New(registry.Options{Secrets: newResolver(config{}, nil), InstanceProfile: "ichor-nodes", Rate: 1000, Identify: true})
+	clouds := registry.New(registry.Options{
+		Secrets: newResolver(config{}, nil), Settings: registry.Settings{catalog.AWSNodeProfile: new("ichor-nodes")}, Rate: 1000, Identify: true,
+	})
 	records := &activities.Records{Store: kept, Policies: addons.Policies{Clouds: clouds, Store: kept}, Now: time.Now}
 	installer := &addons.Addons{Store: kept, Kube: &activities.KubeClients{Store: kept, Kube: applied{}}, Clouds: clouds, Timing: wire.DefaultTiming()}
 

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/codec"
 	"github.com/ichor-project/ichor/internal/settings"
@@ -27,30 +27,25 @@ type config struct {
 	Store         string
 	StoreKey      string
 	FactoryURL    string
-	CloudscaleURL string
-	// CloudscaleUserData is wholeConfig or firstDocument.
-	CloudscaleUserData string
-	// InstanceProfile and ControlPlaneProfile are for machines on AWS.
-	InstanceProfile     string
-	ControlPlaneProfile string
-	MetricsListen       string
-	OTLPEndpoint        string
-	LogFormat           string
-	LogLevel            string
-	CodecKeys           string
-	CodecClear          codec.Clear
-	SecretEnv           string
-	SecretFiles         string
-	RequestRate         float64
-	Activities          int
-	Sweep               wire.SweepSettings
-	Backups             backup.BackupSettings
-	SnapshotsKept       int
-	BackupStores        string
-	Scratch             string
-	EtcdPrograms        string
-	Objects             controller.Settings
-	Notify              notifySettings
+	Clouds        registry.Settings
+	MetricsListen string
+	OTLPEndpoint  string
+	LogFormat     string
+	LogLevel      string
+	CodecKeys     string
+	CodecClear    codec.Clear
+	SecretEnv     string
+	SecretFiles   string
+	RequestRate   float64
+	Activities    int
+	Sweep         wire.SweepSettings
+	Backups       backup.BackupSettings
+	SnapshotsKept int
+	BackupStores  string
+	Scratch       string
+	EtcdPrograms  string
+	Objects       controller.Settings
+	Notify        notifySettings
 
 	Timing        wire.Timing
 	Settle        time.Duration
@@ -60,18 +55,11 @@ type config struct {
 	CloudPoll     time.Duration
 }
 
-// User data of machines on cloudscale.ch.
-const (
-	wholeConfig   = "whole"
-	firstDocument = "first-document"
-)
-
 // defaultConfig returns the defaults, which suit real clouds.
 func defaultConfig() config {
 	return config{
-		TaskQueue: api.TaskQueue, FactoryURL: "https://factory.talos.dev", CloudscaleURL: "https://api.cloudscale.ch/",
-		CloudscaleUserData: wholeConfig,
-		MetricsListen:      "127.0.0.1:9090", LogFormat: "text", LogLevel: "info", CodecClear: codec.Accept, RequestRate: 10, Activities: 200,
+		TaskQueue: api.TaskQueue, FactoryURL: "https://factory.talos.dev",
+		MetricsListen: "127.0.0.1:9090", LogFormat: "text", LogLevel: "info", CodecClear: codec.Accept, RequestRate: 10, Activities: 200,
 		Timing: wire.DefaultTiming(),
 		// An orphan costs little in half an hour, and a machine that is being created must never
 		// count as one.
@@ -87,11 +75,9 @@ const ofCloud = "depends on the cloud"
 // parseConfig reads environment and flags and reports every problem at once.
 func parseConfig(args []string, getenv func(string) string, out io.Writer) (config, error) {
 	c := defaultConfig()
-	if v := getenv("CLOUDSCALE_API_URL"); v != "" {
-		c.CloudscaleURL = v
-	}
 	s := settings.New("ichor-worker", getenv, out)
 	c.define(s)
+	c.Clouds = registry.DefineSettings(s, getenv, false)
 	err := s.Parse(args)
 	if errors.Is(err, flag.ErrHelp) || errors.Is(err, settings.ErrVersion) {
 		return c, err
@@ -105,11 +91,6 @@ func (c *config) define(s *settings.Set) {
 	s.Text("store", &c.Store, "URL of the encrypted store (default: in the user's data folder)")
 	s.Text("store-key", &c.StoreKey, "URL of the store's key (default: a key file beside a file store)")
 	s.Text("factory-url", &c.FactoryURL, "Image Factory")
-	s.Text("cloudscale-url", &c.CloudscaleURL, "cloudscale.ch API; CLOUDSCALE_API_URL is read too")
-	s.Text("cloudscale-user-data", &c.CloudscaleUserData,
-		"user data of machines on cloudscale.ch: whole, or first-document if the API refuses several YAML documents")
-	s.Text("aws-instance-profile", &c.InstanceProfile, "instance profile of machines on AWS; empty for none")
-	s.Text("aws-control-plane-profile", &c.ControlPlaneProfile, "instance profile of control planes on AWS, if it differs")
 	s.Text("metrics-listen", &c.MetricsListen, "address of /metrics, /healthz and /readyz; empty for none")
 	s.Text("otlp-endpoint", &c.OTLPEndpoint, "where to send OpenTelemetry traces; empty for none")
 	s.Text("log-format", &c.LogFormat, "text or json")
@@ -177,9 +158,7 @@ func (c *config) validate() []error {
 	if c.LogFormat != "text" && c.LogFormat != "json" {
 		problems = append(problems, fmt.Errorf("log-format: %q is neither text nor json", c.LogFormat))
 	}
-	if u := c.CloudscaleUserData; u != wholeConfig && u != firstDocument {
-		problems = append(problems, fmt.Errorf("cloudscale-user-data: %q is neither %s nor %s", u, wholeConfig, firstDocument))
-	}
+	problems = append(problems, c.Clouds.Problems()...)
 	if m := c.Sweep.Mode; m != wire.SweepOff && m != wire.SweepReport && m != wire.SweepDelete {
 		problems = append(problems, fmt.Errorf("sweep: %q is none of off, report and delete", m))
 	}
@@ -187,9 +166,6 @@ func (c *config) validate() []error {
 		problems = append(problems, err)
 	}
 	problems = append(problems, c.Notify.read()...)
-	if !strings.HasSuffix(c.CloudscaleURL, "/") {
-		c.CloudscaleURL += "/"
-	}
 	if c.MetricsListen != "" {
 		if _, _, err := net.SplitHostPort(c.MetricsListen); err != nil {
 			problems = append(problems, fmt.Errorf("metrics-listen: %q is not host:port", c.MetricsListen))

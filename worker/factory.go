@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -21,7 +22,7 @@ func (f factoryAdapter) Pin(ctx context.Context, spec cluster.Spec, os cluster.T
 		Platform: caps.TalosPlatform, Arch: cmp.Or(arch, cluster.DefaultArch), Format: caps.ImageFormat,
 	})
 	out.Arch = arch
-	if caps.Pool {
+	if catalog.Of(spec.Cloud).Installs {
 		out.Image = "" // nothing is imported: people boot the ISO, and machines pull the installer
 	}
 	return out, err

@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/workflows"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -50,8 +51,8 @@ func TestFlagWinsOverEnvironment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Timing.Poll != 5*time.Second || c.Settle != 4*time.Second || c.CloudscaleURL != "http://127.0.0.1:1/" {
-		t.Errorf("poll %s, settle %s, URL %s", c.Timing.Poll, c.Settle, c.CloudscaleURL)
+	if c.Timing.Poll != 5*time.Second || c.Settle != 4*time.Second || *c.Clouds[catalog.CloudscaleURL] != "http://127.0.0.1:1" {
+		t.Errorf("poll %s, settle %s, URL %s", c.Timing.Poll, c.Settle, *c.Clouds[catalog.CloudscaleURL])
 	}
 }
 

@@ -44,7 +44,7 @@ type ensureSnapshot func(name string, write func(io.Writer) error) error
 // take stores a snapshot of the first control plane that provides one, and returns the name of its node; none if the snapshot was
 // stored already. If only a member without a leader provides one, the snapshot's name gets a suffix. Errors: Unavailable when none does.
 func (g *snapshotSources) take(ctx context.Context, op, name string, ensure ensureSnapshot) (node string, noLeader bool, err error) {
-	if g.rec.Spec.UsesKine() { // Talos' snapshot has no objects
+	if g.rec.Spec.HasDatabase() { // Talos' snapshot has no objects
 		return "", false, ensure(name, func(w io.Writer) error {
 			if !g.mayLag {
 				if err := g.databases.AwaitReplica(ctx, g.rec); err != nil {

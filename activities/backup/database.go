@@ -226,7 +226,7 @@ const databaseAttempts = 3
 
 // findKept notes whether a recovery goes on with the objects in the database, and needs no backup. Errors: those of wantedDatabase and findReplica.
 func (b *Backups) findKept(ctx context.Context, l lostRecord, key string, out *FindBackupResult) (err error) {
-	if !l.rec.Spec.UsesKine() {
+	if !l.rec.Spec.HasDatabase() {
 		if key == "" {
 			return fault.New(fault.Invalid, "", "key: is required for a cluster with etcd, the store key of a backup")
 		}

@@ -117,7 +117,7 @@ const leastRaise = 1_000_000_000
 
 // membersOf returns names that backups share only if nothing was dropped between them. A database has no members, so its revision tells that.
 func membersOf(spec cluster.Spec, has cluster.EtcdSnapshot) []string {
-	if spec.UsesKine() {
+	if spec.HasDatabase() {
 		return []string{strconv.FormatInt(has.Revision/leastRaise, 10)}
 	}
 	return has.Members

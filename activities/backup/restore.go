@@ -151,7 +151,7 @@ func (r *restore) deliver(ctx context.Context, service string) (bool, string, er
 	const op = "restore etcd"
 	node, err := r.in.Target.Node, r.send(ctx)
 	switch {
-	case err == nil, fault.Is(err, fault.Ambiguous), r.rec.Spec.UsesKine() && fault.Is(err, fault.Unavailable):
+	case err == nil, fault.Is(err, fault.Ambiguous), r.rec.Spec.HasDatabase() && fault.Is(err, fault.Unavailable):
 		r.sent, r.accepted = time.Now(), err == nil
 		return false, "sent the snapshot", nil
 	case fault.Is(err, fault.Unsafe) && service != activities.EtcdFailed:
@@ -173,7 +173,7 @@ func (r *restore) send(ctx context.Context) error {
 	if err := activities.Identify(ctx, rs.Machines, r.bundle, r.in.Target.Node); err != nil {
 		return err
 	}
-	if r.rec.Spec.UsesKine() {
+	if r.rec.Spec.HasDatabase() {
 		return rs.Machines.Bootstrap(ctx, r.bundle, r.in.Target.Node.Address)
 	}
 	read := func(w io.Writer) error {
@@ -192,7 +192,7 @@ func (r *restore) send(ctx context.Context) error {
 // raise raises the revision of kine's database before etcd starts. It may be an earlier copy, which no new control plane can notice, while
 // kubelets know later revisions.
 func (r *restore) raise(ctx context.Context) error {
-	if !r.rec.Spec.UsesKine() || r.rec.Spec.HasReplica() { // each generation begins with a raised one
+	if !r.rec.Spec.HasDatabaseServer() { // each generation begins with a raised one
 		return nil
 	}
 	k, err := r.restores.Databases.Recorded(ctx, r.rec)

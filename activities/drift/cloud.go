@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -119,7 +120,7 @@ func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []pla
 
 // shown returns what a cloud shows of a machine. A pool only repeats the zone that a group has asked for, or that an import has assumed.
 func shown(m cloud.Machine, c cluster.Cloud) plan.CloudMachine {
-	if c.HasPool() {
+	if catalog.Of(c).NoPlacement {
 		m.Zone = ""
 	}
 	d := m.Details

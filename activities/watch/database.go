@@ -25,7 +25,7 @@ func (w *Watch) seeDatabase(ctx context.Context, in WatchNodesInput, silent bool
 		return known
 	}
 	rec, bundle, err := activities.OpenCluster(ctx, w.Kube.Store, in.Cluster)
-	if err != nil || !rec.Spec.UsesKine() {
+	if err != nil || !rec.Spec.HasDatabase() {
 		return known
 	}
 	k, err := w.Databases.Recorded(ctx, rec)

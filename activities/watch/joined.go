@@ -81,11 +81,14 @@ func joined(n cluster.KubeNode, providerID string) (bool, string) {
 		return false, fmt.Sprintf("the node has provider ID %s, the machine %s", n.ProviderID, providerID)
 	case !n.Ready:
 		return false, "not Ready: " + n.Reason
-	case n.Uninitialized && strings.HasPrefix(providerID, catalog.AWS().Specifics.ProviderIDPrefix()):
-		return false, "not initialised by the cloud controller manager; check that the control planes have an instance profile " +
-			"(the worker's ICHOR_AWS_INSTANCE_PROFILE) whose role has docs/reference/aws-iam-node-policy.json"
 	case n.Uninitialized:
-		return false, "not initialised by the cloud controller manager"
+		why := "not initialised by the cloud controller manager"
+		for _, k := range catalog.Clouds() {
+			if check := k.Defaults.Controller.Check; check != "" && strings.HasPrefix(providerID, k.Specifics.ProviderIDPrefix()) {
+				why += "; " + check
+			}
+		}
+		return false, why
 	case n.ProviderID == "":
 		return false, "has no provider ID"
 	}

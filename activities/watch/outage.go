@@ -27,7 +27,7 @@ func (w *Watch) seeOutage(ctx context.Context, in WatchGroupInput) (out outageVi
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	rec, _, err := activities.ReadRecord(ctx, w.Kube.Store, in.Owner.Cluster)
-	if out.kine = err == nil && rec.Spec.UsesKine() && rec.Phase == cluster.PhaseReady; out.kine {
+	if out.kine = err == nil && rec.Spec.HasDatabase() && rec.Phase == cluster.PhaseReady; out.kine {
 		out.planes, _ = w.States.GroupState(ctx, rec.Ref, cluster.ControlPlaneGroup)
 	}
 	return out
@@ -68,6 +68,6 @@ func (w *Watch) apiDoubts(ctx context.Context, rec cluster.Record, planes *activ
 
 // mayHaveGoneBack reports whether the database may have lost writes without protectWorkers knowing it.
 func mayHaveGoneBack(rec cluster.Record, planes *activities.GroupState) bool {
-	return rec.Spec.UsesKine() && (planes == nil || planes.Database.Fault != "" || planes.Database.Replica.Fault == cluster.ReplicaUnreadable ||
+	return rec.Spec.HasDatabase() && (planes == nil || planes.Database.Fault != "" || planes.Database.Replica.Fault == cluster.ReplicaUnreadable ||
 		rec.Survivors.Since.Before(planes.Database.WentBack))
 }

@@ -83,6 +83,11 @@ func New(o Options) (*Provider, error) {
 	}, nil
 }
 
+// Open is the cloud.Open of Nimbus.
+func Open(_ context.Context, a cloud.Access) (cloud.Provider, error) {
+	return New(Options{Token: a.Credentials, BaseURL: a.Settings[URLSetting], Rate: a.Rate, Waits: a.Waits, Observe: a.Observe})
+}
+
 // Capabilities implements cloud.Provider.
 func (p *Provider) Capabilities() cloud.Capabilities {
 	return p.calls.Waits.In(cloud.Capabilities{

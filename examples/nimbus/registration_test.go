@@ -2,50 +2,51 @@ package nimbus_test
 
 import (
 	"context"
-	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/examples/nimbus"
 	"github.com/ichor-project/ichor/internal/catalog"
-	"github.com/ichor-project/ichor/internal/check"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/settings"
+	"github.com/ichor-project/ichor/starter"
 )
 
-// spec returns a spec for Nimbus.
-func spec(t *testing.T) cluster.Cluster {
-	t.Helper()
-	text, err := os.ReadFile("../demo.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, _, err := cluster.Decode(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Spec.Cloud = cluster.Cloud{Provider: nimbus.Catalog().Name, Zone: "north", Credentials: "env:NIMBUS_TOKEN"}
-	return c
-}
+// The file of a real cloud's entry has this line.
+func init() { catalog.Add(nimbus.Catalog()) }
+
+const smallSpec = `apiVersion: ichor.dev/v1alpha1
+kind: Cluster
+metadata: {name: demo}
+spec:
+  cloud: {provider: nimbus, zone: north}
+  talos: {version: v1.13.5}
+  kubernetes: {version: v1.35.2}
+  network: {adminCIDRs: [203.0.113.7/32]}
+  endpoint: {loadBalancer: {}}
+  controlPlane: {replicas: 1, flavor: small}
+`
 
 func TestRegistryOpensIt(t *testing.T) {
 	clouds := registry.Clouds()
-	known := nimbus.Catalog()
-	clouds[known.Name] = registry.Cloud{
-		Cloud: known,
-		Open: func(_ context.Context, a registry.Account, o registry.Options) (cloud.Provider, error) {
-			return nimbus.New(nimbus.Options{
-				Token: a.Credentials, BaseURL: "https://api.nimbus.example", Rate: o.Rate, Waits: o.Waits, Observe: a.Observe,
-			})
-		},
+	clouds["nimbus"] = nimbus.Open
+	var help strings.Builder
+	flags := settings.New("ichor-worker", func(string) string { return "" }, &help)
+	values := registry.DefineSettings(flags, func(string) string { return "" }, false)
+	if _ = flags.Parse([]string{"--help"}); !strings.Contains(help.String(), "ICHOR_NIMBUS_URL") {
+		t.Errorf("the worker lacks the setting:\n%s", &help)
 	}
-	accounts := registry.New(registry.Options{Clouds: clouds, Secrets: token{}})
-	p, account, err := accounts.Open(t.Context(), spec(t).Spec.Cloud)
-	if err != nil || account == "" {
-		t.Fatalf("account %q, %v", account, err)
+	accounts := registry.New(registry.Options{Clouds: clouds, Settings: values, Secrets: token{}})
+	account := cluster.Cloud{Provider: "nimbus", Zone: "north", Credentials: "env:NIMBUS_TOKEN"}
+	p, name, err := accounts.Open(t.Context(), account)
+	if err != nil || name == "" {
+		t.Fatalf("account %q, %v", name, err)
 	}
 	if diff := cmp.Diff(nimbus.DefaultWaits().In(p.Capabilities()), p.Capabilities()); diff != "" {
 		t.Errorf("waits (-the cloud's own +opened with):\n%s", diff)
@@ -59,17 +60,31 @@ func (token) Resolve(context.Context, secrets.Ref) (secrets.Value, error) {
 	return secrets.NewValue([]byte("a-token")), nil
 }
 
-func TestSpecsMayNameIt(t *testing.T) {
-	known := append(catalog.Clouds(), nimbus.Catalog())
-	if p := check.Spec(spec(t), check.Options{Clouds: known}); len(p) > 0 {
-		t.Errorf("a good spec: %v", p)
+func TestCommandsKnowIt(t *testing.T) {
+	for _, name := range []string{"XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_CACHE_HOME"} {
+		t.Setenv(name, t.TempDir())
 	}
-	if p := check.Spec(spec(t), check.Options{}); !p.Has("spec.cloud.provider") {
-		t.Errorf("a cloud that is not registered: %v", p)
+	for _, tc := range []struct {
+		command, spec string
+		code          int
+		texts         []string
+	}{
+		{"plan -f - --offline", smallSpec, 0, []string{"10.200.0.0/24", "kube-system/nimbus", "env:NIMBUS_TOKEN", cluster.ControllerManifest}},
+		{"validate -f -", strings.Replace(smallSpec, "north", "east", 1), 3, []string{"nimbus has no such zone; it has north, south"}},
+		{"init --help", "", 0, []string{"aws, cloudscale, nimbus, or machines", `"env:NIMBUS_TOKEN" on Nimbus`}},
+		{"up --help", "", 0, []string{"NIMBUS_*"}},
+	} {
+		var out strings.Builder
+		code := starter.Systems{}.Run(t.Context(), strings.Fields(tc.command), strings.NewReader(tc.spec), &out, &out)
+		if code != tc.code || slices.ContainsFunc(tc.texts, func(text string) bool { return !strings.Contains(out.String(), text) }) {
+			t.Errorf("ichor %s exits with %d; want %d and %q:\n%s", tc.command, code, tc.code, tc.texts, &out)
+		}
 	}
-	otherZone := spec(t)
-	otherZone.Spec.Cloud.Zone = "east"
-	if p := check.Spec(otherZone, check.Options{Clouds: known}); !p.Has("spec.cloud.zone") {
-		t.Errorf("an unknown zone: %v", p)
+}
+
+func TestUpSavesItsVariables(t *testing.T) {
+	saved := local.Env{}.Merge(local.Env{"NIMBUS_TOKEN": "a-token", "OTHER_TOKEN": "unrelated"})
+	if diff := cmp.Diff(local.Env{"NIMBUS_TOKEN": "a-token"}, saved); diff != "" {
+		t.Error(diff)
 	}
 }

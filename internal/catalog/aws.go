@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	_ "embed"
 	"regexp"
 	"strconv"
 )
@@ -13,6 +14,17 @@ const (
 	AWSInstanceProfile = "instanceProfile"
 )
 
+// Settings of the worker for AWS.
+const (
+	AWSNodeProfile         = "aws-instance-profile"
+	AWSControlPlaneProfile = "aws-control-plane-profile"
+)
+
+//go:embed aws.yaml
+var awsController string
+
+func init() { Add(AWS()) }
+
 // AWS describes Amazon EC2. Sources: user data, the limit of an instance before base64 (EC2,
 // instance user data); SpreadLimit, a placement group in one zone (EC2, placement strategies);
 // networks, a VPC is at most a /16, and a zone's subnet, an eighth of it, at least a /28, of
@@ -20,11 +32,12 @@ const (
 // MinDiskGiB and AMD64DiskGiB, the disks have 8.98 GiB for arm64 and 10.93 for amd64 (Talos, imager profiles);
 // Unbootable, Talos on AWS, prerequisites;
 // the hypervisor's memory, measurements of Karpenter's provider for AWS (memoryOverheadBytes), of
-// which only the family vt1 keeps more; VolumeZoneLabel, NodeGetInfo of the EBS driver.
+// which only the family vt1 keeps more; VolumeZoneLabel, NodeGetInfo of the EBS driver; the controller is released for each
+// minor version of Kubernetes (KEP-1771), and its tags are those of registry.k8s.io, which kubernetes/k8s.io lists.
 func AWS() Cloud {
 	return Cloud{
-		Name: "aws", Zone: "eu-central-1a", ZoneForm: awsZone, RegionOf: awsRegion.FindString, Regional: true,
-		VolumeZoneLabel: "topology.ebs.csi.aws.com/zone", SizeOf: awsSize,
+		Name: "aws", Title: "AWS", Zone: "eu-central-1a", ZoneForm: awsZone, RegionOf: awsRegion.FindString, Regional: true,
+		VolumeZoneLabel: "topology.ebs.csi.aws.com/zone", SizeOf: awsSize, AMD64: awsIsAMD64, ImageSchematic: AWSPublished,
 		Suggested: awsSuggested, Preferred: "t3.medium", ImageExtensions: []string{"siderolabs/ecr-credential-provider"},
 		UserDataMax: 16 << 10, UserDataGzip: true, MinDiskGiB: 10, AMD64DiskGiB: 11, SpreadLimit: 7, HypervisorMiB: 128, HypervisorPercent: 3,
 		NetworkBits: [2]int{16, 25}, ZoneBits: 3, ZoneTaken: 6, OpenEndpoint: true, PrivateNodes: true, Spot: true,
@@ -34,6 +47,29 @@ func AWS() Cloud {
 			Platform: "aws", ProviderID: "aws:///ZONE/INSTANCE", NamedEndpoint: true,
 			Controllers: []string{"provider-aws/cloud-controller-manager", "aws-ebs-csi-driver"},
 			Secrets:     []string{"kube-system/aws-secret"},
+		},
+		Defaults: Defaults{Credentials: "chain:", CIDR: "10.200.0.0/16", Controller: Controller{
+			Manifest: awsController,
+			Releases: []Release{
+				{"v1.31", "v1.31.9"},
+				{"v1.32", "v1.32.8"},
+				{"v1.33", "v1.33.4"},
+				{"v1.34", "v1.34.3"},
+				{"v1.35", "v1.35.2"},
+				{"v1.36", "v1.36.1"},
+				{"v1.37", "v1.37.0"},
+			},
+			Check: "check that the control planes have an instance profile (the worker's ICHOR_AWS_INSTANCE_PROFILE) " +
+				"whose role has docs/reference/aws-iam-node-policy.json",
+		}},
+		Environment: Environment{
+			Prefix: "AWS_", OpensStores: true, Region: []string{"AWS_REGION", "AWS_DEFAULT_REGION"},
+			Identity:     []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE"},
+			IdentityKeys: []string{"AWS_ACCESS_KEY_ID", "AWS_PROFILE"},
+			Settings: []Setting{
+				{Name: AWSNodeProfile, Usage: "instance profile of machines on AWS; empty for none"},
+				{Name: AWSControlPlaneProfile, Usage: "instance profile of control planes on AWS, if it differs"},
+			},
 		},
 	}
 }
@@ -77,22 +113,10 @@ func awsSize(flavor string) (Size, bool) {
 // awsGraviton matches the instance types for arm64: a g follows the generation (EC2, instance type naming conventions), except in A1.
 var awsGraviton = regexp.MustCompile(`^([a-z]+[0-9]+g|a1\.)`)
 
-// IsAMD64 reports whether the name of a flavor shows that its processor is amd64.
-func (k Cloud) IsAMD64(flavor string) bool {
-	return k.Name == "cloudscale" || k.Name == "aws" && awsType.MatchString(flavor) && !awsGraviton.MatchString(flavor)
+func awsIsAMD64(flavor string) bool {
+	return awsType.MatchString(flavor) && !awsGraviton.MatchString(flavor)
 }
 
-// Ids of schematics at the Image Factory. AWSPublished is that of the images that Talos
-// publishes on AWS since v1.12; its only extension is siderolabs/ecr-credential-provider (Talos,
-// cloud image uploader).
-const (
-	AWSPublished = "10e276a06c1f86b182757a962258ac00655d3425e5957f617bdc82f06894e39b"
-	noExtensions = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
-)
-
-// Serves reports whether a node with one schematic needs no reinstallation when its cluster's
-// record has another. Older releases created clusters on AWS without extensions from published
-// images, so their nodes have one extension more than the record.
-func (k Cloud) Serves(runs, recorded string) bool {
-	return runs == recorded || k.Name == "aws" && runs == AWSPublished && recorded == noExtensions
-}
+// AWSPublished is the schematic of the images that Talos publishes on AWS since v1.12; its only extension is
+// siderolabs/ecr-credential-provider (Talos, cloud image uploader).
+const AWSPublished = "10e276a06c1f86b182757a962258ac00655d3425e5957f617bdc82f06894e39b"

@@ -1,5 +1,5 @@
-// Package catalog has what is known of each cloud without a request to it: its names and its
-// limits. Validation, commands and the cloud's provider all read them here, and only here.
+// Package catalog has what is known of each cloud without a request to it: its names, limits, capabilities,
+// defaults and settings. Validation, commands and the cloud's provider all read them here, and only here.
 // Requests to clouds are in internal/cloud.
 package catalog
 
@@ -14,8 +14,8 @@ import (
 
 // Cloud describes a cloud.
 type Cloud struct {
-	// Name is the value of spec.cloud.provider.
-	Name string
+	// Name is the value of spec.cloud.provider, and Title how texts call the cloud.
+	Name, Title string
 	// Zone is an example of a zone, for messages.
 	Zone string
 	// Zones lists the zones; empty when they are not known in advance.
@@ -31,12 +31,16 @@ type Cloud struct {
 	VolumeZoneLabel string
 	// SizeOf returns what the name of a flavor says of its size. It is nil where names say nothing.
 	SizeOf func(flavor string) (Size, bool)
+	// AMD64 reports whether the name of a flavor shows that its processor is amd64. It is nil where names do not.
+	AMD64 func(flavor string) bool
 	// Suggested matches the general-purpose flavors that ichor init lists first; nil matches all.
 	Suggested *regexp.Regexp
 	// Preferred is the flavor that ichor init proposes where it is offered; empty for the smallest suggested one.
 	Preferred string
 	// ImageExtensions are the system extensions of the images that Talos publishes in the cloud. A cluster with exactly these imports none.
 	ImageExtensions []string
+	// ImageSchematic is their schematic.
+	ImageSchematic string
 	// Regional says that accounts are separate in each region, so that all zones of a cluster
 	// are in one region.
 	Regional bool
@@ -79,7 +83,7 @@ type Cloud struct {
 	// "chain:" or "chain:PROFILE".
 	Chain bool
 	// NeedsController says that nodes stay tainted until a cloud controller manager has run,
-	// either the built-in one of package preset or one of the spec.
+	// either the built-in one or one of the spec.
 	NeedsController bool
 	// Pool says that the machines exist already, and spec.cloud.pool lists them. There are no credentials, images or infrastructure.
 	Pool bool
@@ -91,14 +95,26 @@ type Cloud struct {
 	// Specifics are the differences between a cluster on this cloud and the same cluster on
 	// another one.
 	Specifics Specifics
+
+	Capabilities
+	Defaults    Defaults
+	Environment Environment
 }
 
-// Clouds returns all clouds, sorted by name. A new cloud is added here and to
-// internal/cloud/registry.
-func Clouds() []Cloud { return []Cloud{AWS(), Cloudscale(), Machines()} }
+// known are the clouds, sorted by name.
+var known []Cloud
+
+// Add adds a cloud, or replaces the one with its name. The file of each entry calls it in init.
+func Add(k Cloud) {
+	known = append(slices.DeleteFunc(known, func(o Cloud) bool { return o.Name == k.Name }), k)
+	slices.SortFunc(known, func(a, b Cloud) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// Clouds returns all clouds, sorted by name.
+func Clouds() []Cloud { return slices.Clone(known) }
 
 // Named returns the cloud with a name.
-func Named(name string) (Cloud, bool) { return In(Clouds(), name) }
+func Named(name string) (Cloud, bool) { return In(known, name) }
 
 // In returns the cloud with a name out of a list.
 func In(clouds []Cloud, name string) (Cloud, bool) {
@@ -136,6 +152,15 @@ func (k Cloud) GuestMemoryMiB(flavor int) int {
 // Boots reports whether Talos boots on a flavor.
 func (k Cloud) Boots(flavor string) bool {
 	return !slices.ContainsFunc(k.Unbootable, func(prefix string) bool { return strings.HasPrefix(flavor, prefix) })
+}
+
+// IsAMD64 reports whether the name of a flavor shows that its processor is amd64.
+func (k Cloud) IsAMD64(flavor string) bool { return k.AMD64 != nil && k.AMD64(flavor) }
+
+// Serves reports whether a node with one schematic needs no reinstallation when its cluster's record has another. Older releases created
+// clusters without extensions from published images, so their nodes have more extensions than the record.
+func (k Cloud) Serves(runs, recorded string) bool {
+	return runs == recorded || k.ImageSchematic != "" && runs == k.ImageSchematic && recorded == cluster.PlainSchematic
 }
 
 // NodeLabels returns the labels that the cloud's controller and its driver for volumes give to every node in a zone,

@@ -2,6 +2,8 @@ package catalog
 
 import "github.com/ichor-project/ichor/internal/cluster"
 
+func init() { Add(Machines()) }
+
 // Machines is the provider of people's own machines. Zones and flavors are the names in the pool.
 func Machines() Cloud {
 	const (
@@ -11,7 +13,8 @@ func Machines() Cloud {
 		excluded = `["node.kubernetes.io/exclude-from-external-load-balancers"]`
 	)
 	return Cloud{
-		Name: "machines", Zone: cluster.DefaultPoolZone, Pool: true,
+		Name: "machines", Title: "your own machines", Zone: cluster.DefaultPoolZone, Pool: true,
+		Capabilities: Capabilities{ReusesNames: true, NoPowerControl: true, NoController: true, NoPlacement: true, Installs: true, Resets: true},
 		Specifics: Specifics{
 			Platform: "metal", ProviderID: "ichor://ID",
 			Fields: []SpecificField{

@@ -216,7 +216,7 @@ func (k cloudLimits) userData(s cluster.Spec, have map[string][]byte, p *cluster
 		}
 	}
 	plane := controlPlaneConfig
-	if s.UsesKine() {
+	if s.RunsKine() {
 		plane += kineConfig
 	}
 	if s.HasReplica() {

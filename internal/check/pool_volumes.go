@@ -3,6 +3,7 @@ package check
 import (
 	"slices"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -21,7 +22,7 @@ type volumeKey struct {
 
 // reviewLockedVolumes warns of the volumes on a pool that do not outlast the reset of their machine.
 func reviewLockedVolumes(c cluster.Cluster, opt Options) (out cluster.Review) {
-	if !c.Spec.Cloud.HasPool() {
+	if !catalog.Of(c.Spec.Cloud).Resets {
 		return out
 	}
 	for field, docs := range patchesOf(opt.sources(c), opt.Bodies) {

@@ -12,10 +12,10 @@ const (
 )
 
 // datastores says what each can do. Other packages ask the methods of Spec.
-var datastores = map[string]struct{ kine, replica, oneControlPlane bool }{
+var datastores = map[string]struct{ kine, database, server, replica, oneControlPlane bool }{
 	DefaultDatastore: {},
-	DatastoreKine:    {kine: true},
-	DatastoreSQLite:  {kine: true, replica: true, oneControlPlane: true},
+	DatastoreKine:    {kine: true, database: true, server: true},
+	DatastoreSQLite:  {kine: true, database: true, replica: true, oneControlPlane: true},
 }
 
 // DatastoreChoice compares the datastores, and DatastoreGuide explains the one with PostgreSQL.
@@ -50,8 +50,14 @@ type Kine struct {
 	Image string `json:"image"`
 }
 
-// UsesKine reports whether the objects of Kubernetes are in an SQL database. Talos' etcd then has only Talos' own locks.
-func (s Spec) UsesKine() bool { return datastores[s.Datastore].kine }
+// RunsKine reports whether the control planes run ichor-kine, with the settings of spec.kine.
+func (s Spec) RunsKine() bool { return datastores[s.Datastore].kine }
+
+// HasDatabase reports whether the objects of Kubernetes are in an SQL database. Talos' etcd then has only Talos' own locks.
+func (s Spec) HasDatabase() bool { return datastores[s.Datastore].database }
+
+// HasDatabaseServer reports whether the worker reaches that database itself, which outlasts the control planes.
+func (s Spec) HasDatabaseServer() bool { return datastores[s.Datastore].server }
 
 // HasReplica reports whether that database is lost with its control plane, and the worker reaches only a replica, which may lack the last writes.
 func (s Spec) HasReplica() bool { return datastores[s.Datastore].replica }
@@ -65,10 +71,10 @@ var imageReference = regexp.MustCompile(
 
 func (s Spec) validateDatastore(p *Problems) {
 	switch {
-	case s.Datastore != "" && s.Datastore != DefaultDatastore && !s.UsesKine():
+	case s.Datastore != "" && s.Datastore != DefaultDatastore && !s.RunsKine():
 		p.Add("spec.datastore", "must be etcd, kine or sqlite; see %s", DatastoreChoice)
 		return
-	case !s.UsesKine():
+	case !s.RunsKine():
 		if s.Kine != (Kine{}) {
 			p.Add("spec.kine", "has no effect with etcd; write datastore: kine or sqlite, or remove it")
 		}
@@ -95,7 +101,7 @@ func SchemaOf(rec Record) int {
 	switch {
 	case rec.Spec.HasReplica():
 		return ReplicaSchema
-	case rec.Spec.UsesKine():
+	case rec.Spec.RunsKine():
 		return KineSchema
 	case rec.Phase == PhaseReleased:
 		return ReleasedSchema

@@ -23,7 +23,8 @@ func AllowedRange(entry string) (_ netip.Prefix, ok bool) {
 	return p, isPool && err == nil
 }
 
-// HasPool reports whether the machines come from a pool. In a valid spec that is so exactly if the provider needs one.
+// HasPool reports whether the machines come from a pool. In a valid spec that is so exactly if the provider needs one. Ask it before
+// you use the pool or its entries; how machines behave is in catalog.Capabilities.
 func (c Cloud) HasPool() bool { return c.Pool != Source{} }
 
 // PatchField returns the path by which messages name a patch of a machine.

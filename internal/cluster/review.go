@@ -32,7 +32,7 @@ func (r *Review) Add(more Review) {
 
 // CheckNode holds the labels and taints of a node against the rules for those of a node group. Fields are their keys. Labels
 // that only worker nodes cannot set are left to ForbiddenLabel.
-func CheckNode(labels map[string]string, taints []Taint, onPool bool) Problems {
+func CheckNode(labels map[string]string, taints []Taint, noController bool) Problems {
 	var out Problems
 	add := func(what string, found Problems) {
 		for _, p := range found {
@@ -43,7 +43,7 @@ func CheckNode(labels map[string]string, taints []Taint, onPool bool) Problems {
 	}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		var found Problems
-		validateLabels("", map[string]string{key: labels[key]}, onPool, &found)
+		validateLabels("", map[string]string{key: labels[key]}, noController, &found)
 		add("label "+key, found)
 	}
 	for _, t := range taints {

@@ -331,7 +331,7 @@ func facts(a, b scenario) []Difference {
 	}
 	add("machines of a group on hosts of their own", "placement groups have the size that the cloud gives them; large groups get several",
 		func(k catalog.Cloud) string {
-			if k.Pool {
+			if k.NoPlacement {
 				return "as you have placed them"
 			}
 			return "up to " + strconv.Itoa(k.SpreadLimit) + " together"

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -116,7 +117,7 @@ type groupChange struct {
 	group   string
 	node    string
 	isNew   bool
-	onPool  bool
+	resets  bool
 	before  []cluster.Patch
 	after   []cluster.Patch
 	was     fields
@@ -173,7 +174,7 @@ func (k *patchCheck) diff(ctx context.Context, g *groupChange, role cluster.Role
 	if g.will, err = configFields(to); err != nil {
 		return err
 	}
-	g.onPool = k.rec.Spec.Cloud.HasPool()
+	g.resets = catalog.Of(k.rec.Spec.Cloud).Resets
 	g.before, g.after, g.changes = before, after, configChanges(g.was, g.will, k.want.Talos.Version)
 	if !g.isNew {
 		g.network, err = networkChange(from, to, g.was)

@@ -17,7 +17,7 @@ var dataVolumePath = regexp.MustCompile(`^((User|Raw|Swap)VolumeConfig|RAIDArray
 // outlastsReset reports whether a change needs a new volume, which a machine of a pool does not get: it comes back with its partitions, and Talos
 // finds them by their labels.
 func (g groupChange) outlastsReset(c cluster.ConfigChange) bool {
-	return g.onPool && !g.isNew && replaces(c) && dataVolumePath.MatchString(c.Path) && !g.grows(c.Path)
+	return g.resets && !g.isNew && replaces(c) && dataVolumePath.MatchString(c.Path) && !g.grows(c.Path)
 }
 
 // grows reports whether a path raises the maxSize of a volume with grow: true. Talos enlarges its partition at the next boot (volumes.Grow).

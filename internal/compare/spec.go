@@ -205,7 +205,7 @@ func notCompared(a, b scenario) []string {
 	if a.cloud.Name != b.cloud.Name {
 		out = append(out, "whether sizes that clouds name differently have as many CPUs, as much memory and the same architecture")
 	}
-	if a.spec.UsesKine() && b.spec.UsesKine() {
+	if a.spec.RunsKine() && b.spec.RunsKine() {
 		out = append(out, "the databases and CAs that spec.kine refers to")
 	}
 	for _, w := range []scenario{a, b} {

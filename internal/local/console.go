@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -20,14 +20,17 @@ const (
 	consoleTimeout = 2 * time.Minute
 )
 
-// workerOnly matches the saved variables that the console does not get. It calls no cloud, and would take some of ICHOR_* for its own flags.
-var workerOnly = regexp.MustCompile(`^(ICHOR|CLOUDSCALE)_`)
+// isWorkerOnly reports whether the console does not get a saved variable. It calls no cloud, and would take some of ICHOR_* for its own flags.
+func isWorkerOnly(name string) bool {
+	e, ofCloud := cloudOf(name)
+	return ofCloud && !e.OpensStores || strings.HasPrefix(name, "ICHOR_")
+}
 
 // consoleEnv has what opens the store and the payloads.
 func (c *Config) consoleEnv() Env {
 	env, keys := c.workerEnv(), Referenced(c.CodecKeys)
 	maps.DeleteFunc(env, func(name, _ string) bool {
-		return workerOnly.MatchString(name) && !reserved.MatchString(name) && !slices.Contains(keys, name)
+		return isWorkerOnly(name) && !reserved.MatchString(name) && !slices.Contains(keys, name)
 	})
 	return env
 }

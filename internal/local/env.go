@@ -6,24 +6,43 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/catalog"
 )
 
 // Env maps the names of environment variables to their values.
 type Env map[string]string
 
 var (
-	// captured matches the variables that the worker reads itself. Others are only saved on request, since a shell holds unrelated secrets.
-	captured = regexp.MustCompile(`^(ICHOR_|AWS_|CLOUDSCALE_|OTEL_|SSL_CERT_|(?i:(HTTPS?|NO)_PROXY)$)`)
+	// captured matches the variables that the worker reads itself, beside those of clouds. Others are only saved on request, since a shell
+	// holds unrelated secrets.
+	captured = regexp.MustCompile(`^(ICHOR_|OTEL_|SSL_CERT_|(?i:(HTTPS?|NO)_PROXY)$)`)
 	// reserved matches the variables that only concern commands, or that Config has a field for.
 	reserved = regexp.MustCompile(`^(TEMPORAL_.*|ICHOR_(CONFIG|OUTPUT|LOCAL_DIR|STORE|STORE_KEY|TASK_QUEUE|CODEC_KEYS))$`)
 	// reference matches a secret reference in a setting, or in a spec as JSON.
 	reference = regexp.MustCompile(`(?:^|[", =])env:([A-Za-z_][A-Za-z0-9_]*)`)
 
-	// awsIdentity are replaced together: a saved session token or key would override a new key or profile.
-	awsIdentity = []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE"}
 	// inherited describe the session. They are passed on and not saved, so a difference between two shells restarts nothing.
 	inherited = []string{"HOME", "PATH", "USER", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_DATA_HOME", "GOGC", "GOMEMLIMIT"}
 )
+
+// cloudOf returns the environment of the cloud to which a variable belongs; ok is false if there is none.
+func cloudOf(name string) (_ catalog.Environment, ok bool) {
+	for _, k := range catalog.Clouds() {
+		if e := k.Environment; e.Prefix != "" && strings.HasPrefix(name, e.Prefix) {
+			return e, true
+		}
+	}
+	return catalog.Environment{}, false
+}
+
+// identityOf returns the variables that are replaced together with one, including itself; nil if it stands alone.
+func identityOf(name string) []string {
+	if e, _ := cloudOf(name); slices.Contains(e.Identity, name) {
+		return e.Identity
+	}
+	return nil
+}
 
 // Shell returns the variables of this process that are not empty and that may be saved for the worker.
 func Shell() Env {
@@ -50,12 +69,13 @@ func Referenced(text string) []string {
 func (e Env) Merge(shell Env, names ...string) Env {
 	out := Env{}
 	maps.Copy(out, e)
-	if shell["AWS_ACCESS_KEY_ID"] != "" || shell["AWS_PROFILE"] != "" {
-		maps.DeleteFunc(out, func(name, _ string) bool { return slices.Contains(awsIdentity, name) })
-	}
+	maps.DeleteFunc(out, func(name, _ string) bool {
+		of, _ := cloudOf(name)
+		return identityOf(name) != nil && slices.ContainsFunc(of.IdentityKeys, func(key string) bool { return shell[key] != "" })
+	})
 	names = slices.AppendSeq(slices.Clone(names), maps.Keys(e))
 	for name, value := range shell {
-		if captured.MatchString(name) {
+		if _, ofCloud := cloudOf(name); ofCloud || captured.MatchString(name) {
 			names = append(append(names, name), Referenced(value)...)
 		}
 	}
@@ -79,15 +99,15 @@ func (e Env) Complete(shell Env, names ...string) Env {
 	return out
 }
 
-// Protect returns the shell without the variables that would change a value of e or the AWS identity, except for those to replace. With
+// Protect returns the shell without the variables that would change a value of e or the identity on a cloud, except for those to replace. With
 // clusters, another value could select another cloud account, in which their machines seem to be gone.
 func (e Env) Protect(shell Env, replace []string) Env {
-	if slices.ContainsFunc(replace, func(name string) bool { return slices.Contains(awsIdentity, name) }) {
-		replace = slices.Concat(replace, awsIdentity)
+	for _, name := range replace {
+		replace = slices.Concat(replace, identityOf(name))
 	}
 	out := maps.Clone(shell)
 	maps.DeleteFunc(out, func(name, _ string) bool {
-		return (e[name] != "" || slices.Contains(awsIdentity, name)) && !slices.Contains(replace, name)
+		return (e[name] != "" || identityOf(name) != nil) && !slices.Contains(replace, name)
 	})
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -184,7 +185,7 @@ func nodesUnreadable(s api.GroupStatus) Problem {
 		return Problem{What: "the workers cannot read the store (" + s.Store + "), so the state of the nodes is unknown since " + since, Do: api.StoreAdvice}
 	}
 	do := "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup)
-	if s.Cloud.HasPool() && len(s.Faults) == 0 { // no cloud will report that they are gone
+	if catalog.Of(s.Cloud).NoPowerControl && len(s.Faults) == 0 { // no cloud will report that they are gone
 		do += "; if their machines are dead or have lost their configs, correct the pool, and restore the cluster " +
 			"(with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name).WithFile(true)
 	}

@@ -63,7 +63,7 @@ func (a lifecycler) Recover(ctx context.Context, r RecoverRequest) (out Started,
 func recoverText(rec cluster.Record, from chosen) string {
 	text := fmt.Sprintf("This creates new machines for cluster %q", rec.Ref.Name)
 	switch {
-	case !rec.Spec.UsesKine():
+	case !rec.Spec.HasDatabase():
 		return text + fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
 	case rec.Spec.HasReplica() && from.Key == "":
 		return text + ". " + fromReplica
@@ -90,7 +90,7 @@ func (a *backupFinder) lostCluster(ctx context.Context, name, key, from string) 
 		return chosen{}, rec, err
 	}
 	missing := err != nil || rec.Phase == cluster.PhaseDeleted
-	if key == "" && !missing && rec.Spec.UsesKine() {
+	if key == "" && !missing && rec.Spec.HasDatabase() {
 		return chosen{}, rec, nil
 	}
 	return a.lostBackup(ctx, st, rec, lostRequest{name: name, key: key, from: from, missing: missing})
@@ -105,7 +105,7 @@ type lostRequest struct {
 // lostBackup is the part of lostCluster that reads the store of backups.
 func (a *backupFinder) lostBackup(ctx context.Context, st *store.Store, rec cluster.Record, r lostRequest) (chosen, cluster.Record, error) {
 	name, key, from, missing := r.name, cmp.Or(r.key, NewestSnapshot), r.from, r.missing
-	restored := rec.BootstrapMachine != "" && !rec.Spec.UsesKine()
+	restored := rec.BootstrapMachine != "" && !rec.Spec.HasDatabase()
 	continues := false
 	if rec.Recovers() { // continue with the same backup, unless another one is named
 		from = cmp.Or(from, rec.Recovery.Where)
@@ -133,7 +133,7 @@ func (a *backupFinder) lostBackup(ctx context.Context, st *store.Store, rec clus
 		if err != nil {
 			return chosen{}, rec, err
 		}
-		if rec = c.Record; r.key == "" && rec.Spec.UsesKine() {
+		if rec = c.Record; r.key == "" && rec.Spec.HasDatabase() {
 			return chosen{}, rec, nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -84,7 +85,7 @@ func (a lifecycler) AllowReset(ctx context.Context, r AllowResetRequest) (out Al
 // consentedLosses names the volumes that the resets of a cluster's machines, or of one group's, may destroy. Any other loss is refused, so
 // the nodes need not be asked. It is empty for none, and if the store does not answer.
 func (a lifecycler) consentedLosses(ctx context.Context, rec cluster.Record, group string) string {
-	if !rec.Spec.Cloud.HasPool() {
+	if !catalog.Of(rec.Spec.Cloud).Resets {
 		return ""
 	}
 	st, err := storeOf(ctx, a.in)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -19,7 +20,7 @@ const NewestSnapshot = "latest"
 func restoreText(name string, rec cluster.Record, from chosen) string {
 	text := fmt.Sprintf("This replaces all control planes of cluster %q", name)
 	switch {
-	case !rec.Spec.UsesKine():
+	case !rec.Spec.HasDatabase():
 		text += fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
 	case from.Key == "" && rec.Spec.HasReplica():
 		text = fmt.Sprintf("This replaces the control plane of cluster %q, and the Kubernetes API is down until the new one runs. ", name) + fromReplica
@@ -33,7 +34,7 @@ func restoreText(name string, rec cluster.Record, from chosen) string {
 		text += fmt.Sprintf(", and the objects in its database by those of %s. %s The present objects are backed up first; "+
 			"if that fails, the restore waits for your decision. The Kubernetes API is down until the new control planes run.", from, from.lost(time.Now()))
 	}
-	if rec.Spec.Cloud.HasPool() {
+	if catalog.Of(rec.Spec.Cloud).NoPowerControl {
 		text += " The old control planes are reset first, which wipes their etcd data and the volumes on their system disks."
 	}
 	return text
@@ -102,7 +103,7 @@ func (a *backupFinder) snapshot(ctx context.Context, name, key string) (chosen, 
 		key = rec.Restoring.Key
 	}
 	switch {
-	case key == "" && rec.Spec.UsesKine():
+	case key == "" && rec.Spec.HasDatabase():
 		return chosen{}, nil
 	case key == "", key == NewestSnapshot:
 		return a.newest(ctx, st, rec)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -16,7 +17,7 @@ const WithdrawnSpread = cluster.ControlPlaneGroup + "/spread"
 func spreads(was, want cluster.Spec) bool {
 	had, has := was.ControlPlane, want.ControlPlane
 	same := slices.Equal(SortedSet(zonesOf(asGroup(had))), SortedSet(zonesOf(asGroup(has))))
-	return !same && !want.Cloud.HasPool() && min(had.Replicas, has.Replicas, len(has.Zones)) > 1
+	return !same && !catalog.Of(want.Cloud).NoPlacement && min(had.Replicas, has.Replicas, len(has.Zones)) > 1
 }
 
 // Crowded takes the zones of control planes, and returns the indexes of those beyond an even share of their zone. Earlier ones stay.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -148,9 +149,9 @@ func versionDrift(n UpgradeNode, what, have, want string, ifNewer remedy.Remedy)
 // DataIsLost is what people have to know before machines are replaced.
 const DataIsLost = "the data on the volumes of a replaced machine is lost"
 
-// ReplacementLoss is DataIsLost, or its counterpart for the machines of a pool.
-func ReplacementLoss(onPool bool) string {
-	if onPool {
+// ReplacementLoss is DataIsLost, or its counterpart for machines that are reset.
+func ReplacementLoss(resets bool) string {
+	if resets {
 		return "a replaced machine loses the data on EPHEMERAL, and keeps its user volumes unless you have allowed their loss"
 	}
 	return DataIsLost
@@ -161,7 +162,7 @@ func LackingDrift(rec cluster.Record, n UpgradeNode) []Difference {
 	if len(n.Lacks) == 0 {
 		return nil
 	}
-	loss := ReplacementLoss(rec.Spec.Cloud.HasPool())
+	loss := ReplacementLoss(catalog.Of(rec.Spec.Cloud).Resets)
 	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + loss, Check: CheckConfig}
 	switch {
 	case slices.Contains(rec.Due, cluster.DueRenewal(n.Group)):

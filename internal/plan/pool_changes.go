@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -93,7 +94,7 @@ func PoolChanges(was, want cluster.Pool) string {
 // WithResets sets FieldChange.Resets in the changes of a cluster.
 func WithResets(changes []FieldChange, on cluster.Cloud) []FieldChange {
 	for i, c := range changes {
-		changes[i].Resets = c.Effect == EffectReplace && on.HasPool()
+		changes[i].Resets = c.Effect == EffectReplace && catalog.Of(on).Resets
 	}
 	return changes
 }

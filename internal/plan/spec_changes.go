@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
@@ -203,7 +204,7 @@ func compareSpecs(was, want cluster.Spec) []difference {
 func (d difference) within(was, want cluster.Spec) difference {
 	const crowded = "those beyond an even share of their zone"
 	switch {
-	case slices.Contains(d.rule.seen, CheckAntiAffinity) && was.Cloud.HasPool():
+	case slices.Contains(d.rule.seen, CheckAntiAffinity) && catalog.Of(was.Cloud).NoPlacement:
 		d.rule = fieldRule{effect: EffectRefused, note: "it has no effect on a pool, whose machines would be erased for nothing; keep the previous value"}
 	case !slices.Contains(d.rule.seen, CheckSpread) || !spreads(was, want):
 	case d.partial:

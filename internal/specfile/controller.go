@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/preset"
 )
 
 const controllerField = "spec.cloudControllerManager"
@@ -23,8 +23,9 @@ func (e undecidedError) Unwrap() error { return e.error }
 // come last, so that the fields of the file keep their paths. Errors are cluster.Problems, or those of the store.
 func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	s := &l.Cluster.Spec
-	k, known := preset.CloudNamed(s.Cloud.Provider)
-	if !known || s.CloudControllerManager == cluster.ControllerNone {
+	known, _ := catalog.Named(s.Cloud.Provider)
+	k := known.Defaults.Controller
+	if k.Manifest == "" || s.CloudControllerManager == cluster.ControllerNone {
 		return nil
 	}
 	i := slices.IndexFunc(s.Manifests, cluster.Manifest.IsBuiltin)
@@ -47,7 +48,7 @@ func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	}
 	body, err := r.recordedController(ctx, l.Cluster.Metadata.Name, minor)
 	if body == nil {
-		body = k.Controller(minor)
+		body = k.For(minor)
 	}
 	s.Manifests = slices.Clone(s.Manifests)
 	s.Manifests[i].BuiltinFor, s.Manifests[i].Source = minor, cluster.Source{Inline: string(body)}

@@ -16,7 +16,6 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/preset"
 )
 
 const shortSpec = `apiVersion: ichor.dev/v1alpha1
@@ -278,8 +277,8 @@ func TestWarningOfASecondController(t *testing.T) {
 
 func TestEveryCloudHasAShortExample(t *testing.T) {
 	for _, k := range slices.DeleteFunc(catalog.Clouds(), func(k catalog.Cloud) bool { return k.Pool }) { // a pool has neither defaults nor a controller
-		if _, ok := preset.CloudNamed(k.Name); !ok {
-			t.Fatalf("package preset has no defaults for %s", k.Name)
+		if d := k.Defaults; d.Credentials == "" || d.CIDR == "" || d.Controller.Manifest == "" {
+			t.Fatalf("the catalog lacks defaults for %s", k.Name)
 		}
 		text, err := os.ReadFile("../../examples/" + k.Name + "/small.yaml")
 		if err != nil {

@@ -6,16 +6,16 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/preset"
 )
 
 // defaults fills in the credentials and the range of the network where a spec leaves them out: those that its cluster has, or else
 // those of the cloud. A field that is written and empty gets none, since it may be a variable that was not set. Errors are those
 // of the store.
 func (r Reader) defaults(ctx context.Context, c *cluster.Cluster, written cluster.Positions) error {
-	k, _ := preset.CloudNamed(c.Spec.Cloud.Provider)
+	k, _ := catalog.Named(c.Spec.Cloud.Provider)
 	_, hasCredentials := written["spec.cloud.credentials"]
 	_, hasCIDR := written["spec.network.cidr"]
 	if (hasCredentials || c.Spec.Cloud.Credentials != "") && (hasCIDR || c.Spec.Network.CIDR != "" || c.Spec.Network.Existing != nil) {
@@ -25,7 +25,7 @@ func (r Reader) defaults(ctx context.Context, c *cluster.Cluster, written cluste
 	if err != nil {
 		return fmt.Errorf("read the cluster's record for the defaults of its spec: %w", err)
 	}
-	credentials, cidr := cmp.Or(has.Spec.Cloud.Credentials, k.Credentials), cmp.Or(has.Spec.Network.CIDR, k.CIDR)
+	credentials, cidr := cmp.Or(has.Spec.Cloud.Credentials, k.Defaults.Credentials), cmp.Or(has.Spec.Network.CIDR, k.Defaults.CIDR)
 	if hasCredentials || r.Policy != nil && !r.Policy.allowsReference(credentials) {
 		credentials = ""
 	}

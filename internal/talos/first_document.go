@@ -3,6 +3,7 @@ package talos
 import (
 	"context"
 	"slices"
+	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -11,6 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	resources "github.com/siderolabs/talos/pkg/machinery/resources/config"
 
+	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -29,20 +32,24 @@ const registerNode = "registerNode"
 // for a certificate: the machine API, the kubelet and, on a control plane, etcd, trustd
 // and the Kubernetes API. The kubelet runs all the same, since a worker's machine API has
 // no certificate before the node has found a control plane.
-func firstDocument(cfg coreconfig.Provider) (coreconfig.Provider, error) {
+func firstDocument(cfg coreconfig.Provider, on cluster.Cloud) (coreconfig.Provider, error) {
 	const op = "take the first document of a machine config"
+	known, _ := catalog.Named(on.Provider)
+	setting := known.Environment.OneDocument
+	name, _, _ := strings.Cut(setting, "=")
+	variable := "ICHOR_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 	has := func(kind string) bool {
 		return slices.ContainsFunc(cfg.Documents(), func(d config.Document) bool { return d.Kind() == kind })
 	}
 	if has(k8s.KubeClusterConfig) {
 		return nil, fault.New(fault.Invalid, op,
-			"spec.talos.contract: must be %s for a machine to boot with one document; start the worker without --cloudscale-user-data=first-document "+
-				"(locally: %s), or make a new cluster", FirstContract, remedy.ForgetVariables("ICHOR_CLOUDSCALE_USER_DATA"))
+			"spec.talos.contract: must be %s for a machine to boot with one document; start the worker without --%s "+
+				"(locally: %s), or make a new cluster", FirstContract, setting, remedy.ForgetVariables(variable))
 	}
 	if has(block.VolumeConfigKind) {
 		return nil, fault.New(fault.Invalid, op,
 			"spec.talos.patches: a %s has to be there at the first boot, and the worker is set to send the first document alone "+
-				"(--cloudscale-user-data=first-document)", block.VolumeConfigKind)
+				"(--%s)", block.VolumeConfigKind, setting)
 	}
 	// Host name and time servers have an older form as well; no service begins without
 	// the time.

@@ -88,7 +88,7 @@ func KineOf(config secrets.Value) (Kine, error) {
 
 // addKine leads the storage connections of a generated config's API server to kine. The pod has no database until WithKine names one.
 func (req RenderRequest) addKine(cfg coreconfig.Provider, contract *coreconfig.VersionContract) (coreconfig.Provider, error) {
-	if !req.Spec.UsesKine() || req.Role != cluster.RoleControlPlane {
+	if !req.Spec.RunsKine() || req.Role != cluster.RoleControlPlane {
 		return cfg, nil
 	}
 	args := map[string]any{egressFlag: kineEgress}

@@ -31,7 +31,7 @@ func (n *inspection) datastore() {
 		}
 	}
 	n.overrides(program.AsRead(n.cfg.K8sAPIServerConfig().ExtraArgs())["etcd-servers-overrides"])
-	if !n.req.Spec.UsesKine() { // changesKine guards the others
+	if !n.req.Spec.RunsKine() { // changesKine guards the others
 		n.detours()
 	}
 }

@@ -68,7 +68,7 @@ func (n *inspection) warn(format string, args ...any) { n.found.Warnings.Add(n.f
 
 func (n *inspection) onControlPlane() bool { return n.req.Role == cluster.RoleControlPlane }
 
-func (n *inspection) onPool() bool { return n.req.Spec.Cloud.HasPool() }
+func (n *inspection) provider() catalog.Capabilities { return catalog.Of(n.req.Spec.Cloud) }
 
 func (n *inspection) isPlain() bool { return n.req.Spec.Talos.IsPlain() }
 
@@ -83,7 +83,7 @@ func (n *inspection) all() {
 	n.versions()
 	switch {
 	case n.isPlain(): // imported nodes keep their settings of the installation, and new ones get Ichor's
-	case n.onPool():
+	case n.provider().Installs:
 		n.installation()
 	default:
 		n.disk()
@@ -129,7 +129,7 @@ func (n *inspection) name() {
 	flags, extra := n.kubeletSettings()
 	names := cluster.OwnNodeNames
 	id, address := "the cloud controller manager sets for each node", "each machine gets its address from the cloud; remove it"
-	if n.onPool() {
+	if n.req.Spec.Cloud.HasPool() {
 		names = "sets a host name, but a node has the name of its entry in the pool; remove it, and write the name there"
 		id, address = "Ichor sets for each node", "the kubelet takes the machine's address in spec.network.cidr; remove it"
 	}
@@ -153,9 +153,9 @@ func (n *inspection) registration() {
 	provider, given := flags["cloud-provider"]
 	switch external := provider == "external" || !given && n.cfg.Cluster().ExternalCloudProvider().Enabled(); {
 	case n.isPlain():
-	case external && n.onPool():
+	case external && n.provider().NoController:
 		n.warn("turns the external cloud provider on, so no pod runs on a node until a cloud controller manager of your own has initialised it")
-	case !external && !n.onPool():
+	case !external && !n.provider().NoController:
 		n.problemIfNew("turns the external cloud provider off, so nodes would get no provider ID, by which their machines are found; remove that setting")
 	}
 	i := slices.IndexFunc(n.req.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.req.Group })
@@ -178,7 +178,7 @@ func (n *inspection) labels() {
 		delete(labels, "topology.kubernetes.io/region")
 		delete(labels, "topology.kubernetes.io/zone")
 	}
-	for _, p := range cluster.CheckNode(labels, node.Taints, n.onPool()) {
+	for _, p := range cluster.CheckNode(labels, node.Taints, n.provider().NoController) {
 		n.problemIfNew("%s %s", p.Field, p.Reason)
 	}
 }

@@ -25,6 +25,7 @@ func poolRequest(t *testing.T, v struct{ contract, talos, kubernetes string }, r
 	t.Helper()
 	req := testRequest(t, v, role)
 	req.Spec.Cloud.Pool.SHA256, req.Spec.Endpoint.VIP, req.NodeName = "1", "10.100.0.10", "node1"
+	req.Spec.Cloud.Provider = "machines"
 	req.Nodes = map[string]cluster.NodeRecord{
 		"node1": {Disk: disk, Link: "enp1s0", LinkMAC: linkMAC, SAN: "198.51.100.9", Flavor: "small", Installer: "installer:first"},
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -145,7 +146,7 @@ func (req RenderRequest) finish(cfg config.Provider, contract *config.VersionCon
 		}
 	}
 	if req.First {
-		if cfg, err = firstDocument(cfg); err != nil {
+		if cfg, err = firstDocument(cfg, req.Spec.Cloud); err != nil {
 			return out, err
 		}
 	}
@@ -214,7 +215,7 @@ func (req RenderRequest) base() (config.Provider, error) {
 	if err != nil {
 		return nil, fault.New(fault.Invalid, op, "%s", explain(err))
 	}
-	if cfg, err = addCommonSettings(cfg, contract, net, req.Role, !req.Spec.Cloud.HasPool()); err == nil {
+	if cfg, err = addCommonSettings(cfg, contract, net, req.Role, !catalog.Of(req.Spec.Cloud).NoController); err == nil {
 		cfg, err = req.addKine(cfg, contract)
 	}
 	if err != nil {

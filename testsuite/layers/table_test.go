@@ -36,7 +36,7 @@ var acts = join([]string{"activities", "activities/attempt", "activities/wire", 
 var anyActivity = []string{module + "/activities/attempt"}
 
 // decides are the packages below workflows.
-var decides = []string{"activities/...", "internal/cloud", "internal/cluster", "internal/fault", "internal/plan"}
+var decides = []string{"activities/...", "internal/catalog", "internal/cloud", "internal/cluster", "internal/fault", "internal/plan"}
 
 // table has the layers of CONTRIBUTING.md. The test fails for a package of the product without a row.
 var table = []layer{
@@ -51,7 +51,7 @@ var table = []layer{
 	{path: "internal/secrets", may: []string{"internal/cluster", "internal/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
 		path:  "internal/plan",
-		may:   []string{"internal/cluster", "internal/fault"},
+		may:   []string{"internal/catalog", "internal/cluster", "internal/fault"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
 	{path: "internal/preview", may: []string{"internal/cluster", "internal/plan"}, never: join(temporal, kubernetes, talos, clouds, stores)},
@@ -78,7 +78,7 @@ var table = []layer{
 
 	{
 		path:  "internal/cloud/registry",
-		may:   []string{"internal/catalog", "internal/cloud/...", "internal/cluster", "internal/fault", "internal/secrets"},
+		may:   []string{"internal/catalog", "internal/cloud/...", "internal/cluster", "internal/fault", "internal/secrets", "internal/settings"},
 		never: join(temporal, talos),
 	},
 	{path: "internal/cloud/cloudtest", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
@@ -127,7 +127,7 @@ var table = []layer{
 		path: "internal/installation", may: []string{"internal/build", "internal/connect", "internal/fault", "internal/secrets/store"},
 		never: join(kubernetes, talos),
 	},
-	{path: "internal/local", may: []string{"internal/download", "internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
+	{path: "internal/local", may: []string{"internal/catalog", "internal/download", "internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/settings", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/telemetry", may: []string{"internal/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/externalgrpc/...", never: join(temporal, talos, clouds, stores)},
@@ -169,7 +169,7 @@ var table = []layer{
 		path: "internal/ops",
 		may: []string{
 			"workflows/api", "internal/cloud", "internal/cluster", "internal/codec", "internal/connect", "internal/fault", "internal/installation",
-			"internal/compare", "internal/plan", "internal/preview", "internal/secrets", "internal/secrets/store", "internal/talos",
+			"internal/catalog", "internal/compare", "internal/plan", "internal/preview", "internal/secrets", "internal/secrets/store", "internal/talos",
 		},
 		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},

@@ -314,7 +314,7 @@ func TestKineOutlastsOtherChanges(t *testing.T) {
 		}
 		l.file.more, l.file.network = "", ""
 		l.wantTexts("the run", l.throughTemporal(api.ApplyInput{}), "spec.datastore", "objects do not move between datastores")
-		if !l.record().Spec.UsesKine() || l.having("v2") != 1 {
+		if !l.record().Spec.RunsKine() || l.having("v2") != 1 {
 			l.t.Fatal("the cluster has lost its datastore")
 		}
 	})

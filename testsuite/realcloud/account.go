@@ -5,19 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/internal/talos"
 )
 
@@ -44,9 +46,9 @@ func factory() talos.Factory {
 
 // withDefaults returns the spec with the credentials and the network that ichor init leaves out.
 func withDefaults(c cluster.Cluster) cluster.Spec {
-	defaults, _ := preset.CloudNamed(c.Spec.Cloud.Provider) // both clouds have some
-	c.Spec.Cloud.Credentials = cmp.Or(c.Spec.Cloud.Credentials, defaults.Credentials)
-	c.Spec.Network.CIDR = cmp.Or(c.Spec.Network.CIDR, defaults.CIDR)
+	known, _ := catalog.Named(c.Spec.Cloud.Provider) // both clouds have some
+	c.Spec.Cloud.Credentials = cmp.Or(c.Spec.Cloud.Credentials, known.Defaults.Credentials)
+	c.Spec.Network.CIDR = cmp.Or(c.Spec.Network.CIDR, known.Defaults.CIDR)
 	return c.Spec
 }
 
@@ -59,7 +61,7 @@ func (r *run) open(ctx context.Context, identify bool, observe httpcall.Observe)
 	rate, _ := strconv.ParseFloat(os.Getenv("ICHOR_REQUEST_RATE"), 64)
 	p, account, err := registry.New(registry.Options{
 		Secrets: environment{}, Rate: cmp.Or(rate, 10), Identify: identify, Logger: slog.New(slog.DiscardHandler),
-		CloudscaleURL: cmp.Or(os.Getenv("ICHOR_CLOUDSCALE_URL"), os.Getenv("CLOUDSCALE_API_URL")), FactoryURL: factory().URL,
+		Settings: registry.DefineSettings(settings.New("", os.Getenv, io.Discard), os.Getenv, true), FactoryURL: factory().URL,
 		Waits:   cloud.Waits{Settle: duration("ICHOR_SETTLE"), AbsenceWindow: duration("ICHOR_ABSENCE_WINDOW"), Poll: duration("ICHOR_CLOUD_POLL")},
 		Observe: func(string) httpcall.Observe { return observe },
 	}).Open(ctx, r.Cloud)

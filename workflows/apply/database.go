@@ -52,7 +52,7 @@ type database struct {
 }
 
 // isUsed needs no version gate: no run of an older release has such a cluster.
-func (d *database) isUsed(workflow.Context) bool { return d.cluster.Resolved.Spec.UsesKine() }
+func (d *database) isUsed(workflow.Context) bool { return d.cluster.Resolved.Spec.HasDatabase() }
 
 func (d *database) input() datastore.DatabaseInput {
 	return datastore.DatabaseInput{Ref: d.book.Ref(), Kine: d.cluster.Resolved.Spec.Kine}

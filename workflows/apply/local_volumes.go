@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -14,7 +15,7 @@ import (
 // cordoned, so a Kubernetes API that does not answer refuses nothing here: the change may be its cure.
 func (p *planner) checkVolumes(ctx workflow.Context) error {
 	in := p.deletedNodes()
-	resets := len(in.Resets.Nodes)+len(in.Resets.Groups) > 0 && p.book.CloudContext.Capabilities.Pool && runbook.Since(ctx, runbook.Release2)
+	resets := len(in.Resets.Nodes)+len(in.Resets.Groups) > 0 && catalog.Of(p.book.Spec.Cloud).Resets && runbook.Since(ctx, runbook.Release2)
 	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 && !resets || workflow.GetVersion(ctx, changeLocalVolumes, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}

@@ -42,7 +42,7 @@ func (t *newTables) claim(ctx workflow.Context) error {
 
 // keep protects the tables of a ready cluster from drop. A cluster that works does not fail for this.
 func (t *newTables) keep(ctx workflow.Context) {
-	if !t.claimed || !t.book.Spec.UsesKine() {
+	if !t.claimed || !t.book.Spec.HasDatabase() {
 		return
 	}
 	ctx, _ = workflow.NewDisconnectedContext(ctx) // the record says ready, so no later run would do it
@@ -53,7 +53,7 @@ func (t *newTables) keep(ctx workflow.Context) {
 
 // drop frees the database after a rollback, so that the next creation can claim it. The cluster has never been ready.
 func (t *newTables) drop(ctx workflow.Context) {
-	if !t.claimed || !t.book.Spec.UsesKine() {
+	if !t.claimed || !t.book.Spec.HasDatabase() {
 		return
 	}
 	switch err := t.call(ctx, "drop the tables", runbook.ADatastore.DropTables); {

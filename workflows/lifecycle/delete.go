@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -179,7 +180,7 @@ func (d *deletion) endGroups(ctx workflow.Context) error {
 		}
 	}
 	groups := d.record.GroupWorkflows
-	if d.CloudContext.Capabilities.Pool {
+	if catalog.Of(d.Spec.Cloud).Resets {
 		workers := plan.Except(groups, []string{cluster.GroupID(d.Ref().Name, cluster.ControlPlaneGroup)})
 		if err := d.returnWorkers(ctx, workers); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -15,7 +16,7 @@ import (
 
 // checkResets refuses a deletion before it begins, if it would destroy a volume without a consent. One that has begun waits for such machines.
 func (d *deletion) checkResets(ctx workflow.Context) error {
-	if !d.Spec.Cloud.HasPool() || d.record.Phase == cluster.PhaseDeleting || d.rollsBack || !runbook.Since(ctx, runbook.Release2) {
+	if !catalog.Of(d.Spec.Cloud).Resets || d.record.Phase == cluster.PhaseDeleting || d.rollsBack || !runbook.Since(ctx, runbook.Release2) {
 		return nil
 	}
 	found, err := runbook.Call(ctx, &d.Caller, d.Short("check what the resets destroy"), runbook.AKube.FindLocalVolumes,

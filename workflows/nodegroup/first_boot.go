@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -42,7 +43,8 @@ type firstBoot struct {
 // plane has signed its certificate.
 func (b *firstBoot) isSuspect(now time.Time, m *api.Member) bool {
 	switch {
-	case !b.mindsSilence, b.CloudContext.Capabilities.Pool, b.in.Standalone != nil, b.state.Paused != nil, b.isLeased(m, now), m.Found, m.Node, m.Boot.Answered:
+	case !b.mindsSilence, catalog.Of(b.in.Cloud).NoPowerControl, b.in.Standalone != nil, b.state.Paused != nil,
+		b.isLeased(m, now), m.Found, m.Node, m.Boot.Answered:
 		return false
 	case b.in.Role == cluster.RoleWorker && b.beforeAPI():
 		return false

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -23,7 +24,7 @@ import (
 func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool, how api.Removal) {
 	if how.WasReady = m.Phase == api.MemberReady; g.in.Role == cluster.RoleWorker {
 		m.Unchecked = &how
-		if g.CloudContext.Capabilities.Pool {
+		if catalog.Of(g.in.Cloud).Resets {
 			m.Unreset = &how
 		}
 	}

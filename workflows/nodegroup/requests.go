@@ -10,6 +10,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -350,7 +351,7 @@ func (q *requests) cancelRequest(now time.Time, req api.ScaleRequest) string {
 // long that took, and names the node only by the name and the provider ID, which return with the machine.
 func (q *requests) needsDrain(now time.Time, m *api.Member, req api.ScaleRequest) bool {
 	known := m.Joined() && (!q.requiresEvidence || now.Sub(m.Since) >= autoscalerNoticesNode)
-	return req.Origin != api.OriginAutoscaler || !known && q.requiresEvidence || q.CloudContext.Capabilities.Pool
+	return req.Origin != api.OriginAutoscaler || !known && q.requiresEvidence || catalog.Of(q.in.Cloud).ReusesNames
 }
 
 // autoscalerNoticesNode is how long after joining a node is surely known to the autoscaler:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -98,7 +99,7 @@ func (p *replacement) runbook(ctx workflow.Context) error {
 
 // warnOfFaults adds to the result which volumes the new node of a pool cannot use. The replacement is done all the same.
 func (p *replacement) warnOfFaults(ctx workflow.Context) {
-	if p.result.By == "" || !p.record.Spec.Cloud.HasPool() || !runbook.Since(ctx, runbook.Release2) {
+	if p.result.By == "" || !catalog.Of(p.record.Spec.Cloud).Resets || !runbook.Since(ctx, runbook.Release2) {
 		return
 	}
 	in := activities.FindMachineFaultsInput{Ref: p.Ref(), Cloud: p.record.Spec.Cloud, Node: p.result.By}

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -87,7 +88,7 @@ func (s *restoration) run(ctx workflow.Context, steps []runbook.Phase) error {
 		return err
 	case s.Spec.HasReplica(): // no run of an older release has such a cluster
 		return (&replicaRestoration{kineRestoration: kineRestoration{restoration: s}}).run(ctx, steps[1:])
-	case s.Spec.UsesKine():
+	case s.Spec.HasDatabase():
 		return (&kineRestoration{restoration: s}).run(ctx, steps[1:])
 	case s.in.Snapshot.Key == "":
 		return unnamed
@@ -170,7 +171,7 @@ func (s *restoration) lossInput(ctx workflow.Context) (in activities.EtcdLossInp
 		return in, err
 	}
 	in = activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
-	if s.CloudContext.Capabilities.Pool {
+	if s.Spec.Cloud.HasPool() {
 		in.Pool, in.NewPool = cmp.Or(s.in.Pool, s.Spec.Cloud.Pool), s.in.Pool != cluster.Source{}
 	}
 	for _, n := range s.old {
@@ -230,7 +231,7 @@ func (s *restoration) targets() []wire.UpgradeTarget {
 // machines replaces each old machine, turns the old ones off, and waits until the new ones run.
 func (s *restoration) machines(ctx workflow.Context) error {
 	// Nothing could turn a machine of a pool on again, and most pools have no spare ones: the old ones are reset, and can be taken again.
-	s.keepsOld = s.keepsOld && !s.CloudContext.Capabilities.Pool
+	s.keepsOld = s.keepsOld && !catalog.Of(s.Spec.Cloud).NoPowerControl
 	if err := s.replacePool(ctx); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -33,7 +34,7 @@ func (s *restoration) proveLoss(ctx workflow.Context, in activities.EtcdLossInpu
 // endEtcd ends the old etcd, which new control planes would join, and with it the API servers, which would write to the restored objects.
 func (s *restoration) endEtcd(ctx workflow.Context) error {
 	stop := s.resetOld
-	if !s.CloudContext.Capabilities.Pool {
+	if !catalog.Of(s.Spec.Cloud).NoPowerControl {
 		stop, s.oldKept = s.stopOld, true
 	}
 	if err := stop(ctx); err != nil {

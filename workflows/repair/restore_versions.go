@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -14,7 +15,7 @@ func (s *restoration) dropAhead(ctx workflow.Context) error {
 		return nil
 	}
 	for _, n := range s.old {
-		if m, ok := s.FindMember(n.MachineID); ok && m.Kept || (!ok || m.Leaving()) && s.CloudContext.Capabilities.Pool {
+		if m, ok := s.FindMember(n.MachineID); ok && m.Kept || (!ok || m.Leaving()) && catalog.Of(s.Spec.Cloud).NoPowerControl {
 			return nil // an earlier run has asked for machines, which may have the newer one
 		}
 	}

@@ -313,7 +313,7 @@ func (r *rotation) finish(ctx workflow.Context, err error) (api.RotateResult, er
 	switch { // the machine configs of control planes have these
 	case r.Spec.HasReplica():
 		r.result.Exposures = append(r.result.Exposures, plan.BucketExposure)
-	case r.Spec.UsesKine():
+	case r.Spec.RunsKine():
 		r.result.Exposures = append(r.result.Exposures, plan.DatabaseExposure)
 	}
 	r.result.Message = r.message()

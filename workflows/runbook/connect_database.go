@@ -11,7 +11,7 @@ import (
 // ConnectRestored gives the new control planes of a restore or recovery the recorded settings of kine. Those that an earlier run has created
 // may have another password or host.
 func ConnectRestored(ctx workflow.Context, l *Runbook, nodes []wire.UpgradeTarget) error {
-	if !l.Spec.UsesKine() {
+	if !l.Spec.HasDatabase() {
 		return nil
 	}
 	for _, t := range nodes {

@@ -8,7 +8,7 @@ import (
 
 // RequireDatabase fails while the Kubernetes API of a cluster with kine is down for its database. No run of an older release has such a cluster.
 func RequireDatabase(ctx workflow.Context, l *Runbook) error {
-	if !l.Spec.UsesKine() {
+	if !l.Spec.HasDatabase() {
 		return nil
 	}
 	return Do(ctx, &l.Caller, l.Short("check the database"), ADatastore.RequireDatabase, datastore.RequireDatabaseInput{Ref: l.Ref()})

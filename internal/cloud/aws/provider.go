@@ -102,6 +102,15 @@ var (
 	_ cloud.Interrupter    = (*Provider)(nil)
 )
 
+// Open is the cloud.Open of AWS.
+func Open(ctx context.Context, a cloud.Access) (cloud.Provider, error) {
+	return New(ctx, Options{
+		Region: a.Region, Credentials: a.Credentials, Profile: a.Profile, FactoryURL: a.FactoryURL,
+		InstanceProfile: a.Settings[catalog.AWSNodeProfile], ControlPlaneInstanceProfile: a.Settings[catalog.AWSControlPlaneProfile],
+		Rate: a.Rate, Waits: a.Waits, Logger: a.Logger, Observe: a.Observe,
+	})
+}
+
 // New returns a Provider. It reads the SDK's configuration and makes no call. Errors are Invalid,
 // or Unauthorized when the credentials have not the right form.
 func New(ctx context.Context, o Options) (*Provider, error) {

@@ -130,6 +130,15 @@ func New(o Options) (*Provider, error) {
 	}, nil
 }
 
+// Open is the cloud.Open of cloudscale.ch.
+func Open(_ context.Context, a cloud.Access) (cloud.Provider, error) {
+	return New(Options{
+		Token: a.Credentials, BaseURL: a.Settings[catalog.CloudscaleURL],
+		FirstDocument: a.Settings[catalog.CloudscaleUserData] == catalog.CloudscaleFirstDocument,
+		Rate:          a.Rate, Waits: a.Waits, Logger: a.Logger, Observe: a.Observe,
+	})
+}
+
 // Capabilities implements cloud.Provider.
 func (a *account) Capabilities() cloud.Capabilities {
 	return a.calls.Waits.In(cloud.Capabilities{

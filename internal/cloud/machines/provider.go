@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -102,7 +103,7 @@ var _ interface {
 // Capabilities implements cloud.Provider. The claim does what a client token does in a cloud.
 func (*Provider) Capabilities() cloud.Capabilities {
 	return cloud.Capabilities{
-		Pool: true, StartTimeout: startTimeout, Idempotency: cloud.NativeToken,
+		Pool: catalog.Machines().Pool, StartTimeout: startTimeout, Idempotency: cloud.NativeToken,
 		Settle: 30 * time.Second, AbsenceWindow: 5 * time.Second, CreateTimeout: 2 * time.Minute, PostWindow: 20 * time.Second, Poll: 4 * time.Second,
 		ProviderIDPrefix: providerIDPrefix, NodesByProviderID: true, TalosPlatform: plan.MetalPlatform, ImageFormat: "iso",
 	}

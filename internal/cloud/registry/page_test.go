@@ -220,6 +220,9 @@ func TestPageIsGenerated(t *testing.T) {
 func TestPageLeavesNothingOut(t *testing.T) {
 	about := map[string]bool{"Name": true, "Specifics": true, "Fields": true} // headings and the last table
 	about["Pool"], about["StartTimeout"] = true, true                         // of pools only
+	for _, field := range []string{"Title", "Capabilities", "Defaults", "Environment", "AMD64", "ImageSchematic"} {
+		about[field] = true // the guides and spec.md have what users need
+	}
 	for _, s := range sections {
 		for _, r := range s.rows {
 			for _, field := range strings.Fields(r.about) {

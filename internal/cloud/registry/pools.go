@@ -40,6 +40,6 @@ func (w withPools) Open(ctx context.Context, spec cluster.Cloud) (cloud.Provider
 	return w.clouds.Open(ctx, spec)
 }
 
-func openMachines(context.Context, Account, Options) (cloud.Provider, error) {
+func openMachines(context.Context, cloud.Access) (cloud.Provider, error) {
 	return machines.New(nil, nil).Open(cluster.Source{}), nil
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -21,23 +22,18 @@ import (
 
 // Options are the same for all accounts.
 type Options struct {
-	// Clouds are the known clouds by name; nil means Clouds().
-	Clouds  map[string]Cloud
+	// Clouds open the clouds of the catalog; nil means Clouds().
+	Clouds  map[string]cloud.Open
 	Secrets secrets.Resolver
 	// Rate is the maximum number of requests a second to one account.
 	Rate float64
 	// Waits that are zero are those of the cloud's provider.
 	Waits cloud.Waits
-	// CloudscaleURL is the API of cloudscale.ch; empty means the public one.
-	CloudscaleURL string
-	// FirstDocument is that of cloudscale.Options.
-	FirstDocument bool
+	// Settings that are missing have their defaults.
+	Settings Settings
 	// FactoryURL is the Image Factory, from which providers fetch images; empty allows any URL.
 	FactoryURL string
-	// InstanceProfile and ControlPlaneProfile are the instance profiles of machines on AWS; empty
-	// means none.
-	InstanceProfile, ControlPlaneProfile string
-	Logger                               *slog.Logger
+	Logger     *slog.Logger
 	// Identify names an account by the id that the cloud returns for its credentials, on clouds
 	// that do. Credentials in the environment may belong to another account later. With it Open
 	// makes a request.
@@ -84,8 +80,9 @@ const chain = "chain:"
 // Unauthorized without credentials, and Invalid for an unknown cloud.
 func (r *Registry) Open(ctx context.Context, spec cluster.Cloud) (cloud.Provider, string, error) {
 	const op = "open cloud account"
-	known, ok := r.o.Clouds[spec.Provider]
-	if !ok {
+	known, ok := catalog.Named(spec.Provider)
+	open := r.o.Clouds[spec.Provider]
+	if !ok || open == nil {
 		return nil, "", fault.New(fault.Invalid, op, "spec.cloud.provider: %q is not a cloud that this Ichor knows", spec.Provider)
 	}
 	a, err := r.account(ctx, known, spec)
@@ -100,7 +97,7 @@ func (r *Registry) Open(ctx context.Context, spec cluster.Cloud) (cloud.Provider
 	}
 	key := sha256.Sum256([]byte(id))
 	o, err := r.once(key, func() (*opened, error) {
-		p, err := known.Open(ctx, a, r.o)
+		p, err := open(ctx, a)
 		if err != nil {
 			return nil, fault.Wrap(cmp.Or(fault.KindOf(err), fault.Internal), op, err)
 		}
@@ -157,9 +154,9 @@ func (o *opened) name(ctx context.Context, identify bool) string {
 }
 
 // account resolves the region and the credentials of a spec.
-func (r *Registry) account(ctx context.Context, known Cloud, spec cluster.Cloud) (Account, error) {
+func (r *Registry) account(ctx context.Context, known catalog.Cloud, spec cluster.Cloud) (cloud.Access, error) {
 	const op = "open cloud account"
-	var a Account
+	a := cloud.Access{Settings: r.o.Settings.of(known), Rate: r.o.Rate, Waits: r.o.Waits, FactoryURL: r.o.FactoryURL, Logger: r.o.Logger}
 	if r.o.Observe != nil {
 		a.Observe = r.o.Observe(spec.Provider)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
@@ -48,7 +49,7 @@ func (c *counter) accounts(t *testing.T) *registry.Registry {
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	return registry.New(registry.Options{
-		Secrets: anything{}, CloudscaleURL: c.URL, Rate: 1000,
+		Secrets: anything{}, Settings: registry.Settings{catalog.CloudscaleURL: &c.URL}, Rate: 1000,
 		Observe: func(string) httpcall.Observe { return func(string, string, int, time.Duration) { c.n.Add(1) } },
 	})
 }

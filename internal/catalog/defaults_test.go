@@ -1,4 +1,4 @@
-package preset
+package catalog
 
 import (
 	"os"
@@ -17,8 +17,8 @@ func TestControllerFitsKubernetes(t *testing.T) {
 		{"cloudscale", "v1.31", "1."},
 		{"cloudscale", "v1.37", "1."},
 	} {
-		k, _ := CloudNamed(tc.cloud)
-		if !strings.Contains(string(k.Controller(tc.kubernetes)), "cloud-controller-manager:"+tc.tag) {
+		k, _ := Named(tc.cloud)
+		if !strings.Contains(string(k.Defaults.Controller.For(tc.kubernetes)), "cloud-controller-manager:"+tc.tag) {
 			t.Errorf("%s, Kubernetes %s: the image has no tag %s…", tc.cloud, tc.kubernetes, tc.tag)
 		}
 	}
@@ -40,8 +40,8 @@ func TestControllersHaveTheObjectsOfTheExamples(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if k, _ := CloudNamed(name); content(k.Controller("v1.36")) != content(example) {
-			t.Errorf("controllers/%[1]s.yaml and examples/manifests/%[1]s-ccm.yaml differ in more than the tag", name)
+		if k, _ := Named(name); content(k.Defaults.Controller.For("v1.36")) != content(example) {
+			t.Errorf("%[1]s.yaml and examples/manifests/%[1]s-ccm.yaml differ in more than the tag", name)
 		}
 	}
 }
