@@ -351,6 +351,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/plan$
             - github.com/ichor-project/ichor/internal/preset$
+            - github.com/ichor-project/ichor/internal/preview$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -497,10 +498,7 @@ linters:
             - github.com/ichor-project/ichor/internal/fault$
             - github.com/ichor-project/ichor/internal/installation$
             - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/compare$
             - github.com/ichor-project/ichor/internal/preview$
-            - github.com/ichor-project/ichor/internal/secrets$
-            - github.com/ichor-project/ichor/internal/talos$
             - github.com/ichor-project/ichor/internal/catalog$
             - github.com/ichor-project/ichor/internal/phrase$
             - github.com/ichor-project/ichor/internal/remedy$

@@ -15,8 +15,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/importer"
-	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos"
 )
 
 // Main is the command.
@@ -74,5 +74,5 @@ func (s Systems) nodeConfig(ctx context.Context, bundle secrets.Value, address s
 	if s.NodeConfig != nil {
 		return s.NodeConfig(ctx, bundle, address)
 	}
-	return ops.Opened{}.NodeConfig(ctx, bundle, address)
+	return talos.Machines{}.Config(ctx, bundle, address)
 }

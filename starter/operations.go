@@ -12,10 +12,12 @@ import (
 	"go.temporal.io/sdk/converter"
 
 	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -125,8 +127,12 @@ func (in *installed) Stopped() bool {
 	return in.cfg.local != nil && !in.cfg.local.folder.State(local.Temporal).Running
 }
 
-func (in *installed) NodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
-	return in.systems.nodeConfig(ctx, bundle, address)
+func (in *installed) Compare(ctx context.Context, rec cluster.Record, want cluster.Spec, addresses map[string]map[string]string) (preview.Documents, error) {
+	st, err := in.Store(ctx)
+	if err != nil {
+		return preview.Documents{}, err
+	}
+	return compare.Stored{Store: st, Record: rec, Addresses: addresses, NodeConfig: in.systems.nodeConfig}.Compare(ctx, want)
 }
 
 // connected is an Installation with a connection that a command has made.

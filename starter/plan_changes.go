@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
@@ -37,8 +38,8 @@ func (p *planAnswer) compare(ctx context.Context, a *app, st *store.Store, rec c
 	return nil
 }
 
-func (a *app) existing(st *store.Store, rec cluster.Record, l loaded, seen preview.Observed) ops.Existing {
-	return ops.Existing{Store: st, Record: rec, Unpublished: l.Documents, Addresses: seen.Addresses, NodeConfig: a.runs.installed.NodeConfig}
+func (a *app) existing(st *store.Store, rec cluster.Record, l loaded, seen preview.Observed) compare.Stored {
+	return compare.Stored{Store: st, Record: rec, Unpublished: l.Documents, Addresses: seen.Addresses, NodeConfig: a.systems.nodeConfig}
 }
 
 // askTemporal reads the groups of a cluster, and finds the operation that runs.

@@ -10,7 +10,6 @@ import (
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
-	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -61,7 +60,7 @@ func removedObjects(ctx context.Context, rec cluster.Record, l loaded, st *store
 // manifestObjects returns the objects that the changed manifests of a cluster create and change, by what it had of them. Those that they
 // lack are left to removedObjects.
 func manifestObjects(ctx context.Context, rec cluster.Record, l loaded, st *store.Store) ([]cluster.ObjectChange, error) {
-	from, want := ops.Existing{Store: st, Unpublished: l.Documents}, l.WithDigests().Spec.Manifests
+	from, want := compare.Stored{Store: st, Unpublished: l.Documents}, l.WithDigests().Spec.Manifests
 	only := func(these, others []cluster.Manifest) (bodies [][]byte, err error) {
 		for _, m := range these {
 			if slices.ContainsFunc(others, func(o cluster.Manifest) bool { return o.SHA256 == m.SHA256 }) {

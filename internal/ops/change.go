@@ -9,7 +9,6 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
-	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // Change is the spec that a source has for a cluster, compared with the cluster's record.
@@ -65,7 +64,7 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Chang
 	if t, err := s.queue.in.Temporal(ctx); err == nil {
 		seen, _ = s.queue.Groups().Observe(ctx, t, rec) // the texts leave out the numbers that are not known
 	}
-	out.Effects = s.queue.effectsOf(ctx, st, rec, spec, seen, askNodes)
+	out.Effects = s.queue.effectsOf(ctx, rec, spec, seen, askNodes)
 	return out, nil
 }
 
@@ -76,16 +75,15 @@ type Effects struct {
 	Configs []string `json:"configs,omitempty"`
 }
 
-func (q *TaskQueue) effectsOf(ctx context.Context, st *store.Store, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
+func (q *TaskQueue) effectsOf(ctx context.Context, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
 	var out Effects
 	var err error
-	switch from := (Existing{Store: st, Record: rec, NodeConfig: q.in.NodeConfig}); {
+	switch {
 	case rec.Phase != cluster.PhaseReady:
 	case askNodes:
-		from.Addresses = seen.Addresses
-		seen.Documents, err = from.Compare(ctx, spec.Spec)
+		seen.Documents, err = q.in.Compare(ctx, rec, spec.Spec, seen.Addresses)
 	default:
-		seen.Documents, err = q.compared.of(ctx, from, spec)
+		seen.Documents, err = q.compared.of(ctx, q.in, rec, spec)
 	}
 	if err != nil {
 		out.Configs = []string{"The machine configs were not compared: " + err.Error()}
@@ -112,13 +110,12 @@ type comparison struct {
 	docs preview.Documents
 }
 
-func (c *comparisons) of(ctx context.Context, from Existing, spec cluster.Cluster) (preview.Documents, error) {
-	rec := from.Record
+func (c *comparisons) of(ctx context.Context, in Installation, rec cluster.Record, spec cluster.Cluster) (preview.Documents, error) {
 	key := fmt.Sprint(rec.Ref.UID, rec.SpecDigest, rec.GroupWorkflows, rec.Pinned.TalosVersion, spec.Digest())
 	if last, ok := c.byName.Load(rec.Ref.Name); ok && last.(comparison).of == key {
 		return last.(comparison).docs, nil
 	}
-	docs, err := from.Compare(ctx, spec.Spec)
+	docs, err := in.Compare(ctx, rec, spec.Spec, nil)
 	if err == nil {
 		c.byName.Store(rec.Ref.Name, comparison{key, docs})
 	}

@@ -283,7 +283,7 @@ func (q *TaskQueue) ChangesOf(ctx context.Context, st *store.Store, src cluster.
 		}
 		one := EqualChanges{Creates: !IsLive(rec)}
 		if !one.Creates {
-			one.Effects = q.effectsOf(ctx, st, rec, spec, preview.Observed{}, false)
+			one.Effects = q.effectsOf(ctx, rec, spec, preview.Observed{}, false)
 		}
 		text, err := json.Marshal(one)
 		if err != nil {

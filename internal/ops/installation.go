@@ -11,10 +11,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -49,8 +48,8 @@ type Installation interface {
 	StartWorker(queue string) remedy.Remedy
 	// Stopped reports whether Temporal is known to be that of ichor up, and not to run.
 	Stopped() bool
-	// NodeConfig returns the machine config that a node runs.
-	NodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error)
+	// Compare returns what the patches and the pool of a published spec change. It asks the nodes at the addresses of preview.Observed.
+	Compare(ctx context.Context, rec cluster.Record, want cluster.Spec, addresses map[string]map[string]string) (preview.Documents, error)
 }
 
 // Opened is an Installation whose client and store are open.
@@ -109,9 +108,9 @@ func (Opened) StartWorker(queue string) remedy.Remedy { return remedy.StartWorke
 // Stopped implements Installation.
 func (Opened) Stopped() bool { return false }
 
-// NodeConfig implements Installation.
-func (Opened) NodeConfig(ctx context.Context, bundle secrets.Value, address string) (secrets.Value, error) {
-	return talos.Machines{}.Config(ctx, bundle, address)
+// Compare implements Installation. It fails, since that needs Talos' machinery.
+func (Opened) Compare(context.Context, cluster.Record, cluster.Spec, map[string]map[string]string) (preview.Documents, error) {
+	return preview.Documents{}, fault.New(fault.Internal, "", "this program renders no machine configs")
 }
 
 // storeOf returns the store. If there is none, the error names that of the workers, if it is known.

@@ -103,7 +103,7 @@ var table = []layer{
 	{path: "internal/chart", may: below, never: join(temporal, talos, clouds, stores)},
 	{
 		path:  "internal/compare",
-		may:   []string{"internal/catalog", "internal/check", "internal/cluster", "internal/fault", "internal/secrets", "internal/talos"},
+		may:   []string{"internal/catalog", "internal/check", "internal/cluster", "internal/fault", "internal/preview", "internal/secrets", "internal/talos"},
 		never: join(temporal, clouds, stores),
 	},
 	{
@@ -169,7 +169,7 @@ var table = []layer{
 		path: "internal/ops",
 		may: []string{
 			"workflows/api", "internal/cloud", "internal/cluster", "internal/codec", "internal/connect", "internal/fault", "internal/installation",
-			"internal/catalog", "internal/compare", "internal/plan", "internal/preview", "internal/secrets", "internal/secrets/store", "internal/talos",
+			"internal/catalog", "internal/plan", "internal/preview", "internal/secrets/store",
 		},
 		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
