@@ -232,8 +232,8 @@ func typeName(v reflect.Value) string {
 	}
 }
 
-// fromShort reads a taint as kubectl writes it: key=value:Effect or key:Effect.
-func (t *Taint) fromShort(s string) bool {
+// shortTaint reads a taint as kubectl writes it: key=value:Effect or key:Effect.
+func shortTaint(t *Taint, s string) bool {
 	pair, effect, ok := strings.Cut(s, ":")
 	key, value, _ := strings.Cut(pair, "=")
 	if !ok || key == "" || effect == "" {

@@ -93,12 +93,9 @@ func (d *decoder) value(path string, n *yaml.Node, out reflect.Value) {
 	}
 }
 
-// shortForm is a struct that can also be written as one text.
-type shortForm interface{ fromShort(text string) bool }
-
 func (d *decoder) structure(path string, n *yaml.Node, out reflect.Value) {
 	if n.Kind != yaml.MappingNode {
-		if short, ok := out.Addr().Interface().(shortForm); ok && n.Kind == yaml.ScalarNode && short.fromShort(Trim(n.Value)) {
+		if taint, ok := out.Addr().Interface().(*Taint); ok && n.Kind == yaml.ScalarNode && shortTaint(taint, Trim(n.Value)) {
 			return
 		}
 		d.fail(path, n, "must be a mapping, not %s%s", kindName(n), missingSpace(n))
@@ -326,19 +323,4 @@ func kindName(n *yaml.Node) string {
 	default:
 		return "a value of another type"
 	}
-}
-
-// Missing returns a problem for each of the fields that is absent or empty in the file.
-func (pos Positions) Missing(example string, fields ...string) Problems {
-	var out Problems
-	for _, f := range fields {
-		at, ok := pos[f]
-		switch {
-		case !ok:
-			out = append(out, Problem{Field: f, Reason: "is required, for example " + example})
-		case at.Empty:
-			out = append(out, Problem{Field: f, Reason: "is empty; write a number, for example " + example})
-		}
-	}
-	return pos.Locate(out)
 }

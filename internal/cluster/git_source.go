@@ -53,9 +53,6 @@ type GitSource struct {
 	Drift string `json:"drift,omitempty"`
 }
 
-// GitSourceID returns the id of the schedule that follows a source, with which the ids of its workflows begin.
-func GitSourceID(name string) string { return "source/" + name }
-
 // GitCommit describes a commit for people.
 type GitCommit struct {
 	ID      string    `json:"id"`

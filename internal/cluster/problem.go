@@ -184,3 +184,18 @@ func within(path, field string) bool {
 	rest, ok := strings.CutPrefix(path, field)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }
+
+// Missing returns a problem for each of the fields that is absent or empty in the file.
+func (pos Positions) Missing(example string, fields ...string) Problems {
+	var out Problems
+	for _, f := range fields {
+		at, ok := pos[f]
+		switch {
+		case !ok:
+			out = append(out, Problem{Field: f, Reason: "is required, for example " + example})
+		case at.Empty:
+			out = append(out, Problem{Field: f, Reason: "is empty; write a number, for example " + example})
+		}
+	}
+	return pos.Locate(out)
+}

@@ -349,3 +349,9 @@ const (
 	DefaultServiceCIDR = "10.96.0.0/12"
 	DefaultDatastore   = "etcd"
 )
+
+// Kinds of the other files of a fleet.
+const (
+	BaseKind  = "ClusterBase"
+	WavesKind = "Waves"
+)

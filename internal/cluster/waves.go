@@ -1,11 +1,5 @@
 package cluster
 
-// Kinds of the other files of a fleet.
-const (
-	BaseKind  = "ClusterBase"
-	WavesKind = "Waves"
-)
-
 // Waves is the file that says in which order a Git source changes its clusters.
 type Waves struct {
 	// APIVersion is "ichor.dev/v1alpha1".

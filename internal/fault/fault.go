@@ -234,3 +234,15 @@ func HTTPStatusOf(err error) int {
 	}
 	return 0
 }
+
+// Refine lets change look at a fault whose kind its code alone does not tell, as with the many errors that Talos passes on without a code of
+// their own. Anything else, and no error, stays as it is.
+func Refine(err error, change func(*Error)) error {
+	if f, ok := errors.AsType[*Error](err); ok {
+		change(f)
+	}
+	return err
+}
+
+// OneLine keeps a message that may be a whole page to one short line.
+func OneLine(s string) string { return Clip(strings.Join(strings.Fields(s), " "), 200) }

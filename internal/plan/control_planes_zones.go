@@ -1,13 +1,10 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // WithdrawnSpread is the entry of Withdrawn for control planes that get other zones: each zone has another share of them.
@@ -40,26 +37,3 @@ func Crowded(cp cluster.ControlPlane, zones []string) (out []int) {
 	}
 	return out
 }
-
-// spreadDrift compares the zones of all control planes with an even spread. It is tolerated, since a zone may have had no capacity.
-func spreadDrift(cp cluster.ControlPlane, zones []string) []Difference {
-	if len(zones) != cp.Replicas || len(Crowded(cp, zones)) == 0 {
-		return nil
-	}
-	in := map[string]int{}
-	for _, z := range zones {
-		in[z]++
-	}
-	var counts []string
-	for _, z := range cp.Zones {
-		counts = append(counts, fmt.Sprintf("%d in %s", in[z], z))
-	}
-	emptiest := slices.MinFunc(cp.Zones, func(a, b string) int { return in[a] - in[b] })
-	others := slices.DeleteFunc(slices.Clone(cp.Zones), func(z string) bool { return z == emptiest })
-	return []Difference{{
-		Where: "group " + cluster.ControlPlaneGroup, What: "is not spread evenly: " + strings.Join(counts, ", "),
-		Remedy: remedy.RenewControlPlanes(zonesSetting(others)), Check: CheckSpread, Group: cluster.ControlPlaneGroup, Tolerated: true,
-	}}
-}
-
-func zonesSetting(zones []string) string { return "zones: [" + strings.Join(zones, ", ") + "]" }

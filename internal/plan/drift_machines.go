@@ -173,3 +173,26 @@ func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Di
 	}
 	return []Difference{d}
 }
+
+// spreadDrift compares the zones of all control planes with an even spread. It is tolerated, since a zone may have had no capacity.
+func spreadDrift(cp cluster.ControlPlane, zones []string) []Difference {
+	if len(zones) != cp.Replicas || len(Crowded(cp, zones)) == 0 {
+		return nil
+	}
+	in := map[string]int{}
+	for _, z := range zones {
+		in[z]++
+	}
+	var counts []string
+	for _, z := range cp.Zones {
+		counts = append(counts, fmt.Sprintf("%d in %s", in[z], z))
+	}
+	emptiest := slices.MinFunc(cp.Zones, func(a, b string) int { return in[a] - in[b] })
+	others := slices.DeleteFunc(slices.Clone(cp.Zones), func(z string) bool { return z == emptiest })
+	return []Difference{{
+		Where: "group " + cluster.ControlPlaneGroup, What: "is not spread evenly: " + strings.Join(counts, ", "),
+		Remedy: remedy.RenewControlPlanes(zonesSetting(others)), Check: CheckSpread, Group: cluster.ControlPlaneGroup, Tolerated: true,
+	}}
+}
+
+func zonesSetting(zones []string) string { return "zones: [" + strings.Join(zones, ", ") + "]" }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // StageKind is what a stage of an upgrade changes.
@@ -32,19 +31,6 @@ type Stage struct {
 	Early *EarlyConfig `json:"early,omitempty"`
 	// Reason says why the stage is needed, or why it comes in this order.
 	Reason string `json:"reason,omitempty"`
-}
-
-// talosStays is why an older Talos than a cluster has is refused, and what to do instead. Most often the spec is only out of date.
-func talosStays(has, older string) string {
-	return fmt.Sprintf("never downgraded automatically; set spec.talos.version to %s. To go back instead, %s boots the other slot "+
-		"of a node, and once no node runs the newer version, %s records the older one",
-		has, remedy.RollBack("NAME", remedy.Node), remedy.RecordVersion("NAME", "talos", older))
-}
-
-// kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
-func kubernetesStays(has string) string {
-	return "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; write " + has +
-		" into spec.kubernetes.version again, or a newer version; " + string(CorrectTheSpec())
 }
 
 // PlanStages returns the stages that lead from the running versions to the wanted ones. After each

@@ -137,3 +137,10 @@ func (c *strategyCheck) window(at string, w Window) {
 		c.add(at+".length", "must be more than 0 and at most 168h, for example 6h")
 	}
 }
+
+// CheckAmount returns the problems of a number or a percentage of some things.
+func CheckAmount(amount, thing string) []Refusal {
+	var c strategyCheck
+	c.share("", amount, thing)
+	return c.found
+}

@@ -65,12 +65,6 @@ func ContinueChange(rec cluster.Record) remedy.Remedy {
 	return do
 }
 
-// CorrectTheSpec is the way out of every upgrade whose new version does not work.
-func CorrectTheSpec() remedy.Remedy {
-	return "if the new version does not work, correct the spec's config patches or write a newer patch release, and commit it or run: " +
-		remedy.ApplyEdited(remedy.File)
-}
-
 // WayOut says how to get on when nodes do not work in an unfinished upgrade. nodes has all control planes, and previous is the Talos before that
 // upgrade. It names a rollback for a node with a newer one, a broken one first, unless etcd forbids that. running says that a run has the lock.
 func WayOut(name string, nodes []UpgradeNode, previous string, running bool) remedy.Remedy {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/blang/semver/v4"
+	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -67,4 +69,8 @@ var kindsSince114 = []string{
 // kindKnown reports whether nodes of the given Talos version know a document.
 func kindKnown(kind string, talos semver.Version) bool {
 	return talos.GE(semver.Version{Major: 1, Minor: 14}) || !slices.Contains(kindsSince114, kind)
+}
+
+func talosVersionOf(minor, patch int) (*compatibility.TalosVersion, error) {
+	return compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: fmt.Sprintf("v1.%d.%d", minor, patch)})
 }

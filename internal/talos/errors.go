@@ -90,16 +90,6 @@ func callError(op string, e effect, err error) error {
 	return out
 }
 
-// refineKind lets change look at a fault whose kind its code alone does not tell:
-// Talos passes many errors on without a code of their own. Anything else, and no
-// error, stays as it is.
-func refineKind(err error, change func(*fault.Error)) error {
-	if f, ok := errors.AsType[*fault.Error](err); ok {
-		change(f)
-	}
-	return err
-}
-
 func containsAny(text string, parts ...string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }

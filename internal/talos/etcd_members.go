@@ -117,7 +117,7 @@ func (n *etcd) EtcdRemove(ctx context.Context, memberID uint64) error {
 //
 // Vendor text: Talos passes them on in words. Source: api/v3rpc/rpctypes of etcd 3.6, the etcd client of Talos 1.14.
 func etcdError(err error) error {
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		if !fault.Is(f, fault.Internal, fault.Ambiguous) || f.Code != "" {
 			return // its code tells
 		}

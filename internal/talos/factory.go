@@ -287,7 +287,7 @@ func (f Factory) client(op string) (*client.Client, error) {
 // factoryError maps errors of the Image Factory. All its requests may be
 // repeated: what they create is addressed by content.
 func factoryError(op string, err error) error {
-	out := &fault.Error{Kind: fault.Unavailable, Op: op, Message: "image factory: " + oneLine(err.Error())}
+	out := &fault.Error{Kind: fault.Unavailable, Op: op, Message: "image factory: " + fault.OneLine(err.Error())}
 	var status *client.HTTPError
 	if client.IsInvalidSchematicError(err) {
 		out.Kind, out.HTTPStatus = fault.Invalid, http.StatusBadRequest
@@ -296,7 +296,7 @@ func factoryError(op string, err error) error {
 	if !errors.As(err, &status) {
 		return out
 	}
-	out.HTTPStatus, out.Message = status.Code, "image factory: "+oneLine(status.Message)
+	out.HTTPStatus, out.Message = status.Code, "image factory: "+fault.OneLine(status.Message)
 	switch {
 	case status.Code == http.StatusTooManyRequests:
 		out.Kind = fault.RateLimited
@@ -307,6 +307,3 @@ func factoryError(op string, err error) error {
 	}
 	return out
 }
-
-// oneLine keeps a message that may be a whole page to one short line.
-func oneLine(s string) string { return fault.Clip(strings.Join(strings.Fields(s), " "), 200) }

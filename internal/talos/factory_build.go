@@ -50,7 +50,7 @@ func (f Factory) requireBuilt(ctx context.Context, op, url string, most time.Dur
 		return nil
 	}
 	out := factoryError(op, &client.HTTPError{Code: resp.StatusCode, Message: http.StatusText(resp.StatusCode)})
-	return refineKind(out, func(e *fault.Error) {
+	return fault.Refine(out, func(e *fault.Error) {
 		if e.Kind == fault.Invalid {
 			e.Message = "the image factory has no " + what
 		}

@@ -1,7 +1,6 @@
 package talos
 
 import (
-	"context"
 	"slices"
 	"strings"
 
@@ -10,13 +9,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
-	resources "github.com/siderolabs/talos/pkg/machinery/resources/config"
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // FirstContract is the newest config version contract whose first document is enough
@@ -75,27 +72,4 @@ func firstDocument(cfg coreconfig.Provider, on cluster.Cloud) (coreconfig.Provid
 func isFirstDocument(cfg coreconfig.Provider) bool {
 	k := cfg.K8sKubeletConfig()
 	return len(cfg.Documents()) == 1 && k != nil && k.ExtraConfig()[registerNode] == false
-}
-
-// Complete gives a node the whole of its config if it booted with the first document of
-// it, and leaves any other alone. Errors as of Apply; NotYet while the node does not say
-// what it booted with.
-func (n *system) Complete(ctx context.Context, whole func() (secrets.Value, error)) error {
-	const op = "complete the machine config"
-	res, err := call(ctx, n, op, repeatable, readTimeout, func(ctx context.Context) (*resources.MachineConfig, error) {
-		return getResource[*resources.MachineConfig](ctx, n, resources.ActiveID)
-	})
-	switch {
-	case err != nil:
-		return err
-	case res == nil:
-		return fault.New(fault.NotYet, op, "%s has no config yet", n.address)
-	case !isFirstDocument(res.Provider()):
-		return nil
-	}
-	data, err := whole()
-	if err != nil {
-		return err
-	}
-	return n.Apply(ctx, data, false)
 }

@@ -126,7 +126,7 @@ func containerd(namespace common.ContainerdNamespace) *common.ContainerdInstance
 // pullError sharpens the error of a pull: Talos passes most of what its
 // container runtime says on without a code.
 func pullError(address, image string, err error) error {
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		text := strings.ToLower(f.Message)
 		has := func(parts ...string) bool { return containsAny(text, parts...) }
 		switch {

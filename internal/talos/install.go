@@ -103,7 +103,7 @@ func (n *system) runInstaller(ctx context.Context, image string, e effect, stall
 //
 // Vendor text: Talos has no codes for them.
 func installError(image string, err error) error {
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		text := f.Message
 		switch {
 		case containsAny(text, "not found"):
@@ -141,7 +141,7 @@ func exitError(address string, code int32, last string) error {
 	}
 	message := fmt.Sprintf("the installer ended with exit code %d%s", code, exits[code])
 	if last != "" {
-		message += ": " + oneLine(explainText(last))
+		message += ": " + fault.OneLine(explainText(last))
 	}
 	return &fault.Error{Kind: kind, Op: op, Message: message + "; " + advice, Remedy: log, Code: fmt.Sprintf("exit %d", code)}
 }
@@ -166,7 +166,7 @@ func (n *system) UpgradeWhole(ctx context.Context, image string) error {
 //
 // Vendor text: Talos has no codes for them.
 func wholeError(image string, err error) error {
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		text := f.Message
 		switch {
 		case containsAny(text, "validating etcd for upgrade"):

@@ -1,6 +1,12 @@
 package talos
 
-import "encoding/base64"
+import (
+	"encoding/base64"
+	"net/url"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/fault"
+)
 
 // kubeconfig is the part of Kubernetes' client configuration (v1, Config) that
 // Ichor writes. This package does not need client-go for it.
@@ -54,4 +60,12 @@ func newKubeconfig(cluster, endpoint string, ca, cert, key []byte) kubeconfig {
 	cfg.Contexts[0].Context.User = user
 	cfg.Contexts[0].Context.Namespace = "default"
 	return cfg
+}
+
+func parseEndpoint(endpoint string) (*url.URL, error) {
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.Port() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
+		return nil, fault.New(fault.Invalid, "read the endpoint", "%q is not a URL like https://host:6443", endpoint)
+	}
+	return u, nil
 }

@@ -142,7 +142,7 @@ func (n *system) apply(ctx context.Context, config secrets.Value, e effect, req 
 //
 // Vendor text: Talos has one code for all configs that it refuses.
 func applyError(err error) error {
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		if f.Kind == fault.Invalid && strings.Contains(f.Message, "immediate mode") {
 			f.Code, f.Message = NeedsReboot, "the change needs a reboot: it must be staged"
 		}

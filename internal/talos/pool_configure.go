@@ -22,13 +22,13 @@ func (Machines) Configure(ctx context.Context, address, fingerprint string, conf
 				n.address, shown, fingerprint)
 		}
 		err := n.apply(ctx, config, once, &machine.ApplyConfigurationRequest{Mode: machine.ApplyConfigurationRequest_NO_REBOOT})
-		return refineKind(err, func(f *fault.Error) {
+		return fault.Refine(err, func(f *fault.Error) {
 			if f.Kind == fault.Unauthorized || f.Kind == fault.Conflict {
 				f.Kind, f.Message = fault.Ambiguous, "the machine has just got a config: "+f.Message
 			}
 		})
 	})
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		if f.Kind == fault.Unauthorized {
 			f.Kind = fault.Conflict
 		}

@@ -37,7 +37,7 @@ func dialPinned(ctx context.Context, bundle secrets.Value, address string) (*Nod
 	cert, err := handshake(ctx, address, cfg)
 	switch {
 	case cert == nil:
-		return nil, refineKind(err, func(f *fault.Error) {
+		return nil, fault.Refine(err, func(f *fault.Error) {
 			if f.Kind == fault.Unavailable {
 				f.Message = address + " does not answer: " + cause(f.Err) +
 					"; check that the machine is on, that it has booted from Talos' ISO or its disk, and that this host can reach it"
@@ -49,7 +49,7 @@ func dialPinned(ctx context.Context, bundle secrets.Value, address string) (*Nod
 		return nil, fault.New(fault.Unauthorized, op, "%s is not in maintenance mode: it has a config, and a certificate for %s",
 			address, certificateNames(cert))
 	case err != nil:
-		return nil, refineKind(err, func(f *fault.Error) { f.Message += "; that certificate is for " + certificateNames(cert) })
+		return nil, fault.Refine(err, func(f *fault.Error) { f.Message += "; that certificate is for " + certificateNames(cert) })
 	}
 	cfg.VerifyConnection = func(s tls.ConnectionState) error {
 		if fingerprintOf(s.PeerCertificates[0]) != fingerprintOf(cert) {
@@ -66,7 +66,7 @@ func onPinned(ctx context.Context, bundle secrets.Value, address string, work fu
 	if err == nil {
 		err = closeAfter(n, work(n.system))
 	}
-	return refineKind(err, func(f *fault.Error) { f.Message = printable(f.Message, maxMachineError) })
+	return fault.Refine(err, func(f *fault.Error) { f.Message = printable(f.Message, maxMachineError) })
 }
 
 // fingerprintOf is the SHA-256 of a certificate's public key in base64, as the console of a machine shows it.

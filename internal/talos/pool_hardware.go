@@ -29,7 +29,7 @@ func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address stri
 		reads := []func(context.Context) error{r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readBoot, r.readInstall, r.readVolumes}
 		for _, read := range reads {
 			if err := read(ctx); err != nil {
-				return refineKind(err, func(f *fault.Error) {
+				return fault.Refine(err, func(f *fault.Error) {
 					// A control plane may show its new certificate a moment before it takes roles from those of clients.
 					if !r.out.Maintenance && f.Code == codes.PermissionDenied.String() {
 						f.Kind = fault.NotYet

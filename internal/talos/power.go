@@ -57,7 +57,7 @@ func (n *system) Rollback(ctx context.Context) error {
 //
 // Vendor text: Talos has no code for it.
 func rollbackError(err error) error {
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		if containsAny(f.Message, "cannot rollback", "cannot revert bootloader", "previous UKI not found") {
 			f.Kind = fault.Unsafe
 		}

@@ -6,7 +6,6 @@ import (
 	"compress/gzip"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -294,14 +293,6 @@ func (req RenderRequest) network() (network, error) {
 		}
 	}
 	return out, nil
-}
-
-func parseEndpoint(endpoint string) (*url.URL, error) {
-	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.Port() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
-		return nil, fault.New(fault.Invalid, "read the endpoint", "%q is not a URL like https://host:6443", endpoint)
-	}
-	return u, nil
 }
 
 // encode writes a config without comments and examples: they double the size of

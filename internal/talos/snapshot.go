@@ -116,7 +116,7 @@ func (n *etcd) uploadSnapshot(ctx context.Context, from io.Reader) error {
 //
 // Vendor text: Talos has no code for it.
 func recoverError(err error) error {
-	return refineKind(err, func(f *fault.Error) {
+	return fault.Refine(err, func(f *fault.Error) {
 		if containsAny(f.Message, "data directory is not empty") {
 			f.Kind, f.Message = fault.Unsafe, "the node has etcd data already: it was recovered before, or nothing was lost"
 		}

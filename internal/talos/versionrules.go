@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
-	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
 	"github.com/ichor-project/ichor/internal/plan"
@@ -75,10 +74,6 @@ func ruleOf(minor int) (plan.TalosRule, bool) {
 		rule.HostFrom, rule.HostReason = etcd.from, etcd.reason
 	}
 	return rule, rule.KubernetesFrom != "" && rule.HostFrom != ""
-}
-
-func talosVersionOf(minor, patch int) (*compatibility.TalosVersion, error) {
-	return compatibility.ParseTalosVersion(&machine.VersionInfo{Tag: fmt.Sprintf("v1.%d.%d", minor, patch)})
 }
 
 // bounds returns the first version that holds and the one after the last. A range

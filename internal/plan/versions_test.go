@@ -11,7 +11,7 @@ func TestCompareVersions(t *testing.T) {
 	for i, a := range ordered {
 		for j, b := range ordered {
 			got, ok := CompareVersions(a, b)
-			if want := falseFirst(i > j, j > i); !ok || got != want {
+			if want := min(max(i-j, -1), 1); !ok || got != want {
 				t.Errorf("%s and %s: %d, %v", a, b, got, ok)
 			}
 		}
@@ -36,7 +36,7 @@ func TestCompareVersions(t *testing.T) {
 }
 
 func TestVersionRules(t *testing.T) {
-	rules := rulesNow()
+	rules := rulesForVersions()
 	for _, c := range []struct {
 		talos, other                               string
 		supported, known, allowed, allowedFromKnow bool
@@ -61,5 +61,26 @@ func TestVersionRules(t *testing.T) {
 	open := VersionRules{Talos: []TalosRule{{Minor: "1.14"}}}
 	if supported, known := open.SupportsKubernetes("v1.14.0", "v1.2.3"); !supported || !known {
 		t.Error("a bound that is left out bounds")
+	}
+}
+
+// rulesNow are the rules of Talos 1.10 to 1.14 as its machinery v1.14.1 has them.
+func rulesForVersions() VersionRules {
+	return VersionRules{
+		Talos: []TalosRule{
+			{Minor: "1.10", KubernetesFrom: "1.28.0", KubernetesBelow: "1.33.99", HostFrom: "1.8.0", HostBelow: "1.12.0"},
+			{Minor: "1.11", KubernetesFrom: "1.29.0", KubernetesBelow: "1.34.99", HostFrom: "1.9.0", HostBelow: "1.13.0"},
+			{Minor: "1.12", KubernetesFrom: "1.30.0", KubernetesBelow: "1.35.99", HostFrom: "1.10.0", HostBelow: "1.14.0"},
+			{Minor: "1.13", KubernetesFrom: "1.31.0", KubernetesBelow: "1.36.99", HostFrom: "1.11.0", HostBelow: "1.15.0"},
+			{Minor: "1.14", KubernetesFrom: "1.32.0", KubernetesBelow: "1.37.99", HostFrom: "1.12.0", HostBelow: "1.16.0"},
+		},
+		TalosReleases: []string{
+			"v1.10.0", "v1.10.8", "v1.11.0", "v1.11.5", "v1.12.0", "v1.12.7", "v1.13.0-beta.1", "v1.13.0", "v1.13.9", "v1.14.0", "v1.14.1",
+		},
+		KubernetesReleases: []string{
+			"v1.29.9", "v1.30.0", "v1.30.14", "v1.31.1", "v1.31.13", "v1.32.0", "v1.32.9", "v1.33.1", "v1.33.5",
+			"v1.34.0", "v1.34.10", "v1.34.2", "v1.35.0-rc.1", "v1.35.0", "v1.35.4", "v1.35.5-rc.0", "v1.36.0", "v1.36.3", "v1.37.0-beta.0",
+		},
+		KubernetesMax: "1.37",
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // Versions are the versions that a cluster, or one node of it, runs.
@@ -140,4 +141,23 @@ func (v VersionRules) SupportsKubernetes(talos, kubernetes string) (supported, k
 func (v VersionRules) UpgradeableFrom(talos, host string) (allowed, known bool) {
 	rule, known := v.rule(talos)
 	return known && within(host, rule.HostFrom, rule.HostBelow), known
+}
+
+// talosStays is why an older Talos than a cluster has is refused, and what to do instead. Most often the spec is only out of date.
+func talosStays(has, older string) string {
+	return fmt.Sprintf("never downgraded automatically; set spec.talos.version to %s. To go back instead, %s boots the other slot "+
+		"of a node, and once no node runs the newer version, %s records the older one",
+		has, remedy.RollBack("NAME", remedy.Node), remedy.RecordVersion("NAME", "talos", older))
+}
+
+// kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
+func kubernetesStays(has string) string {
+	return "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; write " + has +
+		" into spec.kubernetes.version again, or a newer version; " + string(CorrectTheSpec())
+}
+
+// CorrectTheSpec is the way out of every upgrade whose new version does not work.
+func CorrectTheSpec() remedy.Remedy {
+	return "if the new version does not work, correct the spec's config patches or write a newer patch release, and commit it or run: " +
+		remedy.ApplyEdited(remedy.File)
 }

@@ -3,6 +3,8 @@ package plan
 import (
 	"maps"
 	"slices"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 // Check is a way to see whether a cluster has the value of a field. The rules in spec_fields.go name those of each field, and
@@ -59,4 +61,26 @@ func ChangeableFields() map[string][]Check {
 		}
 	}
 	return out
+}
+
+// lenient are the checks whose differences fail only a change of their fields: no other change would replace a machine for them.
+var lenient = []Check{CheckZone, CheckDisk, CheckImage, CheckSpot, CheckNetworks, CheckAntiAffinity, CheckSpread}
+
+// unverified is an entry of a record's Unverified.
+func unverified(group string, c Check) string { return group + "/" + string(c) }
+
+// Unverified returns the entries of a record's Unverified for a change of its spec.
+func Unverified(was, want cluster.Spec) (out []string) {
+	for _, d := range compareSpecs(was, want) {
+		added := d.key == "nodeGroups[]" && d.rule.effect == EffectCreate
+		for _, c := range lenient {
+			if c != CheckSpread && (added || slices.Contains(fieldRules[d.key].seen, c)) {
+				out = append(out, unverified(d.group, c))
+			}
+		}
+	}
+	if spreads(alike(was, want)) { // no other change moves a control plane for that
+		out = append(out, unverified(cluster.ControlPlaneGroup, CheckSpread))
+	}
+	return SortedSet(out)
 }
