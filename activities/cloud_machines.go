@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -115,7 +115,7 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 	req.Spec.Private = rec.Spec.Network.PrivateNodes
 	req.UserData, req.Spec.UserDataSHA256, err = NewRenderer(c.Store, c.Configs, rec, bundle).render(ctx, UserDataRequest{
 		Role: m.Role, Group: m.Owner.Group, Machine: m.Name, First: caps.UserDataFirst, Gzip: caps.UserDataGzip,
-		Components: plan.NewMachineVersions(rec, m.Role),
+		Components: upgradeplan.NewMachineVersions(rec, m.Role),
 	})
 	return req, err
 }

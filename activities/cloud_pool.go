@@ -15,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -153,7 +153,7 @@ func firstConfig(ctx context.Context, c *Cloud, owner cloud.Owner, name string, 
 		return secrets.Value{}, err
 	}
 	role := roleOfGroup(owner.Group)
-	versions := plan.NewMachineVersions(r.Rec, role)
+	versions := upgradeplan.NewMachineVersions(r.Rec, role)
 	config, _, err := r.render(ctx, UserDataRequest{Role: role, Group: owner.Group, Machine: name, Held: held, Components: versions})
 	return config, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // PrepareReplacementInput names a node of a cluster on a pool.
@@ -139,7 +140,7 @@ func sourcesOf(ctx context.Context, p cloud.Provider, rec cluster.Record, want c
 
 // checkMachines returns the groups whose nodes a change reinstalls in place, or an error if it cannot get the machines that it needs.
 func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, want cluster.Spec, patches patchEffects, have []cloud.Machine,
-	s plan.UpgradeStrategy,
+	s upgradeplan.UpgradeStrategy,
 ) (inPlace []string, err error) {
 	replaced := slices.Concat(patches.replaced, plan.ReplacedGroups(rec.Spec, want))
 	groups, former := slices.Concat(replaced, patches.renewed), FormerMachines(rec, want, have) // with those that an earlier change has left

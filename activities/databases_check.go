@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -53,12 +54,12 @@ func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, spec clust
 	}
 	if used.Address() != "" && !used.Equal(want.Database) {
 		warnings = append(warnings, plan.Refusal{
-			Field: cluster.KineURLField, Reason: "control planes have another URL or CA than the references have now; run: " + string(plan.RemedyApply),
+			Field: cluster.KineURLField, Reason: "control planes have another URL or CA than the references have now; run: " + string(driftplan.RemedyApply),
 		})
 	}
 	if at := want.Database.CAExpiring(time.Now()); !at.IsZero() {
 		warnings = append(warnings, plan.Refusal{Field: cluster.KineCAField, Reason: "it expires on " + at.Format(time.DateOnly) +
-			"; add the renewed CA to its value, then run: " + string(plan.RemedyApply)})
+			"; add the renewed CA to its value, then run: " + string(driftplan.RemedyApply)})
 	}
 	return warnings, nil
 }

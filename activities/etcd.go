@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -322,7 +323,7 @@ func (e *Etcd) readsDataAfter(ctx context.Context, bundle secrets.Value, v EtcdS
 	if storage == "" && v.IsDown(in.Leaving) {
 		return nil // it has no etcd to lose, and an etcd that cannot read the data leaves it as it is
 	}
-	if ok, why := plan.EtcdReadableAfterRollback(f.Version, in.Other, storage); !ok {
+	if ok, why := upgradeplan.EtcdReadableAfterRollback(f.Version, in.Other, storage); !ok {
 		return fault.New(fault.Unsafe, "roll back",
 			"%s would lose its etcd: %s. Upgrade the cluster to a later Talos instead, or replace the node (%s). "+
 				"If the Talos in its other slot can read the data, specify its version: --other-slot VERSION",

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -316,9 +317,9 @@ type KubeAPI interface {
 	SystemPods(ctx context.Context, node string) ([]cluster.SystemPod, error)
 	// Gate evaluates a health gate of the operator, and returns nil when it holds. Errors: NotYet
 	// with the reason when it does not, Invalid when it cannot be evaluated.
-	Gate(ctx context.Context, g plan.Gate) error
+	Gate(ctx context.Context, g upgradeplan.Gate) error
 	// PrometheusGate is Gate for one with a query. Other errors than these two say that Prometheus has given no answer.
-	PrometheusGate(ctx context.Context, g plan.Gate, token secrets.Value) error
+	PrometheusGate(ctx context.Context, g upgradeplan.Gate, token secrets.Value) error
 	// DiffManifests returns the changes that Apply of the same manifest would make.
 	DiffManifests(ctx context.Context, name string, manifest []byte) ([]cluster.ObjectChange, error)
 	// Bootstrap applies the manifests that a control plane renders, or does a dry run, and

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -51,7 +52,7 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 		if err != nil {
 			return false, "", err
 		}
-		if in.Component == plan.ComponentKubelet {
+		if in.Component == upgradeplan.ComponentKubelet {
 			o, missing, err := k.Clients.NodeReady(ctx, in.NodeWorkInput)
 			if err == nil && missing == "" && !reached(o.Version) {
 				missing = fmt.Sprintf("it runs %s instead of %s", o.Version, in.Version)
@@ -77,9 +78,9 @@ func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 
 // GatesInput has the health gates of an upgrade.
 type GatesInput struct {
-	Ref    cluster.Ref   `json:"ref"`
-	Gates  []plan.Gate   `json:"gates"`
-	Stable time.Duration `json:"stable"`
+	Ref    cluster.Ref        `json:"ref"`
+	Gates  []upgradeplan.Gate `json:"gates"`
+	Stable time.Duration      `json:"stable"`
 	// Node, if set, must be Ready as well.
 	Node string `json:"node,omitempty"`
 	// Target, if set, is that node. Then its components of the control plane and its pods of the DaemonSets in Working
@@ -135,7 +136,7 @@ const gateTimeout = drainTimeout
 
 // GateHolds evaluates a gate of a cluster once, and returns nil when it holds. Errors: NotYet when it does not, Invalid when the gate itself
 // is wrong; others say that there is no answer.
-func (k *KubeClients) GateHolds(ctx context.Context, api KubeAPI, of cluster.Ref, g plan.Gate) error {
+func (k *KubeClients) GateHolds(ctx context.Context, api KubeAPI, of cluster.Ref, g upgradeplan.Gate) error {
 	ctx, cancel := attempt.Within(ctx, gateTimeout)
 	defer cancel()
 	if g = g.For(of.Name); g.Prometheus == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -109,7 +109,7 @@ func TestWaitComponent(t *testing.T) {
 }
 
 func TestWaitGates(t *testing.T) {
-	in := activities.GatesInput{Ref: fixture.Ref, Gates: []plan.Gate{{Name: "shop"}, {Name: "site"}}, Node: "demo-worker-1"}
+	in := activities.GatesInput{Ref: fixture.Ref, Gates: []upgradeplan.Gate{{Name: "shop"}, {Name: "site"}}, Node: "demo-worker-1"}
 	for _, tc := range []struct {
 		name  string
 		set   func(*fixture.Cluster)

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -62,7 +63,7 @@ func writeLacks(ctx context.Context, own, endpoint KubeAPI, node string) string 
 	if _, renewed, err := awaitRenewal(ctx, read, apiServerRenewal); renewed && err == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s commits no write (%v)", plan.ComponentAPIServer, refusal)
+	return fmt.Sprintf("%s commits no write (%v)", upgradeplan.ComponentAPIServer, refusal)
 }
 
 // Leaderless returns the components whose Lease is seen not to be renewed, for longer than an election takes.

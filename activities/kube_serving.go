@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -21,7 +21,7 @@ func (k *KubeClients) Serving(ctx context.Context, ref cluster.Ref, t wire.Upgra
 		return "", err
 	}
 	boot, missing, err := k.podsServing(ctx, ref, bundle, t, daemonSets)
-	if _, serves := boot.StaticPods[plan.ComponentAPIServer]; err != nil || missing != "" || !serves {
+	if _, serves := boot.StaticPods[upgradeplan.ComponentAPIServer]; err != nil || missing != "" || !serves {
 		return missing, err
 	}
 	return k.workLacks(ctx, rec, bundle, t.Node, boot.Elections)

@@ -15,13 +15,14 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 )
 
 // volumesListTimeout limits the list of all PersistentVolumes, which has several pages in a large cluster.
 const volumesListTimeout = 20 * time.Second
 
 // LocalVolumes returns for each of some nodes the claims whose data may be only on its disk. A node that has survived a restore has
-// plan.SurvivorClaims first. The kubeconfig of a stand-alone group need not have the permission for the list: without it no volume is found.
+// repairplan.SurvivorClaims first. The kubeconfig of a stand-alone group need not have the permission for the list: without it no volume is found.
 func (k *KubeClients) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes []string) (map[string][]string, error) {
 	if len(nodes) == 0 || t.None {
 		return nil, nil
@@ -45,7 +46,7 @@ func (k *KubeClients) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes
 	maps.Copy(out, claims)
 	for _, node := range nodes {
 		if rec.Survivors.Has(node) {
-			out[node] = append([]string{plan.SurvivorClaims(rec.Ref.Name, node)}, out[node]...)
+			out[node] = append([]string{repairplan.SurvivorClaims(rec.Ref.Name, node)}, out[node]...)
 		}
 	}
 	return out, nil
@@ -105,7 +106,7 @@ func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (
 		out.Unseen = err.Error()
 	}
 	for _, node := range plan.SortedKeys(claims) {
-		out.Refusals = append(out.Refusals, plan.Refusal{Field: node, Reason: plan.LocalVolumesRefusal(groupOf[node], claims[node])})
+		out.Refusals = append(out.Refusals, plan.Refusal{Field: node, Reason: repairplan.LocalVolumesRefusal(groupOf[node], claims[node])})
 	}
 	return out, ctx.Err()
 }
@@ -136,13 +137,13 @@ func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check 
 	found, err := k.Clients.LocalVolumes(ctx, t, []string{name})
 	claims := found[name]
 	if check.Survivor && rec.Survivors.Since.IsZero() {
-		claims = append(claims, plan.UnlistedClaims)
+		claims = append(claims, repairplan.UnlistedClaims)
 	}
 	if err != nil || len(claims) == 0 {
 		return err
 	}
 	return k.keep(ctx, t, name, *check,
-		&fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: name + " " + plan.LocalVolumesRefusal(check.Group, claims)})
+		&fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: name + " " + repairplan.LocalVolumesRefusal(check.Group, claims)})
 }
 
 // spareFromReset is spare for a node of a pool that must not be reset. Errors: Unsafe, with the reason ResetRefused.

@@ -8,7 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // Resets asks a pool what the reset of nodes would do, before anything is done to them. The pool asks itself again when it resets one. A nil
@@ -46,7 +46,7 @@ func (r *Resets) Refuse(ctx context.Context, ref cluster.Ref, node string) error
 }
 
 func refusedResets(verdicts []cluster.ResetVerdict) error {
-	if why := plan.ResetRefusals(verdicts); why != "" {
+	if why := poolplan.ResetRefusals(verdicts); why != "" {
 		return &fault.Error{Kind: fault.Unsafe, Reason: fault.ResetRefused, Message: why}
 	}
 	return nil

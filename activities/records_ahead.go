@@ -4,13 +4,13 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // sawAhead adds versions that a control plane has already. If the record did not know them, it is not known since when.
 func sawAhead(rec *cluster.Record, has cluster.Components) {
-	known := plan.Ahead(*rec, cluster.Components{})
-	rec.Ahead = plan.Ahead(*rec, has)
+	known := upgradeplan.Ahead(*rec, cluster.Components{})
+	rec.Ahead = upgradeplan.Ahead(*rec, has)
 	if rec.Ahead != known || known == (cluster.Components{}) {
 		rec.AheadSince = time.Time{}
 	}
@@ -19,7 +19,7 @@ func sawAhead(rec *cluster.Record, has cluster.Components) {
 // goAhead adds versions that a control plane is about to get.
 func goAhead(rec *cluster.Record, gets cluster.Components, now time.Time) {
 	known := rec.Ahead
-	rec.Ahead = plan.Ahead(*rec, gets)
+	rec.Ahead = upgradeplan.Ahead(*rec, gets)
 	if known == (cluster.Components{}) && rec.Ahead != known {
 		rec.AheadSince = now.UTC()
 	}

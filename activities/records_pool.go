@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // replacePool gives a record another pool, unless that is zero. Errors: Invalid on a cloud, and if the pool loses a machine that is in use.
@@ -26,7 +27,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if err != nil {
 		return err
 	}
-	if refusals := plan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, r.Clouds, *rec, had, gets, claims)); len(refusals) > 0 {
+	if refusals := poolplan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, r.Clouds, *rec, had, gets, claims)); len(refusals) > 0 {
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
 	setPool(rec, pool, gets)
@@ -53,7 +54,7 @@ func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) e
 	if err != nil {
 		return err
 	}
-	if !plan.ChangesNodes(had, gets, in.Answering) {
+	if !poolplan.ChangesNodes(had, gets, in.Answering) {
 		was := rec.Spec
 		setPool(rec, in.Pool, gets)
 		rec.HealthySettings = stillHealthy(*rec, was)

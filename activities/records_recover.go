@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -36,12 +36,12 @@ func plainBundle(rec cluster.Record) string {
 // keys.
 func (r *Records) withFormer(ctx context.Context, rec cluster.Record, role cluster.Role, base secrets.Value) (secrets.Value, error) {
 	if rec.Rotation != nil {
-		if phase := plan.PhaseOf(*rec.Rotation, role); phase != "" {
+		if phase := rotationplan.PhaseOf(*rec.Rotation, role); phase != "" {
 			v, err := ReadVersions(ctx, r.Store, rec.Ref, *rec.Rotation)
 			if err != nil {
 				return base, err
 			}
-			if base, err = r.Secrets.Config(base, rec.Rotation.Secret, v, plan.SecretsOf(phase)); err != nil {
+			if base, err = r.Secrets.Config(base, rec.Rotation.Secret, v, rotationplan.SecretsOf(phase)); err != nil {
 				return base, err
 			}
 		}
@@ -89,7 +89,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		if in.Recovery.Key != "" || !rec.Spec.HasDatabaseServer() {
 			rec.Survivors = in.Survivors
 		}
-		plan.KeepSecrets(rec, in.Recovery.ID, r.Now())
+		rotationplan.KeepSecrets(rec, in.Recovery.ID, r.Now())
 		rec.Phase, rec.Recovery, rec.Failure = cluster.PhaseCreating, &in.Recovery, ""
 		rec.Endpoint, rec.BootstrapMachine, rec.ControlPlanes, rec.Pinned.BaseConfig = "", "", nil, nil
 		return true, nil
@@ -120,7 +120,7 @@ type SecretVersions struct{ Old, New secrets.Value }
 // SecretConfigs puts versions of secrets into base configs.
 type SecretConfigs interface {
 	// Config returns a base config that uses the first of the versions and accepts the others. Safe to repeat.
-	Config(base secrets.Value, name cluster.SecretName, v SecretVersions, order []plan.SecretVersion) (secrets.Value, error)
+	Config(base secrets.Value, name cluster.SecretName, v SecretVersions, order []rotationplan.SecretVersion) (secrets.Value, error)
 	// AcceptKeys returns the base config of a control plane that can also read what the keys of a former one have encrypted.
 	AcceptKeys(base, former secrets.Value) (secrets.Value, error)
 }

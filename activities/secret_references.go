@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -17,7 +18,7 @@ func CheckSecret(ctx context.Context, from secrets.Resolver, s cluster.KubeSecre
 	if err != nil || !isFromFile(s) || slices.Contains(inUse, s) {
 		return err
 	}
-	if why := cluster.ForeignFile(value.Reveal()); why != "" {
+	if why := decode.ForeignFile(value.Reveal()); why != "" {
 		return fault.New(fault.Invalid, "", "%s %s", s.From, why)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -50,7 +50,7 @@ func (c *Completion) node(ctx context.Context, r *Renderer, role cluster.Role, g
 	ctx, cancel := attempt.Within(ctx, completionTimeout)
 	defer cancel()
 	return c.Nodes.Complete(ctx, r.bundle, address, func() (secrets.Value, error) {
-		whole, _, err := r.Config(ctx, role, group, name, plan.NewMachineVersions(r.Rec, role))
+		whole, _, err := r.Config(ctx, role, group, name, upgradeplan.NewMachineVersions(r.Rec, role))
 		return whole, err
 	})
 }

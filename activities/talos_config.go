@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -166,7 +166,7 @@ func (g *configChange) render(ctx context.Context, r *Renderer, t wire.UpgradeTa
 // that no later machine starts an older API server on what this one stores.
 func (g *configChange) keepNewer(ctx context.Context, r *Renderer, t wire.UpgradeTarget, f cluster.NodeFacts) error {
 	version := r.Rec.Pinned.KubernetesVersion
-	if kept := plan.KeepNewer(g.versions, version, nodeOf(t, f).Components()); kept != g.versions {
+	if kept := upgradeplan.KeepNewer(g.versions, version, nodeOf(t, f).Components()); kept != g.versions {
 		if err := g.render(ctx, r, t, kept); err != nil {
 			return err
 		}

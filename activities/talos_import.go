@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // CheckImportResult says why a worker cannot manage a cluster.
@@ -112,7 +112,7 @@ func (i *Imports) compare(ctx context.Context, r *Renderer, n cluster.NodeToImpo
 }
 
 // countedSchematic returns the schematic that a node runs, as cluster.Record.CountedSchematic counts it.
-func countedSchematic(rec cluster.Record, n plan.UpgradeNode) string {
+func countedSchematic(rec cluster.Record, n upgradeplan.UpgradeNode) string {
 	if n.Problem != "" {
 		return n.Schematic
 	}

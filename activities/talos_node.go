@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -281,8 +282,8 @@ type WaitBootedInput struct {
 // been ready, also in Kubernetes, for the time in.Stable. Errors: Unsafe, naming both versions,
 // when it is ready with another one: the boot loader has returned to the old slot then; NotYet,
 // naming what is missing, when the time is over.
-func (a *Talos) WaitBooted(ctx context.Context, in WaitBootedInput) (plan.UpgradeNode, error) {
-	var out plan.UpgradeNode
+func (a *Talos) WaitBooted(ctx context.Context, in WaitBootedInput) (upgradeplan.UpgradeNode, error) {
+	var out upgradeplan.UpgradeNode
 	rec, bundle, err := OpenCluster(ctx, a.Store, in.Ref)
 	if err != nil {
 		return out, err
@@ -302,7 +303,9 @@ func (a *Talos) WaitBooted(ctx context.Context, in WaitBootedInput) (plan.Upgrad
 }
 
 // booted reads the state of a node; missing is the reason why it is not as wanted.
-func (a *Talos) booted(ctx context.Context, rec cluster.Record, bundle secrets.Value, in WaitBootedInput) (n plan.UpgradeNode, missing string, err error) {
+func (a *Talos) booted(
+	ctx context.Context, rec cluster.Record, bundle secrets.Value, in WaitBootedInput,
+) (n upgradeplan.UpgradeNode, missing string, err error) {
 	f, err := ReadFacts(ctx, a.Machines, bundle, in.Target)
 	if err != nil {
 		return n, "its machine API does not answer", err

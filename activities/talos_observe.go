@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -33,7 +34,7 @@ type ObserveNodesInput struct {
 
 // ObserveNodesResult is the state of nodes, in the order of the input.
 type ObserveNodesResult struct {
-	Nodes []plan.UpgradeNode `json:"nodes"`
+	Nodes []upgradeplan.UpgradeNode `json:"nodes"`
 	// Unseen is the reason why the Node objects could not be read; Cordoned and NodeReady are not
 	// set then.
 	Unseen string `json:"unseen,omitempty"`
@@ -57,7 +58,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 			out.Missing = append(out.Missing, t.Node.Name)
 		}
 	}
-	out.Nodes = make([]plan.UpgradeNode, len(in.Nodes))
+	out.Nodes = make([]upgradeplan.UpgradeNode, len(in.Nodes))
 	err = attempt.Each(in.Nodes, func(i int, t wire.UpgradeTarget) error {
 		n, f := a.observe(ctx, bundle, t)
 		if err := ctx.Err(); err != nil {
@@ -82,7 +83,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 		}
 		versions := in.Wanted
 		if in.Stage != nil { // as ApplyMachineConfig renders it
-			versions = plan.KeepNewer(versions, r.Rec.Pinned.KubernetesVersion, n.Components())
+			versions = upgradeplan.KeepNewer(versions, r.Rec.Pinned.KubernetesVersion, n.Components())
 		}
 		config, _, err := r.Config(ctx, t.Role, t.Group, t.Node.Name, versions)
 		if err != nil {
@@ -111,7 +112,7 @@ func (a *Talos) ObserveNodes(ctx context.Context, in ObserveNodesInput) (Observe
 
 // withCountedSchematic returns a node with the schematic by which it is compared. It is up to date with its group's own image, or with
 // one that is equivalent in this cloud. The schematic of a machine that has an own image, or had one in was, says nothing about the cluster's.
-func withCountedSchematic(rec cluster.Record, was cluster.Pinned, n plan.UpgradeNode) plan.UpgradeNode {
+func withCountedSchematic(rec cluster.Record, was cluster.Pinned, n upgradeplan.UpgradeNode) upgradeplan.UpgradeNode {
 	n.Schematic = countedSchematic(rec, n)
 	_, has := rec.Pinned.OwnImageOf(n.Name)
 	_, had := was.OwnImageOf(n.Name)
@@ -129,7 +130,7 @@ func withCountedSchematic(rec cluster.Record, was cluster.Pinned, n plan.Upgrade
 
 // servesGroup reports whether a node's schematic is right for its group. Another one than the recorded can be so in a group that names
 // its image, or in a cluster of an early release, whose record has no Repair, unless that is being upgraded away from it.
-func servesGroup(rec cluster.Record, n plan.UpgradeNode) bool {
+func servesGroup(rec cluster.Record, n upgradeplan.UpgradeNode) bool {
 	want := rec.Pinned.ForGroup(n.Group).Schematic
 	named := slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.Group && g.Image != "" })
 	left := slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Schematic == n.Schematic })
@@ -141,7 +142,7 @@ func servesGroup(rec cluster.Record, n plan.UpgradeNode) bool {
 }
 
 // observe reads the state of one node. An error becomes its Problem.
-func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) (plan.UpgradeNode, cluster.NodeFacts) {
+func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) (upgradeplan.UpgradeNode, cluster.NodeFacts) {
 	f, err := ReadFacts(ctx, a.Machines, bundle, t)
 	n := nodeOf(t, f)
 	switch {
@@ -156,8 +157,8 @@ func (a *Talos) observe(ctx context.Context, bundle secrets.Value, t wire.Upgrad
 	return n, f
 }
 
-func nodeOf(t wire.UpgradeTarget, f cluster.NodeFacts) plan.UpgradeNode {
-	return plan.UpgradeNode{
+func nodeOf(t wire.UpgradeTarget, f cluster.NodeFacts) upgradeplan.UpgradeNode {
+	return upgradeplan.UpgradeNode{
 		Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role,
 		Ready: f.Ready, Stage: f.Stage, Unmet: f.Unmet, BootID: f.BootID, Talos: f.Version, Schematic: f.Schematic,
 		Kubelet: tagOf(f.Kubelet), APIServer: tagOf(f.APIServer), ControllerManager: tagOf(f.ControllerManager), Scheduler: tagOf(f.Scheduler),
@@ -175,6 +176,6 @@ func (a *Talos) etcdRole(ctx context.Context, bundle secrets.Value, t wire.Upgra
 func tagOf(image string) string { return cmp.Or(cluster.ImageTag(image), image) }
 
 // sameImage reports whether a node runs the wanted versions; empty ones are not compared.
-func sameImage(have plan.UpgradeNode, want plan.Versions) bool {
+func sameImage(have upgradeplan.UpgradeNode, want plan.Versions) bool {
 	return (want.Talos == "" || have.Talos == want.Talos) && (want.Schematic == "" || have.Schematic == want.Schematic)
 }

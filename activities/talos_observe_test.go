@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -24,7 +24,7 @@ func TestObserveNodes(t *testing.T) {
 	in := activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All}
 	out, err := fixture.Act(t, s.Activities().ObserveNodes, in)
 	fixture.WantType(t, err, "")
-	want := []plan.UpgradeNode{
+	want := []upgradeplan.UpgradeNode{
 		{
 			Machine: "c1", Name: "demo-cp-1", Group: "cp", Role: "controlplane", Ready: true, Stage: "running", BootID: "boot-0", Talos: "v1.13.5",
 			Schematic: fixture.SchematicA, Kubelet: "v1.35.1", APIServer: "v1.35.1",

@@ -7,7 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -25,7 +25,8 @@ func TestGroupKeepsTheOfficialAMIThatItNames(t *testing.T) {
 	fixture.WantType(t, err, "")
 	have := activities.VersionsOf(s.Rec.Pinned)
 	for _, n := range seen.Nodes {
-		if behind := plan.NeedsStage(n, plan.Stage{Kind: plan.StageTalos, From: have, To: have}); behind != (n.Role == cluster.RoleControlPlane) {
+		if behind := upgradeplan.NeedsStage(n,
+			upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: have, To: have}); behind != (n.Role == cluster.RoleControlPlane) {
 			t.Errorf("%s is reinstalled: %t", n.Name, behind)
 		}
 	}

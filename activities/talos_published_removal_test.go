@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -37,8 +38,8 @@ func TestLastExtensionIsRemovedOnAWS(t *testing.T) {
 			}
 			seen, err := fixture.Act(t, s.Activities().ObserveNodes, in)
 			fixture.WantType(t, err, "")
-			p := plan.PlanUpgrade(activities.VersionsOf(s.Rec.Pinned), want, seen.Nodes, false, plan.VersionRules{}, plan.UpgradeStrategy{})
-			if len(p.Stages) == 0 || p.Stages[0].Kind != plan.StageTalos || len(p.Stages[0].Nodes) != len(fixture.All) {
+			p := upgradeplan.PlanUpgrade(activities.VersionsOf(s.Rec.Pinned), want, seen.Nodes, false, plan.VersionRules{}, upgradeplan.UpgradeStrategy{})
+			if len(p.Stages) == 0 || p.Stages[0].Kind != upgradeplan.StageTalos || len(p.Stages[0].Nodes) != len(fixture.All) {
 				t.Errorf("not all nodes get the image: %+v", p.Stages)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -31,9 +32,9 @@ func TestNodesOfPublishedImages(t *testing.T) {
 			out, err := fixture.Act(t, s.Activities().ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All})
 			fixture.WantType(t, err, "")
 			have := activities.VersionsOf(s.Rec.Pinned)
-			stage := plan.Stage{Kind: plan.StageTalos, From: have, To: have}
+			stage := upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: have, To: have}
 			for _, n := range out.Nodes {
-				if plan.NeedsStage(n, stage) != test.behind {
+				if upgradeplan.NeedsStage(n, stage) != test.behind {
 					t.Errorf("%s runs %.12s (%.12s), behind: %t", n.Name, n.Schematic, n.Variant, !test.behind)
 				}
 			}
@@ -51,8 +52,8 @@ func TestGroupGetsItsOwnExtensions(t *testing.T) {
 	fixture.WantType(t, err, "")
 	seen, err := fixture.Act(t, u.ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All, Stage: &stage})
 	fixture.WantType(t, err, "")
-	p := plan.PlanUpgrade(from, from, seen.Nodes, true, plan.VersionRules{}, plan.UpgradeStrategy{})
-	if len(p.Stages) != 2 || p.Stages[0].Kind != plan.StageTalos || len(p.Stages[0].Nodes) != len(fixture.Workers) {
+	p := upgradeplan.PlanUpgrade(from, from, seen.Nodes, true, plan.VersionRules{}, upgradeplan.UpgradeStrategy{})
+	if len(p.Stages) != 2 || p.Stages[0].Kind != upgradeplan.StageTalos || len(p.Stages[0].Nodes) != len(fixture.Workers) {
 		t.Errorf("%+v", p)
 	}
 	for _, w := range fixture.Workers {
@@ -60,7 +61,7 @@ func TestGroupGetsItsOwnExtensions(t *testing.T) {
 	}
 	seen, err = fixture.Act(t, u.ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All, Stage: &stage})
 	fixture.WantType(t, err, "")
-	if p := plan.PlanUpgrade(from, from, seen.Nodes, false, plan.VersionRules{}, plan.UpgradeStrategy{}); len(p.Stages) > 0 {
+	if p := upgradeplan.PlanUpgrade(from, from, seen.Nodes, false, plan.VersionRules{}, upgradeplan.UpgradeStrategy{}); len(p.Stages) > 0 {
 		t.Errorf("afterwards: %+v", p)
 	}
 }

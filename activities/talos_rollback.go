@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -78,12 +78,12 @@ func (a *Talos) CheckRollback(ctx context.Context, in CheckRollbackInput) (out C
 }
 
 // runsRecorded reports whether a node has the schematic that the record gives it. Control planes may have different ones.
-func runsRecorded(rec cluster.Record, n plan.UpgradeNode) bool {
+func runsRecorded(rec cluster.Record, n upgradeplan.UpgradeNode) bool {
 	return countedSchematic(rec, n) == rec.Pinned.ForNode(n.Group, n.Name).Schematic
 }
 
 // condition returns what a node says about itself.
-func (a *Talos) condition(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) plan.UpgradeNode {
+func (a *Talos) condition(ctx context.Context, bundle secrets.Value, t wire.UpgradeTarget) upgradeplan.UpgradeNode {
 	n, _ := a.observe(ctx, bundle, t)
 	if n.Problem == "" && t.Role == cluster.RoleControlPlane {
 		n.Leader, n.LeftEtcd = a.etcdRole(ctx, bundle, t)

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -33,10 +34,10 @@ type Versions struct {
 
 // ResolveUpgradeInput is a change of a cluster.
 type ResolveUpgradeInput struct {
-	Name     string               `json:"name"`
-	Change   wire.UpgradeChange   `json:"change"`
-	Strategy plan.UpgradeStrategy `json:"strategy"`
-	// Merges says that the strategy is not complete, and Cleared is that of plan.StrategyOverride.
+	Name     string                      `json:"name"`
+	Change   wire.UpgradeChange          `json:"change"`
+	Strategy upgradeplan.UpgradeStrategy `json:"strategy"`
+	// Merges says that the strategy is not complete, and Cleared is that of upgradeplan.StrategyOverride.
 	Merges  bool     `json:"merges,omitempty"`
 	Cleared []string `json:"cleared,omitempty"`
 	// PlanOnly means that nothing will be changed, so that no consent is needed.
@@ -44,11 +45,11 @@ type ResolveUpgradeInput struct {
 }
 
 // strategy returns the strategy of the change to a spec.
-func (in ResolveUpgradeInput) strategy(spec cluster.Spec, rec cluster.Record) plan.UpgradeStrategy {
+func (in ResolveUpgradeInput) strategy(spec cluster.Spec, rec cluster.Record) upgradeplan.UpgradeStrategy {
 	if !in.Merges {
-		return plan.Complete(in.Strategy).Over(spec, rec)
+		return upgradeplan.Complete(in.Strategy).Over(spec, rec)
 	}
-	return plan.StrategyOverride{Strategy: in.Strategy, Cleared: in.Cleared}.Over(spec, rec)
+	return upgradeplan.StrategyOverride{Strategy: in.Strategy, Cleared: in.Cleared}.Over(spec, rec)
 }
 
 // ResolveUpgradeResult is the change, resolved and checked.
@@ -76,7 +77,7 @@ type ResolveUpgradeResult struct {
 	// Trials has the groups and nodes whose patches can cut nodes off, with their cluster.GroupConfig.Trial.
 	Trials map[string]string `json:"trials,omitempty"`
 	// Back says how the change takes back an earlier one.
-	Back plan.WayBack `json:"back,omitempty"`
+	Back upgradeplan.WayBack `json:"back,omitempty"`
 	// Upgrading says that the record has a stage of Talos or Kubernetes that has not finished.
 	Upgrading bool `json:"upgrading,omitempty"`
 	// Merged says that the strategy of the input is complete after all, since an older CLI has merged it.
@@ -184,8 +185,8 @@ func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in Resol
 			groups = append(groups, name)
 		}
 	}
-	ofSpec := plan.CheckStrategy(plan.StrategyOf(want.Spec), groups) // the check of the spec reports these
-	for _, r := range plan.CheckStrategy(in.strategy(want.Spec, rec), groups) {
+	ofSpec := upgradeplan.CheckStrategy(upgradeplan.StrategyOf(want.Spec), groups) // the check of the spec reports these
+	for _, r := range upgradeplan.CheckStrategy(in.strategy(want.Spec, rec), groups) {
 		if !slices.Contains(ofSpec, r) {
 			problems.Add(r.Field, "%s", r.Reason)
 		}

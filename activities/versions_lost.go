@@ -9,14 +9,14 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // withoutLost leaves out the claims whose entries a pool may lose or give another MAC address, since their machines are dead or changed. That
 // frees and resets nothing: a claim has the identity and the last address of its machine.
 func withoutLost(ctx context.Context, clouds Clouds, rec cluster.Record, had, gets cluster.Pool, claims []cluster.Claim) []cluster.Claim {
-	if len(plan.PoolRefusals(rec.Ref, had, gets, claims)) == 0 {
+	if len(poolplan.PoolRefusals(rec.Ref, had, gets, claims)) == 0 {
 		return claims
 	}
 	pool, _, err := openAs[cloud.Retaker](ctx, clouds, rec.Spec.Cloud, "has no pool")
@@ -27,7 +27,7 @@ func withoutLost(ctx context.Context, clouds Clouds, rec cluster.Record, had, ge
 	_ = attempt.Each(claims, func(i int, c cluster.Claim) error { // a machine that cannot be asked is not lost
 		settled := c.State == cluster.ClaimMember || c.State == cluster.ClaimDirty // others are silent while they reboot
 		stays := slices.ContainsFunc(gets.Spec.Machines, func(m cluster.PoolMachine) bool { return m.MAC == c.MAC })
-		lost[i] = settled && !stays && len(plan.PoolRefusals(rec.Ref, had, gets, claims[i:i+1])) > 0 && pool.IsUnreachable(ctx, c)
+		lost[i] = settled && !stays && len(poolplan.PoolRefusals(rec.Ref, had, gets, claims[i:i+1])) > 0 && pool.IsUnreachable(ctx, c)
 		return nil
 	})
 	var out []cluster.Claim

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // FormerMachines returns the ids of the machines to replace: those of a flavor or an image, or in a zone, that the
@@ -60,7 +61,7 @@ func nodeGroup(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
 
 // moreMachines are those that a change needs beside the present ones: new control planes, the first machines of new
 // groups, and as many of each group as are replaced at the same time, since the new ones come first.
-func moreMachines(was, want cluster.Spec, replaced []string, have []cloud.Machine, s plan.UpgradeStrategy) []cloud.MachineNeeds {
+func moreMachines(was, want cluster.Spec, replaced []string, have []cloud.Machine, s upgradeplan.UpgradeStrategy) []cloud.MachineNeeds {
 	needs := needsOf("", want).Machines
 	sizeOf := func(group string) (n int) {
 		for _, m := range have {
@@ -83,7 +84,7 @@ func moreMachines(was, want cluster.Spec, replaced []string, have []cloud.Machin
 		more := 0
 		if slices.Contains(replaced, g.Name) {
 			size := sizeOf(g.Name)
-			more = min(plan.MaxUnavailable(s, g.Name, size), max(size, 1))
+			more = min(upgradeplan.MaxUnavailable(s, g.Name, size), max(size, 1))
 		}
 		needs[i+1].Now, needs[i+1].Max = more, more
 	}

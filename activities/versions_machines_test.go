@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -129,7 +129,7 @@ func TestResolveUpgradeAsksTheAccount(t *testing.T) {
 			spec.NodeGroups = slices.Clone(spec.NodeGroups)
 			tc.change(&spec)
 			_, err := fixture.Act(t, u.ResolveUpgrade, activities.ResolveUpgradeInput{
-				Name: "demo", Change: wire.UpgradeChange{Spec: &spec}, Strategy: plan.UpgradeStrategy{MaxUnavailable: tc.atOnce},
+				Name: "demo", Change: wire.UpgradeChange{Spec: &spec}, Strategy: upgradeplan.UpgradeStrategy{MaxUnavailable: tc.atOnce},
 			})
 			if tc.want == "" {
 				fixture.WantType(t, err, "")

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -82,10 +82,10 @@ func TestRecordIsAheadOfControlPlanes(t *testing.T) {
 		}
 		return nil
 	}
-	old := plan.UpgradeNode{Role: cluster.RoleControlPlane, APIServer: "v1.35.1", ControllerManager: "v1.35.1", Scheduler: "v1.35.1", Kubelet: "v1.35.1"}
+	old := upgradeplan.UpgradeNode{Role: cluster.RoleControlPlane, APIServer: "v1.35.1", ControllerManager: "v1.35.1", Scheduler: "v1.35.1", Kubelet: "v1.35.1"}
 	_, err := fixture.Act(t, s.Activities().ApplyMachineConfig, activities.ApplyConfigInput{
 		NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Stage: &wire.PinnedStage{Spec: commit.Spec, Pinned: commit.Pinned},
-		Components: plan.ComponentVersions(old, plan.ComponentAPIServer, "v1.36.2"),
+		Components: upgradeplan.ComponentVersions(old, upgradeplan.ComponentAPIServer, "v1.36.2"),
 	})
 	fixture.WantType(t, err, "")
 	rec, err := fixture.Act(t, s.Activities().UpdateRecord, activities.RecordChange{Ref: fixture.Ref, Ahead: cluster.Components{APIServer: "v1.36.1"}})

@@ -5,8 +5,9 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // PoolClaims reads who has the machines of pools.
@@ -26,7 +27,7 @@ func ReadPool(ctx context.Context, s Store, ref cluster.Ref, c cluster.Cloud) (c
 	if err != nil {
 		return cluster.Pool{}, err
 	}
-	pool, err := cluster.DecodeStoredPool(body.Reveal())
+	pool, err := decode.StoredPool(body.Reveal())
 	for _, m := range pool.Spec.Machines {
 		if i := slices.IndexFunc(m.Patches, func(s cluster.Source) bool { return s.Inline == "" }); i >= 0 {
 			return cluster.Pool{}, fault.New(fault.Invalid, op, "%s was not stored with the pool", m.PatchField(i))
@@ -70,7 +71,7 @@ func (v *Versions) checkPool(ctx context.Context, rec cluster.Record, want clust
 		return false, err
 	}
 	var problems ProblemList
-	for _, r := range plan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, v.Clouds, rec, had, gets, claims)) {
+	for _, r := range poolplan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, v.Clouds, rec, had, gets, claims)) {
 		problems.Add(r.Field, "%s", r.Reason)
 	}
 	if len(problems) > 0 {

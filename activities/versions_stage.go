@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // PinStageInput names a stage of an upgrade.
@@ -74,7 +75,7 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (wire.PinnedS
 			spec.Cloud.Pool = rec.Spec.Cloud.Pool
 		}
 		if in.Early {
-			spec = plan.WithConfigs(spec, in.Spec)
+			spec = upgradeplan.WithConfigs(spec, in.Spec)
 		}
 	}
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: in.Ref.Name}, Spec: spec}.Normalise()
@@ -136,7 +137,7 @@ func stageSpec(rec cluster.Record, want cluster.Spec, final cluster.Pinned, to p
 		spec.Talos.Schematic, spec.Talos.Extensions = to.Schematic, nil
 	}
 	if to.Talos == final.TalosVersion && to.Schematic == final.Schematic {
-		return plan.WithGroupSchematics(spec, want)
+		return upgradeplan.WithGroupSchematics(spec, want)
 	}
 	return spec
 }
@@ -212,10 +213,10 @@ func tryFirstDocuments(ctx context.Context, recorded, stage *Renderer) error {
 // would never run the wanted one.
 func pinned(images cluster.Images, group, version string) error {
 	for _, c := range []struct{ name, image string }{
-		{plan.ComponentAPIServer, images.APIServer},
-		{plan.ComponentControllerManager, images.ControllerManager},
-		{plan.ComponentScheduler, images.Scheduler},
-		{plan.ComponentKubelet, images.Kubelet},
+		{upgradeplan.ComponentAPIServer, images.APIServer},
+		{upgradeplan.ComponentControllerManager, images.ControllerManager},
+		{upgradeplan.ComponentScheduler, images.Scheduler},
+		{upgradeplan.ComponentKubelet, images.Kubelet},
 	} {
 		if c.image != "" && tagOf(c.image) != version {
 			return fault.New(fault.Invalid, "render the configs of group "+group,

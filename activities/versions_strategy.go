@@ -7,7 +7,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // isMerged reports whether the strategy of a change is one that an older CLI has merged. That leaves out the fields which a person has
@@ -17,7 +17,7 @@ func (v *Versions) isMerged(ctx context.Context, rec cluster.Record, in ResolveU
 	if in.Change.Spec != nil {
 		spec = *in.Change.Spec
 	}
-	if v.StartedByCLI == nil || len(in.Cleared) > 0 || reflect.DeepEqual(in.strategy(spec, rec), plan.Complete(in.Strategy).Over(spec, rec)) {
+	if v.StartedByCLI == nil || len(in.Cleared) > 0 || reflect.DeepEqual(in.strategy(spec, rec), upgradeplan.Complete(in.Strategy).Over(spec, rec)) {
 		return false, nil
 	}
 	run := activity.GetInfo(ctx).WorkflowExecution

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -136,7 +137,7 @@ func TestResolveUpgradeRefusesAllAtOnce(t *testing.T) {
 	spec.Secrets = []cluster.KubeSecret{{Namespace: "kube-system", Name: "x", Key: "y", From: "env:X"}}
 	_, err := fixture.Act(t, s.Activities().ResolveUpgrade, activities.ResolveUpgradeInput{
 		Name: "demo", Change: wire.UpgradeChange{Spec: &spec, Schematic: fixture.SchematicB, Extensions: []string{"siderolabs/b"}},
-		Strategy: plan.UpgradeStrategy{MaxUnavailable: "0", Groups: []plan.GroupStrategy{{Group: "gone"}}},
+		Strategy: upgradeplan.UpgradeStrategy{MaxUnavailable: "0", Groups: []upgradeplan.GroupStrategy{{Group: "gone"}}},
 	})
 	fixture.WantType(t, err, fault.Invalid,
 		"change.schematic: a schematic already defines its extensions", "spec.talos.contract: is v1.13 for the life of the cluster",

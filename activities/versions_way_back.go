@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // mostHealthySettings limits a record's HealthySettings of each group.
@@ -41,7 +42,7 @@ func IsUnfinished(rec cluster.Record) bool { return slices.Contains(rec.Due, due
 // isUpgrading reports whether the unfinished change of a record is one of versions: it has a former image, or renders other manifests
 // from settings that were healthy.
 func isUpgrading(rec cluster.Record) bool {
-	return IsUnfinished(rec) && (len(rec.Former) > 0 || slices.Contains(rec.Due, DueBootstrap) && wayBack(rec, rec.Spec) == plan.Reverts)
+	return IsUnfinished(rec) && (len(rec.Former) > 0 || slices.Contains(rec.Due, DueBootstrap) && wayBack(rec, rec.Spec) == upgradeplan.Reverts)
 }
 
 // healthySettings returns the HealthySettings of a record's groups. A group that no change has judged counts as healthy with its
@@ -84,7 +85,7 @@ func provenSettings(rec cluster.Record, unhealthy []string) map[string][]string 
 }
 
 // wayBack returns how a spec takes back an earlier change of a cluster. Groups that come or go have no part in it.
-func wayBack(rec cluster.Record, spec cluster.Spec) plan.WayBack {
+func wayBack(rec cluster.Record, spec cluster.Spec) upgradeplan.WayBack {
 	healthy, wanted, unfinished := healthySettings(rec), nodeSettings(spec), IsUnfinished(rec)
 	var touches, untried, corrects bool
 	for group, has := range nodeSettings(rec.Spec) {
@@ -98,9 +99,9 @@ func wayBack(rec cluster.Record, spec cluster.Spec) plan.WayBack {
 	}
 	switch {
 	case touches && !untried:
-		return plan.Reverts
+		return upgradeplan.Reverts
 	case corrects:
-		return plan.Corrects
+		return upgradeplan.Corrects
 	}
 	return ""
 }

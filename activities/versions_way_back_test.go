@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -32,28 +32,28 @@ func TestWayBack(t *testing.T) {
 		name    string
 		earlier []change
 		file    []edit
-		want    plan.WayBack
+		want    upgradeplan.WayBack
 	}{
 		{"no change", nil, nil, ""},
 		{"the first change", nil, of(bad), ""},
-		{"revert of a stopped change", []change{stoppedBad}, nil, plan.Reverts},
+		{"revert of a stopped change", []change{stoppedBad}, nil, upgradeplan.Reverts},
 		{"a stopped change again", []change{stoppedBad}, of(bad), ""},
-		{"others during a stopped change", []change{stoppedBad}, of(other), plan.Corrects},
-		{"a stopped revert again", []change{stoppedBad, {stopped: true}}, nil, plan.Reverts},
-		{"the bad change during its revert", []change{stoppedBad, {stopped: true}}, of(bad), plan.Corrects},
+		{"others during a stopped change", []change{stoppedBad}, of(other), upgradeplan.Corrects},
+		{"a stopped revert again", []change{stoppedBad, {stopped: true}}, nil, upgradeplan.Reverts},
+		{"the bad change during its revert", []change{stoppedBad, {stopped: true}}, of(bad), upgradeplan.Corrects},
 		{"the bad change after its revert", []change{stoppedBad, {}}, of(bad), ""},
-		{"revert of a finished change", []change{{file: of(bad)}}, nil, plan.Reverts},
+		{"revert of a finished change", []change{{file: of(bad)}}, nil, upgradeplan.Reverts},
 		{"others after a finished change", []change{{file: of(bad)}}, of(other), ""},
-		{"revert with a new group", []change{{file: of(bad)}}, of(batch), plan.Reverts},
-		{"revert after a change of another group", []change{{file: of(bad)}, {file: of(bad, label)}}, of(label), plan.Reverts},
+		{"revert with a new group", []change{{file: of(bad)}}, of(batch), upgradeplan.Reverts},
+		{"revert after a change of another group", []change{{file: of(bad)}, {file: of(bad, label)}}, of(label), upgradeplan.Reverts},
 		{"a revert does not cover new settings", []change{{file: of(label)}}, of(bad), ""},
-		{"nor those of a stopped change", []change{{file: of(label)}, {file: of(label, bad), stopped: true}}, of(bad), plan.Corrects},
-		{"revert after a success over broken nodes", overBroken, of(noGroup), plan.Reverts},
-		{"others after it", overBroken, of(noGroup, other), plan.Corrects},
+		{"nor those of a stopped change", []change{{file: of(label)}, {file: of(label, bad), stopped: true}}, of(bad), upgradeplan.Corrects},
+		{"revert after a success over broken nodes", overBroken, of(noGroup), upgradeplan.Reverts},
+		{"others after it", overBroken, of(noGroup, other), upgradeplan.Corrects},
 		{"that success has proven nothing", append(slices.Clone(overBroken), change{file: of(noGroup)}), of(noGroup, bad), ""},
 		{"new settings for a healthy group beside broken nodes", []change{{file: of(bad), broken: true}}, of(bad, label), ""},
-		{"a release has stopped", []change{{file: of(bad), stopped: true, released: true}}, nil, plan.Corrects},
-		{"and a success follows", []change{{file: of(bad), stopped: true, released: true}, {file: of(bad, batch), broken: true}}, nil, plan.Corrects},
+		{"a release has stopped", []change{{file: of(bad), stopped: true, released: true}}, nil, upgradeplan.Corrects},
+		{"and a success follows", []change{{file: of(bad), stopped: true, released: true}, {file: of(bad, batch), broken: true}}, nil, upgradeplan.Corrects},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := fixture.New()

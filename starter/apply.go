@@ -15,7 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -205,7 +206,7 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 	}
 	if err = p.compareCluster(ctx, a, t); err == nil && (len(p.Rendered) > 0 || p.wanted.Spec.Cloud.HasPool() && p.replacesMachines()) {
 		// For its dry run, and for the free machines of a pool. Without a dry run the plan says that it has rendered.
-		_, _ = p.planByWorker(ctx, a, t, l, plan.StrategyOverride{})
+		_, _ = p.planByWorker(ctx, a, t, l, upgradeplan.StrategyOverride{})
 	}
 	return p, err
 }
@@ -257,7 +258,7 @@ func (ui *terminal) confirmPlan(p planAnswer, yes, prune bool) (err error) {
 		question += " It cancels the running " + p.Running.Type + "."
 	}
 	if p.replacesMachines() {
-		question += " It replaces machines: " + plan.ReplacementLoss(catalog.Of(p.wanted.Spec.Cloud).Resets) + "."
+		question += " It replaces machines: " + driftplan.ReplacementLoss(catalog.Of(p.wanted.Spec.Cloud).Resets) + "."
 	}
 	if len(p.InPlace) > 0 {
 		question += " The pool has no free machine, so " + reinstalledText + "."

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -90,7 +90,7 @@ func unmetError(name string, r api.ApplyResult) error {
 		return nil
 	}
 	return ops.FailRun("", "the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: %s",
-		name, foundText(len(plan.Unmet(r.Differences)), len(r.Unknown)), remedy.Drift(name))
+		name, foundText(len(driftplan.Unmet(r.Differences)), len(r.Unknown)), remedy.Drift(name))
 }
 
 // originText says where a spec comes from, as far as that is known.

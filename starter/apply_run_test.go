@@ -16,7 +16,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -45,7 +46,7 @@ func runFakeApply(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 	}
 	name := in.Metadata.Name
 	if name == "drifted" {
-		out := api.ApplyResult{Differences: []plan.Difference{rolledBack, byController}, Unknown: []string{"the cloud: no answer"}}
+		out := api.ApplyResult{Differences: []driftplan.Difference{rolledBack, byController}, Unknown: []string{"the cloud: no answer"}}
 		out.Cluster.Name, out.Message = name, "a node was skipped"
 		return out, nil
 	}
@@ -121,7 +122,7 @@ func TestApplyCluster(t *testing.T) {
 		s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitConflict, "ApplyCluster, running since", "holds the lock")
 		w := s.ichor(t, "watch", "demo")
 		w.says(t, "stage 1: doing")
-		s.rolls(t, "demo", rolling("demo", plan.RolloutDone, plan.RolloutRunning, plan.RolloutPending))
+		s.rolls(t, "demo", rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutPending))
 		w.says(t, "node demo-a-aaaa1: running")
 		s.ichor(t, "pause", "demo", "--reason", "lunch").wants(t, exitOK, "demo: pause it is")
 		s.ichor(t, "status", "demo").wants(t, exitOK, "unknown (recorded as ready), upgrading", "ApplyCluster, running", "✘ upgrade: paused", "stage 1 of 2")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
 
@@ -23,7 +24,7 @@ func TestPlanExceedsTheConfirmedOne(t *testing.T) {
 		"more machines":  {changes(plan.EffectReplace, 3), true},
 		"another effect": {changes(plan.EffectDelete, 1), true},
 		"a reboot":       {planAnswer{Preview: preview.Preview{Configs: []cluster.GroupConfig{{Group: "db", Reboots: true}}}}, true},
-		"drift":          {planAnswer{Drift: []plan.Difference{{Where: "node a", Remedy: plan.RemedyApply}}}, true},
+		"drift":          {planAnswer{Drift: []driftplan.Difference{{Where: "node a", Remedy: driftplan.RemedyApply}}}, true},
 		"an object":      {planAnswer{Removed: []string{"Namespace shop"}}, true},
 	} {
 		if got := tc.now.exceeds(changes(plan.EffectReplace, 2)); got != tc.want {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/audit"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -156,7 +156,7 @@ func printEntries(out io.Writer, entries []audit.Entry) error {
 
 func entryDetail(e audit.Entry) string {
 	o := e.Origin
-	commit := phrase.NonEmpty(labelled("commit", cluster.GitCommit{ID: o.Commit}.Short()), labelled("by", o.Author), labelled("signed by", o.Signer))
+	commit := phrase.NonEmpty(labelled("commit", gitops.GitCommit{ID: o.Commit}.Short()), labelled("by", o.Author), labelled("signed by", o.Signer))
 	return strings.Join(phrase.NonEmpty(
 		onlyIf(e.Actor.Via != audit.ViaSource, labelled("source", e.Source)), e.Detail, strings.Join(commit, " "), labelled("object", o.Object),
 		labelled("reason:", e.Reason), labelled("error:", e.Error),

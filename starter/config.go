@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -160,10 +161,10 @@ func readConfigFile(name string, explicit bool) (map[string]string, []error) {
 		return nil, []error{err}
 	}
 	var given config
-	pos, err := cluster.DecodeInto(data, &given)
+	pos, err := decode.Into(data, &given)
 	var problems []error
 	var wrong cluster.Problems
-	if errors.As(err, &wrong) && !slices.Contains(wrong, cluster.EmptyDocument) { // every setting may be commented out
+	if errors.As(err, &wrong) && !slices.Contains(wrong, decode.EmptyDocument) { // every setting may be commented out
 		for _, p := range wrong {
 			problems = append(problems, fmt.Errorf("%s: %s", name, p))
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -33,7 +34,7 @@ func showDrift(ctx context.Context, a *app, name string) error {
 	} else {
 		err = printDriftReport(a.out, d)
 	}
-	failing := slices.DeleteFunc(slices.Clone(d.Differences), func(x plan.Difference) bool { return x.Remedy == plan.RemedyRestore })
+	failing := slices.DeleteFunc(slices.Clone(d.Differences), func(x driftplan.Difference) bool { return x.Remedy == driftplan.RemedyRestore })
 	if err != nil || len(failing)+len(d.Unknown) == 0 {
 		return err
 	}
@@ -68,7 +69,7 @@ func nodesOnly(ctx context.Context, a *app, name string) (ops.Drift, error) {
 	d.NodesOnly = true
 	d.ReadRunning(ctx, t)
 	for _, n := range r.Nodes {
-		d.Differences = append(d.Differences, plan.NodeDrift(name, n, want)...)
+		d.Differences = append(d.Differences, driftplan.NodeDrift(name, n, want)...)
 		if n.Problem != "" {
 			d.Unknown = append(d.Unknown, "node "+n.Name+": no answer: "+n.Problem)
 		}
@@ -108,7 +109,7 @@ func printDriftFound(out io.Writer, d ops.Drift) error {
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 		fmt.Fprintln(w, "WHERE\tDIFFERENCE\tREMEDY")
 		for _, x := range d.Differences {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", phrase.Printable(x.Where), phrase.Printable(x.What), phrase.Printable(string(plan.CurrentAdvice(x.Remedy))))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", phrase.Printable(x.Where), phrase.Printable(x.What), phrase.Printable(string(driftplan.CurrentAdvice(x.Remedy))))
 		}
 		if err := w.Flush(); err != nil {
 			return err

@@ -5,19 +5,19 @@ import (
 	"io"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 )
 
 // printFollowedDrift prints how a cluster differs from what its source has applied.
-func printFollowedDrift(out io.Writer, name string, d cluster.FollowedDrift) {
+func printFollowedDrift(out io.Writer, name string, d gitops.FollowedDrift) {
 	if len(d.Found)+len(d.Unknown) == 0 && d.Correcting == "" {
 		return
 	}
 	fmt.Fprintf(out, "\n%s, drift on %s:\n", name, d.Read.Local().Format(time.DateTime))
 	for _, text := range d.Found {
-		fmt.Fprintf(out, "  %s\n", phrase.Printable(plan.CurrentAdvice(text)))
+		fmt.Fprintf(out, "  %s\n", phrase.Printable(driftplan.CurrentAdvice(text)))
 	}
 	for _, text := range d.Unknown {
 		fmt.Fprintf(out, "  unknown: %s\n", phrase.Printable(text))

@@ -10,8 +10,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -19,13 +20,13 @@ import (
 func fakeDrift(_ workflow.Context, in api.CheckDriftInput) (api.DriftReport, error) {
 	out := api.DriftReport{Cluster: cluster.Ref{Name: in.Cluster, UID: "u1"}, Want: oldVersions, Nodes: fakeNodes(in.Cluster)}
 	if in.Cluster == "refused" {
-		out.Differences = []plan.Difference{
-			{Where: "listener refused-api", What: "does not admit 192.0.2.0/24 to the Kubernetes API", Remedy: plan.RemedyApply, Correctable: true},
+		out.Differences = []driftplan.Difference{
+			{Where: "listener refused-api", What: "does not admit 192.0.2.0/24 to the Kubernetes API", Remedy: driftplan.RemedyApply, Correctable: true},
 		}
 		out.Unknown = []string{"the objects in Kubernetes: no answer"}
 	}
 	if in.Cluster == "drifted" {
-		out.Differences = []plan.Difference{rolledBack, byController}
+		out.Differences = []driftplan.Difference{rolledBack, byController}
 	}
 	return out, nil
 }
@@ -48,19 +49,19 @@ func (s *temporalServer) showsAllDrift(t *testing.T) {
 func TestFollowedDrift(t *testing.T) {
 	read := time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)
 	for name, tc := range map[string]struct {
-		drift cluster.FollowedDrift
+		drift gitops.FollowedDrift
 		want  string
 	}{
-		"never read": {cluster.FollowedDrift{Next: read}, ""},
-		"none":       {cluster.FollowedDrift{Read: read}, ""},
+		"never read": {gitops.FollowedDrift{Next: read}, ""},
+		"none":       {gitops.FollowedDrift{Read: read}, ""},
 		"some": {
-			cluster.FollowedDrift{Read: read, Found: []string{"node n: another machine config"}, Unknown: []string{"the cloud: no answer"}},
+			gitops.FollowedDrift{Read: read, Found: []string{"node n: another machine config"}, Unknown: []string{"the cloud: no answer"}},
 			"\ndemo, drift on 2026-01-02 03:04:05:\n  node n: another machine config\n  unknown: the cloud: no answer\n",
 		},
-		"reapply": {cluster.FollowedDrift{Found: []string{"x (" + string(plan.RemedyRestore) + ")"}}, "  x (ichor apply -f FILE --reapply)\n"},
-		"blocked": {cluster.FollowedDrift{Correcting: "r", Failure: "refused"}, "  correction is blocked: refused\n"},
-		"failed":  {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1", Failure: "refused"}, "  not corrected: refused\n"},
-		"in vain": {cluster.FollowedDrift{Found: []string{"x"}, Tried: "1"}, "will not be retried\n"},
+		"reapply": {gitops.FollowedDrift{Found: []string{"x (" + string(driftplan.RemedyRestore) + ")"}}, "  x (ichor apply -f FILE --reapply)\n"},
+		"blocked": {gitops.FollowedDrift{Correcting: "r", Failure: "refused"}, "  correction is blocked: refused\n"},
+		"failed":  {gitops.FollowedDrift{Found: []string{"x"}, Tried: "1", Failure: "refused"}, "  not corrected: refused\n"},
+		"in vain": {gitops.FollowedDrift{Found: []string{"x"}, Tried: "1"}, "will not be retried\n"},
 	} {
 		var out strings.Builder
 		if printFollowedDrift(&out, "demo", tc.drift); !strings.HasSuffix(out.String(), tc.want) || tc.want == "" && out.Len() > 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/derive"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 const exportPageFile = "README.md"
@@ -49,8 +50,8 @@ func (e *clusterExport) files(ctx context.Context, ttl time.Duration) (files map
 	}
 	now := time.Now()
 	page := exportPage{Record: e.rec, At: now.UTC().Format(time.RFC3339), Expires: now.Add(ttl).UTC().Format(time.RFC3339)}
-	files, e.read = map[string]secrets.Value{talos.BundleFile: e.bundle}, map[string]secrets.Value{}
-	if err := e.addCredentials(files, talos.Access{Bundle: e.bundle, Cluster: e.rec.Ref.Name, TTL: ttl, Now: now}); err != nil {
+	files, e.read = map[string]secrets.Value{derive.BundleFile: e.bundle}, map[string]secrets.Value{}
+	if err := e.addCredentials(files, pki.Access{Bundle: e.bundle, Cluster: e.rec.Ref.Name, TTL: ttl, Now: now}); err != nil {
 		return nil, err
 	}
 	if err := e.addConfigs(ctx, files, &page); err != nil {
@@ -72,17 +73,17 @@ func (e *clusterExport) files(ctx context.Context, ttl time.Duration) (files map
 	return files, fault.Wrap(fault.Internal, "write "+exportPageFile, err)
 }
 
-func (e *clusterExport) addCredentials(files map[string]secrets.Value, access talos.Access) (err error) {
+func (e *clusterExport) addCredentials(files map[string]secrets.Value, access pki.Access) (err error) {
 	var endpoints []string
 	for _, n := range e.nodes {
 		if n.Role == cluster.RoleControlPlane && n.Address != "" {
 			endpoints = append(endpoints, n.Address)
 		}
 	}
-	if files["talosconfig"], err = talos.Talosconfig(access, endpoints, nil); err != nil {
+	if files["talosconfig"], err = pki.Talosconfig(access, endpoints, nil); err != nil {
 		return err
 	}
-	files["kubeconfig"], err = talos.Kubeconfig(access, e.rec.Endpoint)
+	files["kubeconfig"], err = pki.Kubeconfig(access, e.rec.Endpoint)
 	return err
 }
 
@@ -106,7 +107,7 @@ func (e *clusterExport) addConfigs(ctx context.Context, files map[string]secrets
 	for _, n := range nodes {
 		files["nodes/"+n.Name+".yaml"] = n.Config
 	}
-	derived, underived := talos.Derive(e.bundle, nodes)
+	derived, underived := derive.Derive(e.bundle, nodes)
 	if underived != nil {
 		e.unconfirmed("there are no patches, so edit the files in nodes/ instead: %v", underived)
 	} else {

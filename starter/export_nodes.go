@@ -15,11 +15,12 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/derive"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -122,7 +123,7 @@ func findExportedNodes(ctx context.Context, a *app, e *clusterExport) (err error
 	}
 	if e.rec.Phase == cluster.PhaseCreating || e.rec.Phase == cluster.PhaseFailed {
 		e.unconfirmed("the creation or recovery of the cluster has not finished")
-	} else if left := plan.UnfinishedChange(e.rec); len(left) > 0 {
+	} else if left := outdated.UnfinishedChange(e.rec); len(left) > 0 {
 		e.unconfirmed("a change has not finished: %s", strings.Join(left, "; "))
 	}
 	slices.SortFunc(e.nodes, func(a, b exportedNode) int { return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Name, b.Name)) })
@@ -192,9 +193,9 @@ func (e *clusterExport) runningConfigs(ctx context.Context) ([]secrets.Value, []
 			ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
 			defer cancel()
 			if configs[i], errs[i] = e.via.nodeConfig(ctx, e.bundle, n.Address); errs[i] == nil {
-				configs[i], _, errs[i] = talos.Texts(configs[i]) // user data may be compressed
+				configs[i], _, errs[i] = machineconfig.Texts(configs[i]) // user data may be compressed
 			}
-			host, _, _ := strings.Cut(talos.ConfiguredHostname(configs[i]), ".")
+			host, _, _ := strings.Cut(derive.ConfiguredHostname(configs[i]), ".")
 			if own, _, _ := strings.Cut(n.Name, "."); host != "" && host != own { // addresses are used again
 				errs[i] = fault.New(fault.Conflict, "read its config", "node %s answers at its address", host)
 			}
@@ -209,7 +210,7 @@ func (e *clusterExport) runningConfigs(ctx context.Context) ([]secrets.Value, []
 
 // configs returns the config of each node: the one that it runs, or else the recorded one. recorded has those that differ, by node.
 // Errors: Unavailable when the store does not answer.
-func (e *clusterExport) configs(ctx context.Context) (all []talos.ConfiguredNode, recorded map[string]secrets.Value, err error) {
+func (e *clusterExport) configs(ctx context.Context) (all []derive.ConfiguredNode, recorded map[string]secrets.Value, err error) {
 	running, silent := e.runningConfigs(ctx)
 	recorded = map[string]secrets.Value{}
 	for i := range e.nodes {
@@ -232,20 +233,20 @@ func (e *clusterExport) configs(ctx context.Context) (all []talos.ConfiguredNode
 			n.Config, recorded[n.Name] = configDiffers, rendered
 			e.unconfirmed("node %s has the config that it runs, which differs from recorded/%s.yaml", n.Name, n.Name)
 		}
-		all = append(all, talos.ConfiguredNode{Name: n.Name, Group: n.Group, Role: n.Role, Config: e.withInstaller(n, config)})
+		all = append(all, derive.ConfiguredNode{Name: n.Name, Group: n.Group, Role: n.Role, Config: e.withInstaller(n, config)})
 	}
 	return all, recorded, nil
 }
 
 func sameConfig(a, b secrets.Value) bool {
-	x, errA := talos.Digest(a)
-	y, errB := talos.Digest(b)
+	x, errA := machineconfig.Digest(a)
+	y, errB := machineconfig.Digest(b)
 	return errA == nil && errB == nil && x == y
 }
 
 // newNodeConfigs returns for each group the config of one more node. So a group has its patches also if none of its nodes is known.
-func (e *clusterExport) newNodeConfigs(ctx context.Context) (all []talos.ConfiguredNode, err error) {
-	for _, set := range talos.PatchSets(e.rec.Spec, nil) {
+func (e *clusterExport) newNodeConfigs(ctx context.Context) (all []derive.ConfiguredNode, err error) {
+	for _, set := range machineconfig.PatchSets(e.rec.Spec, nil) {
 		name := cluster.MachineName(e.rec.Ref.Name, set.Group, "new")
 		if slices.ContainsFunc(e.nodes, func(n exportedNode) bool { return n.Name == name }) {
 			continue
@@ -256,7 +257,7 @@ func (e *clusterExport) newNodeConfigs(ctx context.Context) (all []talos.Configu
 		case err != nil:
 			e.unconfirmed("group %s has no config for new nodes: %v", set.Group, err)
 		default:
-			all = append(all, talos.ConfiguredNode{Name: name, Group: set.Group, Role: set.Role, Config: config})
+			all = append(all, derive.ConfiguredNode{Name: name, Group: set.Group, Role: set.Role, Config: config})
 		}
 	}
 	return all, nil
@@ -264,7 +265,7 @@ func (e *clusterExport) newNodeConfigs(ctx context.Context) (all []talos.Configu
 
 // render returns the config that the record gives a node, as activities.Renderer does in a worker.
 func (e *clusterExport) render(ctx context.Context, role cluster.Role, group, node string) (secrets.Value, error) {
-	req, err := talos.RequestOf(e.rec, e.bundle, role)
+	req, err := machineconfig.RequestOf(e.rec, e.bundle, role)
 	if err != nil {
 		return secrets.Value{}, err
 	}
@@ -294,7 +295,7 @@ func (e *clusterExport) render(ctx context.Context, role cluster.Role, group, no
 		return secrets.Value{}, err
 	}
 	req.Patches = append(req.Patches, own...)
-	out, err := talos.Render(req)
+	out, err := machineconfig.Render(req)
 	return out.UserData, err
 }
 

@@ -5,9 +5,10 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // addClaimedNodes adds the cluster's members of a pool, and reports whether it has read them. The store knows them without any group.
@@ -57,7 +58,7 @@ func (e *clusterExport) withInstaller(n *exportedNode, config secrets.Value) sec
 			e.unconfirmed("node %s has the recorded installer, and may run another", n.Name)
 		}
 	}
-	named, err := talos.WithInstaller(config, n.Installer)
+	named, err := machineconfig.WithInstaller(config, n.Installer)
 	if err != nil {
 		e.unconfirmed("the config of node %s may name an older installer: %v", n.Name, err)
 		return config
@@ -75,7 +76,7 @@ func (e *clusterExport) ownPatches(ctx context.Context, name string) ([]cluster.
 		if err != nil {
 			return nil, err
 		}
-		pool, err := cluster.DecodeStoredPool(body.Reveal())
+		pool, err := decode.StoredPool(body.Reveal())
 		if err != nil {
 			return nil, fault.Wrap(fault.Invalid, "read the pool", err)
 		}

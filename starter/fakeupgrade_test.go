@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -25,11 +26,11 @@ var (
 	newVersions = plan.Versions{Talos: "v1.14.1", Schematic: "bbbbbbbbbbbbbbbbbbbb", Kubernetes: "v1.37.0"}
 )
 
-func fakeNodes(clusterName string) []plan.UpgradeNode {
-	var out []plan.UpgradeNode
+func fakeNodes(clusterName string) []upgradeplan.UpgradeNode {
+	var out []upgradeplan.UpgradeNode
 	for i, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker, cluster.RoleWorker} {
 		group, id := "a", fmt.Sprintf("aaaa%d", i)
-		n := plan.UpgradeNode{
+		n := upgradeplan.UpgradeNode{
 			Machine: id, Role: role, Talos: oldVersions.Talos, Schematic: oldVersions.Schematic, Kubelet: oldVersions.Kubernetes,
 			ConfigSHA256: "1234567890abcdef", WantSHA256: "1234567890abcdef",
 		}
@@ -43,19 +44,19 @@ func fakeNodes(clusterName string) []plan.UpgradeNode {
 	return out
 }
 
-func fakePlan(clusterName string) plan.UpgradePlan {
-	items := func() []plan.RolloutNode {
-		var out []plan.RolloutNode
+func fakePlan(clusterName string) upgradeplan.UpgradePlan {
+	items := func() []upgradeplan.RolloutNode {
+		var out []upgradeplan.RolloutNode
 		for _, n := range fakeNodes(clusterName) {
-			out = append(out, plan.RolloutNode{Machine: n.Machine, Name: n.Name, Group: n.Group, Role: n.Role, State: plan.RolloutPending})
+			out = append(out, upgradeplan.RolloutNode{Machine: n.Machine, Name: n.Name, Group: n.Group, Role: n.Role, State: upgradeplan.RolloutPending})
 		}
 		return out
 	}
 	between := oldVersions
 	between.Talos, between.Schematic = newVersions.Talos, newVersions.Schematic
-	return plan.UpgradePlan{Stages: []plan.StagePlan{
-		{Stage: plan.Stage{Kind: plan.StageTalos, From: oldVersions, To: between, Reason: "Talos first"}, Nodes: items(), Batches: 3},
-		{Stage: plan.Stage{Kind: plan.StageKubernetes, From: between, To: newVersions}, Nodes: items(), Batches: 3},
+	return upgradeplan.UpgradePlan{Stages: []upgradeplan.StagePlan{
+		{Stage: upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: oldVersions, To: between, Reason: "Talos first"}, Nodes: items(), Batches: 3},
+		{Stage: upgradeplan.Stage{Kind: upgradeplan.StageKubernetes, From: between, To: newVersions}, Nodes: items(), Batches: 3},
 	}}
 }
 
@@ -145,7 +146,7 @@ func (u *fakeUpgrade) run(ctx workflow.Context) (api.UpgradeResult, error) {
 		u.Plan.Refusals = refusals
 		return r, temporal.NewNonRetryableApplicationError(refusals[0].Field+": "+refusals[0].Reason+"; that cannot be", string(fault.Unsafe), nil)
 	case u.in.PlanOnly && u.Cluster.Name == "silent":
-		r.Plan, r.To = plan.UpgradePlan{Refusals: refusals}, oldVersions
+		r.Plan, r.To = upgradeplan.UpgradePlan{Refusals: refusals}, oldVersions
 		r.Nodes[1].Problem, r.Nodes[2].WantSHA256 = "it does not answer", "another"
 		return r, nil
 	case u.in.PlanOnly:
@@ -202,7 +203,7 @@ func (s *temporalServer) rolls(t *testing.T, name string, status api.UpgradeStat
 }
 
 // rolling returns a status in the first stage with these states of nodes.
-func rolling(clusterName string, states ...plan.RolloutState) api.UpgradeStatus {
+func rolling(clusterName string, states ...upgradeplan.RolloutState) api.UpgradeStatus {
 	s := api.UpgradeStatus{Stage: 1}
 	for i, n := range fakePlan(clusterName).Stages[0].Nodes {
 		n.State = states[i]

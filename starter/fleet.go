@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 )
 
@@ -84,7 +85,7 @@ In contrast, ichor source pause stops reading Git, and lets running changes fini
 	}
 	flags, reason := newFleetFlags(c), c.Flags().String("reason", "", "reason to record with the request")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return flags.control(cmd.Context(), a, ops.FleetRequest{Request: ops.Request{Reason: *reason}, Source: args[0], Action: cluster.FleetPause})
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Request: ops.Request{Reason: *reason}, Source: args[0], Action: gitops.FleetPause})
 	}
 	return c
 }
@@ -103,7 +104,7 @@ To undo ichor source pause, use ichor source resume.`,
 	}
 	flags := newFleetFlags(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetResume})
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: gitops.FleetResume})
 	}
 	return c
 }
@@ -129,7 +130,7 @@ In a terminal, approve asks for confirmation. To approve what you reviewed earli
 			return usageError{errors.New("--digest must be the digest of a wave, or at least its first twelve digits")}
 		}
 		flags.yes = flags.yes || *digest != "" || !a.isInteractive()
-		r := ops.FleetRequest{Source: args[0], Action: cluster.FleetApprove, Wave: args[1]}
+		r := ops.FleetRequest{Source: args[0], Action: gitops.FleetApprove, Wave: args[1]}
 		r.Seen.Digest = *digest
 		return flags.control(cmd.Context(), a, r)
 	}
@@ -147,7 +148,7 @@ that a halt has paused stays paused.`,
 	}
 	flags := newFleetFlags(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetSkip, Clusters: args[1:]})
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: gitops.FleetSkip, Clusters: args[1:]})
 	}
 	return c
 }
@@ -173,7 +174,7 @@ replaces nodes, run ichor plan.`,
 		if *all == (len(args) > 1) {
 			return usageError{errors.New("name the clusters to expedite, or give --all; one of the two")}
 		}
-		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: cluster.FleetExpedite, Clusters: args[1:], All: *all})
+		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: gitops.FleetExpedite, Clusters: args[1:], All: *all})
 	}
 	return c
 }

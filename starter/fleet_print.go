@@ -8,10 +8,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -22,7 +21,7 @@ func printFleet(out io.Writer, v ops.FleetView, all bool) error {
 	if v.Commit.ID != "" {
 		fmt.Fprintf(out, "  commit:   %s %q\n", v.Commit.Short(), v.Commit.Subject)
 	}
-	fmt.Fprintf(out, "  rollout:  %s\n", rolloutText(cluster.Fleet{Since: v.Since, Canary: v.Canary}))
+	fmt.Fprintf(out, "  rollout:  %s\n", rolloutText(gitops.Fleet{Since: v.Since, Canary: v.Canary}))
 	for _, r := range v.Requests {
 		fmt.Fprintf(out, "  request:  %s of %s, which no worker has read yet\n", phrase.Printable(string(r.Action)), ops.LocalMinute(r.At))
 	}
@@ -39,7 +38,7 @@ func printFleet(out io.Writer, v ops.FleetView, all bool) error {
 	return nil
 }
 
-func rolloutText(f cluster.Fleet) string {
+func rolloutText(f gitops.Fleet) string {
 	switch {
 	case f.Since.IsZero():
 		return "none"
@@ -54,11 +53,11 @@ func printWaves(out io.Writer, v ops.FleetView) error {
 	fmt.Fprintln(table, "WAVE\tSTATE\tCLUSTERS\tDONE\tPARALLEL\tSOAK LEFT")
 	for _, w := range v.Waves {
 		state, done, left := string(w.State), "-", "-"
-		if w.NeedsApproval && w.State != plan.WaveApproval {
+		if w.NeedsApproval && w.State != gitops.WaveApproval {
 			state += ", needs approval"
 		}
 		if members := v.Names(func(c ops.FleetCluster) bool { return c.Wave == w.Name }); len(members) > 0 {
-			done = fmt.Sprintf("%d/%d", len(v.Names(func(c ops.FleetCluster) bool { return c.Wave == w.Name && c.Stage == plan.FleetDone })), len(members))
+			done = fmt.Sprintf("%d/%d", len(v.Names(func(c ops.FleetCluster) bool { return c.Wave == w.Name && c.Stage == gitops.FleetDone })), len(members))
 		}
 		if w.SoakLeft > 0 {
 			left = ops.Roughly(w.SoakLeft)
@@ -69,7 +68,9 @@ func printWaves(out io.Writer, v ops.FleetView) error {
 }
 
 // stageOrder puts the clusters first that need an operator.
-var stageOrder = []plan.FleetStage{plan.FleetFailed, plan.FleetStuck, plan.FleetChanging, plan.FleetSoaking, plan.FleetHeld, plan.FleetSkipped, plan.FleetDone}
+var stageOrder = []gitops.FleetStage{
+	gitops.FleetFailed, gitops.FleetStuck, gitops.FleetChanging, gitops.FleetSoaking, gitops.FleetHeld, gitops.FleetSkipped, gitops.FleetDone,
+}
 
 // mostLines limits the lines for the clusters of one wave and stage.
 const mostLines = 5
@@ -126,9 +127,9 @@ func lineText(clusters []ops.FleetCluster) string {
 		parts = append(parts, c.Detail)
 	}
 	switch {
-	case c.Stage == plan.FleetSoaking:
+	case c.Stage == gitops.FleetSoaking:
 		parts = append(parts, ops.SoakLeftText(c.SoakLeft))
-	case c.Stage == plan.FleetHeld && !c.Since.IsZero():
+	case c.Stage == gitops.FleetHeld && !c.Since.IsZero():
 		parts = append(parts, "held since "+ops.LocalMinute(c.Since))
 	}
 	return strings.TrimSuffix(phrase.SomeNames(names)+": "+strings.Join(parts, "; "), ": ")
@@ -171,11 +172,11 @@ func printSourceWaves(out io.Writer, v ops.SourceView, now time.Time) {
 }
 
 // printHeld prints why clusters are held. Those with the same message share it.
-func printHeld(out io.Writer, clusters []cluster.FollowedCluster) {
+func printHeld(out io.Writer, clusters []gitops.FollowedCluster) {
 	names := map[string][]string{} // by message
 	var order []string
 	for _, c := range clusters {
-		if c.State != cluster.FollowHeld {
+		if c.State != gitops.FollowHeld {
 			continue
 		}
 		if names[c.Message] = append(names[c.Message], c.Name); len(names[c.Message]) == 1 {

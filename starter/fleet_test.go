@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -17,49 +18,49 @@ import (
 // largeFleet has 200 clusters. The first wave is done, the second is under way, and the third waits.
 func largeFleet() ops.SourceView {
 	soak := func(d time.Duration) *cluster.Duration { return new(cluster.Duration(d)) }
-	v := ops.SourceView{Source: cluster.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
-	v.Status.Commit = cluster.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
-	v.Status.Fleet = cluster.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: cluster.Waves{Waves: []cluster.Wave{
+	v := ops.SourceView{Source: gitops.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
+	v.Status.Commit = gitops.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
+	v.Status.Fleet = gitops.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: gitops.Waves{Waves: []gitops.Wave{
 		{Name: "test", Labels: map[string]string{"env": "test"}, Soak: soak(time.Hour), MaxParallel: "1"},
 		{Name: "staging", Labels: map[string]string{"env": "staging"}, Soak: soak(24 * time.Hour), MaxParallel: "2"},
 		{Name: "prod", Soak: soak(30 * time.Minute), MaxParallel: "10%", Approve: true},
 	}}}
-	add := func(wave string, n int, state cluster.FollowState, message string, turn cluster.Turn) {
+	add := func(wave string, n int, state gitops.FollowState, message string, turn gitops.Turn) {
 		turn.Since = v.Status.Fleet.Since
 		for range n {
 			name := fmt.Sprintf("%s-%03d", wave, len(v.Status.Clusters))
-			v.Status.Clusters = append(v.Status.Clusters, cluster.FollowedCluster{
+			v.Status.Clusters = append(v.Status.Clusters, gitops.FollowedCluster{
 				Name: name, File: name + ".yaml", Labels: map[string]string{"env": wave}, Wave: wave, Digest: "of " + name,
 				State: state, Message: message, Turn: turn,
 			})
 		}
 	}
-	holds, fails := cluster.TurnCheck{At: t0, Result: cluster.CheckHolds}, cluster.TurnCheck{At: t0, Result: cluster.CheckFails, Detail: "gate errors: 0.2"}
-	add("test", 2, cluster.FollowApplied, "1 node was upgraded", cluster.Turn{Soaked: *soak(time.Hour), Check: holds})
-	add("staging", 2, cluster.FollowApplied, "", cluster.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
-	add("staging", 1, cluster.FollowApplied, "", cluster.Turn{Check: fails})
-	add("staging", 1, cluster.FollowApplying, "", cluster.Turn{Busy: true})
-	add("staging", 1, cluster.FollowHeld, "gate errors: 0.2", cluster.Turn{Reason: cluster.HoldGates, Check: fails})
-	add("staging", 1, cluster.FollowHeld, "its window is closed", cluster.Turn{Reason: cluster.HoldWindow})
-	add("staging", 1, cluster.FollowHeld, "it is skipped", cluster.Turn{Reason: cluster.HoldSkipped, Skipped: true})
-	add("staging", 4, cluster.FollowHeld, "its wave has no room", cluster.Turn{Reason: cluster.HoldRoom})
+	holds, fails := gitops.TurnCheck{At: t0, Result: gitops.CheckHolds}, gitops.TurnCheck{At: t0, Result: gitops.CheckFails, Detail: "gate errors: 0.2"}
+	add("test", 2, gitops.FollowApplied, "1 node was upgraded", gitops.Turn{Soaked: *soak(time.Hour), Check: holds})
+	add("staging", 2, gitops.FollowApplied, "", gitops.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
+	add("staging", 1, gitops.FollowApplied, "", gitops.Turn{Check: fails})
+	add("staging", 1, gitops.FollowApplying, "", gitops.Turn{Busy: true})
+	add("staging", 1, gitops.FollowHeld, "gate errors: 0.2", gitops.Turn{Reason: gitops.HoldGates, Check: fails})
+	add("staging", 1, gitops.FollowHeld, "its window is closed", gitops.Turn{Reason: gitops.HoldWindow})
+	add("staging", 1, gitops.FollowHeld, "it is skipped", gitops.Turn{Reason: gitops.HoldSkipped, Skipped: true})
+	add("staging", 4, gitops.FollowHeld, "its wave has no room", gitops.Turn{Reason: gitops.HoldRoom})
 	for i := range 7 {
-		add("staging", 1, cluster.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), cluster.Turn{})
+		add("staging", 1, gitops.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), gitops.Turn{})
 	}
-	add("prod", 180, cluster.FollowHeld, "an earlier wave has not soaked", cluster.Turn{Reason: cluster.HoldOrder})
+	add("prod", 180, gitops.FollowHeld, "an earlier wave has not soaked", gitops.Turn{Reason: gitops.HoldOrder})
 	return v
 }
 
 func halted(v ops.SourceView, by string, clusters ...string) ops.SourceView {
-	v.Status.Fleet.Halt = cluster.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
+	v.Status.Fleet.Halt = gitops.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
 	return v
 }
 
 // stagingDone lets the last wave have its turn.
 func stagingDone(v ops.SourceView) ops.SourceView {
-	v.Status.Clusters = slices.DeleteFunc(v.Status.Clusters, func(c cluster.FollowedCluster) bool { return c.Wave == "staging" })
+	v.Status.Clusters = slices.DeleteFunc(v.Status.Clusters, func(c gitops.FollowedCluster) bool { return c.Wave == "staging" })
 	for i := range v.Status.Clusters[2:] {
-		v.Status.Clusters[2+i].Turn.Reason = cluster.HoldApproval
+		v.Status.Clusters[2+i].Turn.Reason = gitops.HoldApproval
 	}
 	return v
 }
@@ -92,7 +93,7 @@ func TestALargeFleetFitsOnAScreen(t *testing.T) {
 
 func TestWhatAFleetNeeds(t *testing.T) {
 	unread, wrong, paused, mending := largeFleet(), largeFleet(), largeFleet(), halted(largeFleet(), "", "test-000")
-	unread.Status, wrong.Status.Fleet.Problem, paused.Schedule.Paused = cluster.SourceStatus{}, "waves.yaml: is empty", true
+	unread.Status, wrong.Status.Fleet.Problem, paused.Schedule.Paused = gitops.SourceStatus{}, "waves.yaml: is empty", true
 	mending.Status.Fleet.Halt.Mending, mending.Status.Fleet.Canary = true, "test-000"
 	for name, tc := range map[string]struct {
 		v    ops.SourceView

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // defaultIPService returns the caller's IPv4 address as text.
@@ -49,7 +49,7 @@ func (s *setup) askAdmins(ctx context.Context) error {
 	}
 	switch {
 	case s.flags.Changed(q.flag):
-	case s.pool != nil && !plan.IsPublic(s.pool.machines[0].Address):
+	case s.pool != nil && !poolplan.IsPublic(s.pool.machines[0].Address):
 		q.fallback, q.hint = s.pool.ownRange(), "the address from which the machines see the worker's machine, or a range with it"
 	default:
 		var err error

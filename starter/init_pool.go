@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 )
 
 // poolSetup is the part of ichor init for people's own machines. It asks no worker.
@@ -71,7 +71,7 @@ func (p *poolSetup) askMachines(ctx context.Context) error {
 	for _, m := range p.machines {
 		running = append(running, m.Hardware.Version)
 	}
-	p.offer.Versions = talos.VersionRules(phrase.Distinct(running))
+	p.offer.Versions = talosversion.VersionRules(phrase.Distinct(running))
 	p.shareSchematic()
 	return err
 }

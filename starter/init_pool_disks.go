@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 func (p *poolSetup) askDisks(ctx context.Context) error {
@@ -44,10 +44,10 @@ func (p *poolSetup) disksOfFlag(flag string) (map[string]string, error) {
 
 // askDisk sets the disk that a flag has given, or asks for it if Talos is not installed and there is a choice.
 func (p *poolSetup) askDisk(ctx context.Context, m *inspected, given string) error {
-	h, candidates := m.Hardware, plan.InstallCandidates(m.Hardware)
+	h, candidates := m.Hardware, poolplan.InstallCandidates(m.Hardware)
 	choose := func(id string) error {
 		if len(h.DisksWith(id)) != 1 {
-			return fmt.Errorf("%q names no single disk of %s, which has %s", id, m.Address, plan.DescribeDisks(h, h.Disks))
+			return fmt.Errorf("%q names no single disk of %s, which has %s", id, m.Address, poolplan.DescribeDisks(h, h.Disks))
 		}
 		m.entry.Disk = id
 		err := checkEntry(m.entry)
@@ -66,11 +66,11 @@ func (p *poolSetup) askDisk(ctx context.Context, m *inspected, given string) err
 		return nil
 	case !p.interactive:
 		return usageError{fmt.Errorf("%s has the disks %s; choose the one for Talos with --disk %[1]s=DISK",
-			m.Address, phrase.Printable(plan.DescribeDisks(h, candidates)))}
+			m.Address, phrase.Printable(poolplan.DescribeDisks(h, candidates)))}
 	}
 	q := initQuestion{flag: "disk", title: fmt.Sprintf("Disk for Talos on %s (%s)", m.entry.Name, m.Address)}
 	for _, d := range candidates {
-		detail := fmt.Sprintf("%s, %s, %s %s", d.Device, plan.DiskSize(d), cmp.Or(strings.Join(d.Contents, ", "), "blank"), diskRemarks(d))
+		detail := fmt.Sprintf("%s, %s, %s %s", d.Device, poolplan.DiskSize(d), cmp.Or(strings.Join(d.Contents, ", "), "blank"), diskRemarks(d))
 		q.options = append(q.options, initOption{h.DiskID(d), phrase.Printable(detail)})
 	}
 	return p.repeat(ctx, q, func(line string) error {
@@ -84,7 +84,7 @@ func (p *poolSetup) askDisk(ctx context.Context, m *inspected, given string) err
 // askErase allows overwriting the data on the chosen disk if a flag names that disk, or a person types the word. No default does.
 func (p *poolSetup) askErase(ctx context.Context, m *inspected, given string) error {
 	h := m.Hardware
-	d, _ := plan.SystemDisk(m.entry, h, "") // the review reports what else is wrong with it
+	d, _ := poolplan.SystemDisk(m.entry, h, "") // the review reports what else is wrong with it
 	switch {
 	case given != "" && !slices.Contains(d.IDs(), given):
 		return usageError{fmt.Errorf("--erase: %q is not the disk for Talos on %s", given, m.Address)}
@@ -92,7 +92,7 @@ func (p *poolSetup) askErase(ctx context.Context, m *inspected, given string) er
 		return nil
 	case given == "":
 		fmt.Fprintf(p.out, "\nThe disk %s of %s is not blank. Installing Talos destroys its data.\n",
-			phrase.Printable(plan.DescribeDisks(h, []cluster.Disk{d})), m.Address)
+			phrase.Printable(poolplan.DescribeDisks(h, []cluster.Disk{d})), m.Address)
 		if answer, err := p.prompt(ctx, `Type "erase" to allow that, or nothing to keep the data`, ""); answer != "erase" {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // initPoolFile is the file of the pool that ichor init writes.
@@ -25,13 +26,13 @@ func refuseExisting(file string) error {
 // addUnfit adds what would keep a group from taking each machine.
 func (p *poolSetup) addUnfit(l loaded, out *initResult) {
 	t := l.Cluster.Normalise().Spec.Talos
-	taker := plan.Taker{
+	taker := poolplan.Taker{
 		Cluster: p.name, Subnet: p.network,
 		Pinned: cluster.Pinned{Contract: t.Contract, TalosVersion: t.Version, ImageURL: "the metal ISO of Talos " + t.Version},
 	}
 	out.PoolFile = initPoolFile
 	for _, m := range p.machines {
-		if why := (plan.Candidate{Entry: m.entry, Hardware: m.Hardware, Address: m.Address}).Unfit(taker, time.Now()); why != "" {
+		if why := (poolplan.Candidate{Entry: m.entry, Hardware: m.Hardware, Address: m.Address}).Unfit(taker, time.Now()); why != "" {
 			out.Warnings = append(out.Warnings, plan.Refusal{Field: cluster.PoolField, Reason: m.entry.Name + ": " + why})
 			out.Refused = !out.Exists
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 const threeMachines = "--cloud machines --machines 192.168.1.11,192.168.1.12,192.168.1.13 "
@@ -91,7 +92,7 @@ spec:
 
 func TestInitMakesAClusterOfOneMachine(t *testing.T) {
 	spec, _ := tryPool(t, newRack(1), nil, "--cloud machines --machines 192.168.1.11").files(t)
-	c, _, err := cluster.Decode([]byte(spec))
+	c, _, err := decode.Cluster([]byte(spec))
 	if s := c.Spec; err != nil || s.Endpoint.Address != "192.168.1.11" || s.Endpoint.VIP != "" || s.ControlPlane.Replicas != 1 || len(s.NodeGroups) > 0 {
 		t.Errorf("%v\n%s", err, spec)
 	}

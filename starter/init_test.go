@@ -20,11 +20,12 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/specfile"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -81,7 +82,7 @@ func (r *initTrial) answer(_ context.Context, in api.CheckAccountInput) (out api
 	if provider := in.Spec.Cloud.Provider; in.Offer {
 		out.Offer = &api.Offer{
 			Flavors: initFlavors(provider), Priced: provider == "aws",
-			Versions: talos.VersionRules([]string{"v1.12.8", "v1.13.4", "v1.13.5", "v1.14.0", "v1.14.1", "v1.99.0"}),
+			Versions: talosversion.VersionRules([]string{"v1.12.8", "v1.13.4", "v1.13.5", "v1.14.0", "v1.14.1", "v1.99.0"}),
 		}
 	}
 	out.Prices.Flavors = map[string]cloud.Price{}
@@ -447,7 +448,7 @@ func TestInitAddsTheAddonsThatOthersNeed(t *testing.T) {
 	if err := r.questions(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	c, _, err := cluster.Decode(r.render())
+	c, _, err := decode.Cluster(r.render())
 	var got []string
 	for _, a := range c.Spec.Addons {
 		got = append(got, a.Preset)
@@ -474,7 +475,7 @@ func TestInitKeepsTextAsText(t *testing.T) {
 		if err := r.questions(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if c, _, err := cluster.Decode(r.render()); err != nil || c.Metadata.Name != name || c.Spec.Cloud.Credentials != ref {
+		if c, _, err := decode.Cluster(r.render()); err != nil || c.Metadata.Name != name || c.Spec.Cloud.Credentials != ref {
 			t.Errorf("%v:\n%s", err, r.render())
 		}
 	}

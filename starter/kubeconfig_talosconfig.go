@@ -16,9 +16,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // defaultTTL is a working day. To create new credentials takes a second, so they need not be valid for long.
@@ -26,17 +26,17 @@ const defaultTTL = 12 * time.Hour
 
 func newKubeconfig(a *app) *cobra.Command {
 	return accessCommand(a, "kubeconfig NAME", "Create a kubeconfig", cluster.KubernetesCA,
-		func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
+		func(rec cluster.Record, access pki.Access) (secrets.Value, error) {
 			if rec.Endpoint == "" {
 				return secrets.Value{}, fault.New(fault.NotFound, "make the kubeconfig", "cluster %q has no endpoint yet (phase %s)", rec.Ref.Name, rec.Phase)
 			}
-			return talos.Kubeconfig(access, rec.Endpoint)
+			return pki.Kubeconfig(access, rec.Endpoint)
 		})
 }
 
 func newTalosconfig(a *app) *cobra.Command {
 	return accessCommand(a, "talosconfig NAME", "Create a talosconfig", cluster.TalosCA,
-		func(rec cluster.Record, access talos.Access) (secrets.Value, error) {
+		func(rec cluster.Record, access pki.Access) (secrets.Value, error) {
 			var endpoints []string
 			for _, n := range rec.ControlPlanes {
 				endpoints = append(endpoints, n.Address)
@@ -45,11 +45,11 @@ func newTalosconfig(a *app) *cobra.Command {
 				return secrets.Value{}, fault.New(fault.NotFound, "make the talosconfig", "cluster %q has no control plane yet (phase %s)", rec.Ref.Name,
 					rec.Phase)
 			}
-			return talos.Talosconfig(access, endpoints, nil)
+			return pki.Talosconfig(access, endpoints, nil)
 		})
 }
 
-func accessCommand(a *app, use, short string, authority cluster.SecretName, mint func(cluster.Record, talos.Access) (secrets.Value, error)) *cobra.Command {
+func accessCommand(a *app, use, short string, authority cluster.SecretName, mint func(cluster.Record, pki.Access) (secrets.Value, error)) *cobra.Command {
 	c := &cobra.Command{
 		Use:   use,
 		Short: short,
@@ -82,8 +82,8 @@ not from Ichor, or that are valid for more than a day longer.`,
 		if a.cfg.route.server != nil {
 			v, err = personalConfig(cmd.Context(), a, authority, args[0])
 		} else {
-			v, err = a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, admin talos.Access) (v secrets.Value, err error) {
-				if r := rec.Rotation; r != nil && r.Secret == authority && plan.SecretsOf(plan.ClientPhase(*r))[0] == plan.OldSecret {
+			v, err = a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, admin pki.Access) (v secrets.Value, err error) {
+				if r := rec.Rotation; r != nil && r.Secret == authority && rotationplan.SecretsOf(rotationplan.ClientPhase(*r))[0] == rotationplan.OldSecret {
 					warnOfRotation(a.err, authority)
 				}
 				entry := audit.Entry{Action: access.Action(cmd.Name()), Cluster: args[0], Detail: "administrator for " + ttl.String()}
@@ -110,7 +110,7 @@ func warnOfRotation(w io.Writer, authority cluster.SecretName) {
 	fmt.Fprintf(w, "The %s is being rotated. These credentials will stop working; create new ones after the rotation.\n", authority)
 }
 
-func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, mint func(cluster.Record, talos.Access) (secrets.Value, error)) (secrets.Value,
+func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, mint func(cluster.Record, pki.Access) (secrets.Value, error)) (secrets.Value,
 	error,
 ) {
 	st, rec, err := a.openAnyRecord(ctx, name)
@@ -126,7 +126,7 @@ func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, m
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	return mint(rec, talos.Access{Bundle: bundle, Cluster: name, TTL: ttl, Now: time.Now()})
+	return mint(rec, pki.Access{Bundle: bundle, Cluster: name, TTL: ttl, Now: time.Now()})
 }
 
 // writePrivate writes a file that only its owner can read. It writes another file first and renames it, so

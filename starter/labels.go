@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -49,7 +50,7 @@ func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Rec
 	case err != nil:
 		return nil, false
 	case run == nil || !run.Running:
-		finished := len(rec.Due)+len(plan.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == ops.RunCompleted)
+		finished := len(rec.Due)+len(outdated.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == ops.RunCompleted)
 		return nil, recorded && finished && rec.Phase == cluster.PhaseReady
 	case run.Type == api.TypeDeleteCluster || run.Type == api.TypeReleaseCluster:
 		return nil, false

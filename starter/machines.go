@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 func newMachines(a *app) *cobra.Command {
@@ -38,8 +39,8 @@ func (a *app) loadPool(ctx context.Context, file string) (cluster.Pool, error) {
 	if err != nil {
 		return cluster.Pool{}, usageError{err}
 	}
-	if c, _, _ := cluster.Decode(data); c.Kind != cluster.Kind && c.Kind != cluster.BaseKind { // only the kind matters here
-		return cluster.DecodePool(data)
+	if c, _, _ := decode.Cluster(data); c.Kind != cluster.Kind && c.Kind != cluster.BaseKind { // only the kind matters here
+		return decode.Pool(data)
 	}
 	r := a.store.specReader(filesOf(file))
 	r.SkipUnreachable = true
@@ -64,5 +65,5 @@ func (a storeAccess) poolOf(ctx context.Context, l loaded) (pool cluster.Pool, e
 	if err != nil {
 		return pool, err
 	}
-	return cluster.DecodeStoredPool(body)
+	return decode.StoredPool(body)
 }

@@ -10,7 +10,8 @@ import (
 	"unicode"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // linksOf returns the links of a machine: first that with its address, then others with addresses. Behind address translation none has it.
@@ -78,7 +79,7 @@ func addOptional(all []inspected) {
 			set(&e.Schematic, h.Schematic)
 		}
 		// The only blank disk of several is no clear choice: one with a format that Talos does not know looks blank.
-		if d, why := plan.SystemDisk(*e, h, ""); why == "" {
+		if d, why := poolplan.SystemDisk(*e, h, ""); why == "" {
 			set(&e.Disk, h.DiskID(d))
 		}
 	}
@@ -89,7 +90,7 @@ func hasData(d cluster.Disk) bool { return !d.System && len(d.Contents) > 0 }
 
 // checkEntry returns an error unless an entry is valid, and is read back as it was written.
 func checkEntry(e cluster.PoolMachine) error {
-	pool, err := cluster.DecodePool([]byte(poolHead + renderEntry(e)))
+	pool, err := decode.Pool([]byte(poolHead + renderEntry(e)))
 	if err == nil && !reflect.DeepEqual(pool.Spec.Machines, []cluster.PoolMachine{e}) {
 		err = errors.New("it has a value that a pool cannot hold")
 	}
@@ -108,9 +109,9 @@ func renderPool(all []inspected) []byte {
 			out += entryComment("No Image Factory has built its Talos. If it needs its own build, add: installer: IMAGE")
 		}
 		for _, d := range h.Disks {
-			out += entryComment("disk %s", strings.TrimSpace(plan.DescribeDisks(h, []cluster.Disk{d})+" "+diskRemarks(d)))
+			out += entryComment("disk %s", strings.TrimSpace(poolplan.DescribeDisks(h, []cluster.Disk{d})+" "+diskRemarks(d)))
 		}
-		if _, why := plan.SystemDisk(m.entry, h, ""); why != "" {
+		if _, why := poolplan.SystemDisk(m.entry, h, ""); why != "" {
 			out += entryComment("Not usable yet: %s", why)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -74,7 +75,7 @@ func (r rack) ichor(t *testing.T, code int, args ...string) (stdout, stderr stri
 
 func entriesIn(t rapid.TB, text string) []cluster.PoolMachine {
 	t.Helper()
-	pool, err := cluster.DecodePool([]byte(text))
+	pool, err := decode.Pool([]byte(text))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}

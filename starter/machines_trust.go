@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -77,7 +77,7 @@ func parseFingerprints(pool cluster.Pool, pairs []string, now time.Time) ([]trus
 		case slices.ContainsFunc(out, func(t trustedMachine) bool { return t.Name == name }):
 			return nil, fmt.Errorf("%s is given twice", name)
 		}
-		out = append(out, trustedMachine{name, entry.Identity().MAC, base64.StdEncoding.EncodeToString(sum), now.Add(plan.FingerprintLife)})
+		out = append(out, trustedMachine{name, entry.Identity().MAC, base64.StdEncoding.EncodeToString(sum), now.Add(poolplan.FingerprintLife)})
 	}
 	return out, nil
 }

@@ -20,6 +20,8 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -58,12 +60,12 @@ type planAnswer struct {
 	// Objects are those that changed manifests of a ready cluster create and change.
 	Objects []cluster.ObjectChange `json:"objects,omitempty"`
 	// Drift is how a ready cluster differs from its record. Unknown says what could not be compared or checked, and why.
-	Drift   []plan.Difference `json:"drift,omitempty"`
-	Unknown []string          `json:"unknown,omitempty"`
+	Drift   []driftplan.Difference `json:"drift,omitempty"`
+	Unknown []string               `json:"unknown,omitempty"`
 	// Stages name the nodes that are changed, and Problems are the reasons for which a worker refuses the change. Only ichor plan has them.
-	Stages   []plan.StagePlan `json:"stages,omitempty"`
-	Problems []plan.Refusal   `json:"problems,omitempty"`
-	// InPlace is plan.UpgradePlan.InPlace of a worker.
+	Stages   []upgradeplan.StagePlan `json:"stages,omitempty"`
+	Problems []plan.Refusal          `json:"problems,omitempty"`
+	// InPlace is upgradeplan.UpgradePlan.InPlace of a worker.
 	InPlace []string `json:"inPlace,omitempty"`
 	// Running is the operation that changes the cluster now.
 	Running *ops.Lifecycle `json:"running,omitempty"`

@@ -9,12 +9,13 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
 
 // replacesMachines reports whether a plan replaces machines, for a changed field or since an earlier change has left them.
 func (p planAnswer) replacesMachines() bool {
-	lacks := func(d plan.Difference) bool { return d.Replaces }
+	lacks := func(d driftplan.Difference) bool { return d.Replaces }
 	return slices.ContainsFunc(p.Drift, lacks) || p.Replaces()
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
 
@@ -69,7 +70,7 @@ func groupAlone(p filePlan) *planGroup {
 	}) || slices.ContainsFunc(p.Configs, func(c cluster.GroupConfig) bool {
 		_, disrupts := preview.ConfigTitle(c, p.wanted.Spec.Updates)
 		return disrupts
-	}) || slices.ContainsFunc(p.Stages, func(s plan.StagePlan) bool { return s.Drains() || len(s.Rebooted()) > 0 }) ||
+	}) || slices.ContainsFunc(p.Stages, func(s upgradeplan.StagePlan) bool { return s.Drains() || len(s.Rebooted()) > 0 }) ||
 		slices.ContainsFunc(p.Addons, func(o cluster.ObjectChange) bool { return o.Change == cluster.ChangeDeleted })
 	switch {
 	case p.failed:

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
 
@@ -27,7 +28,7 @@ func TestEqualChangesAreGrouped(t *testing.T) {
 	for i, p := range []planAnswer{
 		{
 			Preview: preview.Preview{Changes: change("spec.talos.version", "v1.13.5", "v1.13.9", plan.EffectReboot, 3)},
-			Drift:   []plan.Difference{{Where: "node", What: "differs"}},
+			Drift:   []driftplan.Difference{{Where: "node", What: "differs"}},
 		},
 		{Preview: preview.Preview{Changes: change("spec.talos.version", "v1.13.5", "v1.13.9", plan.EffectReboot, 4)}},
 		{Preview: preview.Preview{Changes: change("spec.talos.version", "v1.13.4", "v1.13.9", plan.EffectReboot, 1)}},

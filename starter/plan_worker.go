@@ -15,6 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -27,7 +29,7 @@ const reinstalledText = "nodes are reinstalled in place: one at a time, each is 
 
 // askWorker adds to the plan of a ready cluster what only a worker can find: drift, and what apply would refuse. It fails only when it is
 // interrupted.
-func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy plan.StrategyOverride, via planTemporal) error {
+func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy upgradeplan.StrategyOverride, via planTemporal) error {
 	if p.OnlyLabels {
 		return nil
 	}
@@ -69,11 +71,13 @@ func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client
 }
 
 // planByWorker lets a worker plan the change with the code that applies it.
-func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.StrategyOverride) (r api.UpgradeResult, err error) {
+func (p *planAnswer) planByWorker(
+	ctx context.Context, a *app, t client.Client, l loaded, strategy upgradeplan.StrategyOverride,
+) (r api.UpgradeResult, err error) {
 	switch {
 	case p.Running != nil:
 		return r, errors.New("another operation is changing the cluster")
-	case slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early }):
+	case slices.ContainsFunc(p.Drift, func(d driftplan.Difference) bool { return d.Early }):
 		return r, errors.New("they run after apply has corrected the drift of groups and cloud resources")
 	}
 	if err := a.queue.NeedWorker(ctx, t, api.TypePlanCluster); err != nil {
@@ -102,7 +106,7 @@ func (p *planAnswer) planByWorker(ctx context.Context, a *app, t client.Client, 
 }
 
 // preflight adds the plan of a worker. The error says why there is none.
-func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy plan.StrategyOverride) error {
+func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l loaded, strategy upgradeplan.StrategyOverride) error {
 	r, err := p.planByWorker(ctx, a, t, l, strategy)
 	p.Stages, p.Problems, p.Warnings = r.Plan.Stages, r.Plan.Refusals, append(p.Warnings, r.Warnings...)
 	if err == nil && len(p.Problems) == 0 {
@@ -126,21 +130,23 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 }
 
 // isCorrected reports whether apply puts a difference right.
-func isCorrected(d plan.Difference) bool { return d.Correctable || d.Remedy == plan.RemedyApply }
+func isCorrected(d driftplan.Difference) bool {
+	return d.Correctable || d.Remedy == driftplan.RemedyApply
+}
 
 // asksForDrift reports whether drift is a reason to ask. Scripts need consent only for what people may have wanted, and may reboot nodes.
-func asksForDrift(found []plan.Difference, interactive bool) bool {
-	return slices.ContainsFunc(found, func(d plan.Difference) bool { return isCorrected(d) && (interactive || d.Blocks) })
+func asksForDrift(found []driftplan.Difference, interactive bool) bool {
+	return slices.ContainsFunc(found, func(d driftplan.Difference) bool { return isCorrected(d) && (interactive || d.Blocks) })
 }
 
 // printDrift lists the differences that apply puts right, and the others with their remedies.
-func printDrift(out io.Writer, found []plan.Difference) {
+func printDrift(out io.Writer, found []driftplan.Difference) {
 	var corrected, others []plan.Refusal
 	for _, d := range found {
 		if isCorrected(d) {
 			corrected = append(corrected, plan.Refusal{Field: d.Where, Reason: d.What})
 		} else {
-			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + string(plan.CurrentAdvice(d.Remedy))})
+			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + string(driftplan.CurrentAdvice(d.Remedy))})
 		}
 	}
 	printRefusals(out, "Drift that apply corrects", corrected)
@@ -148,7 +154,7 @@ func printDrift(out io.Writer, found []plan.Difference) {
 }
 
 // printStageNodes names the nodes that each stage changes.
-func printStageNodes(out io.Writer, stages []plan.StagePlan) {
+func printStageNodes(out io.Writer, stages []upgradeplan.StagePlan) {
 	var lines []plan.Refusal
 	for _, s := range stages {
 		if len(s.Nodes) > 0 {
@@ -159,18 +165,18 @@ func printStageNodes(out io.Writer, stages []plan.StagePlan) {
 }
 
 // stageNodesText says what a stage does to which nodes.
-func stageNodesText(s plan.StagePlan) string {
+func stageNodesText(s upgradeplan.StagePlan) string {
 	var names []string
 	for _, n := range s.Nodes {
 		names = append(names, n.Name)
 	}
 	verb := "changes"
 	switch s.Kind {
-	case plan.StageTalos:
+	case upgradeplan.StageTalos:
 		verb = "drains and reboots"
-	case plan.StageMachines:
+	case upgradeplan.StageMachines:
 		verb = "replaces"
-	case plan.StageConfig, plan.StageKubernetes:
+	case upgradeplan.StageConfig, upgradeplan.StageKubernetes:
 		if rebooted := s.Rebooted(); len(rebooted) == len(names) {
 			verb = "drains and reboots"
 		} else if len(rebooted) > 0 {

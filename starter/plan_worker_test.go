@@ -7,13 +7,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 )
 
 // The drift of the cluster "drifted".
 var (
-	rolledBack   = plan.Difference{Where: "node n", What: "Talos v1.13.5 instead of v1.14.1", Remedy: plan.RemedyApply, Blocks: true}
-	byController = plan.Difference{Where: "Deployment web", What: "differs in spec.replicas", Remedy: plan.RemedyRestore, Tolerated: true}
+	rolledBack   = driftplan.Difference{Where: "node n", What: "Talos v1.13.5 instead of v1.14.1", Remedy: driftplan.RemedyApply, Blocks: true}
+	byController = driftplan.Difference{Where: "Deployment web", What: "differs in spec.replicas", Remedy: driftplan.RemedyRestore, Tolerated: true}
 )
 
 func TestPlanAndApplyCompareWithTheCluster(t *testing.T) {
@@ -30,7 +30,8 @@ func TestPlanAndApplyCompareWithTheCluster(t *testing.T) {
 	c := ask("-o", "json")
 	c.wants(t, exitOK)
 	var p planAnswer
-	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || !cmp.Equal(p.Drift, []plan.Difference{rolledBack, byController}) || len(p.Stages) != 2 {
+	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || !cmp.Equal(p.Drift, []driftplan.Difference{rolledBack, byController}) ||
+		len(p.Stages) != 2 {
 		t.Errorf("%+v, %v", p, err)
 	}
 	ask("--offline").wants(t, exitOK, "Unknown:\n  drift")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -47,7 +48,7 @@ func TestAdviceForSpecs(t *testing.T) {
 	same := edited("")
 	advice.Look(t, withoutTemporal(t, exitFailed, "doctor", "-f", same), "cluster demo", remedy.CompareSpec(same), "demo")
 
-	input, _, _ := cluster.Decode(text)
+	input, _, _ := decode.Cluster(text)
 	advice.Follow(t, advice.Person{
 		Sees: func() string { return fmt.Sprint(check.Error(check.Spec(input, check.Options{FromTemporal: true}))) },
 		Types: func(words []string) string {

@@ -28,6 +28,8 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -37,7 +39,7 @@ type slipReader func(text []byte) (any, error)
 
 func fileReader[T any](text []byte) (any, error) {
 	out := new(T)
-	_, err := cluster.DecodeInto(text, out)
+	_, err := decode.Into(text, out)
 	return out, err
 }
 
@@ -52,7 +54,7 @@ func inputReader[T any](text []byte) (any, error) {
 
 // documentReader reads as Helm and Kubernetes do. A warning counts as a refusal.
 func documentReader(text []byte) (any, error) {
-	if lost, doubtful := cluster.Slips(cluster.NamedSource{Chart: true}, text); len(lost)+len(doubtful) > 0 {
+	if lost, doubtful := decode.Slips(cluster.NamedSource{Chart: true}, text); len(lost)+len(doubtful) > 0 {
 		return nil, append(lost, doubtful...)
 	}
 	if _, err := check.Objects(text); err != nil {
@@ -76,7 +78,7 @@ func slipSamples(t *testing.T) map[string]slipSample {
 	files := map[string]slipSample{
 		"config": {"store: file:///var/ichor\ntask-queue: fleet\noutput: json\n", fileReader[config]},
 		"prices": {"flavors:\n  flex-4-2: 0.11\n  flex-8-4: 0.22\n", fileReader[provider.Prices]},
-		"limits": {"{" + spec + "}", fileReader[cluster.File]},
+		"limits": {"{" + spec + "}", fileReader[decode.File]},
 	}
 	for _, folder := range []string{"../examples", "../internal/preset"} {
 		if err := fs.WalkDir(os.DirFS(folder), ".", func(name string, _ fs.DirEntry, err error) error {
@@ -111,9 +113,9 @@ func slipSamples(t *testing.T) map[string]slipSample {
 // readerFor knows the kind of a file by the beginning of a line.
 func readerFor(text string) slipReader {
 	for _, kind := range []slipSample{
-		{"kind: Waves", fileReader[cluster.Waves]},
+		{"kind: Waves", fileReader[gitops.Waves]},
 		{"kind: MachinePool", fileReader[cluster.Pool]},
-		{"apiVersion: ichor.dev", fileReader[cluster.File]}, // also bases
+		{"apiVersion: ichor.dev", fileReader[decode.File]}, // also bases
 		{"grants:", fileReader[access.File]},
 		{"nodeGroups:", fileReader[standalone.File]},
 		{"summary:", fileReader[preset.Preset]},

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -39,7 +40,7 @@ each cluster to match its file. Removing a file does not delete its cluster.`,
 
 // sourceFlags are the flags of ichor source add.
 type sourceFlags struct {
-	cluster.GitSource
+	gitops.GitSource
 	knownHosts, signers string // files
 	every               time.Duration
 	yes                 bool
@@ -73,7 +74,7 @@ kube:namespace/name#key or store:secrets/name.`,
 	flags.StringSliceVar(&f.URLs, "allow-url", nil, "URL prefixes that specs may use for documents and health gates")
 	flags.StringSliceVar(&f.Adopt, "adopt", nil, "existing clusters that the source may take over")
 	flags.BoolVar(&f.Removals, "allow-removals", false, "delete node groups, machines and objects removed from Git, without approval")
-	flags.StringVar(&f.Drift, "drift", cluster.DriftTell, "\"tell\" reports drift; \"correct\" also makes corrections that need no approval")
+	flags.StringVar(&f.Drift, "drift", gitops.DriftTell, "\"tell\" reports drift; \"correct\" also makes corrections that need no approval")
 	flags.StringVar(&f.Webhook, "webhook", "", "reference to a URL to which changes are posted as JSON")
 	flags.StringVar(&f.StatusToken, "status-token", "", "reference to a token for writing commit statuses")
 	flags.StringVar(&f.StatusAPI, "status-api", "", "commit status API URL of a self-hosted Git server")
@@ -91,7 +92,7 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 	if changed("every") && f.every < ops.LeastEvery {
 		return usageError{fmt.Errorf("--every must be at least %s", ops.LeastEvery)}
 	}
-	src := cluster.GitSource{Name: f.Name, Branch: f.Branch}
+	src := gitops.GitSource{Name: f.Name, Branch: f.Branch}
 	st, err := a.store.openStoreToWrite(ctx)
 	if _, none := errors.AsType[noStoreError](err); none { // so the source is new, and its flags can be checked without Temporal
 		return cmp.Or(f.settings(&src, changed), err)
@@ -102,7 +103,7 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 	defer func() { _ = st.Close() }() // nothing is buffered
 	if problems := src.Validate(); !problems.Has("name") {
 		if src, err = st.Sources().Get(ctx, f.Name); fault.Is(err, fault.NotFound) {
-			src, err = cluster.GitSource{Name: f.Name, UID: rand.Text(), Branch: f.Branch}, nil
+			src, err = gitops.GitSource{Name: f.Name, UID: rand.Text(), Branch: f.Branch}, nil
 		}
 		if err != nil {
 			return err
@@ -133,7 +134,7 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 			return err
 		}
 		// The new settings may allow what was refused.
-		if err := st.Sources().AddRequest(ctx, src, cluster.SourceRequest{Recheck: true}); err != nil {
+		if err := st.Sources().AddRequest(ctx, src, gitops.SourceRequest{Recheck: true}); err != nil {
 			return err
 		}
 		return a.queue.EnsureSchedule(ctx, t, src.Name, every)
@@ -152,7 +153,7 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 
 // changeWaves refuses waves that the workers would ignore or watch too seldom, and asks before the removal of waves lets held changes
 // begin. every is zero if the schedule keeps its interval.
-func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, was, src cluster.GitSource, every time.Duration, yes bool) error {
+func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, was, src gitops.GitSource, every time.Duration, yes bool) error {
 	if src.Waves != "" && cmp.Or(every, time.Duration(ops.ReadSchedule(ctx, t, src.Name).Every)) > ops.FollowEvery {
 		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
 	}
@@ -163,7 +164,7 @@ func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, 
 		return a.queue.ServesWaves(ctx, t, src)
 	}
 	v, err := ops.ReadFleet(ctx, st, was, ops.Schedule{})
-	held := v.Names(func(c ops.FleetCluster) bool { return c.State == cluster.FollowHeld })
+	held := v.Names(func(c ops.FleetCluster) bool { return c.State == gitops.FollowHeld })
 	if err != nil || len(held) == 0 && !v.Halt.Active() {
 		return err
 	}
@@ -172,7 +173,7 @@ func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, 
 }
 
 // settings changes the settings whose flags are given, and checks all of them.
-func (f sourceFlags) settings(src *cluster.GitSource, changed func(flag string) bool) error {
+func (f sourceFlags) settings(src *gitops.GitSource, changed func(flag string) bool) error {
 	for flag, set := range map[string]func(){
 		"repository":     func() { src.Repository = f.Repository },
 		"branch":         func() { src.Branch = f.Branch },

@@ -12,8 +12,8 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -114,10 +114,10 @@ func removeSource(ctx context.Context, a *app, name string) error {
 }
 
 // endFleetNotices ends the notices about the waves of a source, which no run will do after its removal.
-func endFleetNotices(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource) error {
+func endFleetNotices(ctx context.Context, t client.Client, st *store.Store, src gitops.GitSource) error {
 	status, _ := st.Sources().Status(ctx, src) // a source can be removed although that is damaged
 	for _, n := range status.Fleet.Published {
-		end := plan.EndOfFleetNotice(src.Name, n, time.Now())
+		end := gitops.EndOfFleetNotice(src.Name, n, time.Now())
 		end.Outcome = "the source was removed"
 		if err := t.SignalWorkflow(ctx, cluster.NoticesID(n.Cluster), "", api.SignalNotices, end); err != nil && !ops.Ended(err) {
 			return connect.CLI.Fault("end the notices of source "+src.Name, err)

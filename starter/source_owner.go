@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // adoptFrom returns from whom a source may take the clusters of its list. Those that were listed before are not asked for again:
 // the flag repeats the whole list, also to add one name.
-func adoptFrom(ctx context.Context, st *store.Store, src cluster.GitSource, listed []string) (map[string]string, error) {
+func adoptFrom(ctx context.Context, st *store.Store, src gitops.GitSource, listed []string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, name := range src.Adopt {
 		if slices.Contains(listed, name) {

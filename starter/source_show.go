@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -78,9 +78,9 @@ func printSources(out io.Writer, views []ops.SourceView) error {
 }
 
 // countStates says how many clusters have which state, in the order in which they appear.
-func countStates(clusters []cluster.FollowedCluster) string {
-	count := map[cluster.FollowState]int{}
-	var order []cluster.FollowState
+func countStates(clusters []gitops.FollowedCluster) string {
+	count := map[gitops.FollowState]int{}
+	var order []gitops.FollowState
 	for _, c := range clusters {
 		if count[c.State]++; count[c.State] == 1 {
 			order = append(order, c.State)
@@ -143,14 +143,14 @@ func printSourceClusters(out io.Writer, v ops.SourceView) error {
 	}
 	row("CLUSTER", "WAVE", "STATE", "COMMIT", "FILE")
 	for _, c := range v.Status.Clusters {
-		row(cmp.Or(c.Name, "-"), cmp.Or(c.Wave, "-"), string(c.State), cmp.Or(cluster.GitCommit{ID: c.Commit}.Short(), "-"), phrase.Printable(c.File))
+		row(cmp.Or(c.Name, "-"), cmp.Or(c.Wave, "-"), string(c.State), cmp.Or(gitops.GitCommit{ID: c.Commit}.Short(), "-"), phrase.Printable(c.File))
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
 	printHeld(out, v.Status.Clusters)
 	for _, c := range v.Status.Clusters {
-		if c.Message != "" && c.State != cluster.FollowHeld {
+		if c.Message != "" && c.State != gitops.FollowHeld {
 			fmt.Fprintf(out, "\n%s: %s\n", cmp.Or(c.Name, phrase.Printable(c.File)), c.Message)
 		}
 		if why := v.Waits[c.Name]; why != "" {
@@ -165,10 +165,10 @@ func printSourceClusters(out io.Writer, v ops.SourceView) error {
 }
 
 // printUnwritten says which states the commits do not have, and why. Clusters with one reason share a line.
-func printUnwritten(out io.Writer, s cluster.SourceStatus) {
+func printUnwritten(out io.Writer, s gitops.SourceStatus) {
 	names := map[string][]string{} // by reason
 	var order []string
-	add := func(name string, w cluster.WrittenStatus) {
+	add := func(name string, w gitops.WrittenStatus) {
 		if w.Problem == "" {
 			return
 		}

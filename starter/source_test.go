@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -51,7 +52,7 @@ func (s sourceSystem) run(code int, texts []string, args ...string) string {
 	return c.out.String() + c.err.String()
 }
 
-func (s sourceSystem) source() cluster.GitSource {
+func (s sourceSystem) source() gitops.GitSource {
 	s.t.Helper()
 	src, err := s.st.Sources().Get(s.t.Context(), "fleet")
 	if err != nil {
@@ -61,7 +62,7 @@ func (s sourceSystem) source() cluster.GitSource {
 }
 
 // finds lets the source have this status, as workers write it.
-func (s sourceSystem) finds(status cluster.SourceStatus) {
+func (s sourceSystem) finds(status gitops.SourceStatus) {
 	s.t.Helper()
 	if err := s.st.Sources().PutStatus(s.t.Context(), s.source(), status); err != nil {
 		s.t.Fatal(err)
@@ -69,13 +70,13 @@ func (s sourceSystem) finds(status cluster.SourceStatus) {
 }
 
 // requests returns the requests for the source, and removes them.
-func (s sourceSystem) requests() []cluster.SourceRequest {
+func (s sourceSystem) requests() []gitops.SourceRequest {
 	s.t.Helper()
 	found, err := s.st.Sources().Requests(s.t.Context(), s.source())
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	var out []cluster.SourceRequest
+	var out []gitops.SourceRequest
 	for key, r := range found {
 		out = append(out, r)
 		if err := s.st.DeleteObject(s.t.Context(), key); err != nil {
@@ -144,10 +145,10 @@ func TestSourceCommands(t *testing.T) {
 		t.Errorf("requested %+v", r)
 	}
 
-	s.finds(cluster.SourceStatus{
-		Commit: cluster.GitCommit{ID: "0123456789abcdef", Author: "Ann", Subject: "Add demo"}, Head: "fedcba9876543210",
+	s.finds(gitops.SourceStatus{
+		Commit: gitops.GitCommit{ID: "0123456789abcdef", Author: "Ann", Subject: "Add demo"}, Head: "fedcba9876543210",
 		Refused: "the history was rewritten", Rewritten: true,
-		Clusters: []cluster.FollowedCluster{{Name: "demo", File: "clusters/demo.yaml", State: cluster.FollowFailed, Message: "too many machines"}},
+		Clusters: []gitops.FollowedCluster{{Name: "demo", File: "clusters/demo.yaml", State: gitops.FollowFailed, Message: "too many machines"}},
 	})
 	s.run(exitOK, []string{
 		`0123456 "Add demo" by Ann`, "problem:  the history was rewritten", "ichor source resume fleet --commit fedcba9876543210", "demo     failed",
@@ -156,12 +157,12 @@ func TestSourceCommands(t *testing.T) {
 	s.run(exitOK, []string{"fleet  main    0123456  1 failed"}, "source", "list")
 
 	s.run(exitOK, nil, "source", "add", "fleet", "--repository", "https://github.com/example/fleet", "--status-token", "env:STATUS_TOKEN")
-	refused := cluster.WrittenStatus{Problem: "the token is wrong", Retry: cluster.CommitRetry{After: time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)}}
-	s.finds(cluster.SourceStatus{Clusters: []cluster.FollowedCluster{
-		{Name: "a", State: cluster.FollowApplied, Written: refused},
-		{Name: "b", State: cluster.FollowApplied},
-		{Name: "c", State: cluster.FollowApplied, Written: refused},
-	}, Ending: []cluster.WrittenStatus{{Last: cluster.CommitStatus{Context: "ichor/gone"}, Problem: refused.Problem, Retry: refused.Retry}}})
+	refused := gitops.WrittenStatus{Problem: "the token is wrong", Retry: gitops.CommitRetry{After: time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)}}
+	s.finds(gitops.SourceStatus{Clusters: []gitops.FollowedCluster{
+		{Name: "a", State: gitops.FollowApplied, Written: refused},
+		{Name: "b", State: gitops.FollowApplied},
+		{Name: "c", State: gitops.FollowApplied, Written: refused},
+	}, Ending: []gitops.WrittenStatus{{Last: gitops.CommitStatus{Context: "ichor/gone"}, Problem: refused.Problem, Retry: refused.Retry}}})
 	s.run(exitOK, []string{"statuses: a, c, ichor/gone: the token is wrong; tried again after 2026-01-02 03:04:05"}, "source", "show", "fleet")
 
 	s.run(exitOK, []string{"its clusters stay"}, "source", "remove", "fleet")
@@ -181,13 +182,13 @@ func TestSourceCommands(t *testing.T) {
 func TestApproveRemovalsOfASource(t *testing.T) {
 	s := newSourceSystem(t)
 	s.run(exitNotFound, []string{"no upgrade is running"}, "approve", "demo")
-	src := cluster.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
+	src := gitops.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
 	if err := s.st.Sources().Put(t.Context(), src); err != nil {
 		t.Fatal(err)
 	}
-	s.finds(cluster.SourceStatus{Clusters: []cluster.FollowedCluster{
-		{Name: "demo", Commit: "0123456789", Digest: "d1", State: cluster.FollowApproval, Removes: []string{"db", "spare"}},
-		{Name: "other", State: cluster.FollowApplied},
+	s.finds(gitops.SourceStatus{Clusters: []gitops.FollowedCluster{
+		{Name: "demo", Commit: "0123456789", Digest: "d1", State: gitops.FollowApproval, Removes: []string{"db", "spare"}},
+		{Name: "other", State: gitops.FollowApplied},
 	}})
 	s.run(exitNotFound, []string{"no upgrade is running"}, "approve", "other")
 	s.run(exitOK, []string{"Approved: source fleet deletes parts of cluster demo: db, spare"}, "approve", "demo")
@@ -210,16 +211,16 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 
 func TestOneClusterOfASource(t *testing.T) {
 	s := newSourceSystem(t)
-	if err := s.st.Sources().Put(t.Context(), cluster.GitSource{Name: "fleet", UID: "u1"}); err != nil {
+	if err := s.st.Sources().Put(t.Context(), gitops.GitSource{Name: "fleet", UID: "u1"}); err != nil {
 		t.Fatal(err)
 	}
 	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "c1"}, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: "fleet"}}
 	if _, err := s.st.PutRecord(t.Context(), rec, 0); err != nil {
 		t.Fatal(err)
 	}
-	s.finds(cluster.SourceStatus{Clusters: []cluster.FollowedCluster{
-		{Name: "demo", UID: "c1", File: "demo.yaml", State: cluster.FollowApplied, RunID: "r1"},
-		{Name: "other", State: cluster.FollowStopped},
+	s.finds(gitops.SourceStatus{Clusters: []gitops.FollowedCluster{
+		{Name: "demo", UID: "c1", File: "demo.yaml", State: gitops.FollowApplied, RunID: "r1"},
+		{Name: "other", State: gitops.FollowStopped},
 	}})
 	s.run(exitNotFound, []string{"has no such cluster"}, "source", "pause", "fleet", "--cluster", "typo")
 	s.run(exitUsage, nil, "source", "pause", "fleet", "--cluster", "")

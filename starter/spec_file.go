@@ -12,10 +12,13 @@ import (
 	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -100,8 +103,8 @@ func (a storeAccess) specReader(files fs.FS) specfile.Reader {
 // warningsOf returns all warnings about a spec.
 func warningsOf(l loaded) []plan.Refusal {
 	out := append(asRefusals(l.Warnings), check.Warnings(l.Cluster.Spec)...)
-	if pool, err := cluster.DecodeStoredPool(l.Documents[cluster.PoolField]); err == nil {
-		out = append(out, plan.UnusedExtensions(l.Cluster.Spec, pool)...)
+	if pool, err := decode.StoredPool(l.Documents[cluster.PoolField]); err == nil {
+		out = append(out, poolplan.UnusedExtensions(l.Cluster.Spec, pool)...)
 	}
 	return out
 }
@@ -120,7 +123,7 @@ func asRefusals(warnings cluster.Problems) (out []plan.Refusal) {
 func (ui *terminal) readSpec(file string) ([]byte, error) {
 	switch {
 	case file == "-":
-		return io.ReadAll(io.LimitReader(ui.in, cluster.MaxDocument+1))
+		return io.ReadAll(io.LimitReader(ui.in, decode.MaxDocument+1))
 	case isFolder(file):
 		return nil, fmt.Errorf("%s is a folder; give one of its files", file)
 	}
@@ -144,7 +147,7 @@ func publish(ctx context.Context, st *store.Store, l loaded) (cluster.Cluster, e
 
 // checkRelease refuses another version of Kubernetes for a cluster if it does not exist, and warns if it may not.
 func checkRelease(out io.Writer, rec cluster.Record, version string) error {
-	why, never := plan.UnknownKubernetes(version)
+	why, never := outdated.UnknownKubernetes(version)
 	switch {
 	case why == "" || version == rec.Spec.Kubernetes.Version:
 	case never:

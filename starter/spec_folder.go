@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -144,7 +146,7 @@ func (f *specFolder) add(file string) error {
 	case cluster.WavesKind:
 		f.waves, f.wavesText = append(f.waves, file), append(f.wavesText, data)
 	case cluster.Kind:
-		_, pos, _ := cluster.Decode(data) // its problems come later
+		_, pos, _ := decode.Cluster(data) // its problems come later
 		f.specs = append(f.specs, folderSpec{file: file, nameLine: pos.Line("metadata.name")})
 		return nil
 	default:
@@ -163,7 +165,7 @@ func (f *specFolder) emptyWaves() (out []plan.Refusal) {
 		labels = append(labels, s.Cluster.Metadata.Labels)
 	}
 	for i, text := range f.wavesText {
-		w, pos, _ := cluster.DecodeWaves(text)
+		w, pos, _ := gitops.DecodeWaves(text)
 		for _, p := range pos.Locate(w.Unmatched(labels)) {
 			p.File = f.waves[i]
 			out = append(out, plan.Refusal{Reason: p.String()})

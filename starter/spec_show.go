@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -46,8 +46,8 @@ JSON: values (field, value, and file and line, or default) and warnings.`,
 		warnings := asRefusals(found)
 		if a.isJSON() {
 			return a.printJSON(struct {
-				Values   []cluster.Origin `json:"values"`
-				Warnings []plan.Refusal   `json:"warnings,omitempty"`
+				Values   []decode.Origin `json:"values"`
+				Warnings []plan.Refusal  `json:"warnings,omitempty"`
 			}{values, warnings})
 		}
 		err = printOrigins(a.out, values)
@@ -58,7 +58,7 @@ JSON: values (field, value, and file and line, or default) and warnings.`,
 }
 
 // printOrigins prints the values last, since they may be long.
-func printOrigins(out io.Writer, values []cluster.Origin) error {
+func printOrigins(out io.Writer, values []decode.Origin) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "FIELD\tORIGIN\tVALUE")
 	for _, v := range values {

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -87,7 +87,7 @@ func printStatusNotes(out io.Writer, s ops.ClusterStatus) {
 	}
 	printDatabaseWarnings(out, ops.ControlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
-		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(plan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(repairplan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
 	if o := s.Owner; o != nil && o.Turn != nil && o.Turn.Note != "" {
 		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(o.Turn.Note))

@@ -19,7 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -59,7 +59,7 @@ func putRecord(t *testing.T, st *store.Store, file string) {
 		t.Fatal(err)
 	}
 	ref := cluster.Ref{Name: published.Metadata.Name, UID: "0123456789ab"}
-	bundle, _, err := st.EnsureBundle(ctx, ref, func() (secrets.Value, error) { return talos.NewBundle("v1.13", time.Now()) })
+	bundle, _, err := st.EnsureBundle(ctx, ref, func() (secrets.Value, error) { return pki.NewBundle("v1.13", time.Now()) })
 	if err != nil {
 		t.Fatal(err)
 	}

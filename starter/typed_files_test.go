@@ -12,6 +12,7 @@ import (
 	provider "github.com/ichor-project/ichor/grpcprovider/server"
 	"github.com/ichor-project/ichor/grpcprovider/standalone"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -140,7 +141,7 @@ func decoded(t *testing.T, file string) cluster.Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, _, err := cluster.Decode(data)
+	c, _, err := decode.Cluster(data)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -45,7 +45,7 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Clien
 		return nil
 	}
 	text := fmt.Sprintf("The given patches replace machines of %s in cluster %q: %s.", strings.Join(groups, ", "), rec.Ref.Name,
-		plan.ReplacementLoss(catalog.Of(rec.Spec.Cloud).Resets))
+		driftplan.ReplacementLoss(catalog.Of(rec.Spec.Cloud).Resets))
 	if rec.Spec.Cloud.HasPool() {
 		text += " If the pool has no free machine, " + reinstalledText + "."
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -61,7 +62,7 @@ func printUpgradePlan(out io.Writer, name string, r api.UpgradeResult, may bool)
 	return nil
 }
 
-func printStages(out io.Writer, stages []plan.StagePlan) error {
+func printStages(out io.Writer, stages []upgradeplan.StagePlan) error {
 	if len(stages) == 0 {
 		return nil
 	}

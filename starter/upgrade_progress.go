@@ -6,12 +6,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // stageText describes the change of a stage.
-func stageText(l plan.Stage) string {
+func stageText(l upgradeplan.Stage) string {
 	switch l.Kind {
-	case plan.StageTalos:
+	case upgradeplan.StageTalos:
 		switch {
 		case l.From.Talos == l.To.Talos:
 			return fmt.Sprintf("Talos %s with schematic %s", l.To.Talos, phrase.Short(l.To.Schematic))
@@ -19,11 +20,11 @@ func stageText(l plan.Stage) string {
 			return fmt.Sprintf("Talos %s to %s with schematic %s", l.From.Talos, l.To.Talos, phrase.Short(l.To.Schematic))
 		}
 		return fmt.Sprintf("Talos %s to %s", l.From.Talos, l.To.Talos)
-	case plan.StageKubernetes:
+	case upgradeplan.StageKubernetes:
 		return fmt.Sprintf("Kubernetes %s to %s", l.From.Kubernetes, l.To.Kubernetes)
-	case plan.StageConfig:
+	case upgradeplan.StageConfig:
 		return "machine configs"
-	case plan.StageMachines:
+	case upgradeplan.StageMachines:
 		return "machines with other settings"
 	}
 	return string(l.Kind)

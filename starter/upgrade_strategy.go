@@ -13,7 +13,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // strategyFlags are the strategy file, and flags for its most common fields, which win over the file.
@@ -43,22 +44,22 @@ func (s *strategyFlags) add(c *cobra.Command) {
 
 // strategy returns the spec's strategy with the fields of file and flags, checked for a cluster with this spec. Merged into that
 // spec again, it stays the same. All problems are returned at once, as cluster.Problems.
-func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() cluster.Record) (plan.StrategyOverride, error) {
+func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() cluster.Record) (upgradeplan.StrategyOverride, error) {
 	out, pos, err := s.read(a)
 	var problems cluster.Problems
 	if err != nil && (!errors.As(err, &problems) || len(pos) == 0) {
-		return plan.StrategyOverride{}, err
+		return upgradeplan.StrategyOverride{}, err
 	}
 	written := cluster.Positions{}
 	maps.Copy(written, pos)
 	if err := s.applyFlags(&out, written); err != nil {
-		return plan.StrategyOverride{}, err
+		return upgradeplan.StrategyOverride{}, err
 	}
 	var rec cluster.Record
 	if len(out.Groups) > 0 {
 		rec = recorded()
 	}
-	merged := plan.StrategyOverride{Strategy: out, Cleared: plan.ClearedFields(out, written), Replace: s.replace}
+	merged := upgradeplan.StrategyOverride{Strategy: out, Cleared: upgradeplan.ClearedFields(out, written), Replace: s.replace}
 	merged.Strategy = merged.Over(spec, rec) // older workers do not merge
 	names := make([]string, 0, len(spec.NodeGroups))
 	for _, g := range spec.NodeGroups {
@@ -70,7 +71,7 @@ func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() clus
 		}
 	}
 	var found cluster.Problems
-	for _, r := range plan.CheckStrategy(merged.Strategy, names) {
+	for _, r := range upgradeplan.CheckStrategy(merged.Strategy, names) {
 		found.Add(strings.TrimPrefix(r.Field, "strategy."), "%s", r.Reason)
 	}
 	found = pos.Locate(found.With(check.Gates("gates", out.Gates)))
@@ -80,8 +81,8 @@ func (s *strategyFlags) strategy(a *app, spec cluster.Spec, recorded func() clus
 	return merged, found.Err()
 }
 
-func (s *strategyFlags) read(a *app) (plan.UpgradeStrategy, cluster.Positions, error) {
-	var out plan.UpgradeStrategy
+func (s *strategyFlags) read(a *app) (upgradeplan.UpgradeStrategy, cluster.Positions, error) {
+	var out upgradeplan.UpgradeStrategy
 	a.specFile, a.isStrategy = "the strategy", true
 	if s.strategyFile == "" {
 		return out, nil, nil
@@ -93,12 +94,12 @@ func (s *strategyFlags) read(a *app) (plan.UpgradeStrategy, cluster.Positions, e
 	if err != nil {
 		return out, nil, usageError{err}
 	}
-	pos, err := cluster.DecodeInto(data, &out)
+	pos, err := decode.Into(data, &out)
 	return out, pos, err
 }
 
 // applyFlags sets the fields whose flags are given, and adds them to written.
-func (s *strategyFlags) applyFlags(out *plan.UpgradeStrategy, written cluster.Positions) error {
+func (s *strategyFlags) applyFlags(out *upgradeplan.UpgradeStrategy, written cluster.Positions) error {
 	for _, f := range []struct {
 		flag, field string
 		set         func()
@@ -132,9 +133,9 @@ func (s *strategyFlags) applyFlags(out *plan.UpgradeStrategy, written cluster.Po
 
 // parseWindow reads "sat,sun 22:00 6h Europe/Zurich"; without days it is every day, and without a zone in UTC. The values are checked with
 // the strategy.
-func parseWindow(text string) (plan.Window, error) {
+func parseWindow(text string) (upgradeplan.Window, error) {
 	parts := strings.Fields(text)
-	var w plan.Window
+	var w upgradeplan.Window
 	if len(parts) > 2 && !strings.Contains(parts[0], ":") {
 		w.Days, parts = strings.Split(strings.ToLower(parts[0]), ","), parts[1:]
 	}

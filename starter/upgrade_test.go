@@ -15,9 +15,10 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -115,7 +116,7 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	c := s.ichor(t, "watch", "demo")
 	machine := s.ichor(t, "watch", "demo", "-o", "json")
 	c.says(t, "stage 1: doing")
-	s.rolls(t, "demo", rolling("demo", plan.RolloutDone, plan.RolloutRunning, plan.RolloutPending))
+	s.rolls(t, "demo", rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutPending))
 	c.says(t, "stage 1: doing: 1 of 3 done, 1 in progress")
 	c.says(t, "node demo-a-aaaa1: running")
 
@@ -128,7 +129,7 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	s.ichor(t, "resume", "demo").wants(t, exitConflict, "neither paused nor blocked (Conflict)")
 	c.says(t, "resumed")
 
-	parked := rolling("demo", plan.RolloutDone, plan.RolloutRunning, plan.RolloutFailed)
+	parked := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutFailed)
 	parked.Nodes[1].Blocked, parked.Nodes[1].Note, parked.Blocked = true, "drain: a budget allows none", "demo-a-aaaa1: drain: a budget allows none"
 	s.rolls(t, "demo", parked)
 	c.says(t, "node demo-a-aaaa1: blocked: drain: a budget allows none")
@@ -140,7 +141,7 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	s.ichor(t, "skip-node", "demo", "demo-a-aaaa1").wants(t, exitOK, "demo: demo-a-aaaa1 is skipped")
 
 	s.ichor(t, "approve", "demo").wants(t, exitConflict, "nothing waits for an approval (Conflict)")
-	asks := rolling("demo", plan.RolloutDone, plan.RolloutSkipped, plan.RolloutPending)
+	asks := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutSkipped, upgradeplan.RolloutPending)
 	asks.Asks, asks.Waits, asks.Until = "talos on demo-a-aaaa2", "waits for the maintenance window", time.Date(2026, 1, 3, 22, 0, 0, 0, time.UTC)
 	s.rolls(t, "demo", asks)
 	c.says(t, "waits for approval of talos on demo-a-aaaa2; approve it with: ichor approve demo")
@@ -149,7 +150,7 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	s.ichor(t, "approve", "demo", "demo-a-aaaa2").wants(t, exitOK, "demo: approved: talos on demo-a-aaaa2")
 
 	s.renewed(t, "demo")
-	s.rolls(t, "demo", rolling("demo", plan.RolloutDone, plan.RolloutDone, plan.RolloutDone))
+	s.rolls(t, "demo", rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutDone, upgradeplan.RolloutDone))
 	c.says(t, "stage 1: doing: 3 of 3 done")
 	s.signal(t, "demo", "")
 	c.wants(t, exitOK, `Cluster "demo": 3 nodes were upgraded`, "runs:    Talos v1.14.1", "ichor status demo --drift")
@@ -194,10 +195,10 @@ func (s *temporalServer) sendsTheUpgrade(t *testing.T, file string) {
 	if in.TalosVersion != "v1.14.1" || in.KubernetesVersion != "v1.37.0" || !cmp.Equal(in.Extensions, []string{"a/b", "c/d"}) || in.PlanOnly {
 		t.Errorf("the change: %+v", in.UpgradeChange)
 	}
-	want := plan.UpgradeStrategy{
+	want := upgradeplan.UpgradeStrategy{
 		MaxUnavailable: "2", Canary: true, Soak: cluster.Duration(5 * time.Minute),
-		Gates: []plan.Gate{{Name: "shop", URL: "https://shop.example/healthz"}},
-		Windows: []plan.Window{
+		Gates: []upgradeplan.Gate{{Name: "shop", URL: "https://shop.example/healthz"}},
+		Windows: []upgradeplan.Window{
 			{Days: []string{"sat", "sun"}, Start: "22:00", Length: cluster.Duration(6 * time.Hour)},
 			{Start: "03:00", Length: cluster.Duration(time.Hour)},
 			{Days: []string{"mon"}, Start: "22:00", Length: cluster.Duration(time.Hour), TimeZone: "Europe/Zurich"},
@@ -295,7 +296,7 @@ func (s *temporalServer) ready(t *testing.T, nothing bool) {
 		api.TypeRollingUpgrade, api.UpgradeInput{Cluster: "demo"}); err != nil {
 		t.Fatal(err)
 	}
-	status := rolling("demo", plan.RolloutDone, plan.RolloutRunning, plan.RolloutPending)
+	status := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutPending)
 	status.Asks, status.Blocked, status.Nodes[1].Name = "something", "something", "demo-worker-k3vxa"
 	s.rolls(t, "demo", status)
 	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
@@ -334,19 +335,19 @@ func TestDocumentedInputs(t *testing.T) {
 	if err := dec.Decode(&in); err != nil || in.Cluster != "demo" || len(in.Extensions) != 2 {
 		t.Errorf("the documented input: %+v, %v", in, err)
 	}
-	var strategy plan.UpgradeStrategy
-	if _, err := cluster.DecodeInto([]byte(block(section, "yaml")), &strategy); err != nil || len(strategy.Gates) != 3 {
+	var strategy upgradeplan.UpgradeStrategy
+	if _, err := decode.Into([]byte(block(section, "yaml")), &strategy); err != nil || len(strategy.Gates) != 3 {
 		t.Errorf("the documented strategy: %+v, %v", strategy, err)
 	}
-	for _, s := range []plan.UpgradeStrategy{in.Strategy, strategy} {
-		if refused := plan.CheckStrategy(s, []string{"database"}); len(refused) > 0 {
+	for _, s := range []upgradeplan.UpgradeStrategy{in.Strategy, strategy} {
+		if refused := upgradeplan.CheckStrategy(s, []string{"database"}); len(refused) > 0 {
 			t.Errorf("a documented strategy is refused: %v", refused)
 		}
 	}
 	// The table must have every field.
 	for _, typ := range []reflect.Type{
-		reflect.TypeFor[plan.UpgradeStrategy](), reflect.TypeFor[plan.GroupStrategy](), reflect.TypeFor[plan.Window](),
-		reflect.TypeFor[plan.Gate](), reflect.TypeFor[cluster.PrometheusGate](),
+		reflect.TypeFor[upgradeplan.UpgradeStrategy](), reflect.TypeFor[upgradeplan.GroupStrategy](), reflect.TypeFor[upgradeplan.Window](),
+		reflect.TypeFor[upgradeplan.Gate](), reflect.TypeFor[cluster.PrometheusGate](),
 	} {
 		for i := range typ.NumField() {
 			name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ",")
@@ -397,7 +398,7 @@ func TestStrategiesAreJudgedAsAWhole(t *testing.T) {
 }
 
 func TestPhasesOfARollFitTheFrame(t *testing.T) {
-	s := rolling("demo", plan.RolloutDone, plan.RolloutRunning, plan.RolloutPending)
+	s := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutPending)
 	s.Nodes[0].Ended, s.Nodes[1].Began, s.Nodes[1].Blocked, s.Nodes[1].Note = at(30), at(31), true, "drain: shop/web-1 may not be evicted"
 	s.Blocked = "demo-a-aaaa1: " + s.Nodes[1].Note
 	p := api.Progress{

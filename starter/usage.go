@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/build"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // explainCalls makes the errors of wrong calls say what to type. args are those of the call.
@@ -25,7 +25,7 @@ func explainCalls(root *cobra.Command, args []string) {
 		if errors.As(err, &unknown) {
 			known := map[string]bool{}
 			cmd.Flags().VisitAll(func(f *pflag.Flag) { known[f.Name] = true })
-			if meant := cluster.Closest(unknown.GetSpecifiedName(), known); meant != "" {
+			if meant := decode.Closest(unknown.GetSpecifiedName(), known); meant != "" {
 				err = fmt.Errorf("%w; did you mean --%s?", err, meant)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/docs/reference"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -76,7 +77,7 @@ func validateFile(ctx context.Context, a *app, file string) error {
 // checkFleetFile checks a base or a file of waves by itself, and says what it is.
 func checkFleetFile(kind string, data []byte) (what string, err error) {
 	if kind == cluster.BaseKind {
-		return "a base; its values are checked with the clusters that name it", cluster.CheckBase(data)
+		return "a base; its values are checked with the clusters that name it", decode.CheckBase(data)
 	}
 	w, err := specfile.Reader{}.Waves(data)
 	return phrase.Count(len(w.Waves), "wave"), err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -122,7 +122,7 @@ func (l *eventList) addNodes(old, now []api.MemberStatus) {
 		switch same := i >= 0 && old[i].Phase == n.Phase; {
 		case same && n.BootNote != "" && n.BootNote != old[i].BootNote:
 			at = l.seen
-		case same, n.Phase == ops.PhaseOf(plan.RolloutPending):
+		case same, n.Phase == ops.PhaseOf(upgradeplan.RolloutPending):
 			continue
 		}
 		l.add(at, event{Event: "node", Name: n.Name, State: string(n.Phase), Detail: cmp.Or(n.Note, n.Address)})

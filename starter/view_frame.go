@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -105,12 +105,12 @@ func (f frame) nodes(short bool) []string {
 	for _, n := range f.progress.Nodes {
 		color := yellow
 		switch n.Phase {
-		case api.MemberReady, ops.PhaseOf(plan.RolloutDone):
+		case api.MemberReady, ops.PhaseOf(upgradeplan.RolloutDone):
 			color = green
 			ready++
 		case api.MemberFailed, ops.PhaseBlocked, ops.PhaseNotReady:
 			color = red
-		case ops.PhaseKept, api.MemberGone, api.MemberWanted, ops.PhaseOf(plan.RolloutPending), ops.PhaseOf(plan.RolloutSkipped):
+		case ops.PhaseKept, api.MemberGone, api.MemberWanted, ops.PhaseOf(upgradeplan.RolloutPending), ops.PhaseOf(upgradeplan.RolloutSkipped):
 			color = dim
 		}
 		if short && color == green {

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -51,7 +52,7 @@ type behindWatch struct {
 
 type behindSeries struct {
 	cluster string
-	reason  plan.BehindReason
+	reason  outdated.BehindReason
 }
 
 // start repeats the pass until stop is called.
@@ -90,9 +91,9 @@ func (w *behindWatch) pass(ctx context.Context, now time.Time) (ready bool, err 
 	if ready = slices.ContainsFunc(records, func(r cluster.Record) bool { return r.Phase == cluster.PhaseReady }); ready {
 		talos, err = w.talosReleases(ctx, now)
 	}
-	following, standings := w.store.Sources().Following(ctx, records...), map[string]plan.Standing{}
+	following, standings := w.store.Sources().Following(ctx, records...), map[string]outdated.Standing{}
 	for _, rec := range records {
-		standings[rec.Ref.Name] = plan.StandingOf(rec, following[rec.Ref.Name], talos, now)
+		standings[rec.Ref.Name] = outdated.StandingOf(rec, following[rec.Ref.Name], talos, now)
 	}
 	w.report(standings)
 	return ready, errors.Join(err, w.tell(ctx, records, standings, len(records) == len(all), now))
@@ -116,7 +117,7 @@ func (w *behindWatch) talosReleases(ctx context.Context, now time.Time) (cluster
 }
 
 // report sets the metric. A series returns to 0 with the pass that lacks it, or when passes have failed for three hours.
-func (w *behindWatch) report(standings map[string]plan.Standing) {
+func (w *behindWatch) report(standings map[string]outdated.Standing) {
 	set := func(s behindSeries, value float64) {
 		tags := map[string]string{"cluster": s.cluster, "reason": string(s.reason)}
 		w.gauges.Set("", w.metrics.WithTags(tags).Gauge(metricBehind), tags, value, 3*behindEvery)
@@ -138,7 +139,7 @@ func (w *behindWatch) report(standings map[string]plan.Standing) {
 }
 
 // tell publishes the notices that are due, and then stores that it has. Clusters are forgotten only if the records are complete.
-func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, standings map[string]plan.Standing, complete bool, now time.Time) error {
+func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, standings map[string]outdated.Standing, complete bool, now time.Time) error {
 	was, err := w.store.Versions().Told(ctx)
 	if err != nil {
 		return err
@@ -154,7 +155,7 @@ func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, standi
 			continue
 		}
 		last := was[rec.Ref.UID]
-		notices, next, publish := plan.NextBehindNotice(rec, standings[rec.Ref.Name], last, now)
+		notices, next, publish := outdated.NextBehindNotice(rec, standings[rec.Ref.Name], last, now)
 		if publish && err == nil && (len(notices) == 0 || w.notifies || len(rec.Spec.Notify) > 0) {
 			u := plan.NoticesUpdate{Cluster: rec.Ref.Name, Subject: api.SubjectVersions, Notices: notices, At: now}
 			if err = w.notices.Publish(ctx, u); err == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -85,7 +86,7 @@ func TestClustersThatAreBehind(t *testing.T) {
 			_, rev, _ := st.Record(t.Context(), name) // there may be none
 			if _, err := st.PutRecord(t.Context(), cluster.Record{
 				Schema: 1, Ref: cluster.Ref{Name: name, UID: name}, Phase: cluster.PhaseReady, Spec: cluster.Spec{Notify: notify},
-				Pinned: cluster.Pinned{TalosVersion: talos, KubernetesVersion: plan.NewestKubernetes(36)},
+				Pinned: cluster.Pinned{TalosVersion: talos, KubernetesVersion: outdated.NewestKubernetes(36)},
 			}, rev); err != nil {
 				t.Fatal(err)
 			}

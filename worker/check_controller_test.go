@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -14,7 +15,7 @@ func TestCheckCompletesAShortSpec(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = st.Close() })
-	c, _, err := cluster.Decode([]byte(`{"apiVersion": "ichor.dev/v1alpha1", "kind": "Cluster", "metadata": {"name": "demo"}, "spec": {
+	c, _, err := decode.Cluster([]byte(`{"apiVersion": "ichor.dev/v1alpha1", "kind": "Cluster", "metadata": {"name": "demo"}, "spec": {
 		"cloud": {"provider": "cloudscale", "zone": "lpg1"}, "talos": {"version": "v1.13.5"}, "kubernetes": {"version": "v1.36.3"},
 		"network": {"adminCIDRs": ["192.0.2.0/24"]}, "controlPlane": {"replicas": 1, "flavor": "flex-4-2"}}}`))
 	if err != nil {

@@ -18,10 +18,11 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
@@ -80,7 +81,7 @@ func exampleOf(t *testing.T, name string, edits ...string) compare.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, _, err := cluster.Decode([]byte(strings.NewReplacer(edits...).Replace(string(data))))
+	c, _, err := decode.Cluster([]byte(strings.NewReplacer(edits...).Replace(string(data))))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +184,7 @@ func (w *creation) activities() *activities.Cloud {
 		w.t.Fatal(err)
 	}
 	here := &http.Client{Transport: handled{f}}
-	return &activities.Cloud{Clouds: w.cloud, Store: w.kept, Configs: adapter.Configs{}, Factory: factoryAdapter{talos.Factory{HTTP: here}}}
+	return &activities.Cloud{Clouds: w.cloud, Store: w.kept, Configs: adapter.Configs{}, Factory: factoryAdapter{imagefactory.Factory{HTTP: here}}}
 }
 
 // handled answers requests to any host.

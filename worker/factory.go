@@ -8,17 +8,19 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 )
 
 // factoryAdapter implements activities.Factory and activities.Releases with an Image Factory.
-type factoryAdapter struct{ factory talos.Factory }
+type factoryAdapter struct{ factory imagefactory.Factory }
 
 func (f factoryAdapter) Pin(ctx context.Context, spec cluster.Spec, os cluster.Talos, arch string, caps cloud.Capabilities) (cluster.Pinned, error) {
 	if caps.UserDataFirst {
-		os.Contract = cmp.Or(os.Contract, talos.FirstContract)
+		os.Contract = cmp.Or(os.Contract, machineconfig.FirstContract)
 	}
-	out, err := f.factory.Pin(ctx, os, spec.Kubernetes.Version, talos.Target{
+	out, err := f.factory.Pin(ctx, os, spec.Kubernetes.Version, imagefactory.Target{
 		Platform: caps.TalosPlatform, Arch: cmp.Or(arch, cluster.DefaultArch), Format: caps.ImageFormat,
 	})
 	out.Arch = arch
@@ -46,5 +48,5 @@ func (f factoryAdapter) Rules(ctx context.Context) (plan.VersionRules, error) {
 	if err != nil {
 		return plan.VersionRules{}, err
 	}
-	return talos.VersionRules(releases), nil
+	return talosversion.VersionRules(releases), nil
 }

@@ -7,10 +7,12 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // inspector reads data for the pre-flight of upgrades.
-type inspector struct{ factory talos.Factory }
+type inspector struct{ factory imagefactory.Factory }
 
 var _ activities.Inspector = inspector{}
 
@@ -23,11 +25,11 @@ func (inspector) Node(ctx context.Context, bundle secrets.Value, address string)
 }
 
 func (inspector) Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error) {
-	return talos.Refusals(config, on)
+	return machineconfig.Refusals(config, on)
 }
 
 func (inspector) PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error) {
-	return talos.PatchWithout(patch, settings)
+	return machineconfig.PatchWithout(patch, settings)
 }
 
 func (i inspector) InstallerBytes(ctx context.Context, image string) (int64, error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // kubeAdapter implements activities.Kubernetes.
@@ -43,8 +43,8 @@ func compose(c *kube.Client, releases helm.Releases) kubeClient {
 }
 
 func open(rec cluster.Record, bundle secrets.Value, node string) (helm.Releases, error) {
-	access := talos.Access{Bundle: bundle, Cluster: rec.Ref.Name, TTL: 2 * activities.KubeClientLife, Now: time.Now()}
-	kubeconfig, err := talos.Kubeconfig(access, rec.Endpoint)
+	access := pki.Access{Bundle: bundle, Cluster: rec.Ref.Name, TTL: 2 * activities.KubeClientLife, Now: time.Now()}
+	kubeconfig, err := pki.Kubeconfig(access, rec.Endpoint)
 	if err != nil {
 		return helm.Releases{}, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -36,7 +37,7 @@ func (s *poolStore) Pool(ctx context.Context, src cluster.Source) (cluster.Pool,
 	if err != nil {
 		return cluster.Pool{}, fault.Wrap(fault.KindOf(err), "read spec.cloud.pool", err)
 	}
-	pool, err := cluster.DecodeStoredPool(body.Reveal())
+	pool, err := decode.StoredPool(body.Reveal())
 	if err != nil {
 		return pool, fault.Wrap(fault.Invalid, "read spec.cloud.pool", err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
@@ -59,7 +59,7 @@ func TestReleasedStoreOpens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := talos.Kubeconfig(talos.Access{Cluster: rec.Ref.Name, Bundle: bundle, Now: time.Now(), TTL: time.Hour}, rec.Endpoint); err != nil {
+	if _, err := pki.Kubeconfig(pki.Access{Cluster: rec.Ref.Name, Bundle: bundle, Now: time.Now(), TTL: time.Hour}, rec.Endpoint); err != nil {
 		t.Errorf("no kubeconfig: %v", err)
 	}
 	snapshot, taken, err := kept.Store.Streams().Newest(ctx, store.InstancePrefix(rec.Ref)+"etcd", nil)

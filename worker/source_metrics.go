@@ -8,9 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 const (
@@ -44,8 +43,8 @@ var (
 // storedSources are the methods of store.Sources that metrics need.
 type storedSources interface {
 	Names(ctx context.Context) ([]string, error)
-	Get(ctx context.Context, name string) (cluster.GitSource, error)
-	Status(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error)
+	Get(ctx context.Context, name string) (gitops.GitSource, error)
+	Status(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error)
 }
 
 // sourceMetrics collects the states of Git sources from the store. So every worker reports the same, whichever has synced a source, and the
@@ -82,7 +81,7 @@ func (m *sourceMetrics) read() []prometheus.Metric {
 	var out sourceGauges
 	names, failure := m.sources.Names(ctx)
 	for _, name := range names {
-		var status cluster.SourceStatus
+		var status gitops.SourceStatus
 		src, err := m.sources.Get(ctx, name)
 		if err == nil {
 			status, err = m.sources.Status(ctx, src)
@@ -107,7 +106,7 @@ func (g *sourceGauges) add(desc *prometheus.Desc, value float64, labels ...strin
 	*g = append(*g, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...))
 }
 
-func (g *sourceGauges) addSource(src cluster.GitSource, status cluster.SourceStatus, now time.Time) {
+func (g *sourceGauges) addSource(src gitops.GitSource, status gitops.SourceStatus, now time.Time) {
 	g.add(metricSourceProblem, oneIf(status.Unreachable != ""), src.Name, "unreachable")
 	g.add(metricSourceProblem, oneIf(status.Refused != ""), src.Name, "refused")
 	g.add(metricSourceUnreachable, secondsOf(status.Since), src.Name)
@@ -130,16 +129,16 @@ func (g *sourceGauges) addSource(src cluster.GitSource, status cluster.SourceSta
 	for _, c := range status.Clusters {
 		joined[c.Name] = c.Turn.Since
 	}
-	for _, w := range plan.SummariseWaves(status, now) {
+	for _, w := range gitops.SummariseWaves(status, now) {
 		g.addWave(src.Name, w, joined)
 	}
 }
 
-func (g *sourceGauges) addWave(source string, w plan.WaveSummary, joined map[string]time.Time) {
+func (g *sourceGauges) addWave(source string, w gitops.WaveSummary, joined map[string]time.Time) {
 	var held time.Time
-	counts := map[plan.FleetStage]float64{}
+	counts := map[gitops.FleetStage]float64{}
 	for _, c := range w.Clusters {
-		if counts[c.Stage]++; c.Stage == plan.FleetHeld && (held.IsZero() || joined[c.Name].Before(held)) {
+		if counts[c.Stage]++; c.Stage == gitops.FleetHeld && (held.IsZero() || joined[c.Name].Before(held)) {
 			held = joined[c.Name]
 		}
 	}

@@ -16,12 +16,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // someSources has the source "plain", and "fleet" with waves. The status of the one that hangs gets no answer.
 type someSources struct {
-	statuses map[string]cluster.SourceStatus
+	statuses map[string]gitops.SourceStatus
 	hangs    string
 	listed   int
 }
@@ -31,33 +31,33 @@ func (s *someSources) Names(context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(s.statuses)), nil
 }
 
-func (s *someSources) Get(_ context.Context, name string) (cluster.GitSource, error) {
-	return cluster.GitSource{Name: name, Waves: s.statuses[name].Fleet.File}, nil
+func (s *someSources) Get(_ context.Context, name string) (gitops.GitSource, error) {
+	return gitops.GitSource{Name: name, Waves: s.statuses[name].Fleet.File}, nil
 }
 
-func (s *someSources) Status(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
+func (s *someSources) Status(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error) {
 	if src.Name == s.hangs {
 		<-ctx.Done()
-		return cluster.SourceStatus{}, ctx.Err()
+		return gitops.SourceStatus{}, ctx.Err()
 	}
 	return s.statuses[src.Name], nil
 }
 
 func troubledSources() *someSources {
-	held := func(name string, since int64) cluster.FollowedCluster {
-		return cluster.FollowedCluster{Name: name, Wave: "prod", State: cluster.FollowHeld, Turn: cluster.Turn{Since: time.Unix(since, 0)}}
+	held := func(name string, since int64) gitops.FollowedCluster {
+		return gitops.FollowedCluster{Name: name, Wave: "prod", State: gitops.FollowHeld, Turn: gitops.Turn{Since: time.Unix(since, 0)}}
 	}
 	test := map[string]string{"env": "test"}
-	return &someSources{statuses: map[string]cluster.SourceStatus{
-		"plain": {Unreachable: "no answer", Since: time.Unix(50, 0), Clusters: []cluster.FollowedCluster{{Name: "a", State: cluster.FollowApplied}}},
+	return &someSources{statuses: map[string]gitops.SourceStatus{
+		"plain": {Unreachable: "no answer", Since: time.Unix(50, 0), Clusters: []gitops.FollowedCluster{{Name: "a", State: gitops.FollowApplied}}},
 		"fleet": {
-			Fleet: cluster.Fleet{
-				File: "waves.yaml", Since: time.Unix(100, 0), Halt: cluster.Halt{Since: time.Unix(300, 0), Clusters: []string{"t"}},
-				Waves: cluster.Waves{Waves: []cluster.Wave{{Name: "test", Labels: test}, {Name: "prod", Approve: true}}},
+			Fleet: gitops.Fleet{
+				File: "waves.yaml", Since: time.Unix(100, 0), Halt: gitops.Halt{Since: time.Unix(300, 0), Clusters: []string{"t"}},
+				Waves: gitops.Waves{Waves: []gitops.Wave{{Name: "test", Labels: test}, {Name: "prod", Approve: true}}},
 			},
-			Clusters: []cluster.FollowedCluster{
+			Clusters: []gitops.FollowedCluster{
 				held("p", 200), held("q", 100),
-				{Name: "t", Wave: "test", Labels: test, State: cluster.FollowFailed, Turn: cluster.Turn{Since: time.Unix(100, 0)}},
+				{Name: "t", Wave: "test", Labels: test, State: gitops.FollowFailed, Turn: gitops.Turn{Since: time.Unix(100, 0)}},
 			},
 		},
 	}}

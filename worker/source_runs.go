@@ -17,7 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -90,9 +90,9 @@ func (r lifecycleRuns) setPaused(ctx context.Context, clusterName, runID string,
 
 // runResult has the fields of results that sources need; see api.ApplyResult.
 type runResult struct {
-	Message     string            `json:"message"`
-	Differences []plan.Difference `json:"differences"`
-	Unknown     []string          `json:"unknown"`
+	Message     string                 `json:"message"`
+	Differences []driftplan.Difference `json:"differences"`
+	Unknown     []string               `json:"unknown"`
 }
 
 // outcome is a failure unless the cluster was seen to be as its spec says. It may pass, unless people may have wanted a difference:
@@ -101,7 +101,7 @@ func (r runResult) outcome() source.RunOutcome {
 	out := source.RunOutcome{Message: r.Message}
 	switch {
 	case api.ApplyResult{Differences: r.Differences, Unknown: r.Unknown}.IsMet():
-	case slices.ContainsFunc(plan.Unmet(r.Differences), func(d plan.Difference) bool { return d.Blocks || d.Remedy == plan.RemedyRestore }):
+	case slices.ContainsFunc(driftplan.Unmet(r.Differences), func(d driftplan.Difference) bool { return d.Blocks || d.Remedy == driftplan.RemedyRestore }):
 		out.Kind = fault.Unsafe
 	default:
 		out.Kind = fault.Unavailable

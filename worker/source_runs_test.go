@@ -12,7 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -49,7 +50,9 @@ type blockedNodeServer struct{ stateServer }
 func (*blockedNodeServer) QueryWorkflow(_ context.Context, _, _, query string, _ ...any) (converter.EncodedValue, error) {
 	var answer any = api.Progress{Kind: api.TypeRollingUpgrade}
 	if query == api.QueryUpgrade {
-		answer = api.UpgradeStatus{Blocked: "a: drain", Nodes: []api.NodeRoll{{RolloutNode: plan.RolloutNode{State: plan.RolloutRunning}, Blocked: true}}}
+		answer = api.UpgradeStatus{
+			Blocked: "a: drain", Nodes: []api.NodeRoll{{RolloutNode: upgradeplan.RolloutNode{State: upgradeplan.RolloutRunning}, Blocked: true}},
+		}
 	}
 	p, err := converter.GetDefaultDataConverter().ToPayloads(answer)
 	return client.NewValue(p), err
@@ -63,24 +66,24 @@ func TestABlockedNodeBlocksItsRun(t *testing.T) {
 }
 
 func TestOnlyWaits(t *testing.T) {
-	node := func(state plan.RolloutState) []api.NodeRoll {
-		return []api.NodeRoll{{RolloutNode: plan.RolloutNode{State: state}}}
+	node := func(state upgradeplan.RolloutState) []api.NodeRoll {
+		return []api.NodeRoll{{RolloutNode: upgradeplan.RolloutNode{State: state}}}
 	}
 	for name, s := range map[string]api.UpgradeStatus{
 		"window": {Until: time.Unix(1, 0)}, "approval": {Asks: "machine configs"}, "pause": {Paused: true},
 	} {
-		s.Nodes = node(plan.RolloutPending)
+		s.Nodes = node(upgradeplan.RolloutPending)
 		waits := s.OnlyWaits()
-		if s.Nodes = node(plan.RolloutRunning); !waits || s.OnlyWaits() {
+		if s.Nodes = node(upgradeplan.RolloutRunning); !waits || s.OnlyWaits() {
 			t.Errorf("%s: it waits: %t, and with a node in progress: %t", name, waits, s.OnlyWaits())
 		}
 	}
-	if (api.UpgradeStatus{Nodes: node(plan.RolloutDone)}).OnlyWaits() {
+	if (api.UpgradeStatus{Nodes: node(upgradeplan.RolloutDone)}).OnlyWaits() {
 		t.Error("an upgrade between two steps waits")
 	}
 	// A newer spec may take over from these, but their change may be why a node is not ready.
 	for name, s := range map[string]api.UpgradeStatus{
-		"a failed node":    {Paused: true, Nodes: node(plan.RolloutFailed)},
+		"a failed node":    {Paused: true, Nodes: node(upgradeplan.RolloutFailed)},
 		"a failed rollout": {Blocked: "bootstrap manifests", State: api.UpgradeState{RolloutDue: true}},
 	} {
 		if allows, _ := s.AllowsRepairs(); !s.OnlyWaits() || allows {
@@ -90,7 +93,7 @@ func TestOnlyWaits(t *testing.T) {
 }
 
 func TestRepairsBesideABlockedDrain(t *testing.T) {
-	running := plan.RolloutNode{State: plan.RolloutRunning}
+	running := upgradeplan.RolloutNode{State: upgradeplan.RolloutRunning}
 	drain := api.NodeRoll{RolloutNode: running, Blocked: true, InDrain: true}
 	for name, c := range map[string]struct {
 		other api.NodeRoll
@@ -99,7 +102,7 @@ func TestRepairsBesideABlockedDrain(t *testing.T) {
 		"another blocked drain": {drain, true},
 		"a node in progress":    {api.NodeRoll{RolloutNode: running}, false},
 		"a blocked health gate": {api.NodeRoll{RolloutNode: running, Blocked: true}, false},
-		"a failed node":         {api.NodeRoll{RolloutNode: plan.RolloutNode{State: plan.RolloutFailed}}, false},
+		"a failed node":         {api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{State: upgradeplan.RolloutFailed}}, false},
 	} {
 		s := api.UpgradeStatus{Blocked: "a: drain", Nodes: []api.NodeRoll{drain, c.other}}
 		if allows, _ := s.AllowsRepairs(); allows != c.want {
@@ -156,11 +159,11 @@ func TestOutcomeOfAComparison(t *testing.T) {
 		result runResult
 		want   fault.Kind
 	}{
-		"met":            {runResult{Differences: []plan.Difference{{Tolerated: true}}}, ""},
+		"met":            {runResult{Differences: []driftplan.Difference{{Tolerated: true}}}, ""},
 		"silence":        {runResult{Unknown: []string{"the cloud: no answer"}}, fault.Unavailable},
-		"no capacity":    {runResult{Differences: []plan.Difference{{Where: "group a"}}}, fault.Unavailable},
-		"object deleted": {runResult{Differences: []plan.Difference{{Where: "ConfigMap a", Remedy: plan.RemedyRestore}}}, fault.Unsafe},
-		"a skipped node": {runResult{Differences: []plan.Difference{{Where: "node a", Blocks: true}}}, fault.Unsafe},
+		"no capacity":    {runResult{Differences: []driftplan.Difference{{Where: "group a"}}}, fault.Unavailable},
+		"object deleted": {runResult{Differences: []driftplan.Difference{{Where: "ConfigMap a", Remedy: driftplan.RemedyRestore}}}, fault.Unsafe},
+		"a skipped node": {runResult{Differences: []driftplan.Difference{{Where: "node a", Blocks: true}}}, fault.Unsafe},
 	} {
 		if got := tc.result.outcome().Kind; got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)

@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/telemetry"
 	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/worker/controller"
@@ -38,7 +39,7 @@ type Systems struct {
 		activities.Kubernetes
 		rotate.RotationObjects
 	}
-	Factory   talos.Factory
+	Factory   imagefactory.Factory
 	Configs   activities.MachineConfigs
 	Rotating  rotate.RotatingSecrets
 	Inspect   activities.Inspector
@@ -57,7 +58,7 @@ type Systems struct {
 
 // newSystems returns the clients that the settings describe.
 func newSystems(c config, st *store.Store, seen *telemetry.Telemetry) Systems {
-	resolver, factory := seen.Redact.Watch(newResolver(c, st)), talos.Factory{URL: c.FactoryURL}
+	resolver, factory := seen.Redact.Watch(newResolver(c, st)), imagefactory.Factory{URL: c.FactoryURL}
 	files := etcd.Files{Dir: c.Scratch, Programs: c.EtcdPrograms}
 	return Systems{
 		Clouds: accounts(c, resolver, seen), Machines: talos.Machines{}, Kube: kubeAdapter{}, Factory: factory, Inspect: inspector{factory},

@@ -17,9 +17,11 @@ import (
 	"github.com/ichor-project/ichor/internal/etcd"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
@@ -83,7 +85,7 @@ func (twoSchematics) Pin(_ context.Context, spec cluster.Spec, _ cluster.Talos, 
 	}
 	return cluster.Pinned{
 		Contract: "v1.13", TalosVersion: spec.Talos.Version, KubernetesVersion: spec.Kubernetes.Version, Schematic: id,
-		Image: talos.ImageName(id, spec.Talos.Version, "openstack", "amd64"), InstallerImage: "factory.talos.dev/openstack-installer/" + id + ":" +
+		Image: imagefactory.ImageName(id, spec.Talos.Version, "openstack", "amd64"), InstallerImage: "factory.talos.dev/openstack-installer/" + id + ":" +
 			spec.Talos.Version,
 	}, nil
 }
@@ -202,7 +204,7 @@ func (f *fleet) work(i int) activities.NodeWorkInput {
 	return activities.NodeWorkInput{Ref: f.ref, Target: f.targets[i], Holder: "test"}
 }
 
-func (f *fleet) observe(i int, stage *wire.PinnedStage) plan.UpgradeNode {
+func (f *fleet) observe(i int, stage *wire.PinnedStage) upgradeplan.UpgradeNode {
 	f.t.Helper()
 	return ok(f.t, f.talos.ObserveNodes, activities.ObserveNodesInput{Ref: f.ref, Nodes: f.targets[i : i+1], Stage: stage}).Nodes[0]
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -148,7 +148,7 @@ func TestApplyContinuesAsNew(t *testing.T) {
 	_, err := f.apply(t, api.ApplyInput{
 		RemoveGroups: []string{"old"}, Removals: api.Removals{Shrink: true, Prune: true}, From: "from",
 		Origin:   &api.SpecOrigin{Commit: "1234567", Author: "Ada <ada@example.com>"},
-		Strategy: plan.UpgradeStrategy{SingleControlPlane: true, Approve: plan.ApproveStage},
+		Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true, Approve: upgradeplan.ApproveStage},
 	}, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			env.SignalWorkflow(api.SignalSkipNode, api.UpgradeRequest{Node: "demo-worker-05"})
@@ -167,7 +167,7 @@ func TestApplyContinuesAsNew(t *testing.T) {
 	}
 	if in.Problem != "" || in.Metadata.Name != "demo" || in.Spec.Talos.Version == "" || len(in.RemoveGroups) != 1 || in.Origin == nil ||
 		!in.Shrink || !in.Prune || in.Origin.Author != "Ada <ada@example.com>" || in.State == nil || !slices.Contains(in.State.Skipped, "worker05") ||
-		in.Strategy.Approve != plan.ApproveStage {
+		in.Strategy.Approve != upgradeplan.ApproveStage {
 		t.Fatalf("carried: %+v", in)
 	}
 	// The record has changed since the review, by this very upgrade.

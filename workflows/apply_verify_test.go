@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -25,9 +25,9 @@ func settled() *fakeFleet {
 }
 
 func TestApplyComparesAfterwards(t *testing.T) {
-	missing := []plan.Difference{{Where: "ConfigMap a", What: "is missing"}}
-	short := []plan.Difference{{Where: "group worker", What: "2 machines, fewer than its min of 3"}}
-	scaled := []plan.Difference{{Where: "Deployment web", What: "differs in spec.replicas", Tolerated: true, Manifest: "cni"}}
+	missing := []driftplan.Difference{{Where: "ConfigMap a", What: "is missing"}}
+	short := []driftplan.Difference{{Where: "group worker", What: "2 machines, fewer than its min of 3"}}
+	scaled := []driftplan.Difference{{Where: "Deployment web", What: "differs in spec.replicas", Tolerated: true, Manifest: "cni"}}
 	for name, tc := range map[string]struct {
 		prepare func(*fakeFleet, *api.ApplyInput)
 		says    string // empty if the spec is met
@@ -82,7 +82,7 @@ func TestApplyComparesAfterwards(t *testing.T) {
 // A source would try again what completes with differences.
 func TestCancelEndsTheComparison(t *testing.T) {
 	f := settled()
-	f.drift.objects.Differences = []plan.Difference{{Where: "ConfigMap a", What: "is missing"}}
+	f.drift.objects.Differences = []driftplan.Difference{{Where: "ConfigMap a", What: "is missing"}}
 	_, err := runFleet[api.ApplyResult](t, f, cluster.LifecycleID("demo"), apply.ApplyCluster, api.ApplyInput{Cluster: demoSpec()},
 		map[time.Duration]act{time.Second: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
 	if !temporal.IsCanceledError(err) {

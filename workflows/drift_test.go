@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
 	"github.com/ichor-project/ichor/workflows/drift"
@@ -29,7 +30,7 @@ func (f *fakeFleet) check(t *testing.T) (api.DriftReport, error) {
 	return runFleet[api.DriftReport](t, f, "cluster/demo/drift-1", drift.CheckDrift, api.CheckDriftInput{Cluster: "demo"}, nil)
 }
 
-func texts(all []plan.Difference) []string {
+func texts(all []driftplan.Difference) []string {
 	var out []string
 	for _, d := range all {
 		out = append(out, d.String())
@@ -43,8 +44,8 @@ func TestDriftOfAWholeCluster(t *testing.T) {
 	if err != nil || len(out.Nodes) != 5 || out.Want != v13 || len(out.Differences)+len(out.Unknown) > 0 {
 		t.Fatalf("%+v, %v", out, err)
 	}
-	f.drift.cloud.Differences = []plan.Difference{{Where: "listener demo-api", What: "does not admit 192.0.2.0/24"}}
-	f.drift.objects.Differences = []plan.Difference{{Where: "node demo-worker-01", What: "lacks the label a=b"}}
+	f.drift.cloud.Differences = []driftplan.Difference{{Where: "listener demo-api", What: "does not admit 192.0.2.0/24"}}
+	f.drift.objects.Differences = []driftplan.Difference{{Where: "node demo-worker-01", What: "lacks the label a=b"}}
 	f.drift.objects.Omitted = 3
 	f.nodes[3].Kubelet, f.nodes[4].Talos = "v1.35.1", v14.Talos
 	f.record.FormerAdmins = []string{"198.51.100.0/24"}
@@ -57,7 +58,7 @@ func TestDriftOfAWholeCluster(t *testing.T) {
 	if err != nil || !slices.Equal(texts(out.Differences), want) || len(out.Unknown) != 1 || len(f.log) > 0 {
 		t.Errorf("%q, %q, %v, %v", texts(out.Differences), out.Unknown, err, f.log)
 	}
-	if len(plan.Correctable(out.Differences)) != 0 {
+	if len(driftplan.Correctable(out.Differences)) != 0 {
 		t.Error("a node with a newer Talos blocks an upgrade")
 	}
 }
@@ -122,7 +123,7 @@ func TestApplyCorrectsDrift(t *testing.T) {
 	f.more = f.correcting
 	f.drift.cloud = driftact.CompareCloudResult{
 		Steps: []cloud.Step{{Kind: "listener", Key: "listener", Title: "listener demo-api"}}, Members: true,
-		Gone: []plan.GroupMachine{{ID: "worker00", Name: "demo-worker-00", Group: "worker", Joined: true}},
+		Gone: []driftplan.GroupMachine{{ID: "worker00", Name: "demo-worker-00", Group: "worker", Joined: true}},
 	}
 	f.drift.nodes = []string{"demo-worker-01"}
 	out, err := f.apply(t, api.ApplyInput{}, nil)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/drift"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 )
 
 // fakeDrift is what was changed without Ichor. What is put right is gone from it.
@@ -23,7 +23,7 @@ func (f *fakeFleet) CompareCloud(_ context.Context, in drift.CompareCloudInput) 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := f.drift.cloud
-	if len(in.Members) != len(f.nodes) || slices.ContainsFunc(in.Members, func(m plan.GroupMachine) bool { return !m.Joined || m.Former }) {
+	if len(in.Members) != len(f.nodes) || slices.ContainsFunc(in.Members, func(m driftplan.GroupMachine) bool { return !m.Joined || m.Former }) {
 		out.Unknown = append(out.Unknown, "the input is wrong")
 	}
 	return out, f.silent

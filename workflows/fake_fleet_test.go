@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
 )
@@ -51,7 +52,7 @@ type fakeFleet struct {
 	// stuck is why manifests and addons cannot be applied.
 	stuck string
 	// back is how the change takes back an earlier one.
-	back plan.WayBack
+	back upgradeplan.WayBack
 	// gates and quorum, if set, answer for the health gates and for the checks of etcd.
 	gates  func(activities.GatesInput) error
 	quorum func(activities.EtcdGateInput) error
@@ -80,7 +81,7 @@ type fakeFleet struct {
 }
 
 type fakeNode struct {
-	plan.UpgradeNode
+	upgradeplan.UpgradeNode
 	installed  plan.Versions
 	unsure     bool     // in this boot it cannot tell what it has installed
 	awaited    []string // the DaemonSets of its last health gates
@@ -111,7 +112,7 @@ func newFleet(planes, workers int, from, to plan.Versions) *fakeFleet {
 }
 
 func (f *fakeFleet) add(group string, role cluster.Role, i int, v plan.Versions) {
-	n := &fakeNode{UpgradeNode: plan.UpgradeNode{
+	n := &fakeNode{UpgradeNode: upgradeplan.UpgradeNode{
 		Machine: fmt.Sprintf("%s%02d", group, i), Name: fmt.Sprintf("demo-%s-%02d", group, i), Group: group, Role: role,
 		Ready: true, NodeReady: true, Stage: "running", BootID: "boot-0", Talos: v.Talos, Schematic: v.Schematic, Kubelet: v.Kubernetes,
 		ConfigSHA256: "same", WantSHA256: "same",
@@ -150,7 +151,7 @@ func (f *fakeFleet) act(action string, t wire.UpgradeTarget, do func(n *fakeNode
 func (f *fakeFleet) index(entry string) int { return slices.Index(f.log, entry) }
 
 func (f *fakeFleet) ResolveUpgrade(_ context.Context, in activities.ResolveUpgradeInput) (activities.ResolveUpgradeResult, error) {
-	if r := plan.CheckStrategy(in.Strategy, []string{"worker", "batch"}); len(r) > 0 {
+	if r := upgradeplan.CheckStrategy(in.Strategy, []string{"worker", "batch"}); len(r) > 0 {
 		return activities.ResolveUpgradeResult{}, fault.New(fault.Invalid, "check the strategy", "%s", apply.Refusals(r))
 	}
 	f.mu.Lock()
@@ -267,7 +268,7 @@ func (f *fakeFleet) UpdateRecord(_ context.Context, in activities.RecordChange) 
 	defer f.mu.Unlock()
 	f.record.Former = slices.DeleteFunc(f.record.Former, func(o cluster.FormerImage) bool { return o.Image == in.Released })
 	f.record.GroupWorkflows = append(slices.Clone(f.record.GroupWorkflows), in.GroupWorkflows...)
-	f.record.Ahead = plan.Ahead(f.record, in.Ahead)
+	f.record.Ahead = upgradeplan.Ahead(f.record, in.Ahead)
 	return f.record, nil
 }
 
@@ -278,7 +279,7 @@ func (f *fakeFleet) ObserveNodes(_ context.Context, in activities.ObserveNodesIn
 	for _, t := range in.Nodes {
 		n := f.node(t)
 		if n == nil || f.out[n.Name] {
-			out.Nodes = append(out.Nodes, plan.UpgradeNode{
+			out.Nodes = append(out.Nodes, upgradeplan.UpgradeNode{
 				Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role, Problem: "no answer", Silent: n != nil && n.Silent,
 			})
 			continue
@@ -370,9 +371,9 @@ func (f *fakeFleet) RebootNode(_ context.Context, in activities.RebootInput) err
 	})
 }
 
-func (f *fakeFleet) WaitBooted(_ context.Context, in activities.WaitBootedInput) (plan.UpgradeNode, error) {
+func (f *fakeFleet) WaitBooted(_ context.Context, in activities.WaitBootedInput) (upgradeplan.UpgradeNode, error) {
 	time.Sleep(time.Millisecond)
-	var out plan.UpgradeNode
+	var out upgradeplan.UpgradeNode
 	err := f.act("boot", in.Target, func(n *fakeNode) {
 		if n.installed.Talos != "" {
 			n.Talos, n.Schematic, n.installed = n.installed.Talos, n.installed.Schematic, plan.Versions{}

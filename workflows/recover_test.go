@@ -16,7 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/lifecycle"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -25,7 +25,7 @@ import (
 // leftWorker is a worker node that has survived the loss of all control planes.
 type leftWorker struct {
 	*fakeWorld
-	node plan.UpgradeNode
+	node upgradeplan.UpgradeNode
 	// newer says that it has joined after the backup, so that Kubernetes does not know it. staged says that its config needs a reboot.
 	newer, staged bool
 	did           []string
@@ -34,7 +34,7 @@ type leftWorker struct {
 func (l *leftWorker) ObserveNodes(_ context.Context, in activities.ObserveNodesInput) (activities.ObserveNodesResult, error) {
 	var out activities.ObserveNodesResult
 	for _, t := range in.Nodes {
-		n := plan.UpgradeNode{Name: t.Node.Name, BootID: "boot-1"}
+		n := upgradeplan.UpgradeNode{Name: t.Node.Name, BootID: "boot-1"}
 		if n.Name == l.node.Name {
 			n = l.node
 			if l.newer {
@@ -110,7 +110,8 @@ func (l *leftWorker) recover(t *testing.T, more ...func(*testsuite.TestWorkflowE
 
 // A recovery ends with all nodes, also with the worker nodes whose machines were not lost.
 func TestRecoverBringsLeftWorkersBack(t *testing.T) {
-	boots, other, dead := plan.UpgradeNode{BootID: "boot-1"}, plan.UpgradeNode{BootID: "boot-1", WantSHA256: "new"}, plan.UpgradeNode{Silent: true}
+	boots, other, dead := upgradeplan.UpgradeNode{BootID: "boot-1"}, upgradeplan.UpgradeNode{BootID: "boot-1", WantSHA256: "new"},
+		upgradeplan.UpgradeNode{Silent: true}
 	for name, tc := range map[string]struct {
 		leftWorker
 		repair string

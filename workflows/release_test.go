@@ -12,7 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -27,7 +27,7 @@ func TestEndlessWorkflowsTakeUpTheRelease(t *testing.T) {
 	notices.answers["SendNotice"] = nil
 	timing.Nodes = 10 * time.Second
 	repairs.input = jsonText(api.RepairNodesInput{Cluster: demoRef, Timing: timing})
-	repairs.answers = map[string]any{"FindUnreadyNodes": watch.FindUnreadyResult{RepairView: plan.RepairView{Unknown: "no answer"}}}
+	repairs.answers = map[string]any{"FindUnreadyNodes": watch.FindUnreadyResult{RepairView: repairplan.RepairView{Unknown: "no answer"}}}
 	empty := jsonText(api.Own{Message: struct{}{}})
 	for _, c := range []struct {
 		receiver

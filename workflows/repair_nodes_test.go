@@ -23,6 +23,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/repair"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -30,7 +32,7 @@ import (
 
 // sickNode is a cluster in which one of five nodes is not ready, as RepairNodes sees it.
 type sickNode struct {
-	group plan.RepairGroup
+	group repairplan.RepairGroup
 	// cured says what makes the node ready: the name of a call, or nothing.
 	cured string
 	// deaf says that its machine API does not answer, closed that it refuses to say anything.
@@ -55,20 +57,20 @@ func (s *sickNode) did(call string) error {
 }
 
 func (s *sickNode) FindUnreadyNodes(_ context.Context, in watch.FindUnreadyInput) (watch.FindUnreadyResult, error) {
-	g, out := s.group, watch.FindUnreadyResult{RepairView: plan.RepairView{Cluster: "demo"}}
+	g, out := s.group, watch.FindUnreadyResult{RepairView: repairplan.RepairView{Cluster: "demo"}}
 	s.all++
 	if !slices.Contains(s.log, s.cured) && (s.heals == 0 || s.all < s.heals) {
-		g.NotReady = []plan.RepairNode{{ID: "abcde", Name: "demo-w-abcde", Address: "192.0.2.7", Volumes: s.volumes}}
+		g.NotReady = []repairplan.RepairNode{{ID: "abcde", Name: "demo-w-abcde", Address: "192.0.2.7", Volumes: s.volumes}}
 	}
 	if in.Machine != "" {
 		s.reads++
-		out.Replacement = &plan.RepairProgress{Draining: s.reads > 2}
+		out.Replacement = &repairplan.RepairProgress{Draining: s.reads > 2}
 		if s.reads > 4 {
-			out.Replacement = &plan.RepairProgress{Gone: true}
+			out.Replacement = &repairplan.RepairProgress{Gone: true}
 			s.cured, g.NotReady = "replace", nil
 		}
 	}
-	out.Groups = []plan.RepairGroup{g}
+	out.Groups = []repairplan.RepairGroup{g}
 	return out, nil
 }
 
@@ -80,11 +82,11 @@ func (s *sickNode) LeaseMember(_ context.Context, in activities.LeaseInput) (act
 }
 
 func (s *sickNode) ObserveNodes(_ context.Context, in activities.ObserveNodesInput) (activities.ObserveNodesResult, error) {
-	n := plan.UpgradeNode{Name: in.Nodes[0].Node.Name, BootID: "boot-1"}
+	n := upgradeplan.UpgradeNode{Name: in.Nodes[0].Node.Name, BootID: "boot-1"}
 	if s.deaf || s.closed {
-		n = plan.UpgradeNode{Name: n.Name, Problem: "no answer", Silent: s.deaf}
+		n = upgradeplan.UpgradeNode{Name: n.Name, Problem: "no answer", Silent: s.deaf}
 	}
-	return activities.ObserveNodesResult{Nodes: []plan.UpgradeNode{n}}, s.did("ask")
+	return activities.ObserveNodesResult{Nodes: []upgradeplan.UpgradeNode{n}}, s.did("ask")
 }
 
 func (s *sickNode) RebootNode(_ context.Context, in activities.RebootInput) error {
@@ -144,14 +146,14 @@ func (s *sickNode) run(t *testing.T) (api.RepairNodesResult, error) {
 	return came[api.RepairNodesResult](t, env)
 }
 
-func sickWorker() plan.RepairGroup {
-	return plan.RepairGroup{Name: "w", Size: 5, After: 10 * time.Minute}
+func sickWorker() repairplan.RepairGroup {
+	return repairplan.RepairGroup{Name: "w", Size: 5, After: 10 * time.Minute}
 }
 
-// RepairNodes does what plan.NextRepair decides, and leaves no lease and no hold behind.
+// RepairNodes does what repairplan.NextRepair decides, and leaves no lease and no hold behind.
 func TestRepairNodes(t *testing.T) {
 	refusal := fault.New(fault.Invalid, "refuse", "not now")
-	plane := plan.RepairGroup{Name: cluster.ControlPlaneGroup, ControlPlanes: true, Size: 3, After: 10 * time.Minute}
+	plane := repairplan.RepairGroup{Name: cluster.ControlPlaneGroup, ControlPlanes: true, Size: 3, After: 10 * time.Minute}
 	for _, c := range []struct {
 		name string
 		node sickNode

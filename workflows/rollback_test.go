@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/repair"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -70,8 +71,8 @@ func (s *slots) RollbackNode(_ context.Context, in activities.RebootInput) error
 	})
 }
 
-func (s *slots) WaitBooted(_ context.Context, in activities.WaitBootedInput) (plan.UpgradeNode, error) {
-	var out plan.UpgradeNode
+func (s *slots) WaitBooted(_ context.Context, in activities.WaitBootedInput) (upgradeplan.UpgradeNode, error) {
+	var out upgradeplan.UpgradeNode
 	err := s.act("boot", in.Target, func(n *fakeNode) { out = n.UpgradeNode })
 	if out.BootID == in.BootID {
 		return out, fault.New(fault.NotYet, "wait for the node", "it has not booted anew")
@@ -148,7 +149,7 @@ func TestRollback(t *testing.T) {
 // Only upgrades check their strategy. A rollback uses the defaults for times that make no sense.
 func TestRollbackWithNegativeTimes(t *testing.T) {
 	s := &slots{fakeFleet: newFleet(3, 1, v14, v14), other: v13before}
-	strategy := plan.UpgradeStrategy{DrainTimeout: cluster.Duration(-time.Minute), Stable: cluster.Duration(-time.Second)}
+	strategy := upgradeplan.UpgradeStrategy{DrainTimeout: cluster.Duration(-time.Minute), Stable: cluster.Duration(-time.Second)}
 	if _, err := s.run(t, api.RollbackInput{Cluster: "demo", Node: "worker00", Strategy: strategy}, nil); err != nil {
 		t.Error(err)
 	}

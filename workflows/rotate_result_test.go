@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -23,7 +23,7 @@ func TestRotateNamesWhatStaysOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{"talos-ca": false, "kubernetes-ca": true, "encryption-key": true, "etcd-ca": true, "machine-token": true} {
-		at := slices.IndexFunc(out.Exposures, func(e plan.Exposure) bool { return e.Name == name })
+		at := slices.IndexFunc(out.Exposures, func(e rotationplan.Exposure) bool { return e.Name == name })
 		if at >= 0 != want || want && !strings.Contains(out.Message, name+" ("+out.Exposures[at].Allows) {
 			t.Errorf("%s is open: %t; %v: %s", name, want, out.Exposures, out.Message)
 		}

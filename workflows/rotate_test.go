@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/rotate"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -94,7 +95,7 @@ func (r *rotating) BeginRotation(_ context.Context, in rotateact.BeginRotationIn
 // AdvanceRotation refuses a phase while a node lacks the one before.
 func (r *rotating) AdvanceRotation(_ context.Context, in rotateact.AdvanceRotationInput) (cluster.Record, error) {
 	now := *r.record.Rotation
-	next, ok := plan.RecordStep(now, in.Step)
+	next, ok := rotationplan.RecordStep(now, in.Step)
 	if !ok || in.ID != now.ID {
 		return r.record, fault.New(fault.Internal, "advance", "to %+v from %+v", in.Step, now)
 	}

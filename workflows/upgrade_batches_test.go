@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -71,7 +72,7 @@ func TestPercentagesAreOfTheWholeGroup(t *testing.T) {
 	count := func(env *testsuite.TestWorkflowEnvironment) {
 		running := 0
 		for _, n := range upgradeStatus(t, env).Nodes {
-			if n.State == plan.RolloutRunning {
+			if n.State == upgradeplan.RolloutRunning {
 				running++
 			}
 		}
@@ -80,7 +81,7 @@ func TestPercentagesAreOfTheWholeGroup(t *testing.T) {
 	f.more = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("WaitGates", mock.Anything, mock.Anything).After(2 * time.Minute).Return(f.WaitGates)
 	}
-	in := api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{MaxUnavailable: "30%"}}
+	in := api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{MaxUnavailable: "30%"}}
 	if _, err := f.run(t, in, map[time.Duration]act{time.Minute: count}); err != nil || most != 3 {
 		t.Errorf("%d of ten nodes were upgraded at once: %v", most, err)
 	}

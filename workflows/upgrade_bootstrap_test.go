@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -175,7 +176,7 @@ func TestUpgradeChecksGatesAfterTheRollout(t *testing.T) {
 			env.SignalWorkflow(api.SignalResume, api.UpgradeRequest{})
 		}
 	}
-	strategy := plan.UpgradeStrategy{Gates: []plan.Gate{{Name: "shop", URL: "https://shop.example.com"}}}
+	strategy := upgradeplan.UpgradeStrategy{Gates: []upgradeplan.Gate{{Name: "shop", URL: "https://shop.example.com"}}}
 	resumes := map[time.Duration]act{2 * time.Hour: resume("first"), 4 * time.Hour: resume("second")}
 	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, resumes)
 	if err != nil || f.counts["gates "] != 4 {
@@ -194,7 +195,7 @@ func TestUpgradeBlocksAtARollout(t *testing.T) {
 		}
 		return nil
 	}
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
 		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			s := upgradeStatus(t, env)
 			if !strings.Contains(s.Blocked, "kube-proxy: 1 of 2 pods are available") || !slices.Equal(s.Bootstrap.Kept, someObjects.Kept) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -36,7 +37,7 @@ func TestUpgradeCancel(t *testing.T) {
 				}
 				return nil
 			}
-			_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
+			_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
 				0: func(e *testsuite.TestWorkflowEnvironment) { env = e },
 			})
 			if !temporal.IsCanceledError(err) {
@@ -52,7 +53,7 @@ func TestUpgradeCancel(t *testing.T) {
 // A cancellation while the run waits for an approval ends it at once.
 func TestUpgradeCancelDuringAnApproval(t *testing.T) {
 	f := newFleet(1, 2, v13, v14)
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true, Approve: plan.ApproveNode}},
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true, Approve: upgradeplan.ApproveNode}},
 		map[time.Duration]act{
 			time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
@@ -79,7 +80,7 @@ func TestUpgradeBlocksAfterTheFirstChange(t *testing.T) {
 		}
 		return nil
 	}
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "no such image") || !strings.Contains(s.Blocked, "Kubernetes") {
 				t.Errorf("blocked: %q", s.Blocked)
@@ -106,7 +107,9 @@ func TestUpgradeContinuesAsNew(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := newFleet(1, 6, v13, v14)
-			out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true, Approve: plan.ApproveStage}},
+			out, err := f.run(t, api.UpgradeInput{
+				Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true, Approve: upgradeplan.ApproveStage},
+			},
 				map[time.Duration]act{
 					time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 						env.SignalWorkflow(api.SignalSkipNode, api.UpgradeRequest{Node: "demo-worker-05"})
@@ -153,7 +156,7 @@ func TestUpgradeRefusesRequests(t *testing.T) {
 			}
 		})
 	}
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage, SingleControlPlane: true}},
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage, SingleControlPlane: true}},
 		map[time.Duration]act{
 			time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				ask(env, api.SignalResume, "resume", api.UpgradeRequest{})
@@ -199,7 +202,7 @@ func TestUpgradeBlocksAtOutdatedNodes(t *testing.T) {
 		}
 		return nil
 	}
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
 		100 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "still outdated after 4 attempts: demo-worker-01") {
 				t.Errorf("blocked: %q", s.Blocked)
@@ -222,7 +225,7 @@ func TestUpgradeContinuesAfterTheFirstChange(t *testing.T) {
 		}
 		return nil
 	}
-	in := api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}, State: &api.UpgradeState{Begun: true, From: v13}}
+	in := api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}, State: &api.UpgradeState{Begun: true, From: v13}}
 	out, err := f.run(t, in, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "no such store") {

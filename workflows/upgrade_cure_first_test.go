@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -20,7 +20,7 @@ const olderTalos = "v1.13.0"
 // A way back gives no node a newer version while the pre-flight has a problem.
 func TestOlderNodeWaitsForAHealthyCluster(t *testing.T) {
 	for _, recovers := range []bool{false, true} {
-		f, in := brokenFleet(plan.Reverts, 4)
+		f, in := brokenFleet(upgradeplan.Reverts, 4)
 		f.nodes[5].Talos, f.nodes[5].ConfigSHA256 = olderTalos, "harmless"
 		acts := cancelAt(100 * time.Hour)
 		acts[10*time.Hour] = func(env *testsuite.TestWorkflowEnvironment) {
@@ -42,7 +42,7 @@ func TestOlderNodeWaitsForAHealthyCluster(t *testing.T) {
 
 // Only its versions are left of an upgrade that was stopped, so that there is nothing to take back.
 func TestStoppedUpgradeIsNoWayBack(t *testing.T) {
-	f, in := brokenFleet(plan.Reverts)
+	f, in := brokenFleet(upgradeplan.Reverts)
 	f.nodes[5].Talos = olderTalos
 	if _, err := f.run(t, in, cancelAt(100*time.Hour)); runbook.ReasonOf(err) != fault.Unhealthy || len(f.log) > 0 {
 		t.Errorf("%v, %v", err, f.log)

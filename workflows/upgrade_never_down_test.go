@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -118,7 +119,7 @@ func TestUpgradeLeavesANewerTalos(t *testing.T) {
 func TestUpgradeRecordsWhatIsAhead(t *testing.T) {
 	f := newFleet(3, 1, v13, v14)
 	f.nodes[1].APIServer = v14.Kubernetes
-	in := api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage}}
+	in := api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage}}
 	_, _ = f.run(t, in, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
 	if want := (cluster.Components{APIServer: v14.Kubernetes}); f.record.Ahead != want || len(f.log) > 0 {
 		t.Errorf("%+v after %v", f.record.Ahead, f.log)
@@ -194,7 +195,7 @@ func TestStageOfAnOlderWorkerIsNotRecorded(t *testing.T) {
 func TestTalosThatGotUsedIsNotGivenUp(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
 	f.record.Pinned.TalosVersion, f.nodes[3].Talos = v14.Talos, "v1.13.0"
-	in := api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage}}
+	in := api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage}}
 	_, _ = f.run(t, in, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			f.nodes[3].Talos = v14.Talos

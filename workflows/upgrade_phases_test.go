@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -38,7 +39,7 @@ type phaseRow struct {
 	fails string
 	with  error
 
-	strategy plan.UpgradeStrategy
+	strategy upgradeplan.UpgradeStrategy
 	skips    string // the node of skip-node; demo-worker-01 by default
 	answers  five   // a cancellation has none
 	ends     five
@@ -87,25 +88,25 @@ var phaseRows = []phaseRow{
 		ends:    five{doneAll, doneAll, doneAll, doneBut1, "canceled: 0 nodes were upgraded" + bothLeft},
 	},
 	{
-		name: "asked for a stage", strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage},
+		name: "asked for a stage", strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage},
 		when:    func(s api.UpgradeStatus) bool { return s.Asks == stage1 },
 		answers: five{isPaused, isNeither, "approved: " + stage1, leaves1},
 		ends:    five{doneAll, doneAll, doneAll, doneBut1, "canceled: 0 nodes were upgraded" + bothLeft},
 	},
 	{
-		name: "asked for a node", strategy: plan.UpgradeStrategy{Approve: plan.ApproveNode}, skips: "demo-worker-00",
+		name: "asked for a node", strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveNode}, skips: "demo-worker-00",
 		when:    func(s api.UpgradeStatus) bool { return s.Asks == "talos on demo-worker-00" },
 		answers: five{isPaused, isNeither, "approved: talos on demo-worker-00", leaves0},
 		ends:    five{doneAll, doneAll, doneAll, doneBut0, "canceled: 1 node was upgraded; not done: demo-worker-00, demo-worker-01" + bothLeft},
 	},
 	{
-		name: "waiting for a window", strategy: plan.UpgradeStrategy{Windows: []plan.Window{laterToday()}},
+		name: "waiting for a window", strategy: upgradeplan.UpgradeStrategy{Windows: []upgradeplan.Window{laterToday()}},
 		when:    func(s api.UpgradeStatus) bool { return s.Waits == "waits for the maintenance window" },
 		answers: five{isPaused, isNeither, isNothing, leaves1},
 		ends:    five{doneAll, doneAll, doneAll, doneBut1, "canceled: 0 nodes were upgraded" + bothLeft},
 	},
 	{
-		name: "canary soaking", strategy: plan.UpgradeStrategy{Canary: true, Soak: cluster.Duration(150 * time.Minute)},
+		name: "canary soaking", strategy: upgradeplan.UpgradeStrategy{Canary: true, Soak: cluster.Duration(150 * time.Minute)},
 		when: func(s api.UpgradeStatus) bool {
 			return s.Waits == "canary demo-worker-00 soaks before other workers follow"
 		},
@@ -173,7 +174,7 @@ var phaseRows = []phaseRow{
 		ends:    five{doneAll, doneAll, doneAll, doneLess1, "canceled: 3 nodes were upgraded" + lastLeft},
 	},
 	{
-		name: "asked between stages", strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage},
+		name: "asked between stages", strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage},
 		when:    func(s api.UpgradeStatus) bool { return s.Asks == stage2 },
 		answers: five{isPaused, isNeither, "approved: " + stage2, leaves1},
 		ends:    five{doneAll, doneAll, doneAll, doneLess1, "canceled: 3 nodes were upgraded" + lastLeft},
@@ -229,7 +230,7 @@ var phaseRows = []phaseRow{
 	},
 	{
 		name: "surge replacement under way", at: "WaitReplaced worker00", skips: "demo-worker-00",
-		strategy: plan.UpgradeStrategy{Groups: []plan.GroupStrategy{{Group: "worker", Surge: 1}}},
+		strategy: upgradeplan.UpgradeStrategy{Groups: []upgradeplan.GroupStrategy{{Group: "worker", Surge: 1}}},
 		answers:  five{isPaused, isNeither, isNothing, atWork0},
 		ends: five{doneAll, doneAll, doneAll, doneAll, "canceled: 1 node was upgraded; " +
 			"not done: demo-worker-00 (a new machine was requested; the group continues the replacement), demo-worker-01" + bothLeft},
@@ -246,8 +247,8 @@ var phaseRows = []phaseRow{
 }
 
 // laterToday is a window that opens half a day after the start of a simulated run.
-func laterToday() plan.Window {
-	return plan.Window{Start: simulatedStart.Add(12 * time.Hour).Format("15:04"), Length: cluster.Duration(time.Hour)}
+func laterToday() upgradeplan.Window {
+	return upgradeplan.Window{Start: simulatedStart.Add(12 * time.Hour).Format("15:04"), Length: cluster.Duration(time.Hour)}
 }
 
 // TestUpgradeAtEveryPhase makes each request at each moment of a rollout. It checks the answer or the reason
@@ -277,15 +278,15 @@ func TestUpgradeAtEveryPhase(t *testing.T) {
 
 // A step that was approved during a pause or outside of the maintenance window begins later.
 func TestUpgradeApprovedAtABadTime(t *testing.T) {
-	single := plan.UpgradeStrategy{SingleControlPlane: true, Approve: plan.ApproveNode}
+	single := upgradeplan.UpgradeStrategy{SingleControlPlane: true, Approve: upgradeplan.ApproveNode}
 	windowed := single
-	windowed.Windows = []plan.Window{laterToday()}
+	windowed.Windows = []upgradeplan.Window{laterToday()}
 	approve := func(env *testsuite.TestWorkflowEnvironment) {
 		env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
 	}
 	for _, c := range []struct {
 		name     string
-		strategy plan.UpgradeStrategy
+		strategy upgradeplan.UpgradeStrategy
 		asked    time.Duration
 		before   act
 		waits    string

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -38,7 +39,7 @@ func (f *fakeFleet) runFull(t *testing.T, in api.UpgradeInput, acts map[time.Dur
 func TestUpgradeWithFullHistoriesMakesProgress(t *testing.T) {
 	to := plan.Versions{Talos: v13.Talos, Schematic: v13.Schematic, Kubernetes: v14.Kubernetes}
 	f := newFleet(1, 3, v13, to)
-	next := &api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}
+	next := &api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}
 	changes := func() (n int) {
 		for _, node := range f.nodes {
 			n += f.counts["apply "+node.Name]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -23,13 +24,13 @@ func TestInstallersArePulledAhead(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		from           plan.Versions
-		groups         []plan.GroupStrategy
+		groups         []upgradeplan.GroupStrategy
 		fails, earlier bool
 		want           []string
 	}{
 		{name: "each node but the first", from: v13, want: order[1:]},
 		{name: "failing pulls", from: v13, fails: true, want: order[1:]},
-		{name: "nodes that are replaced", from: v13, groups: []plan.GroupStrategy{{Group: "worker", Surge: 1}}},
+		{name: "nodes that are replaced", from: v13, groups: []upgradeplan.GroupStrategy{{Group: "worker", Surge: 1}}},
 		{name: "a Talos that pulls during its upgrade", from: v12},
 		{name: "a run of an older release", from: v13, earlier: true},
 	} {
@@ -56,7 +57,7 @@ func TestInstallersArePulledAhead(t *testing.T) {
 				}
 				return nil
 			}
-			out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true, Groups: c.groups}}, nil)
+			out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true, Groups: c.groups}}, nil)
 			if err != nil || out.Upgraded != len(order) {
 				t.Fatalf("%+v, %v", out, err)
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -82,7 +83,7 @@ func TestContinuedUpgradeStaysDue(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
 	f.record.Due, f.nodes[3].ConfigSHA256 = []string{"groups"}, "other"
 	var meanwhile []string
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage}}, map[time.Duration]act{
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage}}, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			f.mu.Lock()
 			meanwhile = f.record.Due
@@ -315,7 +316,7 @@ func TestUpgradeContinuesWithAGroupThatCannotBeDrained(t *testing.T) {
 func TestCancelledUpgradeNamesSettings(t *testing.T) {
 	f := changing(t)
 	f.to = v14
-	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage}},
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage}},
 		map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) { env.CancelWorkflow() }})
 	if report := reportOf(err); !strings.Contains(report, "; still to do: spec.nodeGroups[db], spec.nodeGroups[batch]; ") {
 		t.Errorf("%v, %q", err, report)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -85,7 +85,8 @@ func TestUpgradeReducesGroupsInTheirTurn(t *testing.T) {
 		}
 	}
 	_, err := f.run(t, api.UpgradeInput{
-		Cluster: "demo", Removals: api.Removals{Shrink: true}, Strategy: plan.UpgradeStrategy{Approve: plan.ApproveStage, Windows: []plan.Window{laterToday()}},
+		Cluster: "demo", Removals: api.Removals{Shrink: true},
+		Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage, Windows: []upgradeplan.Window{laterToday()}},
 	}, map[time.Duration]act{
 		time.Hour: at(func(s api.UpgradeStatus) bool { return s.Asks == "reduce group worker" }, func(env *testsuite.TestWorkflowEnvironment) {
 			env.SignalWorkflow(api.SignalPause, api.UpgradeRequest{})

@@ -11,12 +11,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func TestUpgradeTalosAndKubernetes(t *testing.T) {
 	f := newFleet(3, 4, v13, v14)
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{MaxUnavailable: "50%"}}, nil)
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{MaxUnavailable: "50%"}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +122,7 @@ func TestUpgradeBlockedDrain(t *testing.T) {
 				}
 				return nil
 			}
-			out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
+			out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
 				time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 					s := upgradeStatus(t, env)
 					if !strings.Contains(s.Blocked, "pdb web") || !f.nodes[1].Cordoned {
@@ -195,7 +196,7 @@ func TestUpgradeWithADeletedMachine(t *testing.T) {
 		}
 		return nil
 	}
-	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
+	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			if s := upgradeStatus(t, env); !strings.Contains(s.Blocked, "demo-worker-00 does not answer") {
 				t.Errorf("blocked: %q", s.Blocked)

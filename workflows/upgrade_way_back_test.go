@@ -15,12 +15,13 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // brokenFleet has a bad config on some nodes. Its gate does not hold while one has it, and it stops the etcd of control planes.
-func brokenFleet(back plan.WayBack, bad ...int) (*fakeFleet, api.UpgradeInput) {
+func brokenFleet(back upgradeplan.WayBack, bad ...int) (*fakeFleet, api.UpgradeInput) {
 	f := newFleet(3, 3, v13, v13)
 	f.back = back
 	for _, i := range bad {
@@ -41,8 +42,8 @@ func brokenFleet(back plan.WayBack, bad ...int) (*fakeFleet, api.UpgradeInput) {
 		}
 		return nil
 	}
-	gate := plan.Gate{Name: "shop", Resource: "v1/configmaps", Namespace: "default", ObjectName: "shop", Expression: "true"}
-	return f, api.UpgradeInput{Cluster: "demo", Strategy: plan.UpgradeStrategy{Gates: []plan.Gate{gate}}}
+	gate := upgradeplan.Gate{Name: "shop", Resource: "v1/configmaps", Namespace: "default", ObjectName: "shop", Expression: "true"}
+	return f, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Gates: []upgradeplan.Gate{gate}}}
 }
 
 // logged returns the entries of the log that begin with one of some words.
@@ -56,7 +57,7 @@ func cancelAt(at time.Duration) map[time.Duration]act {
 
 // Broken nodes go first, and manifests follow the nodes, without which there may be no Kubernetes API.
 func TestRevertRepairsAnUnhealthyCluster(t *testing.T) {
-	f, in := brokenFleet(plan.Reverts, 0, 2, 4, 5)
+	f, in := brokenFleet(upgradeplan.Reverts, 0, 2, 4, 5)
 	f.nodes[1].ConfigSHA256, f.nodes[3].ConfigSHA256 = "harmless", "harmless"
 	f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
 	out, err := f.run(t, in, cancelAt(100*time.Hour))
@@ -76,7 +77,7 @@ func TestRevertRepairsAnUnhealthyCluster(t *testing.T) {
 func TestRevertEndsWithItsGates(t *testing.T) {
 	for name, stages := range map[string]int{"a config": 1, "extensions and a config": 2} {
 		t.Run(name, func(t *testing.T) {
-			f, in := brokenFleet(plan.Reverts, 4)
+			f, in := brokenFleet(upgradeplan.Reverts, 4)
 			if stages == 2 {
 				f.to.Schematic, f.configured = "former", func() bool { return false }
 			}
@@ -99,7 +100,7 @@ func TestRevertEndsWithItsGates(t *testing.T) {
 
 // A way back ends without a node that gives no answer, once that is skipped.
 func TestRevertSkipsASilentNode(t *testing.T) {
-	f, in := brokenFleet(plan.Reverts, 4)
+	f, in := brokenFleet(upgradeplan.Reverts, 4)
 	f.out["demo-worker-02"], f.nodes[5].Silent = true, true
 	f.problems = append(f.problems, plan.Refusal{Field: "demo-worker-02", Reason: "cannot be reached", Kind: plan.RefusedUnhealthy})
 	f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
@@ -116,9 +117,9 @@ func TestRevertSkipsASilentNode(t *testing.T) {
 // That Kubernetes had no ready node when the run began says nothing about the day of its window.
 func TestBrokenControlPlaneIsDrainedIfKubernetesServesAgain(t *testing.T) {
 	for _, again := range []bool{false, true} {
-		f, in := brokenFleet(plan.Reverts, 0)
+		f, in := brokenFleet(upgradeplan.Reverts, 0)
 		f.configsReboot = true
-		in.Strategy.Windows = []plan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}
+		in.Strategy.Windows = []upgradeplan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}
 		serve := func(ready bool) {
 			for _, n := range f.nodes[1:] {
 				n.NodeReady = ready
@@ -136,7 +137,7 @@ func TestBrokenControlPlaneIsDrainedIfKubernetesServesAgain(t *testing.T) {
 
 // Settings that no node has had go no further than the first node while a gate does not hold.
 func TestCorrectionProvesItself(t *testing.T) {
-	f, in := brokenFleet(plan.Corrects, 4, 5)
+	f, in := brokenFleet(upgradeplan.Corrects, 4, 5)
 	_, err := f.run(t, in, cancelAt(100*time.Hour))
 	if got := f.logged("apply"); !temporal.IsCanceledError(err) || !slices.Equal(got, []string{"apply demo-worker-01"}) {
 		t.Errorf("%v, %v", err, got)
@@ -153,7 +154,7 @@ func TestUnhealthyClusterRefusesOtherChanges(t *testing.T) {
 		"another problem": {func(f *fakeFleet) { f.problems = append(f.problems, plan.Refusal{Field: "store", Reason: "is full"}) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, in := brokenFleet(plan.Reverts, 4)
+			f, in := brokenFleet(upgradeplan.Reverts, 4)
 			tc.change(f)
 			_, err := f.run(t, in, nil)
 			if runbook.KindOf(err) != fault.Unsafe || runbook.ReasonOf(err) != tc.want || len(f.log) > 0 {
@@ -221,9 +222,9 @@ func TestCancelEndsInTime(t *testing.T) {
 // New machines get nothing while the first node waits for its turn.
 func TestNothingIsRecordedBeforeItsTurn(t *testing.T) {
 	talos := plan.Versions{Talos: v14.Talos, Schematic: v13.Schematic, Kubernetes: v13.Kubernetes}
-	for wait, strategy := range map[string]plan.UpgradeStrategy{
-		"window":   {Windows: []plan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}},
-		"approval": {Approve: plan.ApproveNode},
+	for wait, strategy := range map[string]upgradeplan.UpgradeStrategy{
+		"window":   {Windows: []upgradeplan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}},
+		"approval": {Approve: upgradeplan.ApproveNode},
 	} {
 		for change, to := range map[string]plan.Versions{"Talos": talos, "config": v13} {
 			t.Run(change+" waits for its "+wait, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -27,7 +27,7 @@ func TestPausedUpgradeNamesNoWindowThatHasPassed(t *testing.T) {
 			t.Errorf("paused: %t; %q until %v", s.Paused, s.Waits, s.Until)
 		}
 	}
-	strategy := plan.UpgradeStrategy{Windows: []plan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}}
+	strategy := upgradeplan.UpgradeStrategy{Windows: []upgradeplan.Window{{Start: "22:00", Length: cluster.Duration(time.Hour)}}}
 	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: strategy}, acts); !temporal.IsCanceledError(err) || len(f.log) > 0 {
 		t.Errorf("%v, %v", err, f.log)
 	}

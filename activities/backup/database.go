@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -261,7 +262,7 @@ func aheadOf(copied, last cluster.Record) cluster.Components {
 		return copied.Ahead
 	}
 	pinned := last.Pinned.KubernetesVersion
-	return plan.Ahead(copied, cluster.Components{
+	return upgradeplan.Ahead(copied, cluster.Components{
 		APIServer: cmp.Or(last.Ahead.APIServer, pinned), ControllerManager: cmp.Or(last.Ahead.ControllerManager, pinned),
 		Scheduler: cmp.Or(last.Ahead.Scheduler, pinned),
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/backupplan"
 )
 
 // PruneBackupsInput names a cluster.
@@ -81,13 +81,13 @@ func (b *Backups) PruneBackups(ctx context.Context, in PruneBackupsInput) (Prune
 // prune deletes the backups that others replace, wherever those are, except for the one with the key started.
 func (b *Backups) prune(ctx context.Context, stores []*keptBackups, spec cluster.Spec, started string, out *PruneBackupsResult) error {
 	in := map[string]*keptBackups{} // by key
-	var ages []plan.BackupAge
+	var ages []backupplan.BackupAge
 	for _, p := range stores {
 		for _, s := range p.all {
 			// Two URLs may lead to one store, and a backup must not replace itself. It counts in the first store that has it.
 			if wire.IsScheduled(s.Key) && in[s.Key] == nil {
 				in[s.Key] = p
-				age := plan.BackupAge{Name: s.Key, At: s.At, Proven: s.Sound()}
+				age := backupplan.BackupAge{Name: s.Key, At: s.At, Proven: s.Sound()}
 				if s.Proof != nil {
 					age.Members = membersOf(spec, s.Proof.EtcdSnapshot)
 				}
@@ -95,7 +95,7 @@ func (b *Backups) prune(ctx context.Context, stores []*keptBackups, spec cluster
 			}
 		}
 	}
-	for _, key := range plan.ExpiredBackups(ages, spec.Backup.Kept(b.Settings.Keep)) {
+	for _, key := range backupplan.ExpiredBackups(ages, spec.Backup.Kept(b.Settings.Keep)) {
 		if key == started {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/backupplan"
 )
 
 // Overdue returns since when a cluster is not backed up any more, nil while it is. known is the previous result, which stays if the
@@ -58,11 +58,11 @@ func (b *Backups) stopped(ctx context.Context, ref cluster.Ref, known *cluster.S
 	if err != nil {
 		return nil, err
 	}
-	times := plan.BackupTimes{Last: last, Since: schedule.Created, Every: every, Paused: schedule.Paused != ""}
+	times := backupplan.BackupTimes{Last: last, Since: schedule.Created, Every: every, Paused: schedule.Paused != ""}
 	if known.Missing() { // only a backup ends that, not a new schedule
 		times.Since = rec.CreatedAt
 	}
-	if !plan.BackupsStopped(times, b.Now()) {
+	if !backupplan.BackupsStopped(times, b.Now()) {
 		return nil, nil
 	}
 	return &cluster.StoppedBackups{Last: last, Paused: schedule.Paused}, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -29,8 +30,8 @@ type Comparison struct {
 	// Problem says why the cluster cannot get the wanted ones.
 	Problem *plan.Refusal `json:"problem,omitempty"`
 	// Warning says why its replica may lack writes.
-	Warning *plan.Refusal   `json:"warning,omitempty"`
-	Nodes   []plan.KineNode `json:"nodes,omitempty"`
+	Warning *plan.Refusal          `json:"warning,omitempty"`
+	Nodes   []upgradeplan.KineNode `json:"nodes,omitempty"`
 }
 
 // CompareDatabase compares the present values of a spec's references, and its image, with the record and with what each control plane runs.
@@ -73,7 +74,7 @@ const LossEvery = time.Minute
 func (d *Datastore) WaitDatabaseLost(ctx context.Context, in DatabaseInput) error {
 	return attempt.Poll(ctx, "watch the database", LossEvery, func(ctx context.Context) (bool, string, error) {
 		out, _, err := d.compare(ctx, CompareDatabaseInput{DatabaseInput: in})
-		return err == nil && out.Problem == nil && slices.ContainsFunc(out.Nodes, func(n plan.KineNode) bool { return n.Lost }), "", nil
+		return err == nil && out.Problem == nil && slices.ContainsFunc(out.Nodes, func(n upgradeplan.KineNode) bool { return n.Lost }), "", nil
 	})
 }
 
@@ -140,8 +141,8 @@ func (d *Datastore) checkWanted(ctx context.Context, rec cluster.Record, recorde
 // compareNodes reads the control planes. It fails if they or the record have another database than the wanted one, and can still write to it.
 func (d *Datastore) compareNodes(
 	ctx context.Context, rec cluster.Record, bundle secrets.Value, recorded, want activities.KineSettings,
-) ([]plan.KineNode, error) {
-	nodes, uses := make([]plan.KineNode, len(rec.ControlPlanes)), make([]secrets.Database, len(rec.ControlPlanes))
+) ([]upgradeplan.KineNode, error) {
+	nodes, uses := make([]upgradeplan.KineNode, len(rec.ControlPlanes)), make([]secrets.Database, len(rec.ControlPlanes))
 	_ = attempt.Each(rec.ControlPlanes, func(i int, node cluster.NodeAddress) error { // errors are in the results
 		nodes[i].Node, uses[i] = node, want.Database
 		runs, err := d.read(ctx, bundle, node)
@@ -183,9 +184,9 @@ func (d *Datastore) compareNodes(
 // checkMove fails unless a new URL leads to the replica, or to a place that the control plane can fill. reference is the recorded one,
 // which a restore reads.
 func (d *Datastore) checkMove(
-	ctx context.Context, rec cluster.Record, reference string, nodes []plan.KineNode, recorded, want activities.KineSettings,
+	ctx context.Context, rec cluster.Record, reference string, nodes []upgradeplan.KineNode, recorded, want activities.KineSettings,
 ) error {
-	if recorded.Database.Equal(want.Database) || !rec.RestoresReplica() && slices.ContainsFunc(nodes, func(n plan.KineNode) bool { return n.Serves }) {
+	if recorded.Database.Equal(want.Database) || !rec.RestoresReplica() && slices.ContainsFunc(nodes, func(n upgradeplan.KineNode) bool { return n.Serves }) {
 		return nil
 	}
 	var former cluster.ReplicaState // before the other, which may be the same with a new key

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -174,7 +175,7 @@ func (d *Datastore) RequireDatabase(ctx context.Context, in RequireDatabaseInput
 		return nil
 	}
 	f := fault.New(fault.Unsafe, "", "the Kubernetes API needs its database, and nothing was changed: %v; bring the database back, or if it has a new URL, "+
-		"first run: %s", cause, string(plan.RemedyApply)) // as text: it is not the first choice
+		"first run: %s", cause, string(driftplan.RemedyApply)) // as text: it is not the first choice
 	f.Reason = fault.Unhealthy
 	return f
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -22,15 +24,15 @@ type CompareCloudInput struct {
 	// Cloud replaces that of the record, whose credentials may have been exchanged.
 	Cloud cluster.Cloud `json:"cloud,omitzero"`
 	// Groups are those that have answered, Members their machines.
-	Groups  []string            `json:"groups,omitempty"`
-	Members []plan.GroupMachine `json:"members,omitempty"`
+	Groups  []string                 `json:"groups,omitempty"`
+	Members []driftplan.GroupMachine `json:"members,omitempty"`
 	// ControlPlanes are those to which the endpoint forwards. It is not compared while there are none.
 	ControlPlanes []cloud.Member `json:"controlPlanes,omitempty"`
 }
 
 // CompareCloudResult says how the cloud differs from a cluster's record.
 type CompareCloudResult struct {
-	Differences []plan.Difference `json:"differences,omitempty"`
+	Differences []driftplan.Difference `json:"differences,omitempty"`
 	// Unknown says what could not be compared, and why.
 	Unknown []string `json:"unknown,omitempty"`
 	// Steps are those whose resources EnsureResource corrects; Have are the resources of the cluster.
@@ -39,7 +41,7 @@ type CompareCloudResult struct {
 	// Members says that SyncEndpoint would change the endpoint.
 	Members bool `json:"members,omitempty"`
 	// Gone are the machines of node groups that were deleted without Ichor.
-	Gone []plan.GroupMachine `json:"gone,omitempty"`
+	Gone []driftplan.GroupMachine `json:"gone,omitempty"`
 	// LeftEtcd names the control planes that stay out of the endpoint, as after an interrupted replacement. Their API servers
 	// would pass the check of a load balancer, and fail requests.
 	LeftEtcd []string `json:"leftEtcd,omitempty"`
@@ -78,7 +80,7 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 			out.Unknown = append(out.Unknown, "the disks of machines: "+err.Error())
 		}
 	}
-	listed := make([]plan.CloudMachine, len(machines))
+	listed := make([]driftplan.CloudMachine, len(machines))
 	for i, m := range machines {
 		listed[i] = shown(m, rec.Spec.Cloud)
 	}
@@ -86,9 +88,9 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	for i, m := range in.Members {
 		in.Members[i].Former = m.Former || slices.Contains(former, m.ID)
 	}
-	out.Differences = plan.MachineDrift(rec.Ref.Name, rec.Spec, in.Groups, in.Members, listed)
+	out.Differences = driftplan.MachineDrift(rec.Ref.Name, rec.Spec, in.Groups, in.Members, listed)
 	for _, m := range in.Members {
-		if m.Joined && m.Group != cluster.ControlPlaneGroup && !slices.ContainsFunc(listed, func(l plan.CloudMachine) bool { return l.ID == m.ID }) {
+		if m.Joined && m.Group != cluster.ControlPlaneGroup && !slices.ContainsFunc(listed, func(l driftplan.CloudMachine) bool { return l.ID == m.ID }) {
 			out.Gone = append(out.Gone, m)
 		}
 	}
@@ -102,7 +104,7 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 }
 
 // addFaults adds those of a pool's machines. The comparison of nodes names those that do not answer.
-func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []plan.GroupMachine, out *CompareCloudResult) error {
+func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []driftplan.GroupMachine, out *CompareCloudResult) error {
 	var names []string
 	for _, m := range members {
 		if m.Joined {
@@ -112,19 +114,19 @@ func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []pla
 	found, err := activities.MachineFaults(ctx, d.Clouds, rec.Spec.Cloud, rec.Ref, names)
 	for _, name := range plan.SortedKeys(found) {
 		for _, f := range found[name] {
-			out.Differences = append(out.Differences, plan.FaultDrift(f))
+			out.Differences = append(out.Differences, poolplan.FaultDrift(f))
 		}
 	}
 	return err
 }
 
 // shown returns what a cloud shows of a machine. A pool only repeats the zone that a group has asked for, or that an import has assumed.
-func shown(m cloud.Machine, c cluster.Cloud) plan.CloudMachine {
+func shown(m cloud.Machine, c cluster.Cloud) driftplan.CloudMachine {
 	if catalog.Of(c).NoPlacement {
 		m.Zone = ""
 	}
 	d := m.Details
-	return plan.CloudMachine{
+	return driftplan.CloudMachine{
 		ID: m.Ref.ID, Flavor: m.Flavor, Zone: m.Zone, Image: m.ImageID, DiskGiB: d.DiskGiB, Stopped: m.State == cloud.MachineStopped,
 		Detailed: d.Known, Spot: d.Spot, AntiAffinity: d.InPlacementGroup, Networks: strings.Fields(d.Networks),
 	}
@@ -210,7 +212,7 @@ func (n *networkComparison) addExisting(ctx context.Context, s cloud.Step) (bool
 	}
 	found, err := n.infra.EnsureResource(ctx, cloud.EnsureResourceRequest{Owner: n.owner(), Step: s, Have: n.out.Have})
 	if fault.Is(err, fault.Invalid) {
-		n.out.Differences = append(n.out.Differences, plan.Difference{Where: s.Title, What: fault.MessageOf(err), Remedy: remedy.RestoreExisting()})
+		n.out.Differences = append(n.out.Differences, driftplan.Difference{Where: s.Title, What: fault.MessageOf(err), Remedy: remedy.RestoreExisting()})
 		return true, nil
 	}
 	if err == nil && found.Resource != nil {
@@ -222,9 +224,9 @@ func (n *networkComparison) addExisting(ctx context.Context, s cloud.Step) (bool
 // missing adds a resource that was deleted. One that only needs others is made again; another load balancer would have
 // another address, and another network none of the machines.
 func (n *networkComparison) missing(s cloud.Step, balanced bool) {
-	d := plan.Difference{Where: s.Title, What: "was deleted", Remedy: remedy.SecondCluster, Check: plan.CheckNetwork}
+	d := driftplan.Difference{Where: s.Title, What: "was deleted", Remedy: remedy.SecondCluster, Check: plan.CheckNetwork}
 	if len(s.Needs) > 0 && (!balanced || n.infra.EndpointHost(n.out.Have) != "") {
-		d.Remedy, d.Correctable = plan.RemedyApply, true
+		d.Remedy, d.Correctable = driftplan.RemedyApply, true
 		n.out.Steps = append(n.out.Steps, s)
 	}
 	n.out.Differences = append(n.out.Differences, d)
@@ -236,9 +238,9 @@ func (n *networkComparison) add(ctx context.Context, by plan.Check, where string
 		n.out.Unknown = append(n.out.Unknown, where+": "+err.Error())
 	}
 	for _, f := range found {
-		d := plan.Difference{Where: where, What: f.Text, Remedy: f.ByHand, Check: by}
+		d := driftplan.Difference{Where: where, What: f.Text, Remedy: f.ByHand, Check: by}
 		if f.ByHand == "" {
-			d.Remedy, d.Correctable, corrects = plan.RemedyApply, true, true
+			d.Remedy, d.Correctable, corrects = driftplan.RemedyApply, true, true
 		}
 		n.out.Differences = append(n.out.Differences, d)
 	}

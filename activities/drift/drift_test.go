@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -54,7 +54,7 @@ func (d *driftedCloud) CompareMembers(context.Context, cloud.SyncMembersRequest)
 	return d.deviations["members"], d.err
 }
 
-func driftLines(all []plan.Difference) []string {
+func driftLines(all []driftplan.Difference) []string {
 	out := []string{}
 	for _, d := range all {
 		out = append(out, fmt.Sprintf("%s %t", d, d.Correctable))
@@ -67,7 +67,7 @@ func TestCompareCloud(t *testing.T) {
 	s.Rec.FormerAdmins = []string{"198.51.100.0/24"}
 	in := CompareCloudInput{Ref: fixture.Ref, ControlPlanes: []cloud.Member{{Name: "demo-cp-1"}}}
 	for _, u := range fixture.All {
-		in.Members = append(in.Members, plan.GroupMachine{ID: u.Node.MachineID, Name: u.Node.Name, Group: u.Group, Joined: true})
+		in.Members = append(in.Members, driftplan.GroupMachine{ID: u.Node.MachineID, Name: u.Node.Name, Group: u.Group, Joined: true})
 	}
 	in.Groups = []string{"cp", "worker"}
 	resource := func(kind string) cloud.Resource { return cloud.Resource{Kind: kind, Key: kind, ID: kind + "-1"} }
@@ -163,7 +163,7 @@ func TestCompareObjects(t *testing.T) {
 	if diff := cmp.Diff(want, driftLines(out.Differences)); diff != "" || err != nil || len(out.Unknown) != 1 {
 		t.Errorf("(-want +got):\n%s%q, %v", diff, out.Unknown, err)
 	}
-	if diff := cmp.Diff([]string{want[0], want[3]}, driftLines(plan.Unmet(out.Differences))); diff != "" || out.Differences[1].Manifest != "cni" {
+	if diff := cmp.Diff([]string{want[0], want[3]}, driftLines(driftplan.Unmet(out.Differences))); diff != "" || out.Differences[1].Manifest != "cni" {
 		t.Errorf("other values are tolerated, and what is missing is not (-want +got):\n%s%+v", diff, out.Differences)
 	}
 	s.KubeErr = fault.New(fault.Unavailable, "list", "no answer")

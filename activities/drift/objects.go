@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 )
 
 // CompareObjectsInput names a cluster.
@@ -25,7 +26,7 @@ type CompareObjectsInput struct {
 
 // CompareObjectsResult says how the objects in a cluster differ from its record.
 type CompareObjectsResult struct {
-	Differences []plan.Difference `json:"differences,omitempty"`
+	Differences []driftplan.Difference `json:"differences,omitempty"`
 	// Unknown says what could not be compared, and why.
 	Unknown []string `json:"unknown,omitempty"`
 	// Omitted counts the differences beyond the size limit.
@@ -50,7 +51,7 @@ func (d *Drift) CompareObjects(ctx context.Context, in CompareObjectsInput) (Com
 	c := &objectComparison{Drift: d, api: api, rec: rec}
 	for _, n := range nodes {
 		if group := groupOfNode(rec, n.Name); group != "" {
-			c.add(plan.NodeObjectDrift(n.Name, rec.Spec, group, n.Labels, n.Taints)...)
+			c.add(driftplan.NodeObjectDrift(n.Name, rec.Spec, group, n.Labels, n.Taints)...)
 		}
 	}
 	for _, m := range rec.Spec.Manifests {
@@ -76,7 +77,7 @@ type objectComparison struct {
 	out CompareObjectsResult
 }
 
-func (c *objectComparison) add(found ...plan.Difference) {
+func (c *objectComparison) add(found ...driftplan.Difference) {
 	for _, d := range found {
 		if len(c.out.Differences) >= wire.MostObjects {
 			if c.out.Omitted++; d.Tolerated {
@@ -106,7 +107,7 @@ func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 	if err != nil {
 		c.unknown(name, err)
 	}
-	c.objects(name+", ", plan.Difference{Remedy: plan.RemedyRestore, Manifest: m.Name, Check: plan.CheckManifests}, changes)
+	c.objects(name+", ", driftplan.Difference{Remedy: driftplan.RemedyRestore, Manifest: m.Name, Check: plan.CheckManifests}, changes)
 }
 
 // addon is manifest for the release of an addon.
@@ -119,11 +120,11 @@ func (c *objectComparison) addon(ctx context.Context, a cluster.Addon) {
 	if err != nil {
 		c.unknown("addon "+a.Name, err)
 	}
-	c.objects("addon "+a.Name+", ", plan.Difference{Remedy: plan.RemedyRestore, Check: plan.CheckAddons}, changes)
+	c.objects("addon "+a.Name+", ", driftplan.Difference{Remedy: driftplan.RemedyRestore, Check: plan.CheckAddons}, changes)
 }
 
 // objects adds the objects that would be created or changed. Controllers set fields, and delete Jobs and Pods that have ended.
-func (c *objectComparison) objects(of string, base plan.Difference, changes []cluster.ObjectChange) {
+func (c *objectComparison) objects(of string, base driftplan.Difference, changes []cluster.ObjectChange) {
 	for _, o := range changes {
 		d := base
 		d.Where = of + o.String()
@@ -162,7 +163,7 @@ func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 		return
 	}
 	for _, o := range changes {
-		d := plan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: plan.RemedyRestore, Check: plan.CheckSecrets}
+		d := driftplan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: driftplan.RemedyRestore, Check: plan.CheckSecrets}
 		if o.Change == cluster.ChangeChanged {
 			d.What, d.Tolerated = "has another value of "+s.Key, true
 		}
@@ -193,7 +194,7 @@ func (c *objectComparison) bootstrap(ctx context.Context, in CompareObjectsInput
 	if err != nil {
 		c.unknown(what, err)
 	}
-	c.objects("", plan.Difference{Remedy: plan.RemedyApply, Correctable: true}, changes)
+	c.objects("", driftplan.Difference{Remedy: driftplan.RemedyApply, Correctable: true}, changes)
 }
 
 // groupOfNode returns the group of a node, empty for nodes of other origin and of groups that the spec lacks.

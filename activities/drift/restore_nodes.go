@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 )
 
 // RestoreNodesInput names a cluster.
@@ -26,7 +26,7 @@ type RestoreNodesResult struct {
 	Changed []string `json:"changed,omitempty"`
 }
 
-// RestoreNodes gives Node objects the labels and taints of their groups that they lack, as far as plan.IsRestored
+// RestoreNodes gives Node objects the labels and taints of their groups that they lack, as far as driftplan.IsRestored
 // allows, and releases those that ended workflows have left held, or cordoned for the removal of a node group that the record has
 // again. It needs the lock of the cluster, so that no holder starts again meanwhile. Safe to repeat.
 func (d *Drift) RestoreNodes(ctx context.Context, in RestoreNodesInput) (RestoreNodesResult, error) {
@@ -48,8 +48,8 @@ func (d *Drift) RestoreNodes(ctx context.Context, in RestoreNodesInput) (Restore
 		if group == "" {
 			continue
 		}
-		labels, taints := plan.MissingNodeSettings(rec.Spec, group, n.Labels, n.Taints)
-		taints = slices.DeleteFunc(taints, func(t cluster.Taint) bool { return !in.AllTaints && !plan.IsRestored(t) })
+		labels, taints := driftplan.MissingNodeSettings(rec.Spec, group, n.Labels, n.Taints)
+		taints = slices.DeleteFunc(taints, func(t cluster.Taint) bool { return !in.AllTaints && !driftplan.IsRestored(t) })
 		left, err := d.Kube.HoldIsLeft(ctx, n, nodes)
 		if err != nil {
 			return out, err

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // sizeTimeout limits reading the size of an installer, so that a registry that only nodes can reach
@@ -124,7 +125,7 @@ func (c *findings) pulled() []installer {
 	}
 	for _, s := range c.in.Stages {
 		for _, t := range c.in.Nodes {
-			if s.Kind == plan.StageTalos {
+			if s.Kind == upgradeplan.StageTalos {
 				add(c.installerOf(s.To, t), t)
 			}
 		}
@@ -199,7 +200,7 @@ func (c *findings) need(t wire.UpgradeTarget) (int64, string) {
 		images = controlPlaneImages
 	}
 	for _, s := range c.in.Stages {
-		if s.Kind == plan.StageKubernetes {
+		if s.Kind == upgradeplan.StageKubernetes {
 			part(int64(images)*componentImage, fmt.Sprintf("%d images of Kubernetes %s, by estimate", images, s.To.Kubernetes))
 		}
 	}

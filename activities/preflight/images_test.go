@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -65,9 +66,9 @@ func TestInstallersOfEveryGroupAreChecked(t *testing.T) {
 			first: b, last: b, want: []string{"v1.13.5 c", "v1.13.5 b", "v1.14.1 c", "v1.14.1 b"},
 			change: func(in *CheckUpgradeInput) {
 				in.Last.Pinned.Schematic, in.Last.Pinned.InstallerImage = schematicC, fakeInstaller+schematicC+":v1.14.1"
-				in.Stages = []plan.Stage{
-					{Kind: plan.StageTalos, From: v("v1.13.5", fixture.SchematicA, "v1.35.1"), To: v("v1.13.5", schematicC, "v1.35.1")},
-					{Kind: plan.StageTalos, From: v("v1.13.5", schematicC, "v1.35.1"), To: v("v1.14.1", schematicC, "v1.36.2")},
+				in.Stages = []upgradeplan.Stage{
+					{Kind: upgradeplan.StageTalos, From: v("v1.13.5", fixture.SchematicA, "v1.35.1"), To: v("v1.13.5", schematicC, "v1.35.1")},
+					{Kind: upgradeplan.StageTalos, From: v("v1.13.5", schematicC, "v1.35.1"), To: v("v1.14.1", schematicC, "v1.36.2")},
 				}
 			},
 		},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // kubernetes checks what the Kubernetes API reports: removed APIs, disruption budgets, the
@@ -35,7 +35,7 @@ func (c *findings) kubernetes(ctx context.Context) {
 // removedAPIs checks each Kubernetes minor on the way.
 func (c *findings) removedAPIs(ctx context.Context, api activities.KubeAPI) {
 	for _, s := range c.in.Stages {
-		if s.Kind != plan.StageKubernetes || cluster.MinorOf(s.From.Kubernetes) == cluster.MinorOf(s.To.Kubernetes) {
+		if s.Kind != upgradeplan.StageKubernetes || cluster.MinorOf(s.From.Kubernetes) == cluster.MinorOf(s.To.Kubernetes) {
 			continue
 		}
 		found, err := api.RemovedAPIs(ctx, s.From.Kubernetes, s.To.Kubernetes)
@@ -56,7 +56,7 @@ func (c *findings) budgets(ctx context.Context, api activities.KubeAPI) {
 	}
 	drains := func(node string) bool {
 		if c.in.Drained == nil {
-			return slices.ContainsFunc(c.in.Stages, plan.Stage.Drains)
+			return slices.ContainsFunc(c.in.Stages, upgradeplan.Stage.Drains)
 		}
 		return slices.Contains(c.in.Drained, node)
 	}
@@ -85,4 +85,4 @@ func (c *findings) autoscaler(ctx context.Context, api activities.KubeAPI) {
 }
 
 // GateField is the field of the refusal for a health gate.
-func GateField(g plan.Gate) string { return "gate " + g.Name }
+func GateField(g upgradeplan.Gate) string { return "gate " + g.Name }

@@ -9,13 +9,14 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // leaders checks that the controller manager and the scheduler have leaders before versions change. Other changes may be their cure.
 // What does not answer is reported by the check of the nodes.
 func (c *findings) leaders(ctx context.Context) {
 	i := slices.IndexFunc(c.in.Nodes, func(t wire.UpgradeTarget) bool { return t.Role == cluster.RoleControlPlane })
-	raises := slices.ContainsFunc(c.in.Stages, plan.Stage.RaisesVersions)
+	raises := slices.ContainsFunc(c.in.Stages, upgradeplan.Stage.RaisesVersions)
 	if i < 0 || !raises || len(c.out.Problems) > 0 {
 		return
 	}
@@ -48,7 +49,7 @@ func (c *findings) mayCureLeader(ctx context.Context) bool {
 	return err == nil && slices.ContainsFunc(c.unready, func(node string) bool {
 		pods, _ := api.SystemPods(ctx, node) // without an answer, the change is refused
 		return slices.ContainsFunc(pods, func(p cluster.SystemPod) bool {
-			return (p.Of == plan.ComponentControllerManager || p.Of == plan.ComponentScheduler) && p.Lacks != "" && p.Exit != ""
+			return (p.Of == upgradeplan.ComponentControllerManager || p.Of == upgradeplan.ComponentScheduler) && p.Lacks != "" && p.Exit != ""
 		})
 	})
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // keepsImage reports what a node would lose by the installers of the upgrade, or would not get.
@@ -20,7 +22,8 @@ func (c *findings) keepsImage(t wire.UpgradeTarget, f cluster.NodeFacts) {
 		return
 	}
 	for _, s := range c.in.Stages {
-		if why := plan.WrongInstaller(name, own.Installer, s.To.Talos); s.Kind == plan.StageTalos && why != "" && !plan.Newer(f.Version, s.To.Talos) {
+		if why := poolplan.WrongInstaller(name, own.Installer, s.To.Talos); s.Kind == upgradeplan.StageTalos && why != "" &&
+			!plan.Newer(f.Version, s.To.Talos) {
 			if s.To.Talos != last.TalosVersion {
 				why += ", and upgrade to that version first"
 			}
@@ -29,7 +32,7 @@ func (c *findings) keepsImage(t wire.UpgradeTarget, f cluster.NodeFacts) {
 		}
 	}
 	_, hadOwn := c.rec.Pinned.OwnImageOf(name)
-	switch why := plan.LosesBuild(c.after(), name, f.Schematic, f.BootID); {
+	switch why := poolplan.LosesBuild(c.after(), name, f.Schematic, f.BootID); {
 	case why != "":
 		c.problem(name, "%s", why)
 	case f.Schematic == "" && len(f.Extensions) > 0 && gets.Schematic == c.rec.Nodes[name].Imported.CountsAs:

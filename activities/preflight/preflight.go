@@ -11,6 +11,8 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -57,11 +59,11 @@ func (c *findings) warning(field, format string, args ...any) {
 
 // CheckUpgradeInput is the plan of an upgrade.
 type CheckUpgradeInput struct {
-	Ref      cluster.Ref          `json:"ref"`
-	Nodes    []wire.UpgradeTarget `json:"nodes"`
-	Stages   []plan.Stage         `json:"legs"`
-	Last     wire.PinnedStage     `json:"last"` // the last of Stages
-	Strategy plan.UpgradeStrategy `json:"strategy"`
+	Ref      cluster.Ref                 `json:"ref"`
+	Nodes    []wire.UpgradeTarget        `json:"nodes"`
+	Stages   []upgradeplan.Stage         `json:"legs"`
+	Last     wire.PinnedStage            `json:"last"` // the last of Stages
+	Strategy upgradeplan.UpgradeStrategy `json:"strategy"`
 	// Drained are the names of the nodes that the stages drain. Older releases send nil, which means all.
 	Drained []string `json:"drained,omitzero"`
 	// Grows means that the upgrade first adds control planes, so that there are at least three.
@@ -73,8 +75,8 @@ type CheckUpgradeInput struct {
 	// Runs has the lowest versions that the nodes of each group run.
 	Runs map[string]plan.Versions `json:"runs,omitempty"`
 	// MayReorder says that the caller carries out the Early of the result. Early is that of the calls for other nodes.
-	MayReorder bool               `json:"mayReorder,omitempty"`
-	Early      []plan.EarlyConfig `json:"early,omitempty"`
+	MayReorder bool                      `json:"mayReorder,omitempty"`
+	Early      []upgradeplan.EarlyConfig `json:"early,omitempty"`
 	// ConfigsFirst asks for the wanted configs before all stages, unless a version on the way refuses them.
 	ConfigsFirst bool `json:"configsFirst,omitempty"`
 	// OnlyNodes leaves out the checks that depend on neither Nodes nor Drained: a call for other nodes has made them.
@@ -86,7 +88,7 @@ type CheckUpgradeResult struct {
 	Problems []plan.Refusal `json:"problems,omitempty"`
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// Early are the changes of configs with which the stages pass.
-	Early []plan.EarlyConfig `json:"early,omitempty"`
+	Early []upgradeplan.EarlyConfig `json:"early,omitempty"`
 	// Corrects says that the cluster is unhealthy, and that the change may cure a component that does not run.
 	Corrects bool `json:"corrects,omitempty"`
 }
@@ -102,8 +104,8 @@ func (p *Preflight) CheckUpgrade(ctx context.Context, in CheckUpgradeInput) (Che
 	}
 	c := &findings{Preflight: p, in: in, rec: rec, bundle: bundle}
 	c.out.Problems = append(c.out.Problems, in.Groups...)
-	if r := rec.Rotation; r != nil && plan.WorkersAhead(*r) && (in.Drained == nil || len(in.Drained) > 0) {
-		c.problem(string(r.Secret), "its replacement is not finished, so %s; first run: %s", plan.WorkersAheadHarm,
+	if r := rec.Rotation; r != nil && rotationplan.WorkersAhead(*r) && (in.Drained == nil || len(in.Drained) > 0) {
+		c.problem(string(r.Secret), "its replacement is not finished, so %s; first run: %s", rotationplan.WorkersAheadHarm,
 			remedy.ContinueRotation(in.Ref.Name, string(r.Secret)))
 	}
 	for _, step := range []struct {
@@ -270,7 +272,7 @@ func (c *findings) replica(ctx context.Context) {
 	}
 	report, advice := c.unhealthy, ""
 	switch {
-	case slices.ContainsFunc(c.in.Stages, func(s plan.Stage) bool { return s.Kind != plan.StageConfig }):
+	case slices.ContainsFunc(c.in.Stages, func(s upgradeplan.Stage) bool { return s.Kind != upgradeplan.StageConfig }):
 	case readable:
 		report = c.warning
 	default:

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -25,10 +26,10 @@ func checkInput(s *fixture.Cluster) CheckUpgradeInput {
 	}
 	return CheckUpgradeInput{
 		Ref: fixture.Ref, Nodes: fixture.All, Last: wire.PinnedStage{Spec: s.Rec.Spec, Pinned: frozen},
-		Stages: []plan.Stage{
-			{Kind: plan.StageTalos, From: v("v1.13.5", "v1.35.1"), To: v("v1.13.9", "v1.35.1")},
-			{Kind: plan.StageTalos, From: v("v1.13.9", "v1.35.1"), To: v("v1.14.1", "v1.35.1")},
-			{Kind: plan.StageKubernetes, From: v("v1.14.1", "v1.35.1"), To: v("v1.14.1", "v1.36.2")},
+		Stages: []upgradeplan.Stage{
+			{Kind: upgradeplan.StageTalos, From: v("v1.13.5", "v1.35.1"), To: v("v1.13.9", "v1.35.1")},
+			{Kind: upgradeplan.StageTalos, From: v("v1.13.9", "v1.35.1"), To: v("v1.14.1", "v1.35.1")},
+			{Kind: upgradeplan.StageKubernetes, From: v("v1.14.1", "v1.35.1"), To: v("v1.14.1", "v1.36.2")},
 		},
 	}
 }
@@ -176,7 +177,7 @@ func TestCheckUpgradeSaysEverything(t *testing.T) {
 		}, field: "apps/web", words: "allows no eviction"},
 		{name: "autoscaler", set: func(s *fixture.Cluster, _ *CheckUpgradeInput) { s.Scaler = "v1.34.2" }, field: "autoscaler", words: "v1.34", warning: true},
 		{name: "gate", set: func(s *fixture.Cluster, in *CheckUpgradeInput) {
-			in.Strategy.Gates = []plan.Gate{{Name: "shop"}}
+			in.Strategy.Gates = []upgradeplan.Gate{{Name: "shop"}}
 			s.Gates["shop"] = fault.New(fault.NotYet, "gate", "2 of 3 replicas")
 		}, field: "gate shop", words: "is failing: gate: 2 of 3 replicas"},
 		{name: "group", set: func(_ *fixture.Cluster, in *CheckUpgradeInput) {
@@ -266,17 +267,17 @@ func TestCheckUpgradeWarnsOfOtherBudgets(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		holds   []string
-		stage   plan.StageKind
+		stage   upgradeplan.StageKind
 		node    string // of the stage; none for a workflow of an older release
 		refused bool
 	}{
-		{name: "its node is drained", holds: []string{"a", "b"}, stage: plan.StageTalos, node: "b", refused: true},
-		{name: "its node is replaced", holds: []string{"a"}, stage: plan.StageMachines, node: "a", refused: true},
-		{name: "another node is drained", holds: []string{"a"}, stage: plan.StageTalos, node: "b"},
-		{name: "an operator may release it", stage: plan.StageTalos, node: "a"},
-		{name: "nothing is drained", holds: []string{"a"}, stage: plan.StageKubernetes, node: "a"},
-		{name: "older release", holds: []string{"a"}, stage: plan.StageTalos, refused: true},
-		{name: "older release, nothing is drained", holds: []string{"a"}, stage: plan.StageKubernetes},
+		{name: "its node is drained", holds: []string{"a", "b"}, stage: upgradeplan.StageTalos, node: "b", refused: true},
+		{name: "its node is replaced", holds: []string{"a"}, stage: upgradeplan.StageMachines, node: "a", refused: true},
+		{name: "another node is drained", holds: []string{"a"}, stage: upgradeplan.StageTalos, node: "b"},
+		{name: "an operator may release it", stage: upgradeplan.StageTalos, node: "a"},
+		{name: "nothing is drained", holds: []string{"a"}, stage: upgradeplan.StageKubernetes, node: "a"},
+		{name: "older release", holds: []string{"a"}, stage: upgradeplan.StageTalos, refused: true},
+		{name: "older release, nothing is drained", holds: []string{"a"}, stage: upgradeplan.StageKubernetes},
 	} {
 		s := fixture.New()
 		s.Stuck = stuckOn(tc.holds...)
@@ -284,7 +285,9 @@ func TestCheckUpgradeWarnsOfOtherBudgets(t *testing.T) {
 		in.Stages = in.Stages[2:]
 		in.Stages[0].Kind = tc.stage
 		if tc.node != "" {
-			in.Drained = plan.UpgradePlan{Stages: []plan.StagePlan{{Stage: in.Stages[0], Nodes: []plan.RolloutNode{{Name: tc.node}}}}}.DrainedNodes()
+			in.Drained = upgradeplan.UpgradePlan{
+				Stages: []upgradeplan.StagePlan{{Stage: in.Stages[0], Nodes: []upgradeplan.RolloutNode{{Name: tc.node}}}},
+			}.DrainedNodes()
 		}
 		out, err := fixture.Act(t, activitiesOf(s).CheckUpgrade, in)
 		fixture.WantType(t, err, "")

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -31,7 +32,7 @@ func (c *findings) configs(ctx context.Context) {
 // corrections finds out whether a change takes a setting from an unhealthy cluster with which one of its components does not run. An
 // upgrade of an earlier release may have finished with it. Configs that cannot be checked have been reported.
 func (c *findings) corrections(ctx context.Context) {
-	if !c.in.MayReorder || len(c.in.Stages) == 0 || !c.isUnhealthy() || slices.ContainsFunc(c.in.Stages, plan.Stage.RaisesVersions) {
+	if !c.in.MayReorder || len(c.in.Stages) == 0 || !c.isUnhealthy() || slices.ContainsFunc(c.in.Stages, upgradeplan.Stage.RaisesVersions) {
 		return
 	}
 	k := c.stageCheck()
@@ -48,7 +49,7 @@ func (c *findings) isUnhealthy() bool {
 }
 
 func (c *findings) stageCheck() *stageCheck {
-	return &stageCheck{findings: c, recorded: plan.WithConfigs(c.in.Last.Spec, c.rec.Spec)}
+	return &stageCheck{findings: c, recorded: upgradeplan.WithConfigs(c.in.Last.Spec, c.rec.Spec)}
 }
 
 // stageCheck judges the configs of stages.
@@ -62,7 +63,7 @@ type stageCheck struct {
 
 // verdict is what a stage refuses of the configs that nodes have in it; nothing if all stages pass.
 type verdict struct {
-	stage    plan.Stage
+	stage    upgradeplan.Stage
 	spec     cluster.Spec
 	settings []cluster.RefusedSetting
 	problems []plan.Refusal
@@ -101,7 +102,7 @@ func (k *stageCheck) order(ctx context.Context) error {
 	var late verdict // why the wanted configs cannot come first
 	if k.in.ConfigsFirst {
 		const why = "machine configs change first, since they may correct the unfinished upgrade"
-		first := []plan.EarlyConfig{{Before: k.in.Stages[0].To, Wanted: true, Reason: why}}
+		first := []upgradeplan.EarlyConfig{{Before: k.in.Stages[0].To, Wanted: true, Reason: why}}
 		if late, err = k.walk(ctx, first); err != nil || late.passes() {
 			k.out.Early = first
 			return err
@@ -131,7 +132,7 @@ func (k *stageCheck) order(ctx context.Context) error {
 // judgeWanted judges the wanted configs with the wanted versions. A change that keeps the versions may keep what is refused already.
 func (k *stageCheck) judgeWanted(ctx context.Context) (verdict, error) {
 	v, err := k.judgeLast(ctx, k.in.Last.Spec)
-	if err != nil || v.passes() || slices.ContainsFunc(k.in.Stages, plan.Stage.RaisesVersions) {
+	if err != nil || v.passes() || slices.ContainsFunc(k.in.Stages, upgradeplan.Stage.RaisesVersions) {
 		return v, err
 	}
 	had, err := k.judgeLast(ctx, k.recorded)
@@ -144,7 +145,7 @@ func (k *stageCheck) judgeWanted(ctx context.Context) (verdict, error) {
 // judgeLast judges the configs of a spec with the wanted versions.
 func (k *stageCheck) judgeLast(ctx context.Context, spec cluster.Spec) (verdict, error) {
 	final := activities.VersionsOf(k.in.Last.Pinned)
-	return k.judge(ctx, plan.Stage{Kind: plan.StageConfig, From: final, To: final}, spec)
+	return k.judge(ctx, upgradeplan.Stage{Kind: upgradeplan.StageConfig, From: final, To: final}, spec)
 }
 
 // changeBefore adds a change of configs after which a stage passes, if there is one: the wanted configs, or, while the older versions
@@ -153,10 +154,12 @@ func (k *stageCheck) changeBefore(ctx context.Context, refused verdict) (found b
 	if !k.in.MayReorder || !refused.stage.Installs() {
 		return false, nil
 	}
-	e := plan.EarlyConfig{Before: refused.stage.To, Wanted: true, Reason: "machine configs change first, since the next stage refuses " + refused.names()}
+	e := upgradeplan.EarlyConfig{
+		Before: refused.stage.To, Wanted: true, Reason: "machine configs change first, since the next stage refuses " + refused.names(),
+	}
 	v, err := k.walk(ctx, append(slices.Clip(k.out.Early), e))
 	if err == nil && !v.passes() {
-		if !slices.ContainsFunc(k.in.Stages, func(s plan.Stage) bool { return s.Kind == plan.StageConfig }) {
+		if !slices.ContainsFunc(k.in.Stages, func(s upgradeplan.Stage) bool { return s.Kind == upgradeplan.StageConfig }) {
 			return false, nil // no stage would bring the wanted configs afterwards
 		}
 		e.Wanted, e.Reason = false, "removes only "+refused.names()+", which the next stage refuses; the other changes need newer versions"
@@ -193,13 +196,13 @@ func (k *stageCheck) without(ctx context.Context, v verdict) (map[string]cluster
 }
 
 // walk returns the verdict of the first stage that does not pass, with some early changes.
-func (k *stageCheck) walk(ctx context.Context, early []plan.EarlyConfig) (v verdict, err error) {
+func (k *stageCheck) walk(ctx context.Context, early []upgradeplan.EarlyConfig) (v verdict, err error) {
 	spec, configured := k.recorded, false
-	for _, s := range plan.WithEarlyConfigs(k.in.Stages, early, activities.VersionsOf(k.rec.Pinned)) {
+	for _, s := range upgradeplan.WithEarlyConfigs(k.in.Stages, early, activities.VersionsOf(k.rec.Pinned)) {
 		if !s.Installs() && s.Early == nil {
 			break // the wanted configs with the wanted versions have been judged
 		}
-		spec, configured = s.Configs(spec, k.in.Last.Spec), configured || s.Kind != plan.StageTalos
+		spec, configured = s.Configs(spec, k.in.Last.Spec), configured || s.Kind != upgradeplan.StageTalos
 		v, err = k.judge(ctx, s, spec)
 		if err == nil && v.passes() && !configured && s.From.Talos != s.To.Talos {
 			err = k.judgeRunning(ctx, &v)
@@ -213,7 +216,7 @@ func (k *stageCheck) walk(ctx context.Context, early []plan.EarlyConfig) (v verd
 
 // judge renders a config for each kind of node. Components judge their settings one by one, so while some are newer than
 // others, each is as before the stage or as after it.
-func (k *stageCheck) judge(ctx context.Context, s plan.Stage, spec cluster.Spec) (verdict, error) {
+func (k *stageCheck) judge(ctx context.Context, s upgradeplan.Stage, spec cluster.Spec) (verdict, error) {
 	v := verdict{stage: s, spec: spec}
 	pool, err := activities.ReadPool(ctx, k.Store, k.in.Ref, spec.Cloud)
 	if err != nil {

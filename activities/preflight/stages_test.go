@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -25,11 +26,11 @@ func TestConfigsOfEachStage(t *testing.T) {
 		return plan.Versions{Talos: talos, Schematic: fixture.SchematicA, Kubernetes: kubernetes}
 	}
 	final := v("v1.14.1", "v1.37.0")
-	stages := []plan.Stage{
-		{Kind: plan.StageTalos, From: v("v1.13.5", "v1.35.1"), To: v("v1.14.1", "v1.35.1")},
-		{Kind: plan.StageKubernetes, From: v("v1.14.1", "v1.35.1"), To: v("v1.14.1", "v1.36.2")},
-		{Kind: plan.StageKubernetes, From: v("v1.14.1", "v1.36.2"), To: final},
-		{Kind: plan.StageConfig, From: final, To: final},
+	stages := []upgradeplan.Stage{
+		{Kind: upgradeplan.StageTalos, From: v("v1.13.5", "v1.35.1"), To: v("v1.14.1", "v1.35.1")},
+		{Kind: upgradeplan.StageKubernetes, From: v("v1.14.1", "v1.35.1"), To: v("v1.14.1", "v1.36.2")},
+		{Kind: upgradeplan.StageKubernetes, From: v("v1.14.1", "v1.36.2"), To: final},
+		{Kind: upgradeplan.StageConfig, From: final, To: final},
 	}
 	for _, tc := range []struct {
 		name, have, runs, want string
@@ -90,7 +91,7 @@ func TestConfigsOfEachStage(t *testing.T) {
 			}
 			var order []string
 			spec := s.Rec.Spec
-			for _, stage := range plan.WithEarlyConfigs(stages, out.Early, stages[0].From) {
+			for _, stage := range upgradeplan.WithEarlyConfigs(stages, out.Early, stages[0].From) {
 				spec = stage.Configs(spec, in.Last.Spec)
 				if p := spec.NodeGroups[0].Patches[0]; stage.Installs() {
 					order = append(order, string(stage.Kind))

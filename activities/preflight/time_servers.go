@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -19,7 +20,7 @@ const firstWithNTS = "v1.14.0-alpha.0"
 // timeServers warns of nodes that begin to use NTS with this upgrade. The configs that Ichor generates name a time server, imported
 // ones need not. A node boots its new Talos with the config that it has.
 func (c *findings) timeServers(ctx context.Context) {
-	begins := func(s plan.Stage) bool {
+	begins := func(s upgradeplan.Stage) bool {
 		return plan.Newer(firstWithNTS, s.From.Talos) && !plan.Newer(firstWithNTS, s.To.Talos)
 	}
 	if !slices.ContainsFunc(c.in.Stages, begins) {

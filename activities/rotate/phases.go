@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -31,7 +31,7 @@ func (a *Rotations) BeginRotation(ctx context.Context, in BeginRotationInput) (c
 		switch r := rec.Rotation; {
 		case r != nil && r.Secret == in.Secret:
 			return false, nil
-		case r != nil && !plan.ChangedNothing(*r):
+		case r != nil && !rotationplan.ChangedNothing(*r):
 			return false, fault.New(fault.Conflict, op, "the replacement of %s is not finished", r.Secret)
 		}
 		if err := activities.Upgradeable(*rec); err != nil {
@@ -65,7 +65,7 @@ func (a *Rotations) swap(ctx context.Context, ref cluster.Ref, change func(*clus
 // AdvanceRotationInput names the next step of a rotation.
 type AdvanceRotationInput struct {
 	RotationInput
-	Step plan.RotationStep `json:"step"`
+	Step rotationplan.RotationStep `json:"step"`
 }
 
 // AdvanceRotation records a step, with the base config and the bundle that fit it: from then on new machines get that config, and Ichor's own
@@ -78,7 +78,7 @@ func (a *Rotations) AdvanceRotation(ctx context.Context, in AdvanceRotationInput
 		if rec.Rotation == nil || rec.Rotation.ID != in.ID {
 			return false, fault.New(fault.Conflict, op, "the record has another rotation, or none")
 		}
-		next, ok := plan.RecordStep(*rec.Rotation, in.Step)
+		next, ok := rotationplan.RecordStep(*rec.Rotation, in.Step)
 		switch {
 		case !ok:
 			return false, fault.New(fault.Internal, op, "the step %s of %s would skip another", in.Step.Phase, in.Step.Role)
@@ -90,7 +90,7 @@ func (a *Rotations) AdvanceRotation(ctx context.Context, in AdvanceRotationInput
 			return false, err
 		}
 		if next.Secret == cluster.EncryptionKey && in.Step.Phase == cluster.RotationDrop {
-			plan.KeepKeys(rec)
+			rotationplan.KeepKeys(rec)
 		}
 		if rec.Pinned.BaseConfig, err = a.phaseConfig(ctx, *rec, next, v, in.Step); err != nil {
 			return false, err
@@ -106,7 +106,7 @@ func (a *Rotations) AdvanceRotation(ctx context.Context, in AdvanceRotationInput
 
 // phaseConfig stores the base config of a role in a phase, and returns those of all roles.
 func (a *Rotations) phaseConfig(
-	ctx context.Context, rec cluster.Record, r cluster.Rotation, v activities.SecretVersions, step plan.RotationStep,
+	ctx context.Context, rec cluster.Record, r cluster.Rotation, v activities.SecretVersions, step rotationplan.RotationStep,
 ) ([]cluster.BaseConfig,
 	error,
 ) {
@@ -119,7 +119,7 @@ func (a *Rotations) phaseConfig(
 		if err != nil {
 			return nil, err
 		}
-		body, err := a.Secrets.Config(base, r.Secret, v, plan.SecretsOf(step.Phase))
+		body, err := a.Secrets.Config(base, r.Secret, v, rotationplan.SecretsOf(step.Phase))
 		if err != nil {
 			return nil, err
 		}
@@ -142,8 +142,8 @@ func (a *Rotations) storeBase(ctx context.Context, ref cluster.Ref, from cluster
 
 // clientBundle returns the key of the bundle for Ichor's own clients.
 func (a *Rotations) clientBundle(ctx context.Context, ref cluster.Ref, r cluster.Rotation, v activities.SecretVersions) (string, error) {
-	phase := plan.ClientPhase(r)
-	versions := plan.SecretsOf(phase)
+	phase := rotationplan.ClientPhase(r)
+	versions := rotationplan.SecretsOf(phase)
 	isAuthority := r.Secret == cluster.TalosCA || r.Secret == cluster.KubernetesCA
 	switch {
 	case isAuthority && len(versions) > 1:
@@ -153,7 +153,7 @@ func (a *Rotations) clientBundle(ctx context.Context, ref cluster.Ref, r cluster
 		}
 		key, _, err := a.Store.EnsureObject(ctx, ref, "rotation-"+r.ID+"-"+string(phase), bundle)
 		return key, err
-	case versions[0] == plan.NewSecret:
+	case versions[0] == rotationplan.NewSecret:
 		return r.New, nil
 	}
 	return r.Old, nil
@@ -167,8 +167,8 @@ func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (clust
 		if r == nil || r.ID != in.ID {
 			return false, nil
 		}
-		steps := plan.RotationSteps(r.Secret)
-		if last := steps[len(steps)-1]; !plan.IsRecorded(*r, last) {
+		steps := rotationplan.RotationSteps(r.Secret)
+		if last := steps[len(steps)-1]; !rotationplan.IsRecorded(*r, last) {
 			return false, fault.New(fault.Internal, "finish the rotation", "the step %s of %s is not done yet", last.Phase, last.Role)
 		}
 		rec.Rotation = nil
@@ -210,9 +210,9 @@ func (a *Rotations) AcceptFormerKeys(ctx context.Context, in RotationInput) (clu
 		rec.Pinned.BaseConfig = configs
 		switch r := rec.Rotation; {
 		case r == nil:
-			rec.Rotation = plan.AcceptingKeys(*rec, in.ID, a.Now())
+			rec.Rotation = rotationplan.AcceptingKeys(*rec, in.ID, a.Now())
 		case r.Secret == cluster.EncryptionKey && r.ControlPlanes == cluster.RotationDrop:
-			rec.Rotation = plan.EncryptAgain(*r)
+			rec.Rotation = rotationplan.EncryptAgain(*r)
 		}
 		return true, nil
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -41,7 +42,7 @@ func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (Pla
 	if err := activities.Upgradeable(rec); err != nil {
 		return out, err
 	}
-	if rec.Rotation != nil && plan.ChangedNothing(*rec.Rotation) {
+	if rec.Rotation != nil && rotationplan.ChangedNothing(*rec.Rotation) {
 		rec.Rotation = nil
 	}
 	out.Record = rec
@@ -56,7 +57,7 @@ func (a *Rotations) PlanRotation(ctx context.Context, in PlanRotationInput) (Pla
 	}
 	var refused activities.ProblemList
 	for _, name := range wanted {
-		why := plan.NotRotatable(rec.Pinned, name)
+		why := rotationplan.NotRotatable(rec.Pinned, name)
 		if why == "" && (rec.Rotation == nil || rec.Rotation.Secret != name) { // that of a rotation in progress was checked when it began
 			if why, err = a.hindered(ctx, rec, name); err != nil {
 				return out, err
@@ -101,7 +102,7 @@ func (a *Rotations) hindered(ctx context.Context, rec cluster.Record, name clust
 		return "", err
 	}
 	for _, phase := range []cluster.RotationPhase{cluster.RotationUse, cluster.RotationDrop} {
-		order := plan.SecretsOf(phase)
+		order := rotationplan.SecretsOf(phase)
 		r := activities.NewRenderer(a.Store, a.Configs, rec, bundle)
 		for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
 			base, err := r.Base(ctx, role)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -23,18 +23,18 @@ func (freshConfigs) Base(_ cluster.Record, bundle secrets.Value, role cluster.Ro
 // encryption key has encrypted.
 func TestRecoveryKeepsRotatedSecrets(t *testing.T) {
 	for _, name := range cluster.SecretNames() {
-		for n := range len(plan.RotationSteps(name)) + 1 {
+		for n := range len(rotationplan.RotationSteps(name)) + 1 {
 			t.Run(fmt.Sprint(name, " ", n), func(t *testing.T) {
 				s := fixture.New()
 				advanced(t, s, name, n)
 				was := *s.Rec.Rotation
 				configs := recoveredConfigs(t, s)
 				for i, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
-					phase := plan.PhaseOf(was, role)
+					phase := rotationplan.PhaseOf(was, role)
 					if name == cluster.EncryptionKey && phase == cluster.RotationDrop {
 						phase = cluster.RotationUse // the backup may be older
 					}
-					if has := strings.Contains(configs[i], versionsText(name, plan.SecretsOf(phase))); has != (phase != "") {
+					if has := strings.Contains(configs[i], versionsText(name, rotationplan.SecretsOf(phase))); has != (phase != "") {
 						t.Errorf("the %s has %q in phase %q", role, configs[i], phase)
 					}
 					if !strings.HasPrefix(configs[i], s.Objects["bundle"]) {
@@ -53,7 +53,7 @@ func TestRecoveryAcceptsFormerKeys(t *testing.T) {
 		t.Errorf("without former keys: %q, %+v", configs[0], s.Rec.Rotation)
 	}
 	s = fixture.New()
-	advanced(t, s, cluster.EncryptionKey, len(plan.RotationSteps(cluster.EncryptionKey)))
+	advanced(t, s, cluster.EncryptionKey, len(rotationplan.RotationSteps(cluster.EncryptionKey)))
 	if _, err := fixture.Act(t, rotationsOf(s).FinishRotation, rotationID); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 )
 
 // RevokeSecretResult has what is still accepted.
@@ -88,14 +88,14 @@ func (a *Rotations) RevokeAgain(ctx context.Context, in RevokeAgainInput) error 
 
 // revokeToken keeps the old token unless machines can join with the new one.
 func (a *Rotations) revokeToken(ctx context.Context, r rotating, api RotationAPI) ([]string, error) {
-	want := func(version plan.SecretVersion, accepted bool, otherwise string) error {
+	want := func(version rotationplan.SecretVersion, accepted bool, otherwise string) error {
 		ok, err := a.accepts(ctx, api, r, version)
 		if err == nil && ok != accepted {
 			err = fault.New(fault.NotYet, "try a bootstrap token", "%s", otherwise)
 		}
 		return err
 	}
-	if err := want(plan.NewSecret, true, "the API refuses the new token"); err != nil {
+	if err := want(rotationplan.NewSecret, true, "the API refuses the new token"); err != nil {
 		return nil, err
 	}
 	former, err := a.Secrets.Credential(r.versions.Old, r.Secret)
@@ -110,7 +110,7 @@ func (a *Rotations) revokeToken(ctx context.Context, r rotating, api RotationAPI
 	if err != nil {
 		return nil, err
 	}
-	return wire.FirstOf(others, wire.MostNames), want(plan.OldSecret, false, "the API still accepts the old token")
+	return wire.FirstOf(others, wire.MostNames), want(rotationplan.OldSecret, false, "the API still accepts the old token")
 }
 
 func (a *Rotations) revokeAuthority(ctx context.Context, r rotating, api RotationAPI) error {

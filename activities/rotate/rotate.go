@@ -8,7 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -31,9 +31,9 @@ type RotatingSecrets interface {
 	// Renew returns a bundle in which one secret is a new one.
 	Renew(bundle secrets.Value, contract string, name cluster.SecretName) (secrets.Value, error)
 	// Client returns the bundle for clients that show a certificate of one version of an authority, and trust others.
-	Client(v activities.SecretVersions, name cluster.SecretName, shows plan.SecretVersion, trusts []plan.SecretVersion) (secrets.Value, error)
+	Client(v activities.SecretVersions, name cluster.SecretName, shows rotationplan.SecretVersion, trusts []rotationplan.SecretVersion) (secrets.Value, error)
 	// Has reports whether a complete config has the versions that Config has put into its base.
-	Has(config secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []plan.SecretVersion) (bool, error)
+	Has(config secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []rotationplan.SecretVersion) (bool, error)
 	// Authority returns the certificate of a bundle's kubernetes-ca or aggregator-ca, as PEM, and TokenKey the id of its service account key.
 	Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error)
 	TokenKey(bundle secrets.Value) (string, error)

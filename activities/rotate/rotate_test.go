@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -21,28 +21,32 @@ type fixtureSecrets struct {
 	RotatingSecrets
 	*fixture.Cluster
 	// accepts are the versions whose clients a node accepts; the first signed its certificate.
-	accepts []plan.SecretVersion
+	accepts []rotationplan.SecretVersion
 }
 
 func (fixtureSecrets) Renew(bundle secrets.Value, _ string, name cluster.SecretName) (secrets.Value, error) {
 	return secrets.NewValue([]byte(string(bundle.Reveal()) + " new-" + string(name))), nil
 }
 
-func (fixtureSecrets) Client(_ activities.SecretVersions, _ cluster.SecretName, shows plan.SecretVersion, trusts []plan.SecretVersion) (secrets.Value, error) {
+func (fixtureSecrets) Client(
+	_ activities.SecretVersions, _ cluster.SecretName, shows rotationplan.SecretVersion, trusts []rotationplan.SecretVersion,
+) (secrets.Value, error) {
 	return secrets.NewValue(fmt.Appendf(nil, "%s shows %s trusts %s", fixture.Canary, shows, trusts)), nil
 }
 
-func (fixtureSecrets) Config(base secrets.Value, name cluster.SecretName, _ activities.SecretVersions, order []plan.SecretVersion) (secrets.Value, error) {
+func (fixtureSecrets) Config(
+	base secrets.Value, name cluster.SecretName, _ activities.SecretVersions, order []rotationplan.SecretVersion,
+) (secrets.Value, error) {
 	fields := slices.DeleteFunc(strings.Fields(string(base.Reveal())), func(f string) bool { return strings.HasPrefix(f, string(name)+"=") })
 	return secrets.NewValue([]byte(strings.Join(append(fields, versionsText(name, order)), " "))), nil
 }
 
-func versionsText(name cluster.SecretName, order []plan.SecretVersion) string {
+func versionsText(name cluster.SecretName, order []rotationplan.SecretVersion) string {
 	return strings.ReplaceAll(fmt.Sprintf("%s=%s", name, order), " ", ",")
 }
 
 // Has finds the last setting, as a patch comes after the base.
-func (fixtureSecrets) Has(config secrets.Value, name cluster.SecretName, _ activities.SecretVersions, order []plan.SecretVersion) (bool, error) {
+func (fixtureSecrets) Has(config secrets.Value, name cluster.SecretName, _ activities.SecretVersions, order []rotationplan.SecretVersion) (bool, error) {
 	text := string(config.Reveal())
 	return strings.HasPrefix(text[strings.LastIndex(text, string(name)+"="):], versionsText(name, order)), nil
 }
@@ -63,13 +67,13 @@ func (s fixtureSecrets) Probe(_ context.Context, bundle secrets.Value, address s
 		return cluster.NodeProbe{}, err
 	}
 	if !strings.Contains(trusts, string(s.accepts[0])) ||
-		!slices.ContainsFunc(s.accepts, func(v plan.SecretVersion) bool { return strings.Contains(text, "shows "+string(v)) }) {
+		!slices.ContainsFunc(s.accepts, func(v rotationplan.SecretVersion) bool { return strings.Contains(text, "shows "+string(v)) }) {
 		return cluster.NodeProbe{}, fault.New(fault.Unauthorized, "probe", "the certificate is refused")
 	}
 	return cluster.NodeProbe{}, nil
 }
 
-func rotationsOf(s *fixture.Cluster, accepts ...plan.SecretVersion) *Rotations {
+func rotationsOf(s *fixture.Cluster, accepts ...rotationplan.SecretVersion) *Rotations {
 	u := s.Activities()
 	made := fixtureSecrets{Cluster: s, accepts: accepts}
 	return &Rotations{
@@ -96,7 +100,7 @@ func advanceAll(ctx context.Context, r *Rotations, name cluster.SecretName, n in
 	if _, err := r.BeginRotation(ctx, BeginRotationInput{RotationInput: rotationID, Secret: name, From: "bundle"}); err != nil {
 		return err
 	}
-	for _, s := range plan.RotationSteps(name)[:n] {
+	for _, s := range rotationplan.RotationSteps(name)[:n] {
 		if _, err := r.AdvanceRotation(ctx, AdvanceRotationInput{RotationInput: rotationID, Step: s}); err != nil {
 			return err
 		}
@@ -112,7 +116,7 @@ func advanced(t *testing.T, s *fixture.Cluster, name cluster.SecretName, n int) 
 // The record gets the base configs and the bundle of each phase, whatever happens to the worker.
 func TestRotationAtEveryMoment(t *testing.T) {
 	for _, name := range cluster.SecretNames() {
-		for n := range len(plan.RotationSteps(name)) + 1 {
+		for n := range len(rotationplan.RotationSteps(name)) + 1 {
 			t.Run(fmt.Sprint(name, " ", n), func(t *testing.T) {
 				fixture.EveryMoment(t, fixture.New, func(ctx context.Context, s *fixture.Cluster) error { return advanceAll(ctx, rotationsOf(s), name, n) },
 					func(t *testing.T, s *fixture.Cluster) {
@@ -127,8 +131,8 @@ func TestRotationAtEveryMoment(t *testing.T) {
 func wantPhases(t *testing.T, s *fixture.Cluster, name cluster.SecretName, steps int) {
 	t.Helper()
 	want := cluster.Rotation{Secret: name}
-	for _, step := range plan.RotationSteps(name)[:steps] {
-		want, _ = plan.RecordStep(want, step)
+	for _, step := range rotationplan.RotationSteps(name)[:steps] {
+		want, _ = rotationplan.RecordStep(want, step)
 	}
 	r := s.Rec.Rotation
 	if r == nil || r.ID != "r1" || r.Old != "bundle" || r.ControlPlanes != want.ControlPlanes || r.Workers != want.Workers {
@@ -136,18 +140,18 @@ func wantPhases(t *testing.T, s *fixture.Cluster, name cluster.SecretName, steps
 	}
 	for i, phase := range []cluster.RotationPhase{want.ControlPlanes, want.Workers} {
 		base := s.Objects[s.Rec.Pinned.BaseConfig[i].Ref]
-		if has := strings.Contains(base, versionsText(name, plan.SecretsOf(phase))); has != (phase != "") {
+		if has := strings.Contains(base, versionsText(name, rotationplan.SecretsOf(phase))); has != (phase != "") {
 			t.Errorf("base config %q in phase %q", base, phase)
 		}
 	}
 	bundle := s.Objects[s.Rec.Pinned.Bundle]
-	shows := plan.SecretsOf(plan.ClientPhase(want))
+	shows := rotationplan.SecretsOf(rotationplan.ClientPhase(want))
 	switch authority := name == cluster.TalosCA || name == cluster.KubernetesCA; {
 	case authority && len(shows) > 1:
 		if !strings.Contains(bundle, "shows "+string(shows[0])) {
 			t.Errorf("clients have %q, want one that shows the %s", bundle, shows[0])
 		}
-	case strings.Contains(bundle, "new-"+string(name)) != (shows[0] == plan.NewSecret):
+	case strings.Contains(bundle, "new-"+string(name)) != (shows[0] == rotationplan.NewSecret):
 		t.Errorf("clients have %q, want the %s", bundle, shows[0])
 	}
 	if dropped := name == cluster.EncryptionKey && want.ControlPlanes == cluster.RotationDrop; (len(s.Rec.FormerKeys) == 1) != dropped {
@@ -159,12 +163,12 @@ func wantPhases(t *testing.T, s *fixture.Cluster, name cluster.SecretName, steps
 func TestRotationRefused(t *testing.T) {
 	s := fixture.New()
 	r := rotationsOf(s)
-	steps := plan.RotationSteps(cluster.TalosCA)
+	steps := rotationplan.RotationSteps(cluster.TalosCA)
 	begin := func(id string, name cluster.SecretName, from string) error {
 		_, err := fixture.Act(t, r.BeginRotation, BeginRotationInput{RotationInput: RotationInput{Ref: fixture.Ref, ID: id}, Secret: name, From: from})
 		return err
 	}
-	advance := func(id string, step plan.RotationStep) error {
+	advance := func(id string, step rotationplan.RotationStep) error {
 		_, err := fixture.Act(t, r.AdvanceRotation, AdvanceRotationInput{RotationInput: RotationInput{Ref: fixture.Ref, ID: id}, Step: step})
 		return err
 	}
@@ -251,7 +255,7 @@ func TestProveRotation(t *testing.T) {
 		for _, has := range append([]cluster.RotationPhase{""}, phases...) {
 			s := fixture.New()
 			advanced(t, s, cluster.TalosCA, 1)
-			r := rotationsOf(s, plan.SecretsOf(has)...)
+			r := rotationsOf(s, rotationplan.SecretsOf(has)...)
 			o, err := r.open(t.Context(), rotationID)
 			if err != nil {
 				t.Fatal(err)
@@ -270,12 +274,12 @@ func TestProveRotation(t *testing.T) {
 // A node that does not answer proves nothing, least of all that it refuses the old secret.
 func TestSilentNodeProvesNothing(t *testing.T) {
 	s := fixture.New()
-	advanced(t, s, cluster.TalosCA, len(plan.RotationSteps(cluster.TalosCA)))
+	advanced(t, s, cluster.TalosCA, len(rotationplan.RotationSteps(cluster.TalosCA)))
 	s.Nodes[fixture.Workers[0].Node.Address].Err = fault.New(fault.Unavailable, "dial", "no answer")
 	fixture.WantType(t, fixture.Do(t, func(ctx context.Context, in ProveRotationInput) error {
 		ctx, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 		defer cancel()
-		return rotationsOf(s, plan.NewSecret).ProveRotation(ctx, in)
+		return rotationsOf(s, rotationplan.NewSecret).ProveRotation(ctx, in)
 	}, ProveRotationInput{RotationInput: rotationID, Target: fixture.Workers[0], Phase: cluster.RotationDrop}), fault.Unavailable)
 }
 
@@ -300,7 +304,7 @@ func TestAcceptFormerKeys(t *testing.T) {
 	})
 	// The snapshot may have Secrets of the key that an unfinished rotation has dropped.
 	dropped := fixture.New()
-	advanced(t, dropped, cluster.EncryptionKey, len(plan.RotationSteps(cluster.EncryptionKey)))
+	advanced(t, dropped, cluster.EncryptionKey, len(rotationplan.RotationSteps(cluster.EncryptionKey)))
 	if rec, err := fixture.Act(t, rotationsOf(dropped).AcceptFormerKeys, RotationInput{Ref: fixture.Ref, ID: "restored"}); err != nil || rec.Rotation == nil ||
 		rec.Rotation.ID != rotationID.ID || rec.Rotation.ControlPlanes != cluster.RotationUse {
 		t.Errorf("while the old key is dropped: %+v, %v", rec.Rotation, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -110,7 +110,7 @@ func (p *proof) takesToken(ctx context.Context) (string, error) {
 	if err != nil {
 		return "it does not answer", err
 	}
-	if why := plan.KeepsMachineToken(seen.Version); why != "" {
+	if why := rotationplan.KeepsMachineToken(seen.Version); why != "" {
 		return "", fault.New(fault.Invalid, "replace the "+string(p.Secret), "%s", why)
 	}
 	return "", nil
@@ -142,7 +142,7 @@ func (p *proof) restarted(ctx context.Context) (string, error) {
 
 // connections tries credentials of both authorities.
 func (p *proof) connections(ctx context.Context, connect func(context.Context, secrets.Value) error) (string, error) {
-	for _, try := range plan.RotationProofs(p.in.Phase) {
+	for _, try := range rotationplan.RotationProofs(p.in.Phase) {
 		bundle, err := p.Secrets.Client(p.versions, p.Secret, try.Shows, try.Trusts)
 		if err != nil {
 			return "", err
@@ -193,23 +193,23 @@ func (p *proof) credentials(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
-	used := plan.SecretsOf(p.in.Phase)[0]
+	used := rotationplan.SecretsOf(p.in.Phase)[0]
 	if ok, err := p.accepts(ctx, api, p.rotating, used); err != nil || !ok {
 		return fmt.Sprintf("its API server does not accept the %s %s", used, p.Secret), err
 	}
 	if p.in.Phase != cluster.RotationDrop {
 		return "", nil
 	}
-	if ok, err := p.accepts(ctx, api, p.rotating, plan.OldSecret); err != nil || ok {
+	if ok, err := p.accepts(ctx, api, p.rotating, rotationplan.OldSecret); err != nil || ok {
 		return "its API server does not refuse the old " + string(p.Secret), err
 	}
 	return "", nil
 }
 
 // accepts tries a credential of one version of the secret.
-func (a *Rotations) accepts(ctx context.Context, api RotationAPI, r rotating, version plan.SecretVersion) (bool, error) {
+func (a *Rotations) accepts(ctx context.Context, api RotationAPI, r rotating, version rotationplan.SecretVersion) (bool, error) {
 	bundle := r.versions.Old
-	if version == plan.NewSecret {
+	if version == rotationplan.NewSecret {
 		bundle = r.versions.New
 	}
 	credential, err := a.Secrets.Credential(bundle, r.Secret)
@@ -231,8 +231,8 @@ func (p *proof) tokenKeys(ctx context.Context) (string, error) {
 	if err != nil {
 		return activities.APISilent, err
 	}
-	order := plan.SecretsOf(p.in.Phase)
-	for version, bundle := range map[plan.SecretVersion]secrets.Value{plan.OldSecret: p.versions.Old, plan.NewSecret: p.versions.New} {
+	order := rotationplan.SecretsOf(p.in.Phase)
+	for version, bundle := range map[rotationplan.SecretVersion]secrets.Value{rotationplan.OldSecret: p.versions.Old, rotationplan.NewSecret: p.versions.New} {
 		id, err := p.Secrets.TokenKey(bundle)
 		if err != nil {
 			return "", err

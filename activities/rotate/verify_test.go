@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -18,7 +18,7 @@ type fixtureObjects struct {
 	RotationAPI
 	heartbeat time.Time
 	// accepted are the versions whose credentials the API server accepts.
-	accepted []plan.SecretVersion
+	accepted []rotationplan.SecretVersion
 }
 
 func (o *fixtureObjects) OpenRotation(context.Context, cluster.Record, secrets.Value, string) (RotationAPI, error) {
@@ -54,29 +54,29 @@ func TestWorkerProvesItsRestartedKubelet(t *testing.T) {
 
 func (fixtureSecrets) Credential(bundle secrets.Value, name cluster.SecretName) (secrets.Value, error) {
 	if strings.Contains(string(bundle.Reveal()), "new-"+string(name)) {
-		return secrets.NewValue([]byte(plan.NewSecret)), nil
+		return secrets.NewValue([]byte(rotationplan.NewSecret)), nil
 	}
-	return secrets.NewValue([]byte(plan.OldSecret)), nil
+	return secrets.NewValue([]byte(rotationplan.OldSecret)), nil
 }
 
 func (o *fixtureObjects) Accepts(_ context.Context, _ cluster.SecretName, credential secrets.Value) (bool, error) {
-	return slices.Contains(o.accepted, plan.SecretVersion(credential.Reveal())), nil
+	return slices.Contains(o.accepted, rotationplan.SecretVersion(credential.Reveal())), nil
 }
 
 // An API server proves the version in use, whether or not its config has room for two, and at last that it refuses the old one.
 func TestAPIServerProvesCredentials(t *testing.T) {
-	const old, renewed = plan.OldSecret, plan.NewSecret
+	const old, renewed = rotationplan.OldSecret, rotationplan.NewSecret
 	for _, tc := range []struct {
 		phase    cluster.RotationPhase
-		accepted []plan.SecretVersion
+		accepted []rotationplan.SecretVersion
 		proven   bool
 	}{
-		{cluster.RotationAccept, []plan.SecretVersion{old}, true},
-		{cluster.RotationUse, []plan.SecretVersion{old}, false},
-		{cluster.RotationUse, []plan.SecretVersion{renewed}, true},
-		{cluster.RotationDrop, []plan.SecretVersion{old, renewed}, false},
+		{cluster.RotationAccept, []rotationplan.SecretVersion{old}, true},
+		{cluster.RotationUse, []rotationplan.SecretVersion{old}, false},
+		{cluster.RotationUse, []rotationplan.SecretVersion{renewed}, true},
+		{cluster.RotationDrop, []rotationplan.SecretVersion{old, renewed}, false},
 		{cluster.RotationDrop, nil, false},
-		{cluster.RotationDrop, []plan.SecretVersion{renewed}, true},
+		{cluster.RotationDrop, []rotationplan.SecretVersion{renewed}, true},
 	} {
 		s := fixture.New()
 		advanced(t, s, cluster.AggregatorCA, 1)

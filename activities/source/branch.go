@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 )
 
 // readBranch reads the newest commit. With again it also reads one that it knows, since the settings may have changed.
-func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, again bool) error {
+func (s *Sources) readBranch(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus, again bool) error {
 	head, err := s.head(ctx, src)
 	if ctx.Err() != nil {
 		return ctx.Err() // this worker stops, which says nothing about the repository
@@ -35,13 +35,13 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 	}
 	switch {
 	case again:
-		status.Retry = cluster.CommitRetry{}
+		status.Retry = gitops.CommitRetry{}
 	case head == status.Retry.Commit:
 		if s.Now().Before(status.Retry.After) {
 			return nil
 		}
 	case head == status.Head && status.Rules >= rules:
-		status.Unreachable, status.Since, status.Retry = "", time.Time{}, cluster.CommitRetry{}
+		status.Unreachable, status.Since, status.Retry = "", time.Time{}, gitops.CommitRetry{}
 		return nil
 	}
 	found, err := s.fetch(ctx, src, status)
@@ -50,7 +50,7 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 	}
 	if err != nil {
 		if fault.Is(err, fault.NotYet) { // the read has made progress, so the next run goes on at once
-			status.Retry, status.Since = cluster.CommitRetry{}, time.Time{}
+			status.Retry, status.Since = gitops.CommitRetry{}, time.Time{}
 		}
 		s.readLater(status, head)
 		s.unreachable(status, err)
@@ -62,7 +62,7 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 	if slices.ContainsFunc(found.Files, func(f SpecFile) bool { return f.Unread }) {
 		s.readLater(status, found.Commit.ID)
 	} else {
-		status.Retry, status.Rules = cluster.CommitRetry{}, rules
+		status.Retry, status.Rules = gitops.CommitRetry{}, rules
 	}
 	if found.Refused != "" {
 		return nil
@@ -84,10 +84,10 @@ func (s *Sources) readBranch(ctx context.Context, src cluster.GitSource, status 
 }
 
 // noteWarnings notes the waves without clusters, and then the warnings of the files.
-func noteWarnings(status *cluster.SourceStatus, ofFiles []string) {
+func noteWarnings(status *gitops.SourceStatus, ofFiles []string) {
 	var labels []map[string]string
 	for _, c := range status.Clusters {
-		if c.State != cluster.FollowMissing {
+		if c.State != gitops.FollowMissing {
 			labels = append(labels, c.Labels)
 		}
 	}
@@ -101,14 +101,14 @@ func noteWarnings(status *cluster.SourceStatus, ofFiles []string) {
 	status.Warnings = all
 }
 
-func (s *Sources) head(ctx context.Context, src cluster.GitSource) (string, error) {
+func (s *Sources) head(ctx context.Context, src gitops.GitSource) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
 	return s.Git.Head(ctx, src)
 }
 
 // fetch reads the newest commit, which has to follow the last one or the one that an operator has accepted.
-func (s *Sources) fetch(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus) (SourceFiles, error) {
+func (s *Sources) fetch(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus) (SourceFiles, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	var earlier []string
@@ -120,7 +120,7 @@ func (s *Sources) fetch(ctx context.Context, src cluster.GitSource, status *clus
 	return s.Git.Read(ctx, src, earlier)
 }
 
-func (s *Sources) unreachable(status *cluster.SourceStatus, err error) {
+func (s *Sources) unreachable(status *gitops.SourceStatus, err error) {
 	if status.Since.IsZero() {
 		status.Since = s.Now().UTC()
 	}
@@ -128,9 +128,9 @@ func (s *Sources) unreachable(status *cluster.SourceStatus, err error) {
 }
 
 // readLater lets a commit be read again: first by the next run, then after a minute, and after twice as long each time.
-func (s *Sources) readLater(status *cluster.SourceStatus, commit string) {
+func (s *Sources) readLater(status *gitops.SourceStatus, commit string) {
 	if status.Retry.Commit != commit {
-		status.Retry = cluster.CommitRetry{Commit: commit}
+		status.Retry = gitops.CommitRetry{Commit: commit}
 	}
 	r := &status.Retry
 	r.After = s.Now().UTC()

@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -23,30 +22,30 @@ const (
 )
 
 // commitStatus returns what the commit should say about a cluster. Success means that the cluster is as its file says, and has not failed in a wave.
-func commitStatus(c cluster.FollowedCluster) cluster.CommitStatus {
+func commitStatus(c gitops.FollowedCluster) gitops.CommitStatus {
 	// Files whose cluster has no readable name cannot be mistaken for one: they end with .yaml, .yml or .json.
-	out := cluster.CommitStatus{Commit: c.Changed, Context: "ichor/" + cmp.Or(c.Name, c.File)}
+	out := gitops.CommitStatus{Commit: c.Changed, Context: "ichor/" + cmp.Or(c.Name, c.File)}
 	// A status that an earlier release has written lacks Changed. Commit is not that in which a file broke or vanished.
-	if out.Commit == "" && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
+	if out.Commit == "" && c.State != gitops.FollowInvalid && c.State != gitops.FollowMissing {
 		out.Commit = c.Commit
 	}
 	switch c.State {
-	case cluster.FollowWaiting, cluster.FollowHeld, cluster.FollowApplying, cluster.FollowApproval:
-		out.State = cluster.CommitPending
-	case cluster.FollowApplied:
-		out.State = cluster.CommitSuccess
-	case cluster.FollowRefused, cluster.FollowFailed, cluster.FollowStopped, cluster.FollowInvalid, cluster.FollowMissing, cluster.FollowDeleted:
-		out.State = cluster.CommitFailure
+	case gitops.FollowWaiting, gitops.FollowHeld, gitops.FollowApplying, gitops.FollowApproval:
+		out.State = gitops.CommitPending
+	case gitops.FollowApplied:
+		out.State = gitops.CommitSuccess
+	case gitops.FollowRefused, gitops.FollowFailed, gitops.FollowStopped, gitops.FollowInvalid, gitops.FollowMissing, gitops.FollowDeleted:
+		out.State = gitops.CommitFailure
 	}
 	text := string(c.State)
 	switch {
-	case c.State == cluster.FollowHeld: // its message changes with each check, and servers limit the statuses of a commit
+	case c.State == gitops.FollowHeld: // its message changes with each check, and servers limit the statuses of a commit
 		text = strings.TrimSuffix("held in wave "+c.Wave, " in wave ")
-		if c.Turn.Reason == cluster.HoldHalted || c.Turn.Reason == cluster.HoldSkipped {
+		if c.Turn.Reason == gitops.HoldHalted || c.Turn.Reason == gitops.HoldSkipped {
 			text += ": " + string(c.Turn.Reason)
 		}
-	case c.State != cluster.FollowFailed && plan.FailsCommit(c):
-		out.State, text = cluster.CommitFailure, "failed in wave "+c.Wave
+	case c.State != gitops.FollowFailed && gitops.FailsCommit(c):
+		out.State, text = gitops.CommitFailure, "failed in wave "+c.Wave
 	case c.Message != "":
 		text += ": " + oneLine(c.Message)
 	}
@@ -60,22 +59,22 @@ func commitStatus(c cluster.FollowedCluster) cluster.CommitStatus {
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // statusDue returns the status that the server should get now, if there is one.
-func statusDue(c cluster.FollowedCluster, now time.Time) (cluster.CommitStatus, bool) {
+func statusDue(c gitops.FollowedCluster, now time.Time) (gitops.CommitStatus, bool) {
 	want := commitStatus(c)
 	w := c.Written
 	paused := w.Retry.Commit == want.Commit && now.Before(w.Retry.After)
 	return want, want.Commit != "" && want != w.Last && !paused
 }
 
-func statusesDue(status cluster.SourceStatus, now time.Time) bool {
-	return slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool {
+func statusesDue(status gitops.SourceStatus, now time.Time) bool {
+	return slices.ContainsFunc(status.Clusters, func(c gitops.FollowedCluster) bool {
 		_, due := statusDue(c, now)
 		return due
-	}) || slices.ContainsFunc(status.Ending, func(w cluster.WrittenStatus) bool { return !now.Before(w.Retry.After) })
+	}) || slices.ContainsFunc(status.Ending, func(w gitops.WrittenStatus) bool { return !now.Before(w.Retry.After) })
 }
 
 // forgetStatuses forgets what the server of a source has accepted if the source has another one.
-func forgetStatuses(src cluster.GitSource, status *cluster.SourceStatus) {
+func forgetStatuses(src gitops.GitSource, status *gitops.SourceStatus) {
 	if src.StatusToken == "" {
 		return
 	}
@@ -84,15 +83,15 @@ func forgetStatuses(src cluster.GitSource, status *cluster.SourceStatus) {
 	if status.StatusServer != "" && status.StatusServer != at {
 		status.Ending = nil
 		for i := range status.Clusters {
-			status.Clusters[i].Written = cluster.WrittenStatus{}
+			status.Clusters[i].Written = gitops.WrittenStatus{}
 		}
 	}
 	status.StatusServer = at
 }
 
 // endStatus is called for a cluster that leaves the status of a source. Its commit does not stay pending.
-func endStatus(status *cluster.SourceStatus, c cluster.FollowedCluster) {
-	if c.Written.Last.State == cluster.CommitPending {
+func endStatus(status *gitops.SourceStatus, c gitops.FollowedCluster) {
+	if c.Written.Last.State == gitops.CommitPending {
 		status.Ending = append(status.Ending, c.Written)
 	}
 }
@@ -100,7 +99,7 @@ func endStatus(status *cluster.SourceStatus, c cluster.FollowedCluster) {
 // statusWriter writes the statuses of a source to one server, until the time for that is over.
 type statusWriter struct {
 	*Sources
-	src   cluster.GitSource
+	src   gitops.GitSource
 	token secrets.Value
 	began time.Time
 	// problem is why the server accepts no status at all. All have the same token, so the others are not tried.
@@ -109,7 +108,7 @@ type statusWriter struct {
 
 // writeStatuses writes the states of clusters to their commits, and notes in the status what the server has accepted.
 // It fails only if ctx ends.
-func (s *Sources) writeStatuses(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus) error {
+func (s *Sources) writeStatuses(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus) error {
 	w := &statusWriter{Sources: s, src: src, began: s.Now()}
 	w.token, w.problem = s.Secrets.Resolve(ctx, secrets.Ref(src.StatusToken))
 	if err := w.writeEnding(ctx, status); err != nil {
@@ -120,7 +119,7 @@ func (s *Sources) writeStatuses(ctx context.Context, src cluster.GitSource, stat
 		want, due := statusDue(*c, s.Now())
 		if !due {
 			if want == c.Written.Last {
-				c.Written.Problem, c.Written.Retry = "", cluster.CommitRetry{} // the state is again what the server knows
+				c.Written.Problem, c.Written.Retry = "", gitops.CommitRetry{} // the state is again what the server knows
 			}
 			continue
 		}
@@ -140,13 +139,13 @@ func (w *statusWriter) late() bool { return w.problem == nil && w.Now().Sub(w.be
 
 // write writes a status, and notes in known that the server has it, or why not. It returns false if the server may accept
 // the status later.
-func (w *statusWriter) write(ctx context.Context, known *cluster.WrittenStatus, want cluster.CommitStatus) bool {
+func (w *statusWriter) write(ctx context.Context, known *gitops.WrittenStatus, want gitops.CommitStatus) bool {
 	err := w.problem
 	if err == nil {
 		err = w.send(ctx, &known.Last, want)
 	}
 	if err == nil {
-		*known = cluster.WrittenStatus{Last: want}
+		*known = gitops.WrittenStatus{Last: want}
 		return true
 	}
 	if !concernsCommit(err) {
@@ -157,10 +156,10 @@ func (w *statusWriter) write(ctx context.Context, known *cluster.WrittenStatus, 
 }
 
 // writeEnding ends the statuses of clusters that the source does not have any more.
-func (w *statusWriter) writeEnding(ctx context.Context, status *cluster.SourceStatus) error {
-	var left []cluster.WrittenStatus
+func (w *statusWriter) writeEnding(ctx context.Context, status *gitops.SourceStatus) error {
+	var left []gitops.WrittenStatus
 	for _, e := range status.Ending {
-		again := slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool {
+		again := slices.ContainsFunc(status.Clusters, func(c gitops.FollowedCluster) bool {
 			s := commitStatus(c)
 			return s.Commit == e.Last.Commit && s.Context == e.Last.Context
 		})
@@ -172,7 +171,7 @@ func (w *statusWriter) writeEnding(ctx context.Context, status *cluster.SourceSt
 			continue
 		}
 		end := e.Last
-		end.State, end.Text = cluster.CommitReplaced, "the file was removed before the cluster was created"
+		end.State, end.Text = gitops.CommitReplaced, "the file was removed before the cluster was created"
 		done := w.write(ctx, &e, end)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -189,12 +188,12 @@ func (w *statusWriter) writeEnding(ctx context.Context, status *cluster.SourceSt
 func concernsCommit(err error) bool { return fault.Is(err, fault.Invalid, fault.NotFound) }
 
 // send sends a status to the server. The commit that had it before does not stay pending: nothing would ever end that.
-func (w *statusWriter) send(ctx context.Context, last *cluster.CommitStatus, want cluster.CommitStatus) error {
+func (w *statusWriter) send(ctx context.Context, last *gitops.CommitStatus, want gitops.CommitStatus) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	if last.State == cluster.CommitPending && (last.Commit != want.Commit || last.Context != want.Context) {
+	if last.State == gitops.CommitPending && (last.Commit != want.Commit || last.Context != want.Context) {
 		old := *last
-		old.State, old.Text = cluster.CommitReplaced, "replaced by commit "+cluster.GitCommit{ID: want.Commit}.Short()
+		old.State, old.Text = gitops.CommitReplaced, "replaced by commit "+gitops.GitCommit{ID: want.Commit}.Short()
 		// Rewritten history may lack the old commit.
 		if err := w.SetStatus(ctx, w.src, w.token, old); err != nil && !concernsCommit(err) {
 			return err
@@ -206,9 +205,9 @@ func (w *statusWriter) send(ctx context.Context, last *cluster.CommitStatus, wan
 
 // writeLater lets a status be written again after a minute, and after twice as long each time, up to an hour. Another
 // commit is tried at once.
-func writeLater(w *cluster.WrittenStatus, commit string, err error, now time.Time) {
+func writeLater(w *gitops.WrittenStatus, commit string, err error, now time.Time) {
 	if w.Retry.Commit != commit {
-		w.Retry = cluster.CommitRetry{Commit: commit}
+		w.Retry = gitops.CommitRetry{Commit: commit}
 	}
 	w.Problem = err.Error()
 	w.Retry.After = now.UTC().Add(max(retryPause(w.Retry.Failures), fault.RetryAfter(err)))

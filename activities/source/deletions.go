@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/preview"
 )
 
 // AsksForSize reports whether a cluster waits for the approval of fewer machines. Its groups may become smaller without it.
-func AsksForSize(c cluster.FollowedCluster) bool {
-	return c.State == cluster.FollowApproval && preview.ParseRemovals(c.Removes).Has(preview.AboveMax)
+func AsksForSize(c gitops.FollowedCluster) bool {
+	return c.State == gitops.FollowApproval && preview.ParseRemovals(c.Removes).Has(preview.AboveMax)
 }
 
 // sizes asks the groups for the sizes on which the removals of a spec depend. Errors: those of Size, for a group whose max is lowered.

@@ -10,7 +10,9 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
 
@@ -23,7 +25,7 @@ const (
 
 // DriftDue reports whether there is something to do about the drift of a cluster: only one that is as its file says, or
 // whose change is held and has not begun, is compared.
-func DriftDue(c cluster.FollowedCluster, now time.Time) bool {
+func DriftDue(c gitops.FollowedCluster, now time.Time) bool {
 	return c.ShowsDrift() && c.Name != "" && (c.Drift.Run != "" || c.Drift.Correcting != "" || !now.Before(c.Drift.Next))
 }
 
@@ -81,7 +83,7 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 	for _, x := range report.Differences {
 		d.Found = append(d.Found, x.String()+" ("+string(x.Remedy)+")")
 	}
-	if f.c.State != cluster.FollowHeld { // a held change is no drift
+	if f.c.State != gitops.FollowHeld { // a held change is no drift
 		spec, err := f.spec(ctx)
 		if err != nil {
 			return err
@@ -89,7 +91,7 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 		d.Found = append(d.Found, otherThanFile(f.rec.Spec, spec.Spec)...)
 	}
 	d.Found, d.Unknown = wire.FirstOf(d.Found, mostDrift), wire.FirstOf(report.Unknown, mostDrift)
-	correctable := plan.Correctable(report.Differences)
+	correctable := driftplan.Correctable(report.Differences)
 	if len(correctable) == 0 {
 		if len(report.Unknown) == 0 {
 			d.Tried, d.Failure = "", ""
@@ -106,7 +108,7 @@ func (f *follower) readDrift(ctx context.Context, out *FollowClusterResult) erro
 // mayCorrect reports whether the recorded spec may be applied for what a comparison has found. That run finishes all that
 // is left, and what is not known may be a difference that people want.
 func (f *follower) mayCorrect(ctx context.Context, report wire.DriftReport) bool {
-	if f.src.Drift != cluster.DriftCorrect || !f.owns() || f.src.Pauses(f.c.Name) || f.fleet.Halts(*f.c) || len(report.Unknown) > 0 {
+	if f.src.Drift != gitops.DriftCorrect || !f.owns() || f.src.Pauses(f.c.Name) || f.fleet.Halts(*f.c) || len(report.Unknown) > 0 {
 		return false
 	}
 	sizes, _ := f.sizes(ctx, f.rec.Spec)                 // the recorded spec lowers no max
@@ -114,7 +116,7 @@ func (f *follower) mayCorrect(ctx context.Context, report wire.DriftReport) bool
 	return !left.Has(preview.Group) && !left.Has(preview.ControlPlanes)
 }
 
-func texts(all []plan.Difference) []string {
+func texts(all []driftplan.Difference) []string {
 	out := make([]string, len(all))
 	for i, d := range all {
 		out[i] = d.String()
@@ -142,14 +144,14 @@ func otherThanFile(have, file cluster.Spec) []string {
 
 // driftNews returns the message about the drift of a cluster that a webhook does not know yet. Silence is no news: it
 // does not say that a difference has gone.
-func driftNews(src cluster.GitSource, c cluster.FollowedCluster) (SourceMessage, string, bool) {
+func driftNews(src gitops.GitSource, c gitops.FollowedCluster) (SourceMessage, string, bool) {
 	d := c.Drift
 	text := strings.Join(d.Found, "; ")
 	if !c.ShowsDrift() || d.Run != "" || d.Read.IsZero() || text == d.Reported || text == "" && len(d.Unknown) > 0 {
 		return SourceMessage{}, "", false
 	}
 	m := SourceMessage{
-		Source: src.Name, Repository: src.Repository, Commit: c.Commit, Cluster: c.Name, File: c.File, State: cluster.FollowDrifted, Message: text,
+		Source: src.Name, Repository: src.Repository, Commit: c.Commit, Cluster: c.Name, File: c.File, State: gitops.FollowDrifted, Message: text,
 	}
 	m.Text = fmt.Sprintf("%s (%s) has drifted: %s", c.File, src.Name, text)
 	if text == "" {

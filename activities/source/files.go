@@ -7,15 +7,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // compareFiles brings the clusters of a status up to the files of its commit. Clusters whose specs have changed wait
 // to be applied. A file that is gone or wrong changes no cluster. With onlyCheck, neither does one that stays valid, or cannot be
 // checked yet: an update of Ichor, whose presets may differ, starts no change by itself.
-func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile, onlyCheck bool) error {
+func (s *Sources) compareFiles(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus, files []SpecFile, onlyCheck bool) error {
 	paths := map[string][]string{} // by cluster
 	for _, f := range files {
 		paths[f.Spec.Metadata.Name] = append(paths[f.Spec.Metadata.Name], f.Path)
@@ -35,14 +35,14 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 		}
 		c := followed(status, f, present)
 		present[nameOrFile(*c)] = true
-		if onlyCheck && (f.Problem == "" || f.Unread) && c.Digest != "" && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
+		if onlyCheck && (f.Problem == "" || f.Unread) && c.Digest != "" && c.State != gitops.FollowInvalid && c.State != gitops.FollowMissing {
 			continue
 		}
 		if err := s.compareFile(ctx, src, status.Commit.ID, c, f); err != nil {
 			return err
 		}
 	}
-	var kept []cluster.FollowedCluster
+	var kept []gitops.FollowedCluster
 	for _, c := range status.Clusters {
 		if !present[nameOrFile(c)] {
 			owns, err := s.ownsCluster(ctx, src, c)
@@ -53,20 +53,20 @@ func (s *Sources) compareFiles(ctx context.Context, src cluster.GitSource, statu
 				endStatus(status, c)
 				continue // nothing else is left of it
 			}
-			if c.State != cluster.FollowMissing || c.Changed == "" {
+			if c.State != gitops.FollowMissing || c.Changed == "" {
 				c.Changed = status.Commit.ID
 			}
-			withoutSpec(&c, cluster.FollowMissing, "its file is gone, and the cluster stays; to delete it: "+string(remedy.Delete(c.Name)))
+			withoutSpec(&c, gitops.FollowMissing, "its file is gone, and the cluster stays; to delete it: "+string(remedy.Delete(c.Name)))
 		}
 		kept = append(kept, c)
 	}
-	slices.SortFunc(kept, func(a, b cluster.FollowedCluster) int { return strings.Compare(nameOrFile(a), nameOrFile(b)) })
+	slices.SortFunc(kept, func(a, b gitops.FollowedCluster) int { return strings.Compare(nameOrFile(a), nameOrFile(b)) })
 	status.Clusters = kept
 	return relabelAll(ctx, s.Store, src, kept)
 }
 
 // nameOrFile identifies a cluster in a status. Names have no slash at their beginning.
-func nameOrFile(c cluster.FollowedCluster) string {
+func nameOrFile(c gitops.FollowedCluster) string {
 	if c.Name == "" {
 		return "/" + c.File
 	}
@@ -75,16 +75,16 @@ func nameOrFile(c cluster.FollowedCluster) string {
 
 // followed returns the cluster of a file in a status, which it adds if there is none. A file without a readable name
 // is that of the cluster that it had before, unless that is present in another file.
-func followed(status *cluster.SourceStatus, f SpecFile, present map[string]bool) *cluster.FollowedCluster {
+func followed(status *gitops.SourceStatus, f SpecFile, present map[string]bool) *gitops.FollowedCluster {
 	name := f.Spec.Metadata.Name
-	i := slices.IndexFunc(status.Clusters, func(c cluster.FollowedCluster) bool {
+	i := slices.IndexFunc(status.Clusters, func(c gitops.FollowedCluster) bool {
 		if name != "" {
 			return c.Name == name || c.Name == "" && c.File == f.Path
 		}
 		return c.File == f.Path && !present[nameOrFile(c)]
 	})
 	if i < 0 {
-		status.Clusters = append(status.Clusters, cluster.FollowedCluster{File: f.Path})
+		status.Clusters = append(status.Clusters, gitops.FollowedCluster{File: f.Path})
 		i = len(status.Clusters) - 1
 	}
 	if name != "" {
@@ -93,21 +93,21 @@ func followed(status *cluster.SourceStatus, f SpecFile, present map[string]bool)
 	return &status.Clusters[i]
 }
 
-func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit string, c *cluster.FollowedCluster, f SpecFile) error {
+func (s *Sources) compareFile(ctx context.Context, src gitops.GitSource, commit string, c *gitops.FollowedCluster, f SpecFile) error {
 	c.File = f.Path
 	if f.Problem != "" {
-		if c.State != cluster.FollowInvalid || c.Message != f.Problem || c.Changed == "" {
+		if c.State != gitops.FollowInvalid || c.Message != f.Problem || c.Changed == "" {
 			c.Changed = commit
 		}
-		withoutSpec(c, cluster.FollowInvalid, f.Problem)
+		withoutSpec(c, gitops.FollowInvalid, f.Problem)
 		return nil
 	}
 	digest := f.Spec.Digest()
-	if c.State == cluster.FollowMissing && f.New && c.RunID == "" {
-		*c = cluster.FollowedCluster{Name: c.Name, File: c.File} // it was deleted while there was no file
+	if c.State == gitops.FollowMissing && f.New && c.RunID == "" {
+		*c = gitops.FollowedCluster{Name: c.Name, File: c.File} // it was deleted while there was no file
 	}
 	c.Labels, f.Spec.Metadata.Labels = f.Spec.Metadata.Labels, nil // see labels.go
-	if digest == c.Digest && c.State != cluster.FollowInvalid && c.State != cluster.FollowMissing {
+	if digest == c.Digest && c.State != gitops.FollowInvalid && c.State != gitops.FollowMissing {
 		return nil
 	}
 	if err := s.Store.PutSourceSpec(ctx, src, f.Spec); err != nil {
@@ -119,24 +119,24 @@ func (s *Sources) compareFile(ctx context.Context, src cluster.GitSource, commit
 		}
 		c.Commit, c.Digest, c.Failures, c.Retry = commit, digest, 0, time.Time{}
 		c.Removes, c.Approved = nil, nil // an approval is for one spec
-		c.Held, c.Reported, c.LastRun = cluster.HeldState{}, "", ""
+		c.Held, c.Reported, c.LastRun = gitops.HeldState{}, "", ""
 	}
 	c.Changed = commit
 	c.New = c.New || f.New && c.UID == ""
-	c.State, c.Message = cluster.FollowWaiting, ""
+	c.State, c.Message = gitops.FollowWaiting, ""
 	// Nothing has changed since this source applied the same spec. What people have changed by hand stays.
 	if digest == c.Applied && c.RunID == "" {
-		c.State = cluster.FollowApplied
+		c.State = gitops.FollowApplied
 	}
 	if c.Held.State != "" {
-		c.State, c.Message, c.Held = c.Held.State, c.Held.Message, cluster.HeldState{}
+		c.State, c.Message, c.Held = c.Held.State, c.Held.Message, gitops.HeldState{}
 	}
 	return nil
 }
 
 // noteUnstoredRun forgets which spec a cluster got last, if a run for a later one has begun and its start was not stored. A revert would
 // otherwise count as applied already.
-func (s *Sources) noteUnstoredRun(ctx context.Context, src cluster.GitSource, c *cluster.FollowedCluster) error {
+func (s *Sources) noteUnstoredRun(ctx context.Context, src gitops.GitSource, c *gitops.FollowedCluster) error {
 	if c.Applied == "" || c.Applied == c.Digest {
 		return nil
 	}
@@ -155,15 +155,15 @@ func (s *Sources) noteUnstoredRun(ctx context.Context, src cluster.GitSource, c 
 }
 
 // withoutSpec sets the state of a cluster whose file is invalid or missing. That tries nothing again which has failed or was stopped.
-func withoutSpec(c *cluster.FollowedCluster, state cluster.FollowState, message string) {
-	if c.State == cluster.FollowFailed || c.State == cluster.FollowStopped {
-		c.Held = cluster.HeldState{State: c.State, Message: c.Message}
+func withoutSpec(c *gitops.FollowedCluster, state gitops.FollowState, message string) {
+	if c.State == gitops.FollowFailed || c.State == gitops.FollowStopped {
+		c.Held = gitops.HeldState{State: c.State, Message: c.Message}
 	}
 	c.State, c.Message = state, message
 }
 
 // ownsCluster reports whether there is a cluster of this name, and it belongs to the source.
-func (s *Sources) ownsCluster(ctx context.Context, src cluster.GitSource, c cluster.FollowedCluster) (bool, error) {
+func (s *Sources) ownsCluster(ctx context.Context, src gitops.GitSource, c gitops.FollowedCluster) (bool, error) {
 	if c.Name == "" {
 		return false, nil
 	}

@@ -11,23 +11,23 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // noteWavesSetting forgets the waves of a source that names another file now, or none. Nothing begins until that has been read.
-func noteWavesSetting(src cluster.GitSource, status *cluster.SourceStatus) {
+func noteWavesSetting(src gitops.GitSource, status *gitops.SourceStatus) {
 	f := &status.Fleet
 	switch src.Waves {
 	case f.File:
 	case "":
-		*f = cluster.Fleet{Posted: f.Posted, Published: f.Published} // their ends are still to be told
+		*f = gitops.Fleet{Posted: f.Posted, Published: f.Published} // their ends are still to be told
 	default:
-		f.File, f.Waves, f.Problem, status.Head = src.Waves, cluster.Waves{}, src.Waves+" has not been read yet", ""
+		f.File, f.Waves, f.Problem, status.Head = src.Waves, gitops.Waves{}, src.Waves+" has not been read yet", ""
 	}
 }
 
 // noteWaves notes the waves of a commit. The last valid ones stay, so that clusters which soak are still watched.
-func noteWaves(f *cluster.Fleet, found SourceFiles) {
+func noteWaves(f *gitops.Fleet, found SourceFiles) {
 	switch {
 	case f.File == "":
 	case found.Waves == nil:
@@ -38,9 +38,9 @@ func noteWaves(f *cluster.Fleet, found SourceFiles) {
 }
 
 // grantFleet grants the requests for the waves, each once and in the order in which they were made. It returns the other requests.
-func grantFleet(status *cluster.SourceStatus, requests map[string]cluster.SourceRequest, now time.Time) map[string]cluster.SourceRequest {
+func grantFleet(status *gitops.SourceStatus, requests map[string]gitops.SourceRequest, now time.Time) map[string]gitops.SourceRequest {
 	others := maps.Clone(requests)
-	maps.DeleteFunc(others, func(_ string, r cluster.SourceRequest) bool { return r.Fleet.Action != "" })
+	maps.DeleteFunc(others, func(_ string, r gitops.SourceRequest) bool { return r.Fleet.Action != "" })
 	if status.Fleet.File == "" {
 		return others
 	}
@@ -48,7 +48,7 @@ func grantFleet(status *cluster.SourceStatus, requests map[string]cluster.Source
 	slices.SortStableFunc(keys, func(a, b string) int { return requests[a].Fleet.At.Compare(requests[b].Fleet.At) })
 	for _, key := range keys {
 		if !slices.Contains(status.Fleet.Granted, key) {
-			plan.GrantFleetRequest(status, requests[key].Fleet, now)
+			gitops.GrantFleetRequest(status, requests[key].Fleet, now)
 		}
 	}
 	status.Fleet.Granted = keys
@@ -56,15 +56,15 @@ func grantFleet(status *cluster.SourceStatus, requests map[string]cluster.Source
 }
 
 // isDue reports whether a run of its source has to look at a cluster. It does not for one that is only held.
-func isDue(f cluster.Fleet, c cluster.FollowedCluster, now time.Time) bool {
+func isDue(f gitops.Fleet, c gitops.FollowedCluster, now time.Time) bool {
 	t := c.Turn
-	pauses := t.Pause == cluster.HaltPauseDue || t.Pause != "" && !f.Pauses(c)
-	return isUnderway(c) || DriftDue(c, now) || t.Ask || t.Busy || pauses || plan.HealthDue(c, now)
+	pauses := t.Pause == gitops.HaltPauseDue || t.Pause != "" && !f.Pauses(c)
+	return isUnderway(c) || DriftDue(c, now) || t.Ask || t.Busy || pauses || gitops.HealthDue(c, now)
 }
 
 // isUnderway reports whether a cluster is on its way to its spec, or may be so after the next look.
-func isUnderway(c cluster.FollowedCluster) bool {
-	if c.State == cluster.FollowHeld {
+func isUnderway(c gitops.FollowedCluster) bool {
+	if c.State == gitops.FollowHeld {
 		return c.Turn.Ask
 	}
 	return !c.State.Settled() || AsksForSize(c)
@@ -81,11 +81,11 @@ type statusOfRun struct {
 	run string
 	// mu is held while the status is read.
 	mu     sync.Mutex
-	status cluster.SourceStatus
+	status gitops.SourceStatus
 }
 
 // of returns the status of a source in the run that calls this activity. The caller must not change what it refers to.
-func (s *statuses) of(ctx context.Context, store SourceStore, src cluster.GitSource) (cluster.SourceStatus, error) {
+func (s *statuses) of(ctx context.Context, store SourceStore, src gitops.GitSource) (gitops.SourceStatus, error) {
 	if _, object := (cluster.Owner{Source: src.Name}).Object(); object || !activity.IsActivity(ctx) {
 		return store.SourceStatus(ctx, src)
 	}

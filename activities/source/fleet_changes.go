@@ -6,14 +6,15 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/preset"
 )
 
-// noteChanges notes for plan.NoteFleetChanges what the files of a source with waves change. It comes before their specs are stored.
-func noteChanges(ctx context.Context, store SourceStore, src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile) error {
-	valid, docs := validFiles(src, files), documents{store: store, known: map[string]cluster.DocumentSettings{}}
+// noteChanges notes for gitops.NoteFleetChanges what the files of a source with waves change. It comes before their specs are stored.
+func noteChanges(ctx context.Context, store SourceStore, src gitops.GitSource, status *gitops.SourceStatus, files []SpecFile) error {
+	valid, docs := validFiles(src, files), documents{store: store, known: map[string]decode.DocumentSettings{}}
 	for i := range status.Clusters {
 		c := &status.Clusters[i]
 		f, has := valid[c.Name]
@@ -27,8 +28,8 @@ func noteChanges(ctx context.Context, store SourceStore, src cluster.GitSource, 
 		case f.Spec.Digest() == from:
 			c.Turn.Change = ""
 		case known:
-			read := func(d cluster.Source) cluster.DocumentSettings { return docs.settings(ctx, c.Name, d) }
-			c.Turn.Change = plan.ChangeOf(was, withoutNewPresetValues(was, f.Spec), read)
+			read := func(d cluster.Source) decode.DocumentSettings { return docs.settings(ctx, c.Name, d) }
+			c.Turn.Change = gitops.ChangeOf(was, withoutNewPresetValues(was, f.Spec), read)
 		default:
 			c.Turn.Change = f.Spec.Digest() // no other cluster proves it
 		}
@@ -39,37 +40,37 @@ func noteChanges(ctx context.Context, store SourceStore, src cluster.GitSource, 
 // documents reads the patches and values of a commit, each once.
 type documents struct {
 	store SourceStore
-	known map[string]cluster.DocumentSettings // by digest
+	known map[string]decode.DocumentSettings // by digest
 	// err is the first error of the store. No result counts after it.
 	err error
 }
 
-func (d *documents) settings(ctx context.Context, name string, of cluster.Source) cluster.DocumentSettings {
+func (d *documents) settings(ctx context.Context, name string, of cluster.Source) decode.DocumentSettings {
 	if known, ok := d.known[of.SHA256]; ok || d.err != nil {
 		return known
 	}
 	switch body, err := d.store.Body(ctx, cluster.Ref{Name: name}, of.Ref, of.SHA256); {
 	case err == nil:
-		d.known[of.SHA256] = cluster.SettingsOfDocument(body.Reveal())
+		d.known[of.SHA256] = decode.SettingsOfDocument(body.Reveal())
 		return d.known[of.SHA256]
 	case !fault.Is(err, fault.NotFound, fault.Invalid, fault.Unsafe):
 		d.err = err
 	}
-	return cluster.DocumentSettings{"": of.SHA256}
+	return decode.DocumentSettings{"": of.SHA256}
 }
 
 // noteBases notes the bases of each cluster of a source with waves.
-func noteBases(src cluster.GitSource, status *cluster.SourceStatus, files []SpecFile) {
+func noteBases(src gitops.GitSource, status *gitops.SourceStatus, files []SpecFile) {
 	valid := validFiles(src, files)
 	for i, c := range status.Clusters {
-		if f, has := valid[c.Name]; has && c.State != cluster.FollowInvalid {
+		if f, has := valid[c.Name]; has && c.State != gitops.FollowInvalid {
 			status.Clusters[i].Bases = f.Bases
 		}
 	}
 }
 
 // validFiles returns files by their clusters; none without waves.
-func validFiles(src cluster.GitSource, files []SpecFile) map[string]SpecFile {
+func validFiles(src gitops.GitSource, files []SpecFile) map[string]SpecFile {
 	out := map[string]SpecFile{}
 	for _, f := range files {
 		if f.Problem == "" && src.Waves != "" {
@@ -81,12 +82,12 @@ func validFiles(src cluster.GitSource, files []SpecFile) map[string]SpecFile {
 
 // startingSpec returns the spec with which a cluster has joined a fleet rollout. It keeps a copy, since the next spec takes its place before
 // the status is stored. A recovered cluster, and one that has joined under an older release, may have it in its record.
-func startingSpec(ctx context.Context, store SourceStore, src cluster.GitSource, name, digest string) (cluster.Cluster, bool, error) {
-	recorded := func(ctx context.Context, _ cluster.GitSource, name string) (cluster.Cluster, error) {
+func startingSpec(ctx context.Context, store SourceStore, src gitops.GitSource, name, digest string) (cluster.Cluster, bool, error) {
+	recorded := func(ctx context.Context, _ gitops.GitSource, name string) (cluster.Cluster, error) {
 		rec, _, err := store.Record(ctx, name)
 		return cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: name}, Spec: rec.Spec}, err
 	}
-	for i, read := range []func(context.Context, cluster.GitSource, string) (cluster.Cluster, error){store.StartingSpec, store.SourceSpec, recorded} {
+	for i, read := range []func(context.Context, gitops.GitSource, string) (cluster.Cluster, error){store.StartingSpec, store.SourceSpec, recorded} {
 		switch spec, err := read(ctx, src, name); {
 		case fault.Is(err, fault.NotFound, fault.Invalid), err == nil && spec.Digest() != digest:
 		case err != nil || i == 0:

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // noticeStates are the states in the webhook's messages about waves, and noticeEnds what it is told when these are over.
 var (
-	noticeStates = map[cluster.NoticeType]cluster.FollowState{
-		cluster.NoticeFleetHalted: "halted", cluster.NoticeFleetSilent: "unanswered", cluster.NoticeFleetWaves: cluster.FollowInvalid,
-		cluster.NoticeApproval: cluster.FollowApproval, cluster.NoticeFleetFailed: cluster.FollowFailed,
+	noticeStates = map[cluster.NoticeType]gitops.FollowState{
+		cluster.NoticeFleetHalted: "halted", cluster.NoticeFleetSilent: "unanswered", cluster.NoticeFleetWaves: gitops.FollowInvalid,
+		cluster.NoticeApproval: gitops.FollowApproval, cluster.NoticeFleetFailed: gitops.FollowFailed,
 	}
 	noticeEnds = map[cluster.NoticeType]string{
 		cluster.NoticeFleetHalted: "the halt has ended", cluster.NoticeFleetSilent: "no gate is without an answer any more",
@@ -28,15 +28,15 @@ var (
 // noticeChange is a notice that has begun, or that takes the place of another of its type, or the end of one.
 type noticeChange struct {
 	// was is empty for the first, and is for an end.
-	was cluster.ToldNotice
-	is  plan.FleetNotice
+	was gitops.ToldNotice
+	is  gitops.FleetNotice
 }
 
 // noticeChanges compares the standing notices with those that were told.
-func noticeChanges(standing []plan.FleetNotice, told []cluster.ToldNotice) []noticeChange {
+func noticeChanges(standing []gitops.FleetNotice, told []gitops.ToldNotice) []noticeChange {
 	var out []noticeChange
 	for _, t := range told {
-		if !slices.ContainsFunc(standing, func(n plan.FleetNotice) bool { return n.Replaces(t) }) {
+		if !slices.ContainsFunc(standing, func(n gitops.FleetNotice) bool { return n.Replaces(t) }) {
 			out = append(out, noticeChange{was: t})
 		}
 	}
@@ -53,18 +53,18 @@ func noticeChanges(standing []plan.FleetNotice, told []cluster.ToldNotice) []not
 }
 
 // toldAfter returns what has been told with this change.
-func (c noticeChange) toldAfter(told []cluster.ToldNotice) []cluster.ToldNotice {
-	told = slices.DeleteFunc(slices.Clone(told), func(t cluster.ToldNotice) bool { return t == c.was })
+func (c noticeChange) toldAfter(told []gitops.ToldNotice) []gitops.ToldNotice {
+	told = slices.DeleteFunc(slices.Clone(told), func(t gitops.ToldNotice) bool { return t == c.was })
 	if c.is.Type != "" {
-		told = append(told, cluster.ToldNotice{Type: c.is.Type, ID: c.is.ID, Cluster: c.is.Cluster})
+		told = append(told, gitops.ToldNotice{Type: c.is.Type, ID: c.is.ID, Cluster: c.is.Cluster})
 	}
 	return told
 }
 
 // fleetNews returns what the webhook does not know about the waves of a source.
-func fleetNews(src cluster.GitSource, status cluster.SourceStatus, now time.Time) []news {
+func fleetNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []news {
 	var out []news
-	for _, c := range noticeChanges(plan.FleetNotices(src.Name, status, now), status.Fleet.Posted) {
+	for _, c := range noticeChanges(gitops.FleetNotices(src.Name, status, now), status.Fleet.Posted) {
 		m := SourceMessage{Source: src.Name, Repository: src.Repository, Commit: status.Commit.ID, Notice: c.is.Type, State: noticeStates[c.is.Type]}
 		m.Message, m.Text = c.is.What, strings.TrimSpace(c.is.What+"\n"+c.is.Means)
 		if c.is.Do != "" {
@@ -76,22 +76,22 @@ func fleetNews(src cluster.GitSource, status cluster.SourceStatus, now time.Time
 		if c.is.Type == "" {
 			m.Notice, m.State, m.Text = c.was.Type, "resolved", fmt.Sprintf("Source %s: %s", src.Name, strings.TrimSpace(m.Cluster+" "+noticeEnds[c.was.Type]))
 		}
-		out = append(out, news{m, func(s *cluster.SourceStatus) { s.Fleet.Posted = c.toldAfter(s.Fleet.Posted) }})
+		out = append(out, news{m, func(s *gitops.SourceStatus) { s.Fleet.Posted = c.toldAfter(s.Fleet.Posted) }})
 	}
 	return out
 }
 
 // unpublished returns what the receivers of clusters do not know about the waves of a source.
-func unpublished(src cluster.GitSource, status cluster.SourceStatus, now time.Time) []noticeChange {
-	standing := slices.DeleteFunc(plan.FleetNotices(src.Name, status, now), func(n plan.FleetNotice) bool { return n.Cluster == "" })
+func unpublished(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []noticeChange {
+	standing := slices.DeleteFunc(gitops.FleetNotices(src.Name, status, now), func(n gitops.FleetNotice) bool { return n.Cluster == "" })
 	return noticeChanges(standing, status.Fleet.Published)
 }
 
 // publish gives that to the receivers, and notes it in the status. They recognise a notice that they get twice.
-func (s *Sources) publish(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus) error {
+func (s *Sources) publish(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus) error {
 	for _, c := range unpublished(src, *status, s.Now()) {
 		if c.was.Cluster != "" && c.was.Cluster != c.is.Cluster {
-			if err := s.Publish(ctx, plan.EndOfFleetNotice(src.Name, c.was, s.Now())); err != nil {
+			if err := s.Publish(ctx, gitops.EndOfFleetNotice(src.Name, c.was, s.Now())); err != nil {
 				return err
 			}
 		}

@@ -9,7 +9,8 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -23,8 +24,8 @@ func (f turn) findLostRun(run ClusterRun) {
 	if !c.Turn.Busy || !run.isRunningFor(f.src) || run.ID == c.RunID || run.ID == c.Drift.Correcting {
 		return
 	}
-	if c.RunID, c.Applying = run.ID, ""; c.State == cluster.FollowHeld {
-		c.State, c.Turn.Reason = cluster.FollowWaiting, ""
+	if c.RunID, c.Applying = run.ID, ""; c.State == gitops.FollowHeld {
+		c.State, c.Turn.Reason = gitops.FollowWaiting, ""
 	}
 }
 
@@ -32,31 +33,31 @@ func (f turn) findLostRun(run ClusterRun) {
 func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, error) {
 	c, t := f.c, &f.c.Turn
 	var held string
-	if c.State == cluster.FollowHeld {
-		held, c.State, c.Message = c.Message, cluster.FollowWaiting, ""
+	if c.State == gitops.FollowHeld {
+		held, c.State, c.Message = c.Message, gitops.FollowWaiting, ""
 	}
-	ran := c.State == cluster.FollowApplying
+	ran := c.State == gitops.FollowApplying
 	change, err := f.next(ctx, run)
 	switch permitted := f.fleet.Permits(*c); {
 	case err != nil || permitted && !t.Member():
 		return change, err
-	case c.State == cluster.FollowApplying && run.Blocked != "" && t.Member():
+	case c.State == gitops.FollowApplying && run.Blocked != "" && t.Member():
 		f.noteBlocked(run)
 		return nil, nil
-	case c.State != cluster.FollowWaiting || c.RunID != "":
+	case c.State != gitops.FollowWaiting || c.RunID != "":
 		if ran {
 			t.Failure = "" // it is not blocked any more
 		}
-		t.Check, t.Ask = cluster.TurnCheck{}, c.State == cluster.FollowApplied && t.Member() && !t.Skipped
+		t.Check, t.Ask = gitops.TurnCheck{}, c.State == gitops.FollowApplied && t.Member() && !t.Skipped
 		return nil, nil
 	case permitted && f.keepsPermit(change, run):
-		if t.Check, t.Failure = (cluster.TurnCheck{}), ""; change != nil {
+		if t.Check, t.Failure = (gitops.TurnCheck{}), ""; change != nil {
 			t.Had = cmp.Or(t.Had, f.rec.SpecDigest)
 		}
 		return change, nil
 	}
 	why, asked := c.Message, t.Ask || t.Permit && change == nil
-	plan.ReturnPermit(f.fleet, c, f.rec.SpecDigest)
+	gitops.ReturnPermit(f.fleet, c, f.rec.SpecDigest)
 	if c.Message = held; asked {
 		f.checkBefore(ctx, change, why)
 	}
@@ -66,10 +67,10 @@ func (f turn) nextInTurn(ctx context.Context, run ClusterRun) (*SourceChange, er
 // noteBlocked counts a blocked run as a failure, unless it could not go on anyway.
 func (f turn) noteBlocked(run ClusterRun) {
 	if run.Paused {
-		f.note(cluster.CheckBusy, "its run is paused")
+		f.note(gitops.CheckBusy, "its run is paused")
 		return
 	}
-	f.note(cluster.CheckFails, "its run is blocked: "+run.Blocked)
+	f.note(gitops.CheckFails, "its run is blocked: "+run.Blocked)
 }
 
 // keepsPermit reports whether a cluster begins now, or is in the middle of its change. One that has to wait gives its room to others,
@@ -90,7 +91,7 @@ func (f turn) isMidway() bool {
 // closedUntil returns when the next maintenance window of a spec opens; zero while one is open, or if it has none that can. The run refuses these.
 func (f turn) closedUntil(spec cluster.Cluster) time.Time {
 	now := f.Now().UTC()
-	if opens, ever := plan.NextWindow(plan.StrategyOf(spec.Spec).Windows, now); ever && opens.After(now) {
+	if opens, ever := upgradeplan.NextWindow(upgradeplan.StrategyOf(spec.Spec).Windows, now); ever && opens.After(now) {
 		return opens
 	}
 	return time.Time{}
@@ -99,18 +100,18 @@ func (f turn) closedUntil(spec cluster.Cluster) time.Time {
 // checkBefore notes whether a held cluster could begin. change is what it would get, or else why says why it would get nothing.
 func (f turn) checkBefore(ctx context.Context, change *SourceChange, why string) {
 	if change == nil {
-		f.note(cluster.CheckBusy, cmp.Or(why, f.c.Turn.Check.Detail, "it has failed, and is tried again later"))
+		f.note(gitops.CheckBusy, cmp.Or(why, f.c.Turn.Check.Detail, "it has failed, and is tried again later"))
 		return
 	}
 	switch opens := f.closedUntil(change.Spec); {
 	case f.rec.Pause.Active():
-		f.note(cluster.CheckBusy, fmt.Sprintf("its changes are paused until you run %s", remedy.EndPause(f.c.Name)))
+		f.note(gitops.CheckBusy, fmt.Sprintf("its changes are paused until you run %s", remedy.EndPause(f.c.Name)))
 	case !opens.IsZero():
-		plan.NoteCheck(f.fleet, f.c, cluster.TurnCheck{At: f.Now().UTC(), Result: cluster.CheckWindow, Detail: "no maintenance window is open", Opens: opens})
+		gitops.NoteCheck(f.fleet, f.c, gitops.TurnCheck{At: f.Now().UTC(), Result: gitops.CheckWindow, Detail: "no maintenance window is open", Opens: opens})
 	case f.c.Turn.Begun || f.rec.Phase != cluster.PhaseReady: // the spec may be what mends it
-		f.note(cluster.CheckHolds, "")
+		f.note(gitops.CheckHolds, "")
 	default:
-		plan.NoteCheck(f.fleet, f.c, f.askGates(ctx))
+		gitops.NoteCheck(f.fleet, f.c, f.askGates(ctx))
 	}
 }
 
@@ -120,37 +121,37 @@ func (f turn) checkAfter(ctx context.Context, run ClusterRun) {
 	case !f.exists():
 		f.deleted()
 	case run.Running && !run.Upkeep && run.ID != f.c.Drift.Correcting:
-		f.note(cluster.CheckBusy, run.Type+" is changing the cluster")
+		f.note(gitops.CheckBusy, run.Type+" is changing the cluster")
 	case f.rec.SpecDigest != f.c.Digest:
-		f.note(cluster.CheckBusy, fmt.Sprintf("it was changed by hand, and does not soak; to go on without it: %s", remedy.FleetSkip(f.src.Name, f.c.Name)))
+		f.note(gitops.CheckBusy, fmt.Sprintf("it was changed by hand, and does not soak; to go on without it: %s", remedy.FleetSkip(f.src.Name, f.c.Name)))
 	default:
-		plan.NoteCheck(f.fleet, f.c, f.askGates(ctx))
+		gitops.NoteCheck(f.fleet, f.c, f.askGates(ctx))
 	}
 }
 
 // checkHeld notes how a cluster is that waits for its next spec, and has an earlier one of the fleet rollout.
 func (f turn) checkHeld(ctx context.Context, run ClusterRun) {
 	switch {
-	case !plan.HealthDue(*f.c, f.Now()):
+	case !gitops.HealthDue(*f.c, f.Now()):
 	case f.rec.Phase != cluster.PhaseReady || !f.owns() || run.Running && !run.Upkeep:
-		plan.NoteHealth(f.c, cluster.TurnCheck{At: f.Now().UTC(), Result: cluster.CheckBusy})
+		gitops.NoteHealth(f.c, gitops.TurnCheck{At: f.Now().UTC(), Result: gitops.CheckBusy})
 	default:
-		plan.NoteHealth(f.c, f.askGates(ctx))
+		gitops.NoteHealth(f.c, f.askGates(ctx))
 	}
 }
 
 // checkResults are the results of checks that have asked the gates.
-var checkResults = map[cluster.GateState]cluster.CheckResult{
-	cluster.GatesHold: cluster.CheckHolds, cluster.GatesFail: cluster.CheckFails, cluster.GatesRefused: cluster.CheckRefused,
+var checkResults = map[cluster.GateState]gitops.CheckResult{
+	cluster.GatesHold: gitops.CheckHolds, cluster.GatesFail: gitops.CheckFails, cluster.GatesRefused: gitops.CheckRefused,
 }
 
-func (f turn) askGates(ctx context.Context) cluster.TurnCheck {
+func (f turn) askGates(ctx context.Context) gitops.TurnCheck {
 	v := f.Gates(ctx, f.rec.Ref, f.fleet.Waves.Gates)
-	return cluster.TurnCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], cluster.CheckSilent), Detail: v.Message, Groups: v.Groups}
+	return gitops.TurnCheck{At: f.Now().UTC(), Result: cmp.Or(checkResults[v.State], gitops.CheckSilent), Detail: v.Message, Groups: v.Groups}
 }
 
-func (f turn) note(result cluster.CheckResult, detail string) {
-	plan.NoteCheck(f.fleet, f.c, cluster.TurnCheck{At: f.Now().UTC(), Result: result, Detail: detail})
+func (f turn) note(result gitops.CheckResult, detail string) {
+	gitops.NoteCheck(f.fleet, f.c, gitops.TurnCheck{At: f.Now().UTC(), Result: result, Detail: detail})
 }
 
 // haltPause is the pause that the halt of a source gives to one cluster.
@@ -160,13 +161,13 @@ type haltPause struct{ *follower }
 func (p haltPause) follow(ctx context.Context, run ClusterRun) error {
 	t, halted := &p.c.Turn, p.fleet.Pauses(*p.c)
 	switch {
-	case t.Pause == "" || halted && t.Pause == cluster.HaltPauseMade:
+	case t.Pause == "" || halted && t.Pause == gitops.HaltPauseMade:
 	case !halted:
 		return p.end(ctx, run)
 	case run.Running && !run.Paused && !run.Upkeep && p.rec.Phase == cluster.PhaseReady:
 		p.ask(ctx, run, true)
 	default:
-		t.Pause = cluster.HaltPauseMade
+		t.Pause = gitops.HaltPauseMade
 	}
 	return nil
 }
@@ -181,7 +182,7 @@ func (p haltPause) end(ctx context.Context, run ClusterRun) error {
 	case run.Running && run.ID == p.c.RunID && p.c.Applying != p.c.Digest:
 	case run.Running:
 		p.ask(ctx, run, false)
-		p.c.Turn.Pause = cluster.HaltPauseDue // a new halt must pause it again
+		p.c.Turn.Pause = gitops.HaltPauseDue // a new halt must pause it again
 	default:
 		rec := p.rec
 		rec.Pause.Ended, rec.UpdatedAt = true, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies

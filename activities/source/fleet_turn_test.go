@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 func TestOnlyAChangedClusterKeepsItsRoomBetweenRetries(t *testing.T) {
@@ -23,7 +24,7 @@ func TestOnlyAChangedClusterKeepsItsRoomBetweenRetries(t *testing.T) {
 	} {
 		f := turn{&follower{
 			Sources: &Sources{Now: func() time.Time { return now }}, rec: cluster.Record{SpecDigest: c.recorded},
-			c: &cluster.FollowedCluster{Digest: c.wanted, Retry: now.Add(time.Minute), Turn: cluster.Turn{From: "old", Had: c.had}},
+			c: &gitops.FollowedCluster{Digest: c.wanted, Retry: now.Add(time.Minute), Turn: gitops.Turn{From: "old", Had: c.had}},
 		}}
 		if got := f.keepsPermit(nil, ClusterRun{}); got != c.keeps {
 			t.Errorf("%s: keeps its room: %t", name, got)

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // A source writes labels into records itself, and gives none to its runs. So a label waits for no change of its cluster, and a run for
@@ -21,12 +21,12 @@ const (
 )
 
 // relabelAll gives the clusters of a source the labels of the files that were just read. Safe to repeat.
-func relabelAll(ctx context.Context, st SourceStore, src cluster.GitSource, all []cluster.FollowedCluster) error {
+func relabelAll(ctx context.Context, st SourceStore, src gitops.GitSource, all []gitops.FollowedCluster) error {
 	errs := make([]error, len(all))
 	free := make(chan struct{}, relabelsAtOnce)
 	var wg sync.WaitGroup
 	for i, c := range all {
-		if c.State == cluster.FollowInvalid || c.State == cluster.FollowMissing {
+		if c.State == gitops.FollowInvalid || c.State == gitops.FollowMissing {
 			continue
 		}
 		free <- struct{}{}
@@ -40,7 +40,7 @@ func relabelAll(ctx context.Context, st SourceStore, src cluster.GitSource, all 
 }
 
 // relabel gives a cluster the labels of its file, if it belongs to the source.
-func relabel(ctx context.Context, st SourceStore, src cluster.GitSource, c cluster.FollowedCluster) error {
+func relabel(ctx context.Context, st SourceStore, src gitops.GitSource, c gitops.FollowedCluster) error {
 	for attempt := 1; ; attempt++ {
 		rec, rev, err := st.Record(ctx, c.Name)
 		if fault.Is(err, fault.NotFound) {
@@ -59,7 +59,7 @@ func relabel(ctx context.Context, st SourceStore, src cluster.GitSource, c clust
 }
 
 // noteLabelled notes the commit of a status for the clusters whose files had other labels before.
-func noteLabelled(status *cluster.SourceStatus, before []cluster.FollowedCluster) {
+func noteLabelled(status *gitops.SourceStatus, before []gitops.FollowedCluster) {
 	had := map[string]map[string]string{}
 	for _, c := range before {
 		had[c.Name] = c.Labels

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -22,7 +23,7 @@ func (f *follower) nameOwner(ctx context.Context) error {
 
 // noteAdoption notes from whom a Cluster object may take its cluster, when the workers begin to list it. For a Git source,
 // ichor source add does that.
-func (s *Sources) noteAdoption(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus) error {
+func (s *Sources) noteAdoption(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus) error {
 	name, object := cluster.Owner{Source: src.Name}.Object()
 	if !object || len(status.Clusters) == 0 {
 		return nil
@@ -56,17 +57,17 @@ func (f *follower) claim(ctx context.Context) (bool, error) {
 
 // refuse sets the state for a cluster of another.
 func (f *follower) refuse() {
-	f.c.Applied, f.c.Drift = "", cluster.FollowedDrift{}
+	f.c.Applied, f.c.Drift = "", gitops.FollowedDrift{}
 	why := "the cluster exists, and this source has not created it"
 	if o := f.rec.Owner; o.Source != "" && o.Source != f.src.Name {
 		why = "the cluster belongs to " + o.String()
 	}
 	others := slices.DeleteFunc(slices.Clone(f.src.Adopt), func(name string) bool { return name == f.c.Name })
 	if f.src.Adopts(f.c.Name) {
-		f.set(cluster.FollowRefused, "%s, which got it after --adopt was given here; to take it: %s", why, remedy.AdoptAgain(f.src.Name, f.c.Name, others...))
+		f.set(gitops.FollowRefused, "%s, which got it after --adopt was given here; to take it: %s", why, remedy.AdoptAgain(f.src.Name, f.c.Name, others...))
 		return
 	}
-	f.set(cluster.FollowRefused, "%s; to let the source change it: %s", why, remedy.Adopt(f.src.Name, f.c.Name, others...))
+	f.set(gitops.FollowRefused, "%s; to let the source change it: %s", why, remedy.Adopt(f.src.Name, f.c.Name, others...))
 }
 
 // writeOwner names the source in the record, with the labels of its file. That is no change of the cluster. Errors: Conflict

@@ -7,14 +7,15 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // findRecovered follows deleted clusters again as soon as their recovery has begun. With waves, one that lacks its spec joins a fleet rollout,
 // since a base may have changed meanwhile.
-func findRecovered(ctx context.Context, store SourceStore, src cluster.GitSource, status *cluster.SourceStatus, now time.Time) error {
+func findRecovered(ctx context.Context, store SourceStore, src gitops.GitSource, status *gitops.SourceStatus, now time.Time) error {
 	for i := range status.Clusters {
 		c := &status.Clusters[i]
-		if c.State != cluster.FollowDeleted {
+		if c.State != gitops.FollowDeleted {
 			continue
 		}
 		rec, _, err := store.Record(ctx, c.Name)
@@ -23,10 +24,10 @@ func findRecovered(ctx context.Context, store SourceStore, src cluster.GitSource
 			return err
 		case rec.Ref.UID != c.UID, rec.Phase != cluster.PhaseReady && (rec.Phase != cluster.PhaseCreating || rec.Recovery == nil):
 		case c.Applied == c.Digest && rec.SpecDigest == c.Digest:
-			c.State, c.Message = cluster.FollowApplied, ""
+			c.State, c.Message = gitops.FollowApplied, ""
 		default:
-			if c.State, c.Message, c.Applied = cluster.FollowWaiting, "", ""; src.Waves != "" {
-				c.Turn = cluster.Turn{Since: now, From: rec.SpecDigest, Change: c.Digest, Pause: c.Turn.Pause}
+			if c.State, c.Message, c.Applied = gitops.FollowWaiting, "", ""; src.Waves != "" {
+				c.Turn = gitops.Turn{Since: now, From: rec.SpecDigest, Change: c.Digest, Pause: c.Turn.Pause}
 				status.Fleet.Since = cmp.Or(status.Fleet.Since, now)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -20,25 +21,25 @@ const (
 	// reportAfter is how long a repository cannot be read before the webhook is told. Short failures are common.
 	reportAfter = 10 * time.Minute
 	// unreachable is the state in messages about a repository that cannot be read.
-	unreachable cluster.FollowState = "unreachable"
+	unreachable gitops.FollowState = "unreachable"
 )
 
 // ReportSourceInput has new states of clusters of a Git source.
 type ReportSourceInput struct {
-	Source   string                    `json:"source"`
-	Clusters []cluster.FollowedCluster `json:"clusters,omitempty"`
+	Source   string                   `json:"source"`
+	Clusters []gitops.FollowedCluster `json:"clusters,omitempty"`
 }
 
 // SourceMessage is posted to the webhook of a source. Chats show the field text.
 type SourceMessage struct {
-	Text       string              `json:"text"`
-	Source     string              `json:"source"`
-	Repository string              `json:"repository"`
-	Commit     string              `json:"commit,omitempty"`
-	Cluster    string              `json:"cluster,omitempty"`
-	File       string              `json:"file,omitempty"`
-	State      cluster.FollowState `json:"state"`
-	Message    string              `json:"message,omitempty"`
+	Text       string             `json:"text"`
+	Source     string             `json:"source"`
+	Repository string             `json:"repository"`
+	Commit     string             `json:"commit,omitempty"`
+	Cluster    string             `json:"cluster,omitempty"`
+	File       string             `json:"file,omitempty"`
+	State      gitops.FollowState `json:"state"`
+	Message    string             `json:"message,omitempty"`
 	// Notice is set in messages about the waves of the source.
 	Notice cluster.NoticeType `json:"notice,omitempty"`
 }
@@ -63,7 +64,7 @@ func (s *Sources) ReportSource(ctx context.Context, in ReportSourceInput) error 
 	next := copyStatus(status)
 	var started []StartedRun
 	for _, c := range in.Clusters {
-		if i := slices.IndexFunc(next.Clusters, func(o cluster.FollowedCluster) bool { return o.Name == c.Name }); i >= 0 {
+		if i := slices.IndexFunc(next.Clusters, func(o gitops.FollowedCluster) bool { return o.Name == c.Name }); i >= 0 {
 			started = append(started, startedRuns(next.Clusters[i], c)...)
 			next.Clusters[i] = c
 		}
@@ -105,33 +106,33 @@ func (s *Sources) ReportSource(ctx context.Context, in ReportSourceInput) error 
 // news is a message that the webhook does not know, and the note that it does.
 type news struct {
 	SourceMessage
-	reported func(*cluster.SourceStatus)
+	reported func(*gitops.SourceStatus)
 }
 
 // unreported returns what the webhook of a source does not know yet.
-func unreported(src cluster.GitSource, status cluster.SourceStatus, now time.Time) []news {
+func unreported(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []news {
 	out := append(sourceNews(src, status, now), fleetNews(src, status, now)...)
 	for i, c := range status.Clusters {
 		if m, found, unknown := driftNews(src, c); unknown {
-			out = append(out, news{m, func(s *cluster.SourceStatus) { s.Clusters[i].Drift.Reported = found }})
+			out = append(out, news{m, func(s *gitops.SourceStatus) { s.Clusters[i].Drift.Reported = found }})
 		}
 		text := string(c.State) + ": " + c.Message
 		// That a cluster waits for its turn is no news, and that it is being changed only if the run is blocked.
-		if c.Reported == text || c.State == cluster.FollowWaiting || c.State == cluster.FollowHeld || c.State == cluster.FollowApplying && c.Message == "" {
+		if c.Reported == text || c.State == gitops.FollowWaiting || c.State == gitops.FollowHeld || c.State == gitops.FollowApplying && c.Message == "" {
 			continue
 		}
 		m := SourceMessage{
 			Source: src.Name, Repository: src.Repository, Commit: c.Commit, Cluster: c.Name, File: c.File, State: c.State, Message: c.Message,
 		}
 		m.Text = fmt.Sprintf("%s (%s) %s", c.File, src.Name, text)
-		out = append(out, news{m, func(s *cluster.SourceStatus) { s.Clusters[i].Reported = text }})
+		out = append(out, news{m, func(s *gitops.SourceStatus) { s.Clusters[i].Reported = text }})
 	}
 	return out
 }
 
 // sourceNews returns what the webhook does not know about the source itself.
-func sourceNews(src cluster.GitSource, status cluster.SourceStatus, now time.Time) []news {
-	m := SourceMessage{Source: src.Name, Repository: src.Repository, Commit: status.Head, State: cluster.FollowRefused, Message: status.Refused}
+func sourceNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []news {
+	m := SourceMessage{Source: src.Name, Repository: src.Repository, Commit: status.Head, State: gitops.FollowRefused, Message: status.Refused}
 	m.Text = fmt.Sprintf("Source %s cannot be synced: %s", src.Name, status.Refused)
 	problem := status.Refused
 	switch {
@@ -143,15 +144,15 @@ func sourceNews(src cluster.GitSource, status cluster.SourceStatus, now time.Tim
 		m.State, m.Message = unreachable, status.Unreachable
 		m.Text = fmt.Sprintf("Source %s cannot be read since %s: %s", src.Name, since, status.Unreachable)
 	case problem == "":
-		m.State, m.Text = cluster.FollowApplied, fmt.Sprintf("Source %s is syncing again", src.Name)
+		m.State, m.Text = gitops.FollowApplied, fmt.Sprintf("Source %s is syncing again", src.Name)
 	}
 	if problem == status.Reported {
 		return nil
 	}
-	return []news{{m, func(s *cluster.SourceStatus) { s.Reported = problem }}}
+	return []news{{m, func(s *gitops.SourceStatus) { s.Reported = problem }}}
 }
 
-func (s *Sources) post(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus) error {
+func (s *Sources) post(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus) error {
 	all := unreported(src, *status, s.Now())
 	if len(all) == 0 {
 		return nil

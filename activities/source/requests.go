@@ -7,16 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // grant does what an operator requested.
-func (s *Sources) grant(ctx context.Context, status *cluster.SourceStatus, r cluster.SourceRequest) error {
+func (s *Sources) grant(ctx context.Context, status *gitops.SourceStatus, r gitops.SourceRequest) error {
 	status.Accepted, status.Retried = cmp.Or(r.Commit, status.Accepted), cmp.Or(r.ID, status.Retried)
 	all := r.Retry || r.Recheck
 	for i := range status.Ending {
 		if all {
-			status.Ending[i].Retry = cluster.CommitRetry{}
+			status.Ending[i].Retry = gitops.CommitRetry{}
 		}
 	}
 	for i := range status.Clusters {
@@ -34,7 +34,7 @@ func (s *Sources) grant(ctx context.Context, status *cluster.SourceStatus, r clu
 			retry(c, named)
 		}
 		if all || named {
-			c.Written.Retry = cluster.CommitRetry{}
+			c.Written.Retry = gitops.CommitRetry{}
 			recheck(c)
 		}
 		if r.Cluster != "" && r.Cluster == c.Name && r.Digest == c.Digest { // otherwise the file has changed since the approval
@@ -47,18 +47,18 @@ func (s *Sources) grant(ctx context.Context, status *cluster.SourceStatus, r clu
 
 // inOrder returns requests with the cancellations first. A request to resume that waits beside one is newer, since ichor cancel
 // withdraws those before it.
-func inOrder(requests map[string]cluster.SourceRequest) []cluster.SourceRequest {
-	var out []cluster.SourceRequest
+func inOrder(requests map[string]gitops.SourceRequest) []gitops.SourceRequest {
+	var out []gitops.SourceRequest
 	for _, key := range slices.Sorted(maps.Keys(requests)) {
 		out = append(out, requests[key])
 	}
-	slices.SortStableFunc(out, func(a, b cluster.SourceRequest) int { return cmp.Compare(b.Cancelled, a.Cancelled) })
+	slices.SortStableFunc(out, func(a, b gitops.SourceRequest) int { return cmp.Compare(b.Cancelled, a.Cancelled) })
 	return out
 }
 
 // resumeEnded lets a cluster go on whose run is cancelled, or has ended and has not been read yet: it may have been cancelled a
 // moment ago.
-func (s *Sources) resumeEnded(ctx context.Context, c *cluster.FollowedCluster) error {
+func (s *Sources) resumeEnded(ctx context.Context, c *gitops.FollowedCluster) error {
 	if c.RunID == "" {
 		return nil
 	}
@@ -70,22 +70,22 @@ func (s *Sources) resumeEnded(ctx context.Context, c *cluster.FollowedCluster) e
 }
 
 // recheck lets it be decided again whether a cluster may get its spec.
-func recheck(c *cluster.FollowedCluster) {
-	if c.State == cluster.FollowRefused || c.State == cluster.FollowApproval {
-		c.State = cluster.FollowWaiting
+func recheck(c *gitops.FollowedCluster) {
+	if c.State == gitops.FollowRefused || c.State == gitops.FollowApproval {
+		c.State = gitops.FollowWaiting
 	}
 }
 
 // retry lets a cluster get a spec again that has failed and, if the operator has named the cluster, one that was stopped.
-func retry(c *cluster.FollowedCluster, named bool) {
-	ends := func(s cluster.FollowState) bool {
-		return s == cluster.FollowFailed || s == cluster.FollowStopped && named
+func retry(c *gitops.FollowedCluster, named bool) {
+	ends := func(s gitops.FollowState) bool {
+		return s == gitops.FollowFailed || s == gitops.FollowStopped && named
 	}
 	if ends(c.Held.State) {
-		c.Held = cluster.HeldState{}
+		c.Held = gitops.HeldState{}
 	}
 	if ends(c.State) {
-		c.State, c.Reported = cluster.FollowWaiting, ""
+		c.State, c.Reported = gitops.FollowWaiting, ""
 	}
 	c.Failures, c.Retry = 0, time.Time{}
 	if named {

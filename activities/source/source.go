@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -22,30 +23,30 @@ import (
 type SourceStore interface {
 	Record(ctx context.Context, name string) (cluster.Record, int64, error)
 	PutRecord(ctx context.Context, rec cluster.Record, expect int64) (int64, error)
-	Source(ctx context.Context, name string) (cluster.GitSource, error)
-	SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error)
-	PutSourceStatus(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus) error
-	SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error)
+	Source(ctx context.Context, name string) (gitops.GitSource, error)
+	SourceStatus(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error)
+	PutSourceStatus(ctx context.Context, src gitops.GitSource, status gitops.SourceStatus) error
+	SourceRequests(ctx context.Context, src gitops.GitSource) (map[string]gitops.SourceRequest, error)
 	DeleteObject(ctx context.Context, key string) error
-	SourceSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error)
-	PutSourceSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error
-	StartingSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error)
-	PutStartingSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error
+	SourceSpec(ctx context.Context, src gitops.GitSource, clusterName string) (cluster.Cluster, error)
+	PutSourceSpec(ctx context.Context, src gitops.GitSource, spec cluster.Cluster) error
+	StartingSpec(ctx context.Context, src gitops.GitSource, clusterName string) (cluster.Cluster, error)
+	PutStartingSpec(ctx context.Context, src gitops.GitSource, spec cluster.Cluster) error
 	Body(ctx context.Context, of cluster.Ref, key, sha256 string) (secrets.Value, error)
 }
 
 // Repositories reads Git repositories.
 type Repositories interface {
 	// Head returns the id of the newest commit of the source's branch.
-	Head(ctx context.Context, src cluster.GitSource) (string, error)
+	Head(ctx context.Context, src gitops.GitSource) (string, error)
 	// Read returns the specs of the newest commit, which must be one of earlier commits or descend from one, if there
 	// are any. NotYet says that the time was over, and that the next call goes on where this one has ended.
-	Read(ctx context.Context, src cluster.GitSource, earlier []string) (SourceFiles, error)
+	Read(ctx context.Context, src gitops.GitSource, earlier []string) (SourceFiles, error)
 }
 
 // SourceFiles are the specs of a commit, sorted by path.
 type SourceFiles struct {
-	Commit cluster.GitCommit
+	Commit gitops.GitCommit
 	// Signer is the key whose signature of the commit was verified.
 	Signer string
 	// Refused says why the commit must not be followed; there are no files then. Rewritten says that the reason is the
@@ -54,7 +55,7 @@ type SourceFiles struct {
 	Rewritten bool
 	Files     []SpecFile
 	// Waves are valid, and have their defaults. WavesProblem says why there are none although the source names a file of them.
-	Waves        *cluster.Waves
+	Waves        *gitops.Waves
 	WavesProblem string
 	// Warnings name the files that are not read, and have those of the specs.
 	Warnings []string
@@ -117,7 +118,7 @@ type ClusterRun struct {
 func (r ClusterRun) Idle() bool { return (r.Blocked != "" || r.Waits || r.Paused) && !r.Replaces }
 
 // isRunningFor reports whether it runs, and a source has started it.
-func (r ClusterRun) isRunningFor(src cluster.GitSource) bool {
+func (r ClusterRun) isRunningFor(src gitops.GitSource) bool {
 	rest, own := strings.CutPrefix(r.Parent, cluster.GitSourceID(src.Name))
 	_, err := time.Parse("-"+time.RFC3339, rest) // a schedule appends the time; anything else continues the name of another source
 	return r.Running && own && (rest == "" || err == nil)
@@ -140,7 +141,7 @@ type Sources struct {
 	Secrets secrets.Resolver
 	Post    notify.Post
 	// SetStatus writes the status of a commit. Invalid and NotFound concern this commit only. Safe to repeat.
-	SetStatus func(ctx context.Context, src cluster.GitSource, token secrets.Value, status cluster.CommitStatus) error
+	SetStatus func(ctx context.Context, src gitops.GitSource, token secrets.Value, status gitops.CommitStatus) error
 	// Paused reports whether the schedule of a source is paused. It may be nil where sources have none.
 	Paused func(ctx context.Context, source string) (bool, error)
 	Now    func() time.Time
@@ -216,7 +217,7 @@ func (s *Sources) ReadSource(ctx context.Context, in SourceInput) (ReadSourceRes
 }
 
 // advance brings a status up to the settings of its source, its requests and its branch, and decides whose turn it is.
-func (s *Sources) advance(ctx context.Context, src cluster.GitSource, status *cluster.SourceStatus, requests map[string]cluster.SourceRequest) error {
+func (s *Sources) advance(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus, requests map[string]gitops.SourceRequest) error {
 	forgetStatuses(src, status)
 	noteWavesSetting(src, status)
 	requests = grantFleet(status, requests, s.Now().UTC())
@@ -233,14 +234,14 @@ func (s *Sources) advance(ctx context.Context, src cluster.GitSource, status *cl
 		return err
 	}
 	if src.Waves != "" {
-		plan.NoteFleetChanges(status, before, s.Now().UTC())
+		gitops.NoteFleetChanges(status, before, s.Now().UTC())
 	}
-	plan.AdvanceFleet(src.Name, status, s.Now().UTC())
+	gitops.AdvanceFleet(src.Name, status, s.Now().UTC())
 	return s.noteAdoption(ctx, src, status)
 }
 
 // leftToDo says what a status demands of this run.
-func (s *Sources) leftToDo(src cluster.GitSource, next cluster.SourceStatus) ReadSourceResult {
+func (s *Sources) leftToDo(src gitops.GitSource, next gitops.SourceStatus) ReadSourceResult {
 	out := ReadSourceResult{Commit: next.Commit.ID, Problem: cmp.Or(next.Unreachable, next.Refused)}
 	for _, c := range next.Clusters {
 		if isDue(next.Fleet, c, s.Now()) {
@@ -252,13 +253,13 @@ func (s *Sources) leftToDo(src cluster.GitSource, next cluster.SourceStatus) Rea
 	return out
 }
 
-func copyStatus(s cluster.SourceStatus) cluster.SourceStatus {
+func copyStatus(s gitops.SourceStatus) gitops.SourceStatus {
 	s.Clusters, s.Ending = slices.Clone(s.Clusters), slices.Clone(s.Ending)
 	return s
 }
 
 // save writes a status if it has changed.
-func (s *Sources) save(ctx context.Context, src cluster.GitSource, was, is cluster.SourceStatus) error {
+func (s *Sources) save(ctx context.Context, src gitops.GitSource, was, is gitops.SourceStatus) error {
 	before, err := json.Marshal(was)
 	if err != nil {
 		return fault.Wrap(fault.Internal, "compare the status", err)

@@ -3,7 +3,7 @@ package source
 import (
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 func TestRunsOfASourceWithALongerName(t *testing.T) {
@@ -11,7 +11,7 @@ func TestRunsOfASourceWithALongerName(t *testing.T) {
 		"source/prod": true, "source/prod-2026-01-02T03:04:05Z": true,
 		"": false, "source/prod-eu": false, "source/prod-eu-2026-01-02T03:04:05Z": false, "source/prod-2-2026-01-02T03:04:05Z": false,
 	} {
-		if got := (ClusterRun{Running: true, Parent: parent}).isRunningFor(cluster.GitSource{Name: "prod"}); got != own {
+		if got := (ClusterRun{Running: true, Parent: parent}).isRunningFor(gitops.GitSource{Name: "prod"}); got != own {
 			t.Errorf("%q: %t", parent, got)
 		}
 	}

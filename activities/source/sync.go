@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -31,8 +32,8 @@ type FollowClusterInput struct {
 
 // FollowClusterResult is the new state of a cluster, and what to apply now, if anything.
 type FollowClusterResult struct {
-	Cluster cluster.FollowedCluster `json:"cluster"`
-	Apply   *SourceChange           `json:"apply,omitempty"`
+	Cluster gitops.FollowedCluster `json:"cluster"`
+	Apply   *SourceChange          `json:"apply,omitempty"`
 	// Corrects says that Apply only puts right what has drifted, so that the cluster stays settled.
 	Corrects bool `json:"corrects,omitempty"`
 	// CheckDrift says to compare the cluster with its record now.
@@ -69,7 +70,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err != nil {
 		return out, err
 	}
-	i := slices.IndexFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.Name == in.Cluster })
+	i := slices.IndexFunc(status.Clusters, func(c gitops.FollowedCluster) bool { return c.Name == in.Cluster })
 	if i < 0 {
 		return out, fault.New(fault.NotFound, "follow cluster "+in.Cluster, "source %s has no such cluster", in.Source)
 	}
@@ -107,9 +108,9 @@ func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowCluste
 	c, t := f.c, &f.c.Turn
 	drifts := DriftDue(*c, f.Now())
 	switch {
-	case isUnderway(*c) || c.State == cluster.FollowApplied && c.RunID != "":
+	case isUnderway(*c) || c.State == gitops.FollowApplied && c.RunID != "":
 		out.Apply, err = turn{f}.nextInTurn(ctx, run)
-		drifts = drifts && c.State == cluster.FollowHeld
+		drifts = drifts && c.State == gitops.FollowHeld
 	case (drifts || t.Ask) && f.exists() && !f.src.MayChange(f.rec, *c): // another has its name now, or has adopted it
 		f.refuse()
 		drifts = false
@@ -118,7 +119,7 @@ func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowCluste
 		return err
 	}
 	t.Busy = t.Busy && (run.Running || t.Permit && !c.State.Settled())
-	if t.Ask && c.State == cluster.FollowApplied {
+	if t.Ask && c.State == gitops.FollowApplied {
 		turn{f}.checkAfter(ctx, run)
 	}
 	turn{f}.checkHeld(ctx, run)
@@ -147,9 +148,9 @@ func (f *follower) next(ctx context.Context, run ClusterRun) (*SourceChange, err
 		return nil, nil
 	}
 	if AsksForSize(*f.c) { // the group may have become smaller
-		f.c.State, f.c.Retry = cluster.FollowWaiting, time.Time{}
+		f.c.State, f.c.Retry = gitops.FollowWaiting, time.Time{}
 	}
-	if f.c.State != cluster.FollowWaiting || f.Now().Before(f.c.Retry) || f.onHold() {
+	if f.c.State != gitops.FollowWaiting || f.Now().Before(f.c.Retry) || f.onHold() {
 		return nil, nil
 	}
 	return f.begin(ctx, run)
@@ -158,22 +159,22 @@ func (f *follower) next(ctx context.Context, run ClusterRun) (*SourceChange, err
 // follower decides about one cluster.
 type follower struct {
 	*Sources
-	src cluster.GitSource
+	src gitops.GitSource
 	// fleet is empty without waves.
-	fleet cluster.Fleet
-	c     *cluster.FollowedCluster
+	fleet gitops.Fleet
+	c     *gitops.FollowedCluster
 	rec   cluster.Record
 	rev   int64 // of rec
 	// behind says that the branch has another commit than the one that is followed, which was refused or could not be read.
 	behind bool
 }
 
-func (f *follower) set(state cluster.FollowState, format string, args ...any) {
+func (f *follower) set(state gitops.FollowState, format string, args ...any) {
 	f.c.State, f.c.Message = state, fmt.Sprintf(format, args...)
 }
 
 func (f *follower) deleted() {
-	f.set(cluster.FollowDeleted, "the cluster was deleted, and is not created again while its file stays")
+	f.set(gitops.FollowDeleted, "the cluster was deleted, and is not created again while its file stays")
 }
 
 // released ends the work on a cluster that Ichor no longer manages. The source keeps its uid, and so creates no other when that is forgotten.
@@ -181,9 +182,9 @@ func (f *follower) released() {
 	if f.owns() {
 		f.c.UID, f.c.New = f.rec.Ref.UID, false
 	}
-	f.c.RunID, f.c.Applying, f.c.Applied, f.c.Removes, f.c.Drift = "", "", "", nil, cluster.FollowedDrift{}
+	f.c.RunID, f.c.Applying, f.c.Applied, f.c.Removes, f.c.Drift = "", "", "", nil, gitops.FollowedDrift{}
 	f.c.Turn.Busy, f.c.Turn.Pause = false, ""
-	f.set(cluster.FollowRefused, "the cluster is unmanaged, so Ichor no longer changes it; remove its spec from the source")
+	f.set(gitops.FollowRefused, "the cluster is unmanaged, so Ichor no longer changes it; remove its spec from the source")
 }
 
 func (f *follower) exists() bool { return f.rec.Ref.Name != "" && f.rec.Phase != cluster.PhaseDeleted }
@@ -210,20 +211,20 @@ func (f *follower) readOutcome(ctx context.Context) error {
 	}
 	switch {
 	case lost, applied != c.Digest, again && out.Kind != "": // it is applied again, or a newer commit counts
-		f.set(cluster.FollowWaiting, "")
+		f.set(gitops.FollowWaiting, "")
 	case out.Kind == "":
 		c.Failures, c.Retry, c.Approved = 0, time.Time{}, nil
-		c.Drift = cluster.FollowedDrift{Next: f.Now().UTC().Add(driftEvery), Reported: c.Drift.Reported}
-		f.set(cluster.FollowApplied, "%s", out.Message)
+		c.Drift = gitops.FollowedDrift{Next: f.Now().UTC().Add(driftEvery), Reported: c.Drift.Reported}
+		f.set(gitops.FollowApplied, "%s", out.Message)
 	case out.Stopped:
-		f.set(cluster.FollowStopped, "%s%s", out.Message, f.resume())
+		f.set(gitops.FollowStopped, "%s%s", out.Message, f.resume())
 	case passes(out) && c.Failures < maxRetries:
 		c.Retry = f.Now().UTC().Add(retryPause(c.Failures))
 		c.Failures, c.LastRun, c.Left = c.Failures+1, run, f.rec.SpecDigest
-		f.set(cluster.FollowWaiting, "failed, and is tried again at %s: %s", c.Retry.Format(time.TimeOnly), out.Message)
+		f.set(gitops.FollowWaiting, "failed, and is tried again at %s: %s", c.Retry.Format(time.TimeOnly), out.Message)
 	default:
 		c.Failures, c.LastRun, c.Left = c.Failures+1, run, f.rec.SpecDigest
-		f.set(cluster.FollowFailed, "%s", out.Message)
+		f.set(gitops.FollowFailed, "%s", out.Message)
 	}
 	return nil
 }
@@ -254,14 +255,14 @@ func (f *follower) begin(ctx context.Context, latest ClusterRun) (*SourceChange,
 	switch {
 	case f.rec.Phase == cluster.PhaseDeleting:
 		c.Retry = f.Now().UTC().Add(retryPause(0))
-		f.set(cluster.FollowWaiting, "the cluster is being deleted")
+		f.set(gitops.FollowWaiting, "the cluster is being deleted")
 		return nil, nil
 	case f.overtaken(latest):
-		f.set(cluster.FollowStopped, "it has failed, and is not tried again, since the cluster was changed by hand%s", f.resume())
+		f.set(gitops.FollowStopped, "it has failed, and is not tried again, since the cluster was changed by hand%s", f.resume())
 		return nil, nil
 	case f.rec.Phase != cluster.PhaseReady && f.rec.Recovery == nil && f.rec.SpecDigest != c.Digest:
 		c.New, c.UID, c.Before = true, "", "" // so that its deletion does not keep the source from creating it
-		f.set(cluster.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: %s%s",
+		f.set(gitops.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: %s%s",
 			remedy.Delete(c.Name), f.resume())
 		return nil, nil
 	case f.rec.Phase != cluster.PhaseReady:
@@ -301,15 +302,15 @@ func (f *follower) permitted(ctx context.Context) (removed preview.Removals, ok 
 	ask := p.Removals.Without(c.Approved).Strings()
 	switch {
 	case len(refused) > 0:
-		f.set(cluster.FollowRefused, "%s", strings.Join(refused, "; "))
+		f.set(gitops.FollowRefused, "%s", strings.Join(refused, "; "))
 		return nil, false, nil
 	case unknown != nil:
-		f.set(cluster.FollowWaiting, "it is not known yet whether the file deletes machines: %s", unknown)
+		f.set(gitops.FollowWaiting, "it is not known yet whether the file deletes machines: %s", unknown)
 		return nil, false, nil
 	case len(ask) > 0 && !f.src.Removals:
 		c.Removes = p.Removals.Strings()
-		f.set(cluster.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: %s",
-			strings.Join(ask, ", "), remedy.ApproveCommit(c.Name, cluster.GitCommit{ID: c.Commit}.Short()))
+		f.set(gitops.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: %s",
+			strings.Join(ask, ", "), remedy.ApproveCommit(c.Name, gitops.GitCommit{ID: c.Commit}.Short()))
 		return nil, false, nil
 	}
 	return p.Removals, true, nil

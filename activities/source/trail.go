@@ -9,7 +9,7 @@ import (
 
 	"go.temporal.io/sdk/activity"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 const (
@@ -22,14 +22,14 @@ const (
 // Trail is the audit trail. Its methods are safe to repeat, and their errors stop no sync.
 type Trail interface {
 	// RecordCommit writes that a commit changes clusters. The signer is empty if the source verifies no signatures.
-	RecordCommit(ctx context.Context, source string, commit cluster.GitCommit, signer string) error
+	RecordCommit(ctx context.Context, source string, commit gitops.GitCommit, signer string) error
 	// RecordRun writes that a source has started a run, with the author and the signer that RecordCommit has got for its commit.
 	RecordRun(ctx context.Context, source string, run StartedRun) error
 }
 
 // StartedRun is a run of ApplyCluster.
 type StartedRun struct {
-	Cluster cluster.FollowedCluster
+	Cluster gitops.FollowedCluster
 	RunID   string
 	// Corrects says that it only corrects drift.
 	Corrects bool
@@ -38,7 +38,7 @@ type StartedRun struct {
 // Cause is the commit for which a source writes a record. Of one that was read earlier it has only the id; RecordCommit has got the rest.
 type Cause struct {
 	Source string
-	Commit cluster.GitCommit
+	Commit gitops.GitCommit
 	Signer string
 }
 
@@ -55,13 +55,13 @@ func CauseOf(ctx context.Context) Cause {
 }
 
 // labelsCause is that of labels which a cluster gets after its file was read.
-func labelsCause(src cluster.GitSource, c cluster.FollowedCluster) Cause {
-	return Cause{Source: src.Name, Commit: cluster.GitCommit{ID: cmp.Or(c.Labelled, c.Commit)}}
+func labelsCause(src gitops.GitSource, c gitops.FollowedCluster) Cause {
+	return Cause{Source: src.Name, Commit: gitops.GitCommit{ID: cmp.Or(c.Labelled, c.Commit)}}
 }
 
 // recordCommit keeps the author and the signer of a commit that has changed specs or labels. With waves, their runs begin many commits later.
-func (s *Sources) recordCommit(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus, signer string) {
-	changed := func(c cluster.FollowedCluster) bool {
+func (s *Sources) recordCommit(ctx context.Context, src gitops.GitSource, status gitops.SourceStatus, signer string) {
+	changed := func(c gitops.FollowedCluster) bool {
 		return c.Commit == status.Commit.ID || c.Labelled == status.Commit.ID
 	}
 	if s.Trail == nil || !slices.ContainsFunc(status.Clusters, changed) {
@@ -75,7 +75,7 @@ func (s *Sources) recordCommit(ctx context.Context, src cluster.GitSource, statu
 }
 
 // startedRuns returns the runs that the new state of a cluster has, and the stored one lacks.
-func startedRuns(was, is cluster.FollowedCluster) (out []StartedRun) {
+func startedRuns(was, is gitops.FollowedCluster) (out []StartedRun) {
 	if is.RunID != "" && is.RunID != was.RunID {
 		out = append(out, StartedRun{Cluster: is, RunID: is.RunID})
 	}
@@ -85,7 +85,7 @@ func startedRuns(was, is cluster.FollowedCluster) (out []StartedRun) {
 	return out
 }
 
-func (s *Sources) recordRuns(ctx context.Context, src cluster.GitSource, runs []StartedRun) {
+func (s *Sources) recordRuns(ctx context.Context, src gitops.GitSource, runs []StartedRun) {
 	if s.Trail == nil {
 		return
 	}

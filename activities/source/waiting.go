@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -20,9 +21,9 @@ func (f *follower) resume() string {
 func (f *follower) onHold() bool {
 	switch {
 	case f.src.Pauses(f.c.Name):
-		f.set(cluster.FollowWaiting, "the cluster is paused%s", f.resume())
+		f.set(gitops.FollowWaiting, "the cluster is paused%s", f.resume())
 	case f.behind:
-		f.set(cluster.FollowWaiting, "the newest commit has not been synced, and may have reverted this change")
+		f.set(gitops.FollowWaiting, "the newest commit has not been synced, and may have reverted this change")
 	default:
 		return false
 	}
@@ -34,26 +35,26 @@ func (f *follower) wait(ctx context.Context, run ClusterRun) error {
 	own, ready := run.ID == f.c.RunID, f.rec.Phase == cluster.PhaseReady
 	switch {
 	case own && f.c.Applying == f.c.Digest && run.Paused && run.Blocked == "":
-		f.set(cluster.FollowApplying, "the change is paused")
+		f.set(gitops.FollowApplying, "the change is paused")
 	case own && f.c.Applying == f.c.Digest:
-		f.set(cluster.FollowApplying, "%s", run.Blocked)
+		f.set(gitops.FollowApplying, "%s", run.Blocked)
 	case f.onHold():
 	case own && run.Paused && !f.rec.Pause.Active(): // the next run would not inherit the pause
-		f.set(cluster.FollowWaiting, "the run for an earlier commit is paused; to go on: %s, or: %s", remedy.EndPause(f.c.Name), remedy.Cancel(f.c.Name))
+		f.set(gitops.FollowWaiting, "the run for an earlier commit is paused; to go on: %s, or: %s", remedy.EndPause(f.c.Name), remedy.Cancel(f.c.Name))
 	case run.ID == f.c.Drift.Correcting && run.Idle() && ready:
-		f.set(cluster.FollowWaiting, "the run that corrects drift %s, and ends at its next safe point", idleText(run))
+		f.set(gitops.FollowWaiting, "the run that corrects drift %s, and ends at its next safe point", idleText(run))
 		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
 	case !own:
-		f.set(cluster.FollowWaiting, "%s is changing the cluster", run.Type)
+		f.set(gitops.FollowWaiting, "%s is changing the cluster", run.Type)
 	case run.Idle() && ready:
 		return f.supersede(ctx, run)
 	case run.Replaces:
-		f.set(cluster.FollowWaiting, "the run for an earlier commit replaces a node first; see: %s", remedy.Status(f.c.Name))
+		f.set(gitops.FollowWaiting, "the run for an earlier commit replaces a node first; see: %s", remedy.Status(f.c.Name))
 	case run.Blocked != "": // its cancellation may delete the cluster, which nothing in a file does
-		f.set(cluster.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: %s",
+		f.set(gitops.FollowWaiting, "the creation with an earlier spec is blocked: %s; to give it up for the newer spec: %s",
 			run.Blocked, remedy.Cancel(f.c.Name))
 	default:
-		f.set(cluster.FollowWaiting, "an earlier commit is being applied")
+		f.set(gitops.FollowWaiting, "an earlier commit is being applied")
 	}
 	return nil
 }
@@ -80,10 +81,10 @@ func (f *follower) supersede(ctx context.Context, run ClusterRun) error {
 		return err
 	case ok:
 		f.c.Again = true
-		f.set(cluster.FollowWaiting, "%s, and ends at its next safe point", earlier)
+		f.set(gitops.FollowWaiting, "%s, and ends at its next safe point", earlier)
 		return f.Runs.Cancel(ctx, f.c.Name, run.Current)
-	case f.c.State == cluster.FollowRefused:
-		f.set(cluster.FollowWaiting, "%s, and the newer one cannot be applied: %s", earlier, f.c.Message)
+	case f.c.State == gitops.FollowRefused:
+		f.set(gitops.FollowWaiting, "%s, and the newer one cannot be applied: %s", earlier, f.c.Message)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 )
 
 // Schedules manages the schedules of sweeps.
@@ -200,7 +200,8 @@ func (s *Sweeps) spare(ctx context.Context, rec cluster.Record, orphans []cloud.
 		case err != nil:
 			spared = append(spared, fmt.Sprintf("%s (%s), which stays until its volumes can be checked: %v", m.Name, m.Ref.Cloud, err))
 		default:
-			spared = append(spared, fmt.Sprintf("%s (%s), which stays for its local volumes: %s", m.Name, m.Ref.Cloud, plan.DescribeClaims(claims[m.Name])))
+			spared = append(spared,
+				fmt.Sprintf("%s (%s), which stays for its local volumes: %s", m.Name, m.Ref.Cloud, repairplan.DescribeClaims(claims[m.Name])))
 		}
 	}
 	return rest, spared

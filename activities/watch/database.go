@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -83,7 +83,7 @@ func (w *Watch) hasQuorum(ctx context.Context, bundle secrets.Value, address str
 
 // isChanged reports whether an operation is known to work on a cluster, and does not only wait.
 func (w *Watch) isChanged(ctx context.Context, name string) bool {
-	v := plan.RepairView{Cluster: name}
+	v := repairplan.RepairView{Cluster: name}
 	_, v.Busy, _ = w.Runs.Holder(ctx, cluster.LifecycleID(name))
 	w.askHolder(ctx, &v)
 	return v.Busy != ""

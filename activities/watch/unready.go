@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 )
 
 // FindUnreadyInput names a cluster and, if one is under way, the replacement of a node.
@@ -24,7 +24,7 @@ type FindUnreadyInput struct {
 
 // FindUnreadyResult has the nodes that are not ready.
 type FindUnreadyResult struct {
-	plan.RepairView
+	repairplan.RepairView
 	// Ended says why no node is repaired any more: the cluster is being deleted, or another one has its name.
 	Ended string `json:"ended,omitempty"`
 	// Pool says that the cluster has its machines from one.
@@ -35,7 +35,7 @@ type FindUnreadyResult struct {
 // their repair. It reads only. Errors: Unavailable when the record or Temporal cannot be read.
 func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (FindUnreadyResult, error) {
 	defer attempt.Heartbeat(ctx, "reading the state of the nodes")()
-	out := FindUnreadyResult{RepairView: plan.RepairView{Cluster: in.Ref.Name}}
+	out := FindUnreadyResult{RepairView: repairplan.RepairView{Cluster: in.Ref.Name}}
 	rec, _, err := activities.ReadRecord(ctx, w.Kube.Store, in.Ref)
 	switch {
 	case fault.Is(err, fault.NotFound, fault.Conflict):
@@ -88,7 +88,7 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 }
 
 // findVolumes adds the local volumes of the nodes that are not ready, except in groups that may lose them.
-func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []plan.RepairGroup) error {
+func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []repairplan.RepairGroup) error {
 	var names, replaced []string
 	for _, g := range groups {
 		for _, n := range g.NotReady {
@@ -107,14 +107,14 @@ func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []pl
 			if refused[n.Name] != "" { // it is left to a person, whom ichor replace tells more
 				n.Volumes = cmp.Or(n.Volumes, "its machine")
 			}
-			g.NotReady[i].Volumes = cmp.Or(plan.DescribeClaims(claims[n.Name]), n.Volumes)
+			g.NotReady[i].Volumes = cmp.Or(repairplan.DescribeClaims(claims[n.Name]), n.Volumes)
 		}
 	}
 	return err
 }
 
 // askHolder finds out whether the operation that holds the lock only waits.
-func (w *Watch) askHolder(ctx context.Context, v *plan.RepairView) {
+func (w *Watch) askHolder(ctx context.Context, v *repairplan.RepairView) {
 	if v.Busy == "" || w.OnlyWaits == nil {
 		return
 	}
@@ -127,19 +127,21 @@ func (w *Watch) askHolder(ctx context.Context, v *plan.RepairView) {
 func groupNameOf(id string) string { return id[strings.LastIndex(id, "/")+1:] }
 
 // replacement returns how far a replacement is; nil if that is not known.
-func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *plan.RepairProgress {
+func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *repairplan.RepairProgress {
 	p, err := w.Replacements.Progress(ctx, activities.ReplaceInput{Ref: in.Ref, Group: in.Group, Machine: in.Machine, By: in.By})
 	if err != nil {
 		return nil
 	}
-	return &plan.RepairProgress{Gone: p.Done, By: p.By, Draining: p.Draining, Failed: p.Failed}
+	return &repairplan.RepairProgress{Gone: p.Done, By: p.By, Draining: p.Draining, Failed: p.Failed}
 }
 
 // repairGroup compares the members of a group that have been ready with the Node objects. lossy says that a missing one may have been
 // lost with its volumes.
-func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.GroupState, nodes map[string]cluster.KubeNode, lossy bool) plan.RepairGroup {
+func (w *Watch) repairGroup(
+	rec cluster.Record, name string, state activities.GroupState, nodes map[string]cluster.KubeNode, lossy bool,
+) repairplan.RepairGroup {
 	after, on := cluster.RepairAfter(rec.RepairOf(name))
-	g := plan.RepairGroup{Name: name, ControlPlanes: name == cluster.ControlPlaneGroup, After: cmp.Or(after, w.Timing.Repair), Manual: !on}
+	g := repairplan.RepairGroup{Name: name, ControlPlanes: name == cluster.ControlPlaneGroup, After: cmp.Or(after, w.Timing.Repair), Manual: !on}
 	g.Reboots = rec.RepairOf(name) == cluster.RepairReboot
 	switch {
 	case state.Paused != "":
@@ -156,9 +158,9 @@ func (w *Watch) repairGroup(rec cluster.Record, name string, state activities.Gr
 		if exists && n.Ready {
 			continue
 		}
-		down := plan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
+		down := repairplan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
 		if (m.Survivor && rec.Survivors.Since.IsZero() || lossy && !exists) && !rec.DrainOf(name).DeleteLocalVolumes {
-			down.Volumes = plan.UnlistedClaims
+			down.Volumes = repairplan.UnlistedClaims
 		}
 		switch {
 		case m.Leased != "" && m.Leased != cluster.RepairID(rec.Ref.Name):

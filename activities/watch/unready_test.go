@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
@@ -64,32 +64,32 @@ func unreadyGroups() unreadyFixture {
 
 func TestFindUnreadyNodes(t *testing.T) {
 	wait := 10 * time.Minute
-	down := plan.RepairNode{ID: "w1", Name: "demo-worker-1", Address: "192.0.2.11"}
-	with := func(change func(*plan.RepairNode)) []plan.RepairNode {
+	down := repairplan.RepairNode{ID: "w1", Name: "demo-worker-1", Address: "192.0.2.11"}
+	with := func(change func(*repairplan.RepairNode)) []repairplan.RepairNode {
 		n := down
 		change(&n)
-		return []plan.RepairNode{n}
+		return []repairplan.RepairNode{n}
 	}
 	member := func(f *unreadyFixture, change func(*activities.GroupMember)) { change(&f.groups["worker"].Members[0]) }
 	for _, c := range []struct {
 		name   string
 		change func(s *fixture.Cluster, f *unreadyFixture, node *cluster.KubeNode)
-		want   []plan.RepairNode
+		want   []repairplan.RepairNode
 		view   func(v *FindUnreadyResult) // changes the wanted result
 	}{
 		{name: "all are ready", change: func(*fixture.Cluster, *unreadyFixture, *cluster.KubeNode) {}},
-		{name: "not ready", want: []plan.RepairNode{down}, change: func(_ *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) { n.Ready = false }},
-		{name: "no Node object", want: []plan.RepairNode{down}, change: func(s *fixture.Cluster, _ *unreadyFixture, _ *cluster.KubeNode) {
+		{name: "not ready", want: []repairplan.RepairNode{down}, change: func(_ *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) { n.Ready = false }},
+		{name: "no Node object", want: []repairplan.RepairNode{down}, change: func(s *fixture.Cluster, _ *unreadyFixture, _ *cluster.KubeNode) {
 			delete(s.ObjectsOf, "demo-worker-1")
 		}},
 		{
-			name: "the autoscaler removes it", want: with(func(n *plan.RepairNode) { n.Held = "the Cluster Autoscaler is removing it" }),
+			name: "the autoscaler removes it", want: with(func(n *repairplan.RepairNode) { n.Held = "the Cluster Autoscaler is removing it" }),
 			change: func(_ *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, n.Taints = false, []cluster.Taint{{Key: cluster.AutoscalerTaint, Value: "1", Effect: "NoSchedule"}}
 			},
 		},
 		{
-			name: "pinned volumes", want: with(func(n *plan.RepairNode) { n.Volumes = "a/1, a/2, a/3 and 1 more" }),
+			name: "pinned volumes", want: with(func(n *repairplan.RepairNode) { n.Volumes = "a/1, a/2, a/3 and 1 more" }),
 			change: func(s *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, s.Pinned = false, map[string][]string{n.Name: {"a/1", "a/2", "a/3", "a/4"}}
 			},
@@ -101,24 +101,25 @@ func TestFindUnreadyNodes(t *testing.T) {
 			},
 		},
 		{
-			name: "cordoned", want: with(func(n *plan.RepairNode) { n.Held = "it is cordoned, so it may be under manual maintenance" }),
+			name: "cordoned", want: with(func(n *repairplan.RepairNode) { n.Held = "it is cordoned, so it may be under manual maintenance" }),
 			change: func(_ *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) { n.Ready, n.Cordoned = false, true },
 		},
 		{
-			name: "leased", want: with(func(n *plan.RepairNode) { n.Held = "cluster/demo/node/x is changing it" }),
+			name: "leased", want: with(func(n *repairplan.RepairNode) { n.Held = "cluster/demo/node/x is changing it" }),
 			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready = false
 				member(f, func(m *activities.GroupMember) { m.Leased = "cluster/demo/node/x" })
 			},
 		},
 		{
-			name: "stopped", want: with(func(n *plan.RepairNode) { n.Off = true }), change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
+			name: "stopped", want: with(func(n *repairplan.RepairNode) { n.Off = true }),
+			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready = false
 				member(f, func(m *activities.GroupMember) { m.Stopped = true })
 			},
 		},
 		{
-			name: "an upgrade runs and the group is paused", want: []plan.RepairNode{down},
+			name: "an upgrade runs and the group is paused", want: []repairplan.RepairNode{down},
 			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, f.holder = false, "RollingUpgrade"
 				g := f.groups["worker"]
@@ -128,14 +129,14 @@ func TestFindUnreadyNodes(t *testing.T) {
 			view: func(v *FindUnreadyResult) { v.Busy, v.Groups[1].Held = "RollingUpgrade", "is paused" },
 		},
 		{
-			name: "an upgrade only waits", want: []plan.RepairNode{down},
+			name: "an upgrade only waits", want: []repairplan.RepairNode{down},
 			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, f.holder, f.waits = false, "ApplyCluster", true
 			},
 			view: func(v *FindUnreadyResult) { v.Waiting, v.Replaces = "ApplyCluster", true },
 		},
 		{
-			name: "repair is set", want: []plan.RepairNode{down},
+			name: "repair is set", want: []repairplan.RepairNode{down},
 			change: func(s *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, s.Rec.Spec.ControlPlane.Repair, s.Rec.Repair = false, cluster.RepairAuto, cluster.RepairAuto
 				s.Rec.Spec.NodeGroups[0].Repair = "20m"
@@ -165,7 +166,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			w.OnlyWaits = func(context.Context, string) (bool, bool, []string) { return f.waits, f.waits, nil }
 			got, err := fixture.Act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: fixture.Ref})
 			fixture.WantType(t, err, "")
-			want := FindUnreadyResult{RepairView: plan.RepairView{Cluster: "demo", Groups: []plan.RepairGroup{
+			want := FindUnreadyResult{RepairView: repairplan.RepairView{Cluster: "demo", Groups: []repairplan.RepairGroup{
 				{Name: "cp", ControlPlanes: true, Size: 3, After: wait, Manual: true},
 				{Name: "worker", Size: 2, NotReady: c.want, After: wait, Manual: true},
 			}}}
@@ -184,7 +185,7 @@ func TestFindUnreadyNodesFollowsAReplacement(t *testing.T) {
 	w := &Watch{Kube: s.Activities().Clients, States: f, Replacements: f, Runs: f}
 	got, err := fixture.Act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: fixture.Ref, Group: "worker", Machine: "w1"})
 	fixture.WantType(t, err, "")
-	if diff := cmp.Diff(&plan.RepairProgress{Draining: true}, got.Replacement); diff != "" {
+	if diff := cmp.Diff(&repairplan.RepairProgress{Draining: true}, got.Replacement); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	later, err := fixture.Act(t, w.FindUnreadyNodes, FindUnreadyInput{Ref: cluster.Ref{Name: "demo", UID: "later"}})

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -43,7 +44,7 @@ func LoadPrices(path string) (*Prices, error) {
 		return nil, fault.Wrap(fault.Invalid, op, err)
 	}
 	var p Prices
-	pos, err := cluster.DecodeInto(b, &p)
+	pos, err := decode.Into(b, &p)
 	var problems cluster.Problems
 	if err != nil && !errors.As(err, &problems) {
 		return nil, fault.Wrap(fault.Invalid, op+" from "+path, err)

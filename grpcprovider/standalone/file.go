@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // File is the file as it is written. The fields under "Other names" are those of another provider. They
@@ -116,7 +117,7 @@ const (
 // types are problems. All are reported at once, with path and line and without values.
 func Decode(data []byte) (File, cluster.Positions, error) {
 	var f File
-	pos, err := cluster.DecodeInto(data, &f)
+	pos, err := decode.Into(data, &f)
 	return f, pos, err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -49,7 +50,7 @@ type Setup struct {
 // workflows. It is safe to repeat. Problems of the file are returned together, as cluster.Problems with
 // lines. Other errors are faults: Conflict if Ichor created a cluster of this name, and those of the store.
 func Load(ctx context.Context, path string, st Store) (Setup, error) {
-	data, err := readFile(path, cluster.MaxDocument)
+	data, err := readFile(path, decode.MaxDocument)
 	if err != nil {
 		return Setup{}, fault.Wrap(fault.Invalid, "read the file of node groups", err)
 	}
@@ -120,7 +121,7 @@ func (s settings) bodies(base string, p *cluster.Problems) [][]byte {
 				name = filepath.Join(base, name)
 			}
 			var err error
-			if body, err = readFile(name, cluster.MaxDocument); err != nil {
+			if body, err = readFile(name, decode.MaxDocument); err != nil {
 				if !strings.HasPrefix(cluster.Trim(g.userData), "@") { // it may be a secret instead of a path, so it is not repeated
 					err = errors.New(`write "@" and its path, relative to this file, or a whole machine config`)
 				}

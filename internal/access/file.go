@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // MaxGrants limits a file, since each request looks at all its grants.
@@ -47,10 +48,10 @@ var (
 	groupName = regexp.MustCompile(`^[A-Za-z0-9][-A-Za-z0-9_.]{0,51}$`)
 )
 
-// Decode reads an access file as cluster.Decode reads a spec. The error is cluster.Problems with fields and lines; the file is then empty.
+// Decode reads an access file as decode.Cluster reads a spec. The error is cluster.Problems with fields and lines; the file is then empty.
 func Decode(data []byte) (File, error) {
 	var f File
-	pos, err := cluster.DecodeInto(data, &f)
+	pos, err := decode.Into(data, &f)
 	problems, _ := errors.AsType[cluster.Problems](err)
 	_, hasGrants := pos["grants"]
 	switch {

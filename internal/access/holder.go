@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -28,11 +29,11 @@ func readFile(path string) reading {
 		return reading{failure: err.Error()}
 	}
 	defer func() { _ = f.Close() }() // Opened for reading: closing loses nothing.
-	data, err := io.ReadAll(io.LimitReader(f, cluster.MaxDocument+1))
+	data, err := io.ReadAll(io.LimitReader(f, decode.MaxDocument+1))
 	switch {
 	case err != nil:
 		return reading{failure: err.Error()}
-	case len(data) > cluster.MaxDocument:
+	case len(data) > decode.MaxDocument:
 		return reading{failure: "it is larger than the limit of 1 MiB"}
 	}
 	return reading{text: string(data)}

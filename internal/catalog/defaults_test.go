@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 func TestControllerFitsKubernetes(t *testing.T) {
@@ -29,7 +29,7 @@ func TestControllerFitsKubernetes(t *testing.T) {
 func TestControllersHaveTheObjectsOfTheExamples(t *testing.T) {
 	tag := regexp.MustCompile(`(image: \S+):\S+`)
 	content := func(body []byte) string {
-		digest, ok := cluster.ContentDigest(tag.ReplaceAll(body, []byte("$1")))
+		digest, ok := decode.ContentDigest(tag.ReplaceAll(body, []byte("$1")))
 		if !ok {
 			t.Fatal("a manifest is not YAML")
 		}

@@ -12,7 +12,9 @@ import (
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 )
 
 // The packages of one level do not know each other, so what they must agree
@@ -22,8 +24,8 @@ func TestContractsAreThoseThatCanBeRendered(t *testing.T) {
 	for minor := 9; minor < 20; minor++ {
 		version := fmt.Sprintf("v1.%d.0", minor)
 		doc := edit(t, []string{"v1.13.5", version, "v1.36.3", "v1.33.0"})
-		accepted := !check.Spec(decode(t, doc), check.Options{}).Has("spec.talos.version")
-		_, err := talos.Contract(version)
+		accepted := !check.Spec(decoded(t, doc), check.Options{}).Has("spec.talos.version")
+		_, err := talosversion.Contract(version)
 		if rendered := err == nil; rendered != accepted {
 			t.Errorf("Talos %s: rendered %v, accepted %v", version, rendered, accepted)
 		}
@@ -42,16 +44,16 @@ func TestBodiesAreWhereTheStorePutsThem(t *testing.T) {
 func TestEstimateOfConfigsIsNotTooLow(t *testing.T) {
 	k, _ := catalog.Named("cloudscale")
 	for _, version := range []string{"v1.13.5", "v1.14.1"} {
-		contract, err := talos.Contract(version)
+		contract, err := talosversion.Contract(version)
 		if err != nil {
 			t.Fatal(err)
 		}
-		bundle, err := talos.NewBundle(contract, time.Now())
+		bundle, err := pki.NewBundle(contract, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
 		for role, field := range map[cluster.Role]string{cluster.RoleControlPlane: "spec.controlPlane", cluster.RoleWorker: "spec.nodeGroups[1]"} {
-			c := decode(t, edit(t, []string{"v1.13.5", version})).Normalise()
+			c := decoded(t, edit(t, []string{"v1.13.5", version})).Normalise()
 			for i := range 16 {
 				c.Spec.Network.AdminCIDRs = append(c.Spec.Network.AdminCIDRs, fmt.Sprintf("198.51.%d.0/24", 100+i))
 			}
@@ -59,7 +61,7 @@ func TestEstimateOfConfigsIsNotTooLow(t *testing.T) {
 			if role == cluster.RoleWorker {
 				group = "large"
 			}
-			out, err := talos.Render(talos.RenderRequest{
+			out, err := machineconfig.Render(machineconfig.RenderRequest{
 				Bundle: bundle, Cluster: cluster.Ref{Name: "demo", UID: "u"}, Spec: c.Spec,
 				Pinned: cluster.Pinned{
 					Contract: contract, TalosVersion: version, KubernetesVersion: c.Spec.Kubernetes.Version,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 const canary = "canary-7c1b-must-not-be-printed"
@@ -43,9 +44,9 @@ func minimal() string {
 	return string(b)
 }
 
-func decode(t *testing.T, doc string) cluster.Cluster {
+func decoded(t *testing.T, doc string) cluster.Cluster {
 	t.Helper()
-	c, _, err := cluster.Decode([]byte(doc))
+	c, _, err := decode.Cluster([]byte(doc))
 	if err != nil {
 		t.Fatalf("the document does not decode: %v", err)
 	}
@@ -53,7 +54,7 @@ func decode(t *testing.T, doc string) cluster.Cluster {
 }
 
 func TestGoodSpecHasNoProblem(t *testing.T) {
-	if p := check.Spec(decode(t, good), check.Options{}); len(p) > 0 {
+	if p := check.Spec(decoded(t, good), check.Options{}); len(p) > 0 {
 		t.Fatal(p)
 	}
 }
@@ -62,14 +63,14 @@ func TestScalingOptionsAreAccepted(t *testing.T) {
 	doc := edit(t, []string{"max: 4", `max: 4
     alternatives: [{flavor: flex-16-8}, {zone: lpg1, flavor: flex-32-8}]
     autoscaling: {scaleDownUtilizationThreshold: 0.5, scaleDownGPUUtilizationThreshold: 1, scaleDownUnneededTime: 10m, scaleDownUnreadyTime: 20m, maxNodeProvisionTime: 15m, ignoreDaemonSetsUtilization: true}`})
-	c := decode(t, doc)
+	c := decoded(t, doc)
 	if p := check.Spec(c, check.Options{}); len(p) > 0 {
 		t.Fatal(p)
 	}
 	if err := compile(t).Validate(asJSON(t, []byte(doc))); err != nil {
 		t.Errorf("the schema refuses it: %v", err)
 	}
-	if c.Digest() == decode(t, good).Digest() {
+	if c.Digest() == decoded(t, good).Digest() {
 		t.Error("scaling options do not count for the digest")
 	}
 }
@@ -78,7 +79,7 @@ func TestScalingOptionsAreAccepted(t *testing.T) {
 // from, so a newer Ichor must compute the same.
 func TestDigestOfOldSpecs(t *testing.T) {
 	const before = "cd43c4a033c54330fff581df9a9d4007e443bae0fe0ae2260435d0f5ab2263f6"
-	if got := decode(t, good).Digest(); got != before {
+	if got := decoded(t, good).Digest(); got != before {
 		t.Errorf("the digest of a spec changed from %s to %s", before, got)
 	}
 }
@@ -599,7 +600,7 @@ func TestBadSpecs(t *testing.T) {
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			got := check.Spec(decode(t, edit(t, tc.edit)), tc.opt)
+			got := check.Spec(decoded(t, edit(t, tc.edit)), tc.opt)
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("problems (-want +got):\n%s", diff)
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -147,7 +147,7 @@ func checkUpdates(s cluster.Spec, p *cluster.Problems) {
 	for _, g := range s.NodeGroups {
 		groups = append(groups, g.Name)
 	}
-	for _, r := range plan.CheckStrategy(plan.StrategyOf(s), groups) {
+	for _, r := range upgradeplan.CheckStrategy(upgradeplan.StrategyOf(s), groups) {
 		// The check of references may have reported a token.
 		if field := "spec.updates" + strings.TrimPrefix(r.Field, "strategy"); ReferenceAt(s, field) == "" || !p.Has(field) {
 			p.Add(field, "%s", r.Reason)

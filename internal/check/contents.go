@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // reviewContents holds the text of documents against the rules of the spec.
@@ -20,7 +21,7 @@ func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 		if s.Pool {
 			continue
 		}
-		if why := cluster.ForeignFile(opt.Bodies[s.Field]); why != "" {
+		if why := decode.ForeignFile(opt.Bodies[s.Field]); why != "" {
 			out.ProblemsIfNew.Add(s.Field, "%s", why)
 		}
 		out.Add(Slips(s, opt.Bodies[s.Field]))

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // MaxBody is the size limit of a document, in bytes. Kubernetes accepts objects of up to 1.5 MiB, and a
@@ -32,7 +33,7 @@ func checkBodies(c cluster.Cluster, opt Options, p *cluster.Problems) (ifNew clu
 			p.Add(s.Field+".sha256", "is not the digest of the document, which is %s", sum)
 		}
 		switch {
-		case cluster.ForeignFile(body) != "": // reviewContents names the cause of all that is wrong with it
+		case decode.ForeignFile(body) != "": // reviewContents names the cause of all that is wrong with it
 		case s.Pool: // reviewPool has checked it
 		case s.Chart:
 			checkValues(s.Field, body, p)
@@ -114,7 +115,7 @@ func documents(body []byte) ([]*yaml.Node, error) {
 			return docs, nil
 		}
 		if err != nil {
-			return docs, errors.New(cluster.SyntaxProblem(body, err).String())
+			return docs, errors.New(decode.SyntaxProblem(body, err).String())
 		}
 		root := &doc
 		if doc.Kind == yaml.DocumentNode && len(doc.Content) > 0 {

@@ -14,7 +14,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	person "github.com/ichor-project/ichor/testsuite/advice"
 )
 
@@ -112,16 +113,16 @@ func timeOf(c config.Provider) []string {
 
 // renderer returns a function that gives the config of a control plane with patches.
 func renderer(t *testing.T, contract string) func(patches ...string) config.Provider {
-	bundle, err := talos.NewBundle(contract, time.Unix(0, 0))
+	bundle, err := pki.NewBundle(contract, time.Unix(0, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	req := talos.RenderRequest{
+	req := machineconfig.RenderRequest{
 		Bundle: bundle, Cluster: cluster.Ref{Name: "demo"}, Endpoint: "https://192.0.2.1:6443", Role: cluster.RoleControlPlane, NodeName: "a",
 		Pinned: cluster.Pinned{Contract: contract, TalosVersion: "v1.14.1", KubernetesVersion: "v1.35.2"},
 		Spec:   cluster.Spec{Network: cluster.Network{CIDR: "10.0.0.0/24"}},
 	}
-	if req.Base, err = talos.RenderBase(req); err != nil {
+	if req.Base, err = machineconfig.RenderBase(req); err != nil {
 		t.Fatal(err)
 	}
 	return func(patches ...string) config.Provider {
@@ -129,7 +130,7 @@ func renderer(t *testing.T, contract string) func(patches ...string) config.Prov
 		for _, p := range patches {
 			req.Patches = append(req.Patches, cluster.Patch{Field: p, Body: []byte(p)})
 		}
-		out, err := talos.Render(req)
+		out, err := machineconfig.Render(req)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/aws"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // Where the check takes spot machines, the provider has them.
@@ -23,11 +24,11 @@ func TestSpotIsThatOfTheProvider(t *testing.T) {
 	}
 	spec := strings.NewReplacer("provider: cloudscale", "provider: aws", "zone: lpg1", "zone: eu-central-1a", "max: 4\n",
 		"max: 4\n    spot: true\n").Replace(good)
-	if problems := check.Spec(decode(t, spec), check.Options{}); p.Capabilities().Spot != (len(problems) == 0) {
+	if problems := check.Spec(decoded(t, spec), check.Options{}); p.Capabilities().Spot != (len(problems) == 0) {
 		t.Errorf("the provider has spot machines: %t, and the check says %v", p.Capabilities().Spot, problems)
 	}
 	control := strings.Replace(spec, "replicas: 3", "replicas: 3\n    spot: true", 1)
-	if _, _, err := cluster.Decode([]byte(control)); err == nil || !strings.Contains(err.Error(), "spec.controlPlane.spot") {
+	if _, _, err := decode.Cluster([]byte(control)); err == nil || !strings.Contains(err.Error(), "spec.controlPlane.spot") {
 		t.Errorf("spot machines for etcd: %v", err)
 	}
 }
@@ -49,7 +50,7 @@ func TestNetworksAreThoseOfTheProvider(t *testing.T) {
 			Owner: cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "u1"}}, Zone: "eu-central-1a", CIDR: cidr,
 		})
 		planned[bits] = err == nil
-		checked[bits] = len(check.Spec(decode(t, strings.Replace(spec, "10.200.0.0/24", cidr, 1)), check.Options{})) == 0
+		checked[bits] = len(check.Spec(decoded(t, strings.Replace(spec, "10.200.0.0/24", cidr, 1)), check.Options{})) == 0
 	}
 	if diff := cmp.Diff(planned, checked); diff != "" {
 		t.Errorf("prefixes that are taken (-provider +check):\n%s", diff)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // withPoolRules corrects the problems of a spec by whether its provider takes machines from a pool. What does not apply to that
@@ -93,7 +94,7 @@ func reviewPool(c cluster.Cluster, opt Options, known cluster.Problems) (cluster
 	if !ok || known.Has(cluster.PoolField) {
 		return out, opt
 	}
-	pool, err := cluster.DecodeStoredPool(body)
+	pool, err := decode.StoredPool(body)
 	if err != nil {
 		return cluster.Review{Problems: PoolProblems(c.Spec.Cloud.Pool.File, err)}, opt
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
@@ -23,7 +24,7 @@ func TestAllProblemsComeAtOnceInTheOrderOfTheSpec(t *testing.T) {
 		"[192.0.2.0/24]", "[]", "replicas: 3", "replicas: 4", "min: 0", "min: 9",
 		"file: ccm.yaml", "inline: " + canary, "from: \"env:CLOUDSCALE_API_TOKEN\"", "from: " + canary,
 	})
-	c, pos, err := cluster.Decode([]byte(doc))
+	c, pos, err := decode.Cluster([]byte(doc))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +69,7 @@ func publishedDoc(t *testing.T) string {
 }
 
 func TestCheckerAcceptsPublishedSpecs(t *testing.T) {
-	c := decode(t, publishedDoc(t))
+	c := decoded(t, publishedDoc(t))
 	n, digest, err := check.Checker{}.Check(context.Background(), c)
 	if err != nil {
 		t.Fatal(err)
@@ -79,14 +80,14 @@ func TestCheckerAcceptsPublishedSpecs(t *testing.T) {
 	if digest != c.Digest() || len(digest) != 64 {
 		t.Errorf("digest = %q, want that of the spec", digest)
 	}
-	_, _, err = check.Checker{}.Check(context.Background(), decode(t, good))
+	_, _, err = check.Checker{}.Check(context.Background(), decoded(t, good))
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.manifests[0].file") {
 		t.Errorf("error = %v, want Invalid naming the field", err)
 	}
 }
 
 func TestOtherCloudsHaveOtherLimits(t *testing.T) {
-	c := decode(t, edit(t,
+	c := decoded(t, edit(t,
 		[]string{"provider: cloudscale", "provider: other", "max: 4", "max: 4\n    zone: far", "  manifests:\n  - name: ccm\n    file: ccm.yaml\n", ""}))
 	if p := check.Spec(c, check.Options{Clouds: []catalog.Cloud{{Name: "other"}}}); len(p) > 0 {
 		t.Errorf("a cloud without limits finds %v", p)
@@ -108,7 +109,7 @@ func TestPatchesAreTriedUnlessVersionsAreWrong(t *testing.T) {
 			fault.New(fault.Internal, "render", "out of luck")
 	}}
 	patched := func(edits ...string) cluster.Problems {
-		return check.Spec(decode(t, edit(t, append(edits, "max: 4", "max: 4\n    patches: [{file: p}]"))), opt)
+		return check.Spec(decoded(t, edit(t, append(edits, "max: 4", "max: 4\n    patches: [{file: p}]"))), opt)
 	}
 	want := cluster.Problems{
 		problem("spec.nodeGroups[1].patches[0]", "does not fit"),
@@ -126,12 +127,12 @@ func TestPatchesAreTriedUnlessVersionsAreWrong(t *testing.T) {
 }
 
 func TestSpecsTooLargeForTemporal(t *testing.T) {
-	c := decode(t, good)
+	c := decoded(t, good)
 	c.Spec.Manifests[0].Inline, c.Spec.Manifests[0].File = strings.Repeat("x", check.MaxSpec), ""
 	if p := check.Spec(c, check.Options{}); len(p) > 0 {
 		t.Errorf("a large body on the caller's side is a problem: %v", p)
 	}
-	c = decode(t, good)
+	c = decoded(t, good)
 	c.Spec.NodeGroups[0].Tags = map[string]string{}
 	for i := range 700 {
 		c.Spec.NodeGroups[0].Tags[strings.Repeat("k", i%60+1)+string(rune('a'+i/60))] = strings.Repeat("v", 120)
@@ -150,7 +151,7 @@ func TestSpecsTooLargeForTemporal(t *testing.T) {
 // TestOneChangeOneAnswer damages a good spec in a random place: there is always
 // an answer, it never panics, and it never repeats what was put there.
 func TestOneChangeOneAnswer(t *testing.T) {
-	base := decode(t, good)
+	base := decoded(t, good)
 	rapid.Check(t, func(t *rapid.T) {
 		c := base.Normalise()
 		switch rapid.IntRange(0, 7).Draw(t, "field") {

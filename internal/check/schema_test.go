@@ -18,6 +18,8 @@ import (
 	"github.com/ichor-project/ichor/docs/reference"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 //go:generate go test -run TestSchemaIsGenerated -update .
@@ -61,12 +63,12 @@ func generatePool(t *testing.T) []byte {
 
 func generateWaves(t *testing.T) []byte {
 	t.Helper()
-	s := schemaOf(t, &cluster.Waves{})
+	s := schemaOf(t, &gitops.Waves{})
 	s.ID, s.Title = "https://ichor.dev/schemas/v1alpha1/waves.schema.json", "Ichor waves"
 	waves, _ := s.Properties.Get("waves")
-	waves.MinItems, waves.MaxItems = new(uint64(1)), new(uint64(cluster.MaxWaves))
+	waves.MinItems, waves.MaxItems = new(uint64(1)), new(uint64(gitops.MaxWaves))
 	gates, _ := s.Properties.Get("gates")
-	gates.MaxItems = new(uint64(cluster.MaxWaveGates))
+	gates.MaxItems = new(uint64(gitops.MaxWaveGates))
 	parallel, _ := s.Definitions["Wave"].Properties.Get("maxParallel")
 	parallel.Type, parallel.AnyOf = "", []*generator.Schema{{Type: "integer", Minimum: "1"}, {Type: "string", Pattern: "^[1-9][0-9]*%?$"}}
 	return encodeSchema(t, s)
@@ -75,7 +77,7 @@ func generateWaves(t *testing.T) []byte {
 // specSchema adds to the schema of specs what struct tags cannot say.
 func specSchema(t *testing.T) *generator.Schema {
 	t.Helper()
-	s := schemaOf(t, &cluster.File{})
+	s := schemaOf(t, &decode.File{})
 	s.Definitions["Cloud"].Required = []string{"provider"}
 	s.Definitions["Cloud"].AnyOf = []*generator.Schema{{Required: []string{"zone"}}, {Required: []string{"pool"}}}
 	s.ID = "https://ichor.dev/schemas/v1alpha1/cluster.schema.json"
@@ -213,7 +215,7 @@ func TestExamples(t *testing.T) {
 			if err := schema.Validate(asJSON(t, data)); err != nil {
 				t.Errorf("schema: %v", err)
 			}
-			c, pos, err := cluster.Decode(data)
+			c, pos, err := decode.Cluster(data)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -264,7 +266,7 @@ func TestSchemaAgreesWithDecoding(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			doc := []byte(edit(t, tc.edit))
-			if _, _, err := cluster.Decode(doc); (err == nil) != tc.decodes {
+			if _, _, err := decode.Cluster(doc); (err == nil) != tc.decodes {
 				t.Errorf("decoding says %v, want success %v", err, tc.decodes)
 			}
 			if err := schema.Validate(asJSON(t, doc)); (err == nil) != tc.accepted {

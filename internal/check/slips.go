@@ -4,14 +4,15 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
-// Slips reviews the cluster.Slips of a patch, a manifest or the values of a chart. Nobody has typed what a chart has rendered.
+// Slips reviews the decode.Slips of a patch, a manifest or the values of a chart. Nobody has typed what a chart has rendered.
 func Slips(s cluster.NamedSource, body []byte) (out cluster.Review) {
 	if s.Pool || s.Archive || len(body) > MaxBody || s.Manifest && strings.HasPrefix(s.Field, "spec.addons") {
 		return out
 	}
-	lost, doubtful := cluster.Slips(s, body)
+	lost, doubtful := decode.Slips(s, body)
 	for _, p := range lost {
 		out.ProblemsIfNew.Add(s.Field, "in the document, %s", p)
 	}

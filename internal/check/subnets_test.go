@@ -47,7 +47,7 @@ func TestPrivateClusters(t *testing.T) {
 		"both subnet and subnets":    {aws, strings.Replace(with(a), "network: n", "network: n, subnet: s", 1), "", []string{listed}},
 		"a subnet without an id":     {aws, with(`{zone: eu-central-1a, id: ""}`), "", []string{listed + "[0].id"}},
 	} {
-		spec := decode(t, `apiVersion: ichor.dev/v1alpha1
+		spec := decoded(t, `apiVersion: ichor.dev/v1alpha1
 kind: Cluster
 metadata: {name: demo}
 spec:

@@ -18,7 +18,7 @@ func TestUpdatesAreCheckedWithTheGroups(t *testing.T) {
 		"  updates: {windows: [{start: 22:00, length: 1h, timeZone: Zurich}]}\n":                                   {"spec.updates.windows[0].timeZone"},
 	} {
 		var fields []string
-		for _, p := range check.Spec(decode(t, good+doc), check.Options{}) {
+		for _, p := range check.Spec(decoded(t, good+doc), check.Options{}) {
 			fields = append(fields, p.Field)
 		}
 		if diff := cmp.Diff(want, fields); diff != "" {

@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/compatibility"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 )
 
 // oldestTalos is the oldest supported minor of Talos v1. The newest one is that of Talos' machinery, with
@@ -111,7 +111,7 @@ func checkVersions(s cluster.Spec, p *cluster.Problems) {
 		return // reported as missing
 	}
 	k, why := parse(s.Kubernetes.Version, "v1.36.3")
-	unknown, never := plan.UnknownKubernetes(s.Kubernetes.Version)
+	unknown, never := outdated.UnknownKubernetes(s.Kubernetes.Version)
 	switch {
 	case why != "":
 		p.Add("spec.kubernetes.version", "%s", why)
@@ -129,7 +129,7 @@ func checkVersions(s cluster.Spec, p *cluster.Problems) {
 func reviewRelease(s cluster.Spec, known cluster.Problems) cluster.Review {
 	const field = "spec.kubernetes.version"
 	var out cluster.Review
-	switch why, never := plan.UnknownKubernetes(s.Kubernetes.Version); {
+	switch why, never := outdated.UnknownKubernetes(s.Kubernetes.Version); {
 	case why == "" || known.Has(field):
 	case never:
 		out.ProblemsIfNew.Add(field, "%s", why)

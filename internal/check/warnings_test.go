@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 func TestWarnings(t *testing.T) {
@@ -59,7 +60,7 @@ func TestExamplesGetNoWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c, _, err := cluster.Decode(body); err == nil && len(c.Spec.NodeGroups) > 0 {
+		if c, _, err := decode.Cluster(body); err == nil && len(c.Spec.NodeGroups) > 0 {
 			specs++
 			if got := check.Warnings(c.Spec); len(got) > 0 {
 				t.Errorf("%s: %v", file, got)

@@ -252,9 +252,9 @@ func (s Spec) normaliseAddons() []Addon {
 func (s *Spec) addonSources() []NamedSource {
 	var out []NamedSource
 	for i := range s.Addons {
-		a, field := &s.Addons[i], index("spec.addons", i)
+		a, field := &s.Addons[i], Indexed("spec.addons", i)
 		for j := range a.Values {
-			out = append(out, NamedSource{Field: index(field+".values", j), Chart: true, Source: &a.Values[j]})
+			out = append(out, NamedSource{Field: Indexed(field+".values", j), Chart: true, Source: &a.Values[j]})
 		}
 		if a.Rendered.Archive != (Source{}) {
 			out = append(out, NamedSource{Field: field + ".rendered.archive", Chart: true, Archive: true, Source: &a.Rendered.Archive})
@@ -272,14 +272,14 @@ const maxRelease = 53
 func (s Spec) validateAddons(p *Problems) {
 	seen, labels := map[string]int{}, map[string]int{}
 	for i, a := range s.Addons {
-		field := index("spec.addons", i)
+		field := Indexed("spec.addons", i)
 		if a.Preset != "" { // its settings are checked in their place
 			validateSources(field+".values", a.Values, p)
 			continue
 		}
-		checkName(p, "spec.addons", i, a.Name, maxRelease, seen)
+		CheckName(p, "spec.addons", i, a.Name, maxRelease, seen)
 		a.Chart.validate(field+".chart", a.Rendered.From != "", p)
-		if why := badLabel(a.Namespace, 63); why != "" {
+		if why := BadLabel(a.Namespace, 63); why != "" {
 			p.Add(field+".namespace", "%s", why)
 		}
 		for _, key := range slices.Sorted(maps.Keys(a.NamespaceLabels)) {

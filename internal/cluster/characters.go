@@ -22,9 +22,9 @@ var confusables = map[rune]struct{ name, write string }{
 	'\u00a0': {"a no-break space", " "}, '\u202f': {"a narrow no-break space", " "}, '\u3000': {"an ideographic space", " "},
 }
 
-// oddCharacter names the first character of s that was written instead of an ASCII one, and what to
+// OddCharacter names the first character of s that was written instead of an ASCII one, and what to
 // write; "" when there is none.
-func oddCharacter(s string) string {
+func OddCharacter(s string) string {
 	for _, r := range s {
 		if r < 0x80 {
 			continue
@@ -41,23 +41,23 @@ func oddCharacter(s string) string {
 		}
 		switch odd.write {
 		case "":
-			return describeCharacter(r, odd.name) + "; delete it"
+			return DescribeCharacter(r, odd.name) + "; delete it"
 		case " ":
-			return describeCharacter(r, odd.name) + "; write an ordinary one"
+			return DescribeCharacter(r, odd.name) + "; write an ordinary one"
 		}
-		return describeCharacter(r, odd.name) + "; write " + odd.write
+		return DescribeCharacter(r, odd.name) + "; write " + odd.write
 	}
 	return ""
 }
 
-// invisible reports whether a character at the beginning or end of a text cannot be seen.
-func invisible(r rune) bool {
+// Invisible reports whether a character at the beginning or end of a text cannot be seen.
+func Invisible(r rune) bool {
 	odd, ok := confusables[r]
 	return unicode.IsSpace(r) || ok && (odd.write == "" || odd.write == " ")
 }
 
 // Trim removes spaces of all kinds, and other invisible characters, around a text.
-func Trim(s string) string { return strings.TrimFunc(s, invisible) }
+func Trim(s string) string { return strings.TrimFunc(s, Invisible) }
 
 var (
 	placeholder = regexp.MustCompile(`\$\{[^}]*\}|\{\{.*\}\}|%[A-Z][A-Z0-9_]*%|\$\([^)]*\)`)
@@ -68,9 +68,9 @@ var (
 	toBeFilled  = regexp.MustCompile(`(?:^|[^A-Z])(?:CHANGE|REPLACE|FILL)[-_ ]?ME(?:[^A-Z]|$)|^(?:TODO|FIXME|TBD|XXX+|\.\.\.|…)$`)
 )
 
-// unfilled says that a text contains a placeholder, "" when it does not. With word, placeholders such as
+// Unfilled says that a text contains a placeholder, "" when it does not. With word, placeholders such as
 // CHANGEME and $NAME count, too.
-func unfilled(s string, word bool) string {
+func Unfilled(s string, word bool) string {
 	switch {
 	case strings.HasPrefix(s, "env:$"):
 		return "names a variable with a $; write its name alone: env:NAME"
@@ -80,17 +80,17 @@ func unfilled(s string, word bool) string {
 	return ""
 }
 
-// badWord says what is wrong with a name or reference that contains confusable characters or a
+// BadWord says what is wrong with a name or reference that contains confusable characters or a
 // placeholder, "" when nothing is. It repeats nothing of s but the character.
-func badWord(s string) string {
-	if why := unfilled(s, true); why != "" {
+func BadWord(s string) string {
+	if why := Unfilled(s, true); why != "" {
 		return why
 	}
 	first, last := firstAndLast(s)
 	if quoteMark(first) && quoteMark(last) {
 		return fmt.Sprintf("is in curly quotes (%c and %c); write straight ones (\") or none", first, last)
 	}
-	if odd := oddCharacter(s); odd != "" {
+	if odd := OddCharacter(s); odd != "" {
 		return "has " + odd
 	}
 	if strings.Contains(s, " //") {

@@ -30,7 +30,7 @@ func (s Spec) validateController(p *Problems) {
 	}
 	first := slices.IndexFunc(s.Manifests, Manifest.IsBuiltin)
 	for i, m := range s.Manifests {
-		switch field := index("spec.manifests", i); {
+		switch field := Indexed("spec.manifests", i); {
 		case !m.IsBuiltin():
 		case s.CloudControllerManager == ControllerNone:
 			p.Add(field, "is the built-in cloud controller manager, but spec.cloudControllerManager is none; remove one of the two")

@@ -1,10 +1,12 @@
-package cluster
+package cluster_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
 )
 
 func TestValidateDatastore(t *testing.T) {
@@ -13,8 +15,8 @@ func TestValidateDatastore(t *testing.T) {
 	for text, want := range map[string][]string{
 		"datastore: etcd":        nil,
 		"datastore: mysql":       {"spec.datastore"},
-		"datastore: sqlite":      {"spec.controlPlane.replicas", KineURLField, "spec.kine.image"},
-		"datastore: kine":        {KineURLField, "spec.kine.image"},
+		"datastore: sqlite":      {"spec.controlPlane.replicas", cluster.KineURLField, "spec.kine.image"},
+		"datastore: kine":        {cluster.KineURLField, "spec.kine.image"},
 		"kine: {url: 'env:URL'}": {"spec.kine"},
 
 		withImage("registry.example.com:5000/team/ichor-kine:v1.2"): nil,
@@ -25,7 +27,7 @@ func TestValidateDatastore(t *testing.T) {
 		withImage("registry.example.com/Kine:v1"):                   {"spec.kine.image"},
 	} {
 		var got []string
-		for _, p := range decode(t, minimal+"  "+text+"\n").Validate() {
+		for _, p := range decoded(t, minimal+"  "+text+"\n").Validate() {
 			got = append(got, p.Field)
 		}
 		if diff := cmp.Diff(want, got); diff != "" {

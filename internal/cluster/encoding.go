@@ -48,10 +48,10 @@ func Text(data []byte) ([]byte, *Problem) {
 		return nil, &Problem{Reason: "looks like UTF-16 without a byte-order mark; save the file as UTF-8"}
 	}
 	if at := notUTF8(data); at >= 0 {
-		return nil, &Problem{Line: lineAt(data, at), Reason: "is not UTF-8; save the file as UTF-8"}
+		return nil, &Problem{Line: LineAt(data, at), Reason: "is not UTF-8; save the file as UTF-8"}
 	}
 	if at := bytes.IndexByte(data, 0); at >= 0 {
-		return nil, &Problem{Line: lineAt(data, at), Reason: "has a zero byte, so it is not a text file"}
+		return nil, &Problem{Line: LineAt(data, at), Reason: "has a zero byte, so it is not a text file"}
 	}
 	if bytes.IndexByte(data, '\r') >= 0 {
 		data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
@@ -110,8 +110,8 @@ func notUTF8(data []byte) int {
 	return -1
 }
 
-// lineAt returns the line of a position, counted from 1.
-func lineAt(data []byte, at int) int {
+// LineAt returns the line of a position, counted from 1.
+func LineAt(data []byte, at int) int {
 	before := data[:at]
 	lines := bytes.Count(before, []byte("\n"))
 	if lines == 0 { // line ends of old Macs
@@ -120,5 +120,5 @@ func lineAt(data []byte, at int) int {
 	return lines + 1
 }
 
-// describeCharacter names a character with its code, for messages.
-func describeCharacter(r rune, name string) string { return fmt.Sprintf("%s (U+%04X)", name, r) }
+// DescribeCharacter names a character with its code, for messages.
+func DescribeCharacter(r rune, name string) string { return fmt.Sprintf("%s (U+%04X)", name, r) }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// maxQuery is the longest query of a gate, in bytes. It is sent in the URL, of which proxies commonly take 8 KiB.
-const maxQuery = 2 << 10
+// MaxQuery is the longest query of a gate, in bytes. It is sent in the URL, of which proxies commonly take 8 KiB.
+const MaxQuery = 2 << 10
 
 var (
 	// prometheusService matches the namespace, the name with the port, and the path prefix.
@@ -20,7 +20,7 @@ var (
 func CheckGates(field string, gates []Gate) Problems {
 	var p Problems
 	for i, g := range gates {
-		at := index(field, i)
+		at := Indexed(field, i)
 		if g.Name == "" {
 			p.Add(at+".name", "is required")
 		} else if slices.ContainsFunc(gates[:i], func(o Gate) bool { return o.Name == g.Name }) {
@@ -106,8 +106,8 @@ func (p PrometheusGate) checkQuery(at string, out *Problems) {
 	switch {
 	case Trim(p.Query) == "":
 		out.Add(at+".query", `is required, for example min(up{job="shop"})`)
-	case len(p.Query) > maxQuery:
-		out.Add(at+".query", "has %d bytes; the limit is %d; move it into a recording rule", len(p.Query), maxQuery)
+	case len(p.Query) > MaxQuery:
+		out.Add(at+".query", "has %d bytes; the limit is %d; move it into a recording rule", len(p.Query), MaxQuery)
 	}
 	switch {
 	case p.Min == nil && p.Max == nil:

@@ -23,8 +23,8 @@ var (
 	hex64        = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
-// badLabel says why s is not a DNS label of at most limit characters.
-func badLabel(s string, limit int) string {
+// BadLabel says why s is not a DNS label of at most limit characters.
+func BadLabel(s string, limit int) string {
 	switch {
 	case s == "":
 		return "is required"
@@ -36,16 +36,16 @@ func badLabel(s string, limit int) string {
 	return ""
 }
 
-// checkName adds a problem if the name of an entry is no DNS label of at most limit characters, or if an earlier entry of the list has
+// CheckName adds a problem if the name of an entry is no DNS label of at most limit characters, or if an earlier entry of the list has
 // it. seen has the indexes of the names.
-func checkName(p *Problems, list string, i int, name string, limit int, seen map[string]int) {
-	field := index(list, i) + ".name"
+func CheckName(p *Problems, list string, i int, name string, limit int, seen map[string]int) {
+	field := Indexed(list, i) + ".name"
 	first, twice := seen[name]
-	switch why := badLabel(name, limit); {
+	switch why := BadLabel(name, limit); {
 	case why != "":
 		p.Add(field, "%s", why)
 	case twice:
-		p.Add(field, "is used twice, first by %s", index(list, first))
+		p.Add(field, "is used twice, first by %s", Indexed(list, first))
 	default:
 		seen[name] = i
 	}

@@ -181,7 +181,7 @@ func (s *Spec) sources() []NamedSource {
 	var out []NamedSource
 	add := func(field string, list []Source, group string, role Role) {
 		for i := range list {
-			out = append(out, NamedSource{Field: index(field, i), Group: group, Role: role, Source: &list[i]})
+			out = append(out, NamedSource{Field: Indexed(field, i), Group: group, Role: role, Source: &list[i]})
 		}
 	}
 	if s.Cloud.HasPool() {
@@ -190,10 +190,10 @@ func (s *Spec) sources() []NamedSource {
 	add("spec.talos.patches", s.Talos.Patches, "", "")
 	add("spec.controlPlane.patches", s.ControlPlane.Patches, ControlPlaneGroup, RoleControlPlane)
 	for i := range s.NodeGroups {
-		add(index("spec.nodeGroups", i)+".patches", s.NodeGroups[i].Patches, s.NodeGroups[i].Name, RoleWorker)
+		add(Indexed("spec.nodeGroups", i)+".patches", s.NodeGroups[i].Patches, s.NodeGroups[i].Name, RoleWorker)
 	}
 	for i := range s.Manifests {
-		out = append(out, NamedSource{Field: index("spec.manifests", i), Manifest: true, Source: &s.Manifests[i].Source})
+		out = append(out, NamedSource{Field: Indexed("spec.manifests", i), Manifest: true, Source: &s.Manifests[i].Source})
 	}
 	return append(out, s.addonSources()...)
 }

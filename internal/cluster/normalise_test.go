@@ -1,6 +1,7 @@
-package cluster
+package cluster_test
 
 import (
+	_ "embed"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,11 +9,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
-func decode(t *testing.T, doc string) Cluster {
+func decoded(t *testing.T, doc string) cluster.Cluster {
 	t.Helper()
-	c, _, err := Decode([]byte(doc))
+	c, _, err := decode.Cluster([]byte(doc))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,20 +24,20 @@ func decode(t *testing.T, doc string) Cluster {
 }
 
 func TestNormaliseWritesOutEveryDefault(t *testing.T) {
-	c := decode(t, minimal+"  nodeGroups:\n  - {name: a, flavor: flex-4-1, min: 2, max: 4}\n").Normalise()
+	c := decoded(t, minimal+"  nodeGroups:\n  - {name: a, flavor: flex-4-1, min: 2, max: 4}\n").Normalise()
 	yes, two := true, 2
-	want := Spec{
-		Cloud:      Cloud{Provider: "cloudscale", Zone: "lpg1", Credentials: "env:CLOUDSCALE_API_TOKEN"},
-		Talos:      Talos{Version: "v1.13.5", Contract: "v1.13"},
-		Kubernetes: Kubernetes{Version: "v1.36.3"},
-		Network: Network{
+	want := cluster.Spec{
+		Cloud:      cluster.Cloud{Provider: "cloudscale", Zone: "lpg1", Credentials: "env:CLOUDSCALE_API_TOKEN"},
+		Talos:      cluster.Talos{Version: "v1.13.5", Contract: "v1.13"},
+		Kubernetes: cluster.Kubernetes{Version: "v1.36.3"},
+		Network: cluster.Network{
 			CIDR: "10.200.0.0/24", AdminCIDRs: []string{"192.0.2.0/24"},
 			PodCIDR: "10.244.0.0/16", ServiceCIDR: "10.96.0.0/12",
 		},
-		Endpoint:     Endpoint{LoadBalancer: &LoadBalancer{}},
+		Endpoint:     cluster.Endpoint{LoadBalancer: &cluster.LoadBalancer{}},
 		Datastore:    "etcd",
-		ControlPlane: ControlPlane{Replicas: 3, Flavor: "flex-4-2", DiskGiB: 50, Zone: "lpg1", AntiAffinity: &yes},
-		NodeGroups:   []NodeGroup{{Name: "a", Flavor: "flex-4-1", Min: 2, Max: 4, Count: &two, Zone: "lpg1", DiskGiB: 50, AntiAffinity: &yes}},
+		ControlPlane: cluster.ControlPlane{Replicas: 3, Flavor: "flex-4-2", DiskGiB: 50, Zone: "lpg1", AntiAffinity: &yes},
+		NodeGroups:   []cluster.NodeGroup{{Name: "a", Flavor: "flex-4-1", Min: 2, Max: 4, Count: &two, Zone: "lpg1", DiskGiB: 50, AntiAffinity: &yes}},
 		OnFailure:    "rollback",
 	}
 	if diff := cmp.Diff(want, c.Spec); diff != "" {
@@ -42,7 +46,7 @@ func TestNormaliseWritesOutEveryDefault(t *testing.T) {
 }
 
 func TestDigestIsTheMeaningNotTheWords(t *testing.T) {
-	base := decode(t, minimal).Digest()
+	base := decoded(t, minimal).Digest()
 	edit := func(from, to string) string { return strings.Replace(minimal, from, to, 1) }
 	for _, tc := range []struct {
 		name, doc string
@@ -64,7 +68,7 @@ func TestDigestIsTheMeaningNotTheWords(t *testing.T) {
 		{"a strategy for updates", minimal + "  updates: {canary: true}\n", false},
 		{"a group", minimal + "  nodeGroups: [{name: a, flavor: f, min: 0, max: 1}]\n", false},
 	} {
-		if got := decode(t, tc.doc).Digest() == base; got != tc.same {
+		if got := decoded(t, tc.doc).Digest() == base; got != tc.same {
 			t.Errorf("%s: same digest = %v, want %v", tc.name, got, tc.same)
 		}
 	}
@@ -72,9 +76,9 @@ func TestDigestIsTheMeaningNotTheWords(t *testing.T) {
 
 func TestDigestCountsDocumentsByContent(t *testing.T) {
 	sum := func(digit string) string { return strings.Repeat(digit, 64) }
-	with := func(s Source) string {
-		c := decode(t, minimal)
-		c.Spec.Manifests = []Manifest{{Name: "ccm", Source: s}}
+	with := func(s cluster.Source) string {
+		c := decoded(t, minimal)
+		c.Spec.Manifests = []cluster.Manifest{{Name: "ccm", Source: s}}
 		before := c.Spec.Manifests[0].Source
 		digest := c.Digest()
 		if diff := cmp.Diff(before, c.Spec.Manifests[0].Source); diff != "" {
@@ -82,36 +86,36 @@ func TestDigestCountsDocumentsByContent(t *testing.T) {
 		}
 		return digest
 	}
-	a := with(Source{Ref: "here/1", SHA256: sum("a")})
-	if b := with(Source{Ref: "there/2", SHA256: sum("a")}); a != b {
+	a := with(cluster.Source{Ref: "here/1", SHA256: sum("a")})
+	if b := with(cluster.Source{Ref: "there/2", SHA256: sum("a")}); a != b {
 		t.Error("another place of the same content changes the digest")
 	}
-	if b := with(Source{Ref: "here/1", SHA256: sum("b")}); a == b {
+	if b := with(cluster.Source{Ref: "here/1", SHA256: sum("b")}); a == b {
 		t.Error("other content does not change the digest")
 	}
 }
 
 func TestSourcesNamesEveryDocumentInOrder(t *testing.T) {
-	c := decode(t, minimal)
-	c.Spec.Talos.Patches = []Source{{File: "all"}}
-	c.Spec.ControlPlane.Patches = []Source{{File: "cp0"}, {File: "cp1"}}
-	c.Spec.NodeGroups = []NodeGroup{{Name: "a"}, {Name: "b", Patches: []Source{{File: "b0"}}}}
-	c.Spec.Manifests = []Manifest{{Name: "m", Source: Source{File: "m0"}}}
+	c := decoded(t, minimal)
+	c.Spec.Talos.Patches = []cluster.Source{{File: "all"}}
+	c.Spec.ControlPlane.Patches = []cluster.Source{{File: "cp0"}, {File: "cp1"}}
+	c.Spec.NodeGroups = []cluster.NodeGroup{{Name: "a"}, {Name: "b", Patches: []cluster.Source{{File: "b0"}}}}
+	c.Spec.Manifests = []cluster.Manifest{{Name: "m", Source: cluster.Source{File: "m0"}}}
 	type row struct {
 		Field, Group, File string
-		Role               Role
+		Role               cluster.Role
 		Manifest           bool
 	}
 	var got []row
 	for _, s := range c.Sources() {
-		got = append(got, row{s.Field, s.Group, s.Source.File, s.Role, s.Manifest})
+		got = append(got, row{Field: s.Field, Group: s.Group, File: s.Source.File, Role: s.Role, Manifest: s.Manifest})
 		s.Source.File = "replaced"
 	}
 	want := []row{
 		{Field: "spec.talos.patches[0]", File: "all"},
-		{Field: "spec.controlPlane.patches[0]", Group: "cp", File: "cp0", Role: RoleControlPlane},
-		{Field: "spec.controlPlane.patches[1]", Group: "cp", File: "cp1", Role: RoleControlPlane},
-		{Field: "spec.nodeGroups[1].patches[0]", Group: "b", File: "b0", Role: RoleWorker},
+		{Field: "spec.controlPlane.patches[0]", Group: "cp", File: "cp0", Role: cluster.RoleControlPlane},
+		{Field: "spec.controlPlane.patches[1]", Group: "cp", File: "cp1", Role: cluster.RoleControlPlane},
+		{Field: "spec.nodeGroups[1].patches[0]", Group: "b", File: "b0", Role: cluster.RoleWorker},
 		{Field: "spec.manifests[0]", File: "m0", Manifest: true},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -124,42 +128,43 @@ func TestSourcesNamesEveryDocumentInOrder(t *testing.T) {
 
 // anyCluster draws specs that are mostly sensible, with every list, map and
 // pointer both absent and present.
-func anyCluster() *rapid.Generator[Cluster] {
+func anyCluster() *rapid.Generator[cluster.Cluster] {
 	word := rapid.SampledFrom([]string{"", "a", "lpg1", "v1.13.5", "10.1.2.0/24", "10.1.2.3/24", "::/0", "x y"})
 	words := rapid.SliceOfN(word, 0, 3)
 	texts := rapid.MapOfN(word, word, 0, 3)
-	source := rapid.Custom(func(t *rapid.T) Source {
-		return Source{File: word.Draw(t, "file"), Inline: word.Draw(t, "inline"), Ref: word.Draw(t, "ref"), SHA256: word.Draw(t, "sha")}
+	source := rapid.Custom(func(t *rapid.T) cluster.Source {
+		return cluster.Source{File: word.Draw(t, "file"), Inline: word.Draw(t, "inline"), Ref: word.Draw(t, "ref"), SHA256: word.Draw(t, "sha")}
 	})
 	sources := rapid.SliceOfN(source, 0, 2)
 	small := rapid.IntRange(-1, 6)
-	group := rapid.Custom(func(t *rapid.T) NodeGroup {
-		return NodeGroup{
+	group := rapid.Custom(func(t *rapid.T) cluster.NodeGroup {
+		return cluster.NodeGroup{
 			Name: word.Draw(t, "name"), Flavor: word.Draw(t, "flavor"), Min: small.Draw(t, "min"), Max: small.Draw(t, "max"),
 			Count: rapid.Ptr(small, true).Draw(t, "count"), DiskGiB: small.Draw(t, "disk"), Networks: words.Draw(t, "networks"),
 			AntiAffinity: rapid.Ptr(rapid.Bool(), true).Draw(t, "spread"), Labels: texts.Draw(t, "labels"), Tags: texts.Draw(t, "tags"),
-			Taints: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Taint {
-				return Taint{Key: word.Draw(t, "key"), Value: word.Draw(t, "value"), Effect: word.Draw(t, "effect")}
+			Taints: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) cluster.Taint {
+				return cluster.Taint{Key: word.Draw(t, "key"), Value: word.Draw(t, "value"), Effect: word.Draw(t, "effect")}
 			}), 0, 3).Draw(t, "taints"),
 			Patches: sources.Draw(t, "patches"),
 		}
 	})
-	return rapid.Custom(func(t *rapid.T) Cluster {
-		return Cluster{
-			APIVersion: APIVersion, Kind: Kind, Metadata: Metadata{Name: word.Draw(t, "name")},
-			Spec: Spec{
-				Cloud: Cloud{Provider: word.Draw(t, "provider"), Zone: word.Draw(t, "zone")},
-				Talos: Talos{
+	return rapid.Custom(func(t *rapid.T) cluster.Cluster {
+		return cluster.Cluster{
+			APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: word.Draw(t, "name")},
+			Spec: cluster.Spec{
+				Cloud: cluster.Cloud{Provider: word.Draw(t, "provider"), Zone: word.Draw(t, "zone")},
+				Talos: cluster.Talos{
 					Version: word.Draw(t, "version"), Contract: word.Draw(t, "contract"), Extensions: words.Draw(t, "extensions"),
 					Patches: sources.Draw(t, "patches"),
 				},
-				Network: Network{
+				Network: cluster.Network{
 					CIDR: word.Draw(t, "cidr"), AdminCIDRs: words.Draw(t, "admins"), PodCIDR: word.Draw(t, "pods"),
-					Existing: rapid.Ptr(rapid.Custom(func(t *rapid.T) ExistingNetwork { return ExistingNetwork{CIDR: word.Draw(t, "cidr")} }), true).Draw(t,
+					Existing: rapid.Ptr(rapid.Custom(func(t *rapid.T) cluster.ExistingNetwork { return cluster.ExistingNetwork{CIDR: word.Draw(t, "cidr")} }),
+						true).Draw(t,
 						"existing"),
 				},
-				Endpoint:     Endpoint{Address: word.Draw(t, "address")},
-				ControlPlane: ControlPlane{Replicas: small.Draw(t, "replicas"), Labels: texts.Draw(t, "labels"), Patches: sources.Draw(t, "patches")},
+				Endpoint:     cluster.Endpoint{Address: word.Draw(t, "address")},
+				ControlPlane: cluster.ControlPlane{Replicas: small.Draw(t, "replicas"), Labels: texts.Draw(t, "labels"), Patches: sources.Draw(t, "patches")},
 				NodeGroups:   rapid.SliceOfN(group, 0, 3).Draw(t, "groups"),
 				OnFailure:    word.Draw(t, "onFailure"),
 			},
@@ -179,7 +184,7 @@ func TestNormaliseProperties(t *testing.T) {
 			t.Fatal("normalising changes the digest")
 		}
 		for _, s := range once.Sources() {
-			*s.Source = Source{}
+			*s.Source = cluster.Source{}
 		}
 		for i := range once.Spec.NodeGroups {
 			once.Spec.NodeGroups[i].Name = "changed"
@@ -192,18 +197,18 @@ func TestNormaliseProperties(t *testing.T) {
 }
 
 func TestValidateAcceptsValidSpecsAndTheirNormalForm(t *testing.T) {
-	base := decode(t, minimal)
+	base := decoded(t, minimal)
 	rapid.Check(t, func(t *rapid.T) {
 		c := base.Normalise()
 		c.Metadata.Name = rapid.StringMatching(`[a-z0-9]([-a-z0-9]{0,28}[a-z0-9])?`).Draw(t, "name")
 		c.Spec.ControlPlane.Replicas = rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "replicas")
 		names := rapid.SliceOfNDistinct(rapid.StringMatching(`w[a-z0-9]{0,18}`), 0, 4, rapid.ID[string]).Draw(t, "groups")
 		for _, name := range names {
-			g := NodeGroup{Name: name, Flavor: "flex-4-1", Max: rapid.IntRange(1, 40).Draw(t, "max")}
+			g := cluster.NodeGroup{Name: name, Flavor: "flex-4-1", Max: rapid.IntRange(1, 40).Draw(t, "max")}
 			g.Min = rapid.IntRange(0, g.Max).Draw(t, "min")
 			g.Count = rapid.Ptr(rapid.IntRange(g.Min, g.Max), true).Draw(t, "count")
 			g.Labels = rapid.MapOfN(rapid.StringMatching(`example\.com/[a-z]{1,20}`), rapid.StringMatching(`[a-z0-9]{0,63}`), 0, 3).Draw(t, "labels")
-			g.Tags = rapid.MapOfN(rapid.StringMatching(`[a-z:/]{1,40}`).Filter(func(s string) bool { return !ReservedTag(s) }),
+			g.Tags = rapid.MapOfN(rapid.StringMatching(`[a-z:/]{1,40}`).Filter(func(s string) bool { return !cluster.ReservedTag(s) }),
 				rapid.StringMatching(`[ -~]{0,9}x`).Filter(func(s string) bool { return s[0] != ' ' }), 0, 3).Draw(t, "tags")
 			c.Spec.NodeGroups = append(c.Spec.NodeGroups, g)
 		}
@@ -223,33 +228,33 @@ func TestMachineNamesFitOneLabel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name, group := label(40).Draw(t, "cluster"), label(30).Draw(t, "group")
 		id := rapid.StringMatching(`[a-z0-9]{5}`).Draw(t, "id")
-		if badLabel(name, MaxClusterName) != "" || badLabel(group, MaxGroupName) != "" {
+		if cluster.BadLabel(name, cluster.MaxClusterName) != "" || cluster.BadLabel(group, cluster.MaxGroupName) != "" {
 			return
 		}
-		if m := MachineName(name, group, id); badLabel(m, 63) != "" {
+		if m := cluster.MachineName(name, group, id); cluster.BadLabel(m, 63) != "" {
 			t.Fatalf("%q is no DNS label", m)
 		}
 	})
 }
 
 func TestPatchesOf(t *testing.T) {
-	one := []Source{{File: "p"}}
-	s := Spec{
-		Talos:        Talos{Patches: []Source{{File: "p"}, {File: "q"}}},
-		ControlPlane: ControlPlane{Patches: one},
-		NodeGroups:   []NodeGroup{{Name: "a", Patches: one}, {Name: "b"}, {Name: "c", Patches: one}},
-		Manifests:    []Manifest{{Name: "m"}},
+	one := []cluster.Source{{File: "p"}}
+	s := cluster.Spec{
+		Talos:        cluster.Talos{Patches: []cluster.Source{{File: "p"}, {File: "q"}}},
+		ControlPlane: cluster.ControlPlane{Patches: one},
+		NodeGroups:   []cluster.NodeGroup{{Name: "a", Patches: one}, {Name: "b"}, {Name: "c", Patches: one}},
+		Manifests:    []cluster.Manifest{{Name: "m"}},
 	}
 	all := []string{"spec.talos.patches[0]", "spec.talos.patches[1]"}
 	for group, want := range map[string][]string{
-		ControlPlaneGroup: append(slices.Clone(all), "spec.controlPlane.patches[0]"),
-		"a":               append(slices.Clone(all), "spec.nodeGroups[0].patches[0]"),
-		"b":               all,
-		"c":               append(slices.Clone(all), "spec.nodeGroups[2].patches[0]"),
+		cluster.ControlPlaneGroup: append(slices.Clone(all), "spec.controlPlane.patches[0]"),
+		"a":                       append(slices.Clone(all), "spec.nodeGroups[0].patches[0]"),
+		"b":                       all,
+		"c":                       append(slices.Clone(all), "spec.nodeGroups[2].patches[0]"),
 	} {
-		role := RoleWorker
-		if group == ControlPlaneGroup {
-			role = RoleControlPlane
+		role := cluster.RoleWorker
+		if group == cluster.ControlPlaneGroup {
+			role = cluster.RoleControlPlane
 		}
 		var got []string
 		for _, p := range s.PatchesOf(role, group) {
@@ -260,3 +265,8 @@ func TestPatchesOf(t *testing.T) {
 		}
 	}
 }
+
+// minimal is the shortest spec without a problem.
+//
+//go:embed testdata/minimal.yaml
+var minimal string

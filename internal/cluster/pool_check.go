@@ -10,10 +10,11 @@ import (
 // MaxPoolMachines limits a pool, so that it fits into MaxDocument and all its machines can be asked within a minute.
 const MaxPoolMachines = 1000
 
-const poolMachines = "spec.machines"
+// PoolMachines is the path of the entries in the file of a pool.
+const PoolMachines = "spec.machines"
 
-// validate also brings the values of the entries into their canonical form.
-func (p Pool) validate() Problems {
+// Validate also brings the values of the entries into their canonical form.
+func (p Pool) Validate() Problems {
 	var out Problems
 	if p.APIVersion != APIVersion {
 		out.Add("apiVersion", "must be %s", APIVersion)
@@ -22,14 +23,14 @@ func (p Pool) validate() Problems {
 		out.Add("kind", "must be %s", PoolKind)
 	}
 	if len(p.Spec.Machines) == 0 {
-		out.Add(poolMachines, "needs at least one machine, with name, address, mac and flavor")
+		out.Add(PoolMachines, "needs at least one machine, with name, address, mac and flavor")
 	}
 	v := poolCheck{problems: &out, first: map[[2]string]string{}, flavors: map[string]PoolMachine{}}
 	v.network(p.Spec.Network)
 	names := map[string]int{}
 	for i := range p.Spec.Machines {
-		m, field := &p.Spec.Machines[i], index(poolMachines, i)
-		checkName(&out, poolMachines, i, m.Name, 63, names)
+		m, field := &p.Spec.Machines[i], Indexed(PoolMachines, i)
+		CheckName(&out, PoolMachines, i, m.Name, 63, names)
 		v.identity(field, m)
 		v.links(field, m, p.Spec.Network)
 		v.placement(field, *m)

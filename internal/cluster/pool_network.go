@@ -86,7 +86,7 @@ func (v poolCheck) network(n *PoolNetwork) {
 		return "", "must be the IPv4 address of the machines' router, without a prefix length, such as 192.168.1.1"
 	})
 	for i := range n.Nameservers {
-		v.unique(index(field+".nameservers", i), "DNS", &n.Nameservers[i], func(text string) (canonical, why string) {
+		v.unique(Indexed(field+".nameservers", i), "DNS", &n.Nameservers[i], func(text string) (canonical, why string) {
 			if a, err := netip.ParseAddr(text); err == nil && a.Zone() == "" && !a.IsUnspecified() && !a.IsMulticast() {
 				return a.Unmap().String(), ""
 			}
@@ -110,7 +110,7 @@ func (v poolCheck) links(field string, m *PoolMachine, n *PoolNetwork) {
 		m.Network = n
 	}
 	for i := range m.BondMACs {
-		v.unique(index(field+".bondMACs", i), "MAC", &m.BondMACs[i], machineMAC)
+		v.unique(Indexed(field+".bondMACs", i), "MAC", &m.BondMACs[i], machineMAC)
 	}
 	switch {
 	case len(m.BondMACs) == 0:

@@ -28,7 +28,7 @@ func AllowedRange(entry string) (_ netip.Prefix, ok bool) {
 func (c Cloud) HasPool() bool { return c.Pool != Source{} }
 
 // PatchField returns the path by which messages name a patch of a machine.
-func (m PoolMachine) PatchField(i int) string { return index(m.Field()+".patches", i) }
+func (m PoolMachine) PatchField(i int) string { return Indexed(m.Field()+".patches", i) }
 
 // OwnPatches returns the patches of a machine of a stored pool, which are inline, and after them what CutFixedAddress takes out.
 func (m PoolMachine) OwnPatches() []Patch {
@@ -168,16 +168,16 @@ func (s Spec) validatePool(p *Problems) {
 		}
 		for i, z := range zones {
 			if why := badLabelValue(z); why != "" {
-				p.Add(index(field+".zones", i), "%s", why)
+				p.Add(Indexed(field+".zones", i), "%s", why)
 			}
 		}
 	}
 	zone("spec.cloud", s.Cloud.Zone)
 	zone("spec.controlPlane", s.ControlPlane.Zone, s.ControlPlane.Zones...)
 	for i, g := range s.NodeGroups {
-		zone(index("spec.nodeGroups", i), g.Zone, g.Zones...)
+		zone(Indexed("spec.nodeGroups", i), g.Zone, g.Zones...)
 		for j, a := range g.Alternatives {
-			zone(index(index("spec.nodeGroups", i)+".alternatives", j), a.Zone)
+			zone(Indexed(Indexed("spec.nodeGroups", i)+".alternatives", j), a.Zone)
 		}
 	}
 	if why := s.badVIP(); why != "" {

@@ -77,7 +77,7 @@ func (p *Problems) Add(field, format string, args ...any) {
 func (p Problems) With(later Problems) Problems {
 	out := slices.Clone(p)
 	for _, x := range later {
-		if !slices.ContainsFunc(p, func(first Problem) bool { return first.Field != "" && within(x.Field, first.Field) }) {
+		if !slices.ContainsFunc(p, func(first Problem) bool { return first.Field != "" && IsWithin(x.Field, first.Field) }) {
 			out = append(out, x)
 		}
 	}
@@ -91,7 +91,7 @@ func (p Problems) ByLine() Problems {
 
 // Has reports whether the field itself, or anything inside it, has a problem.
 func (p Problems) Has(field string) bool {
-	return slices.ContainsFunc(p, func(x Problem) bool { return within(x.Field, field) })
+	return slices.ContainsFunc(p, func(x Problem) bool { return IsWithin(x.Field, field) })
 }
 
 // Position is where a field is written.
@@ -107,7 +107,8 @@ type Position struct {
 // Positions maps field paths to their places.
 type Positions map[string]Position
 
-func (pos Positions) markEmpty(field string) {
+// MarkEmpty notes that a field is written without a value.
+func (pos Positions) MarkEmpty(field string) {
 	at := pos[field]
 	at.Empty = true
 	pos[field] = at
@@ -148,7 +149,7 @@ func (pos Positions) Shift(list string, n int) {
 		if rest, ok := strings.CutPrefix(field, list+"["); ok {
 			number, inner, _ := strings.Cut(rest, "]")
 			i, _ := strconv.Atoi(number) // index has written it
-			moved[index(list, i+n)+inner] = at
+			moved[Indexed(list, i+n)+inner] = at
 			delete(pos, field)
 		}
 	}
@@ -166,8 +167,8 @@ func JoinField(path, key string) string {
 	return path + "." + key
 }
 
-// index appends a list index to a path.
-func index(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
+// Indexed appends a list index to a path.
+func Indexed(path string, i int) string { return path + "[" + strconv.Itoa(i) + "]" }
 
 // parent returns a path without its last part.
 func parent(path string) string {
@@ -179,8 +180,8 @@ func parent(path string) string {
 	return path[:max(strings.LastIndexAny(path, ".["), 0)]
 }
 
-// within reports whether path is field or inside it.
-func within(path, field string) bool {
+// IsWithin reports whether path is field or inside it.
+func IsWithin(path, field string) bool {
 	rest, ok := strings.CutPrefix(path, field)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }

@@ -84,7 +84,7 @@ func (s Spec) validateNotify(p *Problems) {
 		p.Add("spec.notify", "has %d receivers; the limit is %d", len(s.Notify), maxReceivers)
 	}
 	for i, r := range s.Notify {
-		field := index("spec.notify", i)
+		field := Indexed("spec.notify", i)
 		r.validate(field, p)
 		if first := slices.Index(s.Notify, r); first < i {
 			p.Add(field, "repeats spec.notify[%d]", first)

@@ -42,12 +42,12 @@ func validateSubnets(field string, all []ZoneSubnet, p *Problems) {
 	for i, s := range all {
 		switch {
 		case s.Zone == "":
-			p.Add(index(field, i)+".zone", "is required: the zone of the subnet")
+			p.Add(Indexed(field, i)+".zone", "is required: the zone of the subnet")
 		case slices.ContainsFunc(all[:i], func(o ZoneSubnet) bool { return o.Zone == s.Zone }):
-			p.Add(index(field, i)+".zone", "has another subnet already; give one for each zone")
+			p.Add(Indexed(field, i)+".zone", "has another subnet already; give one for each zone")
 		}
 		if s.ID == "" {
-			p.Add(index(field, i)+".id", "is required: the cloud's id of the subnet")
+			p.Add(Indexed(field, i)+".id", "is required: the cloud's id of the subnet")
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (s Spec) validatePrivate(p *Problems) {
 	for i, subnet := range lb.Subnets {
 		all = append(all, ZoneSubnet{Zone: subnet.Zone, ID: subnet.ID})
 		if _, why := parseRange(subnet.CIDR); why != "" {
-			p.Add(index(field+".subnets", i)+".cidr", "%s", why)
+			p.Add(Indexed(field+".subnets", i)+".cidr", "%s", why)
 		}
 	}
 	validateSubnets(field+".subnets", all, p)

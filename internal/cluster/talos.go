@@ -65,7 +65,7 @@ type NodeFacts struct {
 	APIServer         string `json:"apiServer,omitempty"`
 	ControllerManager string `json:"controllerManager,omitempty"`
 	Scheduler         string `json:"scheduler,omitempty"`
-	// ConfigSHA256 is the digest of the running machine config, as talos.Digest computes it.
+	// ConfigSHA256 is the digest of the running machine config, as machineconfig.Digest computes it.
 	ConfigSHA256 string `json:"configSHA256,omitempty"`
 	// NextConfigSHA256 is that of the config for the next boot, if the node reports another one than it runs.
 	NextConfigSHA256 string `json:"nextConfigSHA256,omitempty"`

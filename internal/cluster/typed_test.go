@@ -1,4 +1,4 @@
-package cluster
+package cluster_test
 
 import (
 	"encoding/binary"
@@ -12,6 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // typed is a spec as people write it, with one of most kinds of fields.
@@ -56,7 +59,7 @@ func utf16Text(s string, order binary.ByteOrder, mark bool) string {
 
 // TestTypedAlike: each of these has the same meaning as the plain form.
 func TestTypedAlike(t *testing.T) {
-	want, _, err := Decode([]byte(typed))
+	want, _, err := decode.Cluster([]byte(typed))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +103,7 @@ func TestTypedAlike(t *testing.T) {
 			"spec:\n  cloud:\n    <<: {provider: cloudscale, zone: rma1}\n    zone: lpg1\n"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, _, err := Decode([]byte(doc))
+			got, _, err := decode.Cluster([]byte(doc))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -112,7 +115,7 @@ func TestTypedAlike(t *testing.T) {
 }
 
 func TestMergeKeysGiveWhatIsNotThere(t *testing.T) {
-	c, pos, err := Decode([]byte(swap(t, "    - name: general\n", "    - &g\n      name: general\n") +
+	c, pos, err := decode.Cluster([]byte(swap(t, "    - name: general\n", "    - &g\n      name: general\n") +
 		"    - <<: [*g, {spot: true, min: 5}]\n      name: second\n      max: 9\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -130,12 +133,12 @@ func TestMergeKeysGiveWhatIsNotThere(t *testing.T) {
 // TestTypedWrong: what has no meaning, or two, is named with what to write.
 func TestTypedWrong(t *testing.T) {
 	const filled = "is a placeholder that was never filled in: write the value itself, since Ichor replaces no variables in files"
-	one := func(field string, line int, reason string) Problems {
-		return Problems{{Field: field, Line: line, Reason: reason}}
+	one := func(field string, line int, reason string) cluster.Problems {
+		return cluster.Problems{{Field: field, Line: line, Reason: reason}}
 	}
 	for _, tc := range []struct {
 		name, doc string
-		want      Problems
+		want      cluster.Problems
 	}{
 		{
 			"UTF-16 without a mark", utf16Text(typed, binary.LittleEndian, false),
@@ -218,14 +221,14 @@ func TestTypedWrong(t *testing.T) {
 			"merge key without a mapping", swap(t, "zone: lpg1", "zone: lpg1\n    <<: other"),
 			one("spec.cloud", 9, "has a merge key (<<) that is not a mapping; write <<: *NAME of an anchor"),
 		},
-		{"misspelt field with a wrong value", swap(t, "replicas: 3", "replica: many"), Problems{
+		{"misspelt field with a wrong value", swap(t, "replicas: 3", "replica: many"), cluster.Problems{
 			{Field: "spec.controlPlane.replica", Line: 19, Reason: "unknown field; did you mean replicas?"},
 			{Field: "spec.controlPlane.replica", Line: 19, Reason: "must be a whole number, not text"},
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			_, _, err := Decode([]byte(tc.doc))
-			got, _ := errors.AsType[Problems](err)
+			_, _, err := decode.Cluster([]byte(tc.doc))
+			got, _ := errors.AsType[cluster.Problems](err)
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("problems (-want +got):\n%s", diff)
 			}
@@ -248,7 +251,7 @@ func TestSpecsMeanWhatTheyMeant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, _, err := Decode(data)
+		got, _, err := decode.Cluster(data)
 		if err != nil {
 			t.Errorf("%s: %v", file, err)
 			continue
@@ -261,7 +264,7 @@ func TestSpecsMeanWhatTheyMeant(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var want Cluster
+		var want cluster.Cluster
 		if err := json.Unmarshal(plain, &want); err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ func (c Cluster) Validate() Problems {
 	if c.Kind != Kind {
 		p.Add("kind", "must be %s", Kind)
 	}
-	if why := badLabel(c.Metadata.Name, MaxClusterName); why != "" {
+	if why := BadLabel(c.Metadata.Name, MaxClusterName); why != "" {
 		p.Add("metadata.name", "%s", why)
 	}
 	ValidateLabels("metadata.labels", c.Metadata.Labels, &p)
@@ -93,13 +93,13 @@ func validateImage(path, schematic string, extensions []string, p *Problems) {
 	}
 	seen := map[string]int{}
 	for i, e := range extensions {
-		field := index(path+".extensions", i)
+		field := Indexed(path+".extensions", i)
 		owner, name, ok := strings.Cut(e, "/")
 		switch first, twice := seen[e]; {
-		case !ok || badLabel(owner, 63) != "" || badSubdomain(name) != "":
+		case !ok || BadLabel(owner, 63) != "" || badSubdomain(name) != "":
 			p.Add(field, "must have the form owner/name, for example siderolabs/intel-ucode")
 		case twice:
-			p.Add(field, "is listed twice, first as %s", index(path+".extensions", first))
+			p.Add(field, "is listed twice, first as %s", Indexed(path+".extensions", first))
 		}
 		seen[e] = i
 	}
@@ -117,9 +117,9 @@ func validateZones(field, zone string, zones []string, p *Problems) {
 func validateList(field string, list []string, kind string, p *Problems) {
 	seen := map[string]int{}
 	for i, entry := range list {
-		at := index(field, i)
+		at := Indexed(field, i)
 		if first, twice := seen[entry]; twice {
-			p.Add(at, "is listed twice, first as %s", index(field, first))
+			p.Add(at, "is listed twice, first as %s", Indexed(field, first))
 		} else if strings.TrimSpace(entry) != entry || entry == "" {
 			p.Add(at, "must be %s", kind)
 		}
@@ -157,11 +157,11 @@ func (s Spec) validateGroups(p *Problems) {
 	}
 	seen := map[string]int{}
 	for i, g := range s.NodeGroups {
-		field := index("spec.nodeGroups", i)
+		field := Indexed("spec.nodeGroups", i)
 		if g.Name == ControlPlaneGroup {
 			p.Add(field+".name", "%s is the name of the control plane's own group", ControlPlaneGroup)
 		} else {
-			checkName(p, "spec.nodeGroups", i, g.Name, MaxGroupName, seen)
+			CheckName(p, "spec.nodeGroups", i, g.Name, MaxGroupName, seen)
 		}
 		g.validate(field, s.Cloud.HasPool(), p)
 	}
@@ -235,7 +235,7 @@ func validateLabels(field string, labels map[string]string, onPool bool, p *Prob
 func validateTaints(field string, taints []Taint, p *Problems) {
 	seen := map[[2]string]int{}
 	for i, t := range taints {
-		at := index(field, i)
+		at := Indexed(field, i)
 		if why := badQualifiedName(t.Key); why != "" {
 			p.Add(at+".key", "%s", why)
 		} else if why := reservedTaint(t.Key); why != "" {
@@ -248,7 +248,7 @@ func validateTaints(field string, taints []Taint, p *Problems) {
 			p.Add(at+".effect", "must be NoSchedule, PreferNoSchedule or NoExecute")
 		}
 		if first, twice := seen[[2]string{t.Key, t.Effect}]; twice {
-			p.Add(at, "repeats the key and effect of %s; remove one of them", index(field, first))
+			p.Add(at, "repeats the key and effect of %s; remove one of them", Indexed(field, first))
 		}
 		seen[[2]string{t.Key, t.Effect}] = i
 	}
@@ -270,7 +270,7 @@ func validateTags(field string, tags map[string]string, p *Problems) {
 
 func validateSources(field string, list []Source, p *Problems) {
 	for i, s := range list {
-		s.validate(index(field, i), p)
+		s.validate(Indexed(field, i), p)
 	}
 }
 
@@ -319,16 +319,16 @@ func badURL(s string, pinned bool) string {
 func (s Spec) validateManifests(p *Problems) {
 	seen := map[string]int{}
 	for i, m := range s.Manifests {
-		checkName(p, "spec.manifests", i, m.Name, 63, seen)
-		m.validate(index("spec.manifests", i), p)
+		CheckName(p, "spec.manifests", i, m.Name, 63, seen)
+		m.validate(Indexed("spec.manifests", i), p)
 	}
 }
 
 func (s Spec) validateSecrets(p *Problems) {
 	seen := map[string]int{}
 	for i, k := range s.Secrets {
-		field := index("spec.secrets", i)
-		if why := badLabel(k.Namespace, 63); why != "" {
+		field := Indexed("spec.secrets", i)
+		if why := BadLabel(k.Namespace, 63); why != "" {
 			p.Add(field+".namespace", "%s", why)
 		}
 		if why := badSubdomain(k.Name); why != "" {

@@ -116,7 +116,7 @@ func (n Network) validateAdmins(p *Problems) []fieldPrefix {
 	var out []fieldPrefix
 	seen := map[netip.Prefix]int{}
 	for i, s := range n.AdminCIDRs {
-		field := index("spec.network.adminCIDRs", i)
+		field := Indexed("spec.network.adminCIDRs", i)
 		prefix, why := parseRange(s)
 		if why != "" {
 			p.Add(field, "%s", why)

@@ -21,7 +21,7 @@ func (g NodeGroup) validateAlternatives(field string, p *Problems) {
 	}
 	seen := map[Alternative]int{}
 	for i, a := range g.Alternatives {
-		at := index(field, i)
+		at := Indexed(field, i)
 		first, twice := seen[a]
 		switch {
 		case a == Alternative{}:
@@ -32,7 +32,7 @@ func (g NodeGroup) validateAlternatives(field string, p *Problems) {
 			a.Zone == "" && a.Flavor == g.Flavor:
 			p.Add(at, "is the zone and flavor that the group has already; remove it")
 		case twice:
-			p.Add(at, "is listed twice, first as %s", index(field, first))
+			p.Add(at, "is listed twice, first as %s", Indexed(field, first))
 		default:
 			seen[a] = i
 		}
@@ -77,7 +77,7 @@ func (a Autoscaling) validate(field string, p *Problems) {
 // so labels that Kubernetes or a cloud controller sets are allowed.
 func (g NodeGroup) ValidateExternal(field string) Problems {
 	var p Problems
-	if why := badLabel(g.Name, MaxGroupName); why != "" {
+	if why := BadLabel(g.Name, MaxGroupName); why != "" {
 		p.Add(field+".name", "%s", why)
 	} else if g.Name == ControlPlaneGroup {
 		p.Add(field+".name", "%s is the name of control planes; only workers scale", ControlPlaneGroup)
@@ -97,4 +97,4 @@ func (g NodeGroup) ValidateExternal(field string) Problems {
 }
 
 // BadClusterName says why s cannot name a cluster, "" when it can.
-func BadClusterName(s string) string { return badLabel(s, MaxClusterName) }
+func BadClusterName(s string) string { return BadLabel(s, MaxClusterName) }

@@ -1,4 +1,4 @@
-package cluster
+package cluster_test
 
 import (
 	"errors"
@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 const scalingGroup = `
@@ -17,7 +20,7 @@ const scalingGroup = `
 `
 
 func TestDecodeScalingOfAGroup(t *testing.T) {
-	c, _, err := Decode([]byte(minimal + scalingGroup + `    alternatives: [{zone: rma1}, {flavor: flex-8-2}]
+	c, _, err := decode.Cluster([]byte(minimal + scalingGroup + `    alternatives: [{zone: rma1}, {flavor: flex-8-2}]
     autoscaling:
       scaleDownUtilizationThreshold: 0.5
       scaleDownGPUUtilizationThreshold: 1
@@ -30,14 +33,14 @@ func TestDecodeScalingOfAGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := c.Spec.NodeGroups[0]
-	want := &Autoscaling{
-		ScaleDownUtilizationThreshold: 0.5, ScaleDownGPUUtilizationThreshold: 1, ScaleDownUnneededTime: Duration(90 * time.Second),
-		ScaleDownUnreadyTime: Duration(20 * time.Minute), MaxNodeProvisionTime: Duration(15 * time.Minute), IgnoreDaemonSetsUtilization: true,
+	want := &cluster.Autoscaling{
+		ScaleDownUtilizationThreshold: 0.5, ScaleDownGPUUtilizationThreshold: 1, ScaleDownUnneededTime: cluster.Duration(90 * time.Second),
+		ScaleDownUnreadyTime: cluster.Duration(20 * time.Minute), MaxNodeProvisionTime: cluster.Duration(15 * time.Minute), IgnoreDaemonSetsUtilization: true,
 	}
 	if diff := cmp.Diff(want, g.Autoscaling); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]Alternative{{Zone: "rma1"}, {Flavor: "flex-8-2"}}, g.Alternatives); diff != "" {
+	if diff := cmp.Diff([]cluster.Alternative{{Zone: "rma1"}, {Flavor: "flex-8-2"}}, g.Alternatives); diff != "" {
 		t.Error(diff)
 	}
 	if err := c.Validate().Err(); err != nil {
@@ -76,8 +79,8 @@ func TestScalingProblems(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, _, err := Decode([]byte(minimal + scalingGroup + tc.doc))
-			var problems Problems
+			c, _, err := decode.Cluster([]byte(minimal + scalingGroup + tc.doc))
+			var problems cluster.Problems
 			if !errors.As(err, &problems) {
 				problems = c.Validate()
 			}
@@ -93,14 +96,14 @@ func TestScalingProblems(t *testing.T) {
 }
 
 func TestValidateExternalTakesForeignLabels(t *testing.T) {
-	g := NodeGroup{
+	g := cluster.NodeGroup{
 		Name: "worker", Flavor: "flex-4-2", Max: 3,
 		Labels: map[string]string{"node-role.kubernetes.io/worker": "", "topology.kubernetes.io/region": "rma"},
 	}
 	if p := g.ValidateExternal("nodeGroups[0]"); len(p) > 0 {
 		t.Error(p)
 	}
-	g.Name, g.Labels, g.Max, g.Taints = ControlPlaneGroup, map[string]string{"bad key": "bad value"}, 0, []Taint{{Key: "a", Effect: "Never"}}
+	g.Name, g.Labels, g.Max, g.Taints = cluster.ControlPlaneGroup, map[string]string{"bad key": "bad value"}, 0, []cluster.Taint{{Key: "a", Effect: "Never"}}
 	var fields []string
 	for _, p := range g.ValidateExternal("nodeGroups[0]") {
 		fields = append(fields, p.Field)

@@ -32,12 +32,12 @@ func (w *Window) UnmarshalJSON(b []byte) error {
 	type plain Window
 	*w = Window{}
 	err := json.Unmarshal(b, (*plain)(w))
-	w.splitStart()
+	w.SplitStart()
 	return err
 }
 
-// splitStart takes the time zone out of the start. With two zones, the start stays invalid.
-func (w *Window) splitStart() {
+// SplitStart takes the time zone out of the start. With two zones, the start stays invalid.
+func (w *Window) SplitStart() {
 	if start, zone, has := strings.Cut(w.Start, " "); has && w.TimeZone == "" {
 		w.Start, w.TimeZone = start, zone
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // File is one of the two: a valid spec with the documents that belong to it.
@@ -123,7 +123,7 @@ func Compare(a, b File) (Result, error) {
 
 func compareScenarios(left, right scenario) (Result, error) {
 	contract := max(left.spec.Talos.Contract, right.spec.Talos.Contract)
-	bundle, err := talos.NewBundle(contract, time.Unix(0, 0))
+	bundle, err := pki.NewBundle(contract, time.Unix(0, 0))
 	if err != nil {
 		return Result{}, err
 	}

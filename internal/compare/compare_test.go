@@ -15,7 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -41,7 +42,7 @@ func load(t *testing.T, name string, edits ...string) File {
 		}
 		text = strings.Replace(text, edits[i], edits[i+1], 1)
 	}
-	c, _, err := cluster.Decode([]byte(text))
+	c, _, err := decode.Cluster([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -269,7 +270,7 @@ var nvidia = []string{"siderolabs/nvidia-container-toolkit-production", "siderol
 
 func schematic(t *testing.T, extensions ...string) string {
 	t.Helper()
-	f, err := talos.Factory{}.PinOffline(cluster.Talos{Version: "v1.13.5", Extensions: extensions}, "v1.36.3", talos.Target{})
+	f, err := imagefactory.Factory{}.PinOffline(cluster.Talos{Version: "v1.13.5", Extensions: extensions}, "v1.36.3", imagefactory.Target{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,22 +9,22 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // holds reports whether the condition of a rule holds for the change of a path.
-func holds(c talos.Condition, was, will fields, path string) bool {
+func holds(c machineconfig.Condition, was, will fields, path string) bool {
 	removed, added := without(was[path].items, will[path].items), without(will[path].items, was[path].items)
 	switch c {
-	case talos.TokensStayValid:
+	case machineconfig.TokensStayValid:
 		return keepTokens(was, will) == ""
-	case talos.KubePrismStays:
+	case machineconfig.KubePrismStays:
 		return was.kubePrismPort() == "" || was.kubePrismPort() == will.kubePrismPort()
-	case talos.HostForwardsDNS:
+	case machineconfig.HostForwardsDNS:
 		return was.hostForwardsDNS() && will.hostForwardsDNS()
-	case talos.OnlyAdds:
+	case machineconfig.OnlyAdds:
 		return will.at(path) != nil && len(removed) == 0
-	case talos.AddsOrRemoves:
+	case machineconfig.AddsOrRemoves:
 		return len(removed) == 0 || len(added) == 0
 	}
 	return false

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 func TestEffectsThatDependOnTheRest(t *testing.T) {
@@ -94,15 +94,15 @@ func TestIssuerMovesToTheControlPlanes(t *testing.T) {
 
 func TestVolumeOnAFullSystemDisk(t *testing.T) {
 	rec, _ := patchedCluster(t, v13, "", "")
-	var sets []talos.PatchSet
+	var sets []machineconfig.PatchSet
 	for field, patch := range map[string]string{
 		"full":    userVolume,
 		"limited": userVolume + "---\n" + ephemeral + "provisioning: {maxSize: 8GiB}",
 		"other":   strings.Replace(userVolume, "system_disk", "'!system_disk'", 1),
 	} {
-		sets = append(sets, talos.PatchSet{Role: cluster.RoleWorker, Group: "web", Patches: []cluster.Patch{{Field: field, Body: []byte(patch)}}})
+		sets = append(sets, machineconfig.PatchSet{Role: cluster.RoleWorker, Group: "web", Patches: []cluster.Patch{{Field: field, Body: []byte(patch)}}})
 	}
-	found, err := talos.ValidatePatches("demo", rec.Spec, sets)
+	found, err := machineconfig.ValidatePatches("demo", rec.Spec, sets)
 	if w := found.Warnings; err != nil || len(found.Problems) > 0 || len(w) != 1 || !strings.HasPrefix(w[0].String(), "full: UserVolumeConfig a gets no") {
 		t.Errorf("%+v, %v", found, err)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // NeedsReboot reports whether a node with a version of Talos needs a reboot to get from one machine config to another. Error:
@@ -21,7 +21,9 @@ func NeedsReboot(from, to secrets.Value, talosVersion string) (bool, error) {
 // etcd or the node. Error: Internal when one cannot be read.
 func KeepsAPI(from, to secrets.Value, talosVersion string) (bool, error) {
 	changes, err := changesBetween(from, to, talosVersion)
-	mayRestart := func(c cluster.ConfigChange) bool { return c.Effect != cluster.ConfigAtOnce || !talos.KeepsAPI(c.Path) }
+	mayRestart := func(c cluster.ConfigChange) bool {
+		return c.Effect != cluster.ConfigAtOnce || !machineconfig.KeepsAPI(c.Path)
+	}
 	return err == nil && !slices.ContainsFunc(changes, mayRestart), err
 }
 
@@ -43,7 +45,7 @@ func reboots(changes []cluster.ConfigChange) bool {
 
 // configFields reads a machine config, without the fields that say nothing: those that are null, and empty sections.
 func configFields(config secrets.Value) (fields, error) {
-	whole, shown, err := talos.Texts(config)
+	whole, shown, err := machineconfig.Texts(config)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +99,7 @@ func configChanges(was, will fields, talosVersion string) []cluster.ConfigChange
 			continue
 		}
 		a, b := was.at(path), will.at(path)
-		rule := talos.RuleOf(path, talosVersion)
+		rule := machineconfig.RuleOf(path, talosVersion)
 		c := cluster.ConfigChange{Path: path, Effect: rule.Effect}
 		switch {
 		case !differ(wasAlike, willAlike, asDocument(path)): // only its form changes, for which Talos v1.13 asks for a reboot

@@ -15,7 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 func withKine(t *testing.T, settings string, edits ...string) File {
@@ -66,7 +67,7 @@ func TestKineFitsIntoTheUserDataOfAWS(t *testing.T) {
 			}
 		}
 		f.Bodies[field] = fits
-		bundle, err := talos.NewBundle(v.contract, time.Unix(0, 0))
+		bundle, err := pki.NewBundle(v.contract, time.Unix(0, 0))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,7 +75,7 @@ func TestKineFitsIntoTheUserDataOfAWS(t *testing.T) {
 		if err != nil || samples[0].Role != cluster.RoleControlPlane {
 			t.Fatal(err)
 		}
-		config, err := talos.WithKine(samples[0].Config, talos.Kine{Image: "kine:v1", Database: database})
+		config, err := machineconfig.WithKine(samples[0].Config, machineconfig.Kine{Image: "kine:v1", Database: database})
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)
 		_, _ = w.Write(config.Reveal()) // a buffer takes everything

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Existing reads from a cluster that exists.
@@ -39,7 +39,7 @@ func Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from Ex
 		return nil, err
 	}
 	var all []groupChange
-	for _, set := range talos.PatchSets(want, nil) {
+	for _, set := range machineconfig.PatchSets(want, nil) {
 		g, err := k.compare(ctx, set.Role, set.Group)
 		if err != nil {
 			return nil, err
@@ -85,7 +85,7 @@ func (g groupChange) trial(all []groupChange) string {
 
 // networkChange identifies what a config changes of the settings that can cut a node off; empty if nothing. It may have secrets.
 func networkChange(had, gets secrets.Value, was fields) (string, error) {
-	tried, differs, err := talos.WithNetwork(had, gets)
+	tried, differs, err := machineconfig.WithNetwork(had, gets)
 	if err != nil || !differs {
 		return "", err
 	}
@@ -190,7 +190,7 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, g groupChang
 	if err != nil {
 		return none, nil, err
 	}
-	req, err := talos.RequestOf(k.rec, bundle, role)
+	req, err := machineconfig.RequestOf(k.rec, bundle, role)
 	if err != nil {
 		return none, nil, err
 	}
@@ -216,7 +216,7 @@ func (k *patchCheck) render(ctx context.Context, role cluster.Role, g groupChang
 		req.Patches = append(req.Patches, cluster.Patch{Field: s.Field, Body: body.Reveal()})
 	}
 	req.Patches = append(req.Patches, own...)
-	config, err := talos.Render(req)
+	config, err := machineconfig.Render(req)
 	return config.UserData, req.Patches, err
 }
 
@@ -270,9 +270,9 @@ func (k *patchCheck) refusal(g groupChange, c cluster.ConfigChange) (patch, reas
 	if g.outlastsReset(c) {
 		return patch, fmt.Sprintf("%s %s, %s", does, c.Path, keptVolumeRefusal(c))
 	}
-	rule := talos.RuleOf(c.Path, k.want.Talos.Version)
+	rule := machineconfig.RuleOf(c.Path, k.want.Talos.Version)
 	why := rule.Why
-	if rule.Unless == talos.TokensStayValid {
+	if rule.Unless == machineconfig.TokensStayValid {
 		rule.Instead = keepTokens(g.was, g.will)
 	}
 	if rule.Instead != "" {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -21,7 +22,7 @@ func Pools(ctx context.Context, was, want cluster.Spec, from Existing) (had, get
 		if err != nil {
 			return cluster.Pool{}, err
 		}
-		pool, err := cluster.DecodeStoredPool(body.Reveal())
+		pool, err := decode.StoredPool(body.Reveal())
 		return pool, fault.Wrap(fault.Invalid, "read the pool", err)
 	}
 	if had, err = read(was.Cloud); err != nil || was.Cloud.Pool.SHA256 == want.Cloud.Pool.SHA256 {

@@ -11,7 +11,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // patched is a cluster whose patches have their text as their digest.
@@ -41,7 +42,7 @@ func sourcesOf(patch string) []cluster.Source {
 func patchedCluster(t *testing.T, version, recorded, runs string) (cluster.Record, patched) {
 	t.Helper()
 	contract := cluster.MinorOf(version)
-	bundle, err := talos.NewBundle(contract, time.Unix(0, 0))
+	bundle, err := pki.NewBundle(contract, time.Unix(0, 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,11 +53,11 @@ func patchedCluster(t *testing.T, version, recorded, runs string) (cluster.Recor
 			Network: cluster.Network{CIDR: "10.0.0.0/24"}, NodeGroups: []cluster.NodeGroup{{Name: "web"}},
 		},
 	}
-	set := talos.PatchSet{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup}
+	set := machineconfig.PatchSet{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup}
 	if runs != "" {
 		set.Patches = []cluster.Patch{{Body: []byte(runs)}}
 	}
-	samples, err := talos.Preview(rec, bundle, []talos.PatchSet{set})
+	samples, err := machineconfig.Preview(rec, bundle, []machineconfig.PatchSet{set})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +123,7 @@ func TestEffectsOfPatches(t *testing.T) {
 			}
 		})
 	}
-	if rule := talos.RuleOf("LaterConfig[a].b", v14); rule.Effect != cluster.ConfigReboot {
+	if rule := machineconfig.RuleOf("LaterConfig[a].b", v14); rule.Effect != cluster.ConfigReboot {
 		t.Errorf("an unknown path: %+v", rule)
 	}
 }
@@ -130,8 +131,8 @@ func TestEffectsOfPatches(t *testing.T) {
 // configWith returns the config of a control plane with a patch.
 func configWith(t *testing.T, rec cluster.Record, from patched, patch string) secrets.Value {
 	t.Helper()
-	set := talos.PatchSet{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Patches: []cluster.Patch{{Body: []byte(patch)}}}
-	samples, err := talos.Preview(rec, from.bundle, []talos.PatchSet{set})
+	set := machineconfig.PatchSet{Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, Patches: []cluster.Patch{{Body: []byte(patch)}}}
+	samples, err := machineconfig.Preview(rec, from.bundle, []machineconfig.PatchSet{set})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,8 +179,8 @@ func TestFit(t *testing.T) {
 			if tc.lacks > 0 {
 				has = tc.runs
 			}
-			want, _ := talos.Digest(configWith(t, rec, from, has+"\n"+other))
-			if sum, err := talos.Digest(got); err != nil || sum != want {
+			want, _ := machineconfig.Digest(configWith(t, rec, from, has+"\n"+other))
+			if sum, err := machineconfig.Digest(got); err != nil || sum != want {
 				t.Errorf("it gets another config than its own with the other change: %v", err)
 			}
 		})

@@ -9,7 +9,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // scenario is a spec on a cloud. Its sources hold their documents inline, so that a
@@ -78,8 +79,8 @@ func (w scenario) namePlaceholders(text *string) *string {
 // pin is what creation would resolve, but for what a factory or a cloud knows:
 // architectures, and whether extensions exist.
 func (w scenario) pin() (cluster.Pinned, error) {
-	target := talos.Target{Platform: w.cloud.Specifics.Platform, Arch: cluster.DefaultArch}
-	out, err := talos.Factory{}.PinOffline(w.spec.Talos, w.spec.Kubernetes.Version, target)
+	target := imagefactory.Target{Platform: w.cloud.Specifics.Platform, Arch: cluster.DefaultArch}
+	out, err := imagefactory.Factory{}.PinOffline(w.spec.Talos, w.spec.Kubernetes.Version, target)
 	if err != nil {
 		return out, err
 	}
@@ -87,7 +88,7 @@ func (w scenario) pin() (cluster.Pinned, error) {
 		if g.Image != "" {
 			continue
 		}
-		runs, err := talos.Factory{}.PinOffline(w.spec.TalosOf(g.Name), w.spec.Kubernetes.Version, target)
+		runs, err := imagefactory.Factory{}.PinOffline(w.spec.TalosOf(g.Name), w.spec.Kubernetes.Version, target)
 		if err != nil {
 			return out, err
 		}
@@ -97,7 +98,7 @@ func (w scenario) pin() (cluster.Pinned, error) {
 }
 
 // record is what creation would record, and the patches of each kind of node.
-func (w scenario) record() (cluster.Record, []talos.PatchSet, error) {
+func (w scenario) record() (cluster.Record, []machineconfig.PatchSet, error) {
 	frozen, err := w.pin()
 	if err != nil {
 		return cluster.Record{}, nil, err
@@ -117,12 +118,12 @@ func (w scenario) record() (cluster.Record, []talos.PatchSet, error) {
 			bodies[s.Field] = []byte(s.Source.Inline)
 		}
 	}
-	return rec, talos.PatchSets(w.spec, bodies), nil
+	return rec, machineconfig.PatchSets(w.spec, bodies), nil
 }
 
 // Render returns the record that the creation of a cluster would leave, under the
 // stood-in name and endpoint, and the machine config of each kind of node.
-func Render(f File, bundle secrets.Value) (cluster.Record, []talos.Sample, error) {
+func Render(f File, bundle secrets.Value) (cluster.Record, []machineconfig.Sample, error) {
 	w, err := scenarioOf(f)
 	if err != nil {
 		return cluster.Record{}, nil, err
@@ -130,12 +131,12 @@ func Render(f File, bundle secrets.Value) (cluster.Record, []talos.Sample, error
 	return w.samples(bundle)
 }
 
-func (w scenario) samples(bundle secrets.Value) (cluster.Record, []talos.Sample, error) {
+func (w scenario) samples(bundle secrets.Value) (cluster.Record, []machineconfig.Sample, error) {
 	rec, sets, err := w.record()
 	if err != nil {
 		return rec, nil, err
 	}
-	samples, err := talos.Preview(rec, bundle, sets)
+	samples, err := machineconfig.Preview(rec, bundle, sets)
 	return rec, samples, err
 }
 

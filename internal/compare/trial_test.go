@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // A trial has all that can cut a node off and nothing else. It must not take along what needs a reboot, which would then be left out.
@@ -33,13 +33,13 @@ func TestWhatIsTriedFirst(t *testing.T) {
 		rec, from := patchedCluster(t, version, "", "")
 		runs := configWith(t, rec, from, "machine: {}")
 		for patch, want := range cases {
-			tried, differs, err := talos.WithNetwork(runs, configWith(t, rec, from, patch+rest))
+			tried, differs, err := machineconfig.WithNetwork(runs, configWith(t, rec, from, patch+rest))
 			has := runs
 			if want {
 				has = configWith(t, rec, from, patch)
 			}
-			got, _ := talos.Digest(tried)
-			if sum, _ := talos.Digest(has); err != nil || differs != want || got != sum {
+			got, _ := machineconfig.Digest(tried)
+			if sum, _ := machineconfig.Digest(has); err != nil || differs != want || got != sum {
 				t.Errorf("%s: differs: %t, has only its network settings: %t, %v", patch, differs, got == sum, err)
 			}
 			if reboot, err := NeedsReboot(runs, tried, version); reboot || err != nil {

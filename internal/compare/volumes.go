@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // asDocument turns a path of the older form of the encryption of system volumes into that of the newer one.
@@ -52,13 +52,13 @@ func Fit(running, wanted secrets.Value, encrypted map[string]bool) (config secre
 	if len(lacks) == 0 {
 		return wanted, nil, nil
 	}
-	config, err = talos.WithMachineSettings(wanted, running)
+	config, err = machineconfig.WithMachineSettings(wanted, running)
 	return config, lacks, err
 }
 
 // replaces reports whether a change is made by replacing machines.
 func replaces(c cluster.ConfigChange) bool {
-	return c.Effect == cluster.ConfigNewMachine && talos.RuleOf(c.Path, "").Why == ""
+	return c.Effect == cluster.ConfigNewMachine && machineconfig.RuleOf(c.Path, "").Why == ""
 }
 
 // followsVolume reports whether a path turns the encryption of a volume on or off that is so already, or that of a system volume

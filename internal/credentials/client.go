@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // execAPI is the version of the protocol between client-go and its credential plugins.
@@ -83,5 +83,5 @@ func (c Credential) ExecCredential() (secrets.Value, error) {
 
 // Talosconfig returns a talosconfig with a Talos certificate and its key. talosctl has no plugins, so it ends with the certificate.
 func (c Credential) Talosconfig() (secrets.Value, error) {
-	return talos.EncodeTalosconfig(c.Cluster.Name, c.Endpoints, nil, []byte(c.CA), []byte(c.PEM), c.Key)
+	return pki.EncodeTalosconfig(c.Cluster.Name, c.Endpoints, nil, []byte(c.CA), []byte(c.PEM), c.Key)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // start is when simulated time begins.
@@ -26,7 +26,7 @@ var (
 	eve    = credentials.Person{User: "eve@example.com"}
 )
 
-func newBundle() secrets.Value { return must(talos.NewBundle("v1.13", start)) }
+func newBundle() secrets.Value { return must(pki.NewBundle("v1.13", start)) }
 
 func must[T any](v T, err error) T {
 	if err != nil {

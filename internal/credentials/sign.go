@@ -13,10 +13,10 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // Lifetime is how long a certificate is valid. It cannot be revoked.
@@ -105,7 +105,7 @@ func (s Signer) Kubernetes(ctx context.Context, ref cluster.Ref, p Person, reque
 	if err != nil {
 		return Certificate{}, err
 	}
-	signed, err := talos.SignKubernetes(access, request, UserPrefix+p.User, p.kubernetesGroups())
+	signed, err := pki.SignKubernetes(access, request, UserPrefix+p.User, p.kubernetesGroups())
 	if err != nil {
 		return Certificate{}, err
 	}
@@ -131,7 +131,7 @@ func (s Signer) Talos(ctx context.Context, ref cluster.Ref, p Person, request []
 	if len(endpoints) == 0 {
 		return Certificate{}, tooEarly(rec, "control plane")
 	}
-	signed, err := talos.SignTalos(access, request, UserPrefix+p.User)
+	signed, err := pki.SignTalos(access, request, UserPrefix+p.User)
 	if err != nil {
 		return Certificate{}, err
 	}
@@ -139,7 +139,7 @@ func (s Signer) Talos(ctx context.Context, ref cluster.Ref, p Person, request []
 }
 
 // open reads the record and the bundle for clients, which follows the phases of a rotation.
-func (s Signer) open(ctx context.Context, ref cluster.Ref, p Person) (rec cluster.Record, access talos.Access, err error) {
+func (s Signer) open(ctx context.Context, ref cluster.Ref, p Person) (rec cluster.Record, access pki.Access, err error) {
 	if err := p.Validate(); err != nil {
 		return rec, access, err
 	}
@@ -160,18 +160,18 @@ func (s Signer) open(ctx context.Context, ref cluster.Ref, p Person) (rec cluste
 	if fault.Is(err, fault.NotFound) { // a rotation or a deletion has gone on since the record was read
 		err = fault.New(fault.Unavailable, opIssue, "the store lacks the CAs that the record of cluster %q names; %s", ref.Name, remedy.Repeat())
 	}
-	return rec, talos.Access{Bundle: bundle, Cluster: ref.Name, TTL: Lifetime, Now: s.Now()}, err
+	return rec, pki.Access{Bundle: bundle, Cluster: ref.Name, TTL: Lifetime, Now: s.Now()}, err
 }
 
 func tooEarly(rec cluster.Record, lacks string) error {
 	return fault.New(fault.NotYet, opIssue, "cluster %q is in the phase %s and has no %s; see: %s", rec.Ref.Name, rec.Phase, lacks, remedy.Status(rec.Ref.Name))
 }
 
-func certificateOf(rec cluster.Record, authority cluster.SecretName, p Person, signed talos.Signed, now time.Time, endpoints []string) Certificate {
+func certificateOf(rec cluster.Record, authority cluster.SecretName, p Person, signed pki.Signed, now time.Time, endpoints []string) Certificate {
 	r := rec.Rotation
 	return Certificate{
 		Cluster: rec.Ref, User: UserPrefix + p.User, Endpoints: endpoints, PEM: string(signed.Certificate), CA: string(signed.CA),
 		IssuedAt: now.UTC().Truncate(time.Second), ExpiresAt: signed.NotAfter,
-		Retiring: r != nil && r.Secret == authority && plan.SecretsOf(plan.ClientPhase(*r))[0] == plan.OldSecret,
+		Retiring: r != nil && r.Secret == authority && rotationplan.SecretsOf(rotationplan.ClientPhase(*r))[0] == rotationplan.OldSecret,
 	}
 }

@@ -28,9 +28,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 func encoded(kind string, der []byte) []byte {
@@ -85,12 +86,12 @@ func TestOnlyTheKeyOfARequestIsUsed(t *testing.T) {
 				}
 			}
 		}
-		access := talos.Access{Bundle: bundle(), Cluster: "demo", TTL: time.Hour, Now: start}
+		access := pki.Access{Bundle: bundle(), Cluster: "demo", TTL: time.Hour, Now: start}
 		_, err := f.Talos(ctx, ref, viewer, greedy)
 		wantError(f.T, err, fault.Unauthorized, "only administrators")
-		_, err = talos.SignKubernetes(access, greedy, "system:admin", nil)
+		_, err = pki.SignKubernetes(access, greedy, "system:admin", nil)
 		wantError(f.T, err, fault.Invalid, "system:admin")
-		_, err = talos.SignKubernetes(access, greedy, "ichor:user:eve", []string{"ichor:viewers", "system:masters"})
+		_, err = pki.SignKubernetes(access, greedy, "ichor:user:eve", []string{"ichor:viewers", "system:masters"})
 		wantError(f.T, err, fault.Invalid, "system:masters")
 	})
 }
@@ -169,7 +170,7 @@ func TestClustersThatAreRefused(t *testing.T) {
 
 func TestRotation(t *testing.T) {
 	bound(t, func(f fleet) {
-		versions := talos.Versions{Old: bundle(), New: newBundle()}
+		versions := machineconfig.Versions{Old: bundle(), New: newBundle()}
 		for secret, sign := range map[cluster.SecretName]func(context.Context, cluster.Ref, credentials.Person, []byte) (credentials.Certificate, error){
 			cluster.KubernetesCA: f.Kubernetes, cluster.TalosCA: f.Talos,
 		} {
@@ -184,8 +185,8 @@ func TestRotation(t *testing.T) {
 			for phase, want := range map[cluster.RotationPhase][]string{
 				cluster.RotationAccept: {old, next}, cluster.RotationUse: {next, old}, cluster.RotationDrop: {next},
 			} {
-				order := plan.SecretsOf(phase)
-				got := with(must(talos.ClientBundle(versions, secret, order[0], order)), &cluster.Rotation{Secret: secret, ControlPlanes: phase})
+				order := rotationplan.SecretsOf(phase)
+				got := with(must(machineconfig.ClientBundle(versions, secret, order[0], order)), &cluster.Rotation{Secret: secret, ControlPlanes: phase})
 				if got.CA != strings.Join(want, "") || !accepts(want[0], parse(got.PEM), start) || got.Retiring != (want[0] == old) {
 					f.Errorf("%s, %s: %+v", secret, phase, got)
 				}

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -27,28 +27,28 @@ const (
 )
 
 // states are the words of the servers. GitLab refuses to go from running back to pending, so it gets one of them only.
-var states = map[cluster.GitVendor]map[cluster.CommitState]string{
-	cluster.GitHub: {
-		cluster.CommitPending: "pending", cluster.CommitSuccess: "success", cluster.CommitFailure: "failure", cluster.CommitReplaced: "error",
+var states = map[gitops.GitVendor]map[gitops.CommitState]string{
+	gitops.GitHub: {
+		gitops.CommitPending: "pending", gitops.CommitSuccess: "success", gitops.CommitFailure: "failure", gitops.CommitReplaced: "error",
 	},
-	cluster.Gitea: {
-		cluster.CommitPending: "pending", cluster.CommitSuccess: "success", cluster.CommitFailure: "failure", cluster.CommitReplaced: "warning",
+	gitops.Gitea: {
+		gitops.CommitPending: "pending", gitops.CommitSuccess: "success", gitops.CommitFailure: "failure", gitops.CommitReplaced: "warning",
 	},
-	cluster.GitLab: {
-		cluster.CommitPending: "running", cluster.CommitSuccess: "success", cluster.CommitFailure: "failed", cluster.CommitReplaced: "canceled",
+	gitops.GitLab: {
+		gitops.CommitPending: "running", gitops.CommitSuccess: "success", gitops.CommitFailure: "failed", gitops.CommitReplaced: "canceled",
 	},
 }
 
 // SetStatus writes the status of a commit to the server of a source's repository. Errors: Invalid and NotFound concern
 // this commit only, as far as the server tells; all others concern the token or the server. Safe to repeat.
-func SetStatus(ctx context.Context, src cluster.GitSource, token secrets.Value, status cluster.CommitStatus) error {
+func SetStatus(ctx context.Context, src gitops.GitSource, token secrets.Value, status gitops.CommitStatus) error {
 	server, problem := src.StatusServer()
 	if problem.Reason != "" {
 		return fault.New(fault.Unsafe, opStatus, "--%s %s", problem.Field, problem.Reason)
 	}
 	a := statusAPI{server: server, token: token}
 	state := states[server.Vendor][status.State]
-	if server.Vendor != cluster.GitLab {
+	if server.Vendor != gitops.GitLab {
 		return a.call(ctx, http.MethodPost, "/repos/"+escaped(server.Project)+"/statuses/"+status.Commit,
 			map[string]string{"state": state, "context": status.Context, "description": status.Text}, nil)
 	}
@@ -85,7 +85,7 @@ func escaped(path string) string {
 }
 
 type statusAPI struct {
-	server cluster.StatusServer
+	server gitops.StatusServer
 	token  secrets.Value
 }
 
@@ -104,7 +104,7 @@ func (a statusAPI) call(ctx context.Context, method, path string, in map[string]
 		return fault.New(fault.Invalid, opStatus, "the address of the API is not valid")
 	}
 	scheme := "token " // Gitea has known it for longer than Bearer
-	if a.server.Vendor == cluster.GitLab {
+	if a.server.Vendor == gitops.GitLab {
 		scheme = "Bearer "
 	}
 	req.Header.Set("Authorization", scheme+a.token.RevealString())

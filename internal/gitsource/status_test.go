@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -23,7 +23,7 @@ const (
 // receiver has the API for statuses of one commit, and refuses what the vendor refuses.
 type receiver struct {
 	t      *testing.T
-	vendor cluster.GitVendor
+	vendor gitops.GitVendor
 	states []string // as accepted, of all contexts
 	latest map[string]string
 	posts  int
@@ -34,13 +34,13 @@ type receiver struct {
 	}
 }
 
-func newReceiver(t *testing.T, vendor cluster.GitVendor) (*receiver, cluster.GitSource) {
+func newReceiver(t *testing.T, vendor gitops.GitVendor) (*receiver, gitops.GitSource) {
 	t.Helper()
 	r := &receiver{t: t, vendor: vendor, latest: map[string]string{}}
 	s := httptest.NewServer(r)
 	t.Cleanup(s.Close)
-	version := map[cluster.GitVendor]string{cluster.GitHub: "v3", cluster.Gitea: "v1", cluster.GitLab: "v4"}[vendor]
-	return r, cluster.GitSource{
+	version := map[gitops.GitVendor]string{gitops.GitHub: "v3", gitops.Gitea: "v1", gitops.GitLab: "v4"}[vendor]
+	return r, gitops.GitSource{
 		Name: "fleet", Repository: "https://git.example.com/example/fleet.git", Branch: "main", StatusToken: "env:STATUS_TOKEN",
 		StatusAPI: s.URL + "/api/" + version,
 	}
@@ -67,7 +67,7 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	path := req.URL.EscapedPath()
-	if r.vendor == cluster.GitLab && req.Method == http.MethodGet && path == "/api/v4/projects/example%2Ffleet/repository/commits/"+knownCommit+"/statuses" {
+	if r.vendor == gitops.GitLab && req.Method == http.MethodGet && path == "/api/v4/projects/example%2Ffleet/repository/commits/"+knownCommit+"/statuses" {
 		found := []map[string]string{}
 		if name := req.URL.Query().Get("name"); r.latest[name] != "" {
 			found = append(found, map[string]string{"name": name, "status": r.latest[name]})
@@ -75,9 +75,9 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		say(http.StatusOK, found)
 		return
 	}
-	folder := map[cluster.GitVendor]string{
-		cluster.GitHub: "/api/v3/repos/example/fleet/statuses/", cluster.Gitea: "/api/v1/repos/example/fleet/statuses/",
-		cluster.GitLab: "/api/v4/projects/example%2Ffleet/statuses/",
+	folder := map[gitops.GitVendor]string{
+		gitops.GitHub: "/api/v3/repos/example/fleet/statuses/", gitops.Gitea: "/api/v1/repos/example/fleet/statuses/",
+		gitops.GitLab: "/api/v4/projects/example%2Ffleet/statuses/",
 	}[r.vendor]
 	commit, ok := strings.CutPrefix(path, folder)
 	if !ok || req.Method != http.MethodPost {
@@ -102,18 +102,18 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 // check returns why the vendor refuses a status.
 func (r *receiver) check(commit string, in map[string]string) (code int, why string) {
 	switch r.vendor {
-	case cluster.GitHub:
+	case gitops.GitHub:
 		switch {
 		case commit != knownCommit:
 			return http.StatusUnprocessableEntity, "No commit found for SHA: " + commit
 		case !slices.Contains([]string{"error", "failure", "pending", "success"}, in["state"]), utf8.RuneCountInString(in["description"]) > 140:
 			return http.StatusUnprocessableEntity, "Validation Failed"
 		}
-	case cluster.Gitea:
+	case gitops.Gitea:
 		if commit != knownCommit {
 			return http.StatusInternalServerError, "object does not exist"
 		}
-	case cluster.GitLab:
+	case gitops.GitLab:
 		was := r.latest[in["name"]]
 		switch {
 		case commit != knownCommit:
@@ -128,22 +128,22 @@ func (r *receiver) check(commit string, in map[string]string) (code int, why str
 	return 0, ""
 }
 
-func statusOf(state cluster.CommitState) cluster.CommitStatus {
-	return cluster.CommitStatus{Commit: knownCommit, Context: "ichor/demo", State: state, Text: strings.Repeat("ä", 140)}
+func statusOf(state gitops.CommitState) gitops.CommitStatus {
+	return gitops.CommitStatus{Commit: knownCommit, Context: "ichor/demo", State: state, Text: strings.Repeat("ä", 140)}
 }
 
 func TestSetStatus(t *testing.T) {
-	for vendor, want := range map[cluster.GitVendor][]string{
-		cluster.GitHub: {"pending", "pending", "success", "pending", "failure", "error"},
-		cluster.Gitea:  {"pending", "pending", "success", "pending", "failure", "warning"},
+	for vendor, want := range map[gitops.GitVendor][]string{
+		gitops.GitHub: {"pending", "pending", "success", "pending", "failure", "error"},
+		gitops.Gitea:  {"pending", "pending", "success", "pending", "failure", "warning"},
 		// The repeated state is refused, and counts as written.
-		cluster.GitLab: {"running", "success", "running", "failed", "canceled"},
+		gitops.GitLab: {"running", "success", "running", "failed", "canceled"},
 	} {
 		t.Run(string(vendor), func(t *testing.T) {
 			r, src := newReceiver(t, vendor)
 			token := secrets.NewValue([]byte(statusToken + "\n"))
-			for _, state := range []cluster.CommitState{
-				cluster.CommitPending, cluster.CommitPending, cluster.CommitSuccess, cluster.CommitPending, cluster.CommitFailure, cluster.CommitReplaced,
+			for _, state := range []gitops.CommitState{
+				gitops.CommitPending, gitops.CommitPending, gitops.CommitSuccess, gitops.CommitPending, gitops.CommitFailure, gitops.CommitReplaced,
 			} {
 				if err := SetStatus(t.Context(), src, token, statusOf(state)); err != nil {
 					t.Errorf("%s: %v", state, err)
@@ -156,12 +156,12 @@ func TestSetStatus(t *testing.T) {
 				t.Errorf("accepted %q of %d, want %q of 6", r.states, r.posts, want)
 			}
 
-			unknown := statusOf(cluster.CommitPending)
+			unknown := statusOf(gitops.CommitPending)
 			unknown.Commit = strings.Repeat("0", 40)
 			if err := SetStatus(t.Context(), src, token, unknown); !fault.Is(err, fault.Invalid, fault.NotFound) {
 				t.Errorf("an unknown commit gives %v", err)
 			}
-			err := SetStatus(t.Context(), src, secrets.NewValue([]byte("wrong-0815")), statusOf(cluster.CommitSuccess))
+			err := SetStatus(t.Context(), src, secrets.NewValue([]byte("wrong-0815")), statusOf(gitops.CommitSuccess))
 			if !fault.Is(err, fault.Unauthorized) || strings.Contains(err.Error(), "wrong-0815") {
 				t.Errorf("a wrong token gives %v", err)
 			}
@@ -170,7 +170,7 @@ func TestSetStatus(t *testing.T) {
 }
 
 func TestSetStatusTellsWhatIsWrong(t *testing.T) {
-	r, src := newReceiver(t, cluster.GitHub)
+	r, src := newReceiver(t, gitops.GitHub)
 	for _, tc := range []struct {
 		status int
 		header map[string]string
@@ -186,7 +186,7 @@ func TestSetStatusTellsWhatIsWrong(t *testing.T) {
 		{http.StatusTemporaryRedirect, map[string]string{"Location": "/elsewhere"}, fault.Unavailable, 0},
 	} {
 		r.answer.status, r.answer.header = tc.status, tc.header
-		err := SetStatus(t.Context(), src, secrets.NewValue([]byte(statusToken)), statusOf(cluster.CommitSuccess))
+		err := SetStatus(t.Context(), src, secrets.NewValue([]byte(statusToken)), statusOf(gitops.CommitSuccess))
 		if !fault.Is(err, tc.want) || fault.RetryAfter(err) != tc.after {
 			t.Errorf("%d with %v gives %s after %s (%v), want %s after %s", tc.status, tc.header, fault.KindOf(err), fault.RetryAfter(err), err, tc.want,
 				tc.after)

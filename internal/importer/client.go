@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // Client reads a cluster. Methods with a bundle and an address are those of talos.Machines.
@@ -45,7 +46,7 @@ func (Network) Discovered(ctx context.Context, bundle secrets.Value, address str
 
 // KubeNodes implements Client.
 func (Network) KubeNodes(ctx context.Context, bundle secrets.Value, endpoint string) ([]cluster.KubeNode, error) {
-	kubeconfig, err := talos.Kubeconfig(talos.Access{Bundle: bundle, Cluster: "import", TTL: 10 * time.Minute, Now: time.Now()}, endpoint)
+	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: bundle, Cluster: "import", TTL: 10 * time.Minute, Now: time.Now()}, endpoint)
 	if err != nil {
 		return nil, err
 	}

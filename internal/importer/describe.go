@@ -11,8 +11,12 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/derive"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Names of the files of a Description.
@@ -46,10 +50,10 @@ func Describe(name string, c Cluster) (Description, error) {
 	groups := groupsOf(c)
 	spec := specOf(name, c, groups)
 	pool := cluster.Pool{APIVersion: cluster.APIVersion, Kind: cluster.PoolKind}
-	var nodes []talos.ConfiguredNode
+	var nodes []derive.ConfiguredNode
 	for _, g := range groups {
 		for _, n := range g.nodes {
-			nodes = append(nodes, talos.ConfiguredNode{Name: n.Name, Group: g.name, Role: n.Role, Config: n.Config})
+			nodes = append(nodes, derive.ConfiguredNode{Name: n.Name, Group: g.name, Role: n.Role, Config: n.Config})
 			pool.Spec.Machines = append(pool.Spec.Machines, entryOf(n, g))
 		}
 	}
@@ -57,7 +61,7 @@ func Describe(name string, c Cluster) (Description, error) {
 	if err != nil {
 		return Description{}, err
 	}
-	derived, err := talos.DeriveForSpec(req, nodes, compare.MayBeSecret)
+	derived, err := derive.DeriveForSpec(req, nodes, compare.MayBeSecret)
 	if err != nil {
 		return Description{}, err
 	}
@@ -191,35 +195,35 @@ func entryOf(n Node, g group) cluster.PoolMachine {
 }
 
 // requestOf returns what the configs of a cluster are rendered from, as a worker will from its record.
-func requestOf(spec cluster.Cluster, c Cluster, nodes map[string]cluster.NodeRecord) (talos.RenderRequest, error) {
+func requestOf(spec cluster.Cluster, c Cluster, nodes map[string]cluster.NodeRecord) (machineconfig.RenderRequest, error) {
 	s := spec.Normalise().Spec
-	pinned, err := talos.Factory{}.PinOffline(s.Talos, s.Kubernetes.Version, talos.Target{Platform: plan.MetalPlatform})
+	pinned, err := imagefactory.Factory{}.PinOffline(s.Talos, s.Kubernetes.Version, imagefactory.Target{Platform: poolplan.MetalPlatform})
 	if err != nil {
-		return talos.RenderRequest{}, err
+		return machineconfig.RenderRequest{}, err
 	}
 	rec := cluster.Record{Ref: cluster.Ref{Name: spec.Metadata.Name}, Spec: s, Pinned: pinned, Endpoint: s.Endpoint.URL(), Nodes: nodes}
-	return talos.RequestOf(rec, c.Bundle, cluster.RoleControlPlane)
+	return machineconfig.RequestOf(rec, c.Bundle, cluster.RoleControlPlane)
 }
 
 // addPatches gives each patch to the lists of its scope. A spec has none for all workers, so each group names theirs.
-func (d *Description) addPatches(spec *cluster.Cluster, pool cluster.Pool, patches []talos.DerivedPatch, bundle secrets.Value) error {
+func (d *Description) addPatches(spec *cluster.Cluster, pool cluster.Pool, patches []derive.DerivedPatch, bundle secrets.Value) error {
 	salt, err := talos.Salt(bundle)
 	if err != nil {
 		return err
 	}
 	s := &spec.Spec
 	lists := map[[2]string][]*[]cluster.Source{
-		{string(talos.ScopeAll), ""}:                                {&s.Talos.Patches},
-		{string(talos.ScopeRole), string(cluster.RoleControlPlane)}: {&s.ControlPlane.Patches},
-		{string(talos.ScopeGroup), cluster.ControlPlaneGroup}:       {&s.ControlPlane.Patches},
+		{string(derive.ScopeAll), ""}:                                {&s.Talos.Patches},
+		{string(derive.ScopeRole), string(cluster.RoleControlPlane)}: {&s.ControlPlane.Patches},
+		{string(derive.ScopeGroup), cluster.ControlPlaneGroup}:       {&s.ControlPlane.Patches},
 	}
 	for i, g := range s.NodeGroups {
-		for _, key := range [][2]string{{string(talos.ScopeRole), string(cluster.RoleWorker)}, {string(talos.ScopeGroup), g.Name}} {
+		for _, key := range [][2]string{{string(derive.ScopeRole), string(cluster.RoleWorker)}, {string(derive.ScopeGroup), g.Name}} {
 			lists[key] = append(lists[key], &s.NodeGroups[i].Patches)
 		}
 	}
 	for i, m := range pool.Spec.Machines {
-		lists[[2]string{string(talos.ScopeNode), m.Name}] = []*[]cluster.Source{&pool.Spec.Machines[i].Patches}
+		lists[[2]string{string(derive.ScopeNode), m.Name}] = []*[]cluster.Source{&pool.Spec.Machines[i].Patches}
 	}
 	for _, p := range patches {
 		src := cluster.Source{File: p.File()}
@@ -238,8 +242,8 @@ func (d *Description) addPatches(spec *cluster.Cluster, pool cluster.Pool, patch
 	return nil
 }
 
-func nodesOf(p talos.DerivedPatch) string {
-	if p.Scope == talos.ScopeAll {
+func nodesOf(p derive.DerivedPatch) string {
+	if p.Scope == derive.ScopeAll {
 		return "all nodes"
 	}
 	return string(p.Scope) + " " + p.Of
@@ -273,7 +277,7 @@ func warningsOf(c Cluster, unshared bool) (out []plan.Refusal) {
 	warn(Node.hasStaticAddress, "has a static address, which a reset wipes; "+PoolFile+" has it as both address and staticAddress. "+
 		"Before you replace or restore the node, change address to the one that the machine has in maintenance mode, as from a DHCP reservation")
 	warn(func(n Node) bool { return n.Facts.SecureBoot }, "has Secure Boot, so you have to upgrade its Talos yourself")
-	warn(func(n Node) bool { return !plan.IsPoolPlatform(n.Hardware.Platform) },
+	warn(func(n Node) bool { return !poolplan.IsPoolPlatform(n.Hardware.Platform) },
 		"does not run on the platform metal or nocloud, so no group can take its machine again once it was given back")
 	if unshared {
 		out = append(out, plan.Refusal{

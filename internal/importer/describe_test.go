@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/derive"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 func must[T any](v T, err error) T {
@@ -34,11 +36,11 @@ func generated(nodes int) Cluster {
 		base := must(in.Config(map[bool]machine.Type{true: machine.TypeControlPlane, false: machine.TypeWorker}[i < 3]))
 		n.Config = secrets.NewValue(must(must(configpatcher.Apply(configpatcher.WithConfig(base), []configpatcher.Patch{patch})).Bytes()))
 		n.RunningConfig, n.Object.Version = must(talos.ReadRunning(n.Config)), "v1.35.2"
-		n.Facts = cluster.NodeFacts{Version: "v1.13.5", ConfigSHA256: must(talos.Digest(n.Config))}
+		n.Facts = cluster.NodeFacts{Version: "v1.13.5", ConfigSHA256: must(machineconfig.Digest(n.Config))}
 		n.Hardware = cluster.Hardware{Platform: "metal", Arch: "amd64", Links: []cluster.Link{{MAC: fmt.Sprintf("02:00:00:00:00:%02x", i)}}}
 		c.Nodes = append(c.Nodes, n)
 	}
-	c.Bundle, c.Generation = must(talos.BundleOf(c.Nodes[0].Config)), must(talos.ReadGeneration(c.Nodes[0].Config))
+	c.Bundle, c.Generation = must(talos.BundleOf(c.Nodes[0].Config)), must(derive.ReadGeneration(c.Nodes[0].Config))
 	return c
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 )
 
 // judge returns why a cluster whose nodes have all answered cannot be imported.
@@ -154,7 +155,7 @@ func (n Node) installer(version string) string {
 	if n.hasOwnBuild() {
 		return cluster.ParseInstaller(cmp.Or(n.ownInstaller(version), cluster.ParseInstaller(n.Installer).Repository)).For(version)
 	}
-	image := talos.Factory{}.InstallerImage(n.schematic(), version, n.Hardware.Platform)
+	image := imagefactory.Factory{}.InstallerImage(n.schematic(), version, n.Hardware.Platform)
 	if n.Facts.SecureBoot {
 		return strings.Replace(image, "-installer/", "-installer-secureboot/", 1)
 	}

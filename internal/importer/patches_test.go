@@ -10,7 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // patched returns nodes with a patch in their configs.
@@ -19,7 +19,7 @@ func patched(nodes []Node, text string) []Node {
 	for i := range nodes {
 		n, patches := &nodes[i], []configpatcher.Patch{must(configpatcher.LoadPatch([]byte(text)))}
 		n.Config = secrets.NewValue(must(must(configpatcher.Apply(configpatcher.WithBytes(n.Config.Reveal()), patches)).Bytes()))
-		n.Facts.ConfigSHA256 = must(talos.Digest(n.Config))
+		n.Facts.ConfigSHA256 = must(machineconfig.Digest(n.Config))
 	}
 	return nodes
 }

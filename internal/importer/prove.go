@@ -10,13 +10,15 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/specfile"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Written is a spec that Describe has written, and that people may have edited since.
@@ -51,7 +53,7 @@ func (w Written) Complete(req Request) (Request, error) {
 			return req, specfile.Locate(w.Files, m, cluster.Problems{{Field: cluster.PoolField, Reason: "cannot be read: " + err.Error()}})
 		}
 	}
-	pool, err := cluster.DecodePool(body)
+	pool, err := decode.Pool(body)
 	if err != nil {
 		return req, specfile.Locate(w.Files, m, check.PoolProblems(s.Cloud.Pool.File, err))
 	}
@@ -87,7 +89,7 @@ func (w Written) Prove(ctx context.Context, c Cluster) (Proven, error) {
 	if err != nil {
 		return Proven{}, err
 	}
-	if p.pool, err = cluster.DecodePool(p.Documents[cluster.PoolField]); err != nil {
+	if p.pool, err = decode.Pool(p.Documents[cluster.PoolField]); err != nil {
 		return Proven{}, err
 	}
 	if p.place(); len(p.refused) == 0 {
@@ -194,7 +196,7 @@ func (p *proof) add(n Node, m cluster.PoolMachine, group string, spec cluster.Sp
 		ProviderID: n.Object.ProviderID, Schematic: n.Facts.Schematic,
 		Record: cluster.NodeRecord{
 			Group: group, Flavor: m.Flavor, Zone: cmp.Or(m.Zone, spec.Placements(group)[0].Zones[0]), Installer: n.Installer,
-			Imported: cluster.ImportedNode{Platform: cmp.Or(n.Hardware.Platform, plan.MetalPlatform), Hostname: n.Hostname},
+			Imported: cluster.ImportedNode{Platform: cmp.Or(n.Hardware.Platform, poolplan.MetalPlatform), Hostname: n.Hostname},
 		},
 	}
 	for _, l := range n.Hardware.Links {
@@ -205,7 +207,7 @@ func (p *proof) add(n Node, m cluster.PoolMachine, group string, spec cluster.Sp
 	if i := slices.IndexFunc(n.Hardware.Disks, func(d cluster.Disk) bool { return d.System }); i >= 0 {
 		out.Record.Disk = n.Hardware.DiskID(n.Hardware.Disks[i])
 	}
-	pinned, _ := talos.Factory{}.PinOffline(spec.TalosOf(group), "", talos.Target{}) // the spec is valid
+	pinned, _ := imagefactory.Factory{}.PinOffline(spec.TalosOf(group), "", imagefactory.Target{}) // the spec is valid
 	if n.Facts.Schematic == "" {
 		out.Record.Imported.CountsAs = n.schematic()
 	}
@@ -234,7 +236,7 @@ func (p *proof) render() error {
 	}
 	bases := map[cluster.Role]secrets.Value{}
 	for _, req.Role = range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
-		if bases[req.Role], err = talos.RenderBase(req); err != nil {
+		if bases[req.Role], err = machineconfig.RenderBase(req); err != nil {
 			return err
 		}
 	}
@@ -248,7 +250,7 @@ func (p *proof) render() error {
 	return nil
 }
 
-func (p *proof) compare(n Node, req talos.RenderRequest) (refused refusals) {
+func (p *proof) compare(n Node, req machineconfig.RenderRequest) (refused refusals) {
 	for _, s := range p.Cluster.Spec.PatchesOf(req.Role, req.Group) {
 		body, read := p.Documents[s.Field]
 		if !read {
@@ -258,10 +260,10 @@ func (p *proof) compare(n Node, req talos.RenderRequest) (refused refusals) {
 	}
 	m, _ := p.pool.Named(n.Name)
 	req.Patches = append(req.Patches, m.OwnPatches()...)
-	out, err := talos.Render(req)
+	out, err := machineconfig.Render(req)
 	var digest string
 	if err == nil {
-		digest, err = talos.Digest(out.UserData)
+		digest, err = machineconfig.Digest(out.UserData)
 	}
 	switch {
 	case err != nil:

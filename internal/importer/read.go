@@ -14,6 +14,8 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/derive"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 )
 
 // Request says how a cluster is reached.
@@ -34,7 +36,7 @@ type Cluster struct {
 	Bundle secrets.Value
 	// Endpoint is as in a Request, and not empty.
 	Endpoint string
-	talos.Generation
+	derive.Generation
 	// Nodes are the control planes and then the workers, each sorted by name.
 	Nodes []Node
 }
@@ -114,7 +116,7 @@ func (r *reading) findControlPlane(ctx context.Context) (string, error) {
 			r.Bundle, err = talos.BundleOf(config)
 		}
 		if err == nil {
-			r.Generation, err = talos.ReadGeneration(config)
+			r.Generation, err = derive.ReadGeneration(config)
 			return address, err
 		}
 		failures = append(failures, "\n  "+address+": "+unread(err))
@@ -277,7 +279,7 @@ func (r *reading) readNode(ctx context.Context, o cluster.KubeNode) (n Node, ref
 // readMachine reads the rest of a node that has answered.
 func (r *reading) readMachine(ctx context.Context, n *Node) (refused refusals) {
 	subject := "node " + n.Name
-	if _, err := talos.Contract(n.Facts.Version); err != nil { // it may lack what is read here
+	if _, err := talosversion.Contract(n.Facts.Version); err != nil { // it may lack what is read here
 		refused.add(subject, "%s; upgrade Talos first, or use a newer Ichor", fault.MessageOf(err))
 		return refused
 	}

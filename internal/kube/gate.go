@@ -16,7 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gatecel"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // gateNames is how many objects a message names.
@@ -29,7 +29,7 @@ const gateNames = 5
 // is absent, as fields of a status are at first; Invalid when the gate itself is
 // wrong: neither or both kinds, an expression that does not compile, is no
 // condition or fails, a resource that the API does not serve.
-func (h *Health) Gate(ctx context.Context, g plan.Gate) error {
+func (h *Health) Gate(ctx context.Context, g upgradeplan.Gate) error {
 	op := "gate " + g.Name
 	switch {
 	case g.URL != "" && (g.Expression != "" || g.Resource != ""):
@@ -115,7 +115,7 @@ func errorText(obj *unstructured.Unstructured, err error) string {
 }
 
 // selected lists the objects that a gate looks at.
-func (h *Health) selected(ctx context.Context, op string, g plan.Gate) ([]unstructured.Unstructured, error) {
+func (h *Health) selected(ctx context.Context, op string, g upgradeplan.Gate) ([]unstructured.Unstructured, error) {
 	resource, namespaced, err := h.gateResource(op, g.Resource)
 	if err != nil {
 		return nil, err

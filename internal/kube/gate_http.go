@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 const (
@@ -30,7 +30,7 @@ var (
 
 // httpGate asks a URL once and looks at the status only: the body may be
 // anything.
-func httpGate(ctx context.Context, op string, g plan.Gate) error {
+func httpGate(ctx context.Context, op string, g upgradeplan.Gate) error {
 	target, err := gateURL(op, g)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func gateTransport() http.RoundTripper {
 }
 
 // gateURL returns the URL of a gate. Error: Invalid when it must not be requested.
-func gateURL(op string, g plan.Gate) (*url.URL, error) {
+func gateURL(op string, g upgradeplan.Gate) (*url.URL, error) {
 	target, err := url.Parse(g.URL)
 	switch {
 	case err != nil || target.Host == "" || target.Scheme != "http" && target.Scheme != "https":

@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -24,10 +24,10 @@ const (
 )
 
 // PrometheusGate is AskPrometheus at the gate's URL, or through the API server's proxy for its Service.
-func (h *Health) PrometheusGate(ctx context.Context, g plan.Gate, token secrets.Value) error {
+func (h *Health) PrometheusGate(ctx context.Context, g upgradeplan.Gate, token secrets.Value) error {
 	op := "gate " + g.Name
 	if g.Prometheus.URL != "" {
-		target, err := gateURL(op, plan.Gate{URL: g.Prometheus.QueryURL()})
+		target, err := gateURL(op, upgradeplan.Gate{URL: g.Prometheus.QueryURL()})
 		if err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (h *Health) PrometheusGate(ctx context.Context, g plan.Gate, token secrets.
 // AskPrometheus sends the query of a gate to a target once, and returns nil if it has samples and all lie within the gate's limits. It
 // follows no redirect, so the token reaches only the target. Errors: NotYet when the gate does not hold; Invalid when Prometheus rejects
 // the query, or its result cannot be compared with limits; Unavailable when there is no complete answer, also for a refused token.
-func AskPrometheus(ctx context.Context, through http.RoundTripper, target *url.URL, g plan.Gate, token secrets.Value) error {
+func AskPrometheus(ctx context.Context, through http.RoundTripper, target *url.URL, g upgradeplan.Gate, token secrets.Value) error {
 	q := prometheusQuery{gate: g, token: token.RevealString()}
 	status, body, err := q.send(ctx, through, *target)
 	if err != nil {
@@ -77,7 +77,7 @@ type prometheusAnswer struct {
 }
 
 type prometheusQuery struct {
-	gate  plan.Gate
+	gate  upgradeplan.Gate
 	token string
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gatecel"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -79,13 +79,13 @@ func serving(t *testing.T) http.HandlerFunc {
 }
 
 func TestGateExpressions(t *testing.T) {
-	full := plan.Gate{Resource: "apps/v1/deployments", Namespace: "web", ObjectName: "full"}
-	secret := plan.Gate{Resource: "v1/secrets", Namespace: "web", ObjectName: "s"}
-	with := func(g plan.Gate, expression string) plan.Gate { g.Expression = expression; return g }
-	all := plan.Gate{Resource: "apps/v1/deployments"}
+	full := upgradeplan.Gate{Resource: "apps/v1/deployments", Namespace: "web", ObjectName: "full"}
+	secret := upgradeplan.Gate{Resource: "v1/secrets", Namespace: "web", ObjectName: "s"}
+	with := func(g upgradeplan.Gate, expression string) upgradeplan.Gate { g.Expression = expression; return g }
+	all := upgradeplan.Gate{Resource: "apps/v1/deployments"}
 	for _, tc := range []struct {
 		name string
-		gate plan.Gate
+		gate upgradeplan.Gate
 		kind fault.Kind
 		says string
 	}{
@@ -95,7 +95,7 @@ func TestGateExpressions(t *testing.T) {
 			"", "",
 		},
 		{"optional fields", with(full, `object.?status.?missing.orValue(1) == 1`), "", ""},
-		{"of the cluster", plan.Gate{Resource: "v1/nodes", Expression: `object.kind == "Node"`}, "", ""},
+		{"of the cluster", upgradeplan.Gate{Resource: "v1/nodes", Expression: `object.kind == "Node"`}, "", ""},
 		{"does not hold", with(full, "object.spec.replicas > 2"), fault.NotYet, "1 of 1 objects do not pass: web/full"},
 		{
 			"some do not, one lacks the field", with(all, "object.status.readyReplicas == object.spec.replicas"), fault.NotYet,
@@ -103,13 +103,13 @@ func TestGateExpressions(t *testing.T) {
 		},
 		{
 			"selects nothing",
-			plan.Gate{Resource: "apps/v1/deployments", Namespace: "web", Selector: "none=x", Expression: "true"},
+			upgradeplan.Gate{Resource: "apps/v1/deployments", Namespace: "web", Selector: "none=x", Expression: "true"},
 			fault.NotYet,
 			"would guard nothing",
 		},
 		{
 			"object absent",
-			plan.Gate{Resource: "apps/v1/deployments", Namespace: "web", ObjectName: "gone", Expression: "true"},
+			upgradeplan.Gate{Resource: "apps/v1/deployments", Namespace: "web", ObjectName: "gone", Expression: "true"},
 			fault.NotYet,
 			"gone does not exist",
 		},
@@ -126,16 +126,16 @@ func TestGateExpressions(t *testing.T) {
 		{"too long", with(full, strings.Repeat(" ", gatecel.MaxLength)+"true"), fault.Invalid, "longer than"},
 		{"a secret in the reason", with(secret, "int(object.data.k) == 1"), fault.Invalid, "not repeated"},
 		{"a secret not in the answer", with(secret, `object.data.k == ""`), fault.NotYet, "web/s"},
-		{"no such resource", plan.Gate{Resource: "apps/v1/deployment", Expression: "true"}, fault.Invalid, "serves no deployment in apps/v1"},
-		{"no such group", plan.Gate{Resource: "example.com/v1/things", Expression: "true"}, fault.Invalid, "does not serve example.com/v1"},
-		{"an API that is down", plan.Gate{Resource: "metrics.k8s.io/v1/nodes", Expression: "true"}, fault.Unavailable, "no backend"},
-		{"no resource", plan.Gate{Resource: "deployments", Expression: "true"}, fault.Invalid, "not of the form"},
-		{"bad selector", plan.Gate{Resource: "v1/nodes", Selector: "a in", Expression: "true"}, fault.Invalid, "selector"},
-		{"selector and name", plan.Gate{Resource: "v1/nodes", Selector: "a=b", ObjectName: "n1", Expression: "true"}, fault.Invalid, "both a selector"},
-		{"namespace of nodes", plan.Gate{Resource: "v1/nodes", Namespace: "web", Expression: "true"}, fault.Invalid, "has no namespaces"},
-		{"name without namespace", plan.Gate{Resource: "v1/secrets", ObjectName: "s", Expression: "true"}, fault.Invalid, "also needs a namespace"},
-		{"nothing", plan.Gate{}, fault.Invalid, "needs a resource"},
-		{"both", plan.Gate{URL: "http://x", Resource: "v1/nodes", Expression: "true"}, fault.Invalid, "both an expression and a URL"},
+		{"no such resource", upgradeplan.Gate{Resource: "apps/v1/deployment", Expression: "true"}, fault.Invalid, "serves no deployment in apps/v1"},
+		{"no such group", upgradeplan.Gate{Resource: "example.com/v1/things", Expression: "true"}, fault.Invalid, "does not serve example.com/v1"},
+		{"an API that is down", upgradeplan.Gate{Resource: "metrics.k8s.io/v1/nodes", Expression: "true"}, fault.Unavailable, "no backend"},
+		{"no resource", upgradeplan.Gate{Resource: "deployments", Expression: "true"}, fault.Invalid, "not of the form"},
+		{"bad selector", upgradeplan.Gate{Resource: "v1/nodes", Selector: "a in", Expression: "true"}, fault.Invalid, "selector"},
+		{"selector and name", upgradeplan.Gate{Resource: "v1/nodes", Selector: "a=b", ObjectName: "n1", Expression: "true"}, fault.Invalid, "both a selector"},
+		{"namespace of nodes", upgradeplan.Gate{Resource: "v1/nodes", Namespace: "web", Expression: "true"}, fault.Invalid, "has no namespaces"},
+		{"name without namespace", upgradeplan.Gate{Resource: "v1/secrets", ObjectName: "s", Expression: "true"}, fault.Invalid, "also needs a namespace"},
+		{"nothing", upgradeplan.Gate{}, fault.Invalid, "needs a resource"},
+		{"both", upgradeplan.Gate{URL: "http://x", Resource: "v1/nodes", Expression: "true"}, fault.Invalid, "both an expression and a URL"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			tc.gate.Name = "g"
@@ -205,7 +205,7 @@ func TestGateURL(t *testing.T) {
 		{"file:///etc/passwd", 0, fault.Invalid, "not one of http or https"},
 		{s.URL + "/ok", 100, fault.Invalid, "100 is not a final HTTP status"},
 	} {
-		err := c.Health.Gate(t.Context(), plan.Gate{Name: "g", URL: tc.url, Status: tc.status})
+		err := c.Health.Gate(t.Context(), upgradeplan.Gate{Name: "g", URL: tc.url, Status: tc.status})
 		if fault.KindOf(err) != tc.kind || err != nil && (!strings.Contains(err.Error(), tc.says) || strings.Contains(err.Error(), canary)) {
 			t.Errorf("%s: %q: %v", tc.url, fault.KindOf(err), err)
 		}
@@ -230,7 +230,7 @@ func TestGateRefusesMetadata(t *testing.T) {
 	defer s.Close()
 	defer func(before netip.Addr) { metadataIPv6 = before }(metadataIPv6)
 	metadataIPv6 = netip.MustParseAddrPort(s.Listener.Addr().String()).Addr()
-	err := httpGate(t.Context(), "gate", plan.Gate{Name: "g", URL: s.URL})
+	err := httpGate(t.Context(), "gate", upgradeplan.Gate{Name: "g", URL: s.URL})
 	if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), "credentials of machines") {
 		t.Errorf("%q: %v", fault.KindOf(err), err)
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	dev "github.com/ichor-project/ichor/testsuite/devcloud/kube"
 	"github.com/ichor-project/ichor/testsuite/devcloud/tcpproxy"
@@ -158,12 +158,12 @@ spec:
 // that was minted from the PKI bundle.
 func TestRealAPI(t *testing.T) {
 	ctx := t.Context()
-	bundle, err := talos.NewBundle("v1.13", time.Now())
+	bundle, err := pki.NewBundle("v1.13", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	url, _ := startPlane(t, bundle, func(p *guest.ControlPlane) { p.RuntimeConfig = removedIn137 + "=true" })
-	kubeconfig, err := talos.Kubeconfig(talos.Access{Bundle: bundle, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
+	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: bundle, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -318,11 +318,11 @@ func TestRealAPI(t *testing.T) {
 	t.Run("removed APIs", func(t *testing.T) { removedAPIs(t, c, clientset) })
 
 	t.Run("foreign bundle", func(t *testing.T) {
-		other, err := talos.NewBundle("v1.13", time.Now())
+		other, err := pki.NewBundle("v1.13", time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
-		kubeconfig, err := talos.Kubeconfig(talos.Access{Bundle: other, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
+		kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: other, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,6 +22,8 @@ import (
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
 
@@ -63,16 +65,16 @@ func signWith(t *testing.T, bundles ...secrets.Value) func(*guest.ControlPlane) 
 // TestRotation replaces the keys of a real API server as a rotation does.
 func TestRotation(t *testing.T) {
 	ctx := t.Context()
-	old, err := talos.NewBundle("v1.14", time.Now())
+	old, err := pki.NewBundle("v1.14", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	renewed, err := talos.RenewSecret(old, "v1.14", cluster.ServiceAccountKey, time.Now())
+	renewed, err := machineconfig.RenewSecret(old, "v1.14", cluster.ServiceAccountKey, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	url, restart := startPlane(t, old, encryptWith("a-old"))
-	kubeconfig, err := talos.Kubeconfig(talos.Access{Bundle: old, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
+	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: old, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +229,7 @@ func restartsClients(t *testing.T, r kube.Rotation, objects kubernetes.Interface
 		t.Fatal(err)
 	}
 	eventually(t, "the authority is published", func() error { return r.RootPublished(ctx, authority) }, fault.NotYet)
-	other, err := talos.NewBundle("v1.14", time.Now())
+	other, err := pki.NewBundle("v1.14", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
 
@@ -73,7 +74,7 @@ func (p realPlane) replacesExtensionTrust(t *testing.T) {
 
 func (p realPlane) renewed(t *testing.T, name cluster.SecretName) secrets.Value {
 	t.Helper()
-	return mustHave(talos.RenewSecret(p.bundle, "v1.14", name, time.Now()))(t)
+	return mustHave(machineconfig.RenewSecret(p.bundle, "v1.14", name, time.Now()))(t)
 }
 
 func (p realPlane) accepts(t *testing.T, bundle secrets.Value, name cluster.SecretName) bool {

@@ -20,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // inNamespace makes a namespace in which pods can be made.
@@ -325,13 +326,13 @@ func asks(t *testing.T, c *kube.Client, clientset kubernetes.Interface) {
 		t.Errorf("autoscaler %q, %v", v, err)
 	}
 
-	gate := func(resource, namespace, name, selector, expression string) plan.Gate {
-		return plan.Gate{Name: "g", Resource: resource, Namespace: namespace, ObjectName: name, Selector: selector, Expression: expression}
+	gate := func(resource, namespace, name, selector, expression string) upgradeplan.Gate {
+		return upgradeplan.Gate{Name: "g", Resource: resource, Namespace: namespace, ObjectName: name, Selector: selector, Expression: expression}
 	}
 	eventually(t, "a gate that holds", func() error {
 		return c.Health.Gate(ctx, gate("apps/v1/deployments", "asked", "ca", "", "object.status.readyReplicas == object.spec.replicas"))
 	}, fault.NotYet)
-	for g, kind := range map[plan.Gate]fault.Kind{
+	for g, kind := range map[upgradeplan.Gate]fault.Kind{
 		gate("v1/pods", "asked", "", "app=ca", `object.status.phase == "Running"`):         "",
 		gate("apps/v1/deployments", "asked", "ca", "", "object.spec.replicas == 2"):        fault.NotYet,
 		gate("v1/pods", "asked", "", "app=nobody", "true"):                                 fault.NotYet,

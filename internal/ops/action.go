@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -107,13 +108,13 @@ func nodeActions(s api.GroupStatus, m api.GroupMember) []Action {
 }
 
 // sourceActions are those for which a cluster of a source waits.
-func sourceActions(src cluster.GitSource, c cluster.FollowedCluster) []Action {
+func sourceActions(src gitops.GitSource, c gitops.FollowedCluster) []Action {
 	switch {
 	case src.Pauses(c.Name): // such a pause has neither a time nor an author
 		return []Action{{Kind: ActionResumeSource, Source: src.Name, Cluster: c.Name}}
-	case c.State == cluster.FollowStopped || c.State == cluster.FollowFailed:
+	case c.State == gitops.FollowStopped || c.State == gitops.FollowFailed:
 		return []Action{{Kind: ActionResumeSource, Source: src.Name, Cluster: c.Name, Seen: Seen{Pause: &SeenPause{}}}}
-	case c.State == cluster.FollowApproval:
+	case c.State == gitops.FollowApproval:
 		return []Action{{Kind: ActionApproveDeletions, Source: src.Name, Cluster: c.Name, Seen: Seen{Commit: c.Commit, Digest: c.Digest}}}
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/backupplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -145,9 +145,9 @@ func named(ctx context.Context, backups *store.Store, key string) (chosen, error
 	return chosenBackup(b), err
 }
 
-// newestAmong is plan.LatestBackup, without a key for none. It is sure if older backups cannot change it.
+// newestAmong is backupplan.LatestBackup, without a key for none. It is sure if older backups cannot change it.
 func newestAmong(all []cluster.StoredBackup) (best chosen, sure bool) {
-	b := plan.LatestBackup(all)
+	b := backupplan.LatestBackup(all)
 	if b == nil {
 		return chosen{}, false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
@@ -16,8 +17,8 @@ type Change struct {
 	Cluster cluster.Ref
 	// Source is empty if none follows the cluster. Commit has its author and subject only if it is the source's latest.
 	Source, File string
-	Commit       cluster.GitCommit
-	State        cluster.FollowState
+	Commit       gitops.GitCommit
+	State        gitops.FollowState
 	Message      string
 	Digest       string
 	// Removes is what the source deletes only after an approval.
@@ -48,12 +49,12 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Chang
 	if status, err := st.Sources().Status(ctx, f.Source); err == nil && status.Commit.ID == c.Commit {
 		out.Commit = status.Commit
 	}
-	if c.State == cluster.FollowInvalid || c.State == cluster.FollowMissing {
+	if c.State == gitops.FollowInvalid || c.State == gitops.FollowMissing {
 		return out, nil // the stored spec is that of an earlier commit
 	}
 	spec, err := st.Sources().Spec(ctx, f.Source, name)
 	switch {
-	case fault.Is(err, fault.NotFound) && c.State == cluster.FollowRefused:
+	case fault.Is(err, fault.NotFound) && c.State == gitops.FollowRefused:
 		return out, nil
 	case err != nil:
 		return out, err

@@ -13,13 +13,16 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // NodeDrift is a node and in what it differs from the cluster's record.
 type NodeDrift struct {
-	plan.UpgradeNode
+	upgradeplan.UpgradeNode
 	Differs []string `json:"differs,omitempty"`
 }
 
@@ -31,8 +34,8 @@ type Drift struct {
 	// Drifted is how many nodes differ or did not answer.
 	Drifted int `json:"drifted"`
 	// Differences are all that were found. Unknown says what could not be compared, and why.
-	Differences []plan.Difference `json:"differences"`
-	Unknown     []string          `json:"unknown,omitempty"`
+	Differences []driftplan.Difference `json:"differences"`
+	Unknown     []string               `json:"unknown,omitempty"`
 	// NodesOnly says that the workers are of an earlier release, which compares versions and machine configs only.
 	NodesOnly bool `json:"nodesOnly,omitempty"`
 	// Running is the operation that changes the cluster now. Nodes that it has not reached yet differ.
@@ -43,7 +46,7 @@ type Drift struct {
 // LastDrift is the last comparison of a cluster by its source.
 type LastDrift struct {
 	// Drift is nil if no source follows the cluster, or if it has no comparison that counts.
-	Drift *cluster.FollowedDrift `json:"drift,omitempty"`
+	Drift *gitops.FollowedDrift `json:"drift,omitempty"`
 	Warned
 }
 
@@ -115,8 +118,8 @@ func (q *TaskQueue) CheckDrift(ctx context.Context, t client.Client, name string
 }
 
 // DriftOf compares nodes with the versions that they should have.
-func DriftOf(name string, want plan.Versions, nodes []plan.UpgradeNode) Drift {
-	d := Drift{Cluster: name, Want: want, Nodes: []NodeDrift{}, Differences: []plan.Difference{}}
+func DriftOf(name string, want plan.Versions, nodes []upgradeplan.UpgradeNode) Drift {
+	d := Drift{Cluster: name, Want: want, Nodes: []NodeDrift{}, Differences: []driftplan.Difference{}}
 	for _, n := range nodes {
 		row := NodeDrift{UpgradeNode: n, Differs: differsIn(n, want)}
 		if len(row.Differs) > 0 {
@@ -128,18 +131,18 @@ func DriftOf(name string, want plan.Versions, nodes []plan.UpgradeNode) Drift {
 }
 
 // differsIn names the parts of a node that differ from the record.
-func differsIn(n plan.UpgradeNode, want plan.Versions) []string {
+func differsIn(n upgradeplan.UpgradeNode, want plan.Versions) []string {
 	if n.Problem != "" {
 		return []string{"no answer: " + n.Problem}
 	}
 	parts := []struct{ what, have, want string }{
-		{"Talos", n.Talos, want.Talos}, {"schematic", n.Schematic, want.Schematic}, {plan.ComponentKubelet, n.Kubelet, want.Kubernetes},
+		{"Talos", n.Talos, want.Talos}, {"schematic", n.Schematic, want.Schematic}, {upgradeplan.ComponentKubelet, n.Kubelet, want.Kubernetes},
 	}
 	if n.Role == cluster.RoleControlPlane {
 		parts = append(parts, []struct{ what, have, want string }{
-			{plan.ComponentAPIServer, n.APIServer, want.Kubernetes},
-			{plan.ComponentControllerManager, n.ControllerManager, want.Kubernetes},
-			{plan.ComponentScheduler, n.Scheduler, want.Kubernetes},
+			{upgradeplan.ComponentAPIServer, n.APIServer, want.Kubernetes},
+			{upgradeplan.ComponentControllerManager, n.ControllerManager, want.Kubernetes},
+			{upgradeplan.ComponentScheduler, n.Scheduler, want.Kubernetes},
 		}...)
 	}
 	var out []string

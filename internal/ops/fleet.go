@@ -12,8 +12,8 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -25,8 +25,8 @@ const GrantTimeout = 2 * time.Minute
 // FleetRequest steers the waves of a source.
 type FleetRequest struct {
 	Request
-	Source string              `json:"source"`
-	Action cluster.FleetAction `json:"action"`
+	Source string             `json:"source"`
+	Action gitops.FleetAction `json:"action"`
 	// Wave is the one to approve.
 	Wave string `json:"wave,omitempty"`
 	// Clusters are those to skip or to expedite. All expedites all that are held instead.
@@ -75,16 +75,16 @@ func (a sources) Fleet(ctx context.Context, r SourceQuery) (FleetView, error) {
 // order makes an order of a request, if that fits the fleet.
 func (v FleetView) order(r FleetRequest, by string) (order fleetOrder, err error) {
 	switch {
-	case r.Action == cluster.FleetPause:
+	case r.Action == gitops.FleetPause:
 		order = haltOrder(v.Source, by, r.Reason)
-	case r.Action == cluster.FleetResume:
+	case r.Action == gitops.FleetResume:
 		order, err = v.resumeOrder()
 		err = cmp.Or(err, r.Seen.Pause.checkHalt(v))
-	case r.Action == cluster.FleetApprove:
+	case r.Action == gitops.FleetApprove:
 		order, err = v.approveOrder(r.Wave, r.Seen.Digest)
-	case r.Action == cluster.FleetSkip && len(r.Clusters) > 0:
+	case r.Action == gitops.FleetSkip && len(r.Clusters) > 0:
 		order, err = v.skipOrder(r.Clusters)
-	case r.Action == cluster.FleetExpedite && r.All == (len(r.Clusters) == 0):
+	case r.Action == gitops.FleetExpedite && r.All == (len(r.Clusters) == 0):
 		order, err = v.expediteOrder(r.Clusters)
 	default:
 		return order, badRequest{fmt.Errorf("%q is no action for waves, or its clusters are missing", r.Action)}
@@ -106,7 +106,7 @@ type fleetDecision struct {
 }
 
 func (a sources) decide(ctx context.Context, r FleetRequest) (d fleetDecision, err error) {
-	var src cluster.GitSource
+	var src gitops.GitSource
 	if d.t, d.st, src, err = a.withSource(ctx, r.Source); err != nil {
 		return d, err
 	}
@@ -160,7 +160,7 @@ type FleetReply struct {
 // send stores the request of an order, waits for its effect and returns what to tell.
 func (a sources) send(ctx context.Context, t client.Client, st *store.Store, v FleetView, order fleetOrder, r FleetRequest) (string, error) {
 	order.request.At = time.Now().UTC()
-	if err := a.request(ctx, t, st, v.source, cluster.SourceRequest{Fleet: order.request}); err != nil {
+	if err := a.request(ctx, t, st, v.source, gitops.SourceRequest{Fleet: order.request}); err != nil {
 		return "", err
 	}
 	switch {

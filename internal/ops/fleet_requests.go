@@ -12,9 +12,10 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -23,7 +24,7 @@ import (
 // fleetOrder is a request that fits the fleet as it was read. Making one changes nothing.
 type fleetOrder struct {
 	op      string
-	request cluster.FleetRequest
+	request gitops.FleetRequest
 	// changes are the clusters whose changes it allows, which people see first.
 	changes []FleetCluster
 	// question is confirmed by typing answer; empty if there is nothing to confirm.
@@ -35,7 +36,7 @@ type fleetOrder struct {
 func haltOrder(source, by, reason string) fleetOrder {
 	op := "halt source " + source
 	return fleetOrder{
-		op: op, request: cluster.FleetRequest{Action: cluster.FleetPause, By: cmp.Or(by, "an operator"), Reason: strings.TrimSpace(reason)},
+		op: op, request: gitops.FleetRequest{Action: gitops.FleetPause, By: cmp.Or(by, "an operator"), Reason: strings.TrimSpace(reason)},
 		effect: func(after FleetView) (string, error) {
 			if !after.Halt.Active() {
 				return "", fault.New(fault.Conflict, op, "it is not halted; somebody has resumed it, or a worker of an older release has dropped the request")
@@ -48,16 +49,16 @@ func haltOrder(source, by, reason string) fleetOrder {
 
 // refuseWhilePaused refuses what would wait for the end of the source's pause, and take effect when nobody expects it. A halt may wait.
 func (v FleetView) refuseWhilePaused(order fleetOrder) error {
-	if !v.paused || order.request.Action == cluster.FleetPause {
+	if !v.paused || order.request.Action == gitops.FleetPause {
 		return nil
 	}
 	return fault.New(fault.Conflict, order.op, "the source is paused, so it reads no requests; first resume it with: %s", remedy.ResumeSource(v.Source))
 }
 
 func (v FleetView) resumeOrder() (fleetOrder, error) {
-	order := fleetOrder{op: "end the halt of source " + v.Source, request: cluster.FleetRequest{Action: cluster.FleetResume}}
-	if !v.Halt.Active() && !slices.ContainsFunc(v.Requests, func(r cluster.FleetRequest) bool { return r.Action == cluster.FleetPause }) {
-		if failed := v.Names(func(c FleetCluster) bool { return c.State == cluster.FollowFailed }); len(failed) > 0 {
+	order := fleetOrder{op: "end the halt of source " + v.Source, request: gitops.FleetRequest{Action: gitops.FleetResume}}
+	if !v.Halt.Active() && !slices.ContainsFunc(v.Requests, func(r gitops.FleetRequest) bool { return r.Action == gitops.FleetPause }) {
+		if failed := v.Names(func(c FleetCluster) bool { return c.State == gitops.FollowFailed }); len(failed) > 0 {
 			return order, fault.New(fault.Conflict, order.op, "it is not halted; to retry %s: %s", phrase.SomeNames(failed), remedy.ResumeSource(v.Source))
 		}
 		return order, fault.New(fault.Conflict, order.op, "it is not halted; %s says what its clusters wait for", remedy.FleetShow(v.Source))
@@ -75,7 +76,7 @@ func (v FleetView) resumeOrder() (fleetOrder, error) {
 func (v FleetView) runningText() (text string) {
 	running := func(skipped bool) []string {
 		return v.Names(func(c FleetCluster) bool {
-			return c.State == cluster.FollowApplying && skipped == (c.Stage == plan.FleetSkipped)
+			return c.State == gitops.FollowApplying && skipped == (c.Stage == gitops.FleetSkipped)
 		})
 	}
 	if names := running(false); len(names) > 0 {
@@ -101,8 +102,8 @@ func (v FleetView) approveOrder(name, digest string) (fleetOrder, error) {
 	case !strings.HasPrefix(w.Digest, digest):
 		return order, v.changedSince(order.op, name)
 	}
-	order.request = cluster.FleetRequest{Action: cluster.FleetApprove, Wave: name, Digest: w.Digest}
-	order.changes = slices.DeleteFunc(slices.Clone(v.Clusters), func(c FleetCluster) bool { return c.Wave != name || c.Stage != plan.FleetHeld })
+	order.request = gitops.FleetRequest{Action: gitops.FleetApprove, Wave: name, Digest: w.Digest}
+	order.changes = slices.DeleteFunc(slices.Clone(v.Clusters), func(c FleetCluster) bool { return c.Wave != name || c.Stage != gitops.FleetHeld })
 	order.question = fmt.Sprintf("This approves wave %q.", name)
 	order.effect = func(after FleetView) (string, error) {
 		if now, err := after.wave(order.op, name); err != nil || now.NeedsApproval {
@@ -120,7 +121,7 @@ func (v FleetView) changedSince(op, wave string) error {
 }
 
 // wave finds a wave. Errors: NotFound, with the names that there are.
-func (v FleetView) wave(op, name string) (plan.WaveSummary, error) {
+func (v FleetView) wave(op, name string) (gitops.WaveSummary, error) {
 	var names []string
 	for _, w := range v.Waves {
 		if names = append(names, w.Name); w.Name == name {
@@ -128,9 +129,10 @@ func (v FleetView) wave(op, name string) (plan.WaveSummary, error) {
 		}
 	}
 	if len(names) == 0 {
-		return plan.WaveSummary{}, fault.New(fault.NotFound, op, "source %s has not read a valid file of waves; see: %s", v.Source, remedy.FleetShow(v.Source))
+		return gitops.WaveSummary{}, fault.New(fault.NotFound, op, "source %s has not read a valid file of waves; see: %s", v.Source,
+			remedy.FleetShow(v.Source))
 	}
-	return plan.WaveSummary{}, fault.New(fault.NotFound, op, "source %s has no such wave; %s", v.Source, meantOf(name, names))
+	return gitops.WaveSummary{}, fault.New(fault.NotFound, op, "source %s has no such wave; %s", v.Source, meantOf(name, names))
 }
 
 // meantOf names the word that was probably meant, or some of those that there are.
@@ -139,7 +141,7 @@ func meantOf(word string, names []string) string {
 	for _, name := range names {
 		known[name] = true
 	}
-	if meant := cluster.Closest(word, known); meant != "" {
+	if meant := decode.Closest(word, known); meant != "" {
 		return "did you mean " + meant + "?"
 	}
 	return "it has " + cmp.Or(phrase.SomeNames(names), "none")
@@ -148,7 +150,7 @@ func meantOf(word string, names []string) string {
 // chosen returns clusters by their names, each once. Errors: NotFound for one that the source lacks; Conflict, with the reason that unfit
 // returns, also for one that waves do not concern.
 func (v FleetView) chosen(op string, names []string, unfit func(FleetCluster) string) (out []FleetCluster, err error) {
-	known, states := []string{}, map[string]cluster.FollowState{}
+	known, states := []string{}, map[string]gitops.FollowState{}
 	for _, c := range v.status.Clusters {
 		if c.Name != "" {
 			known, states[c.Name] = append(known, c.Name), c.State
@@ -171,7 +173,7 @@ func (v FleetView) chosen(op string, names []string, unfit func(FleetCluster) st
 }
 
 // clustersOrder is an order for the specs that clusters have now. done is its text once a worker has granted it for all of them.
-func (v FleetView) clustersOrder(op string, action cluster.FleetAction, clusters []FleetCluster, done string) fleetOrder {
+func (v FleetView) clustersOrder(op string, action gitops.FleetAction, clusters []FleetCluster, done string) fleetOrder {
 	digests, names := map[string]string{}, []string{}
 	for _, c := range clusters {
 		digests[c.Name], names = c.Digest, append(names, c.Name)
@@ -188,12 +190,12 @@ func (v FleetView) clustersOrder(op string, action cluster.FleetAction, clusters
 				phrase.SomeNames(late), remedy.FleetShow(v.Source))
 		}
 		text := fmt.Sprintf("%s: %s.", done, phrase.SomeNames(names))
-		if action == cluster.FleetSkip && after.Halt.Active() {
+		if action == gitops.FleetSkip && after.Halt.Active() {
 			return fmt.Sprintf("%s The source stays halted; continue with: %s", text, remedy.FleetResume(v.Source)), nil
 		}
 		return fmt.Sprintf("%s Watch the waves with: %s", text, remedy.FleetShow(v.Source)), nil
 	}
-	return fleetOrder{op: op, request: cluster.FleetRequest{Action: action, Clusters: digests}, effect: effect}
+	return fleetOrder{op: op, request: gitops.FleetRequest{Action: action, Clusters: digests}, effect: effect}
 }
 
 func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
@@ -204,25 +206,25 @@ func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
 		}
 		return ""
 	})
-	return v.clustersOrder(op, cluster.FleetSkip, clusters, "Skipped"), err
+	return v.clustersOrder(op, gitops.FleetSkip, clusters, "Skipped"), err
 }
 
 // expediteOrder expedites clusters; without names all that are held and not skipped.
 func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
 	op := "expedite " + cmp.Or(phrase.SomeNames(names), "all held clusters")
 	if len(names) == 0 {
-		if names = v.Names(func(c FleetCluster) bool { return c.Stage == plan.FleetHeld }); len(names) == 0 {
+		if names = v.Names(func(c FleetCluster) bool { return c.Stage == gitops.FleetHeld }); len(names) == 0 {
 			return fleetOrder{op: op}, fault.New(fault.Conflict, op, "source %s holds none; see: %s", v.Source, remedy.FleetShow(v.Source))
 		}
 	}
 	clusters, err := v.chosen(op, names, func(c FleetCluster) string {
-		halted := c.Stage == plan.FleetChanging && v.Halt.Active() || c.Stage == plan.FleetSkipped && c.State == cluster.FollowApplying
-		if c.State != cluster.FollowHeld && !halted {
+		halted := c.Stage == gitops.FleetChanging && v.Halt.Active() || c.Stage == gitops.FleetSkipped && c.State == gitops.FollowApplying
+		if c.State != gitops.FollowHeld && !halted {
 			return "is " + string(c.State) + ", not held"
 		}
 		return ""
 	})
-	order := v.clustersOrder(op, cluster.FleetExpedite, clusters, "Expedited")
+	order := v.clustersOrder(op, gitops.FleetExpedite, clusters, "Expedited")
 	const regardless = "now, regardless of waves, gates and a halt."
 	order.changes, order.answer = clusters, v.Source
 	order.question = fmt.Sprintf("This changes %s at once and %s They belong to source %q.", phrase.Count(len(clusters), "cluster"), regardless, v.Source)
@@ -236,7 +238,7 @@ func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
 const retriggerEvery = 5 * time.Second
 
 // awaitGrant waits until a worker has read a stored request, and returns the fleet after that. Errors: context.DeadlineExceeded after wait.
-func awaitGrant(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource, r cluster.FleetRequest, wait time.Duration) (FleetView, error) {
+func awaitGrant(ctx context.Context, t client.Client, st *store.Store, src gitops.GitSource, r gitops.FleetRequest, wait time.Duration) (FleetView, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for triggered := time.Now(); sleep(ctx, PollEvery); {
@@ -267,7 +269,7 @@ type EqualChanges struct {
 
 // ChangesOf compares the specs that a source has for clusters with their records. It asks no node, so it is quick and works while they are down.
 // Errors: Conflict if the source has other specs by now.
-func (q *TaskQueue) ChangesOf(ctx context.Context, st *store.Store, src cluster.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
+func (q *TaskQueue) ChangesOf(ctx context.Context, st *store.Store, src gitops.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
 	groups := map[string]int{}
 	for _, c := range clusters {
 		spec, err := st.Sources().Spec(ctx, src, c.Name)

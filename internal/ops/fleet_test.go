@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -22,41 +23,41 @@ import (
 // largeFleet has 200 clusters. The first wave is done, the second is under way, and the third waits.
 func largeFleet() SourceView {
 	soak := func(d time.Duration) *cluster.Duration { return new(cluster.Duration(d)) }
-	v := SourceView{Source: cluster.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
-	v.Status.Commit = cluster.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
-	v.Status.Fleet = cluster.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: cluster.Waves{Waves: []cluster.Wave{
+	v := SourceView{Source: gitops.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
+	v.Status.Commit = gitops.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
+	v.Status.Fleet = gitops.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: gitops.Waves{Waves: []gitops.Wave{
 		{Name: "test", Labels: map[string]string{"env": "test"}, Soak: soak(time.Hour), MaxParallel: "1"},
 		{Name: "staging", Labels: map[string]string{"env": "staging"}, Soak: soak(24 * time.Hour), MaxParallel: "2"},
 		{Name: "prod", Soak: soak(30 * time.Minute), MaxParallel: "10%", Approve: true},
 	}}}
-	add := func(wave string, n int, state cluster.FollowState, message string, turn cluster.Turn) {
+	add := func(wave string, n int, state gitops.FollowState, message string, turn gitops.Turn) {
 		turn.Since = v.Status.Fleet.Since
 		for range n {
 			name := fmt.Sprintf("%s-%03d", wave, len(v.Status.Clusters))
-			v.Status.Clusters = append(v.Status.Clusters, cluster.FollowedCluster{
+			v.Status.Clusters = append(v.Status.Clusters, gitops.FollowedCluster{
 				Name: name, File: name + ".yaml", Labels: map[string]string{"env": wave}, Wave: wave, Digest: "of " + name,
 				State: state, Message: message, Turn: turn,
 			})
 		}
 	}
-	holds, fails := cluster.TurnCheck{At: t0, Result: cluster.CheckHolds}, cluster.TurnCheck{At: t0, Result: cluster.CheckFails, Detail: "gate errors: 0.2"}
-	add("test", 2, cluster.FollowApplied, "1 node was upgraded", cluster.Turn{Soaked: *soak(time.Hour), Check: holds})
-	add("staging", 2, cluster.FollowApplied, "", cluster.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
-	add("staging", 1, cluster.FollowApplied, "", cluster.Turn{Check: fails})
-	add("staging", 1, cluster.FollowApplying, "", cluster.Turn{Busy: true})
-	add("staging", 1, cluster.FollowHeld, "gate errors: 0.2", cluster.Turn{Reason: cluster.HoldGates, Check: fails})
-	add("staging", 1, cluster.FollowHeld, "its window is closed", cluster.Turn{Reason: cluster.HoldWindow})
-	add("staging", 1, cluster.FollowHeld, "it is skipped", cluster.Turn{Reason: cluster.HoldSkipped, Skipped: true})
-	add("staging", 4, cluster.FollowHeld, "its wave has no room", cluster.Turn{Reason: cluster.HoldRoom})
+	holds, fails := gitops.TurnCheck{At: t0, Result: gitops.CheckHolds}, gitops.TurnCheck{At: t0, Result: gitops.CheckFails, Detail: "gate errors: 0.2"}
+	add("test", 2, gitops.FollowApplied, "1 node was upgraded", gitops.Turn{Soaked: *soak(time.Hour), Check: holds})
+	add("staging", 2, gitops.FollowApplied, "", gitops.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
+	add("staging", 1, gitops.FollowApplied, "", gitops.Turn{Check: fails})
+	add("staging", 1, gitops.FollowApplying, "", gitops.Turn{Busy: true})
+	add("staging", 1, gitops.FollowHeld, "gate errors: 0.2", gitops.Turn{Reason: gitops.HoldGates, Check: fails})
+	add("staging", 1, gitops.FollowHeld, "its window is closed", gitops.Turn{Reason: gitops.HoldWindow})
+	add("staging", 1, gitops.FollowHeld, "it is skipped", gitops.Turn{Reason: gitops.HoldSkipped, Skipped: true})
+	add("staging", 4, gitops.FollowHeld, "its wave has no room", gitops.Turn{Reason: gitops.HoldRoom})
 	for i := range 7 {
-		add("staging", 1, cluster.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), cluster.Turn{})
+		add("staging", 1, gitops.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), gitops.Turn{})
 	}
-	add("prod", 180, cluster.FollowHeld, "an earlier wave has not soaked", cluster.Turn{Reason: cluster.HoldOrder})
+	add("prod", 180, gitops.FollowHeld, "an earlier wave has not soaked", gitops.Turn{Reason: gitops.HoldOrder})
 	return v
 }
 
 func halted(v SourceView, by string, clusters ...string) SourceView {
-	v.Status.Fleet.Halt = cluster.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
+	v.Status.Fleet.Halt = gitops.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
 	return v
 }
 
@@ -100,8 +101,8 @@ func TestStatusTellsOfWaves(t *testing.T) {
 
 func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 	v, failed, paused, idle := largeFleet().Fleet(t0), largeFleet(), largeFleet(), largeFleet()
-	failed.Status.Clusters[0].State, paused.Schedule.Paused = cluster.FollowFailed, true
-	idle.Status.Clusters = []cluster.FollowedCluster{{Name: "shop", State: cluster.FollowApplied}}
+	failed.Status.Clusters[0].State, paused.Schedule.Paused = gitops.FollowFailed, true
+	idle.Status.Clusters = []gitops.FollowedCluster{{Name: "shop", State: gitops.FollowApplied}}
 	refusal := func(_ fleetOrder, err error) error { return err }
 	for want, tc := range map[string]struct {
 		err  error
@@ -125,7 +126,7 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 			t.Errorf("want exit code %d and %q, got %d: %v", tc.code, want, ExitCode(tc.err), tc.err)
 		}
 	}
-	v.Requests = []cluster.FleetRequest{{Action: cluster.FleetPause}}
+	v.Requests = []gitops.FleetRequest{{Action: gitops.FleetPause}}
 	if _, err := v.resumeOrder(); err != nil || paused.Fleet(t0).refuseWhilePaused(haltOrder("fleet", "", "")) != nil {
 		t.Errorf("a halt must be able to wait for a worker, and to be taken back then: %v", err)
 	}
@@ -133,7 +134,7 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 
 // A halt keeps its time when a person takes it over.
 func TestAnOlderDialogEndsNoHaltOfAPerson(t *testing.T) {
-	shown, v := &SeenPause{Since: t0}, FleetView{Source: "fleet", Halt: cluster.Halt{Since: t0}}
+	shown, v := &SeenPause{Since: t0}, FleetView{Source: "fleet", Halt: gitops.Halt{Since: t0}}
 	if err := shown.checkHalt(v); err != nil {
 		t.Error(err)
 	}
@@ -174,7 +175,7 @@ func TestWavesNeedWorkersThatKnowThem(t *testing.T) {
 	}{{api.LaterTypes, "waves.yaml", ""}, {older, "waves.yaml", fault.Unavailable}, {older, "", ""}} {
 		synctest.Test(t, func(t *testing.T) {
 			worker := lateWorker{identity: installation.Identity("ichor-worker", "s3://clusters"), types: tc.types}
-			if err := New(Opened{}).TaskQueue().ServesWaves(t.Context(), worker, cluster.GitSource{Waves: tc.waves}); fault.KindOf(err) != tc.want {
+			if err := New(Opened{}).TaskQueue().ServesWaves(t.Context(), worker, gitops.GitSource{Waves: tc.waves}); fault.KindOf(err) != tc.want {
 				t.Errorf("%+v: %v", tc, err)
 			}
 		})

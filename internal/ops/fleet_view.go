@@ -11,8 +11,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -45,36 +45,36 @@ func (v SourceView) WavesNeed(now time.Time) []Problem {
 
 // FleetView is the fleet rollout of a source with waves, at one moment.
 type FleetView struct {
-	Source string            `json:"source"`
-	File   string            `json:"file"`
-	Commit cluster.GitCommit `json:"commit,omitzero"`
+	Source string           `json:"source"`
+	File   string           `json:"file"`
+	Commit gitops.GitCommit `json:"commit,omitzero"`
 	// Since is when the fleet rollout began; zero while there is none.
-	Since    time.Time    `json:"since,omitzero"`
-	Canary   string       `json:"canary,omitempty"`
-	Halt     cluster.Halt `json:"halt,omitzero"`
-	Problems []Problem    `json:"troubles,omitempty"`
+	Since    time.Time   `json:"since,omitzero"`
+	Canary   string      `json:"canary,omitempty"`
+	Halt     gitops.Halt `json:"halt,omitzero"`
+	Problems []Problem   `json:"troubles,omitempty"`
 	// Requests are those that no worker has read yet, the oldest first.
-	Requests []cluster.FleetRequest `json:"requests,omitempty"`
+	Requests []gitops.FleetRequest `json:"requests,omitempty"`
 	// Waves are without their clusters.
-	Waves []plan.WaveSummary `json:"waves"`
+	Waves []gitops.WaveSummary `json:"waves"`
 	// Clusters are those of the fleet rollout by wave and name, and then others that are held.
 	Clusters []FleetCluster `json:"clusters"`
 	Warned
 
-	source cluster.GitSource
-	status cluster.SourceStatus
+	source gitops.GitSource
+	status gitops.SourceStatus
 	// paused says that the source does not sync, and so reads no request.
 	paused bool
 }
 
 // FleetCluster is a cluster that waves concern now.
 type FleetCluster struct {
-	Name   string              `json:"name"`
-	Wave   string              `json:"wave,omitempty"`
-	Stage  plan.FleetStage     `json:"stage"`
-	State  cluster.FollowState `json:"state"`
-	Reason cluster.HoldReason  `json:"reason,omitempty"`
-	Detail string              `json:"detail,omitempty"`
+	Name   string             `json:"name"`
+	Wave   string             `json:"wave,omitempty"`
+	Stage  gitops.FleetStage  `json:"stage"`
+	State  gitops.FollowState `json:"state"`
+	Reason gitops.HoldReason  `json:"reason,omitempty"`
+	Detail string             `json:"detail,omitempty"`
 	// Since is when it joined the fleet rollout.
 	Since     time.Time        `json:"since,omitzero"`
 	SoakLeft  cluster.Duration `json:"soakLeft,omitempty"`
@@ -83,13 +83,13 @@ type FleetCluster struct {
 	Digest    string           `json:"digest,omitempty"`
 
 	// Check is the result of its last check, if that matters now.
-	Check cluster.CheckResult `json:"check,omitempty"`
+	Check gitops.CheckResult `json:"check,omitempty"`
 	// Failure says why it has failed by its gates or a blocked run, until it has recovered.
 	Failure string `json:"failure,omitempty"`
 }
 
 // ReadFleet reads the fleet of a source. Errors: Conflict for a source without waves.
-func ReadFleet(ctx context.Context, st *store.Store, src cluster.GitSource, s Schedule) (FleetView, error) {
+func ReadFleet(ctx context.Context, st *store.Store, src gitops.GitSource, s Schedule) (FleetView, error) {
 	if src.Waves == "" {
 		return FleetView{}, fault.New(fault.Conflict, "find the waves of source "+src.Name,
 			"it has no waves, so a commit changes all its clusters at once; commit a file of waves, and name it with: %s",
@@ -107,7 +107,7 @@ func ReadFleet(ctx context.Context, st *store.Store, src cluster.GitSource, s Sc
 			v.Requests = append(v.Requests, r)
 		}
 	}
-	slices.SortStableFunc(v.Requests, func(a, b cluster.FleetRequest) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(v.Requests, func(a, b gitops.FleetRequest) int { return a.At.Compare(b.At) })
 	return v, err
 }
 
@@ -116,13 +116,13 @@ func (v SourceView) Fleet(now time.Time) FleetView {
 	f := v.Status.Fleet
 	out := FleetView{
 		Source: v.Source.Name, File: v.Source.Waves, Commit: v.Status.Commit, Since: f.Since, Canary: f.Canary, Halt: f.Halt,
-		Waves: []plan.WaveSummary{}, Clusters: []FleetCluster{}, source: v.Source, status: v.Status, paused: v.Schedule.Paused,
+		Waves: []gitops.WaveSummary{}, Clusters: []FleetCluster{}, source: v.Source, status: v.Status, paused: v.Schedule.Paused,
 	}
-	others := map[string]cluster.FollowedCluster{}
+	others := map[string]gitops.FollowedCluster{}
 	for _, c := range v.Status.Clusters {
 		others[c.Name] = c
 	}
-	for _, w := range plan.SummariseWaves(v.Status, now) {
+	for _, w := range gitops.SummariseWaves(v.Status, now) {
 		for _, member := range w.Clusters {
 			out.Clusters = append(out.Clusters, fleetClusterOf(others[member.Name], w.Name, member))
 			delete(others, member.Name)
@@ -131,8 +131,8 @@ func (v SourceView) Fleet(now time.Time) FleetView {
 		out.Waves = append(out.Waves, w)
 	}
 	for _, name := range slices.Sorted(maps.Keys(others)) {
-		if c := others[name]; c.State == cluster.FollowHeld {
-			out.Clusters = append(out.Clusters, fleetClusterOf(c, "", plan.WaveCluster{Stage: plan.FleetHeld}))
+		if c := others[name]; c.State == gitops.FollowHeld {
+			out.Clusters = append(out.Clusters, fleetClusterOf(c, "", gitops.WaveCluster{Stage: gitops.FleetHeld}))
 		}
 	}
 	if why := v.Trouble(); why != "" {
@@ -143,25 +143,25 @@ func (v SourceView) Fleet(now time.Time) FleetView {
 }
 
 // fleetClusterOf describes a cluster. wave is empty for one that is held outside of a fleet rollout.
-func fleetClusterOf(c cluster.FollowedCluster, wave string, in plan.WaveCluster) FleetCluster {
+func fleetClusterOf(c gitops.FollowedCluster, wave string, in gitops.WaveCluster) FleetCluster {
 	t := c.Turn
 	out := FleetCluster{
 		Name: c.Name, Wave: wave, Stage: in.Stage, State: c.State, Reason: t.Reason, Detail: c.Message, Since: t.Since, SoakLeft: in.SoakLeft,
-		Expedited: t.Expedited, Commit: c.Commit, Digest: c.Digest, Failure: plan.FleetFailure(c),
+		Expedited: t.Expedited, Commit: c.Commit, Digest: c.Digest, Failure: gitops.FleetFailure(c),
 	}
-	if in.Stage != plan.FleetSkipped && (c.State != cluster.FollowHeld || t.Reason == cluster.HoldGates) {
+	if in.Stage != gitops.FleetSkipped && (c.State != gitops.FollowHeld || t.Reason == gitops.HoldGates) {
 		out.Check = t.Check.Result
 	}
 	switch {
-	case c.State == cluster.FollowApplied && t.Check.Detail == "" && t.Failure != "" && in.Stage != plan.FleetDone:
+	case c.State == gitops.FollowApplied && t.Check.Detail == "" && t.Failure != "" && in.Stage != gitops.FleetDone:
 		out.Detail = "its gates pass again, and have to for a whole soak; the last failure: " + t.Failure
-	case c.State == cluster.FollowApplied && t.Check.Detail == "" && plan.FailsCommit(c):
+	case c.State == gitops.FollowApplied && t.Check.Detail == "" && gitops.FailsCommit(c):
 		out.Detail = "it has failed and recovered, and still counts against the failureBudget"
-	case c.State == cluster.FollowApplied:
+	case c.State == gitops.FollowApplied:
 		out.Detail = t.Check.Detail
-	case c.State == cluster.FollowHeld && t.Health.Result == cluster.CheckFails:
+	case c.State == gitops.FollowHeld && t.Health.Result == gitops.CheckFails:
 		out.Detail = fmt.Sprintf("it is unhealthy with its previous spec (%s); %s", t.Failure, c.Message)
-	case in.Stage == plan.FleetStuck:
+	case in.Stage == gitops.FleetStuck:
 		out.Detail = fmt.Sprintf("%s: %s", c.State, c.Message)
 	}
 	return out
@@ -169,19 +169,19 @@ func fleetClusterOf(c cluster.FollowedCluster, wave string, in plan.WaveCluster)
 
 // Unhealthy reports whether its gates fail or give no answer, or its run is blocked.
 func (c FleetCluster) Unhealthy() bool {
-	return c.Check == cluster.CheckFails || c.Check == cluster.CheckSilent || c.Check == cluster.CheckRefused
+	return c.Check == gitops.CheckFails || c.Check == gitops.CheckSilent || c.Check == gitops.CheckRefused
 }
 
 // stalls reports whether it keeps its wave from finishing until somebody acts. One that fails after its change halts the source instead.
 func (c FleetCluster) stalls() bool {
-	return c.Stage == plan.FleetStuck || c.Reason == cluster.HoldGates || c.Stage == plan.FleetSoaking && c.Check == cluster.CheckSilent
+	return c.Stage == gitops.FleetStuck || c.Reason == gitops.HoldGates || c.Stage == gitops.FleetSoaking && c.Check == gitops.CheckSilent
 }
 
 // LocalMinute is a time for people.
 func LocalMinute(t time.Time) string { return t.Local().Format("2006-01-02 15:04") }
 
 // fleetProblems say why a source begins nothing at all.
-func fleetProblems(src cluster.GitSource, f cluster.Fleet) (out []Problem) {
+func fleetProblems(src gitops.GitSource, f gitops.Fleet) (out []Problem) {
 	switch {
 	case src.Waves == "":
 		return nil
@@ -196,7 +196,7 @@ func fleetProblems(src cluster.GitSource, f cluster.Fleet) (out []Problem) {
 	return out
 }
 
-func haltProblem(source string, f cluster.Fleet) Problem {
+func haltProblem(source string, f gitops.Fleet) Problem {
 	h, resume := f.Halt, remedy.FleetResume(source)
 	end := []Action{{Kind: ActionFleetResume, Source: source, Seen: Seen{Pause: &SeenPause{Since: h.Since, By: h.By}}}}
 	what := fmt.Sprintf("source %s is halted since %s", source, LocalMinute(h.Since))
@@ -233,10 +233,10 @@ func (v FleetView) waveProblems() (out []Problem) {
 		}); len(names) > 0 {
 			out = append(out, Problem{What: phrase.SomeNames(names) + " failed in wave " + w.Name, Do: afterFailure(v.Source)})
 		}
-		if w.State == plan.WaveWaiting {
+		if w.State == gitops.WaveWaiting {
 			continue
 		}
-		if w.NeedsApproval && w.State != plan.WaveHalted {
+		if w.NeedsApproval && w.State != gitops.WaveHalted {
 			out = append(out, Problem{
 				What:    "wave " + w.Name + " waits for an approval",
 				Do:      "approve these specs with: " + remedy.FleetApproveDigest(v.Source, w.Name, phrase.Short(w.Digest)),
@@ -260,15 +260,15 @@ func afterFailure(source string) remedy.Remedy {
 
 // failedInWave returns the problem of a cluster whose gates have failed after a change. A blocked run has its own.
 func failedInWave(source string, c FleetCluster) []Problem {
-	if c.Failure == "" || c.State == cluster.FollowApplying {
+	if c.Failure == "" || c.State == gitops.FollowApplying {
 		return nil
 	}
 	return []Problem{{What: "it has failed in wave " + c.Wave + ": " + c.Failure, Do: afterFailure(source)}}
 }
 
 // listedOwner has what a list shows of the owner of a cluster; nil if that is nothing.
-func listedOwner(f cluster.Following) *Owner {
-	c := fleetClusterOf(f.Cluster, f.Cluster.Wave, plan.WaveCluster{})
+func listedOwner(f gitops.Following) *Owner {
+	c := fleetClusterOf(f.Cluster, f.Cluster.Wave, gitops.WaveCluster{})
 	if c.Failure == "" {
 		return nil
 	}
@@ -316,7 +316,7 @@ func (o *Owner) turn() ClusterTurn {
 }
 
 // turnOf returns the part of a cluster in the fleet rollout of its source; nil if it has none.
-func turnOf(src cluster.GitSource, status cluster.SourceStatus, name string, now time.Time) *ClusterTurn {
+func turnOf(src gitops.GitSource, status gitops.SourceStatus, name string, now time.Time) *ClusterTurn {
 	v := SourceView{Source: src, Status: status}.Fleet(now)
 	i := slices.IndexFunc(v.Clusters, func(c FleetCluster) bool { return c.Name == name })
 	if i < 0 {
@@ -329,15 +329,15 @@ func turnOf(src cluster.GitSource, status cluster.SourceStatus, name string, now
 		t.problems = []Problem{haltProblem(src.Name, status.Fleet)}
 	case t.Failure != "":
 		t.problems = failedInWave(src.Name, t.FleetCluster)
-	case t.Reason == cluster.HoldGates:
+	case t.Reason == gitops.HoldGates:
 		t.problems = []Problem{{What: "its change is held: " + t.Detail}}
-	case t.Unhealthy() && t.State == cluster.FollowApplied: // a run has its own problems
+	case t.Unhealthy() && t.State == gitops.FollowApplied: // a run has its own problems
 		t.problems = []Problem{{What: "it does not soak in wave " + t.Wave + ": " + t.Detail, Do: "see: " + remedy.FleetShow(src.Name)}}
-	case t.Reason == cluster.HoldHalted:
+	case t.Reason == gitops.HoldHalted:
 		t.Note = "its change is held: " + haltProblem(src.Name, status.Fleet).String()
-	case t.State == cluster.FollowHeld:
+	case t.State == gitops.FollowHeld:
 		t.Note = "its change is held: " + strings.TrimSuffix(t.Detail, show) + show
-	case t.Stage == plan.FleetSoaking:
+	case t.Stage == gitops.FleetSoaking:
 		t.Note = "it soaks in wave " + t.Wave + ", " + SoakLeftText(t.SoakLeft) + show
 	}
 	return t

@@ -12,8 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -33,7 +34,7 @@ type ListedCluster struct {
 	// Talos and Kubernetes are the recorded versions, which nodes get during an upgrade.
 	Talos      string `json:"talos,omitempty"`
 	Kubernetes string `json:"kubernetes,omitempty"`
-	plan.Standing
+	outdated.Standing
 
 	// PhaseText is Phase for people. It and WaitsForPerson are those of `ichor status`.
 	PhaseText      string `json:"phaseText,omitempty"`
@@ -142,8 +143,8 @@ func rowsOf(ctx context.Context, st *store.Store, records []store.Summary) []Lis
 		i := ListedCluster{
 			Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt, Labels: r.Record.Labels, record: r.Record,
 			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
-			Standing:       plan.StandingOf(r.Record, following[r.Ref.Name], talos, now),
-			WaitsForPerson: following[r.Ref.Name].Cluster.State == cluster.FollowApproval, owner: listedOwner(following[r.Ref.Name]),
+			Standing:       outdated.StandingOf(r.Record, following[r.Ref.Name], talos, now),
+			WaitsForPerson: following[r.Ref.Name].Cluster.State == gitops.FollowApproval, owner: listedOwner(following[r.Ref.Name]),
 			PhaseText: ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
 		}
 		if r.Phase.Managed() {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -115,10 +115,10 @@ func (b *BackupState) LastAt() time.Time {
 }
 
 // Standing returns the support of a cluster's versions, as a list has it. It needs no Temporal.
-func (s *Service) Standing(ctx context.Context, name string) (plan.Standing, error) {
+func (s *Service) Standing(ctx context.Context, name string) (outdated.Standing, error) {
 	st, rec, err := recordOf(ctx, s.queue.in, name)
 	if err != nil {
-		return plan.Standing{}, err
+		return outdated.Standing{}, err
 	}
 	return rowsOf(ctx, st, []store.Summary{{Ref: rec.Ref, Phase: rec.Phase, Record: rec}})[0].Standing, nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -40,7 +41,7 @@ func (s *Service) Pools(ctx context.Context) (Pools, error) {
 		body, err := st.GetBody(ctx, rec.Spec.Cloud.Pool.Ref, rec.Spec.Cloud.Pool.SHA256)
 		if err != nil {
 			w.fail("the pool of %s cannot be read: %v", rec.Ref.Name, err)
-		} else if pools[rec.Ref.Name], err = cluster.DecodeStoredPool(body.Reveal()); err != nil {
+		} else if pools[rec.Ref.Name], err = decode.StoredPool(body.Reveal()); err != nil {
 			w.fail("the pool of %s is not valid for this release", rec.Ref.Name) // the error may quote its patches
 		}
 	}

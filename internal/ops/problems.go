@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -118,9 +118,9 @@ func unblockAdvice(name string, s api.UpgradeStatus) remedy.Remedy {
 // nodeToSkip returns the first blocked node of an upgrade, else the first failed one, else a placeholder. It reports whether the upgrade
 // would skip it: no kubelet may get ahead of a control plane's API server.
 func nodeToSkip(s api.UpgradeStatus) (string, bool) {
-	i := slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == plan.RolloutRunning && n.Blocked })
+	i := slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == upgradeplan.RolloutRunning && n.Blocked })
 	if i < 0 {
-		i = slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == plan.RolloutFailed })
+		i = slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == upgradeplan.RolloutFailed })
 	}
 	if i < 0 {
 		return remedy.Node, true
@@ -129,7 +129,9 @@ func nodeToSkip(s api.UpgradeStatus) (string, bool) {
 	if s.Work == api.WorkKubelet { // the API servers of this stage are done
 		next++
 	}
-	follows := slices.ContainsFunc(s.Plan.Stages[min(next, len(s.Plan.Stages)):], func(p plan.StagePlan) bool { return p.Kind == plan.StageKubernetes })
+	follows := slices.ContainsFunc(s.Plan.Stages[min(next, len(s.Plan.Stages)):], func(p upgradeplan.StagePlan) bool {
+		return p.Kind == upgradeplan.StageKubernetes
+	})
 	return s.Nodes[i].Name, s.Nodes[i].Role != cluster.RoleControlPlane || !follows
 }
 

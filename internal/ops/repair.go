@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -144,7 +144,7 @@ func (a lifecycler) DescribeRotation(ctx context.Context, r RotateRequest) (Prev
 	var replaced []cluster.SecretName
 	refusals := map[string]string{}
 	for _, name := range cluster.SecretNames() {
-		switch why := plan.NotRotatable(rec.Pinned, name); {
+		switch why := rotationplan.NotRotatable(rec.Pinned, name); {
 		case why != "":
 			refusals[string(name)] = "\n    It cannot be replaced: " + why
 		case len(r.Input.Secrets) == 0 || slices.Contains(r.Input.Secrets, name):
@@ -155,7 +155,7 @@ func (a lifecycler) DescribeRotation(ctx context.Context, r RotateRequest) (Prev
 	fmt.Fprintf(&text, "This replaces %s of cluster %q, except what a config patch sets. Credentials signed by the old ones stop working.\n",
 		cmp.Or(SecretNames(replaced), "no secret"), r.Cluster)
 	text.WriteString("These are not replaced, so anyone who has a copy can still use them:\n")
-	for _, e := range plan.Exposures(replaced) {
+	for _, e := range rotationplan.Exposures(replaced) {
 		fmt.Fprintf(&text, "  %s: %s%s\n", e.Name, e.Allows, refusals[e.Name])
 	}
 	return Preview{Text: text.String() + "The cluster keeps running.", Seen: Seen{UID: rec.Ref.UID}}, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -93,7 +94,7 @@ func (p *SeenPause) checkHalt(v FleetView) error {
 		return nil
 	}
 	takenOver := v.Halt.By != "" && v.Halt.By != p.By
-	waits := slices.ContainsFunc(v.Requests, func(r cluster.FleetRequest) bool { return r.Action == cluster.FleetPause })
+	waits := slices.ContainsFunc(v.Requests, func(r gitops.FleetRequest) bool { return r.Action == gitops.FleetPause })
 	if takenOver || waits || v.Halt.Since.After(p.Since) {
 		return fault.New(fault.Conflict, "end the halt of source "+v.Source, "it was halted again meanwhile; nothing was done; see: %s",
 			remedy.FleetShow(v.Source))

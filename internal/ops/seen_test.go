@@ -18,6 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -130,13 +131,13 @@ func TestResumesEndOnlyThePauseThatWasSeen(t *testing.T) {
 	if ended, err := endRecordedPause(t.Context(), st, "demo", &SeenPause{Since: t0}); !ended || err != nil {
 		t.Errorf("the pause that was seen stays: %v", err)
 	}
-	shown := cluster.Halt{Since: t0}
-	r := FleetRequest{Action: cluster.FleetResume, Request: Request{Seen: haltProblem("fleet", cluster.Fleet{Halt: shown}).Actions[0].Seen}}
+	shown := gitops.Halt{Since: t0}
+	r := FleetRequest{Action: gitops.FleetResume, Request: Request{Seen: haltProblem("fleet", gitops.Fleet{Halt: shown}).Actions[0].Seen}}
 	for i, v := range []FleetView{
 		{Halt: shown},
-		{Halt: cluster.Halt{Since: t0.Add(1)}},
-		{Halt: cluster.Halt{Since: t0, By: "bob"}},
-		{Halt: shown, Requests: []cluster.FleetRequest{{Action: cluster.FleetPause}}},
+		{Halt: gitops.Halt{Since: t0.Add(1)}},
+		{Halt: gitops.Halt{Since: t0, By: "bob"}},
+		{Halt: shown, Requests: []gitops.FleetRequest{{Action: gitops.FleetPause}}},
 	} {
 		if _, err := v.order(r, "eve"); fault.Is(err, fault.Conflict) != (i > 0) {
 			t.Errorf("halt %d: %v", i, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -42,7 +43,7 @@ func (r *SourceReply) say(source, format string, args ...any) {
 }
 
 // withSource returns a source that exists, its store and Temporal.
-func (a sources) withSource(ctx context.Context, name string) (t client.Client, st *store.Store, src cluster.GitSource, err error) {
+func (a sources) withSource(ctx context.Context, name string) (t client.Client, st *store.Store, src gitops.GitSource, err error) {
 	if st, err = storeOf(ctx, a.in); err != nil {
 		return nil, nil, src, err
 	}
@@ -95,7 +96,7 @@ func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceR
 	if err != nil && !Ended(err) {
 		return out, connect.CLI.Fault("resume source "+name, err)
 	}
-	if err := a.request(ctx, t, st, src, cluster.SourceRequest{Retry: true, Commit: r.Commit}); err != nil {
+	if err := a.request(ctx, t, st, src, gitops.SourceRequest{Retry: true, Commit: r.Commit}); err != nil {
 		return out, err
 	}
 	tellHeld(ctx, st, name, &out.Warned)
@@ -103,7 +104,7 @@ func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceR
 	return out, nil
 }
 
-func (a sources) resumeCluster(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource, r SourceRequest) (out SourceReply, err error) {
+func (a sources) resumeCluster(ctx context.Context, t client.Client, st *store.Store, src gitops.GitSource, r SourceRequest) (out SourceReply, err error) {
 	source, name := r.Source, r.Cluster
 	if err := a.checkUID(ctx, name, r.Seen); err != nil {
 		return out, err
@@ -114,7 +115,7 @@ func (a sources) resumeCluster(ctx context.Context, t client.Client, st *store.S
 	if err := setPaused(ctx, st, src, name, false); err != nil {
 		return out, err
 	}
-	if err := a.request(ctx, t, st, src, cluster.SourceRequest{Resume: name}); err != nil {
+	if err := a.request(ctx, t, st, src, gitops.SourceRequest{Resume: name}); err != nil {
 		return out, err
 	}
 	out.say(source, "Cluster %s syncs from source %s; check it with: %s", name, source, remedy.ShowSource(source))
@@ -125,7 +126,7 @@ func (a sources) resumeCluster(ctx context.Context, t client.Client, st *store.S
 }
 
 // setPaused stores whether a cluster of a source is paused. Errors: NotFound for a name that the source does not know.
-func setPaused(ctx context.Context, st *store.Store, src cluster.GitSource, name string, paused bool) error {
+func setPaused(ctx context.Context, st *store.Store, src gitops.GitSource, name string, paused bool) error {
 	if err := ValidName(name); err != nil {
 		return err
 	}
@@ -133,7 +134,7 @@ func setPaused(ctx context.Context, st *store.Store, src cluster.GitSource, name
 	switch {
 	case err != nil:
 		return err
-	case !src.Pauses(name) && !slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.Name == name }):
+	case !src.Pauses(name) && !slices.ContainsFunc(status.Clusters, func(c gitops.FollowedCluster) bool { return c.Name == name }):
 		return fault.New(fault.NotFound, "find cluster "+name, "source %s has no such cluster; %s lists them", src.Name, remedy.ShowSource(src.Name))
 	case src.Pauses(name) == paused:
 		return nil
@@ -158,7 +159,7 @@ func tellHeld(ctx context.Context, st *store.Store, source string, w *Warned) {
 		state := string(c.State)
 		if v.Source.Pauses(c.Name) {
 			state = "paused"
-		} else if c.State != cluster.FollowStopped {
+		} else if c.State != gitops.FollowStopped {
 			continue
 		}
 		w.tell("%s stays %s; resume it with: %s", c.Name, state, remedy.ResumeSourceCluster(source, c.Name))

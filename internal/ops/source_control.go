@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -58,12 +58,12 @@ func (a sources) ApproveDeletions(ctx context.Context, r DeletionsRequest) (out 
 	}
 	source := v.Source.Name
 	out.say(source, "Approved: source %s deletes parts of cluster %s: %s (commit %s)",
-		source, c.Name, strings.Join(c.Removes, ", "), cluster.GitCommit{ID: c.Commit}.Short())
-	return out, a.request(ctx, t, st, v.Source, cluster.SourceRequest{Cluster: c.Name, Digest: c.Digest, RemoveGroups: c.Removes})
+		source, c.Name, strings.Join(c.Removes, ", "), gitops.GitCommit{ID: c.Commit}.Short())
+	return out, a.request(ctx, t, st, v.Source, gitops.SourceRequest{Cluster: c.Name, Digest: c.Digest, RemoveGroups: c.Removes})
 }
 
 // checkDeletions fails unless a source waits for the deletions that were seen.
-func (r DeletionsRequest) checkDeletions(v SourceView, c *cluster.FollowedCluster) error {
+func (r DeletionsRequest) checkDeletions(v SourceView, c *gitops.FollowedCluster) error {
 	op, commit := "approve cluster "+r.Cluster, r.Seen.Commit
 	switch {
 	case c == nil && r.Seen.Digest != "":
@@ -73,13 +73,13 @@ func (r DeletionsRequest) checkDeletions(v SourceView, c *cluster.FollowedCluste
 	case !strings.HasPrefix(c.Commit, commit) && !strings.HasPrefix(v.Status.Commit.ID, commit), r.Seen.Digest != "" && r.Seen.Digest != c.Digest:
 		return fault.New(fault.Conflict, op,
 			"the commit waiting for approval is %s, which deletes %s; this is not the change that you named, so nothing was approved",
-			cluster.GitCommit{ID: c.Commit}.Short(), strings.Join(c.Removes, ", "))
+			gitops.GitCommit{ID: c.Commit}.Short(), strings.Join(c.Removes, ", "))
 	}
 	return nil
 }
 
 // awaitingApproval returns the source that waits for the approval of a cluster's deletions, and its entry for the cluster; nil if none does.
-func awaitingApproval(ctx context.Context, st *store.Store, name string) (SourceView, *cluster.FollowedCluster, error) {
+func awaitingApproval(ctx context.Context, st *store.Store, name string) (SourceView, *gitops.FollowedCluster, error) {
 	names, err := st.Sources().Names(ctx)
 	if err != nil {
 		return SourceView{}, nil, err
@@ -90,7 +90,7 @@ func awaitingApproval(ctx context.Context, st *store.Store, name string) (Source
 			return v, nil, err
 		}
 		for _, c := range v.Status.Clusters {
-			if c.Name == name && c.State == cluster.FollowApproval {
+			if c.Name == name && c.State == gitops.FollowApproval {
 				return v, &c, nil
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -13,15 +14,15 @@ import (
 // Owner is the source that follows a cluster, with what it knows of it.
 type Owner struct {
 	cluster.Owner
-	File   string              `json:"file"`
-	State  cluster.FollowState `json:"state"`
-	Paused bool                `json:"paused,omitempty"`
+	File   string             `json:"file"`
+	State  gitops.FollowState `json:"state"`
+	Paused bool               `json:"paused,omitempty"`
 	// Turn is the cluster's part in a fleet rollout, if it has one. Only ichor status sets it.
 	Turn *ClusterTurn `json:"fleet,omitempty"`
 	// Actions are those for which the source waits.
 	Actions []Action `json:"actions,omitempty"`
 
-	source cluster.GitSource
+	source gitops.GitSource
 	// run is that of the source, if its outcome is not known yet.
 	run string
 	// message explains State. wavesProblem is that of a file of waves which the source has read; only ichor status sets it.
@@ -115,7 +116,7 @@ func requestCancel(ctx context.Context, st *store.Store, name string, o Owner) e
 			return err
 		}
 	}
-	return st.Sources().AddRequest(ctx, o.source, cluster.SourceRequest{Cancelled: o.run})
+	return st.Sources().AddRequest(ctx, o.source, gitops.SourceRequest{Cancelled: o.run})
 }
 
 // OwnerNotice says that a source follows a cluster, and what that means; empty if none is known to.

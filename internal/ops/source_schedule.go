@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -23,7 +24,7 @@ const (
 )
 
 // request stores a request for the next run of a source, and starts that now.
-func (a sources) request(ctx context.Context, t client.Client, st *store.Store, src cluster.GitSource, r cluster.SourceRequest) error {
+func (a sources) request(ctx context.Context, t client.Client, st *store.Store, src gitops.GitSource, r gitops.SourceRequest) error {
 	if err := st.Sources().AddRequest(ctx, src, r); err != nil {
 		return err
 	}

@@ -7,16 +7,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // NamedSource reads a source. NotFound names the sources that exist.
-func NamedSource(ctx context.Context, st *store.Store, name string) (cluster.GitSource, error) {
+func NamedSource(ctx context.Context, st *store.Store, name string) (gitops.GitSource, error) {
 	if !dnsLabel.MatchString(name) {
-		return cluster.GitSource{}, badRequest{fmt.Errorf("%q is not the name of a source", name)}
+		return gitops.GitSource{}, badRequest{fmt.Errorf("%q is not the name of a source", name)}
 	}
 	src, err := st.Sources().Get(ctx, name)
 	if fault.Is(err, fault.NotFound) {
@@ -27,9 +27,9 @@ func NamedSource(ctx context.Context, st *store.Store, name string) (cluster.Git
 
 // SourceView is a source with what it has found.
 type SourceView struct {
-	Source   cluster.GitSource    `json:"source"`
-	Status   cluster.SourceStatus `json:"status"`
-	Schedule Schedule             `json:"schedule"`
+	Source   gitops.GitSource    `json:"source"`
+	Status   gitops.SourceStatus `json:"status"`
+	Schedule Schedule            `json:"schedule"`
 	// Holds are those of the clusters that have some, by name. Only show reads them.
 	Holds map[string]Holds `json:"holds,omitempty"`
 	// Waits says why the running change of a cluster starts no node, and until when, by name. Only show asks for that.
@@ -136,7 +136,7 @@ func (v *SourceView) readHolds(ctx context.Context, st *store.Store) {
 
 // addWaits asks the running changes what they wait for, as far as Temporal and a worker answer. It leaves a soak to the holds.
 func (a sources) addWaits(ctx context.Context, v *SourceView) {
-	running := slices.DeleteFunc(slices.Clone(v.Status.Clusters), func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplying })
+	running := slices.DeleteFunc(slices.Clone(v.Status.Clusters), func(c gitops.FollowedCluster) bool { return c.State != gitops.FollowApplying })
 	if len(running) == 0 {
 		return
 	}

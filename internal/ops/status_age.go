@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -131,7 +132,7 @@ func (s ClusterStatus) phaseText(now time.Time) string {
 // Conclude sets the problems, the health and what else is derived, when all has been asked.
 func (s *ClusterStatus) Conclude(now time.Time) {
 	s.Problems, s.PhaseText, s.Nodes = s.bindResumes(forCluster(s.problems(now), s.Cluster, s.Lifecycle)), s.phaseText(now), s.nodes(now)
-	s.WaitsForPerson = waitsForPerson(s.Problems) || s.Owner != nil && s.Owner.State == cluster.FollowApproval
+	s.WaitsForPerson = waitsForPerson(s.Problems) || s.Owner != nil && s.Owner.State == gitops.FollowApproval
 	s.uncounted = s.Phase == cluster.PhaseReady && !s.knowsNodes(now)
 	switch {
 	case s.uncounted:

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -24,9 +24,9 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 		return nil, connect.CLI.Fault("ask what the last apply has left", err)
 	}
 	var out []Problem
-	for _, d := range plan.Unmet(r.Differences) {
+	for _, d := range driftplan.Unmet(r.Differences) {
 		if !d.Watched {
-			out = append(out, Problem{What: "after the last apply: " + d.String(), Do: plan.CurrentAdvice(d.Remedy)})
+			out = append(out, Problem{What: "after the last apply: " + d.String(), Do: driftplan.CurrentAdvice(d.Remedy)})
 		}
 	}
 	for _, u := range r.Unknown {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/backupplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -89,11 +89,11 @@ func (s ClusterStatus) backupProblem(now time.Time) []Problem {
 	if b == nil || b.every == 0 {
 		return s.backupsSeen()
 	}
-	times, last := plan.BackupTimes{Since: b.since, Every: b.every, Paused: b.Paused != ""}, ""
+	times, last := backupplan.BackupTimes{Since: b.since, Every: b.every, Paused: b.Paused != ""}, ""
 	if b.Last != nil {
 		times.Last, last = b.Last.At, b.Last.At.Local().Format(time.DateTime)
 	}
-	if !plan.BackupsStopped(times, now) {
+	if !backupplan.BackupsStopped(times, now) {
 		if b.Last != nil && b.Last.Proof.Refused != "" {
 			return []Problem{{
 				What:    "the latest backup failed its restore test: " + b.Last.Proof.Refused,

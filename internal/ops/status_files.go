@@ -5,7 +5,9 @@ import (
 	"errors"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -38,11 +40,11 @@ func readSlips(ctx context.Context, st *store.Store, status *ClusterStatus) {
 
 func slipsIn(s cluster.NamedSource, body []byte) error {
 	if !s.Pool {
-		lost, _ := cluster.Slips(s, body)
+		lost, _ := decode.Slips(s, body)
 		return lost.Err()
 	}
 	var pool cluster.Pool
-	_, err := cluster.DecodeInto(body, &pool)
+	_, err := decode.Into(body, &pool)
 	found, _ := errors.AsType[cluster.Problems](err)
 	for _, m := range pool.Spec.Machines {
 		for i, patch := range m.Patches {
@@ -60,7 +62,7 @@ func (o *Owner) refusedFiles() (out []Problem) {
 	if o == nil {
 		return nil
 	}
-	if o.State == cluster.FollowInvalid {
+	if o.State == gitops.FollowInvalid {
 		out = append(out, Problem{What: "the cluster keeps its last spec until " + o.File + " is corrected: " + o.message})
 	}
 	if o.wavesProblem != "" {

@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -33,11 +33,11 @@ func (s *ClusterStatus) addRepairs(ctx context.Context, t client.Client) {
 }
 
 // noteRepairs completes the notes of members.
-func noteRepairs(groups []api.GroupStatus, notes []plan.RepairNote) {
+func noteRepairs(groups []api.GroupStatus, notes []repairplan.RepairNote) {
 	for _, g := range groups {
 		for i := range g.Members {
 			m := &g.Members[i]
-			at := slices.IndexFunc(notes, func(n plan.RepairNote) bool { return n.Node == m.Name })
+			at := slices.IndexFunc(notes, func(n repairplan.RepairNote) bool { return n.Node == m.Name })
 			if at >= 0 && m.Degraded() {
 				m.Note += "; " + notes[at].Text
 			}

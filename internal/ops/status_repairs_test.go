@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -19,7 +19,7 @@ func TestStatusSaysWhatRepairsDo(t *testing.T) {
 		return m
 	}
 	groups := []api.GroupStatus{{Members: []api.GroupMember{member("a", true), member("b", true), member("c", false)}}}
-	noteRepairs(groups, []plan.RepairNote{{Node: "a", Text: "rebooted at 12:10 UTC"}, {Node: "c", Text: "repaired after a"}})
+	noteRepairs(groups, []repairplan.RepairNote{{Node: "a", Text: "rebooted at 12:10 UTC"}, {Node: "c", Text: "repaired after a"}})
 	var got []string
 	for _, m := range groups[0].Members {
 		got = append(got, m.Note)

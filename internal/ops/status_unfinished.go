@@ -7,7 +7,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -26,8 +28,8 @@ func (s ClusterStatus) leftWork() []Problem {
 	out := s.leftControlPlanes()
 	if r := s.record.Rotation; r != nil {
 		text := fmt.Sprintf("the rotation of the %s has not finished, and no operation is running", r.Secret)
-		if plan.WorkersAhead(*r) {
-			text += ": " + plan.WorkersAheadHarm
+		if rotationplan.WorkersAhead(*r) {
+			text += ": " + rotationplan.WorkersAheadHarm
 		}
 		out = append(out, Problem{
 			What: text, Do: "continue it with: " + remedy.ContinueRotation(s.Cluster.Name, string(r.Secret)),
@@ -49,7 +51,7 @@ func recordedWork(rec cluster.Record) (out []Problem) {
 	if r := rec.Rotation; r != nil {
 		out = append(out, Problem{What: fmt.Sprintf("the rotation of the %s has not finished", r.Secret), Do: do})
 	}
-	if left := plan.UnfinishedChange(rec); len(left) > 0 {
+	if left := outdated.UnfinishedChange(rec); len(left) > 0 {
 		out = append(out, Problem{What: "a change has not finished: " + strings.Join(left, "; "), Do: do})
 	}
 	return out
@@ -91,11 +93,11 @@ func (s ClusterStatus) leftPhase() []Problem {
 
 // leftChange tells of an upgrade.
 func (s ClusterStatus) leftChange() []Problem {
-	rec, left := s.record, plan.UnfinishedChange(s.record)
+	rec, left := s.record, outdated.UnfinishedChange(s.record)
 	if len(left) == 0 {
 		return nil
 	}
-	return []Problem{{What: "a change has not finished, and no operation is running: " + strings.Join(left, "; "), Do: plan.ContinueChange(rec)}}
+	return []Problem{{What: "a change has not finished, and no operation is running: " + strings.Join(left, "; "), Do: upgradeplan.ContinueChange(rec)}}
 }
 
 // controlPlanes returns the members of the control planes' group that are not being deleted. It reports whether the group has

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -105,7 +106,7 @@ func (q *TaskQueue) Served(ctx context.Context, t client.Client, kind string) er
 }
 
 // ServesWaves returns an error if a source has waves and the workers could not read it.
-func (q *TaskQueue) ServesWaves(ctx context.Context, t client.Client, src cluster.GitSource) error {
+func (q *TaskQueue) ServesWaves(ctx context.Context, t client.Client, src gitops.GitSource) error {
 	if src.Waves == "" {
 		return nil
 	}

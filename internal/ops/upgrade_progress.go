@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -52,7 +52,7 @@ func upgradeProgress(ctx context.Context, c client.Client, name string) (api.Pro
 }
 
 // PhaseOf converts the state of a node in a rollout to the phase of a machine.
-func PhaseOf(s plan.RolloutState) api.MemberPhase { return api.MemberPhase(s) }
+func PhaseOf(s upgradeplan.RolloutState) api.MemberPhase { return api.MemberPhase(s) }
 
 // PhaseBlocked is a node in progress that waits for an operator. JSON has this word, text "blocked".
 const PhaseBlocked api.MemberPhase = "parked"
@@ -123,12 +123,12 @@ func RolloutRows(nodes []api.NodeRoll) []api.MemberStatus {
 	for _, n := range nodes {
 		row := api.MemberStatus{ID: n.Machine, Name: n.Name, Group: n.Group, Role: n.Role, Phase: PhaseOf(n.State), Note: n.Note}
 		switch {
-		case n.State == plan.RolloutRunning:
+		case n.State == upgradeplan.RolloutRunning:
 			row.Since = n.Began
 			if n.Blocked {
 				row.Phase = PhaseBlocked
 			}
-		case n.State != plan.RolloutPending:
+		case n.State != upgradeplan.RolloutPending:
 			row.Since = n.Ended
 		}
 		out = append(out, row)
@@ -145,15 +145,15 @@ func RolloutCount(nodes []api.NodeRoll) string {
 	for _, row := range RolloutRows(nodes) {
 		n[row.Phase]++
 	}
-	text := fmt.Sprintf("%d of %d done", n[PhaseOf(plan.RolloutDone)], len(nodes))
+	text := fmt.Sprintf("%d of %d done", n[PhaseOf(upgradeplan.RolloutDone)], len(nodes))
 	for _, more := range []struct {
 		phase api.MemberPhase
 		what  string
 	}{
-		{PhaseOf(plan.RolloutRunning), "in progress"},
+		{PhaseOf(upgradeplan.RolloutRunning), "in progress"},
 		{PhaseBlocked, "blocked"},
-		{PhaseOf(plan.RolloutFailed), "failed"},
-		{PhaseOf(plan.RolloutSkipped), "skipped"},
+		{PhaseOf(upgradeplan.RolloutFailed), "failed"},
+		{PhaseOf(upgradeplan.RolloutSkipped), "skipped"},
 	} {
 		if c := n[more.phase]; c > 0 {
 			text += fmt.Sprintf(", %d %s", c, more.what)

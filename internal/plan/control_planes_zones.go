@@ -13,7 +13,7 @@ const WithdrawnSpread = cluster.ControlPlaneGroup + "/spread"
 // spreads reports whether a change between normalised specs spreads control planes anew. A pool may have no machines for that.
 func spreads(was, want cluster.Spec) bool {
 	had, has := was.ControlPlane, want.ControlPlane
-	same := slices.Equal(SortedSet(zonesOf(asGroup(had))), SortedSet(zonesOf(asGroup(has))))
+	same := slices.Equal(SortedSet(ZonesOf(AsGroup(had))), SortedSet(ZonesOf(AsGroup(has))))
 	return !same && !catalog.Of(want.Cloud).NoPlacement && min(had.Replicas, has.Replicas, len(has.Zones)) > 1
 }
 

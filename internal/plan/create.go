@@ -5,10 +5,9 @@
 //   - which machines a node group removes, and when it tries again after failures (nodegroup.go),
 //   - what a node of a group offers to pods (node_resources.go),
 //   - what each field of a changed spec does to a cluster (spec_fields.go, spec_changes.go),
-//   - the stages of an upgrade, the order of its nodes, its maintenance windows (upgrade_*.go),
 //   - whether etcd allows work on a member (etcd_*.go).
 //
-// Package activities carries the decisions out.
+// The packages below it have the decisions of upgrades, repairs, drift, pools, backups and rotations. Activities carry them out.
 package plan
 
 import "time"

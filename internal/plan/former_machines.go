@@ -12,8 +12,8 @@ func Withdrawn(was, want cluster.Spec) []string {
 	was, want = cluster.Cluster{Spec: was}.Normalise().Spec, cluster.Cluster{Spec: want}.Normalise().Spec
 	var out []string
 	compare := func(group string, had, has cluster.NodeGroup) {
-		flavors, zones := flavorsAndZones(had)
-		keptFlavors, keptZones := flavorsAndZones(has)
+		flavors, zones := FlavorsAndZones(had)
+		keptFlavors, keptZones := FlavorsAndZones(has)
 		for _, k := range []struct {
 			kind      string
 			had, kept []string
@@ -25,12 +25,12 @@ func Withdrawn(was, want cluster.Spec) []string {
 			}
 		}
 	}
-	compare(cluster.ControlPlaneGroup, asGroup(was.ControlPlane), asGroup(want.ControlPlane))
+	compare(cluster.ControlPlaneGroup, AsGroup(was.ControlPlane), AsGroup(want.ControlPlane))
 	if spreads(was, want) {
 		out = append(out, WithdrawnSpread)
 	}
 	for _, g := range want.NodeGroups {
-		if old, ok := groupNamed(was, g.Name); ok {
+		if old, ok := GroupNamed(was, g.Name); ok {
 			compare(g.Name, old, g)
 		}
 	}
@@ -45,7 +45,7 @@ type MachineTraits struct{ Group, Flavor, Zone, Image string }
 // flavors in the cloud's console.
 func IsFormer(want cluster.Spec, withdrawn []string, m MachineTraits) bool {
 	gone := func(kind, value string) bool { return slices.Contains(withdrawn, m.Group+"/"+kind+"/"+value) }
-	g, found := groupNamed(want, m.Group)
+	g, found := GroupNamed(want, m.Group)
 	switch {
 	case !found && m.Group != cluster.ControlPlaneGroup:
 		return false // the group is being removed

@@ -10,24 +10,24 @@ import (
 // alternatives. Values that are not known fit.
 func MayHave(s cluster.Spec, group, flavor, zone string) bool {
 	s = cluster.Cluster{Spec: s}.Normalise().Spec
-	g := asGroup(s.ControlPlane)
+	g := AsGroup(s.ControlPlane)
 	if group != cluster.ControlPlaneGroup {
-		g, _ = groupNamed(s, group)
+		g, _ = GroupNamed(s, group)
 	}
-	flavors, zones := flavorsAndZones(g)
+	flavors, zones := FlavorsAndZones(g)
 	return (flavor == "" || slices.Contains(flavors, flavor)) && (zone == "" || slices.Contains(zones, zone))
 }
 
-// asGroup returns the settings of the control planes' machines as those of a node group.
-func asGroup(cp cluster.ControlPlane) cluster.NodeGroup {
+// AsGroup returns the settings of the control planes' machines as those of a node group.
+func AsGroup(cp cluster.ControlPlane) cluster.NodeGroup {
 	return cluster.NodeGroup{
 		Name: cluster.ControlPlaneGroup, Flavor: cp.Flavor, DiskGiB: cp.DiskGiB, Zone: cp.Zone, Zones: cp.Zones, AntiAffinity: cp.AntiAffinity,
 	}
 }
 
-// flavorsAndZones returns the flavors and the zones in which a group may have machines, its alternatives included.
-func flavorsAndZones(g cluster.NodeGroup) (flavors, zones []string) {
-	flavors, zones = []string{g.Flavor}, zonesOf(g)
+// FlavorsAndZones returns the flavors and the zones in which a group may have machines, its alternatives included.
+func FlavorsAndZones(g cluster.NodeGroup) (flavors, zones []string) {
+	flavors, zones = []string{g.Flavor}, ZonesOf(g)
 	for _, a := range g.Alternatives {
 		if a.Flavor != "" {
 			flavors = append(flavors, a.Flavor)
@@ -39,8 +39,8 @@ func flavorsAndZones(g cluster.NodeGroup) (flavors, zones []string) {
 	return flavors, zones
 }
 
-// zonesOf returns the zones over which a group of a normalised spec spreads its machines.
-func zonesOf(g cluster.NodeGroup) []string {
+// ZonesOf returns the zones over which a group of a normalised spec spreads its machines.
+func ZonesOf(g cluster.NodeGroup) []string {
 	if len(g.Zones) > 0 {
 		return slices.Clone(g.Zones)
 	}

@@ -11,7 +11,7 @@ func (v VersionRules) NewestTalos() []string {
 	var out []string
 	for _, rule := range slices.Backward(v.Talos) {
 		if minor, ok := cluster.ParseVersion(rule.Minor); ok {
-			if release := latest(v.TalosReleases, lineOf(minor)); release != "" {
+			if release := Latest(v.TalosReleases, LineOf(minor)); release != "" {
 				out = append(out, release)
 			}
 		}

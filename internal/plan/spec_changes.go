@@ -59,9 +59,9 @@ func ChangedFields(was, want cluster.Spec, sizes map[string]int) []FieldChange {
 		c := FieldChange{SettingChange: d.SettingChange, Effect: d.rule.effect, Note: d.rule.note}
 		switch {
 		case d.key == "talos.version" && Newer(d.From, d.To):
-			c.Effect, c.Note = EffectRefused, talosStays(d.From, d.To)
+			c.Effect, c.Note = EffectRefused, TalosStays(d.From, d.To)
 		case d.key == "kubernetes.version" && Newer(d.From, d.To):
-			c.Effect, c.Note = EffectRefused, kubernetesStays(d.From)
+			c.Effect, c.Note = EffectRefused, KubernetesStays(d.From)
 		case d.key == "secrets":
 			c.Effect, c.Note = secretsEffect(was.Secrets, want.Secrets)
 		}
@@ -82,7 +82,7 @@ func affected(e Effect, d difference, was, want cluster.Spec, sizes map[string]i
 	groups := []string{d.group}
 	switch {
 	case e == EffectCreate:
-		g, _ := groupNamed(want, d.group)
+		g, _ := GroupNamed(want, d.group)
 		return new(g.InitialCount())
 	case d.partial || !slices.Contains([]Effect{EffectConfig, EffectReboot, EffectReplace, EffectDelete}, e):
 		return nil
@@ -108,7 +108,7 @@ func affected(e Effect, d difference, was, want cluster.Spec, sizes map[string]i
 
 // groupNote is a remark that depends on the machines or the values of a group; empty when there is none.
 func groupNote(d difference, want cluster.Spec, sizes map[string]int) string {
-	g, _ := groupNamed(want, d.group)
+	g, _ := GroupNamed(want, d.group)
 	n, known := sizes[d.group]
 	noExecute := func(t cluster.Taint) bool { return t.Effect == "NoExecute" }
 	switch {
@@ -192,7 +192,7 @@ type difference struct {
 //
 //workflowcheck:ignore The checker cannot see that reflection only reads the two values.
 func compareSpecs(was, want cluster.Spec) []difference {
-	was, want = alike(was, want)
+	was, want = Alike(was, want)
 	out := compareFields(difference{SettingChange: SettingChange{Field: "spec"}, path: "spec"}, reflect.ValueOf(was), reflect.ValueOf(want))
 	for i, d := range out {
 		out[i] = d.within(was, want)
@@ -215,9 +215,9 @@ func (d difference) within(was, want cluster.Spec) difference {
 	return d
 }
 
-// alike returns both specs with defaults, so that equal settings are equal. Where the wanted spec gives no
+// Alike returns both specs with defaults, so that equal settings are equal. Where the wanted spec gives no
 // value, it gets the recorded one if the default would follow from another field.
-func alike(was, want cluster.Spec) (cluster.Spec, cluster.Spec) {
+func Alike(was, want cluster.Spec) (cluster.Spec, cluster.Spec) {
 	written := want
 	before, after := cluster.Cluster{Spec: was}.Normalise(), cluster.Cluster{Spec: want}.Normalise()
 	for _, c := range []*cluster.Cluster{&before, &after} {
@@ -234,7 +234,7 @@ func alike(was, want cluster.Spec) (cluster.Spec, cluster.Spec) {
 		cp.Zone = before.Spec.ControlPlane.Zone // it follows from the zones
 	}
 	for i, g := range written.NodeGroups {
-		old, ok := groupNamed(before.Spec, g.Name)
+		old, ok := GroupNamed(before.Spec, g.Name)
 		now := &after.Spec.NodeGroups[i]
 		if ok && g.Count == nil {
 			now.Count = old.Count
@@ -271,7 +271,7 @@ func compareFields(at difference, was, want reflect.Value) []difference {
 			out = append(out, compareAddons(d, addons, b.([]cluster.Addon))...)
 		case areControlPlanes:
 			for _, f := range compareFields(d, was.Field(i), want.Field(i)) {
-				out = append(out, f.placed(asGroup(planes), asGroup(b.(cluster.ControlPlane))))
+				out = append(out, f.placed(AsGroup(planes), AsGroup(b.(cluster.ControlPlane))))
 			}
 		case !known && was.Field(i).Kind() == reflect.Struct:
 			out = append(out, compareFields(d, was.Field(i), want.Field(i))...)
@@ -298,7 +298,7 @@ func compareGroups(at difference, was, want []cluster.NodeGroup) []difference {
 	}
 	for i, g := range want {
 		d := element(g.Name, i)
-		if old, ok := groupNamed(before, g.Name); ok {
+		if old, ok := GroupNamed(before, g.Name); ok {
 			for _, f := range compareFields(d, reflect.ValueOf(old), reflect.ValueOf(g)) {
 				out = append(out, f.placed(old, g))
 			}
@@ -318,12 +318,12 @@ func compareGroups(at difference, was, want []cluster.NodeGroup) []difference {
 // placed completes the difference of a field that says where machines are: those in zones and of flavors that the
 // group does not have any more are replaced.
 func (d difference) placed(was, want cluster.NodeGroup) difference {
-	flavors, zones := flavorsAndZones(want)
+	flavors, zones := FlavorsAndZones(want)
 	lacks := func(list []string, value string) bool { return value != "" && !slices.Contains(list, value) }
 	switch d.key {
 	case "nodeGroups[].zone", "nodeGroups[].zones", "controlPlane.zone", "controlPlane.zones":
-		had := zonesOf(was)
-		left := slices.DeleteFunc(zonesOf(was), func(z string) bool { return !lacks(zones, z) })
+		had := ZonesOf(was)
+		left := slices.DeleteFunc(ZonesOf(was), func(z string) bool { return !lacks(zones, z) })
 		switch {
 		case len(left) == 0:
 			d.rule.effect = EffectNewMachines
@@ -379,12 +379,13 @@ func LocksOut(from string, was, want cluster.Spec) bool {
 // RemovedGroups returns the node groups of a spec that another one does not have.
 func RemovedGroups(was, want cluster.Spec) []cluster.NodeGroup {
 	return slices.DeleteFunc(slices.Clone(was.NodeGroups), func(g cluster.NodeGroup) bool {
-		_, ok := groupNamed(want, g.Name)
+		_, ok := GroupNamed(want, g.Name)
 		return ok
 	})
 }
 
-func groupNamed(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
+// GroupNamed returns the node group of a spec with a name.
+func GroupNamed(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
 	i := slices.IndexFunc(s.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == name })
 	if i < 0 {
 		return cluster.NodeGroup{}, false

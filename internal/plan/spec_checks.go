@@ -63,24 +63,24 @@ func ChangeableFields() map[string][]Check {
 	return out
 }
 
-// lenient are the checks whose differences fail only a change of their fields: no other change would replace a machine for them.
-var lenient = []Check{CheckZone, CheckDisk, CheckImage, CheckSpot, CheckNetworks, CheckAntiAffinity, CheckSpread}
+// Lenient are the checks whose differences fail only a change of their fields: no other change would replace a machine for them.
+var Lenient = []Check{CheckZone, CheckDisk, CheckImage, CheckSpot, CheckNetworks, CheckAntiAffinity, CheckSpread}
 
-// unverified is an entry of a record's Unverified.
-func unverified(group string, c Check) string { return group + "/" + string(c) }
+// UnverifiedEntry is an entry of a record's Unverified.
+func UnverifiedEntry(group string, c Check) string { return group + "/" + string(c) }
 
 // Unverified returns the entries of a record's Unverified for a change of its spec.
 func Unverified(was, want cluster.Spec) (out []string) {
 	for _, d := range compareSpecs(was, want) {
 		added := d.key == "nodeGroups[]" && d.rule.effect == EffectCreate
-		for _, c := range lenient {
+		for _, c := range Lenient {
 			if c != CheckSpread && (added || slices.Contains(fieldRules[d.key].seen, c)) {
-				out = append(out, unverified(d.group, c))
+				out = append(out, UnverifiedEntry(d.group, c))
 			}
 		}
 	}
-	if spreads(alike(was, want)) { // no other change moves a control plane for that
-		out = append(out, unverified(cluster.ControlPlaneGroup, CheckSpread))
+	if spreads(Alike(was, want)) { // no other change moves a control plane for that
+		out = append(out, UnverifiedEntry(cluster.ControlPlaneGroup, CheckSpread))
 	}
 	return SortedSet(out)
 }

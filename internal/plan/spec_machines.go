@@ -30,9 +30,9 @@ func MachineSettings(g cluster.NodeGroup) string {
 // stands for the recorded ones. The numbers of other groups stay as they are.
 func WithMadeOf(changes []FieldChange, was, want cluster.Spec, madeOf map[string][]string) []FieldChange {
 	was, want = cluster.Cluster{Spec: was}.Normalise().Spec, cluster.Cluster{Spec: want}.Normalise().Spec
-	changes = withMadeOf(changes, "spec.controlPlane", asGroup(was.ControlPlane), asGroup(want.ControlPlane), madeOf)
+	changes = withMadeOf(changes, "spec.controlPlane", AsGroup(was.ControlPlane), AsGroup(want.ControlPlane), madeOf)
 	for _, g := range want.NodeGroups {
-		if old, existed := groupNamed(was, g.Name); existed {
+		if old, existed := GroupNamed(was, g.Name); existed {
 			changes = withMadeOf(changes, "spec.nodeGroups["+g.Name+"]", old, g, madeOf)
 		}
 	}

@@ -33,7 +33,7 @@ func TestPlansCountMachinesOfFormerSettings(t *testing.T) {
 		}},
 		{"all have the recorded settings", "large", "large", map[string][]string{"general": {"", ""}, cluster.ControlPlaneGroup: {""}}, nil},
 		{"a control plane", "large", "large", map[string][]string{cluster.ControlPlaneGroup: {"huge, 50 GiB"}}, []string{
-			"spec.controlPlane is " + MachineSettings(asGroup(cluster.Cluster{Spec: with("large")}.Normalise().Spec.ControlPlane)) +
+			"spec.controlPlane is " + MachineSettings(AsGroup(cluster.Cluster{Spec: with("large")}.Normalise().Spec.ControlPlane)) +
 				", it was huge, 50 GiB replace 1",
 		}},
 	} {

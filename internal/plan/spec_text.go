@@ -23,7 +23,7 @@ func valueText(value any) string {
 	case map[string]string:
 		return mapText(v)
 	case []cluster.Taint:
-		return taintsText(v)
+		return TaintsText(v)
 	case []cluster.Alternative:
 		return alternativesText(v)
 	case *cluster.Autoscaling:
@@ -122,7 +122,8 @@ func mapText(m map[string]string) string {
 	return strings.Join(out, ", ")
 }
 
-func taintsText(taints []cluster.Taint) string {
+// TaintsText lists taints for people.
+func TaintsText(taints []cluster.Taint) string {
 	return listText(taints, func(t cluster.Taint) string {
 		text := t.Key
 		if t.Value != "" {

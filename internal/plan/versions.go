@@ -40,9 +40,9 @@ type TalosRule struct {
 	HostReason string `json:"hostReason,omitempty"`
 }
 
-// hosts says which nodes can be upgraded to a version of Talos.
-func (v VersionRules) hosts(talos string) string {
-	rule, _ := v.rule(talos)
+// Hosts says which nodes can be upgraded to a version of Talos.
+func (v VersionRules) Hosts(talos string) string {
+	rule, _ := v.Rule(talos)
 	text := fmt.Sprintf("Talos %s can be installed on nodes from %s on", talos, rule.HostFrom)
 	if rule.HostReason != "" {
 		text += " (" + rule.HostReason + ")"
@@ -50,12 +50,13 @@ func (v VersionRules) hosts(talos string) string {
 	return text
 }
 
-// minorLine is a minor release, such as 1.14.
-type minorLine struct{ major, minor uint64 }
+// MinorLine is a minor release, such as 1.14.
+type MinorLine struct{ Major, Minor uint64 }
 
-func lineOf(v cluster.Version) minorLine { return minorLine{v.Major, v.Minor} }
+// LineOf returns the minor version of a version.
+func LineOf(v cluster.Version) MinorLine { return MinorLine{v.Major, v.Minor} }
 
-func (l minorLine) String() string { return fmt.Sprintf("%d.%d", l.major, l.minor) }
+func (l MinorLine) String() string { return fmt.Sprintf("%d.%d", l.Major, l.Minor) }
 
 // core returns a version without its pre-release part, since the rules count v1.14.0-beta.0 as Talos
 // 1.14.
@@ -75,9 +76,9 @@ func CompareVersions(a, b string) (int, bool) {
 	return x.Compare(y), true
 }
 
-// older reports whether version is below want. It is true for a version that cannot be read, so that
+// Older reports whether version is below want. It is true for a version that cannot be read, so that
 // an unknown version never counts as upgraded.
-func older(version, want string) bool {
+func Older(version, want string) bool {
 	c, ok := CompareVersions(version, want)
 	return !ok || c < 0
 }
@@ -88,27 +89,27 @@ func Newer(version, want string) bool {
 	return ok && c > 0
 }
 
-// latest returns the highest patch of a minor among releases, without pre-releases; empty when there is
+// Latest returns the highest patch of a minor among releases, without pre-releases; empty when there is
 // none.
-func latest(releases []string, line minorLine) string {
+func Latest(releases []string, line MinorLine) string {
 	best, found := "", cluster.Version{}
 	for _, s := range releases {
 		v, ok := cluster.ParseVersion(s)
-		if ok && lineOf(v) == line && len(v.Pre) == 0 && (best == "" || v.GT(found)) {
+		if ok && LineOf(v) == line && len(v.Pre) == 0 && (best == "" || v.GT(found)) {
 			best, found = "v"+v.String(), v
 		}
 	}
 	return best
 }
 
-// rule returns the rule for the minor of a Talos version.
-func (v VersionRules) rule(talos string) (TalosRule, bool) {
+// Rule returns the rule for the minor of a Talos version.
+func (v VersionRules) Rule(talos string) (TalosRule, bool) {
 	own, ok := cluster.ParseVersion(talos)
 	if !ok {
 		return TalosRule{}, false
 	}
 	for _, known := range v.Talos {
-		if m, ok := cluster.ParseVersion(known.Minor); ok && lineOf(m) == lineOf(own) {
+		if m, ok := cluster.ParseVersion(known.Minor); ok && LineOf(m) == LineOf(own) {
 			return known, true
 		}
 	}
@@ -132,26 +133,26 @@ func within(version, from, below string) bool {
 // SupportsKubernetes reports whether a version of Talos supports one of Kubernetes; known is false when
 // the rules do not have the minor of this Talos.
 func (v VersionRules) SupportsKubernetes(talos, kubernetes string) (supported, known bool) {
-	rule, known := v.rule(talos)
+	rule, known := v.Rule(talos)
 	return known && within(kubernetes, rule.KubernetesFrom, rule.KubernetesBelow), known
 }
 
 // UpgradeableFrom reports whether a node that runs the version host can be upgraded to a version of
 // Talos; known is false when the rules do not have the minor of this Talos.
 func (v VersionRules) UpgradeableFrom(talos, host string) (allowed, known bool) {
-	rule, known := v.rule(talos)
+	rule, known := v.Rule(talos)
 	return known && within(host, rule.HostFrom, rule.HostBelow), known
 }
 
-// talosStays is why an older Talos than a cluster has is refused, and what to do instead. Most often the spec is only out of date.
-func talosStays(has, older string) string {
+// TalosStays is why an older Talos than a cluster has is refused, and what to do instead. Most often the spec is only out of date.
+func TalosStays(has, older string) string {
 	return fmt.Sprintf("never downgraded automatically; set spec.talos.version to %s. To go back instead, %s boots the other slot "+
 		"of a node, and once no node runs the newer version, %s records the older one",
 		has, remedy.RollBack("NAME", remedy.Node), remedy.RecordVersion("NAME", "talos", older))
 }
 
-// kubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
-func kubernetesStays(has string) string {
+// KubernetesStays is why an older Kubernetes than a cluster has is refused, and what to do instead.
+func KubernetesStays(has string) string {
 	return "Kubernetes is never downgraded, since an older one may not read the objects that a newer one stored; write " + has +
 		" into spec.kubernetes.version again, or a newer version; " + string(CorrectTheSpec())
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -84,7 +85,7 @@ func All() map[string]Preset {
 		body, err := files.ReadFile(e.Name())
 		p := Preset{Name: strings.TrimSuffix(e.Name(), ".yaml")}
 		if err == nil {
-			_, err = cluster.DecodeInto(body, &p)
+			_, err = decode.Into(body, &p)
 		}
 		if err != nil {
 			panic(fmt.Sprintf("preset: %s: %v", e.Name(), err)) // a test reads all
@@ -152,7 +153,7 @@ func Expand(c *cluster.Cluster, contract string) cluster.Problems {
 		}
 		if !ok {
 			text := fmt.Sprintf("does not exist; %s shows all", remedy.ListPresets())
-			if meant := cluster.Closest(a.Preset, all); meant != "" {
+			if meant := decode.Closest(a.Preset, all); meant != "" {
 				text = "does not exist; did you mean " + meant + "?"
 			}
 			out.Add(field, "%s", text)

@@ -6,6 +6,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // poolChange says which entries of a pool differ, and which nodes get another image by that.
@@ -29,20 +31,20 @@ func (p *Preview) explainPool(rec cluster.Record, seen Observed) {
 	for i := range p.Changes {
 		c := &p.Changes[i]
 		if c.Field == cluster.PoolField {
-			p.pool = poolChange{plan.PoolChanges(*seen.Had, *seen.Gets), plan.OtherImages(rec, *seen.Gets, seen.Addresses)}
+			p.pool = poolChange{poolplan.PoolChanges(*seen.Had, *seen.Gets), poolplan.OtherImages(rec, *seen.Gets, seen.Addresses)}
 			p.pool.describe(c)
-		} else if kept := plan.KeptImages(c.Field, rec.Spec, *seen.Gets, seen.Addresses); len(kept) > 0 && c.Machines != nil {
+		} else if kept := poolplan.KeptImages(c.Field, rec.Spec, *seen.Gets, seen.Addresses); len(kept) > 0 && c.Machines != nil {
 			c.Machines, c.Note = new(max(*c.Machines-len(kept), 0)), "the pool has the image of "+phrase.SomeNames(kept)
 		}
 	}
 }
 
 // OmitUpToDate takes the nodes out of the change of a pool that a worker has seen with their new image, as after a rollback.
-func (p *Preview) OmitUpToDate(stages []plan.StagePlan) {
+func (p *Preview) OmitUpToDate(stages []upgradeplan.StagePlan) {
 	p.pool.reimaged = slices.DeleteFunc(p.pool.reimaged, func(name string) bool {
 		for _, s := range stages {
 			for _, n := range s.Nodes {
-				if n.Name == name && (s.Kind == plan.StageTalos || s.Kind == plan.StageMachines) {
+				if n.Name == name && (s.Kind == upgradeplan.StageTalos || s.Kind == upgradeplan.StageMachines) {
 					return false
 				}
 			}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Observed is what is known of a running cluster. Each part may be missing, and so are the numbers and names that follow from it.
@@ -47,13 +49,13 @@ type Preview struct {
 // Of compares the record of a ready cluster with a wanted spec, whose documents have their digests.
 func Of(rec cluster.Record, want cluster.Spec, seen Observed) Preview {
 	p := Preview{Configs: slices.Clone(seen.Configs), Removals: RemovalsOf(rec, want, seen.Sizes), Cautions: capacityWarnings(rec.Spec, want, seen.Sizes)}
-	p.Changes = plan.WithWithdrawnTalos(plan.WithMadeOf(plan.ChangedFields(rec.Spec, want, seen.Sizes), rec.Spec, want, seen.MadeOf), rec)
+	p.Changes = upgradeplan.WithWithdrawnTalos(plan.WithMadeOf(plan.ChangedFields(rec.Spec, want, seen.Sizes), rec.Spec, want, seen.MadeOf), rec)
 	p.Changes = slices.DeleteFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == "spec.onFailure" }) // only for creations
 	p.explainGroups(rec.Spec, want, seen.Machines)
 	p.explainPool(rec, seen)
 	p.warnOfUntried(rec.Ref.Name, seen.Sizes)
 	replaced := replacements(p.Configs)
-	p.Changes, p.byPatches = plan.WithResets(append(p.Changes, replaced...), rec.Spec.Cloud), len(replaced)
+	p.Changes, p.byPatches = poolplan.WithResets(append(p.Changes, replaced...), rec.Spec.Cloud), len(replaced)
 	p.MarkWaiting(nil)
 	return p
 }
@@ -76,7 +78,7 @@ func (p Preview) Replaces() bool { return slices.ContainsFunc(p.Changes, replace
 
 // MarkWaiting marks the changes that would apply at once, if the spec also changes nodes: it is not recorded before their turn. stages are
 // those of a worker's plan, if there is one.
-func (p *Preview) MarkWaiting(stages []plan.StagePlan) {
+func (p *Preview) MarkWaiting(stages []upgradeplan.StagePlan) {
 	rolls := len(stages) > 0 || slices.ContainsFunc(p.Changes, func(c plan.FieldChange) bool {
 		grows := c.Effect == plan.EffectCreate && c.Field == "spec.controlPlane.replicas"
 		return grows || c.Effect == plan.EffectConfig || c.Effect == plan.EffectReboot || c.Effect == plan.EffectReplace

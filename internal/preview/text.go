@@ -4,6 +4,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 )
 
 // replaces reports whether a changed field replaces machines.
@@ -32,7 +33,7 @@ func EffectText(c plan.FieldChange) string {
 		text += ": " + c.Note
 	}
 	if replaces(c) {
-		text += "; " + plan.ReplacementLoss(c.Resets)
+		text += "; " + driftplan.ReplacementLoss(c.Resets)
 	}
 	return text
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // Start is how Talos starts a program.
@@ -194,7 +195,7 @@ func (j *judge) exists(l List, kind, name string) bool {
 }
 
 func meant(name string, known map[string]string) string {
-	if closest := cluster.Closest(name, known); closest != "" {
+	if closest := decode.Closest(name, known); closest != "" {
 		return "did you mean " + closest + "?"
 	}
 	return remove

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -134,7 +135,7 @@ func directoryOf(summaries []store.Summary, views []ops.SourceView) (directory, 
 			if !ops.IsLive(rec) || v.Source.MayChange(rec, c) {
 				src.affects = append(src.affects, c.Name)
 			}
-			if c.State == cluster.FollowApproval {
+			if c.State == gitops.FollowApproval {
 				d.awaitingApproval = append(d.awaitingApproval, c.Name)
 			}
 		}
@@ -149,7 +150,7 @@ type planned map[string]listed
 
 // add takes a file, and the record of the deleted cluster of its name, if there is one. That counts only for its own file. Files that
 // disagree leave a name without labels, so that nobody gets a say in another's source by writing one.
-func (p planned) add(c cluster.FollowedCluster, deleted cluster.Record) {
+func (p planned) add(c gitops.FollowedCluster, deleted cluster.Record) {
 	next := listed{labels: c.Labels}
 	if c.UID != "" && c.UID == deleted.Ref.UID {
 		next = listed{c.UID, deleted.Labels}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 )
 
@@ -133,9 +133,9 @@ func (f filter) source(v ops.SourceView) ops.SourceView {
 	// Settings, files and notices are about all clusters of the source.
 	src.References, src.URLs, status.Ending, status.Reported, status.Fleet.Posted, status.Fleet.Published = nil, nil, nil, "", nil, nil
 	src.Adopt, src.Paused, src.AdoptFrom = without(src.Adopt, f.hides), without(src.Paused, f.hides), byVisible(f, src.AdoptFrom)
-	status.Clusters = without(status.Clusters, func(c cluster.FollowedCluster) bool { return f.hides(c.Name) })
+	status.Clusters = without(status.Clusters, func(c gitops.FollowedCluster) bool { return f.hides(c.Name) })
 	status.Warnings = without(status.Warnings, func(text string) bool {
-		return !slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.File != "" && strings.Contains(text, c.File) })
+		return !slices.ContainsFunc(status.Clusters, func(c gitops.FollowedCluster) bool { return c.File != "" && strings.Contains(text, c.File) })
 	})
 	status.Fleet.Waves.Waves = slices.Clone(status.Fleet.Waves.Waves)
 	for i := range status.Fleet.Waves.Waves {
@@ -152,7 +152,7 @@ func (f filter) fleet(v ops.FleetView) ops.FleetView {
 	}
 	v.Canary, v.Halt = f.name(v.Canary), f.halt(v.Halt)
 	v.Clusters = without(v.Clusters, func(c ops.FleetCluster) bool { return f.hides(c.Name) })
-	v.Requests = without(v.Requests, func(r cluster.FleetRequest) bool { return len(r.Clusters) > 0 && len(byVisible(f, r.Clusters)) == 0 })
+	v.Requests = without(v.Requests, func(r gitops.FleetRequest) bool { return len(r.Clusters) > 0 && len(byVisible(f, r.Clusters)) == 0 })
 	for i, r := range v.Requests {
 		v.Requests[i].Clusters = byVisible(f, r.Clusters)
 	}
@@ -162,7 +162,7 @@ func (f filter) fleet(v ops.FleetView) ops.FleetView {
 	}
 	v.Waves = slices.Clone(v.Waves)
 	for i, w := range v.Waves {
-		v.Waves[i].Size = len(without(f.d.sources[v.Source].view.Status.Clusters, func(c cluster.FollowedCluster) bool {
+		v.Waves[i].Size = len(without(f.d.sources[v.Source].view.Status.Clusters, func(c gitops.FollowedCluster) bool {
 			return c.Wave != w.Name || f.hides(c.Name)
 		}))
 	}
@@ -180,7 +180,7 @@ func (f filter) name(name string) string {
 	return name
 }
 
-func (f filter) halt(h cluster.Halt) cluster.Halt {
+func (f filter) halt(h gitops.Halt) gitops.Halt {
 	h.Cause = "" // its digests are of the values of any cluster
 	if slices.ContainsFunc(h.Clusters, f.hides) {
 		h.Reason, h.Clusters = hiddenHalt, without(h.Clusters, f.hides)

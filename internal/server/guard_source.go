@@ -7,16 +7,15 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // fleetActions has what a request for waves needs, and what the trail calls it.
-var fleetActions = map[cluster.FleetAction]access.Action{
-	cluster.FleetPause: access.Pause, cluster.FleetResume: access.Resume, cluster.FleetApprove: access.Approve, cluster.FleetSkip: access.Skip,
-	cluster.FleetExpedite: access.Approve,
+var fleetActions = map[gitops.FleetAction]access.Action{
+	gitops.FleetPause: access.Pause, gitops.FleetResume: access.Resume, gitops.FleetApprove: access.Approve, gitops.FleetSkip: access.Skip,
+	gitops.FleetExpedite: access.Approve,
 }
 
 // checkSource decides a request for a source, or for some of its clusters. A source that does not exist has no clusters.
@@ -63,24 +62,24 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 func bindFleet(r *ops.FleetRequest, v ops.SourceView) []string {
 	f := v.Fleet(time.Now())
 	switch r.Action {
-	case cluster.FleetApprove:
+	case gitops.FleetApprove:
 		for _, w := range f.Waves {
 			if w.Name == r.Wave && strings.HasPrefix(w.Digest, r.Seen.Digest) {
 				r.Seen.Digest = w.Digest
 			}
 		}
 		return f.Names(func(c ops.FleetCluster) bool { return c.Wave == r.Wave })
-	case cluster.FleetExpedite:
+	case gitops.FleetExpedite:
 		held := map[string]string{}
 		for _, c := range f.Clusters {
-			if c.Stage == plan.FleetHeld {
+			if c.Stage == gitops.FleetHeld {
 				held[c.Name] = c.Digest
 			}
 		}
 		if len(r.Seen.Digests) == 0 {
 			r.Seen.Digests = held
 		}
-		return f.Names(func(c ops.FleetCluster) bool { return c.Stage == plan.FleetHeld || r.Seen.Digests[c.Name] != "" })
+		return f.Names(func(c ops.FleetCluster) bool { return c.Stage == gitops.FleetHeld || r.Seen.Digests[c.Name] != "" })
 	}
 	return nil
 }

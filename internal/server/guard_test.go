@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
@@ -18,17 +19,17 @@ import (
 
 func TestOtherClustersStayHidden(t *testing.T) {
 	inWorld(t, func(w *world) {
-		shop, bank, planned := followed("shop"), followed("bank"), cluster.FollowedCluster{Name: "vault", File: "vault.yaml", State: cluster.FollowHeld}
-		shop.State, shop.Wave, shop.Message, shop.Turn = cluster.FollowHeld, "w", "it waits for bank and vault", cluster.Turn{Since: time.Now()}
-		bank.State, bank.Wave, bank.Message, bank.Turn = cluster.FollowFailed, "w", "disk full", cluster.Turn{Since: time.Now()}
-		w.putSource("both", cluster.SourceStatus{
-			Commit: cluster.GitCommit{ID: "1234567", Subject: "Drain bank-worker-1"}, Warnings: []string{"teams/b.yaml is not read"},
-			Clusters: []cluster.FollowedCluster{bank, shop, planned},
-			Fleet: cluster.Fleet{
+		shop, bank, planned := followed("shop"), followed("bank"), gitops.FollowedCluster{Name: "vault", File: "vault.yaml", State: gitops.FollowHeld}
+		shop.State, shop.Wave, shop.Message, shop.Turn = gitops.FollowHeld, "w", "it waits for bank and vault", gitops.Turn{Since: time.Now()}
+		bank.State, bank.Wave, bank.Message, bank.Turn = gitops.FollowFailed, "w", "disk full", gitops.Turn{Since: time.Now()}
+		w.putSource("both", gitops.SourceStatus{
+			Commit: gitops.GitCommit{ID: "1234567", Subject: "Drain bank-worker-1"}, Warnings: []string{"teams/b.yaml is not read"},
+			Clusters: []gitops.FollowedCluster{bank, shop, planned},
+			Fleet: gitops.Fleet{
 				File: "waves.yaml", Since: time.Now(), Canary: "bank",
-				Halt: cluster.Halt{Since: time.Now(), Reason: "bank: disk full", Clusters: []string{"bank"}},
-				Waves: cluster.Waves{
-					Waves: []cluster.Wave{{Name: "w", Labels: map[string]string{"owner": "bank"}}}, Gates: []cluster.Gate{{URL: "https://x/?t0ken"}},
+				Halt: gitops.Halt{Since: time.Now(), Reason: "bank: disk full", Clusters: []string{"bank"}},
+				Waves: gitops.Waves{
+					Waves: []gitops.Wave{{Name: "w", Labels: map[string]string{"owner": "bank"}}}, Gates: []cluster.Gate{{URL: "https://x/?t0ken"}},
 				},
 			},
 		})
@@ -57,7 +58,7 @@ func TestOtherClustersStayHidden(t *testing.T) {
 		root.Wants(http.StatusOK, "audit", `{"cluster": "bank"}`, `"outcome":"refused"`, "operator@example.com")
 
 		// A file for another's cluster gives no say in the source, and the next request sees new labels.
-		w.putSource("rival", cluster.SourceStatus{Clusters: []cluster.FollowedCluster{bank, {Name: "shop", State: cluster.FollowRefused}}})
+		w.putSource("rival", gitops.SourceStatus{Clusters: []gitops.FollowedCluster{bank, {Name: "shop", State: gitops.FollowRefused}}})
 		operator.Wants(http.StatusNotFound, "pause-source", `{"source": "rival"}`)
 		w.putCluster("shop", "b")
 		operator.Wants(http.StatusNotFound, "status", `{"cluster": "shop"}`)

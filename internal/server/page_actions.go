@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	ui "github.com/ichor-project/ichor/internal/server/pages"
@@ -210,7 +211,7 @@ func (b pressed) resumeSource(ctx context.Context) (string, ops.Warned, error) {
 
 func (b pressed) steerFleet(ctx context.Context) (string, ops.Warned, error) {
 	r, err := b.api.SendFleetRequest(ctx, ops.FleetRequest{
-		Request: b.request, Source: b.Source, Action: cluster.FleetAction(strings.TrimPrefix(string(b.Kind), "fleet-")), Wave: b.Wave,
+		Request: b.request, Source: b.Source, Action: gitops.FleetAction(strings.TrimPrefix(string(b.Kind), "fleet-")), Wave: b.Wave,
 		Clusters: phrase.NonEmpty(b.Cluster),
 	})
 	return r.Message, r.Warned, err

@@ -10,8 +10,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/audit"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	ui "github.com/ichor-project/ichor/internal/server/pages"
 )
@@ -187,7 +187,7 @@ func (v *visit) wave(ctx context.Context) (ui.Page, error) {
 		return nil, all.err
 	}
 	if !slices.ContainsFunc(all.value.Sources, func(s ops.SourceView) bool {
-		return s.Source.Name == source && slices.ContainsFunc(s.Status.Fleet.Waves.Waves, func(w cluster.Wave) bool { return w.Name == wave })
+		return s.Source.Name == source && slices.ContainsFunc(s.Status.Fleet.Waves.Waves, func(w gitops.Wave) bool { return w.Name == wave })
 	}) {
 		return nil, fault.New(fault.NotFound, "", "there is no such wave")
 	}

@@ -8,8 +8,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 )
 
 // The times between two reads of a value that a page shows.
@@ -30,7 +31,7 @@ type loop struct {
 	s        *Server
 	list     shared[ops.ClusterList]
 	status   shared[ops.ClusterStatus]
-	standing shared[plan.Standing]
+	standing shared[outdated.Standing]
 	backups  shared[ops.BackupList]
 	drift    shared[ops.LastDrift]
 	trail    shared[audit.Page]
@@ -41,7 +42,7 @@ type loop struct {
 }
 
 type waveReview struct {
-	commit  cluster.GitCommit
+	commit  gitops.GitCommit
 	preview ops.FleetPreview
 }
 
@@ -103,9 +104,9 @@ func (l *loop) statusEvery(ctx context.Context, name string, every time.Duration
 	}})
 }
 
-func (l *loop) standingOf(ctx context.Context, s ops.ClusterStatus) sample[plan.Standing] {
+func (l *loop) standingOf(ctx context.Context, s ops.ClusterStatus) sample[outdated.Standing] {
 	key := s.Cluster.UID + s.Talos + s.Kubernetes // a new version never shows with the support of the one before
-	return l.standing.get(ctx, l.s, query[plan.Standing]{key, slowEvery, func(ctx context.Context) (plan.Standing, error) {
+	return l.standing.get(ctx, l.s, query[outdated.Standing]{key, slowEvery, func(ctx context.Context) (outdated.Standing, error) {
 		return l.s.service.Standing(ctx, s.Cluster.Name)
 	}})
 }
@@ -148,7 +149,7 @@ func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveRevie
 		if err != nil {
 			return waveReview{}, err
 		}
-		r := ops.FleetRequest{Source: source, Action: cluster.FleetApprove, Wave: wave}
+		r := ops.FleetRequest{Source: source, Action: gitops.FleetApprove, Wave: wave}
 		for _, w := range fleet.Waves {
 			if w.Name == wave {
 				r.Seen.Digest = w.Digest // the changes are those of this commit

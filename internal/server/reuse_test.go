@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/people"
 )
@@ -23,8 +24,8 @@ func (w *world) deleteCluster(name string) {
 func TestNameThatIsUsedAgain(t *testing.T) {
 	inWorld(t, func(w *world) {
 		file := func(source, name, team string) {
-			c := cluster.FollowedCluster{Name: name, File: name + ".yaml", State: cluster.FollowHeld, Labels: map[string]string{"team": team}}
-			w.putSource(source, cluster.SourceStatus{Clusters: []cluster.FollowedCluster{c}})
+			c := gitops.FollowedCluster{Name: name, File: name + ".yaml", State: gitops.FollowHeld, Labels: map[string]string{"team": team}}
+			w.putSource(source, gitops.SourceStatus{Clusters: []gitops.FollowedCluster{c}})
 		}
 		admin := w.member("admin")
 		w.deleteCluster("shop")
@@ -43,7 +44,7 @@ func TestNameThatIsUsedAgain(t *testing.T) {
 		admin.Wants(http.StatusNotFound, "source", `{"source": "next"}`)
 		admin.Wants(http.StatusNotFound, "send-fleet-request", `{"source": "next", "action": "release", "clusters": ["shop"]}`)
 		w.deleteCluster("bank")
-		w.putSource("bank-git", cluster.SourceStatus{})
+		w.putSource("bank-git", gitops.SourceStatus{})
 		file("next", "bank", "a")
 		admin.Wants(http.StatusOK, "source", `{"source": "next"}`)
 

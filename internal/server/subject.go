@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
@@ -32,7 +32,7 @@ func subjectOf(c ops.Call) subject {
 
 // named returns the clusters that a request for a source names.
 func (s *subject) named() []string {
-	if s.fleet != nil && (s.fleet.Action == cluster.FleetSkip || s.fleet.Action == cluster.FleetExpedite) {
+	if s.fleet != nil && (s.fleet.Action == gitops.FleetSkip || s.fleet.Action == gitops.FleetExpedite) {
 		return s.fleet.Clusters
 	}
 	return phrase.NonEmpty(s.Cluster)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/server"
@@ -49,7 +50,7 @@ func withTemporal(t *testing.T, temporal client.Client, test func(w *world)) {
 		defer func() { w.must(w.store.Close()) }()
 		for name, team := range map[string]string{"shop": "a", "bank": "b"} {
 			w.putCluster(name, team)
-			w.putSource(name+"-git", cluster.SourceStatus{Clusters: []cluster.FollowedCluster{followed(name)}})
+			w.putSource(name+"-git", gitops.SourceStatus{Clusters: []gitops.FollowedCluster{followed(name)}})
 		}
 		w.must(os.WriteFile(w.accessFile, []byte(grants), 0o600))
 		holder, err := access.Open(w.accessFile, slog.New(slog.DiscardHandler))
@@ -86,12 +87,12 @@ func (w *world) putCluster(name, team string) {
 
 func uidOf(name string) string { return cluster.Digest([]byte(name))[:12] }
 
-func followed(name string) cluster.FollowedCluster {
-	return cluster.FollowedCluster{Name: name, UID: uidOf(name), File: name + ".yaml", State: cluster.FollowApplied}
+func followed(name string) gitops.FollowedCluster {
+	return gitops.FollowedCluster{Name: name, UID: uidOf(name), File: name + ".yaml", State: gitops.FollowApplied}
 }
 
-func (w *world) putSource(name string, status cluster.SourceStatus) {
-	src := cluster.GitSource{Name: name, UID: "1", Waves: "waves.yaml"}
+func (w *world) putSource(name string, status gitops.SourceStatus) {
+	src := gitops.GitSource{Name: name, UID: "1", Waves: "waves.yaml"}
 	w.must(w.store.Sources().Put(w.t.Context(), src))
 	w.must(w.store.Sources().PutStatus(w.t.Context(), src, status))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -159,7 +160,7 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record,
 // blameValues replaces the error of a rendering by its likely cause, if that is a file of another tool.
 func blameValues(err error, values [][]byte) error {
 	for i := 0; err != nil && i < len(values); i++ {
-		if why := cluster.ForeignFile(values[i]); why != "" {
+		if why := decode.ForeignFile(values[i]); why != "" {
 			return fault.New(fault.Invalid, "read the values", "values[%d]: %s", i, why)
 		}
 	}
@@ -183,7 +184,7 @@ func (r Reader) archive(ctx context.Context, l *Loaded, field string, c cluster.
 	if archive, err = r.fetchChart(ctx, c); err != nil {
 		return sum, nil, err
 	}
-	switch got, why := cluster.Digest(archive), cluster.ForeignFile(archive); {
+	switch got, why := cluster.Digest(archive), decode.ForeignFile(archive); {
 	case why != "":
 		err = fault.New(fault.Invalid, opChart, "its archive %s", why)
 	case sum == "" || got == sum:
@@ -296,7 +297,7 @@ func (r Reader) Render(ctx context.Context, l Loaded, i int) (cluster.RenderedCh
 func madeOf(chart string, skipCRDs bool, kubernetes string, values [][]byte) string {
 	parts := fmt.Appendln(nil, chart, skipCRDs, kubernetes)
 	for _, body := range values {
-		said, _ := cluster.ContentDigest(body)
+		said, _ := decode.ContentDigest(body)
 		parts = fmt.Appendln(parts, cmp.Or(said, cluster.Digest(body)))
 	}
 	return cluster.Digest(parts)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // Folder has the files that the file of a cluster can name, by paths relative to it. Standard input and custom resources are in no folder.
@@ -22,33 +23,33 @@ func ReadFile(files fs.FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // opened for reading
-	return io.ReadAll(io.LimitReader(f, cluster.MaxDocument+1))
+	return io.ReadAll(io.LimitReader(f, decode.MaxDocument+1))
 }
 
-// decode merges a spec with its bases. If the result has no positions, there is nothing more to check.
-func decode(files fs.FS, data []byte) (cluster.Merged, cluster.Problems) {
-	if why := cluster.ForeignFile(data); why != "" {
-		return cluster.Merged{}, cluster.Problems{{Reason: why}}
+// decodeSpec merges a spec with its bases. If the result has no positions, there is nothing more to check.
+func decodeSpec(files fs.FS, data []byte) (decode.Merged, cluster.Problems) {
+	if why := decode.ForeignFile(data); why != "" {
+		return decode.Merged{}, cluster.Problems{{Reason: why}}
 	}
 	var read func(name string) ([]byte, error)
 	if folder, ok := files.(Folder); ok {
 		read = func(name string) ([]byte, error) { return ReadFile(folder, name) }
 	}
-	m, problems := cluster.DecodeFile(data, read)
+	m, problems := decode.DecodeFile(data, read)
 	if why := noSpec(m.Cluster, m.Positions); why != "" && (len(m.Positions) > 0 || ownKinds[m.Cluster.Kind] != "") {
-		return cluster.Merged{}, cluster.Problems{{Reason: why}}
+		return decode.Merged{}, cluster.Problems{{Reason: why}}
 	}
 	return m, problems
 }
 
 // Decode merges a spec with the bases among its files, and checks only their syntax, fields and types. Errors are cluster.Problems.
-func Decode(files fs.FS, data []byte) (cluster.Merged, error) {
-	m, problems := decode(files, data)
+func Decode(files fs.FS, data []byte) (decode.Merged, error) {
+	m, problems := decodeSpec(files, data)
 	return m, Locate(files, m, problems).Err()
 }
 
 // Locate gives problems of a spec their lines, and the paths of their bases as people know them.
-func Locate(files fs.FS, m cluster.Merged, p cluster.Problems) cluster.Problems {
+func Locate(files fs.FS, m decode.Merged, p cluster.Problems) cluster.Problems {
 	out := m.Locate(p)
 	for i := range out {
 		out[i].File = pathOf(files, out[i].File)
@@ -65,7 +66,7 @@ func pathOf(files fs.FS, base string) string {
 
 // Origins returns the values of a spec with the files that have them, and the warnings of the merge. It reads no document and expands no preset.
 // Errors are those of Decode and of the store.
-func Origins(ctx context.Context, r Reader, data []byte) ([]cluster.Origin, cluster.Problems, error) {
+func Origins(ctx context.Context, r Reader, data []byte) ([]decode.Origin, cluster.Problems, error) {
 	m, err := Decode(r.Files, data)
 	if err == nil {
 		err = r.defaults(ctx, &m.Cluster, m.Positions)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/download"
 )
 
@@ -96,7 +97,7 @@ func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, er
 	}
 	body, bad := cluster.CanonicalBody(raw, pinned)
 	if bad != nil {
-		return nil, errors.New(cmp.Or(cluster.ForeignFile(raw), "the document cannot be read: "+bad.String()))
+		return nil, errors.New(cmp.Or(decode.ForeignFile(raw), "the document cannot be read: "+bad.String()))
 	}
 	return body, nil
 }

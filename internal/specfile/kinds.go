@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // otherFiles are files that are often given instead of a spec, with a field that identifies them.
@@ -45,7 +46,7 @@ func noSpec(c cluster.Cluster, pos cluster.Positions) string {
 
 // isForeignVersion reports whether an apiVersion is not Ichor's, not even with a typing error. Folders and sources skip such files.
 func isForeignVersion(version string) bool {
-	return !strings.HasPrefix(version, "ichor.dev/") && cluster.Closest(version, map[string]bool{cluster.APIVersion: true}) == ""
+	return !strings.HasPrefix(version, "ichor.dev/") && decode.Closest(version, map[string]bool{cluster.APIVersion: true}) == ""
 }
 
 // specVersion finds the first line of a spec in a file that cannot be decoded.
@@ -68,7 +69,7 @@ func writtenKind(text []byte) (kind string) {
 // KindOf returns which of Ichor's files a file is meant to be, even if it has mistakes: cluster.Kind, BaseKind, WavesKind or PoolKind.
 // It is empty for other files, such as manifests and patches. A kind that resembles no other counts as a cluster, so that it is reported.
 func KindOf(data []byte) string {
-	c, pos, _ := cluster.Decode(data) // its problems come later
+	c, pos, _ := decode.Cluster(data) // its problems come later
 	text, bad := cluster.Text(data)
 	if bad != nil {
 		text = data
@@ -80,7 +81,7 @@ func KindOf(data []byte) string {
 	if len(pos) == 0 {
 		kind = writtenKind(text)
 	}
-	switch meant := cluster.Closest(strings.Trim(kind, "“”‘’"), ownKinds); {
+	switch meant := decode.Closest(strings.Trim(kind, "“”‘’"), ownKinds); {
 	case hasVersion && isForeignVersion(c.APIVersion):
 		return ""
 	case ownKinds[kind] != "":

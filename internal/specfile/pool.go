@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // pool completes the pool that load has read, so that its document has the patches of its machines. A pool with problems is left out.
@@ -26,7 +27,7 @@ func (r Reader) pool(ctx context.Context, l *Loaded, written cluster.Positions) 
 	if sum := cluster.Digest(body); src.SHA256 != "" && sum != src.SHA256 {
 		return cluster.Problems{{Field: cluster.PoolField + ".sha256", Reason: "is not the digest of the document, which is " + sum}}
 	}
-	pool, pos, err := cluster.DecodePoolAt(body)
+	pool, pos, err := decode.PoolAt(body)
 	if err == nil {
 		err = pos.Locate(r.Policy.checkPool(pool)).Err()
 	}
@@ -78,7 +79,7 @@ func (r Reader) storedPool(ctx context.Context, l *Loaded) cluster.Problems {
 		l.Unread = l.Unread || err != nil
 		return cluster.Problems{{Field: cluster.PoolField, Reason: "cannot be read from the store, so its addresses cannot be checked; use file or inline"}}
 	}
-	pool, err := cluster.DecodeStoredPool(body)
+	pool, err := decode.StoredPool(body)
 	return check.PoolProblems("", cmp.Or(err, r.Policy.checkPool(pool).Err()))
 }
 
@@ -91,7 +92,7 @@ func isWhole(pool cluster.Pool) bool {
 
 // poolTooLarge is the problem of a pool that could not be read again.
 var poolTooLarge = cluster.Problem{Reason: fmt.Sprintf("the machines and their patches have more than %d bytes; "+
-	"move patches that many machines share to their node group", cluster.MaxDocument)}
+	"move patches that many machines share to their node group", decode.MaxDocument)}
 
 // inlinePatches replaces the patches of a pool's machines by their text. Their files are relative to folder: that of the pool, or of the spec
 // or base that has the pool inline.
@@ -107,7 +108,7 @@ func (r Reader) inlinePatches(ctx context.Context, l *Loaded, pool cluster.Pool,
 				}
 				known[s] = body
 			}
-			if size += len(body); size > cluster.MaxDocument {
+			if size += len(body); size > decode.MaxDocument {
 				return append(out, poolTooLarge)
 			}
 			m.Patches[j] = cluster.Source{Inline: string(body)}
@@ -145,7 +146,7 @@ func (r Reader) patchOfPool(ctx context.Context, l *Loaded, s cluster.Source, fo
 // encodePool writes a pool as JSON, in which the text of a patch is never changed by its form.
 func encodePool(pool cluster.Pool) ([]byte, error) {
 	body, _ := json.MarshalIndent(pool, "", " ") // strings and numbers always encode
-	if len(body) > cluster.MaxDocument {
+	if len(body) > decode.MaxDocument {
 		return nil, cluster.Problems{poolTooLarge}
 	}
 	return body, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 const (
@@ -55,7 +56,7 @@ func TestAPoolMayBeOnLoopback(t *testing.T) {
 
 func TestAPoolIsStoredWithItsPatches(t *testing.T) {
 	l, problems := readPool(t, Reader{})
-	pool, err := cluster.DecodePool(l.Documents[cluster.PoolField])
+	pool, err := decode.Pool(l.Documents[cluster.PoolField])
 	if len(problems)+len(l.Warnings) > 0 || err != nil {
 		t.Fatal(problems, l.Warnings, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -53,7 +54,7 @@ func (l *Loaded) ReuseRecorded(ctx context.Context, rec cluster.Record, st Store
 		if meanings == nil {
 			meanings = recordedContents(ctx, made, st)
 		}
-		if said, ok := cluster.ContentDigest(body); ok && meanings[said] != nil {
+		if said, ok := decode.ContentDigest(body); ok && meanings[said] != nil {
 			l.Documents[field] = meanings[said]
 		}
 	}
@@ -67,7 +68,7 @@ func recordedContents(ctx context.Context, made map[string]string, st Store) map
 		if err != nil {
 			continue
 		}
-		if said, ok := cluster.ContentDigest(v.Reveal()); ok {
+		if said, ok := decode.ContentDigest(v.Reveal()); ok {
 			out[said] = v.Reveal()
 		}
 	}

@@ -6,8 +6,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // review checks a spec with its documents. ProblemsIfNew that the cluster has already are among the warnings. The error says that it is not
@@ -33,7 +34,7 @@ type storedReview struct{ Reader }
 
 // etcdImage finds an image of etcd that cannot read the data of the cluster.
 func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, documents map[string][]byte) (cluster.Problems, error) {
-	version, field := talos.EtcdOfSpec(c.Spec, documents)
+	version, field := machineconfig.EtcdOfSpec(c.Spec, documents)
 	if field == "" {
 		return nil, nil
 	}
@@ -46,7 +47,7 @@ func (r storedReview) etcdImage(ctx context.Context, c cluster.Cluster, document
 		return nil, err
 	}
 	var out cluster.Problems
-	if why := talos.RefusedEtcdChange(version, has.Spec, stored); why != "" {
+	if why := machineconfig.RefusedEtcdChange(version, has.Spec, stored); why != "" {
 		out.Add(field, "%s", why)
 	}
 	return out, nil
@@ -59,7 +60,7 @@ func (r Reader) reviewAlone(ctx context.Context, l Loaded) (cluster.Review, erro
 	if r.Running {
 		return cluster.Review{Problems: found.Problems, Warnings: append(found.Warnings, found.ProblemsIfNew...)}, nil
 	}
-	oneContract := c.Spec.Talos.Contract != "" || cluster.MinorOf(c.Spec.Talos.Version) == talos.FirstContract
+	oneContract := c.Spec.Talos.Contract != "" || cluster.MinorOf(c.Spec.Talos.Version) == machineconfig.FirstContract
 	if len(found.ProblemsIfNew) == 0 && (oneContract || !slices.ContainsFunc(c.Sources(), hasPatches)) {
 		return found, nil // the store has nothing to add
 	}
@@ -113,7 +114,7 @@ func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (ma
 		if err != nil {
 			return nil, err
 		}
-		if body != nil && (hasPatches(s) || cluster.ForeignFile(body) != "" || len(check.Slips(s, body).ProblemsIfNew) > 0) {
+		if body != nil && (hasPatches(s) || decode.ForeignFile(body) != "" || len(check.Slips(s, body).ProblemsIfNew) > 0) {
 			out[s.Field] = body
 		}
 	}
@@ -125,7 +126,7 @@ func hasPatches(s cluster.NamedSource) bool { return s.IsPatch() || s.Pool }
 // reviewWith renders a config of each kind of node with throwaway keys.
 func reviewWith(c cluster.Cluster, documents map[string][]byte) cluster.Review {
 	return check.Review(c, check.Options{Bodies: documents, Patches: func(c cluster.Cluster, bodies map[string][]byte) (cluster.Review, error) {
-		return talos.ValidatePatches(c.Metadata.Name, c.Spec, talos.PatchSets(c.Spec, bodies))
+		return machineconfig.ValidatePatches(c.Metadata.Name, c.Spec, machineconfig.PatchSets(c.Spec, bodies))
 	}})
 }
 
@@ -148,14 +149,15 @@ func (r Reader) existing(ctx context.Context, name string) (cluster.Cluster, err
 
 // offerContract adds the older contract as a choice for a new cluster, if that solves problems and adds none.
 func offerContract(c cluster.Cluster, documents map[string][]byte, problems cluster.Problems) cluster.Problems {
-	if len(problems) == 0 || cluster.MinorOf(c.Spec.Talos.Version) == talos.FirstContract {
+	if len(problems) == 0 || cluster.MinorOf(c.Spec.Talos.Version) == machineconfig.FirstContract {
 		return problems
 	}
-	c.Spec.Talos.Contract = talos.FirstContract
+	c.Spec.Talos.Contract = machineconfig.FirstContract
 	older := reviewWith(c, documents).Problems
 	if len(older) < len(problems) && !slices.ContainsFunc(older, func(p cluster.Problem) bool { return !slices.Contains(problems, p) }) {
 		problems.Add("spec.talos.contract", "instead of converting the patches, you can write contract: %s; the cluster then keeps that config format "+
-			"permanently, even with newer Talos, and does not get the defaults of newer contracts, such as the isolation of workloads", talos.FirstContract)
+			"permanently, even with newer Talos, and does not get the defaults of newer contracts, such as the isolation of workloads",
+			machineconfig.FirstContract)
 	}
 	return problems
 }

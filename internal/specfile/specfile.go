@@ -51,7 +51,7 @@ type Reader struct {
 // Read reads a spec and its documents and checks everything. All problems come at once, as cluster.Problems with
 // lines, and with the files of those in bases. Other errors are those of the store, if the verdict depends on it.
 func (r Reader) Read(ctx context.Context, data []byte) (Loaded, error) {
-	m, problems := decode(r.Files, data)
+	m, problems := decodeSpec(r.Files, data)
 	c, pos := m.Cluster, m.Positions
 	if len(pos) == 0 {
 		return Loaded{Cluster: c}, Locate(r.Files, m, problems)

@@ -2,19 +2,18 @@ package specfile
 
 import (
 	"github.com/ichor-project/ichor/internal/check"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // Waves reads a file of waves, checks everything and fills in the defaults. Of the reader it needs only the Policy, which limits
 // the gates. The error is cluster.Problems, with lines.
-func (r Reader) Waves(data []byte) (cluster.Waves, error) {
-	w, pos, problems := cluster.DecodeWaves(data)
+func (r Reader) Waves(data []byte) (gitops.Waves, error) {
+	w, pos, problems := gitops.DecodeWaves(data)
 	if len(pos) == 0 {
-		return cluster.Waves{}, problems
+		return gitops.Waves{}, problems
 	}
-	if problems = problems.With(plan.CheckWaves(w)).With(check.Gates("gates", w.Gates)).With(r.Policy.CheckGates("gates", w.Gates)); len(problems) > 0 {
-		return cluster.Waves{}, pos.Locate(problems).ByLine()
+	if problems = problems.With(gitops.CheckWaves(w)).With(check.Gates("gates", w.Gates)).With(r.Policy.CheckGates("gates", w.Gates)); len(problems) > 0 {
+		return gitops.Waves{}, pos.Locate(problems).ByLine()
 	}
 	return w, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 const someWaves = `apiVersion: ichor.dev/v1alpha1
@@ -24,9 +25,9 @@ gates:
 
 func TestWavesGetDefaults(t *testing.T) {
 	soak := func(d time.Duration) *cluster.Duration { return new(cluster.Duration(d)) }
-	want := cluster.Waves{
+	want := gitops.Waves{
 		APIVersion: cluster.APIVersion, Kind: cluster.WavesKind,
-		Waves: []cluster.Wave{
+		Waves: []gitops.Wave{
 			{Name: "test", Labels: map[string]string{"env": "test"}, Soak: soak(0), MaxParallel: "1"},
 			{Name: "staging", Labels: map[string]string{"env": "staging"}, Soak: soak(24 * time.Hour), MaxParallel: "2"},
 			{Name: "rest", Soak: soak(30 * time.Minute), Approve: true, MaxParallel: "10%", FailureBudget: 1},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Boot reads which boot a node is in, since when, and which static pods it has to run. Errors: NotYet while it
@@ -36,7 +37,7 @@ func (n *system) Boot(ctx context.Context) (cluster.NodeBoot, error) {
 	if loaded := res.Metadata().Created().Truncate(time.Second); loaded.Before(out.Since) {
 		out.Since = loaded
 	}
-	if cfg := res.Provider(); imagesOf(cfg).APIServer != "" {
+	if cfg := res.Provider(); machineconfig.ImagesOf(cfg).APIServer != "" {
 		manager, scheduler := cfg.K8sControllerManagerConfig(), cfg.K8sSchedulerConfig()
 		out.StaticPods, out.Elections = map[string]map[string]string{}, Elections(cfg)
 		for name, runs := range map[string]bool{

@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // Names of certificates.
@@ -45,7 +46,7 @@ const (
 // when the bundle cannot be read.
 func Authorities(bundle secrets.Value) ([]cluster.Certificate, error) {
 	const op = "read the PKI bundle"
-	b, err := loadBundle(bundle, time.Time{})
+	b, err := pki.LoadBundle(bundle, time.Time{})
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Complete gives a node the whole of its config if it booted with the first document of
@@ -22,7 +23,7 @@ func (n *system) Complete(ctx context.Context, whole func() (secrets.Value, erro
 		return err
 	case res == nil:
 		return fault.New(fault.NotYet, op, "%s has no config yet", n.address)
-	case !isFirstDocument(res.Provider()):
+	case !machineconfig.IsFirstDocument(res.Provider()):
 		return nil
 	}
 	data, err := whole()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 const (
@@ -70,11 +71,11 @@ func Dial(ctx context.Context, bundle secrets.Value, address string) (*Node, err
 func adminTLS(bundle secrets.Value) (*tls.Config, error) {
 	const op = "dial machine API"
 	now := time.Now()
-	pki, err := loadBundle(bundle, now)
+	keys, err := pki.LoadBundle(bundle, now)
 	if err != nil {
 		return nil, err
 	}
-	id, err := pki.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), clientTTL+clockSkew)
+	id, err := keys.GenerateTalosAPIClientCertificateWithTTL(role.MakeSet(role.Admin), clientTTL+pki.ClockSkew)
 	if err != nil {
 		return nil, fault.New(fault.Internal, op, "the client certificate cannot be signed with the bundle's CA")
 	}
@@ -83,7 +84,7 @@ func adminTLS(bundle secrets.Value) (*tls.Config, error) {
 		return nil, fault.New(fault.Internal, op, "the minted certificate does not fit its key")
 	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(pki.Certs.OS.Crt) {
+	if !roots.AppendCertsFromPEM(keys.Certs.OS.Crt) {
 		return nil, fault.New(fault.Internal, op, "the bundle's Talos CA cannot be read")
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{pair}}, nil

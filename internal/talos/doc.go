@@ -1,11 +1,7 @@
-// Package talos turns a cluster spec into Talos machine configs, speaks the Talos machine API and
-// asks the Image Factory. What it returns is in the words of package cluster. It decides nothing about
-// etcd or upgrades, and it waits for nothing: package activities does.
+// Package talos speaks the Talos machine API. What it returns is in the words of package cluster. It decides nothing about etcd or
+// upgrades, and it waits for nothing: activities do.
 //
-// Rendering is pure: the same request gives the same bytes, and nothing but the
-// PKI bundle and the patches of the request goes into a config. Everything that
-// holds a key is a secrets.Value; errors carry a fault.Kind and never repeat the
-// text of a patch or of a config.
+// Everything that holds a key is a secrets.Value; errors carry a fault.Kind and never repeat the text of a patch or of a config.
 //
 // The client keeps nothing: Machines dials, asks and closes in each call.
 // A connection must not outlive a reboot of the node, because a stream to a node

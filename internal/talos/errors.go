@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // effect says what repeating a call does; it decides what an unknown outcome is.
@@ -83,7 +84,7 @@ func callError(op string, e effect, err error) error {
 			kind = fault.Ambiguous
 		}
 	}
-	out := &fault.Error{Kind: kind, Op: op, Message: explainText(text)}
+	out := &fault.Error{Kind: kind, Op: op, Message: machineconfig.ExplainText(text)}
 	if code != codes.Unknown {
 		out.Code = code.String()
 	}

@@ -72,3 +72,5 @@ func TestCallError(t *testing.T) {
 		t.Errorf("the error repeats the config: %v", err)
 	}
 }
+
+const canary = "s3cr3t-c4n4ry"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // etcd makes the calls that concern etcd, which control planes run.
@@ -95,7 +96,7 @@ func (n *etcd) readEtcdStatus(ctx context.Context, h *cluster.EtcdHealth) error 
 	s := resp.GetMessages()[0].GetMemberStatus()
 	if s.GetMemberId() == 0 { // etcd has an id also without a leader
 		return fault.New(fault.Invalid, op, "the etcd member on %s has no id, so its image runs a server other than etcd, such as kine; "+
-			"remove cluster.etcd.image from the patches; %s", n.address, seeDatastore)
+			"remove cluster.etcd.image from the patches; %s", n.address, machineconfig.SeeDatastore)
 	}
 	h.MemberID, h.Leader, h.Learner, h.Storage = s.GetMemberId(), s.GetLeader(), s.GetIsLearner(), s.GetStorageVersion()
 	h.Errors = slices.DeleteFunc(s.GetErrors(), isAlarm)

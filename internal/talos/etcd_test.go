@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 )
@@ -130,7 +131,7 @@ func TestRecover(t *testing.T) {
 	m.boot("v1.14.1")
 	m.awaitVoters(0, 2)
 
-	worker := m.lab.Server("demo-w-1", render(t, m.bundle, m.rendered, "demo-w-1", func(r *talos.RenderRequest) {
+	worker := m.lab.Server("demo-w-1", render(t, m.bundle, m.rendered, "demo-w-1", func(r *machineconfig.RenderRequest) {
 		r.Role, r.Group = cluster.RoleWorker, "w"
 		r.Spec.NodeGroups = []cluster.NodeGroup{{Name: "w"}}
 	}).Reveal(), image("v1.14.1"))

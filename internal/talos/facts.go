@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // MaintenanceStage is the stage of a node that waits for a config.
@@ -51,7 +52,7 @@ func (Machines) Config(ctx context.Context, bundle secrets.Value, address string
 	if res == nil {
 		return secrets.Value{}, fault.New(fault.NotYet, op, "%s has no config yet", address)
 	}
-	raw, err := encode(res.Provider())
+	raw, err := machineconfig.Encode(res.Provider())
 	return secrets.NewValue(raw), err
 }
 
@@ -154,12 +155,12 @@ func (r *factsReader) readConfig(ctx context.Context) error {
 		return err
 	}
 	cfg := res.Provider()
-	i := imagesOf(cfg)
+	i := machineconfig.ImagesOf(cfg)
 	r.facts.Kubelet, r.facts.APIServer, r.facts.ControllerManager, r.facts.Scheduler = i.Kubelet, i.APIServer, i.ControllerManager, i.Scheduler
 	if k := cfg.K8sKubeletConfig(); k != nil {
-		r.facts.Taints = registeredTaints(k.ExtraConfig())
+		r.facts.Taints = machineconfig.RegisteredTaints(k.ExtraConfig())
 	}
-	r.facts.ConfigSHA256, err = digestOf(cfg)
+	r.facts.ConfigSHA256, err = machineconfig.DigestOf(cfg)
 	return err
 }
 
@@ -172,7 +173,7 @@ func (r *factsReader) readNextConfig(ctx context.Context) error {
 	if err != nil || res == nil {
 		return err
 	}
-	next, err := digestOf(res.Provider())
+	next, err := machineconfig.DigestOf(res.Provider())
 	if next != r.facts.ConfigSHA256 {
 		r.facts.NextConfigSHA256 = next
 	}

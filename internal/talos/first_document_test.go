@@ -8,23 +8,25 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 )
 
-func firstOnly(r *talos.RenderRequest) { r.First, r.Pinned.Contract = true, talos.FirstContract }
+func firstOnly(r *machineconfig.RenderRequest) {
+	r.First, r.Pinned.Contract = true, machineconfig.FirstContract
+}
 
 // TestComplete boots control planes with one YAML document, and gives them the rest.
 func TestComplete(t *testing.T) {
 	for _, version := range []string{"v1.13.5", "v1.14.1"} {
 		t.Run(version, func(t *testing.T) {
-			b := bundle(t, talos.FirstContract)
-			pinned := func(r *talos.RenderRequest) { r.Pinned.Contract = talos.FirstContract }
+			b := bundle(t, machineconfig.FirstContract)
+			pinned := func(r *machineconfig.RenderRequest) { r.Pinned.Contract = machineconfig.FirstContract }
 			whole, begin := render(t, b, version, "demo-cp-1", pinned), render(t, b, version, "demo-cp-1", firstOnly)
 			if n := strings.Count("\n"+string(begin.Reveal()), "\n---"); n != 0 {
 				t.Fatalf("the user data has %d documents", n+1)
 			}
-			want, err := talos.Digest(whole)
+			want, err := machineconfig.Digest(whole)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -59,11 +61,11 @@ func TestFirstRefuses(t *testing.T) {
 		Field: "spec.talos.patches[0]",
 		Body:  []byte("apiVersion: v1alpha1\nkind: VolumeConfig\nname: EPHEMERAL\nprovisioning:\n  maxSize: 20GB\n"),
 	}
-	for want, change := range map[string]func(*talos.RenderRequest){
-		"spec.talos.contract: must be v1.13": func(r *talos.RenderRequest) { r.First = true },
-		"spec.talos.patches: a VolumeConfig": func(r *talos.RenderRequest) { firstOnly(r); r.Patches = []cluster.Patch{volume} },
+	for want, change := range map[string]func(*machineconfig.RenderRequest){
+		"spec.talos.contract: must be v1.13": func(r *machineconfig.RenderRequest) { r.First = true },
+		"spec.talos.patches: a VolumeConfig": func(r *machineconfig.RenderRequest) { firstOnly(r); r.Patches = []cluster.Patch{volume} },
 	} {
-		req := talos.RenderRequest{
+		req := machineconfig.RenderRequest{
 			Bundle: bundle(t, "v1.14"), Cluster: cluster.Ref{Name: "demo"}, Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup,
 			NodeName: "demo-cp-1",
 			Spec: cluster.Spec{
@@ -72,7 +74,7 @@ func TestFirstRefuses(t *testing.T) {
 			Endpoint: "https://127.0.0.1:6443",
 		}
 		change(&req)
-		if _, err := talos.Render(req); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), want) {
+		if _, err := machineconfig.Render(req); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -26,6 +26,8 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // Login is a context of a talosconfig that may read machine configs.
@@ -99,7 +101,7 @@ func (l Login) Config(ctx context.Context, address string) (secrets.Value, error
 	if res == nil {
 		return secrets.Value{}, fault.New(fault.NotYet, op, "%s has no config yet", address)
 	}
-	raw, err := encode(res.Provider())
+	raw, err := machineconfig.Encode(res.Provider())
 	return secrets.NewValue(raw), err
 }
 
@@ -110,7 +112,7 @@ func Discovered(ctx context.Context, bundle secrets.Value, address string) ([]cl
 	})
 	var out []cluster.DiscoveredNode
 	for _, m := range members {
-		n := cluster.DiscoveredNode{Hostname: shortName(machineText(m.TypedSpec().Hostname))}
+		n := cluster.DiscoveredNode{Hostname: machineconfig.ShortName(machineText(m.TypedSpec().Hostname))}
 		for _, a := range m.TypedSpec().Addresses {
 			n.Addresses = append(n.Addresses, a.String())
 		}
@@ -129,7 +131,7 @@ var notInNodeNames = regexp.MustCompile(`[^a-z0-9.-]`)
 // BundleOf returns the PKI bundle with the secrets of a config. Errors, without content: Invalid unless it is that of a control plane;
 // Internal when it cannot be read.
 func BundleOf(controlPlane secrets.Value) (secrets.Value, error) {
-	cfg, err := readConfig(controlPlane.Reveal())
+	cfg, err := machineconfig.ReadConfig(controlPlane.Reveal())
 	if err != nil {
 		return secrets.Value{}, err
 	}
@@ -141,23 +143,23 @@ func BundleOf(controlPlane secrets.Value) (secrets.Value, error) {
 	if err != nil || b.Certs.OS == nil || b.Certs.Etcd == nil || b.Certs.K8s == nil || b.Certs.K8sAggregator == nil || b.Certs.K8sServiceAccount == nil {
 		return secrets.Value{}, incomplete
 	}
-	return encodeBundle(b)
+	return pki.EncodeBundle(b)
 }
 
 // SameAuthority reports whether two PKI bundles have the same CA of Talos or of etcd. No rotation replaces the second. Error: Internal
 // when one cannot be read.
 func SameAuthority(a, b secrets.Value) (bool, error) {
-	x, err := loadBundle(a, time.Time{})
+	x, err := pki.LoadBundle(a, time.Time{})
 	if err != nil {
 		return false, err
 	}
-	y, err := loadBundle(b, time.Time{})
+	y, err := pki.LoadBundle(b, time.Time{})
 	return err == nil && (bytes.Equal(x.Certs.OS.Crt, y.Certs.OS.Crt) || bytes.Equal(x.Certs.Etcd.Crt, y.Certs.Etcd.Crt)), err
 }
 
 // Salt returns a text that only those know who have the bundle of a cluster. Error: Internal when that cannot be read.
 func Salt(bundle secrets.Value) (string, error) {
-	b, err := loadBundle(bundle, time.Time{})
+	b, err := pki.LoadBundle(bundle, time.Time{})
 	if err != nil {
 		return "", err
 	}
@@ -185,7 +187,7 @@ type RunningConfig struct {
 
 // ReadRunning reads a config for an import. Error: Internal, without content, when it cannot be read.
 func ReadRunning(config secrets.Value) (RunningConfig, error) {
-	cfg, err := readConfig(config.Reveal())
+	cfg, err := machineconfig.ReadConfig(config.Reveal())
 	if err != nil {
 		return RunningConfig{}, err
 	}
@@ -194,20 +196,20 @@ func ReadRunning(config secrets.Value) (RunningConfig, error) {
 	}
 	out := RunningConfig{
 		Role: cluster.RoleWorker, Init: cfg.Machine().Type() == machine.TypeInit, SideroLink: cfg.SideroLink() != nil,
-		Hostname: hostnameOf(cfg), Installer: installerOf(cfg), Static: StaticAddressesOf(cfg),
+		Hostname: machineconfig.HostnameOf(cfg), Installer: machineconfig.InstallerOf(cfg), Static: StaticAddressesOf(cfg),
 	}
 	if cfg.Machine().Type().IsControlPlane() {
-		out.Role, out.MayBypassEtcd = cluster.RoleControlPlane, mayBypassEtcd(cfg)
+		out.Role, out.MayBypassEtcd = cluster.RoleControlPlane, machineconfig.MayBypassEtcd(cfg)
 	}
 	if k, node := cfg.K8sKubeletConfig(), cfg.K8sNodeConfig(); k != nil && node != nil {
-		out.Taints = fmt.Sprint(registeredTaints(k.ExtraConfig()), k.ExtraArgs()["register-with-taints"], node.Taints())
+		out.Taints = fmt.Sprint(machineconfig.RegisteredTaints(k.ExtraConfig()), k.ExtraArgs()["register-with-taints"], node.Taints())
 	}
 	if k := cfg.K8sNetworkConfig(); k != nil {
-		out.Pods, out.Services = mainRange(k.PodCIDRs()), mainRange(k.ServiceCIDRs())
+		out.Pods, out.Services = machineconfig.MainRange(k.PodCIDRs()), machineconfig.MainRange(k.ServiceCIDRs())
 	}
 	if c := cfg.K8sClusterConfig(); c != nil && c.ClusterEndpoint() != nil {
 		vip, err := netip.ParseAddr(c.ClusterEndpoint().Hostname())
-		out.SharesEndpoint = err == nil && hasVIP(cfg, vip)
+		out.SharesEndpoint = err == nil && machineconfig.HasVIP(cfg, vip)
 	}
 	return out, nil
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/fixture/configtest"
 )
 
 func TestAnImportSeesEgressSelectors(t *testing.T) {
@@ -20,17 +21,27 @@ func TestAnImportSeesEgressSelectors(t *testing.T) {
 		flag + selector("cluster", "GRPC"):     false,
 		selector("etcd", "HTTPConnect"):        false,
 	} {
-		req := testRequest(t, versions[0], cluster.RoleControlPlane)
+		req := configtest.Request(t, configtest.Versions[0], cluster.RoleControlPlane)
 		req.Patches = []cluster.Patch{{Field: "patch", Body: []byte(patch)}}
-		if got := mustHave(ReadRunning(mustRender(t, req).UserData))(t).MayBypassEtcd; got != want {
+		if got := mustHave(ReadRunning(configtest.Render(t, req).UserData))(t).MayBypassEtcd; got != want {
 			t.Errorf("%s: got %t", patch, got)
 		}
 	}
-	for _, v := range versions {
-		req := testRequest(t, v, cluster.RoleControlPlane)
+	for _, v := range configtest.Versions {
+		req := configtest.Request(t, v, cluster.RoleControlPlane)
 		req.Spec.Datastore = cluster.DatastoreKine
-		if !mustHave(ReadRunning(mustRender(t, req).UserData))(t).MayBypassEtcd {
-			t.Errorf("%s: a control plane with kine passes", v.contract)
+		if !mustHave(ReadRunning(configtest.Render(t, req).UserData))(t).MayBypassEtcd {
+			t.Errorf("%s: a control plane with kine passes", v.Contract)
 		}
+	}
+}
+
+func mustHave[T any](v T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
 	}
 }

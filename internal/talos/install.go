@@ -17,6 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // wholeTimeout bounds the answer to an upgrade of Talos before 1.13: the node
@@ -141,7 +142,7 @@ func exitError(address string, code int32, last string) error {
 	}
 	message := fmt.Sprintf("the installer ended with exit code %d%s", code, exits[code])
 	if last != "" {
-		message += ": " + fault.OneLine(explainText(last))
+		message += ": " + fault.OneLine(machineconfig.ExplainText(last))
 	}
 	return &fault.Error{Kind: kind, Op: op, Message: message + "; " + advice, Remedy: log, Code: fmt.Sprintf("exit %d", code)}
 }

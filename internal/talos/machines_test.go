@@ -11,6 +11,8 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
@@ -45,7 +47,7 @@ func newMachines(t *testing.T, version string, count int, options ...nodetest.Op
 	if strings.HasPrefix(version, "v1.12.") {
 		m.rendered = "v1.13.5" // the oldest contract that is rendered; 1.12 knows all of it
 	}
-	contract, err := talos.Contract(m.rendered)
+	contract, err := talosversion.Contract(m.rendered)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +73,7 @@ func newMachines(t *testing.T, version string, count int, options ...nodetest.Op
 
 func (m *machines) name(i int) string { return "demo-cp-" + string(rune('1'+i)) }
 
-func (m *machines) config(i int, change ...func(*talos.RenderRequest)) secrets.Value {
+func (m *machines) config(i int, change ...func(*machineconfig.RenderRequest)) secrets.Value {
 	m.t.Helper()
 	return render(m.t, m.bundle, m.rendered, m.name(i), change...)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // BootstrapManifests returns the Kubernetes objects that a control plane renders
@@ -40,7 +41,7 @@ func (n *system) BootstrapManifests(ctx context.Context) (secrets.Value, error) 
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	if cfg != nil && stale(list, imagesOf(cfg.Provider()).Proxy) {
+	if cfg != nil && stale(list, machineconfig.ImagesOf(cfg.Provider()).Proxy) {
 		return secrets.Value{}, fault.New(fault.NotYet, op, "%s has not rendered its last config yet", n.address)
 	}
 	manifests := slices.SortedFunc(list.All(), func(a, b *k8s.Manifest) int {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // call makes one call with a deadline and maps its error.
@@ -127,7 +128,7 @@ func (n *system) Try(ctx context.Context, config secrets.Value, back time.Durati
 
 func (n *system) apply(ctx context.Context, config secrets.Value, e effect, req *machine.ApplyConfigurationRequest) error {
 	const op = "apply config"
-	raw, err := plainConfig(config.Reveal())
+	raw, err := machineconfig.PlainConfig(config.Reveal())
 	if err != nil || len(raw) == 0 {
 		return fault.New(fault.Internal, op, "the machine config is empty or cannot be decompressed")
 	}

@@ -13,6 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -20,7 +23,7 @@ import (
 
 func bundle(t *testing.T, contract string) secrets.Value {
 	t.Helper()
-	b, err := talos.NewBundle(contract, time.Now())
+	b, err := pki.NewBundle(contract, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,9 +31,9 @@ func bundle(t *testing.T, contract string) secrets.Value {
 }
 
 // render makes the config of a node in the emulated cloud's private network.
-func render(t *testing.T, b secrets.Value, version, name string, change ...func(*talos.RenderRequest)) secrets.Value {
+func render(t *testing.T, b secrets.Value, version, name string, change ...func(*machineconfig.RenderRequest)) secrets.Value {
 	t.Helper()
-	req := talos.RenderRequest{
+	req := machineconfig.RenderRequest{
 		Bundle: b, Cluster: cluster.Ref{Name: "demo"}, Role: cluster.RoleControlPlane, Group: cluster.ControlPlaneGroup, NodeName: name,
 		Spec: cluster.Spec{
 			Talos: cluster.Talos{Version: version}, Kubernetes: cluster.Kubernetes{Version: "v1.36.3"},
@@ -41,7 +44,7 @@ func render(t *testing.T, b secrets.Value, version, name string, change ...func(
 	for _, c := range change {
 		c(&req)
 	}
-	r, err := talos.Render(req)
+	r, err := machineconfig.Render(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +107,7 @@ func dial(t *testing.T, b secrets.Value, address string) *talos.Node {
 func TestControlPlane(t *testing.T) {
 	for _, version := range []string{"v1.13.5", "v1.14.1"} {
 		t.Run(version, func(t *testing.T) {
-			contract, err := talos.Contract(version)
+			contract, err := talosversion.Contract(version)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -251,7 +254,7 @@ func TestWhoAnswers(t *testing.T) {
 // TestWorker checks what of the config reaches a worker's kubelet.
 func TestWorker(t *testing.T) {
 	for _, version := range []string{"v1.13.5", "v1.14.1"} {
-		contract, err := talos.Contract(version)
+		contract, err := talosversion.Contract(version)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -259,7 +262,7 @@ func TestWorker(t *testing.T) {
 		lab := nodetest.New(t)
 		// A worker's certificate comes from the trustd of a control plane.
 		lab.Boot(lab.Server("demo-cp-1", render(t, b, version, "demo-cp-1").Reveal(), image(version)))
-		data := render(t, b, version, "demo-w-1", func(r *talos.RenderRequest) {
+		data := render(t, b, version, "demo-w-1", func(r *machineconfig.RenderRequest) {
 			r.Role, r.Group = cluster.RoleWorker, "w"
 			r.Spec.NodeGroups = []cluster.NodeGroup{{
 				Name: "w", Labels: map[string]string{"example.com/pool": "w"},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // readVolumes reads what depends on the config of a node: its volumes and its addresses. The status of a volume tells only of the key
@@ -38,7 +39,7 @@ func (r *hardwareReader) readVolumes(ctx context.Context) error {
 	}
 	found, err := listResources[*block.DiscoveredVolume](ctx, r.node, op)
 	r.out.Volumes, r.out.Static = volumesOf(active.Provider(), states, found), StaticAddressesOf(active.Provider())
-	r.out.Failed, r.out.LacksVIPLink = failedVolumes(states), LacksVIPLink(active.Provider(), r.out.Links)
+	r.out.Failed, r.out.LacksVIPLink = failedVolumes(states), machineconfig.LacksVIPLink(active.Provider(), r.out.Links)
 	return err
 }
 
@@ -125,7 +126,7 @@ func KeyType(k config.EncryptionKey) block.EncryptionKeyType {
 
 // StaticAddressesOf returns the addresses that a config gives its links, in both forms.
 func StaticAddressesOf(cfg coreconfig.Provider) (out []netip.Addr) {
-	for _, a := range linkSettingsOf(cfg).static {
+	for _, a := range machineconfig.LinkSettingsOf(cfg).Static {
 		out = append(out, a.Addr())
 	}
 	return out

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
 )
 
@@ -17,11 +17,12 @@ import (
 func TestRefusedCertificate(t *testing.T) {
 	const version = "v1.14.1"
 	old := bundle(t, "v1.14")
-	next, err := talos.RenewSecret(old, "v1.14", cluster.TalosCA, time.Now())
+	next, err := machineconfig.RenewSecret(old, "v1.14", cluster.TalosCA, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger, err := talos.ClientBundle(talos.Versions{Old: old, New: next}, cluster.TalosCA, plan.NewSecret, []plan.SecretVersion{plan.OldSecret})
+	stranger, err := machineconfig.ClientBundle(machineconfig.Versions{Old: old, New: next}, cluster.TalosCA, rotationplan.NewSecret,
+		[]rotationplan.SecretVersion{rotationplan.OldSecret})
 	if err != nil {
 		t.Fatal(err)
 	}

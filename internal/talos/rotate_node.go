@@ -14,11 +14,12 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // Authority returns the certificate of a bundle's authority for Kubernetes or for its aggregator, as PEM.
 func Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error) {
-	b, err := loadBundle(bundle, time.Time{})
+	b, err := pki.LoadBundle(bundle, time.Time{})
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +33,7 @@ func Authority(bundle secrets.Value, name cluster.SecretName) ([]byte, error) {
 // the aggregator's authority a certificate with its key, as PEM, which is valid for minutes.
 func Credential(bundle secrets.Value, name cluster.SecretName, now time.Time) (secrets.Value, error) {
 	op := "make a credential of " + string(name)
-	b, err := loadBundle(bundle, now)
+	b, err := pki.LoadBundle(bundle, now)
 	if err != nil {
 		return secrets.Value{}, err
 	}
@@ -44,7 +45,7 @@ func Credential(bundle secrets.Value, name cluster.SecretName, now time.Time) (s
 		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's CA cannot be read")
 	}
 	pair, err := x509.NewKeyPair(ca, x509.CommonName("front-proxy-client"), // the name that Talos lets API servers accept
-		x509.NotBefore(now.Add(-clockSkew)), x509.NotAfter(now.Add(clockSkew)),
+		x509.NotBefore(now.Add(-pki.ClockSkew)), x509.NotAfter(now.Add(pki.ClockSkew)),
 		x509.KeyUsage(stdx509.KeyUsageDigitalSignature), x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}))
 	if err != nil {
 		return secrets.Value{}, fault.New(fault.Internal, op, "the bundle's CA does not sign it")
@@ -56,7 +57,7 @@ func Credential(bundle secrets.Value, name cluster.SecretName, now time.Time) (s
 // computes it.
 func TokenKey(bundle secrets.Value) (string, error) {
 	const op = "read the service account key"
-	b, err := loadBundle(bundle, time.Time{})
+	b, err := pki.LoadBundle(bundle, time.Time{})
 	if err != nil {
 		return "", err
 	}
@@ -78,7 +79,7 @@ func TokenKey(bundle secrets.Value) (string, error) {
 // KubeletSigned reports whether the authority of a bundle has signed the certificate that the kubelet shows the Kubernetes API. Error: NotYet while
 // the kubelet has none.
 func (n *system) KubeletSigned(ctx context.Context, bundle secrets.Value) (bool, error) {
-	b, err := loadBundle(bundle, time.Time{})
+	b, err := pki.LoadBundle(bundle, time.Time{})
 	if err != nil {
 		return false, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 )
@@ -22,7 +23,7 @@ func TestFacts(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			m := newMachines(t, version, 1)
 			got := m.facts(0)
-			digest, err := talos.Digest(m.config(0))
+			digest, err := machineconfig.Digest(m.config(0))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -32,7 +33,7 @@ func TestFacts(t *testing.T) {
 			if got.Hostname != m.name(0) {
 				t.Errorf("its host name is %q", got.Hostname)
 			}
-			want, err := talos.ReadImages(m.config(0))
+			want, err := machineconfig.ReadImages(m.config(0))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -163,8 +164,8 @@ func TestUpgradeBefore113(t *testing.T) {
 
 // TestApply changes configs with and without a reboot.
 func TestApply(t *testing.T) {
-	patched := func(body string) func(*talos.RenderRequest) {
-		return func(r *talos.RenderRequest) {
+	patched := func(body string) func(*machineconfig.RenderRequest) {
+		return func(r *machineconfig.RenderRequest) {
 			r.Patches = []cluster.Patch{{Field: "spec.talos.patches[0]", Body: []byte(body)}}
 		}
 	}
@@ -179,7 +180,7 @@ func TestApply(t *testing.T) {
 				return func(n *talos.Node) error { return n.Apply(t.Context(), config, staged) }
 			}
 			digest := func(config secrets.Value) string {
-				d, err := talos.Digest(config)
+				d, err := machineconfig.Digest(config)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -190,7 +191,7 @@ func TestApply(t *testing.T) {
 			if got := m.facts(0).ConfigSHA256; got != digest(m.config(0, live)) {
 				t.Error("the applied config is not the running one")
 			}
-			compressed := func(r *talos.RenderRequest) { live(r); r.Gzip = true }
+			compressed := func(r *machineconfig.RenderRequest) { live(r); r.Gzip = true }
 			m.must(0, "apply compressed", apply(m.config(0, compressed), false))
 
 			try := func(back time.Duration) func(*talos.Node) error {
@@ -240,7 +241,7 @@ func TestApply(t *testing.T) {
 				t.Error("the staged config is not in effect after the reboot")
 			}
 
-			m.refused(0, "another type", fault.Invalid, "", apply(render(t, m.bundle, m.rendered, "demo-w-1", func(r *talos.RenderRequest) {
+			m.refused(0, "another type", fault.Invalid, "", apply(render(t, m.bundle, m.rendered, "demo-w-1", func(r *machineconfig.RenderRequest) {
 				r.Role, r.Group = cluster.RoleWorker, "w"
 				r.Spec.NodeGroups = []cluster.NodeGroup{{Name: "w"}}
 			}), false))

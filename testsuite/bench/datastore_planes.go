@@ -26,7 +26,8 @@ import (
 	"github.com/ichor-project/ichor/internal/postgres"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/sqlite"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	talospki "github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/devcloud/kube/pki"
 	pgserver "github.com/ichor-project/ichor/testsuite/postgres"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -89,13 +90,13 @@ func (p *planes) file(name string) string { return filepath.Join(p.dir, name) }
 
 // render makes the machine config, and the certificates that Talos would issue.
 func (p *planes) render() error {
-	bundle, err := talos.NewBundle("v1.13", time.Now())
+	bundle, err := talospki.NewBundle("v1.13", time.Now())
 	if err != nil {
 		return err
 	}
 	spec := cluster.Spec{Datastore: cluster.DatastoreKine, Kine: cluster.Kine{Image: "ichor-kine:bench"}}
 	spec.Talos.Version, spec.Kubernetes.Version, spec.Network.CIDR = "v1.13.5", "v1.34.3", "10.100.0.0/24"
-	p.base, err = talos.RenderBase(talos.RenderRequest{
+	p.base, err = machineconfig.RenderBase(machineconfig.RenderRequest{
 		Bundle: bundle, Cluster: kineOwner, Spec: spec, Endpoint: "https://127.0.0.1:6443", Role: cluster.RoleControlPlane,
 	})
 	if err != nil {
@@ -197,7 +198,8 @@ func (p *planes) startPostgres(ctx context.Context) (err error) {
 // startKine runs the static pod of the machine config, with a folder in place of the machine's root. It returns the egress file.
 func (p *planes) startKine(ctx context.Context) (egress string, err error) {
 	root := p.file(fmt.Sprint("kine-", len(p.kines)))
-	raw, err := talos.WithKine(p.base, talos.Kine{ClusterUID: kineOwner.UID, Image: "ichor-kine:bench", Database: p.database, Generation: p.generation})
+	raw, err := machineconfig.WithKine(p.base,
+		machineconfig.Kine{ClusterUID: kineOwner.UID, Image: "ichor-kine:bench", Database: p.database, Generation: p.generation})
 	if err != nil {
 		return "", err
 	}

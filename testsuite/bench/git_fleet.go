@@ -18,6 +18,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/charts"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
@@ -67,7 +68,7 @@ type followedFleet struct {
 	*system
 	git      *gitserver.Server
 	store    *store.Store
-	src      cluster.GitSource
+	src      gitops.GitSource
 	clusters int
 }
 
@@ -184,14 +185,14 @@ func (f *followedFleet) start(ctx context.Context, repository string) (err error
 		return err
 	}
 	// A paused cluster is read, and not created.
-	f.src = cluster.GitSource{
+	f.src = gitops.GitSource{
 		Name: fleetSource, UID: "bench", Repository: f.git.URL, Branch: "main", Folder: "clusters", Login: "env:FLEET_TOKEN",
 		References: []string{"env:CLOUDSCALE_API_TOKEN"}, URLs: []string{repository + "/"}, Adopt: names, Paused: names,
 	}
 	if err := f.store.Sources().Put(ctx, f.src); err != nil {
 		return err
 	}
-	if err := f.pass(ctx, cluster.FollowWaiting); err != nil {
+	if err := f.pass(ctx, gitops.FollowWaiting); err != nil {
 		return err
 	}
 	groups := make([]api.GroupInput, 0, 2*f.clusters)
@@ -237,7 +238,7 @@ func (f *followedFleet) record(ctx context.Context, planes, workers api.GroupInp
 }
 
 // pass is one run of the source, after which all clusters must have a state.
-func (f *followedFleet) pass(ctx context.Context, want cluster.FollowState) error {
+func (f *followedFleet) pass(ctx context.Context, want gitops.FollowState) error {
 	run, err := f.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: cluster.GitSourceID(fleetSource), TaskQueue: api.TaskQueue},
 		api.TypeFollowSource, api.FollowSourceInput{Source: fleetSource})
 	if err != nil {
@@ -254,7 +255,7 @@ func (f *followedFleet) pass(ctx context.Context, want cluster.FollowState) erro
 	if result.Problem != "" || len(status.Clusters) != f.clusters {
 		return fmt.Errorf("the source has %d clusters: %s", len(status.Clusters), result.Problem)
 	}
-	if i := slices.IndexFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.State != want }); i >= 0 {
+	if i := slices.IndexFunc(status.Clusters, func(c gitops.FollowedCluster) bool { return c.State != want }); i >= 0 {
 		c := status.Clusters[i]
 		return fmt.Errorf("%s is %s, not %s: %s", c.File, c.State, want, c.Message)
 	}
@@ -268,7 +269,7 @@ func (f *followedFleet) follow(ctx context.Context, files map[string]string) (co
 	}
 	pid := f.worker.PID()
 	before, errBefore := processorOfFamily(pid)
-	out, err := watchCost(pid, func() error { return f.pass(ctx, cluster.FollowApproval) })
+	out, err := watchCost(pid, func() error { return f.pass(ctx, gitops.FollowApproval) })
 	out.processor -= before
 	return out, errors.Join(errBefore, err)
 }

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -232,12 +232,13 @@ func (s settings) measurePeer(ctx context.Context, tool, name string) (run peerR
 // buildImage has the factory build the image, as it has for every later cluster. Ichor does that itself before an
 // import; OpenTofu's first import fails.
 func (s *system) buildImage(ctx context.Context, c cluster.Cluster) error {
-	factory := talos.Factory{URL: s.FactoryURL}
+	factory := imagefactory.Factory{URL: s.FactoryURL}
 	schematic, err := factory.EnsureSchematic(ctx, c.Spec.Talos.Extensions)
 	if err != nil {
 		return err
 	}
-	return factory.BuildImage(ctx, factory.AssetURL(schematic, c.Spec.Talos.Version, talos.Target{Platform: "openstack", Arch: "amd64", Format: "qcow2"}))
+	return factory.BuildImage(ctx,
+		factory.AssetURL(schematic, c.Spec.Talos.Version, imagefactory.Target{Platform: "openstack", Arch: "amd64", Format: "qcow2"}))
 }
 
 // takeLap runs a command and waits for its effect, which may come before or after its end.

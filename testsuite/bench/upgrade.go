@@ -19,7 +19,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -175,9 +175,9 @@ func (s settings) measureUpgrade(ctx context.Context, workers int, podStop time.
 	if err != nil {
 		return out, err
 	}
-	if err := sys.upgrade(ctx, workers+1, plan.UpgradeStrategy{
+	if err := sys.upgrade(ctx, workers+1, upgradeplan.UpgradeStrategy{
 		MaxUnavailable: strconv.Itoa(s.window), Stable: cluster.Duration(float64(stable) / s.rollSpeed), SingleControlPlane: true,
-		Groups: []plan.GroupStrategy{{Group: workerGroup, Force: true}},
+		Groups: []upgradeplan.GroupStrategy{{Group: workerGroup, Force: true}},
 	}); err != nil {
 		return out, err
 	}
@@ -217,7 +217,7 @@ func (s *system) upgradedWorkers(ctx context.Context, podStop time.Duration) (no
 }
 
 // upgrade runs RollingUpgrade to its end, or until it is blocked.
-func (s *system) upgrade(ctx context.Context, nodes int, strategy plan.UpgradeStrategy) error {
+func (s *system) upgrade(ctx context.Context, nodes int, strategy upgradeplan.UpgradeStrategy) error {
 	run, err := s.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: cluster.LifecycleID(clusterName), TaskQueue: api.TaskQueue, WorkflowExecutionErrorWhenAlreadyStarted: true,
 	}, api.TypeRollingUpgrade, api.UpgradeInput{

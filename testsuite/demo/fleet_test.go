@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/specfile"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -31,7 +31,7 @@ func TestDemoFleet(t *testing.T) {
 
 // TestFleetWatch requires that each way to begin out of turn is found.
 func TestFleetWatch(t *testing.T) {
-	stages := map[rune]plan.FleetStage{'h': plan.FleetHeld, 'c': plan.FleetChanging, 'd': plan.FleetDone}
+	stages := map[rune]gitops.FleetStage{'h': gitops.FleetHeld, 'c': gitops.FleetChanging, 'd': gitops.FleetDone}
 	for name, test := range map[string]struct {
 		scenes   []string // a letter for each of fleetMembers
 		approved bool

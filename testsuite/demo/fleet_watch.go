@@ -8,8 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 const (
@@ -20,23 +19,23 @@ const (
 
 // fleetScene is the JSON of ichor fleet show.
 type fleetScene struct {
-	Commit   cluster.GitCommit
+	Commit   gitops.GitCommit
 	Since    time.Time
-	Halt     cluster.Halt
-	Waves    []plan.WaveSummary
+	Halt     gitops.Halt
+	Waves    []gitops.WaveSummary
 	Clusters []sceneCluster
 }
 
 type sceneCluster struct {
 	Name, Wave, Detail string
-	Stage              plan.FleetStage
+	Stage              gitops.FleetStage
 }
 
 func (s fleetScene) halted() bool { return s.Halt.Active() }
 
 // awaitsApproval returns the digest of the wave whose approval is due; empty if there is none.
 func (s fleetScene) awaitsApproval() string {
-	if i := slices.IndexFunc(s.Waves, func(w plan.WaveSummary) bool { return w.State == plan.WaveApproval }); i >= 0 {
+	if i := slices.IndexFunc(s.Waves, func(w gitops.WaveSummary) bool { return w.State == gitops.WaveApproval }); i >= 0 {
 		return s.Waves[i].Digest[:12]
 	}
 	return ""
@@ -60,7 +59,7 @@ func (w *fleetWatch) see(s fleetScene) {
 		w.lines = map[string]string{}
 	}
 	for _, c := range s.Clusters {
-		if c.Stage == plan.FleetDone && !slices.Contains(w.done, c.Name) {
+		if c.Stage == gitops.FleetDone && !slices.Contains(w.done, c.Name) {
 			w.done = append(w.done, c.Name)
 		}
 	}
@@ -69,7 +68,7 @@ func (w *fleetWatch) see(s fleetScene) {
 			w.lines[c.Name] = line
 			say(w.started, "%s", line)
 		}
-		if c.Stage == plan.FleetHeld || slices.Contains(w.begun, c.Name) {
+		if c.Stage == gitops.FleetHeld || slices.Contains(w.begun, c.Name) {
 			continue
 		}
 		if why := w.outOfTurn(c); why != "" {
@@ -136,15 +135,15 @@ func (f *fleetDemo) follow(ctx context.Context, w *fleetWatch, done func(fleetSc
 
 // awaitCreated shows the states of the clusters until all exist. New clusters wait for no wave.
 func (f *fleetDemo) awaitCreated(ctx context.Context) error {
-	states := map[string]cluster.FollowState{}
-	_, err := poll(ctx, f, func(v struct{ Status cluster.SourceStatus }) (bool, error) {
+	states := map[string]gitops.FollowState{}
+	_, err := poll(ctx, f, func(v struct{ Status gitops.SourceStatus }) (bool, error) {
 		applied := 0
 		for _, c := range v.Status.Clusters {
 			if states[c.Name] != c.State {
 				states[c.Name] = c.State
 				say(f.started, "%-12s %s", c.Name, c.State)
 			}
-			if c.State == cluster.FollowApplied {
+			if c.State == gitops.FollowApplied {
 				applied++
 			} else if c.State.Settled() {
 				return false, fmt.Errorf("%s is %s: %s", c.File, c.State, c.Message)

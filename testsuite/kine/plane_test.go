@@ -19,7 +19,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -44,10 +45,10 @@ func newPlane(t *testing.T) *plane {
 	dir, err := os.MkdirTemp("", "ichor-kine-*") // the path of a test's folder is too long for a socket
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
-	bundle, err := talos.NewBundle("v1.13", time.Now().Add(-time.Hour))
+	bundle, err := pki.NewBundle("v1.13", time.Now().Add(-time.Hour))
 	must(t, err)
 	p := &plane{t: t, dir: dir, path: tool(t, "ichor-kine")}
-	p.base, err = talos.RenderBase(talos.RenderRequest{
+	p.base, err = machineconfig.RenderBase(machineconfig.RenderRequest{
 		Bundle: bundle, Cluster: demo, Role: cluster.RoleControlPlane, Endpoint: "https://endpoint.invalid:6443",
 		Spec: cluster.Spec{
 			Talos: cluster.Talos{Version: "v1.13.5"}, Kubernetes: cluster.Kubernetes{Version: "v1.36.3"},
@@ -80,7 +81,7 @@ func (p *plane) serving(db secrets.Database) *plane {
 func (p *plane) start(db secrets.Database) {
 	t := p.t
 	t.Helper()
-	config, err := talos.WithKine(p.base, talos.Kine{ClusterUID: demo.UID, Image: "ichor-kine:v1", Database: db, Generation: p.generation})
+	config, err := machineconfig.WithKine(p.base, machineconfig.Kine{ClusterUID: demo.UID, Image: "ichor-kine:v1", Database: db, Generation: p.generation})
 	must(t, err)
 	cfg, err := configloader.NewFromBytes(config.Reveal())
 	must(t, err)

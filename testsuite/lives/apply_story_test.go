@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -32,7 +33,7 @@ func tellApplyStory(t *testing.T, f file, create string, story func(*applyStory)
 			}
 		}()
 		var err error
-		s.spec, _, err = cluster.Decode([]byte(f.String()))
+		s.spec, _, err = decode.Cluster([]byte(f.String()))
 		s.must(err)
 		s.spec.Spec.Updates, s.spec.Spec.NodeGroups[0].Count = nil, new(1)
 		s.command(0, create)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/charts"
 )
 
@@ -66,8 +67,8 @@ func (f *basedFleet) wait(invalid []string) {
 	f.t.Helper()
 	f.await("the commit is followed", func() bool {
 		s, _ := f.source()
-		return s.Commit.ID == f.head && len(s.Clusters) == len(f.names) && !slices.ContainsFunc(s.Clusters, func(c cluster.FollowedCluster) bool {
-			return c.State != map[bool]cluster.FollowState{true: cluster.FollowInvalid, false: cluster.FollowApplied}[slices.Contains(invalid, c.Name)]
+		return s.Commit.ID == f.head && len(s.Clusters) == len(f.names) && !slices.ContainsFunc(s.Clusters, func(c gitops.FollowedCluster) bool {
+			return c.State != map[bool]gitops.FollowState{true: gitops.FollowInvalid, false: gitops.FollowApplied}[slices.Contains(invalid, c.Name)]
 		})
 	})
 }

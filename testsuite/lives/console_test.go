@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/canary"
 	"github.com/ichor-project/ichor/testsuite/people"
 )
@@ -212,7 +212,7 @@ func TestConsoleWithWaves(t *testing.T) {
 		m.wantPage(m.form(m.root, wave, "fleet-approve").send(), http.StatusOK, "Approved: wave all", `id="waves"`)
 		f.awaitRest()
 
-		waits := func() bool { return f.followed("store").State == cluster.FollowApproval }
+		waits := func() bool { return f.followed("store").State == gitops.FollowApproval }
 		f.push("The addon goes.", func(m *member) { m.addon = 0 }, "store")
 		f.await("it waits", waits)
 		m.opens(m.olga, change, "Needs the role admin.")

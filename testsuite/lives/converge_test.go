@@ -9,7 +9,7 @@ import (
 
 	enumspb "go.temporal.io/api/enums/v1"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -90,12 +90,12 @@ func (l *life) help() {
 	switch {
 	case status.Rewritten:
 		l.ichor("source", "resume", fleet, "--commit", l.head)
-	case c.State == cluster.FollowApproval:
+	case c.State == gitops.FollowApproval:
 		l.approveDeletions()
-	case (c.State == cluster.FollowRefused || c.State == cluster.FollowWaiting) && l.lastGood() != l.file:
+	case (c.State == gitops.FollowRefused || c.State == gitops.FollowWaiting) && l.lastGood() != l.file:
 		// Nodes have got a newer version since the revert was written.
 		l.deliver(l.lastGood())
-	case c.State == cluster.FollowStopped, c.State == cluster.FollowFailed:
+	case c.State == gitops.FollowStopped, c.State == gitops.FollowFailed:
 		l.resumeCluster()
 	case l.busy() && (source == "" || f == l.file):
 		l.try("resume", demo)
@@ -165,7 +165,7 @@ func (l *life) arrived() bool {
 		return l.seen.applying.Equal(run.Started) && l.isMet(run)
 	}
 	status, c := l.source()
-	if l.busy() || status.Commit.ID != l.head || c.State != cluster.FollowApplied {
+	if l.busy() || status.Commit.ID != l.head || c.State != gitops.FollowApplied {
 		return false
 	}
 	if source, f := l.origin(run); source == fleet && f == l.file && !l.isMet(run) {

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/advice"
 )
 
@@ -69,8 +69,8 @@ func (e export) wantRegenerated(t *testing.T, configs int) {
 	}
 	files, _ := filepath.Glob(filepath.Join(e.Folder, "nodes", "*"))
 	for _, file := range files {
-		want, _ := talos.Digest(secrets.NewValue([]byte(e.read(t, "nodes/"+filepath.Base(file)))))
-		if got, err := talos.Digest(secrets.NewValue([]byte(e.read(t, "generated/"+filepath.Base(file))))); err != nil || got != want {
+		want, _ := machineconfig.Digest(secrets.NewValue([]byte(e.read(t, "nodes/"+filepath.Base(file)))))
+		if got, err := machineconfig.Digest(secrets.NewValue([]byte(e.read(t, "generated/"+filepath.Base(file))))); err != nil || got != want {
 			t.Errorf("talosctl generates another %s: %v", filepath.Base(file), err)
 		}
 	}

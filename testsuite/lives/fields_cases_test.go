@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -235,7 +235,7 @@ func nodeCases() []fieldCase {
 		{
 			field: "kine.url", flags: kine, to: "env:OTHER_URL", undo: world.InConfig, drift: otherConfig,
 			has: onAll(planes, func(_ *initial, m world.Machine) bool {
-				k, err := talos.KineOf(secrets.NewValue([]byte(m.Config)))
+				k, err := machineconfig.KineOf(secrets.NewValue([]byte(m.Config)))
 				return err == nil && strings.Contains(k.Database.URL.RevealString(), "connect_timeout=17")
 			}),
 			prepare: func(s *initial) {

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -181,11 +182,11 @@ func (s *initial) wantNoDrift() {
 func (s *initial) correctsDrift(text string) plan.Check {
 	s.t.Helper()
 	found := s.drift().Differences
-	i := slices.IndexFunc(found, func(d plan.Difference) bool { return strings.Contains(d.String(), text) })
+	i := slices.IndexFunc(found, func(d driftplan.Difference) bool { return strings.Contains(d.String(), text) })
 	if i < 0 {
 		s.t.Fatalf("the drift is %v, want %q", found, text)
 	}
-	advice := string(plan.CurrentAdvice(found[i].Remedy))
+	advice := string(driftplan.CurrentAdvice(found[i].Remedy))
 	if _, command, ok := strings.Cut(advice, "ichor "); ok {
 		s.exits(0, strings.Replace(command, "apply -f "+remedy.File, applyInitial, 1))
 	} else {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 )
@@ -20,7 +20,7 @@ func TestFleetCommands(t *testing.T) {
 			volumes{life: f.life}.with("", code, command, want...)
 		}
 		digest := func() string {
-			var shown struct{ Waves []plan.WaveSummary }
+			var shown struct{ Waves []gitops.WaveSummary }
 			f.must(json.Unmarshal([]byte(f.run("fleet", "show", fleet, "-o", "json").out), &shown))
 			return shown.Waves[1].Digest[:12]
 		}

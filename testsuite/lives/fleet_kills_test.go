@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -191,7 +191,7 @@ func TestFleetIsKilledAtEachStep(t *testing.T) {
 			}
 			f.await("the upgrade of b is under way", func() bool { return upgraded() == 1 })
 			f.ichor("fleet", "pause", fleet, "--timeout", "1h")
-			f.await("the upgrade is paused", func() bool { return f.followed("b").Turn.Pause == cluster.HaltPauseMade })
+			f.await("the upgrade is paused", func() bool { return f.followed("b").Turn.Pause == gitops.HaltPauseMade })
 		})
 		runs := f.wantBegun("a", "b")
 		if after := runs[1].Started.Sub(runs[0].Closed); after < soak {

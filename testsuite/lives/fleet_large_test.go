@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -32,14 +32,14 @@ func TestLargeFleet(t *testing.T) {
 	}
 	members := map[string]*member{
 		"first": {env: "test", own: "spec: {}"}, lost: {env: "test", own: "spec: {}"},
-		old: {env: "prod", own: "spec: {kubernetes: {version: " + plan.NewestKubernetes(34) + "}}"},
+		old: {env: "prod", own: "spec: {kubernetes: {version: " + outdated.NewestKubernetes(34) + "}}"},
 	}
 	for i := len(members); i < count; i++ {
 		members[fmt.Sprintf("shop%03d", i)] = &member{env: "prod", own: "spec: {}"}
 	}
 	base := func(sysctl int) string {
 		_, spec, _ := strings.Cut(member{talos: len(talosVersions) - 1, sysctl: sysctl}.text(""), "spec:")
-		return baseHead + "spec:" + strings.Replace(spec, kubernetesVersions[0], plan.NewestKubernetes(36), 1)
+		return baseHead + "spec:" + strings.Replace(spec, kubernetesVersions[0], outdated.NewestKubernetes(36), 1)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2026, time.December, 1, 0, 0, 0, 0, time.UTC))) // the support of v1.34 has ended

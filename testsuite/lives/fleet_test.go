@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
@@ -151,7 +151,7 @@ func (f *fleetLife) push(what string, change func(*member), names ...string) {
 	}
 }
 
-func (f *fleetLife) status() cluster.SourceStatus {
+func (f *fleetLife) status() gitops.SourceStatus {
 	src, err := f.world.Observed().Sources().Get(f.t.Context(), fleet)
 	f.must(err)
 	status, err := f.world.Observed().Sources().Status(f.t.Context(), src)
@@ -159,15 +159,15 @@ func (f *fleetLife) status() cluster.SourceStatus {
 	return status
 }
 
-func (f *fleetLife) followed(name string) cluster.FollowedCluster {
+func (f *fleetLife) followed(name string) gitops.FollowedCluster {
 	all := f.status().Clusters
-	return all[slices.IndexFunc(all, func(c cluster.FollowedCluster) bool { return c.Name == name })]
+	return all[slices.IndexFunc(all, func(c gitops.FollowedCluster) bool { return c.Name == name })]
 }
 
 // stages has a word for each cluster, in the order of their names: why it is held, or its stage in the fleet rollout, or its state.
 func (f *fleetLife) stages() string {
 	status, stage := f.status(), map[string]string{}
-	for _, w := range plan.SummariseWaves(status, time.Now()) {
+	for _, w := range gitops.SummariseWaves(status, time.Now()) {
 		for _, c := range w.Clusters {
 			stage[c.Name] = string(c.Stage)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -139,7 +140,7 @@ func TestFleetStopsAtTheCanary(t *testing.T) {
 		answers(world.Samples(0))
 		f.push("The version is reverted.", func(m *member) { m.talos-- })
 		f.reaches("stuck applied")
-		if c := f.followed("a"); c.State != cluster.FollowRefused || !strings.Contains(c.Message, "set spec.talos.version to "+talosVersions[1]) {
+		if c := f.followed("a"); c.State != gitops.FollowRefused || !strings.Contains(c.Message, "set spec.talos.version to "+talosVersions[1]) {
 			f.t.Fatalf("%s: %s", c.State, c.Message)
 		}
 		f.push("The canary's file gets the version that it has.", raiseTalos, "a")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // gitShop is a second cluster of the source. It has no worker nodes.
@@ -30,7 +30,7 @@ func TestGitFleet(t *testing.T) {
 		l.ichor("source", "add", fleet, "--repository", l.world.Repository(gitProject).URL, "--folder", "clusters", "--every", "1m", "--adopt", demo,
 			"--allow", "env:TOKEN", "--allow-url", "https://charts.invalid/", "--status-token", "env:STATUS", "--status-api", gitAPI)
 		l.followed = true
-		g.follows(cluster.FollowApplied, "success", demo, gitShop)
+		g.follows(gitops.FollowApplied, "success", demo, gitShop)
 
 		before, resources := l.world.Machines(), l.world.Resources()
 		g.otherRepositories()
@@ -57,11 +57,11 @@ func (g *gitFleet) push(files map[string]string) {
 }
 
 // follows waits until clusters have a state at the newest commit, which has a status for them and for no others.
-func (g *gitFleet) follows(state cluster.FollowState, status string, clusters ...string) {
+func (g *gitFleet) follows(state gitops.FollowState, status string, clusters ...string) {
 	g.t.Helper()
 	g.await(strings.Join(clusters, ", ")+" "+string(state)+" with the status "+status, func() bool {
 		s, _ := g.source()
-		have := slices.DeleteFunc(s.Clusters, func(c cluster.FollowedCluster) bool { return c.State != state || !slices.Contains(clusters, c.Name) })
+		have := slices.DeleteFunc(s.Clusters, func(c gitops.FollowedCluster) bool { return c.State != state || !slices.Contains(clusters, c.Name) })
 		return s.Commit.ID == g.head && len(have) == len(clusters) && g.statuses.show(g.head, status, clusters)
 	})
 }
@@ -75,12 +75,12 @@ func (g *gitFleet) otherRepositories() {
 			strings.Repeat("a", 64) + "}}]\n"
 	}
 	g.push(files)
-	g.follows(cluster.FollowInvalid, "failure", demo, gitShop)
+	g.follows(gitops.FollowInvalid, "failure", demo, gitShop)
 	g.with("", 0, "source show fleet", "spec.addons[0].chart.repository",
 		"is a URL that specs from here may not refer to; Ichor's administrator can allow it",
 		"it leads to https://registry.invalid/, which is not allowed; Ichor's administrator can allow it")
 	g.push(g.files())
-	g.follows(cluster.FollowApplied, "success", demo, gitShop)
+	g.follows(gitops.FollowApplied, "success", demo, gitShop)
 }
 
 func (g *gitFleet) emptiedFolder() {
@@ -90,9 +90,9 @@ func (g *gitFleet) emptiedFolder() {
 		moved[strings.Replace(path, "clusters", "elsewhere", 1)] = text
 	}
 	g.push(moved)
-	g.follows(cluster.FollowMissing, "failure", demo, gitShop)
+	g.follows(gitops.FollowMissing, "failure", demo, gitShop)
 	g.push(g.files())
-	g.follows(cluster.FollowApplied, "success", demo, gitShop)
+	g.follows(gitops.FollowApplied, "success", demo, gitShop)
 }
 
 func (g *gitFleet) wrongBranch() {
@@ -105,7 +105,7 @@ func (g *gitFleet) wrongBranch() {
 	g.with("", 0, "source show fleet", "problem:")
 	g.ichor("source", "add", fleet, "--branch", "main")
 	g.await("the branch is followed again", func() bool { return !unreachable() })
-	g.follows(cluster.FollowApplied, "success", demo, gitShop)
+	g.follows(gitops.FollowApplied, "success", demo, gitShop)
 }
 
 // upgradedByHand upgrades a cluster beyond its file. A newer commit with the old version is refused, and lowers nothing.
@@ -123,12 +123,12 @@ func (g *gitFleet) upgradedByHand() {
 	g.with("", 0, "upgrade shop --single-control-plane --talos "+talosVersions[1]+" --strategy "+strategy, "1 node was upgraded")
 	g.shop.max++
 	g.push(g.files())
-	g.follows(cluster.FollowRefused, "failure", gitShop)
+	g.follows(gitops.FollowRefused, "failure", gitShop)
 	g.with("", 0, "source show fleet", "spec.talos.version is "+talosVersions[0])
 	wantUpgraded()
 	g.shop.talos = 1
 	g.push(g.files())
-	g.follows(cluster.FollowApplied, "success", gitShop)
+	g.follows(gitops.FollowApplied, "success", gitShop)
 	wantUpgraded()
 }
 
@@ -137,10 +137,10 @@ func (g *gitFleet) removedGroup() {
 	node := g.names(batch)[0]
 	g.file.batch = false
 	g.push(g.files())
-	g.follows(cluster.FollowApproval, "pending", demo)
+	g.follows(gitops.FollowApproval, "pending", demo)
 	g.wantServing(batch, node)
 	g.consent(g.file)
 	g.with("", 0, "approve demo", "Approved", batch)
-	g.follows(cluster.FollowApplied, "success", demo)
+	g.follows(gitops.FollowApplied, "success", demo)
 	g.wantServing(batch)
 }

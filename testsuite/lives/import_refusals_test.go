@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/importer"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -42,8 +42,8 @@ func (a altered) Facts(ctx context.Context, bundle secrets.Value, address string
 		a.facts(&f)
 	}
 	if address == addressOfNode2 && a.from != "" {
-		config, _ := a.Config(ctx, bundle, address) // it has answered
-		f.ConfigSHA256, _ = talos.Digest(config)    // an unknown document has none
+		config, _ := a.Config(ctx, bundle, address)      // it has answered
+		f.ConfigSHA256, _ = machineconfig.Digest(config) // an unknown document has none
 	}
 	return f, err
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -107,7 +107,7 @@ func (l *moving) having(tag string) (n int) {
 	want, err := secrets.ParseDatabase(secrets.NewValue([]byte(l.url)), secrets.Value{})
 	l.must(err)
 	for _, m := range l.machines(planes) {
-		k, err := talos.KineOf(secrets.NewValue([]byte(m.Config)))
+		k, err := machineconfig.KineOf(secrets.NewValue([]byte(m.Config)))
 		l.must(err)
 		n += when(m.NextConfig == m.Config && k.Database.Equal(want) && strings.HasSuffix(k.Image, ":"+tag), 1)
 	}

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -132,7 +133,7 @@ func (l labelled) throughTemporal() {
 
 func (l labelled) fromGit() {
 	repository := l.world.Repository(gitProject)
-	commit := func(labels string, state cluster.FollowState) {
+	commit := func(labels string, state gitops.FollowState) {
 		l.t.Helper()
 		head := repository.Commit(map[string]string{"demo.yaml": l.spec(labels)})
 		l.until("the cluster is "+string(state), func() bool {
@@ -143,19 +144,19 @@ func (l labelled) fromGit() {
 	repository.Commit(map[string]string{"demo.yaml": l.spec("")})
 	l.ichor("source", "add", fleet, "--repository", repository.URL, "--every", "1m", "--allow", "env:TOKEN")
 	l.followed = true
-	commit("env: foreign", cluster.FollowRefused)
+	commit("env: foreign", gitops.FollowRefused)
 	l.has("published", 4)
 	l.ichor("source", "add", fleet, "--adopt", demo)
-	commit("env: adopted", cluster.FollowApplied)
+	commit("env: adopted", gitops.FollowApplied)
 	l.has("adopted", 5)
-	commit("env: edited", cluster.FollowApplied)
+	commit("env: edited", gitops.FollowApplied)
 	l.has("edited", 5)
-	commit("env: 'not valid'", cluster.FollowInvalid)
+	commit("env: 'not valid'", gitops.FollowInvalid)
 	l.has("edited", 5)
 
 	l.ichor("source", "pause", fleet, "--cluster", demo)
 	l.file.max++
-	commit("env: paused", cluster.FollowWaiting)
+	commit("env: paused", gitops.FollowWaiting)
 	l.has("paused", 5)
 	l.types("", 1, "list --behind", "demo.yaml of source fleet is not applied (waiting)", "Kubernetes v1.35.2 has the newer patch",
 		"unknown for demo: the releases of Talos", "behind: 1 cluster")

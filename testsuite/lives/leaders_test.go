@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 const (
-	manager   = plan.ComponentControllerManager
-	scheduler = plan.ComponentScheduler
+	manager   = upgradeplan.ComponentControllerManager
+	scheduler = upgradeplan.ComponentScheduler
 	// harmful is a valid flag of the controller manager, on which these tests let it exit.
 	harmful = "concurrent-gc-syncs"
 )

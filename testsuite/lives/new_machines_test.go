@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -104,9 +104,9 @@ func TestPatchReplacesMachines(t *testing.T) {
 	tellOfVolumes(t, file{planes: 1, max: 3}, func(v volumes) {
 		text := withEncryption(v.file)
 		v.with(text, 0, "plan -f -", "replaces 1 machine: "+v.machines(planes)[0].Name, "replaces 2 machines: ", v.machines(workers)[1].Name,
-			"new machine  machine.systemDiskEncryption.ephemeral.provider", plan.DataIsLost)
-		v.with(text, 2, "apply -f -", "It replaces machines: "+plan.DataIsLost, "--yes")
-		v.with(text, 2, "upgrade demo -f -", "replace machines of the control planes, node group worker", plan.DataIsLost, "--yes")
+			"new machine  machine.systemDiskEncryption.ephemeral.provider", driftplan.DataIsLost)
+		v.with(text, 2, "apply -f -", "It replaces machines: "+driftplan.DataIsLost, "--yes")
+		v.with(text, 2, "upgrade demo -f -", "replace machines of the control planes, node group worker", driftplan.DataIsLost, "--yes")
 		v.apply(text, 3)
 		v.apply(text, 0)
 
@@ -120,7 +120,7 @@ func TestCancelledPatchReplacesWhatIsLeft(t *testing.T) {
 	tellOfVolumes(t, file{planes: 3, max: 3}, func(v volumes) {
 		text := withEncryption(v.file)
 		made := v.cancelAfterOne(text)
-		v.with("", 1, "status demo --drift", "needs a new machine for machine.systemDiskEncryption", string(plan.RemedyApply))
+		v.with("", 1, "status demo --drift", "needs a new machine for machine.systemDiskEncryption", string(driftplan.RemedyApply))
 		v.with(text, 2, "apply -f -", "It replaces machines")
 		v.with("", 0, "rotate demo talos-ca --yes --detach")
 		v.watch(v.idle)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -86,7 +87,7 @@ func (l *life) lostGroups() []string {
 }
 
 // source returns what fleet has found, and the state of the cluster in it.
-func (l *life) source() (status cluster.SourceStatus, c cluster.FollowedCluster) {
+func (l *life) source() (status gitops.SourceStatus, c gitops.FollowedCluster) {
 	if !l.followed {
 		return status, c
 	}
@@ -100,7 +101,7 @@ func (l *life) source() (status cluster.SourceStatus, c cluster.FollowedCluster)
 	return status, c
 }
 
-func (l *life) state() cluster.FollowState {
+func (l *life) state() gitops.FollowState {
 	_, c := l.source()
 	return c.State
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/advice"
 )
 
@@ -18,7 +18,7 @@ import (
 type agedConfigs struct{ activities.MachineConfigs }
 
 func (agedConfigs) NewBundle(contract string) (secrets.Value, error) {
-	return talos.NewBundle(contract, time.Now().Add(-(3650-21)*24*time.Hour))
+	return pki.NewBundle(contract, time.Now().Add(-(3650-21)*24*time.Hour))
 }
 
 // answersYes is a person who confirms what a command asks.

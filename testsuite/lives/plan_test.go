@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -54,8 +57,8 @@ type planned struct {
 	Changes []plan.FieldChange
 	Configs []cluster.GroupConfig
 	Removes []string
-	Stages  []plan.StagePlan
-	Drift   []plan.Difference
+	Stages  []upgradeplan.StagePlan
+	Drift   []driftplan.Difference
 }
 
 // plan runs ichor plan for the newest file.
@@ -68,14 +71,14 @@ func (l *life) plan() *forecast {
 	}
 	out.owed = l.returning() + len(slices.DeleteFunc(l.machines(workers), func(m world.Machine) bool { return m.Ready || m.Flavor == flavors[l.file.flavor] }))
 	out.code, out.exact = a.code, l.steady && out.owed == 0 || len(p.Create) > 0
-	out.early = slices.ContainsFunc(p.Drift, func(d plan.Difference) bool { return d.Early })
+	out.early = slices.ContainsFunc(p.Drift, func(d driftplan.Difference) bool { return d.Early })
 	out.effects, out.removes = l.effectsOf(p), p.Removes
 	for _, c := range p.Configs {
 		out.reboots[c.Group] = c.Reboots
 	}
 	for _, s := range p.Stages {
 		for _, n := range s.Nodes {
-			out.reboots[n.Group] = out.reboots[n.Group] || s.Kind == plan.StageTalos || n.Reboots
+			out.reboots[n.Group] = out.reboots[n.Group] || s.Kind == upgradeplan.StageTalos || n.Reboots
 		}
 	}
 	for _, d := range p.Drift {
@@ -130,10 +133,10 @@ func (l *life) checkForecast() {
 		l.forecast = l.plan()
 	case f.exact && !f.refused():
 		status, c := l.source()
-		if status.Commit.ID == l.head && (c.State == cluster.FollowRefused || c.State == cluster.FollowInvalid) {
+		if status.Commit.ID == l.head && (c.State == gitops.FollowRefused || c.State == gitops.FollowInvalid) {
 			l.t.Fatalf("the source refuses a file that its plan accepts: %s", c.Message)
 		}
-		if c.Commit == l.head && c.State == cluster.FollowApproval && !slices.Equal(c.Removes, f.removes) {
+		if c.Commit == l.head && c.State == gitops.FollowApproval && !slices.Equal(c.Removes, f.removes) {
 			l.t.Fatalf("the source asks to delete %v, and the plan names %v", c.Removes, f.removes)
 		}
 		if run := l.latest(); !run.Started.Before(f.at) && l.wasRefused(run) && len(l.ownEvents()) == f.events && !l.away {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preview"
 )
@@ -88,7 +88,7 @@ func (m *team) comparePreviews(seen map[string]int) {
 	}
 	seen["removals"]++
 	m.ichor("source", "resume", fleet, "--cluster", demo)
-	m.await("the source asks for an approval", func() bool { return m.state() == cluster.FollowApproval })
+	m.await("the source asks for an approval", func() bool { return m.state() == gitops.FollowApproval })
 	_, c := m.source()
 	shown := removesOf.FindStringSubmatch(m.opens(m.root, page, `id="removes"`))[1]
 	if !slices.Equal(c.Removes, p.Removes) || shown != strings.Join(p.Removes, ", ") {

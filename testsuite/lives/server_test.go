@@ -24,6 +24,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/credentials"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/testsuite/canary"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
@@ -385,7 +386,7 @@ func TestServerApprovesDeletions(t *testing.T) {
 	inFleet(t, time.Time{}, wavesFile("{name: all, soak: 0s}"), map[string]*member{"store": {env: "test", addon: 1}}, func(f *fleetLife) {
 		m := newTeam(f.life, "labels: {env: test}")
 		shown := func() string {
-			f.await("it waits", func() bool { return f.followed("store").State == cluster.FollowApproval })
+			f.await("it waits", func() bool { return f.followed("store").State == gitops.FollowApproval })
 			seen := people.Read[ops.SourceView](m.root, "source", `{"source": "fleet"}`).Actions[0].Seen
 			return fmt.Sprintf(`{"cluster": "store", "seen": {"commit": %q, "digest": %q}}`, seen.Commit, seen.Digest)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 )
@@ -30,9 +31,9 @@ func TestAdviceOfSources(t *testing.T) {
 		l.file.batch, l.forecast = false, nil
 		l.commit(repository.ForcePush)
 		advice.Follow(t, p, "if that commit is correct", remedy.AcceptCommit(fleet, l.head))
-		l.await("the deletion waits", func() bool { return l.state() == cluster.FollowApproval })
+		l.await("the deletion waits", func() bool { return l.state() == gitops.FollowApproval })
 		l.consent(l.file)
-		advice.Follow(t, p, "deletes parts of the cluster", remedy.ApproveCommit(demo, cluster.GitCommit{ID: l.head}.Short()))
+		advice.Follow(t, p, "deletes parts of the cluster", remedy.ApproveCommit(demo, gitops.GitCommit{ID: l.head}.Short()))
 		l.await("the group is deleted", func() bool { return len(l.machines(batch)) == 0 })
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -104,7 +105,7 @@ func (l *life) resume() {
 
 func (l *life) approveStage() {
 	l.say("What waits is approved.")
-	if _, c := l.source(); c.State == cluster.FollowApproval {
+	if _, c := l.source(); c.State == gitops.FollowApproval {
 		l.consent(l.commits[c.Commit])
 	}
 	l.try("approve", demo)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -25,10 +26,11 @@ func (l *life) componentExits() {
 	}
 	former, f := l.file, l.file
 	exit := components.Exit{
-		Component: oneOf(l, plan.ComponentAPIServer, plan.ComponentControllerManager, plan.ComponentScheduler, plan.ComponentKubelet),
-		Setting:   f.settings(planes)[0],
+		Component: oneOf(l, upgradeplan.ComponentAPIServer, upgradeplan.ComponentControllerManager, upgradeplan.ComponentScheduler,
+			upgradeplan.ComponentKubelet),
+		Setting: f.settings(planes)[0],
 	}
-	if exit.Component == plan.ComponentControllerManager || exit.Component == plan.ComponentScheduler {
+	if exit.Component == upgradeplan.ComponentControllerManager || exit.Component == upgradeplan.ComponentScheduler {
 		exit.AsLeader = oneOf(l, true, false)
 	}
 	if f.talos+1 == len(talosVersions) || f.kubernetes+1 < len(kubernetesVersions) && oneOf(l, true, false) {
@@ -100,7 +102,7 @@ func (l *life) wantNoExit() {
 			l.t.Fatalf("on %s these have exited: %s", m.Name, m.Exited)
 		}
 	}
-	for _, component := range []string{plan.ComponentControllerManager, plan.ComponentScheduler} {
+	for _, component := range []string{upgradeplan.ComponentControllerManager, upgradeplan.ComponentScheduler} {
 		if !l.within(time.Minute, func() bool { return l.world.Leader(demo, component) != "" }) {
 			l.t.Fatalf("%s has no leader", component)
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/charts"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -123,7 +123,7 @@ func (l *life) attend() {
 
 // disrupt delivers a file, and agrees to its deletions.
 func (l *life) disrupt(f file) {
-	if l.deliver(f); l.state() == cluster.FollowApproval {
+	if l.deliver(f); l.state() == gitops.FollowApproval {
 		l.approveDeletions()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -33,7 +34,7 @@ var steps = []step{
 	{func(l *life) int { return when(!l.followed, 2) }, (*life).editInHaste},
 	{always(2), (*life).scale},
 
-	{func(l *life) int { return when(l.state() == cluster.FollowApproval, 30) }, (*life).approveDeletions},
+	{func(l *life) int { return when(l.state() == gitops.FollowApproval, 30) }, (*life).approveDeletions},
 	{func(l *life) int { return when(l.followed, 1) }, (*life).forcePush},
 	{func(l *life) int { return when(l.followed, 1) }, (*life).pauseSource},
 	{func(l *life) int { return when(l.followed, 1+when(l.stopped != nil, 15)) }, (*life).disturbSource},

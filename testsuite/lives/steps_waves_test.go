@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -104,19 +104,19 @@ func (w *drawnWaves) commit(push func(map[string]string) string, files map[strin
 	return id
 }
 
-func (w *drawnWaves) status() cluster.SourceStatus {
+func (w *drawnWaves) status() gitops.SourceStatus {
 	status, _ := w.source()
 	return status
 }
 
-func (w *drawnWaves) halt() cluster.Halt { return w.status().Fleet.Halt }
+func (w *drawnWaves) halt() gitops.Halt { return w.status().Fleet.Halt }
 
 func (w *drawnWaves) underway() bool { return !w.status().Fleet.Since.IsZero() }
 
 // held returns the clusters that are held, for one of some reasons or for any.
-func (w *drawnWaves) held(reasons ...cluster.HoldReason) (names []string) {
+func (w *drawnWaves) held(reasons ...gitops.HoldReason) (names []string) {
 	for _, c := range w.status().Clusters {
-		if c.State == cluster.FollowHeld && (len(reasons) == 0 || slices.Contains(reasons, c.Turn.Reason)) {
+		if c.State == gitops.FollowHeld && (len(reasons) == 0 || slices.Contains(reasons, c.Turn.Reason)) {
 			names = append(names, c.Name)
 		}
 	}
@@ -124,8 +124,8 @@ func (w *drawnWaves) held(reasons ...cluster.HoldReason) (names []string) {
 }
 
 func (w *drawnWaves) lacksApproval() bool {
-	return slices.ContainsFunc(w.status().Clusters, func(c cluster.FollowedCluster) bool {
-		return c.State == cluster.FollowHeld && c.Wave == lastWave && c.Turn.Approved == ""
+	return slices.ContainsFunc(w.status().Clusters, func(c gitops.FollowedCluster) bool {
+		return c.State == gitops.FollowHeld && c.Wave == lastWave && c.Turn.Approved == ""
 	})
 }
 
@@ -238,15 +238,15 @@ func (w *drawnWaves) help() {
 	if h := w.halt(); h.Active() && !h.Mending {
 		w.resumeFleet()
 	}
-	if len(w.held(cluster.HoldApproval)) > 0 {
+	if len(w.held(gitops.HoldApproval)) > 0 {
 		w.approveWave()
 	}
 	for _, c := range w.status().Clusters {
-		if c.Turn.Reason == cluster.HoldGates || c.Turn.Skipped && (c.State == cluster.FollowHeld || c.State == cluster.FollowApplying) {
+		if c.Turn.Reason == gitops.HoldGates || c.Turn.Skipped && (c.State == gitops.FollowHeld || c.State == gitops.FollowApplying) {
 			w.release(c.Name)
 		}
 	}
-	if slices.Contains(w.held(cluster.HoldBusy), demo) && w.idle() && w.record().Pause.Active() {
+	if slices.Contains(w.held(gitops.HoldBusy), demo) && w.idle() && w.record().Pause.Active() {
 		w.ichor("resume", demo)
 	}
 }
@@ -260,7 +260,7 @@ func (w *drawnWaves) finish() {
 		w.help()
 		s := w.status()
 		return s.Commit.ID == w.head && s.Fleet.Since.IsZero() && !s.Fleet.Halt.Active() &&
-			!slices.ContainsFunc(s.Clusters, func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplied })
+			!slices.ContainsFunc(s.Clusters, func(c gitops.FollowedCluster) bool { return c.State != gitops.FollowApplied })
 	})
 	for _, m := range w.world.Machines() {
 		own := m.Cluster.Name == demo || strings.Contains(m.Config, fmt.Sprint(262144+w.own[m.Cluster.Name]))

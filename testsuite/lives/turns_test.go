@@ -8,7 +8,7 @@ import (
 
 	enumspb "go.temporal.io/api/enums/v1"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -49,7 +49,7 @@ type turns struct {
 	known int
 	halts []halt
 	// shown is the halt that the source showed at the last check.
-	shown cluster.Halt
+	shown gitops.Halt
 
 	approvedBases map[shared]bool
 	released      map[string]wanted
@@ -109,7 +109,7 @@ func (w *drawnWaves) haltBy(failed string) {
 
 func (w *drawnWaves) endHalts() {
 	w.check()
-	w.halts, w.shown = nil, cluster.Halt{}
+	w.halts, w.shown = nil, gitops.Halt{}
 }
 
 func (w *drawnWaves) lastStart(name string) *start { return w.starts[name][len(w.starts[name])-1] }
@@ -197,7 +197,7 @@ func (w *drawnWaves) noteEnd(workflowID string, s *start, status enumspb.Workflo
 }
 
 // judgeStart says what forbids a start; it is empty if nothing does. shown is the halt that the source showed before it.
-func (w *drawnWaves) judgeStart(name string, s *start, shown cluster.Halt) string {
+func (w *drawnWaves) judgeStart(name string, s *start, shown gitops.Halt) string {
 	earlier := w.starts[name]
 	if len(earlier) == 0 || w.released[name] == s.wanted {
 		return ""

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -71,7 +71,7 @@ func (u *upgradeStory) twoWorkersServe() {
 }
 
 func (u *upgradeStory) leaveDuringPulls() {
-	in := api.UpgradeInput{Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}
+	in := api.UpgradeInput{Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}
 	in.KubernetesVersion = kubernetesVersions[1]
 	u.start(in)
 	u.schedules("PullComponentImages", u.second)

@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -53,7 +53,7 @@ func (u *upgradeStory) stuckBudget() {
 	u.start(in)
 	stages := u.done().Plan.Stages
 	if len(stages) != 1 || !slices.EqualFunc(stages[0].Nodes, []string{u.plane, u.first, u.second},
-		func(n plan.RolloutNode, name string) bool { return n.Name == name }) {
+		func(n upgradeplan.RolloutNode, name string) bool { return n.Name == name }) {
 		u.t.Fatalf("the plan has the stages %+v", stages)
 	}
 	u.wantBoots()
@@ -64,7 +64,7 @@ func (u *upgradeStory) silentRollback() {
 	u.world.FallBack(u.first)
 	u.start(upgradeTo("intel-ucode"))
 	nodes := u.blocked(u.first, "old slot").Nodes
-	if !slices.ContainsFunc(nodes, func(n api.NodeRoll) bool { return n.Name == u.second && n.State == plan.RolloutPending }) {
+	if !slices.ContainsFunc(nodes, func(n api.NodeRoll) bool { return n.Name == u.second && n.State == upgradeplan.RolloutPending }) {
 		u.t.Fatalf("%s does not wait although the node before fell back: %+v", u.second, nodes)
 	}
 	u.wantReleased()
@@ -98,7 +98,7 @@ func (u *upgradeStory) cancelAtEveryPhase() {
 	in := upgradeTo("qemu-guest-agent")
 	in.KubernetesVersion = kubernetesVersions[0]
 	asking := in
-	asking.Strategy.Approve = plan.ApproveStage
+	asking.Strategy.Approve = upgradeplan.ApproveStage
 
 	u.start(asking)
 	u.asked("extensions")

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -21,7 +21,7 @@ func TestNodeOfALostGroupIsNotSkipped(t *testing.T) {
 		l.must(l.client.TerminateWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", "by a person"))
 		l.soon("the change is blocked", func() bool { return l.progress().Blocked != "" })
 		nodes := l.progress().Nodes
-		if last := nodes[len(nodes)-1]; last.State != plan.RolloutFailed || !strings.Contains(last.Note, "does not run") {
+		if last := nodes[len(nodes)-1]; last.State != upgradeplan.RolloutFailed || !strings.Contains(last.Note, "does not run") {
 			l.t.Fatalf("%s is %s: %s", last.Name, last.State, last.Note)
 		}
 		l.cancel()

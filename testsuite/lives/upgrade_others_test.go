@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -41,7 +41,7 @@ func (u *upgradeStory) newNodesAreNotOutdated() {
 		u.must(u.client.SignalWorkflow(u.t.Context(), cluster.GroupID(demo, workers), "", api.SignalIncreaseSize,
 			map[string]any{"requestID": id, "origin": "autoscaler", "delta": 1}))
 	}
-	in := api.UpgradeInput{Strategy: plan.UpgradeStrategy{SingleControlPlane: true, Approve: plan.ApproveNode}}
+	in := api.UpgradeInput{Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true, Approve: upgradeplan.ApproveNode}}
 	in.TalosVersion, in.KubernetesVersion = talosVersions[2], kubernetesVersions[1]
 	u.start(in)
 	u.approveUntil(func(s api.UpgradeStatus) bool { return s.Stage == 1 && strings.Contains(s.Asks, u.first) })
@@ -131,7 +131,7 @@ func (u *upgradeStory) surgeBesideAutoscaler() {
 // startSurge starts an upgrade that replaces the worker nodes, and returns while the first new machine boots.
 func (u *upgradeStory) startSurge(extension string) (surge, replaced api.GroupMember) {
 	in := upgradeTo(extension)
-	in.Strategy.Groups = []plan.GroupStrategy{{Group: workers, Surge: 1}}
+	in.Strategy.Groups = []upgradeplan.GroupStrategy{{Group: workers, Surge: 1}}
 	u.start(in)
 	var members []api.GroupMember
 	isSurge := func(m api.GroupMember) bool { return m.Surge && m.ProviderID != "" }

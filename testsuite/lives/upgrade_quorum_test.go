@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -48,7 +48,7 @@ func (u *upgradeStory) planeGoesDownMidway() {
 		left = slices.Delete(left, i, i+1)
 		return name
 	}
-	u.start(api.UpgradeInput{Strategy: plan.UpgradeStrategy{Approve: plan.ApproveNode}})
+	u.start(api.UpgradeInput{Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveNode}})
 	upgraded := next()
 	u.ichor("approve", demo, upgraded)
 	waiting := next()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 )
@@ -83,7 +83,7 @@ func TestRecordedSettingThatBreaksIsRemoved(t *testing.T) {
 			l.t.Fatalf("another patch before it is refused:\n%s%s", a.out, a.errOut)
 		}
 
-		l.world.SetExits(components.Exit{Component: plan.ComponentControllerManager, Setting: l.file.settings(planes)[0]})
+		l.world.SetExits(components.Exit{Component: upgradeplan.ComponentControllerManager, Setting: l.file.settings(planes)[0]})
 		l.pass(time.Minute)
 		f := l.file
 		f.sysctl++

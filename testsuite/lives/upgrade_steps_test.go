@@ -12,7 +12,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -85,7 +85,7 @@ func (u *upgradeStory) wantTexts(got string, texts ...string) {
 
 // upgradeTo is an upgrade after which nodes have one extension, so that each needs another image.
 func upgradeTo(extension string) api.UpgradeInput {
-	in := api.UpgradeInput{Strategy: plan.UpgradeStrategy{SingleControlPlane: true}}
+	in := api.UpgradeInput{Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true}}
 	in.Extensions = []string{"siderolabs/" + extension}
 	return in
 }

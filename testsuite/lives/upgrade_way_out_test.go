@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
@@ -65,7 +66,7 @@ func TestCorrectedSpecCuresAnUpgrade(t *testing.T) {
 	afterCreation(t, "the only API server is down, and the run has ended", one, func(l *life) {
 		f := one
 		f.kubernetes = 1
-		l.upgradeUntil(f, exitOf(plan.ComponentAPIServer, one, f))
+		l.upgradeUntil(f, exitOf(upgradeplan.ComponentAPIServer, one, f))
 		l.terminate()
 		l.answers(f, exitConflict, string(plan.CorrectTheSpec()), "apply", "--yes")
 		l.answers(one, exitConflict, string(plan.CorrectTheSpec()), "apply", "--yes")
@@ -77,7 +78,7 @@ func TestCorrectedSpecCuresAnUpgrade(t *testing.T) {
 	afterCreation(t, "a file supersedes an upgrade by flags, with Kubernetes still to come", three, func(l *life) {
 		f := three
 		f.talos, f.kubernetes = 2, 1
-		l.world.SetExits(exitOf(plan.ComponentScheduler, three, f))
+		l.world.SetExits(exitOf(upgradeplan.ComponentScheduler, three, f))
 		l.disturb()
 		l.ichor("upgrade", demo, "--talos", talosVersions[2], "--kubernetes", kubernetesVersions[1], "--detach")
 		l.awaitWayOut()
@@ -93,7 +94,7 @@ func TestCorrectedSpecCuresAnUpgrade(t *testing.T) {
 	afterCreation(t, "a newer patch release, while the only API server is down", one, func(l *life) {
 		f := one
 		f.kubernetes = 1
-		l.upgradeUntil(f, components.Exit{Component: plan.ComponentAPIServer, Setting: "kube-apiserver:" + kubernetesVersions[1]})
+		l.upgradeUntil(f, components.Exit{Component: upgradeplan.ComponentAPIServer, Setting: "kube-apiserver:" + kubernetesVersions[1]})
 		l.forecast = nil
 		l.answers(f, 0, "Kubernetes v1.36.4", "upgrade", demo, "--kubernetes", "v1.36.4", "--yes")
 		l.wantNoExit()

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/testsuite/advice"
@@ -102,7 +102,7 @@ func (a *advised) preflight() (text string) {
 	a.must(fixture.Execute(a.t, nil, func(ctx context.Context) error {
 		out, err := checks.CheckUpgrade(ctx, preflight.CheckUpgradeInput{
 			Ref: fixture.Ref, Nodes: a.nodes, Last: wire.PinnedStage{Spec: a.fake.Rec.Spec, Pinned: last},
-			Stages: []plan.Stage{{Kind: plan.StageTalos, From: activities.VersionsOf(a.fake.Rec.Pinned), To: activities.VersionsOf(last)}},
+			Stages: []upgradeplan.Stage{{Kind: upgradeplan.StageTalos, From: activities.VersionsOf(a.fake.Rec.Pinned), To: activities.VersionsOf(last)}},
 		})
 		for _, r := range append(out.Problems, out.Warnings...) {
 			text += fmt.Sprintln(r.Field, r.Reason)

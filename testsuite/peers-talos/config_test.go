@@ -8,18 +8,19 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // TestTalosctlAcceptsConfig lets the talosctl of Talos 1.13 judge configs for
 // 1.13: the generator is that of 1.14 and must not write what 1.13 cannot read.
 func TestTalosctlAcceptsConfig(t *testing.T) {
-	bundle, err := talos.NewBundle("v1.13", time.Now())
+	bundle, err := pki.NewBundle("v1.13", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
-		config, err := talos.Render(talos.RenderRequest{
+		config, err := machineconfig.Render(machineconfig.RenderRequest{
 			Bundle: bundle, Cluster: cluster.Ref{Name: "demo"}, Role: role, Group: "w", NodeName: "demo-x-1", Endpoint: "https://127.0.0.1:6443",
 			Spec: cluster.Spec{
 				Talos: cluster.Talos{Version: "v1.13.5"}, Kubernetes: cluster.Kubernetes{Version: "v1.36.3"},

@@ -20,10 +20,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/kube"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode/nodetest"
@@ -72,7 +72,7 @@ func TestAdviceForKubernetes(t *testing.T) {
 	cp.UserData = p.ControlPlane(endpoint)
 	w := l.Server(workerNode, p.Worker(endpoint), withOldTalos, func(s *guest.Server) { s.Image.SecureBoot = true })
 	a := advisedWithAPI{advised: newAdvised(t, l, p, cp, w)}
-	kubeconfig, err := talos.Kubeconfig(talos.Access{Bundle: a.bundle, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
+	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: a.bundle, Cluster: "demo", TTL: time.Hour, Now: time.Now()}, url)
 	a.must(err)
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	a.must(os.WriteFile(file, kubeconfig.Reveal(), 0o600))
@@ -109,7 +109,7 @@ func (a advisedWithAPI) nodeObject() {
 	advice.Follow(a.t, a.person(func() (text string) {
 		node, err := a.api.NodeObjects.GetNode(a.t.Context(), workerNode)
 		a.must(err)
-		for _, d := range plan.NodeObjectDrift(workerNode, spec, "worker", node.Labels, node.Taints) {
+		for _, d := range driftplan.NodeObjectDrift(workerNode, spec, "worker", node.Labels, node.Taints) {
 			text += fmt.Sprintln(d.What, d.Remedy)
 		}
 		return text

@@ -8,9 +8,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/program"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 const (
@@ -130,7 +130,7 @@ func TestRefusals(t *testing.T) {
 			cfg, err := configloader.NewFromBytes([]byte("version: v1alpha1\nmachine: {type: controlplane, " + s.machine + "}\n" +
 				"cluster: {controlPlane: {endpoint: 'https://endpoint.invalid'}, " + s.config + "}"))
 			check(t, err)
-			starts := talos.Starts(cfg, cluster.RunsWith{Talos: s.talos, Kubernetes: all[0].version})
+			starts := machineconfig.Starts(cfg, cluster.RunsWith{Talos: s.talos, Kubernetes: all[0].version})
 			start := starts[slices.IndexFunc(starts, func(x program.Start) bool { return x.Program == b.name })]
 			if start.Version != b.version {
 				continue // the other etcd has it
@@ -150,7 +150,7 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	for _, version := range []string{older, newer} {
-		if !slices.ContainsFunc(all, func(b binary) bool { return b.version == plan.EtcdOf(version) }) {
+		if !slices.ContainsFunc(all, func(b binary) bool { return b.version == upgradeplan.EtcdOf(version) }) {
 			t.Errorf("bin/tools lacks the etcd of Talos %s", version)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/settings"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 )
 
 // provider is what both clouds implement.
@@ -40,8 +40,8 @@ func (environment) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, e
 	return secrets.Value{}, fault.New(fault.NotFound, "read the credentials", "%s is not exported", ref.Path())
 }
 
-func factory() talos.Factory {
-	return talos.Factory{URL: cmp.Or(os.Getenv("ICHOR_FACTORY_URL"), talos.DefaultFactory)}
+func factory() imagefactory.Factory {
+	return imagefactory.Factory{URL: cmp.Or(os.Getenv("ICHOR_FACTORY_URL"), imagefactory.DefaultFactory)}
 }
 
 // withDefaults returns the spec with the credentials and the network that ichor init leaves out.

@@ -16,7 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 )
 
 const contractLimit = 3 * time.Hour
@@ -100,7 +100,7 @@ func imageOf(ctx context.Context, p provider, spec cluster.Spec) (cloud.ImageSpe
 	if i < 0 {
 		return cloud.ImageSpec{}, fmt.Errorf("the flavor %s is not listed", spec.ControlPlane.Flavor)
 	}
-	target := talos.Target{Platform: p.Capabilities().TalosPlatform, Arch: flavors[i].Arch, Format: p.Capabilities().ImageFormat}
+	target := imagefactory.Target{Platform: p.Capabilities().TalosPlatform, Arch: flavors[i].Arch, Format: p.Capabilities().ImageFormat}
 	pinned, err := factory().Pin(ctx, spec.Talos, spec.Kubernetes.Version, target)
 	return cloud.ImageSpec{Schematic: pinned.Schematic, Version: pinned.TalosVersion, Arch: target.Arch, URL: pinned.ImageURL, Zone: spec.Cloud.Zone}, err
 }

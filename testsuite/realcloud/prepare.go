@@ -18,7 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/talosversion"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -143,7 +143,7 @@ func (r *run) writeSpec(ctx context.Context, name string, o options) (c cluster.
 func before(to versions, releases []string) (versions, error) {
 	target, _ := cluster.ParseVersion(cluster.MinorOf(to.Kubernetes)) // ichor init has checked it
 	if i := slices.Index(releases, to.Talos); i > 0 {
-		for _, kubernetes := range talos.VersionRules(releases).KubernetesFor(releases[i-1]) {
+		for _, kubernetes := range talosversion.VersionRules(releases).KubernetesFor(releases[i-1]) {
 			if v, ok := cluster.ParseVersion(kubernetes); ok && v.Minor < target.Minor {
 				return versions{releases[i-1], kubernetes}, nil
 			}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
@@ -161,7 +162,7 @@ func readSpec(file string) (cluster.Cluster, error) {
 	if err != nil {
 		return cluster.Cluster{}, err
 	}
-	c, _, err := cluster.Decode(body)
+	c, _, err := decode.Cluster(body)
 	return c, err
 }
 

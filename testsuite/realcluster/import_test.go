@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	ichor "github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -100,7 +101,7 @@ func (c *cluster) wantValue(talosconfig string, server stack.Resource, path, wan
 // addPatch gives all nodes of a spec one more patch.
 func (c *cluster) addPatch(file, patch string) {
 	c.t.Helper()
-	spec, _, err := ichor.Decode([]byte(c.read(file)))
+	spec, _, err := decode.Cluster([]byte(c.read(file)))
 	c.must(err)
 	spec.Spec.Talos.Patches = append(spec.Spec.Talos.Patches, ichor.Source{Inline: patch})
 	text, err := json.MarshalIndent(spec, "", "  ")

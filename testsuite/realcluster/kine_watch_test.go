@@ -18,7 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -216,7 +216,7 @@ func (w *kineWatch) dial(ctx context.Context) (*client.Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		config, err := talos.Talosconfig(talos.Access{Bundle: bundle, Cluster: name, TTL: shelfLife, Now: time.Now()}, []string{w.plane.Address}, nil)
+		config, err := pki.Talosconfig(pki.Access{Bundle: bundle, Cluster: name, TTL: shelfLife, Now: time.Now()}, []string{w.plane.Address}, nil)
 		if err != nil {
 			return nil, err
 		}

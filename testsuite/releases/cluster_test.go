@@ -27,7 +27,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/kube"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/charts"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	dev "github.com/ichor-project/ichor/testsuite/devcloud/kube"
@@ -74,7 +74,7 @@ func start(t *testing.T) *plane {
 	if _, err := os.Stat(filepath.Join(p.tools, "helm")); err != nil {
 		t.Fatalf("%v; run: make test-releases", err)
 	}
-	bundle := must(talos.NewBundle("v1.13", time.Now()))(t)
+	bundle := must(pki.NewBundle("v1.13", time.Now()))(t)
 	var keys machinery.Bundle
 	if err := yaml.Unmarshal(bundle.Reveal(), &keys); err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func start(t *testing.T) *plane {
 		PodCIDRs: []string{"10.244.0.0/16"}, ServiceCIDRs: []string{"10.96.0.0/12"}, Exclusive: true,
 	}))(t)
 	close(started)
-	p.Kubeconfig = must(talos.Kubeconfig(talos.Access{Bundle: bundle, Cluster: "demo", TTL: 24 * time.Hour, Now: time.Now()}, url))(t)
+	p.Kubeconfig = must(pki.Kubeconfig(pki.Access{Bundle: bundle, Cluster: "demo", TTL: 24 * time.Hour, Now: time.Now()}, url))(t)
 	p.API, p.kubeconfig = must(kube.New(p.Kubeconfig, kube.Options{Timeout: patience}))(t), filepath.Join(t.TempDir(), "kubeconfig")
 	if err := os.WriteFile(p.kubeconfig, p.Kubeconfig.Reveal(), 0o600); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // Spec returns the spec of examples/demo.yaml under another name, with its files
@@ -22,7 +23,7 @@ func Example(root, example, name string) (cluster.Cluster, error) {
 	if err != nil {
 		return cluster.Cluster{}, err
 	}
-	c, _, err := cluster.Decode(body)
+	c, _, err := decode.Cluster(body)
 	if err != nil {
 		return c, fmt.Errorf("examples/%s: %w", example, err)
 	}

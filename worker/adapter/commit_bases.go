@@ -5,6 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
 
@@ -16,7 +17,7 @@ func basesDigest(folder fs.FS, data []byte) string {
 		digests = append(digests, cluster.Digest(text)...)
 		return text, err
 	}
-	m, _ := cluster.DecodeFile(data, read)
+	m, _ := decode.DecodeFile(data, read)
 	if len(digests) == 0 {
 		return ""
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -36,7 +37,7 @@ func (f commitFiles) ID(name string) string {
 type fleet struct {
 	t     *testing.T
 	store *store.Store
-	src   cluster.GitSource
+	src   gitops.GitSource
 	files fstest.MapFS
 	names []string
 	// takes is the time of a rendering, and away the error of the chart's repository.
@@ -53,7 +54,7 @@ func newFleet(t *testing.T, clusters int) *fleet {
 	}
 	t.Cleanup(func() { _ = st.Close() })
 	f := &fleet{t: t, store: st, files: fstest.MapFS{}}
-	f.src = cluster.GitSource{Name: "fleet", UID: "u1", References: []string{"env:TOKEN"}, URLs: []string{"https://charts.example.com/"}}
+	f.src = gitops.GitSource{Name: "fleet", UID: "u1", References: []string{"env:TOKEN"}, URLs: []string{"https://charts.example.com/"}}
 	f.write("all.values", "a: 1")
 	for i := range clusters {
 		name := fmt.Sprint("c", i)

@@ -9,7 +9,8 @@ import (
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // Configs implements activities.MachineConfigs with internal/talos.
@@ -17,46 +18,46 @@ type Configs struct{}
 
 // NewBundle implements activities.MachineConfigs.
 func (Configs) NewBundle(contract string) (secrets.Value, error) {
-	return talos.NewBundle(contract, time.Now())
+	return pki.NewBundle(contract, time.Now())
 }
 
 // Base implements activities.MachineConfigs.
 func (Configs) Base(rec cluster.Record, bundle secrets.Value, role cluster.Role) (secrets.Value, error) {
-	req, err := talos.RequestOf(rec, bundle, role)
+	req, err := machineconfig.RequestOf(rec, bundle, role)
 	if err != nil {
 		return secrets.Value{}, err
 	}
-	return talos.RenderBase(req)
+	return machineconfig.RenderBase(req)
 }
 
 // UserData implements activities.MachineConfigs.
 func (Configs) UserData(in activities.UserDataRequest) (secrets.Value, string, error) {
-	req, err := talos.RequestOf(in.Record, in.Bundle, in.Role)
+	req, err := machineconfig.RequestOf(in.Record, in.Bundle, in.Role)
 	if err != nil {
 		return secrets.Value{}, "", err
 	}
 	req.Base, req.Group, req.NodeName, req.First, req.Gzip = in.Base, in.Group, in.Machine, in.First, in.Gzip
 	req.Components, req.Patches, req.Held = in.Components, in.Bodies, in.Held
-	out, err := talos.Render(req)
+	out, err := machineconfig.Render(req)
 	return out.UserData, out.SHA256, err
 }
 
 // NodeSettings implements activities.MachineConfigs.
 func (Configs) NodeSettings(userData secrets.Value) (plan.NodeSettings, error) {
-	return talos.ReadNode(userData)
+	return machineconfig.ReadNode(userData)
 }
 
 // Rebase implements activities.MachineConfigs.
 func (Configs) Rebase(rec cluster.Record, base secrets.Value, role cluster.Role) (secrets.Value, error) {
-	moved, err := talos.Rebase(talos.RenderRequest{Base: base, Spec: rec.Spec, Pinned: rec.Pinned, Role: role})
+	moved, err := machineconfig.Rebase(machineconfig.RenderRequest{Base: base, Spec: rec.Spec, Pinned: rec.Pinned, Role: role})
 	if err != nil {
 		return moved, err
 	}
-	return talos.ReplaceAdmins(moved, rec.Spec, rec.FormerAdmins)
+	return machineconfig.ReplaceAdmins(moved, rec.Spec, rec.FormerAdmins)
 }
 
 // Digest implements activities.MachineConfigs.
-func (Configs) Digest(config secrets.Value) (string, error) { return talos.Digest(config) }
+func (Configs) Digest(config secrets.Value) (string, error) { return machineconfig.Digest(config) }
 
 // Patches implements activities.MachineConfigs.
 func (Configs) Patches(ctx context.Context, rec cluster.Record, want cluster.Spec, from activities.ExistingCluster) ([]cluster.GroupConfig, error) {
@@ -80,33 +81,35 @@ func (Configs) Fit(running, wanted secrets.Value, encrypted map[string]bool) (se
 
 // WithNetwork implements activities.MachineConfigs.
 func (Configs) WithNetwork(config, of secrets.Value) (secrets.Value, bool, error) {
-	return talos.WithNetwork(config, of)
+	return machineconfig.WithNetwork(config, of)
 }
 
 // Images implements activities.MachineConfigs.
 func (Configs) Images(config secrets.Value) (cluster.Images, error) {
-	return talos.ReadImages(config)
+	return machineconfig.ReadImages(config)
 }
 
 // InlineManifests implements activities.MachineConfigs.
 func (Configs) InlineManifests(config secrets.Value) (secrets.Value, error) {
-	return talos.InlineManifests(config)
+	return machineconfig.InlineManifests(config)
 }
 
 // UsesDiscovery implements activities.MachineConfigs.
-func (Configs) UsesDiscovery(config secrets.Value) (bool, error) { return talos.UsesDiscovery(config) }
+func (Configs) UsesDiscovery(config secrets.Value) (bool, error) {
+	return machineconfig.UsesDiscovery(config)
+}
 
 // UsesDefaultTime implements activities.MachineConfigs.
 func (Configs) UsesDefaultTime(config secrets.Value) (bool, error) {
-	return talos.UsesDefaultTime(config)
+	return machineconfig.UsesDefaultTime(config)
 }
 
 // UnknownTo implements activities.MachineConfigs.
 func (Configs) UnknownTo(config secrets.Value, version string) ([]string, error) {
-	return talos.UnknownTo(config, version)
+	return machineconfig.UnknownTo(config, version)
 }
 
 // BootstrapImages implements activities.MachineConfigs.
 func (Configs) BootstrapImages(config secrets.Value, version string) (cluster.BootstrapImages, error) {
-	return talos.PredictBootstrapImages(config, version)
+	return machineconfig.PredictBootstrapImages(config, version)
 }

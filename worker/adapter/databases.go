@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/etcd"
 	"github.com/ichor-project/ichor/internal/postgres"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Databases implements activities.Databases with internal/postgres.
@@ -70,14 +70,16 @@ type Kine struct{}
 
 // Of implements activities.KineConfigs.
 func (Kine) Of(config secrets.Value) (activities.KineSettings, error) {
-	k, err := talos.KineOf(config)
+	k, err := machineconfig.KineOf(config)
 	return activities.KineSettings(k), err
 }
 
 // With implements activities.KineConfigs.
 func (Kine) With(config secrets.Value, k activities.KineSettings) (secrets.Value, error) {
-	return talos.WithKine(config, talos.Kine(k))
+	return machineconfig.WithKine(config, machineconfig.Kine(k))
 }
 
 // Pod implements activities.KineConfigs.
-func (Kine) Pod(config secrets.Value) (cluster.SystemPod, error) { return talos.KinePod(config) }
+func (Kine) Pod(config secrets.Value) (cluster.SystemPod, error) {
+	return machineconfig.KinePod(config)
+}

@@ -14,7 +14,9 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/gitsource"
 	"github.com/ichor-project/ichor/internal/helm"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -28,7 +30,7 @@ type Repositories struct {
 	Secrets secrets.Resolver
 }
 
-func (r Repositories) branch(ctx context.Context, src cluster.GitSource) (gitsource.Branch, error) {
+func (r Repositories) branch(ctx context.Context, src gitops.GitSource) (gitsource.Branch, error) {
 	b := gitsource.Branch{URL: src.Repository, Name: src.Branch, KnownHosts: src.KnownHosts, Signers: src.Signers}
 	if src.Login == "" {
 		return b, nil
@@ -39,7 +41,7 @@ func (r Repositories) branch(ctx context.Context, src cluster.GitSource) (gitsou
 }
 
 // Head implements source.Repositories.
-func (r Repositories) Head(ctx context.Context, src cluster.GitSource) (string, error) {
+func (r Repositories) Head(ctx context.Context, src gitops.GitSource) (string, error) {
 	b, err := r.branch(ctx, src)
 	if err != nil {
 		return "", err
@@ -48,14 +50,14 @@ func (r Repositories) Head(ctx context.Context, src cluster.GitSource) (string, 
 }
 
 // Read implements source.Repositories.
-func (r Repositories) Read(ctx context.Context, src cluster.GitSource, earlier []string) (source.SourceFiles, error) {
+func (r Repositories) Read(ctx context.Context, src gitops.GitSource, earlier []string) (source.SourceFiles, error) {
 	var out source.SourceFiles
 	b, err := r.branch(ctx, src)
 	if err != nil {
 		return out, err
 	}
 	c, err := b.Read(ctx, earlier...)
-	out.Commit = cluster.GitCommit{ID: c.ID, Author: c.Author, Subject: c.Subject, Time: c.Time}
+	out.Commit = gitops.GitCommit{ID: c.ID, Author: c.Author, Subject: c.Subject, Time: c.Time}
 	out.Signer = c.Signer
 	if fault.Is(err, fault.Conflict, fault.Unsafe, fault.Quota) {
 		out.Refused, out.Rewritten = err.Error(), fault.Is(err, fault.Conflict)
@@ -108,23 +110,23 @@ func readFile(files fs.FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // opened for reading
-	return io.ReadAll(io.LimitReader(f, cluster.MaxDocument+1))
+	return io.ReadAll(io.LimitReader(f, decode.MaxDocument+1))
 }
 
 // Spec checks a spec and stores its documents; files are those that it can name. What is wrong with the file is no error.
-func (r Repositories) Spec(ctx context.Context, src cluster.GitSource, files fs.FS, name string, data []byte) (source.SpecFile, error) {
+func (r Repositories) Spec(ctx context.Context, src gitops.GitSource, files fs.FS, name string, data []byte) (source.SpecFile, error) {
 	return r.checker(src).spec(ctx, &specStore{Store: r.Store}, files, name, data)
 }
 
 // specChecker checks the specs of one read of a source.
 type specChecker struct {
 	store  *store.Store
-	src    cluster.GitSource
+	src    gitops.GitSource
 	charts specfile.Charts
 	shared *specfile.Shared
 }
 
-func (r Repositories) checker(src cluster.GitSource) specChecker {
+func (r Repositories) checker(src gitops.GitSource) specChecker {
 	charts := specfile.Charts{Fetch: chart.Charts{Secrets: r.Secrets}.Fetch, Render: helm.Render}
 	return specChecker{store: r.Store, src: src, charts: charts, shared: specfile.NewShared()}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
@@ -50,7 +51,7 @@ func TestACommitHasWarnings(t *testing.T) {
 	if _, err := server.Push(t.Context(), files); err != nil {
 		t.Fatal(err)
 	}
-	src := cluster.GitSource{Name: "fleet", UID: "u1", Repository: server.URL, Branch: "main", Login: "env:TOKEN", References: []string{"env:TOKEN"}}
+	src := gitops.GitSource{Name: "fleet", UID: "u1", Repository: server.URL, Branch: "main", Login: "env:TOKEN", References: []string{"env:TOKEN"}}
 	got, err := Repositories{Store: st, Secrets: ownPath{}}.Read(t.Context(), src, nil)
 	if err != nil || len(got.Files) != 1 || got.Files[0].Problem != "" || len(got.Warnings) != 2 {
 		t.Fatalf("%+v, %v", got, err)

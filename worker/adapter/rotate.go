@@ -7,9 +7,10 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Rotating implements rotate.RotatingSecrets with internal/talos.
@@ -19,27 +20,29 @@ var _ rotate.RotatingSecrets = Rotating{}
 
 // Renew implements rotate.RotatingSecrets.
 func (Rotating) Renew(bundle secrets.Value, contract string, name cluster.SecretName) (secrets.Value, error) {
-	return talos.RenewSecret(bundle, contract, name, time.Now())
+	return machineconfig.RenewSecret(bundle, contract, name, time.Now())
 }
 
 // Client implements rotate.RotatingSecrets.
-func (Rotating) Client(v activities.SecretVersions, name cluster.SecretName, shows plan.SecretVersion, trusts []plan.SecretVersion) (secrets.Value, error) {
-	return talos.ClientBundle(talos.Versions(v), name, shows, trusts)
+func (Rotating) Client(
+	v activities.SecretVersions, name cluster.SecretName, shows rotationplan.SecretVersion, trusts []rotationplan.SecretVersion,
+) (secrets.Value, error) {
+	return machineconfig.ClientBundle(machineconfig.Versions(v), name, shows, trusts)
 }
 
 // Config implements rotate.RotatingSecrets.
-func (Rotating) Config(base secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []plan.SecretVersion) (secrets.Value, error) {
-	return talos.SetSecret(base, name, talos.Versions(v), order)
+func (Rotating) Config(base secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []rotationplan.SecretVersion) (secrets.Value, error) {
+	return machineconfig.SetSecret(base, name, machineconfig.Versions(v), order)
 }
 
 // Has implements rotate.RotatingSecrets.
-func (Rotating) Has(config secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []plan.SecretVersion) (bool, error) {
-	return talos.HasSecret(config, name, talos.Versions(v), order)
+func (Rotating) Has(config secrets.Value, name cluster.SecretName, v activities.SecretVersions, order []rotationplan.SecretVersion) (bool, error) {
+	return machineconfig.HasSecret(config, name, machineconfig.Versions(v), order)
 }
 
 // AcceptKeys implements rotate.RotatingSecrets.
 func (Rotating) AcceptKeys(base, former secrets.Value) (secrets.Value, error) {
-	return talos.AcceptEncryptionKeys(base, former)
+	return machineconfig.AcceptEncryptionKeys(base, former)
 }
 
 // Authority implements rotate.RotatingSecrets.

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/gitsource"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
 
 // readWaves returns the waves of a source in a commit, or why there are none although the source names a file.
-func readWaves(src cluster.GitSource, files gitsource.Files) (waves *cluster.Waves, problem string) {
+func readWaves(src gitops.GitSource, files gitsource.Files) (waves *gitops.Waves, problem string) {
 	if src.Waves == "" {
 		return nil, ""
 	}
@@ -22,7 +22,7 @@ func readWaves(src cluster.GitSource, files gitsource.Files) (waves *cluster.Wav
 	if unread, ok := errors.AsType[*fs.PathError](err); ok {
 		err = unread.Err
 	}
-	var w cluster.Waves
+	var w gitops.Waves
 	if err == nil {
 		w, err = specfile.Reader{Policy: &specfile.Policy{References: src.References, URLs: src.URLs}}.Waves(data)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
 )
@@ -36,7 +36,7 @@ func TestACommitHasWavesOrSaysWhyNot(t *testing.T) {
 		"wrong.yaml":  "wrong.yaml: waves[0].sook (line 3): unknown field; did you mean soak?",
 		"gate.yaml":   "gate.yaml: gates[0].url (line 4): is a URL that specs from here may not refer to",
 	} {
-		src := cluster.GitSource{Name: "fleet", UID: "u", Repository: server.URL, Branch: "main", Login: "env:TOKEN", Folder: "clusters", Waves: file}
+		src := gitops.GitSource{Name: "fleet", UID: "u", Repository: server.URL, Branch: "main", Login: "env:TOKEN", Folder: "clusters", Waves: file}
 		got, err := Repositories{Store: st, Secrets: ownPath{}}.Read(t.Context(), src, nil)
 		if err != nil || len(got.Files) > 0 || !strings.HasPrefix(got.WavesProblem, problem) || (got.WavesProblem == "") != (problem == "") ||
 			(got.Waves != nil) != (file != "" && problem == "") {

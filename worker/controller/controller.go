@@ -24,7 +24,7 @@ import (
 type Settings struct {
 	// Namespace has the objects. If it is empty, the worker follows none.
 	Namespace string `json:"namespace"`
-	// Allow, AllowURLs and Adopt are as in cluster.GitSource.
+	// Allow, AllowURLs and Adopt are as in gitops.GitSource.
 	Allow     []string `json:"allow"`
 	AllowURLs []string `json:"allowURLs"`
 	Adopt     []string `json:"adopt"`

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 func TestDeletedObjects(t *testing.T) {
@@ -55,7 +56,7 @@ func TestDeletedObjects(t *testing.T) {
 		t.Errorf("the object is %+v, and the deletion was begun %d times", w.object, w.deleted)
 	}
 	w.follow()
-	if status, err := w.sources.Store.SourceStatus(t.Context(), cluster.ObjectSource("demo")); err != nil || len(status.Clusters) > 0 {
+	if status, err := w.sources.Store.SourceStatus(t.Context(), gitops.ObjectSource("demo")); err != nil || len(status.Clusters) > 0 {
 		t.Errorf("of the object there is still %+v, %v", status, err)
 	}
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 )
 
 // compares lets an hour pass, and a comparison of the cluster with its record end.
@@ -49,10 +49,10 @@ func TestDriftOfObjects(t *testing.T) {
 	if c := meta.FindStatusCondition(w.object.Status.Conditions, conditionDrifted); c != nil || w.decisions > 0 {
 		t.Errorf("before the first comparison there is %+v, and FollowSource ran %d times", c, w.decisions)
 	}
-	closed := plan.Difference{Where: "listener demo-api", What: "does not admit 192.0.2.0/24", Remedy: plan.RemedyApply, Correctable: true}
+	closed := driftplan.Difference{Where: "listener demo-api", What: "does not admit 192.0.2.0/24", Remedy: driftplan.RemedyApply, Correctable: true}
 	w.compares(wire.DriftReport{})
 	w.wantsDrift(metav1.ConditionFalse, reasonNoDifference, "")
-	w.compares(wire.DriftReport{Differences: []plan.Difference{closed}})
+	w.compares(wire.DriftReport{Differences: []driftplan.Difference{closed}})
 	w.wantsDrift(metav1.ConditionTrue, reasonDifferences, "listener demo-api: does not admit 192.0.2.0/24 (ichor apply -f FILE); ")
 	if n := strings.Count(strings.Join(w.events, " "), conditionDrifted); n != 1 {
 		t.Errorf("of the drift there are %d events: %v", n, w.events)

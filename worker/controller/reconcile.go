@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -47,8 +48,8 @@ type reconciler struct {
 
 // found is what is known of the cluster of an object.
 type found struct {
-	cluster.FollowedCluster
-	source   cluster.GitSource
+	gitops.FollowedCluster
+	source   gitops.GitSource
 	record   cluster.Record
 	progress api.Progress
 	// behind says that the newest version of the object has to be read, or its documents again.
@@ -91,7 +92,7 @@ func (r *reconciler) reconcile(ctx context.Context, name string) (time.Duration,
 		return 0, err
 	}
 	pause := idlePause
-	if !is.State.Settled() || is.behind && is.State != cluster.FollowInvalid || is.Drift.Run != "" {
+	if !is.State.Settled() || is.behind && is.State != gitops.FollowInvalid || is.Drift.Run != "" {
 		pause = busyPause
 	}
 	return pause, r.report(ctx, o, is, explain(o, is))
@@ -119,7 +120,7 @@ func (r *reconciler) follow(ctx context.Context, o *kube.ClusterObject) (found, 
 			return is, err
 		}
 	}
-	if is.State == cluster.FollowApplying {
+	if is.State == gitops.FollowApplying {
 		is.progress = r.progress(ctx, o.Name)
 	}
 	return is, nil
@@ -146,7 +147,7 @@ func (r *reconciler) find(ctx context.Context, o *kube.ClusterObject) (found, er
 
 // due reports whether FollowSource has something to decide.
 func (r *reconciler) due(ctx context.Context, is found) (bool, error) {
-	if is.State == cluster.FollowDeleted && is.record.Phase == cluster.PhaseReady && is.record.Ref.UID == is.UID { // it was recovered
+	if is.State == gitops.FollowDeleted && is.record.Phase == cluster.PhaseReady && is.record.Ref.UID == is.UID { // it was recovered
 		return true, nil
 	}
 	if is.behind || is.State.Settled() && !source.AsksForSize(is.FollowedCluster) {

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/settings"
@@ -24,8 +25,8 @@ const objectSource = cluster.ObjectSourcePrefix
 func isObject(source string) bool { return strings.HasPrefix(source, objectSource) }
 
 // sourceOf returns the source that an object is.
-func (s Sources) sourceOf(o *kube.ClusterObject) cluster.GitSource {
-	src := cluster.ObjectSource(o.Name)
+func (s Sources) sourceOf(o *kube.ClusterObject) gitops.GitSource {
+	src := gitops.ObjectSource(o.Name)
 	src.References, src.URLs, src.Adopt = s.settings.Allow, s.settings.AllowURLs, s.settings.Adopt
 	src.Removals = o.Annotations[allowRemovals] == "true"
 	if o.Annotations[suspend] == "true" {
@@ -64,23 +65,23 @@ func (s Sources) object(ctx context.Context, name string) (*kube.ClusterObject, 
 }
 
 // Source implements source.SourceStore. An object that is being deleted is none: nothing begins for it any more.
-func (s Sources) Source(ctx context.Context, name string) (cluster.GitSource, error) {
+func (s Sources) Source(ctx context.Context, name string) (gitops.GitSource, error) {
 	if !isObject(name) {
 		return s.Store.Source(ctx, name)
 	}
 	o, err := s.object(ctx, strings.TrimPrefix(name, objectSource))
 	if err != nil {
-		return cluster.GitSource{}, err
+		return gitops.GitSource{}, err
 	}
 	if o.DeletionTimestamp != nil {
-		return cluster.GitSource{}, fault.New(fault.NotFound, "read Cluster "+o.Name, "it is being deleted")
+		return gitops.GitSource{}, fault.New(fault.NotFound, "read Cluster "+o.Name, "it is being deleted")
 	}
 	return s.sourceOf(o), nil
 }
 
 // SourceStatus implements source.SourceStore. The status of an object outlives it: a new object of the same name
 // goes on with its cluster, unless that has been deleted.
-func (s Sources) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
+func (s Sources) SourceStatus(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error) {
 	status, err := s.Store.SourceStatus(ctx, src)
 	if err != nil || !isObject(src.Name) || len(status.Clusters) == 0 {
 		return status, err
@@ -95,7 +96,7 @@ func (s Sources) SourceStatus(ctx context.Context, src cluster.GitSource) (clust
 			return status, err
 		}
 		if !exists {
-			return cluster.SourceStatus{}, nil
+			return gitops.SourceStatus{}, nil
 		}
 	}
 	status.Clusters[0].Approved = settings.Split(o.Annotations[removeGroups])
@@ -113,7 +114,7 @@ func (s Sources) exists(ctx context.Context, name string) (bool, error) {
 
 // SourceRequests implements source.SourceStore. Only a new value of the annotation is a request to try again: Flux removes
 // annotations by itself.
-func (s Sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
+func (s Sources) SourceRequests(ctx context.Context, src gitops.GitSource) (map[string]gitops.SourceRequest, error) {
 	if !isObject(src.Name) {
 		return s.Store.SourceRequests(ctx, src)
 	}
@@ -125,9 +126,9 @@ func (s Sources) SourceRequests(ctx context.Context, src cluster.GitSource) (map
 	if err != nil || status.Head == s.head(o) {
 		return nil, err
 	}
-	out := map[string]cluster.SourceRequest{src.Name + "/recheck": {Recheck: true}}
+	out := map[string]gitops.SourceRequest{src.Name + "/recheck": {Recheck: true}}
 	if value := o.Annotations[retry]; value != "" && value != status.Retried {
-		r := cluster.SourceRequest{Resume: o.Name, ID: value}
+		r := gitops.SourceRequest{Resume: o.Name, ID: value}
 		if strings.HasPrefix(status.Head, objectVersion(o)) { // an earlier release has seen the value, and has not stored it
 			r.Resume = ""
 		}
@@ -174,7 +175,7 @@ func digestOf(v any) string {
 }
 
 // Head implements source.Repositories.
-func (s Sources) Head(ctx context.Context, src cluster.GitSource) (string, error) {
+func (s Sources) Head(ctx context.Context, src gitops.GitSource) (string, error) {
 	if !isObject(src.Name) {
 		return s.git.Head(ctx, src)
 	}
@@ -186,7 +187,7 @@ func (s Sources) Head(ctx context.Context, src cluster.GitSource) (string, error
 }
 
 // Read implements source.Repositories.
-func (s Sources) Read(ctx context.Context, src cluster.GitSource, earlier []string) (source.SourceFiles, error) {
+func (s Sources) Read(ctx context.Context, src gitops.GitSource, earlier []string) (source.SourceFiles, error) {
 	var out source.SourceFiles
 	if !isObject(src.Name) {
 		return s.git.Read(ctx, src, earlier)

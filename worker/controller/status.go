@@ -10,10 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/kube"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -96,11 +96,11 @@ func (r *reconciler) report(ctx context.Context, o *kube.ClusterObject, is found
 func drifted(name string, is found) (c metav1.Condition, known bool) {
 	c.Type = conditionDrifted
 	switch d := is.Drift; {
-	case is.State != cluster.FollowApplied || !is.exists() || d.Read.IsZero():
+	case is.State != gitops.FollowApplied || !is.exists() || d.Read.IsZero():
 		return c, false
 	case len(d.Found) > 0:
 		c.Status, c.Reason = metav1.ConditionTrue, reasonDifferences
-		c.Message = plan.CurrentAdvice(strings.Join(d.Found, "; ")) + "; to compare again: " + string(remedy.Drift(name))
+		c.Message = driftplan.CurrentAdvice(strings.Join(d.Found, "; ")) + "; to compare again: " + string(remedy.Drift(name))
 	case len(d.Unknown) > 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionUnknown, reasonNotCompared, strings.Join(d.Unknown, "; ")
 	default:

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // The actions that only sources have. The trail stores their texts.
@@ -21,7 +22,7 @@ const (
 func (s Sources) trail() *audit.Trail { return audit.New(s.Store.Store, nil, time.Now) }
 
 // RecordCommit implements source.Trail. Cluster objects have no commits.
-func (s Sources) RecordCommit(ctx context.Context, name string, commit cluster.GitCommit, signer string) error {
+func (s Sources) RecordCommit(ctx context.Context, name string, commit gitops.GitCommit, signer string) error {
 	if isObject(name) {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -42,22 +43,22 @@ func TestLabelsOfObjectsAreInTheTrail(t *testing.T) {
 // branch is a repository with one commit at a time.
 type branch struct{ source.SourceFiles }
 
-func (b *branch) Head(context.Context, cluster.GitSource) (string, error) { return b.Commit.ID, nil }
+func (b *branch) Head(context.Context, gitops.GitSource) (string, error) { return b.Commit.ID, nil }
 
-func (b *branch) Read(context.Context, cluster.GitSource, []string) (source.SourceFiles, error) {
+func (b *branch) Read(context.Context, gitops.GitSource, []string) (source.SourceFiles, error) {
 	return b.SourceFiles, nil
 }
 
 func TestLabelsHaveTheSignerOfTheirCommit(t *testing.T) {
 	w, git := newObjectWorld(t, allowed), &branch{}
-	w.must(w.sources.Sources().Put(t.Context(), cluster.GitSource{Name: "git", UID: "1"}))
+	w.must(w.sources.Sources().Put(t.Context(), gitops.GitSource{Name: "git", UID: "1"}))
 	acts, env := &source.Sources{Store: w.sources, Git: git, Trail: w.sources, Runs: w, Now: func() time.Time { return w.now }},
 		new(testsuite.WorkflowTestSuite).NewTestActivityEnvironment()
 	env.RegisterActivity(acts)
 	spec := cluster.Cluster{Metadata: cluster.Metadata{Name: "demo"}, Spec: w.spec()}
 	commit := func(id, author, owner string) {
 		spec.Metadata.Labels = team(owner)
-		git.Commit, git.Signer = cluster.GitCommit{ID: id, Author: author}, "key-"+author
+		git.Commit, git.Signer = gitops.GitCommit{ID: id, Author: author}, "key-"+author
 		git.Files = []source.SpecFile{{Path: "demo.yaml", Spec: spec, New: true}}
 		_, err := env.ExecuteActivity(acts.ReadSource, source.SourceInput{Source: "git"})
 		w.must(err)

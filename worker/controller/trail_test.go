@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/audit"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 func (w *objectWorld) wantsTrail(want ...string) {
@@ -40,10 +40,10 @@ func TestALateRunHasTheAuthorOfItsCommit(t *testing.T) {
 	w, ctx := newObjectWorld(t, allowed), t.Context()
 	for range 2 {
 		for _, err := range []error{
-			w.sources.RecordCommit(ctx, "git", cluster.GitCommit{ID: "c1", Author: "Ann"}, "SHA256:a"),
-			w.sources.RecordCommit(ctx, "git", cluster.GitCommit{ID: "c2", Author: "Bob"}, ""),
-			w.sources.RecordRun(ctx, "git", source.StartedRun{Cluster: cluster.FollowedCluster{Name: "late", Commit: "c1"}, RunID: "r1"}),
-			w.sources.RecordRun(ctx, "git", source.StartedRun{Cluster: cluster.FollowedCluster{Name: "new", Commit: "c2"}, RunID: "r2", Corrects: true}),
+			w.sources.RecordCommit(ctx, "git", gitops.GitCommit{ID: "c1", Author: "Ann"}, "SHA256:a"),
+			w.sources.RecordCommit(ctx, "git", gitops.GitCommit{ID: "c2", Author: "Bob"}, ""),
+			w.sources.RecordRun(ctx, "git", source.StartedRun{Cluster: gitops.FollowedCluster{Name: "late", Commit: "c1"}, RunID: "r1"}),
+			w.sources.RecordRun(ctx, "git", source.StartedRun{Cluster: gitops.FollowedCluster{Name: "new", Commit: "c2"}, RunID: "r2", Corrects: true}),
 		} {
 			if err != nil {
 				t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -29,24 +30,24 @@ func explain(o *kube.ClusterObject, is found) verdict {
 		return stuck(reasonRefused, "the cluster is unmanaged, so Ichor no longer changes it; deleting this object leaves the cluster running")
 	}
 	const again = "delete this object and apply it again to recreate the cluster"
-	if is.State == cluster.FollowApplied && is.exists() && !is.source.MayChange(is.record, is.FollowedCluster) {
-		is.State = cluster.FollowRefused // as the source finds before its next comparison
+	if is.State == gitops.FollowApplied && is.exists() && !is.source.MayChange(is.record, is.FollowedCluster) {
+		is.State = gitops.FollowRefused // as the source finds before its next comparison
 	}
 	switch is.State {
-	case cluster.FollowApplied:
+	case gitops.FollowApplied:
 		if !is.exists() {
 			return stuck(reasonDeleted, "the cluster was deleted; %s", again)
 		}
 		return verdict{reason: reasonApplied, message: cmp.Or(is.Message, "the cluster matches the spec"), ready: true}
-	case cluster.FollowApplying:
+	case gitops.FollowApplying:
 		if blocked := cmp.Or(is.progress.Blocked, is.Message); blocked != "" {
 			return stuck(reasonBlocked, "%s; for the remedy: %s", blocked, remedy.Status(name))
 		}
 		return verdict{reason: reasonApplying, message: stepText(is.progress) + waitText(is.progress) + "to see more: " + string(remedy.Watch(name))}
-	case cluster.FollowApproval:
+	case gitops.FollowApproval:
 		return stuck(reasonApproval, "the spec deletes parts of the cluster; to approve that: %s",
 			remedy.ApproveObject(o.Namespace, name, strings.Join(is.Removes, ",")))
-	case cluster.FollowRefused:
+	case gitops.FollowRefused:
 		if is.exists() && !is.source.Owns(is.record, is.FollowedCluster) {
 			return stuck(reasonRefused, "%s", notOwned(name, is))
 		}
@@ -54,13 +55,13 @@ func explain(o *kube.ClusterObject, is found) verdict {
 			return stuck(reasonRefused, "%s; to continue: %s", is.Message, tryAgain(o, is))
 		}
 		return stuck(reasonRefused, "%s", is.Message)
-	case cluster.FollowStopped:
+	case gitops.FollowStopped:
 		return stuck(reasonStopped, "%s; to continue: %s", is.Message, tryAgain(o, is))
-	case cluster.FollowFailed:
+	case gitops.FollowFailed:
 		return stuck(reasonFailed, "%s; for the remedy: %s; to try again: %s", is.Message, remedy.Status(name), tryAgain(o, is))
-	case cluster.FollowInvalid:
+	case gitops.FollowInvalid:
 		return stuck(reasonInvalid, "%s", is.Message)
-	case cluster.FollowDeleted, cluster.FollowMissing:
+	case gitops.FollowDeleted, gitops.FollowMissing:
 		return stuck(reasonDeleted, "the cluster was deleted; %s", again)
 	}
 	if is.suspended() {

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func TestStatusNamesTheCauseOfAWait(t *testing.T) {
-	is := found{FollowedCluster: cluster.FollowedCluster{State: cluster.FollowApplying}, progress: api.Progress{Waits: []api.Wait{{
+	is := found{FollowedCluster: gitops.FollowedCluster{State: gitops.FollowApplying}, progress: api.Progress{Waits: []api.Wait{{
 		What: "drain a", Since: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Observation: api.Observation{Saw: "a budget", Remedy: "relax it"},
 	}}}}
 	const want = "waiting since 2026-01-02T03:04:05Z: drain a: a budget; relax it; to see more"

@@ -28,6 +28,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/kube"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/worker/adapter"
@@ -242,7 +243,7 @@ func (w *objectWorld) ExecuteWorkflow(_ context.Context, opts client.StartWorkfl
 	if err := env.GetWorkflowResult(&out); err != nil {
 		return nil, err
 	}
-	if status, err := w.sources.Store.SourceStatus(w.t.Context(), cluster.ObjectSource("demo")); err == nil && len(status.Clusters) > 0 {
+	if status, err := w.sources.Store.SourceStatus(w.t.Context(), gitops.ObjectSource("demo")); err == nil && len(status.Clusters) > 0 {
 		if id := status.Clusters[0].RunID; id != "" && len(w.applied) > before {
 			w.run = sourceact.ClusterRun{ID: id, Current: id, Type: api.TypeApplyCluster, Running: true}
 		}

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 type ApplyInput struct {
 	cluster.Cluster
 	// Strategy overrides fields of the spec's updates.
-	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
+	Strategy upgradeplan.UpgradeStrategy `json:"strategy,omitzero"`
 	Merging
 	// RemoveGroups are node groups that the spec lacks and whose deletion is confirmed. A spec that
 	// lacks another group is Invalid. Unknown names are ignored.
@@ -69,7 +71,7 @@ type SpecOrigin struct {
 }
 
 // UnmarshalJSON remembers every problem, by field and without values. Together with Dropped it is as strict as the CLI.
-func (in *ApplyInput) UnmarshalJSON(b []byte) error { return in.decode(b, cluster.DecodeStored) }
+func (in *ApplyInput) UnmarshalJSON(b []byte) error { return in.decode(b, decode.Stored) }
 
 func (in *ApplyInput) decode(b []byte, into func([]byte, any) (cluster.Positions, error)) error {
 	type plain ApplyInput
@@ -94,7 +96,7 @@ func (in *ApplyInput) decode(b []byte, into func([]byte, any) (cluster.Positions
 		in.Problem = err.Error()
 	}
 	in.Cleared = clearedIn(b)
-	plan.AcceptStage(&in.Strategy)
+	upgradeplan.AcceptStage(&in.Strategy)
 	return nil
 }
 
@@ -114,9 +116,9 @@ type ApplyResult struct {
 	// Corrected names what had been changed without Ichor and was put right.
 	Corrected []string `json:"corrected,omitempty"`
 	// Differences are those that a comparison has found after the change. Unknown says what gave no answer to it.
-	Differences []plan.Difference `json:"differences,omitempty"`
-	Unknown     []string          `json:"unknown,omitempty"`
+	Differences []driftplan.Difference `json:"differences,omitempty"`
+	Unknown     []string               `json:"unknown,omitempty"`
 }
 
 // IsMet reports whether the cluster was seen to be as its spec says. Runs of earlier releases have not looked, and count as met.
-func (r ApplyResult) IsMet() bool { return len(plan.Unmet(r.Differences))+len(r.Unknown) == 0 }
+func (r ApplyResult) IsMet() bool { return len(driftplan.Unmet(r.Differences))+len(r.Unknown) == 0 }

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Unknown fields are named: half of what was asked must not happen.
@@ -27,7 +27,7 @@ func TestApplyInputIsStrict(t *testing.T) {
 		if (in.Problem == "") != (want == "") || !strings.Contains(in.Problem, want) {
 			t.Errorf("%s: the problem is %q", doc, in.Problem)
 		}
-		if want == "" && (in.Metadata.Name != "demo" || !in.Shrink || in.Strategy.Approve != plan.ApproveStage) {
+		if want == "" && (in.Metadata.Name != "demo" || !in.Shrink || in.Strategy.Approve != upgradeplan.ApproveStage) {
 			t.Errorf("%s: %+v", doc, in)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -67,7 +68,7 @@ type ProvisionInput struct {
 // UnmarshalJSON remembers every problem, by field and without values. Together with Dropped it is as strict as the CLI.
 func (in *ProvisionInput) UnmarshalJSON(b []byte) error {
 	var c cluster.Cluster
-	written, err := cluster.DecodeStored(b, &c)
+	written, err := decode.Stored(b, &c)
 	if err == nil {
 		err = emptyFields(c.Spec, written)
 	}

@@ -59,7 +59,7 @@ func EnvelopeOf(payload converter.RawValue) Envelope {
 //
 //workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
 func Decode[T any](payload converter.RawValue, own bool) (message T, problem string) {
-	return decode[T](payload, own, true)
+	return decodeInput[T](payload, own, true)
 }
 
 // DecodeInput is Decode for the input of a workflow. Only that of a group may have the mark of Own.
@@ -67,10 +67,10 @@ func Decode[T any](payload converter.RawValue, own bool) (message T, problem str
 //workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
 func DecodeInput[T any](payload converter.RawValue, own bool) (input T, problem string) {
 	_, ofGroup := any(input).(GroupInput)
-	return decode[T](payload, own, ofGroup)
+	return decodeInput[T](payload, own, ofGroup)
 }
 
-func decode[T any](payload converter.RawValue, own, mayBeMarked bool) (message T, problem string) {
+func decodeInput[T any](payload converter.RawValue, own, mayBeMarked bool) (message T, problem string) {
 	p := payload.Payload()
 	switch encoding := string(p.GetMetadata()[converter.MetadataEncoding]); {
 	case p == nil || encoding == converter.MetadataEncodingNil:

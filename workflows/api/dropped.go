@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/converter"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 )
 
 // Dropped names a part of an input or message that decoding accepts and does not use; empty if there is none. It is apart from
@@ -28,7 +29,7 @@ func Dropped[T any](payload converter.RawValue) string {
 	switch any(new(T)).(type) {
 	case *ApplyInput, *ProvisionInput:
 		var stored, typed ApplyInput // it has all fields of the other
-		if stored.decode(data, cluster.DecodeStored) == nil && stored.Problem == "" && typed.decode(data, cluster.DecodeInto) == nil {
+		if stored.decode(data, decode.Stored) == nil && stored.Problem == "" && typed.decode(data, decode.Into) == nil {
 			problem = cmp.Or(problem, typed.Problem)
 		}
 	}

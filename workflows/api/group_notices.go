@@ -10,6 +10,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -72,7 +74,7 @@ func nodeNotices(s GroupStatus, standing []string) []cluster.Notice {
 }
 
 // RepairNoticeID identifies what RepairNotices tell of a group. When more nodes fail than people know of, that is another notice.
-func RepairNoticeID(group string, extent plan.RepairExtent) string {
+func RepairNoticeID(group string, extent repairplan.RepairExtent) string {
 	return strings.TrimPrefix(string(extent)+" nodes of "+group, " ")
 }
 
@@ -80,8 +82,8 @@ func RepairNoticeID(group string, extent plan.RepairExtent) string {
 // notices of their own.
 //
 //workflowcheck:ignore The keys are sorted.
-func RepairNotices(notes []plan.RepairNote) []cluster.Notice {
-	left := map[string][]plan.RepairNote{}
+func RepairNotices(notes []repairplan.RepairNote) []cluster.Notice {
+	left := map[string][]repairplan.RepairNote{}
 	for _, n := range notes {
 		if n.Do != "" && n.Group != cluster.ControlPlaneGroup {
 			left[n.Group] = append(left[n.Group], n)
@@ -224,7 +226,7 @@ func LeaderNotices(s GroupStatus) []cluster.Notice {
 	var out []cluster.Notice
 	for _, component := range s.Leaderless {
 		means := "Pods keep running, but failed ones are not replaced, and nodes that fail still count as Ready."
-		if component == plan.ComponentScheduler {
+		if component == upgradeplan.ComponentScheduler {
 			means = "Pods keep running, but new ones are not scheduled."
 		}
 		out = append(out, cluster.Notice{

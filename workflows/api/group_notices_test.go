@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 )
 
 // noticedGroup has some ready members.
@@ -114,7 +114,7 @@ func TestGroupNotices(t *testing.T) {
 // TestRepairNotices has one message about all nodes of a group that need a person.
 func TestRepairNotices(t *testing.T) {
 	off := "not repaired: repair is off for its group"
-	got := RepairNotices([]plan.RepairNote{
+	got := RepairNotices([]repairplan.RepairNote{
 		{Group: "general", Node: "demo-2", Text: off, Do: "ichor replace demo demo-2"},
 		{Group: "general", Node: "demo-3", Text: off, Do: "ichor replace demo demo-3"},
 		{Group: "general", Node: "demo-4", Text: "is being replaced by demo-5"},
@@ -127,7 +127,7 @@ func TestRepairNotices(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	all := RepairNotices([]plan.RepairNote{{Group: "general", Node: "demo-2", Text: off, Do: "ichor group demo/general", Extent: plan.RepairAll}})
+	all := RepairNotices([]repairplan.RepairNote{{Group: "general", Node: "demo-2", Text: off, Do: "ichor group demo/general", Extent: repairplan.RepairAll}})
 	if len(all) != 1 || all[0].ID != "all nodes of general" {
 		t.Errorf("a standing notice of one node hides that all have failed: %+v", all)
 	}

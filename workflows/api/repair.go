@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Names of workflow types that repair clusters.
@@ -24,7 +24,7 @@ type RollbackInput struct {
 	Node string `json:"node"`
 	// Strategy says how the node is drained, how long it must be healthy, and whether the only control
 	// plane may be rebooted. It overrides fields of the spec's updates. Settings for several nodes are ignored.
-	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
+	Strategy upgradeplan.UpgradeStrategy `json:"strategy,omitzero"`
 	Merging
 	// OtherSlot is the version of Talos in the other slot, which cannot be read. Without it, one minor version
 	// less than the running one is assumed, unless the cluster was created with the running one.
@@ -46,9 +46,9 @@ type RollbackResult struct {
 	Cluster cluster.Ref `json:"cluster"`
 	Node    string      `json:"node"`
 	// From are its versions before the rollback, Runs those after it.
-	From    plan.UpgradeNode `json:"from"`
-	Runs    plan.UpgradeNode `json:"runs"`
-	Message string           `json:"message"`
+	From    upgradeplan.UpgradeNode `json:"from"`
+	Runs    upgradeplan.UpgradeNode `json:"runs"`
+	Message string                  `json:"message"`
 }
 
 // ReplaceNodeInput names the node to replace.

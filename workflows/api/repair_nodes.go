@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 )
 
 // TypeRepairNodes repairs nodes that stay not ready, one at a time. A node group starts it when a node is not ready any
@@ -19,7 +19,7 @@ type RepairNodesInput struct {
 	// Timing is that of the group that started the workflow.
 	Timing wire.Timing `json:"timing,omitzero"`
 	// State is carried through continue-as-new only.
-	State *plan.RepairState `json:"state,omitempty"`
+	State *repairplan.RepairState `json:"state,omitempty"`
 }
 
 // RepairNodesResult says why a workflow has ended.
@@ -32,6 +32,6 @@ type RepairNodesResult struct {
 type RepairStatus struct {
 	Cluster cluster.Ref `json:"cluster"`
 	// Unknown says why the state of the nodes cannot be read.
-	Unknown string            `json:"unknown,omitempty"`
-	Nodes   []plan.RepairNote `json:"nodes,omitempty"`
+	Unknown string                  `json:"unknown,omitempty"`
+	Nodes   []repairplan.RepairNote `json:"nodes,omitempty"`
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 )
 
 // TypeRotateSecrets replaces certificate authorities and keys of a cluster.
@@ -50,7 +51,7 @@ type RotateResult struct {
 	Secrets []cluster.SecretName `json:"secrets,omitempty"`
 	Kept    []plan.Refusal       `json:"kept,omitempty"`
 	// Exposures are all that this rotation has not replaced, with what each leaves open.
-	Exposures []plan.Exposure `json:"exposures,omitempty"`
+	Exposures []rotationplan.Exposure `json:"exposures,omitempty"`
 	// Nodes counts the nodes that have proven to refuse the former secrets.
 	Nodes int `json:"nodes"`
 	// OtherNodes are no member of a group, and have not got the new secrets.

@@ -5,21 +5,21 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Merging says how the strategy of an input is combined with the spec's updates.
 type Merging struct {
 	// ReplaceStrategy ignores the spec's updates. Without it, they have the fields that the strategy leaves out.
 	ReplaceStrategy bool `json:"replaceStrategy,omitempty"`
-	// Cleared is that of plan.StrategyOverride. The JSON has these fields of the strategy as false, 0 or empty.
+	// Cleared is that of upgradeplan.StrategyOverride. The JSON has these fields of the strategy as false, 0 or empty.
 	Cleared []string `json:"-"`
 }
 
 // Override returns what an input with this strategy says.
-func (m Merging) Override(s plan.UpgradeStrategy) plan.StrategyOverride {
-	return plan.StrategyOverride{Strategy: s, Cleared: m.Cleared, Replace: m.ReplaceStrategy}
+func (m Merging) Override(s upgradeplan.UpgradeStrategy) upgradeplan.StrategyOverride {
+	return upgradeplan.StrategyOverride{Strategy: s, Cleared: m.Cleared, Replace: m.ReplaceStrategy}
 }
 
 // clearedIn returns Merging.Cleared for an input. The decoder of the input reports its problems.
@@ -30,13 +30,13 @@ func clearedIn(input []byte) []string {
 	if json.Unmarshal(input, &in) != nil || len(in.Strategy) == 0 {
 		return nil
 	}
-	var s plan.UpgradeStrategy
-	written, _ := cluster.DecodeStored(in.Strategy, &s)
-	return plan.ClearedFields(s, written)
+	var s upgradeplan.UpgradeStrategy
+	written, _ := decode.Stored(in.Strategy, &s)
+	return upgradeplan.ClearedFields(s, written)
 }
 
 // SetStrategy is the reverse of Override.
-func (in *UpgradeInput) SetStrategy(o plan.StrategyOverride) {
+func (in *UpgradeInput) SetStrategy(o upgradeplan.StrategyOverride) {
 	in.Strategy, in.Merging = o.Strategy, Merging{ReplaceStrategy: o.Replace, Cleared: o.Cleared}
 }
 
@@ -62,7 +62,7 @@ var clearedValues = map[string]json.RawMessage{
 
 // encode returns the JSON of an input with a strategy. Workers that merge take a field that is left out from the spec, and all others
 // understand a cleared one, too.
-func (m Merging) encode(input any, s plan.UpgradeStrategy) ([]byte, error) {
+func (m Merging) encode(input any, s upgradeplan.UpgradeStrategy) ([]byte, error) {
 	if len(m.Cleared) == 0 {
 		return json.Marshal(input)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Names of what upgrades clusters.
@@ -38,7 +39,7 @@ type UpgradeInput struct {
 	Cluster string `json:"cluster"`
 	wire.UpgradeChange
 	// Strategy overrides fields of the spec's updates.
-	Strategy plan.UpgradeStrategy `json:"strategy,omitzero"`
+	Strategy upgradeplan.UpgradeStrategy `json:"strategy,omitzero"`
 	Merging
 	// PlanOnly ends after the pre-flight, with the plan as the result.
 	PlanOnly bool `json:"planOnly,omitempty"`
@@ -54,7 +55,7 @@ func (in *UpgradeInput) UnmarshalJSON(b []byte) error {
 	type plain UpgradeInput
 	in.Problem = decodeStrict(b, (*plain)(in))
 	in.Cleared = clearedIn(b)
-	plan.AcceptStage(&in.Strategy)
+	upgradeplan.AcceptStage(&in.Strategy)
 	return nil
 }
 
@@ -91,14 +92,14 @@ type UpgradeState struct {
 	// Again are the addons that an earlier upgrade could not apply, and that this one does not change.
 	Again []string `json:"again,omitempty"`
 	// Back says how the upgrade takes back an earlier change, and Unhealthy has the fields of the pre-flight's problems that it may cure.
-	Back      plan.WayBack `json:"back,omitempty"`
-	Unhealthy []string     `json:"unhealthy,omitempty"`
+	Back      upgradeplan.WayBack `json:"back,omitempty"`
+	Unhealthy []string            `json:"unhealthy,omitempty"`
 	// Cure is the way back that comes before the upgrade of nodes with older versions than the record has, until a pre-flight allows that.
 	// Behind are the ids of the machines that it leaves out.
-	Cure   plan.WayBack `json:"cure,omitempty"`
-	Behind []string     `json:"behind,omitempty"`
+	Cure   upgradeplan.WayBack `json:"cure,omitempty"`
+	Behind []string            `json:"behind,omitempty"`
 	// Early are the changes of machine configs that the pre-flight has put before stages of Talos or Kubernetes, until they are done.
-	Early []plan.EarlyConfig `json:"early,omitempty"`
+	Early []upgradeplan.EarlyConfig `json:"early,omitempty"`
 	// Joins are new groups whose nodes are not ready yet.
 	Joins []string `json:"joins,omitempty"`
 	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.
@@ -117,8 +118,8 @@ func PauseOf(p cluster.Pause) *PauseStatus {
 
 // UpgradeResult is the report of an upgrade.
 type UpgradeResult struct {
-	Cluster cluster.Ref      `json:"cluster"`
-	Plan    plan.UpgradePlan `json:"plan"`
+	Cluster cluster.Ref             `json:"cluster"`
+	Plan    upgradeplan.UpgradePlan `json:"plan"`
 	// From and To are the versions of the cluster before and after the upgrade.
 	From     plan.Versions `json:"from"`
 	To       plan.Versions `json:"to"`
@@ -128,7 +129,7 @@ type UpgradeResult struct {
 	// Reconnected are the names of the control planes that have got other settings of kine.
 	Reconnected []string `json:"reconnected,omitempty"`
 	// Nodes are the versions of every node when they were last read.
-	Nodes []plan.UpgradeNode `json:"nodes,omitempty"`
+	Nodes []upgradeplan.UpgradeNode `json:"nodes,omitempty"`
 	// Warnings are those of the pre-flight and of addons.
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// FailedAddons are those whose installation, upgrade or removal has failed. Warnings has the reasons.
@@ -168,9 +169,9 @@ type UpgradeAnswer struct {
 
 // UpgradeStatus answers QueryUpgrade.
 type UpgradeStatus struct {
-	Cluster cluster.Ref      `json:"cluster"`
-	Phase   string           `json:"phase"`
-	Plan    plan.UpgradePlan `json:"plan"`
+	Cluster cluster.Ref             `json:"cluster"`
+	Phase   string                  `json:"phase"`
+	Plan    upgradeplan.UpgradePlan `json:"plan"`
 	// Stage is the current stage, counted from 1; 0 before the first.
 	Stage int `json:"leg,omitempty"`
 	// Work is the current work on the nodes.
@@ -217,29 +218,29 @@ func (s UpgradeStatus) Replacing() string {
 
 // OnlyWaits reports whether the upgrade waits for a time or a person, with no node in progress.
 func (s UpgradeStatus) OnlyWaits() bool {
-	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(plan.RolloutRunning) && s.Replacing() == ""
+	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(upgradeplan.RolloutRunning) && s.Replacing() == ""
 }
 
 // AllowsRepairs reports whether the upgrade only waits, also in blocked drains, and nothing suggests that it is why a node is not ready.
 // A drain may be blocked because the upgrade has broken a node, so the machine ids and names of those that it has changed are spared then.
 func (s UpgradeStatus) AllowsRepairs() (allows bool, spared []string) {
-	works := func(n NodeRoll) bool { return n.State == plan.RolloutRunning && (!n.Blocked || !n.InDrain) }
+	works := func(n NodeRoll) bool { return n.State == upgradeplan.RolloutRunning && (!n.Blocked || !n.InDrain) }
 	switch {
-	case s.hasNode(plan.RolloutFailed), s.State.RolloutDue, slices.ContainsFunc(s.Nodes, works):
+	case s.hasNode(upgradeplan.RolloutFailed), s.State.RolloutDue, slices.ContainsFunc(s.Nodes, works):
 		return false, nil
-	case s.hasNode(plan.RolloutRunning):
+	case s.hasNode(upgradeplan.RolloutRunning):
 		return true, slices.Concat(s.State.Upgraded, s.State.Replaced)
 	}
 	return s.OnlyWaits(), nil
 }
 
-func (s UpgradeStatus) hasNode(state plan.RolloutState) bool {
+func (s UpgradeStatus) hasNode(state upgradeplan.RolloutState) bool {
 	return slices.ContainsFunc(s.Nodes, func(n NodeRoll) bool { return n.State == state })
 }
 
 // NodeRoll is one node in a rollout.
 type NodeRoll struct {
-	plan.RolloutNode
+	upgradeplan.RolloutNode
 	Began time.Time `json:"began,omitzero"`
 	// Workflow is the id of the workflow that works on the node.
 	Workflow string `json:"workflow,omitempty"`
@@ -266,12 +267,12 @@ type NodeUpgradeInput struct {
 	// Stage is the state that the node gets.
 	Stage wire.PinnedStage `json:"leg"`
 	// Seen is the node when the work was planned.
-	Seen plan.UpgradeNode `json:"seen"`
+	Seen upgradeplan.UpgradeNode `json:"seen"`
 	// OtherSlot is that of RollbackInput.
 	OtherSlot string `json:"otherSlot,omitempty"`
 	// ControlPlanes are all control planes, if the node is one; the checks of etcd need them.
-	ControlPlanes []wire.UpgradeTarget `json:"controlPlanes"`
-	Strategy      plan.UpgradeStrategy `json:"strategy"`
+	ControlPlanes []wire.UpgradeTarget        `json:"controlPlanes"`
+	Strategy      upgradeplan.UpgradeStrategy `json:"strategy"`
 	// Components are the versions that the node keeps, since other components are upgraded first.
 	Components   cluster.Components `json:"components,omitzero"`
 	CloudContext CloudContext       `json:"site"`

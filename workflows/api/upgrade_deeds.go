@@ -3,7 +3,7 @@ package api
 import (
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Deed is something that a change does to a machine.
@@ -19,11 +19,11 @@ const (
 )
 
 // DeedOf returns what a stage does to its nodes.
-func DeedOf(stage plan.StageKind) Deed {
+func DeedOf(stage upgradeplan.StageKind) Deed {
 	switch stage {
-	case plan.StageConfig:
+	case upgradeplan.StageConfig:
 		return DidReconfigure
-	case plan.StageMachines:
+	case upgradeplan.StageMachines:
 		return DidReplace
 	default:
 		return DidUpgrade

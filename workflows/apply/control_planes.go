@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -28,7 +29,7 @@ type membership struct {
 	cluster  *upgrade.Cluster
 	course   *upgrade.Course
 	state    *api.UpgradeState
-	strategy *plan.UpgradeStrategy
+	strategy *upgradeplan.UpgradeStrategy
 	control  *upgrade.Control
 	stages   *upgrade.Stages
 	drains   *drains
@@ -301,7 +302,7 @@ func (m *membership) disruption(have int, what string) *runbook.Disruption {
 	switch {
 	case have == 2:
 		return m.book.Disruption(plan.ForQuorum)
-	case m.strategy.Approve == plan.ApproveStage:
+	case m.strategy.Approve == upgradeplan.ApproveStage:
 		return m.control.Disruption("control planes", "other control planes")
 	}
 	return m.control.Disruption(what, what)

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -19,10 +20,10 @@ import (
 // release, before another control plane is created.
 func (m *membership) recordAhead(ctx workflow.Context) error {
 	rec := m.cluster.Resolved.Record
-	known := plan.Ahead(rec, cluster.Components{})
+	known := upgradeplan.Ahead(rec, cluster.Components{})
 	rec.Ahead = known
 	for _, n := range m.cluster.Observed {
-		rec.Ahead = plan.Ahead(rec, n.Components())
+		rec.Ahead = upgradeplan.Ahead(rec, n.Components())
 	}
 	if rec.Ahead == known || !upgrade.NeverDown(ctx) {
 		return nil

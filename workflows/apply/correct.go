@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -85,8 +86,8 @@ func (a *application) correctNetwork(ctx workflow.Context, in drift.CompareCloud
 
 // replaceGone lets groups look for their machines now, and waits until they have replaced those that were deleted. A
 // paused group does not, and the upgrade says so.
-func (a *application) replaceGone(ctx workflow.Context, groups runbook.AnsweredGroups, gone []plan.GroupMachine) error {
-	gone = slices.DeleteFunc(slices.Clone(gone), func(m plan.GroupMachine) bool { return slices.Contains(groups.Paused, m.Group) })
+func (a *application) replaceGone(ctx workflow.Context, groups runbook.AnsweredGroups, gone []driftplan.GroupMachine) error {
+	gone = slices.DeleteFunc(slices.Clone(gone), func(m driftplan.GroupMachine) bool { return slices.Contains(groups.Paused, m.Group) })
 	var asked []string
 	for _, m := range gone {
 		if slices.Contains(asked, m.Group) {

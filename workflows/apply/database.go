@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -42,7 +44,7 @@ type database struct {
 	cluster  *upgrade.Cluster
 	course   *upgrade.Course
 	state    *api.UpgradeState
-	strategy *plan.UpgradeStrategy
+	strategy *upgradeplan.UpgradeStrategy
 	control  *upgrade.Control
 	planner  *planner
 	outcome  *outcome
@@ -79,16 +81,16 @@ func (d *database) change(ctx workflow.Context) (err error) {
 		d.plan()
 		return err
 	}
-	steps := plan.KineSteps(d.found.Nodes)
+	steps := upgradeplan.KineSteps(d.found.Nodes)
 	if err := d.refuse(); err != nil || len(steps)+len(d.found.Changes) == 0 {
 		return err
 	}
 	if d.planner.driftOnly {
 		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but control planes need other settings of kine; to do that: %s",
-			plan.RemedyApply)
+			driftplan.RemedyApply)
 	}
 	// Until the first turn nothing is recorded, so that new control planes do not get what may still be withdrawn.
-	if i := slices.IndexFunc(steps, func(s plan.KineStep) bool { return s.Reason != "" }); i >= 0 {
+	if i := slices.IndexFunc(steps, func(s upgradeplan.KineStep) bool { return s.Reason != "" }); i >= 0 {
 		if err := d.awaitTurn(ctx, d.disruption(steps[i])); err != nil {
 			return err
 		}
@@ -96,7 +98,7 @@ func (d *database) change(ctx workflow.Context) (err error) {
 	if err := d.record(ctx); err != nil {
 		return err
 	}
-	for _, s := range plan.KineSteps(d.found.Nodes) {
+	for _, s := range upgradeplan.KineSteps(d.found.Nodes) {
 		if err := d.take(ctx, s); err != nil {
 			return err
 		}
@@ -144,14 +146,14 @@ func (d *database) record(ctx workflow.Context) (err error) {
 	d.state.KineRecorded = true
 	for _, n := range d.found.Nodes {
 		if n.Problem != "" {
-			d.book.Note(ctx, "%s keeps its previous settings of kine (%s); when it answers again, run: %s", n.Node.Name, n.Problem, plan.RemedyApply)
+			d.book.Note(ctx, "%s keeps its previous settings of kine (%s); when it answers again, run: %s", n.Node.Name, n.Problem, driftplan.RemedyApply)
 		}
 	}
 	return d.planner.resolve(ctx)
 }
 
 // take does one step. Only one that proves its control plane can fail.
-func (d *database) take(ctx workflow.Context, s plan.KineStep) error {
+func (d *database) take(ctx workflow.Context, s upgradeplan.KineStep) error {
 	in := datastore.KineInput{Ref: d.book.Ref(), Node: s.Node}
 	var err error
 	if s.Reason != "" {
@@ -184,7 +186,7 @@ func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, in
 			datastore.WaitKineInput{KineInput: in, Stable: stable})
 	}
 	patience := kinePatience
-	if !insists && slices.ContainsFunc(d.found.Nodes, func(n plan.KineNode) bool { return n.Node == in.Node && !n.Serves }) {
+	if !insists && slices.ContainsFunc(d.found.Nodes, func(n upgradeplan.KineNode) bool { return n.Node == in.Node && !n.Serves }) {
 		patience = downPatience
 	}
 	err := wait(patience)
@@ -196,14 +198,14 @@ func (d *database) awaitServing(ctx workflow.Context, in datastore.KineInput, in
 		return err
 	}
 	return runbook.Fail(runbook.KindOf(err), "%s; check that it can pull the image and reach the database (%s), or revert the change; then run: %s",
-		runbook.Cause(err), string(remedy.KineLog(in.Node.Address, in.Node.Name)), plan.RemedyApply)
+		runbook.Cause(err), string(remedy.KineLog(in.Node.Address, in.Node.Name)), driftplan.RemedyApply)
 }
 
-func (d *database) disruption(s plan.KineStep) *runbook.Disruption {
+func (d *database) disruption(s upgradeplan.KineStep) *runbook.Disruption {
 	switch {
 	case s.Reason == plan.ForOutage:
 		return d.book.Disruption(plan.ForOutage)
-	case d.strategy.Approve == plan.ApproveNode:
+	case d.strategy.Approve == upgradeplan.ApproveNode:
 		return d.control.Disruption("kine on "+s.Node.Name, "new settings of kine on "+s.Node.Name)
 	}
 	return d.control.Disruption("kine", "new settings of kine")
@@ -240,7 +242,7 @@ func (d *database) plan() {
 
 // endsPlan reports whether a plan cannot judge the rest of the change: it is refused, or control planes are not as the record says.
 func (d *database) endsPlan(workflow.Context) bool {
-	unfinished := func(n plan.KineNode) bool {
+	unfinished := func(n upgradeplan.KineNode) bool {
 		return n.IsDown() || n.Problem == "" && n.Differs != (len(d.found.Changes) > 0)
 	}
 	return d.planner.planOnly && (d.problem() != nil || slices.ContainsFunc(d.found.Nodes, unfinished))
@@ -254,16 +256,16 @@ func (d *database) endPlan(workflow.Context) error {
 		d.course.Plan.Refusals = []plan.Refusal{*p}
 		return nil
 	}
-	stage := plan.StagePlan{Stage: plan.Stage{Kind: plan.StageConfig, From: d.state.From, To: d.state.From}}
-	for _, s := range plan.KineSteps(d.found.Nodes) {
+	stage := upgradeplan.StagePlan{Stage: upgradeplan.Stage{Kind: upgradeplan.StageConfig, From: d.state.From, To: d.state.From}}
+	for _, s := range upgradeplan.KineSteps(d.found.Nodes) {
 		if s.Reason != "" {
-			stage.Nodes = append(stage.Nodes, plan.RolloutNode{
+			stage.Nodes = append(stage.Nodes, upgradeplan.RolloutNode{
 				Machine: s.Node.MachineID, Name: s.Node.Name, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane,
 			})
 		}
 	}
 	if len(stage.Nodes) > 0 {
-		d.course.Plan.Stages = []plan.StagePlan{stage}
+		d.course.Plan.Stages = []upgradeplan.StagePlan{stage}
 	}
 	d.outcome.warnings = append(d.outcome.warnings, plan.Refusal{
 		Field: "spec.kine", Reason: "control planes get its settings first; all other changes are planned and checked after that",

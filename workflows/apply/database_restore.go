@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -44,7 +45,7 @@ func takePatches(spec *cluster.Spec, want activities.ResolveUpgradeResult) strin
 		return "without patches; to correct these, apply a file with the present versions"
 	}
 	spec.ControlPlane.Patches = want.Spec.ControlPlane.Patches
-	if len(want.Trials) > 0 && want.Back != plan.Reverts {
+	if len(want.Trials) > 0 && want.Back != upgradeplan.Reverts {
 		return "with spec.controlPlane.patches; spec.talos.patches wait until a node can try network settings"
 	}
 	spec.Talos.Patches = want.Spec.Talos.Patches

@@ -6,7 +6,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
@@ -15,7 +15,7 @@ import (
 type drains struct {
 	book     *runbook.Runbook
 	cluster  *upgrade.Cluster
-	strategy *plan.UpgradeStrategy
+	strategy *upgradeplan.UpgradeStrategy
 	warnings *upgrade.Warnings
 }
 

@@ -4,7 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -16,10 +16,10 @@ const stepGates = "health gates"
 type gates struct {
 	book     *runbook.Runbook
 	state    *api.UpgradeState
-	strategy *plan.UpgradeStrategy
+	strategy *upgradeplan.UpgradeStrategy
 }
 
-func (g *gates) held() []plan.Gate { return upgrade.HeldGates(g.strategy.Gates, g.state) }
+func (g *gates) held() []upgradeplan.Gate { return upgrade.HeldGates(g.strategy.Gates, g.state) }
 
 // afterRollout follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
 func (g *gates) afterRollout(ctx workflow.Context) error {
@@ -35,7 +35,7 @@ func (g *gates) needCure(workflow.Context) bool { return len(g.held()) < len(g.s
 
 func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.strategy.Gates) }
 
-func (g *gates) wait(ctx workflow.Context, which []plan.Gate) error {
+func (g *gates) wait(ctx workflow.Context, which []upgradeplan.Gate) error {
 	in := activities.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)}
 	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined+runbook.ForStable(in.Stable)), runbook.AKube.WaitGates, in)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -59,7 +60,7 @@ func (s *settings) createsFirst(ctx workflow.Context) bool {
 
 // createFirst creates new groups, and keeps those in the record that are removed later.
 func (s *settings) createFirst(ctx workflow.Context) error {
-	return s.createGroups(ctx, stepGroups, plan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec))
+	return s.createGroups(ctx, stepGroups, upgradeplan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec))
 }
 
 // createGroups records a spec, and creates the groups that are new in it.
@@ -117,7 +118,7 @@ func (s *settings) awaitFirstRemoval(ctx workflow.Context) error {
 		return nil
 	}
 	if s.control.TakesTurns(ctx) {
-		if err := s.createGroups(ctx, stepSettings, plan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec)); err != nil {
+		if err := s.createGroups(ctx, stepSettings, upgradeplan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec)); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -18,8 +18,8 @@ const nodeWorkLimit = 2 * runbook.CancelGrace
 // awaitNodeWork waits for the workflows of nodes that are out of service, and then reads all nodes again. The workflow of a node
 // outlives a terminated upgrade and finishes its reboot, so such a node is no reason to refuse the next change.
 func (p *planner) awaitNodeWork(ctx workflow.Context) error {
-	serves := slices.ContainsFunc(p.cluster.Observed, func(n plan.UpgradeNode) bool { return n.NodeReady })
-	out := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n plan.UpgradeNode) bool {
+	serves := slices.ContainsFunc(p.cluster.Observed, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
+	out := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool {
 		return n.Problem == "" && !n.Cordoned && (n.NodeReady || !serves)
 	})
 	if len(out) == 0 || p.state.Begun || p.book.ReadsOnly || workflow.GetVersion(ctx, changeNodeWork, workflow.DefaultVersion, 1) < 1 {

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -37,7 +38,7 @@ type planner struct {
 	cluster  *upgrade.Cluster
 	course   *upgrade.Course
 	state    *api.UpgradeState
-	strategy *plan.UpgradeStrategy
+	strategy *upgradeplan.UpgradeStrategy
 	control  *upgrade.Control
 	stages   *upgrade.Stages
 	settings *settings
@@ -48,7 +49,7 @@ type planner struct {
 	name   string
 	change wire.UpgradeChange
 	// override is what the input says about the strategy.
-	override plan.StrategyOverride
+	override upgradeplan.StrategyOverride
 	// planOnly says that refusals are collected to the end of the plan. They are a part of its result, unless failsIfRefused.
 	planOnly, failsIfRefused bool
 	// driftOnly refuses every stage. Nodes differ for a reason that the comparison of a source has not seen, such as a rollback since then.
@@ -76,7 +77,7 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	out.ConfigChanged = out.ConfigChanged || p.cluster.Resolved.ConfigChanged // nodes may still lack what the record has
 	p.cluster.Resolved, p.book.Progress.Cluster, p.book.Progress.Endpoint = out, out.Record.Ref, out.Record.Endpoint
 	p.book.Spec, *p.strategy = out.Record.Spec, p.override.Over(out.Spec, out.Record)
-	p.override = plan.Complete(*p.strategy)
+	p.override = upgradeplan.Complete(*p.strategy)
 	p.control.Holds.Inherit(out.Record)
 	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
 	if !p.state.Begun {                // later the record already has some of the changes
@@ -106,7 +107,7 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 		return runbook.Fail(fault.Unsafe, "%s; %s", api.NoControlPlane, api.NoControlPlaneAdvice(p.book.Ref().Name))
 	}
 	var err error
-	final := plan.Stage{Kind: plan.StageConfig, To: activities.VersionsOf(p.cluster.Resolved.Pinned)}
+	final := upgradeplan.Stage{Kind: upgradeplan.StageConfig, To: activities.VersionsOf(p.cluster.Resolved.Pinned)}
 	if p.cluster.Final, err = p.stages.ResolveStage(ctx, final); err != nil {
 		return err
 	}
@@ -170,7 +171,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	}
 	p.course.Done = 0
 	configs := p.cluster.Resolved.ConfigChanged || p.drifted(to)
-	p.course.Plan = plan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
+	p.course.Plan = upgradeplan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
 	p.passOverUnreachable(ctx, from, to, configs)
 	if p.isUnchecked() {
 		p.state.Back = p.wayBack()
@@ -202,14 +203,14 @@ func (p *planner) complete(ctx workflow.Context) {
 		p.addEarlyConfigs()
 	}
 	for i := range p.course.Plan.Stages {
-		p.course.Plan.Stages[i].Nodes = slices.DeleteFunc(p.course.Plan.Stages[i].Nodes, func(n plan.RolloutNode) bool {
+		p.course.Plan.Stages[i].Nodes = slices.DeleteFunc(p.course.Plan.Stages[i].Nodes, func(n upgradeplan.RolloutNode) bool {
 			return slices.Contains(p.state.Skipped, n.Machine)
 		})
 		if p.state.Back != "" {
-			plan.BrokenFirst(p.course.Plan.Stages[i].Nodes, p.cluster.Observed)
+			upgradeplan.BrokenFirst(p.course.Plan.Stages[i].Nodes, p.cluster.Observed)
 		}
 	}
-	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l plan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
+	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l upgradeplan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
 }
 
 // addEarlyConfigs adds to the plan the stages that the pre-flight has asked for.
@@ -230,7 +231,7 @@ func (p *planner) acceptSkipped(ctx workflow.Context) {
 // drifted reports whether nodes have the wanted versions and another config than the record
 // renders.
 func (p *planner) drifted(to plan.Versions) bool {
-	return p.state.Rounds == 0 && slices.ContainsFunc(p.cluster.Observed, func(n plan.UpgradeNode) bool {
+	return p.state.Rounds == 0 && slices.ContainsFunc(p.cluster.Observed, func(n upgradeplan.UpgradeNode) bool {
 		return n.Problem == "" && n.Talos == to.Talos && n.Kubelet == to.Kubernetes && n.ConfigSHA256 != n.WantSHA256
 	})
 }
@@ -272,7 +273,7 @@ func (p *planner) preflight(ctx workflow.Context) error {
 
 // check adds the problems of the cluster to the refusals of the plan, except those of nodes that an operator has skipped since the last.
 // It returns the changes of configs that have to come early.
-func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]plan.EarlyConfig, error) {
+func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]upgradeplan.EarlyConfig, error) {
 	drained := p.course.Plan.DrainedNodes()
 	for _, l := range p.course.Plan.Stages {
 		if p.state.Back == "" { // a way back cures the nodes that it can before a budget blocks it
@@ -289,13 +290,13 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]plan.EarlyCo
 		preflight.CheckUpgradeInput{
 			Ref: p.book.Ref(), Nodes: nodes, Stages: p.course.Plan.Steps(), Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
 			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,
-			Runs: plan.LowestByGroup(p.cluster.Observed), MayReorder: runbook.Since(ctx, runbook.Release2), ConfigsFirst: configsFirst,
+			Runs: upgradeplan.LowestByGroup(p.cluster.Observed), MayReorder: runbook.Since(ctx, runbook.Release2), ConfigsFirst: configsFirst,
 		})
 	if err != nil {
 		return nil, err
 	}
 	if out.Corrects && p.state.Back == "" {
-		p.cluster.Resolved.Back = plan.Corrects
+		p.cluster.Resolved.Back = upgradeplan.Corrects
 		p.state.Back = p.wayBack()
 	}
 	if !p.state.Begun {

@@ -10,12 +10,13 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // wayBack returns how the planned change takes back an earlier one. A change of versions is none: only a healthy cluster gets newer
 // ones, and only the answers of all nodes withdraw one. Older histories have no way back, so it needs no version marker.
-func (p *planner) wayBack() plan.WayBack {
+func (p *planner) wayBack() upgradeplan.WayBack {
 	recorded, wanted := p.cluster.Resolved.Record.Pinned.TalosVersion, p.cluster.Resolved.Pinned.TalosVersion
 	if len(p.course.Plan.Stages) == 0 || p.course.Plan.RaisesVersions() || plan.Newer(recorded, wanted) {
 		return ""
@@ -35,8 +36,8 @@ func (p *planner) cureFirst(ctx workflow.Context) (bool, error) {
 	}
 	// While an upgrade of Talos holds its former image, the configs of upgraded nodes still name the former installer.
 	configs := p.cluster.Resolved.ConfigChanged || p.state.Cure != "" || p.drifted(to) && len(rec.Former) == 0
-	nodes := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n plan.UpgradeNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })
-	cure, behind := plan.PlanCure(from, to, nodes, configs, p.cluster.Resolved.Rules, *p.strategy)
+	nodes := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })
+	cure, behind := upgradeplan.PlanCure(from, to, nodes, configs, p.cluster.Resolved.Rules, *p.strategy)
 	if len(cure.Stages) == 0 {
 		return false, nil
 	}

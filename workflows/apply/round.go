@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -60,7 +60,7 @@ func (r *round) count(workflow.Context) error {
 // changeNodes runs all stages but the one that replaces machines, which is the last of a plan.
 func (r *round) changeNodes(ctx workflow.Context) error {
 	for r.stagesLeft() {
-		if stage, _ := r.course.Enter(r.state.Rounds); stage.Kind == plan.StageMachines {
+		if stage, _ := r.course.Enter(r.state.Rounds); stage.Kind == upgradeplan.StageMachines {
 			return nil
 		}
 		if err := r.runStage(ctx); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -24,7 +24,7 @@ type sizes struct {
 	book     *runbook.Runbook
 	cluster  *upgrade.Cluster
 	state    *api.UpgradeState
-	strategy *plan.UpgradeStrategy
+	strategy *upgradeplan.UpgradeStrategy
 	control  *upgrade.Control
 	outcome  *outcome
 	// confirmed says that groups are to be reduced: those in only, or all if that is empty.

@@ -3,17 +3,17 @@ package apply
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // overrideOf returns what an input says about the strategy, whoever has sent it. Only that of the run before is merged already, and may
 // leave out what is false or empty.
-func overrideOf(ctx workflow.Context, in *api.UpgradeInput) plan.StrategyOverride {
+func overrideOf(ctx workflow.Context, in *api.UpgradeInput) upgradeplan.StrategyOverride {
 	continued := in.State != nil && workflow.GetInfo(ctx).ContinuedExecutionRunID != "" // a copied input has a state, too
 	if !in.ReplaceStrategy && (continued || !runbook.Since(ctx, runbook.Release1)) {
-		return plan.Complete(in.Strategy)
+		return upgradeplan.Complete(in.Strategy)
 	}
 	return in.Override(in.Strategy)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -60,7 +60,7 @@ func (u *unfinished) finishBootstrap(ctx workflow.Context) error {
 		return err
 	}
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
-		Done: activities.DueUntilRollout(), Unhealthy: plan.UnhealthyGroups(u.cluster.Observed),
+		Done: activities.DueUntilRollout(), Unhealthy: upgradeplan.UnhealthyGroups(u.cluster.Observed),
 	})
 }
 
@@ -121,6 +121,6 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []string) error {
 	}
 	done = slices.DeleteFunc(slices.Clone(done), func(due string) bool { return slices.Contains(left, due) })
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
-		Done: done, Pruned: run.covered, Unhealthy: plan.UnhealthyGroups(u.cluster.Observed),
+		Done: done, Pruned: run.covered, Unhealthy: upgradeplan.UnhealthyGroups(u.cluster.Observed),
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -18,8 +20,8 @@ func (p *planner) passOverUnreachable(ctx workflow.Context, from, to plan.Versio
 	if !p.state.Begun {
 		p.state.Unreachable = nil
 	}
-	first := !p.state.Begun && from == to && plan.OnlyResizes(r.Record.Spec, r.Spec) && runbook.Since(ctx, runbook.Release2)
-	var others, unknown []plan.UpgradeNode
+	first := !p.state.Begun && from == to && poolplan.OnlyResizes(r.Record.Spec, r.Spec) && runbook.Since(ctx, runbook.Release2)
+	var others, unknown []upgradeplan.UpgradeNode
 	for _, n := range p.cluster.Observed {
 		if n.Problem != "" && (first || slices.Contains(p.state.Unreachable, n.Name)) {
 			unknown = append(unknown, n)
@@ -30,7 +32,7 @@ func (p *planner) passOverUnreachable(ctx workflow.Context, from, to plan.Versio
 	if len(unknown) == 0 || len(others) == 0 {
 		return
 	}
-	rest := plan.PlanUpgrade(from, to, others, configs, r.Rules, *p.strategy)
+	rest := upgradeplan.PlanUpgrade(from, to, others, configs, r.Rules, *p.strategy)
 	if first && len(rest.Stages)+len(rest.Refusals) > 0 {
 		return
 	}
@@ -48,7 +50,7 @@ func (p *planner) passOverUnreachable(ctx workflow.Context, from, to plan.Versio
 // rest of the change waits for that node, which may be replaced or removed only with those.
 func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 	was, want := p.cluster.Resolved.Record, p.cluster.Resolved.Spec
-	in := activities.Resize{Pool: want.Cloud.Pool, Min: plan.LowerMins(was.Spec, want)}
+	in := activities.Resize{Pool: want.Cloud.Pool, Min: poolplan.LowerMins(was.Spec, want)}
 	for _, n := range p.cluster.Observed {
 		if n.Problem == "" {
 			in.Answering = append(in.Answering, n.Name)
@@ -62,7 +64,7 @@ func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 		return err
 	}
 	rec := p.cluster.Resolved.Record
-	return p.refuse(plan.Resized(was.Spec, rec.Spec) + plan.WaysPastUnreachable(rec, want, p.cluster.Observed) + "; the change is refused: ")
+	return p.refuse(poolplan.Resized(was.Spec, rec.Spec) + poolplan.WaysPastUnreachable(rec, want, p.cluster.Observed) + "; the change is refused: ")
 }
 
 // resize is not cancelled between the record and the groups. It tells them even if the record has it all: an earlier run may have been terminated there.

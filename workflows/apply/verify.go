@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/drift"
@@ -46,8 +46,8 @@ func (a *application) verify(ctx workflow.Context) error {
 		}
 		var ignored []string
 		if runbook.Since(ctx, runbook.Release2) && out.Created {
-			ignored = plan.UnverifiedAtCreation(out.Differences)
-			out.Differences = plan.Demand(out.Differences, ignored)
+			ignored = driftplan.UnverifiedAtCreation(out.Differences)
+			out.Differences = driftplan.Demand(out.Differences, ignored)
 		}
 		if n == 1 {
 			a.retryFirstMachines(ctx, found.Groups.Failed)
@@ -86,7 +86,7 @@ func (a *application) retryFirstMachines(ctx workflow.Context, failed []string) 
 }
 
 // withChangedBack tolerates no other values in the objects of manifests that this run has changed.
-func (a *application) withChangedBack(all []plan.Difference) []plan.Difference {
+func (a *application) withChangedBack(all []driftplan.Difference) []driftplan.Difference {
 	for i, d := range all {
 		named := func(m cluster.Manifest) bool { return m.Name == d.Manifest }
 		now := slices.IndexFunc(a.in.Spec.Manifests, named)
@@ -131,7 +131,7 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 // reportUnmet begins the message of a result with what the cluster lacks.
 func reportUnmet(out *api.ApplyResult) {
 	var left []string
-	for _, d := range plan.Unmet(out.Differences) {
+	for _, d := range driftplan.Unmet(out.Differences) {
 		left = append(left, d.String())
 	}
 	verdict := "does not match its spec"

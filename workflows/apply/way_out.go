@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -18,13 +19,13 @@ func (p *planner) isUnderway(ctx workflow.Context) bool {
 	if !runbook.Since(ctx, runbook.Release2) || !p.course.Plan.RaisesVersions() {
 		return false
 	}
-	mixed := slices.ContainsFunc(p.cluster.Observed, func(n plan.UpgradeNode) bool { return n.IsAhead(stages[0].From) })
+	mixed := slices.ContainsFunc(p.cluster.Observed, func(n upgradeplan.UpgradeNode) bool { return n.IsAhead(stages[0].From) })
 	return known.Record.Ahead != (cluster.Components{}) || known.Upgrading || mixed && activities.IsUnfinished(known.Record)
 }
 
 // changedNodes are the nodes that are neither skipped, nor left out until their machines are replaced.
-func (p *planner) changedNodes() []plan.UpgradeNode {
-	return slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n plan.UpgradeNode) bool {
+func (p *planner) changedNodes() []upgradeplan.UpgradeNode {
+	return slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool {
 		return slices.Contains(p.state.Skipped, n.Machine) || p.cluster.IsLeftOut(n.Machine)
 	})
 }
@@ -35,17 +36,19 @@ func (p *planner) configsComeFirst(ctx workflow.Context) (bool, error) {
 		return false, nil
 	}
 	first := p.course.Plan.Stages[0].Stage
-	if p.cluster.Resolved.ConfigChanged || slices.ContainsFunc(p.state.Early, func(e plan.EarlyConfig) bool { return e.Wanted && e.Before == first.To }) {
+	if p.cluster.Resolved.ConfigChanged ||
+		slices.ContainsFunc(p.state.Early, func(e upgradeplan.EarlyConfig) bool { return e.Wanted && e.Before == first.To }) {
 		return true, nil
 	}
 	// A run may have ended after it had recorded a correction. Only a stage of Kubernetes would bring that along.
-	suspects := slices.DeleteFunc(p.changedNodes(), func(n plan.UpgradeNode) bool {
-		return n.ConfigSHA256 == n.WantSHA256 || !n.Broken() && first.Kind != plan.StageTalos
+	suspects := slices.DeleteFunc(p.changedNodes(), func(n upgradeplan.UpgradeNode) bool {
+		return n.ConfigSHA256 == n.WantSHA256 || !n.Broken() && first.Kind != upgradeplan.StageTalos
 	})
 	if len(suspects) == 0 {
 		return false, nil
 	}
-	want, err := p.stages.ResolveStage(ctx, plan.EarlyStage(plan.EarlyConfig{}, first.From, activities.VersionsOf(p.cluster.Resolved.Record.Pinned)))
+	want, err := p.stages.ResolveStage(ctx,
+		upgradeplan.EarlyStage(upgradeplan.EarlyConfig{}, first.From, activities.VersionsOf(p.cluster.Resolved.Record.Pinned)))
 	if err != nil {
 		return false, err
 	}
@@ -56,15 +59,15 @@ func (p *planner) configsComeFirst(ctx workflow.Context) (bool, error) {
 // with a newer patch release. The other stages need a healthy cluster, and wait for a later plan.
 func (p *planner) cureUnderway(ctx workflow.Context) bool {
 	stages, nodes, rec := p.course.Plan.Stages, p.changedNodes(), p.cluster.Resolved.Record
-	if !p.isUnderway(ctx) || !slices.ContainsFunc(nodes, plan.UpgradeNode.Broken) && !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
+	if !p.isUnderway(ctx) || !slices.ContainsFunc(nodes, upgradeplan.UpgradeNode.Broken) && !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
 		return false
 	}
 	begun := plan.Versions{Talos: rec.Pinned.TalosVersion, Kubernetes: cmp.Or(rec.Ahead.APIServer, rec.Pinned.KubernetesVersion)}
-	if stages[0].Early == nil && !plan.PatchMayCure(stages[0].Stage, begun, nodes) {
+	if stages[0].Early == nil && !upgradeplan.PatchMayCure(stages[0].Stage, begun, nodes) {
 		return false
 	}
-	p.state.Back, p.state.Cure = plan.Corrects, plan.Corrects
-	plan.BrokenFirst(stages[0].Nodes, p.cluster.Observed)
+	p.state.Back, p.state.Cure = upgradeplan.Corrects, upgradeplan.Corrects
+	upgradeplan.BrokenFirst(stages[0].Nodes, p.cluster.Observed)
 	if !p.planOnly {
 		p.course.Plan.Stages = stages[:1]
 	}
@@ -84,6 +87,6 @@ func (p *planner) adviseWayOut(ctx workflow.Context) {
 	}
 	p.course.Plan.Refusals = append(p.course.Plan.Refusals, plan.Refusal{
 		Field: "upgrade", Kind: plan.RefusedUnhealthy,
-		Reason: "has not finished; " + string(plan.WayOut(p.name, p.cluster.Observed, previous, p.state.Begun)),
+		Reason: "has not finished; " + string(upgradeplan.WayOut(p.name, p.cluster.Observed, previous, p.state.Begun)),
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/datastore"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -16,8 +17,8 @@ func (c *check) database(ctx workflow.Context) (out part) {
 		return failed("the database", err)
 	}
 	for _, change := range found.Changes {
-		out.found = append(out.found, plan.Difference{
-			Where: change.Field, What: "its value has changed from " + change.From + " to " + change.To, Remedy: plan.RemedyApply, Blocks: true,
+		out.found = append(out.found, driftplan.Difference{
+			Where: change.Field, What: "its value has changed from " + change.From + " to " + change.To, Remedy: driftplan.RemedyApply, Blocks: true,
 			Check: plan.CheckDatabase,
 		})
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -36,7 +37,7 @@ type Comparison struct {
 	api.DriftReport
 	Groups runbook.AnsweredGroups
 	// Gone are the machines of node groups that were deleted without Ichor.
-	Gone []plan.GroupMachine
+	Gone []driftplan.GroupMachine
 	// Harmless are the entries of Unknown that fail no change: machines that are no nodes, and tolerated differences that are not listed.
 	Harmless []string
 	// Unanswered has the entries of Unknown about single nodes, by their names.
@@ -85,7 +86,7 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 		c.out.Differences = append(c.out.Differences, p.found...)
 		c.out.Unknown = append(c.out.Unknown, p.unknown...)
 	}
-	c.out.Differences = plan.Demand(c.out.Differences, rec.Unverified)
+	c.out.Differences = driftplan.Demand(c.out.Differences, rec.Unverified)
 	c.out.Message = fmt.Sprintf("cluster %q: %d differences, %d not known", in.Cluster, len(c.out.Differences), len(c.out.Unknown))
 	return c.out, ctx.Err()
 }
@@ -122,7 +123,7 @@ func (c *check) reading(summary string) workflow.ActivityOptions {
 
 // part is the result of comparing one part of a cluster.
 type part struct {
-	found   []plan.Difference
+	found   []driftplan.Difference
 	unknown []string
 }
 
@@ -137,8 +138,8 @@ func failed(what string, err error) part {
 // unfinished lists what an interrupted change has left, according to the record.
 func (c *check) unfinished() {
 	add := func(what string) {
-		c.out.Differences = append(c.out.Differences, plan.Difference{
-			Where: "the last change", What: what, Remedy: plan.RemedyApply, Blocks: true, Check: plan.CheckRecord,
+		c.out.Differences = append(c.out.Differences, driftplan.Difference{
+			Where: "the last change", What: what, Remedy: driftplan.RemedyApply, Blocks: true, Check: plan.CheckRecord,
 		})
 	}
 	if due := c.rec.Due; len(due) > 0 {
@@ -155,13 +156,13 @@ func (c *check) unfinished() {
 // groups lists the groups that do not run or cannot work.
 func (c *check) groups() {
 	for _, name := range c.Lost {
-		c.out.Differences = append(c.out.Differences, plan.Difference{
-			Where: "group " + name, What: "its workflow does not run", Remedy: plan.RemedyApply, Correctable: true, Early: true,
+		c.out.Differences = append(c.out.Differences, driftplan.Difference{
+			Where: "group " + name, What: "its workflow does not run", Remedy: driftplan.RemedyApply, Correctable: true, Early: true,
 		})
 	}
 	for _, name := range c.Removals {
-		c.out.Differences = append(c.out.Differences, plan.Difference{
-			Where: "group " + name, What: "is paused for a removal that has not finished, which cordons its nodes", Remedy: plan.RemedyApply, Blocks: true,
+		c.out.Differences = append(c.out.Differences, driftplan.Difference{
+			Where: "group " + name, What: "is paused for a removal that has not finished, which cordons its nodes", Remedy: driftplan.RemedyApply, Blocks: true,
 		})
 	}
 	// The record has nothing with which to compare their machines.
@@ -204,8 +205,8 @@ func (c *check) nodes(ctx workflow.Context) part {
 			c.out.Unanswered[n.Name] = "node " + n.Name + ": no answer: " + n.Problem
 			out.unknown = append(out.unknown, c.out.Unanswered[n.Name])
 		}
-		out.found = append(out.found, plan.NodeDrift(c.rec.Ref.Name, n, c.out.Want)...)
-		out.found = append(out.found, plan.LackingDrift(c.rec, n)...)
+		out.found = append(out.found, driftplan.NodeDrift(c.rec.Ref.Name, n, c.out.Want)...)
+		out.found = append(out.found, driftplan.LackingDrift(c.rec, n)...)
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -21,7 +22,7 @@ type told struct {
 
 // tell publishes which nodes need a person, if these are others than before, and reports whether people know. A run that continues
 // another one publishes them once more. At the end everything is over, also what a run has told of that was terminated.
-func (r *nodeRepairs) tell(ctx workflow.Context, view plan.RepairView, step plan.RepairStep) bool {
+func (r *nodeRepairs) tell(ctx workflow.Context, view repairplan.RepairView, step repairplan.RepairStep) bool {
 	if !runbook.Announces(ctx) {
 		return true
 	}
@@ -46,19 +47,20 @@ func (r *nodeRepairs) tell(ctx workflow.Context, view plan.RepairView, step plan
 
 // stands reports whether a notice is not over: as many nodes of its group are not ready, or the group gives no answer. The time of
 // such nodes may begin anew, for example after no worker has run, and they have no note until that has passed.
-func stands(view plan.RepairView, id string) bool {
+func stands(view repairplan.RepairView, id string) bool {
 	for _, g := range view.Groups {
 		extent := view.Extent(g)
 		switch {
 		case len(g.NotReady) == 0:
-		case id == api.RepairNoticeID(g.Name, plan.RepairFew), id == api.RepairNoticeID(g.Name, extent),
-			id == api.RepairNoticeID(g.Name, plan.RepairMany) && extent == plan.RepairAll:
+		case id == api.RepairNoticeID(g.Name, repairplan.RepairFew), id == api.RepairNoticeID(g.Name, extent),
+			id == api.RepairNoticeID(g.Name, repairplan.RepairMany) && extent == repairplan.RepairAll:
 			return true
 		}
 	}
 	return slices.ContainsFunc(view.Silent, func(group string) bool {
-		return slices.ContainsFunc([]plan.RepairExtent{plan.RepairFew, plan.RepairMany, plan.RepairAll}, func(e plan.RepairExtent) bool {
-			return id == api.RepairNoticeID(group, e)
-		})
+		return slices.ContainsFunc([]repairplan.RepairExtent{repairplan.RepairFew, repairplan.RepairMany, repairplan.RepairAll},
+			func(e repairplan.RepairExtent) bool {
+				return id == api.RepairNoticeID(group, e)
+			})
 	})
 }

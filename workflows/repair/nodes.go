@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -20,7 +20,7 @@ import (
 // longestPause is the time between two looks at the nodes, unless the worker reads them more often anyway.
 const longestPause = time.Minute
 
-// RepairNodes repairs nodes that stay not ready: plan.NextRepair decides. Its id is a lock, so that one node of a cluster
+// RepairNodes repairs nodes that stay not ready: repairplan.NextRepair decides. Its id is a lock, so that one node of a cluster
 // is under repair at a time, also if it is started twice. It ends when all nodes are well, or the cluster is deleted.
 func RepairNodes(ctx workflow.Context, in api.RepairNodesInput) (api.RepairNodesResult, error) {
 	out := api.RepairNodesResult{Cluster: in.Cluster}
@@ -35,11 +35,11 @@ func RepairNodes(ctx workflow.Context, in api.RepairNodesInput) (api.RepairNodes
 	if in.State != nil {
 		r.state = *in.State
 	}
-	r.times = plan.RepairTimes{Every: min(r.Timing().Nodes, longestPause), Drain: r.Timing().Drain}
+	r.times = repairplan.RepairTimes{Every: min(r.Timing().Nodes, longestPause), Drain: r.Timing().Drain}
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Cluster.Name), api.AttrKind.ValueSet("repair"))
 	err := workflow.SetQueryHandler(ctx, api.QueryRepairs, func() (api.RepairStatus, error) { return r.status, nil })
 	for err == nil && !runbook.NewRunDue(ctx) {
-		var step plan.RepairStep
+		var step repairplan.RepairStep
 		if step, out.Message, err = r.observe(ctx); err != nil || out.Message != "" {
 			return out, err
 		}
@@ -57,8 +57,8 @@ func RepairNodes(ctx workflow.Context, in api.RepairNodesInput) (api.RepairNodes
 type nodeRepairs struct {
 	runbook.Caller
 	in     api.RepairNodesInput
-	state  plan.RepairState
-	times  plan.RepairTimes
+	state  repairplan.RepairState
+	times  repairplan.RepairTimes
 	status api.RepairStatus
 	told   told
 	// olderViews counts the views from which asDecided has removed fields.
@@ -68,7 +68,7 @@ type nodeRepairs struct {
 }
 
 // observe reads the nodes and decides. The message is set if there is nothing left to do.
-func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over string, err error) {
+func (r *nodeRepairs) observe(ctx workflow.Context) (step repairplan.RepairStep, over string, err error) {
 	in := watch.FindUnreadyInput{Ref: r.in.Cluster}
 	if w := r.state.Work; w != nil {
 		in.Group, in.Machine, in.By = w.Group, w.Node.ID, w.By
@@ -80,12 +80,12 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over 
 	case ctx.Err() != nil:
 		return step, "", ctx.Err()
 	case err != nil: // the store or Temporal cannot be read, so nothing is known
-		view = watch.FindUnreadyResult{RepairView: plan.RepairView{Unknown: runbook.MessageOf(err)}}
+		view = watch.FindUnreadyResult{RepairView: repairplan.RepairView{Unknown: runbook.MessageOf(err)}}
 	case view.Ended != "":
 		return step, view.Ended, nil
 	}
 	r.pool = view.Pool
-	r.state, step = plan.NextRepair(r.state, r.asDecided(ctx, view.RepairView), began, r.times)
+	r.state, step = repairplan.NextRepair(r.state, r.asDecided(ctx, view.RepairView), began, r.times)
 	r.show(ctx, view.Unknown, step.Notes)
 	// People must get to know the end, too, so the run does not end before that.
 	if known := view.Unknown == "" && r.tell(ctx, view.RepairView, step); known && step.Over {
@@ -96,7 +96,7 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step plan.RepairStep, over 
 
 // asDecided returns a view as the worker has read it that wrote the history: an older one lacks some fields. The SDK keeps its answer
 // for a marker, so after such a view the next one gets another marker.
-func (r *nodeRepairs) asDecided(ctx workflow.Context, v plan.RepairView) plan.RepairView {
+func (r *nodeRepairs) asDecided(ctx workflow.Context, v repairplan.RepairView) repairplan.RepairView {
 	older := v
 	older.Waiting, older.Replaces, older.Changed, older.Groups = "", false, nil, slices.Clone(v.Groups)
 	for i := range older.Groups {
@@ -114,7 +114,7 @@ func (r *nodeRepairs) asDecided(ctx workflow.Context, v plan.RepairView) plan.Re
 }
 
 // show publishes what happens to the nodes, and logs what is new.
-func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []plan.RepairNote) {
+func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []repairplan.RepairNote) {
 	log := workflow.GetLogger(ctx)
 	for _, n := range notes {
 		if slices.Contains(r.status.Nodes, n) {
@@ -132,16 +132,16 @@ func (r *nodeRepairs) show(ctx workflow.Context, unknown string, notes []plan.Re
 	if unknown != "" {
 		b.WriteString("Their state is not known: " + runbook.Cell(unknown) + "\n\n")
 	}
-	b.WriteString(runbook.Table([]string{"Node", "State", "Action"}, notes, nil, func(n plan.RepairNote) []string {
+	b.WriteString(runbook.Table([]string{"Node", "State", "Action"}, notes, nil, func(n repairplan.RepairNote) []string {
 		return []string{n.Node, n.Text, string(n.Do)}
 	}))
 	runbook.ShowPage(ctx, runbook.Page{Otherwise: runbook.Line{Text: "for the nodes to be ready, or for the time to repair them"}, Body: b.String()})
 }
 
 // act does what a look has decided. An error only postpones it: the next looks decide anew.
-func (r *nodeRepairs) act(ctx workflow.Context, step plan.RepairStep) {
+func (r *nodeRepairs) act(ctx workflow.Context, step repairplan.RepairStep) {
 	for _, name := range step.Release {
-		released := plan.RepairStep{Node: plan.RepairNode{Name: name}}
+		released := repairplan.RepairStep{Node: repairplan.RepairNode{Name: name}}
 		if err := runbook.Do(ctx, &r.Caller, r.Short("let the autoscaler remove "+name), runbook.AKube.ReleaseNode, r.work(ctx, released)); err != nil {
 			workflow.GetLogger(ctx).Warn("the autoscaler cannot remove a node", "node", name, "error", runbook.MessageOf(err))
 		}
@@ -151,13 +151,13 @@ func (r *nodeRepairs) act(ctx workflow.Context, step plan.RepairStep) {
 	}
 	var err error
 	switch step.Do {
-	case plan.RepairReboot:
+	case repairplan.RepairReboot:
 		err = r.reboot(ctx, step)
-	case plan.RepairReplace:
+	case repairplan.RepairReplace:
 		err = r.replace(ctx, step)
-	case plan.RepairAsk:
+	case repairplan.RepairAsk:
 		err = r.ask(ctx, step)
-	case plan.RepairControlPlane:
+	case repairplan.RepairControlPlane:
 		err = r.replaceControlPlane(ctx, step)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -167,7 +167,7 @@ func (r *nodeRepairs) act(ctx workflow.Context, step plan.RepairStep) {
 }
 
 // work names the node of a step for activities.
-func (r *nodeRepairs) work(ctx workflow.Context, step plan.RepairStep) activities.NodeWorkInput {
+func (r *nodeRepairs) work(ctx workflow.Context, step repairplan.RepairStep) activities.NodeWorkInput {
 	role := cluster.RoleWorker
 	if step.Group == cluster.ControlPlaneGroup {
 		role = cluster.RoleControlPlane

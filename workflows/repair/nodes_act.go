@@ -12,6 +12,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -28,7 +30,7 @@ func (r *nodeRepairs) request(summary string) workflow.ActivityOptions {
 
 // reboot reboots a worker node. Its lease keeps upgrades away meanwhile. A machine API that gives no answer is asked again by the
 // next looks. One that refuses to say what runs there takes no command either, so that machine is replaced, unless it is kept.
-func (r *nodeRepairs) reboot(ctx workflow.Context, step plan.RepairStep) error {
+func (r *nodeRepairs) reboot(ctx workflow.Context, step repairplan.RepairStep) error {
 	work := r.work(ctx, step)
 	node, err := r.readNode(ctx, work)
 	switch {
@@ -64,21 +66,21 @@ func (r *nodeRepairs) reboot(ctx workflow.Context, step plan.RepairStep) error {
 }
 
 // readNode reads what the machine API of a node says.
-func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInput) (plan.UpgradeNode, error) {
+func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInput) (upgradeplan.UpgradeNode, error) {
 	out, err := runbook.Call(ctx, &r.Caller, r.request("ask the machine API of "+work.Target.Node.Name), runbook.ATalos.ObserveNodes,
 		activities.ObserveNodesInput{Ref: r.in.Cluster, Nodes: []wire.UpgradeTarget{work.Target}})
 	if err == nil && len(out.Nodes) != 1 {
 		err = runbook.Fail(fault.Internal, "%d nodes were read instead of 1", len(out.Nodes))
 	}
 	if err != nil {
-		return plan.UpgradeNode{}, err
+		return upgradeplan.UpgradeNode{}, err
 	}
 	return out.Nodes[0], nil
 }
 
 // hold keeps the autoscaler from removing a node that is under repair. Without it both may act, and the group makes sure
 // that the node is removed once.
-func (r *nodeRepairs) hold(ctx workflow.Context, step plan.RepairStep) {
+func (r *nodeRepairs) hold(ctx workflow.Context, step repairplan.RepairStep) {
 	err := runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("keep the autoscaler from removing "+step.Node.Name), runbook.AKube.HoldNode,
 		activities.HoldNodeInput{NodeWorkInput: r.work(ctx, step)})
 	if err == nil {
@@ -88,7 +90,7 @@ func (r *nodeRepairs) hold(ctx workflow.Context, step plan.RepairStep) {
 
 // replace has the group add a machine, and delete the old one when the new one is ready. On a pool without a free machine, a node whose
 // own machine answers is reinstalled in place.
-func (r *nodeRepairs) replace(ctx workflow.Context, step plan.RepairStep) (err error) {
+func (r *nodeRepairs) replace(ctx workflow.Context, step repairplan.RepairStep) (err error) {
 	var source activities.ReplacementSource
 	if r.pool {
 		if source, err = runbook.PrepareReplacement(ctx, &r.Caller, r.in.Cluster, step.Group, r.work(ctx, step).Target.Node); err != nil {
@@ -108,7 +110,7 @@ func (r *nodeRepairs) replace(ctx workflow.Context, step plan.RepairStep) (err e
 }
 
 // ask finds out whether the machine API of a control plane answers.
-func (r *nodeRepairs) ask(ctx workflow.Context, step plan.RepairStep) error {
+func (r *nodeRepairs) ask(ctx workflow.Context, step repairplan.RepairStep) error {
 	node, err := r.readNode(ctx, r.work(ctx, step))
 	switch {
 	case err != nil:
@@ -122,7 +124,7 @@ func (r *nodeRepairs) ask(ctx workflow.Context, step plan.RepairStep) error {
 }
 
 // meant names a node in a request for its replacement. A name without the machine id may be that of a later node by then.
-func (r *nodeRepairs) meant(n plan.RepairNode) string {
+func (r *nodeRepairs) meant(n repairplan.RepairNode) string {
 	if cluster.GeneratedFor(n.Name, r.in.Cluster.Name, n.ID) {
 		return n.Name
 	}
@@ -131,7 +133,7 @@ func (r *nodeRepairs) meant(n plan.RepairNode) string {
 
 // replaceControlPlane runs ReplaceNode for a control plane that is lost. It takes the member out of etcd only while the others
 // have quorum.
-func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step plan.RepairStep) error {
+func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step repairplan.RepairStep) error {
 	if step.Delegate {
 		return r.delegate(ctx, step)
 	}
@@ -151,7 +153,7 @@ func (r *nodeRepairs) replaceControlPlane(ctx workflow.Context, step plan.Repair
 
 // delegate asks the change that holds the lock, and only waits, to replace a control plane. It counts as an attempt: the node is gone
 // at a later look, or the change has failed or refused.
-func (r *nodeRepairs) delegate(ctx workflow.Context, step plan.RepairStep) error {
+func (r *nodeRepairs) delegate(ctx workflow.Context, step repairplan.RepairStep) error {
 	name := r.in.Cluster.Name
 	req := api.UpgradeRequest{Node: r.meant(step.Node), By: api.TypeRepairNodes}
 	err := workflow.SignalExternalWorkflow(ctx, cluster.LifecycleID(name), "", api.SignalReplaceNode, req).Get(ctx, nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -37,9 +38,9 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 	if err != nil {
 		return err
 	}
-	serves := slices.ContainsFunc(seen.Nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID && n.NodeReady })
-	leads := slices.ContainsFunc(seen.Nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID && n.Works() && n.HoldsLease })
-	others := slices.DeleteFunc(seen.Nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID || n.Problem != "" || n.LeftEtcd })
+	serves := slices.ContainsFunc(seen.Nodes, func(n upgradeplan.UpgradeNode) bool { return n.Machine == m.ID && n.NodeReady })
+	leads := slices.ContainsFunc(seen.Nodes, func(n upgradeplan.UpgradeNode) bool { return n.Machine == m.ID && n.Works() && n.HoldsLease })
+	others := slices.DeleteFunc(seen.Nodes, func(n upgradeplan.UpgradeNode) bool { return n.Machine == m.ID || n.Problem != "" || n.LeftEtcd })
 	if !serves || len(others) < plan.Quorum(len(nodes)) {
 		return nil
 	}
@@ -64,9 +65,9 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 
 // handOver keeps a leader whose work the others that answer cannot take over. Its replacement would be like them, and with a newer etcd on
 // all members, none could be rolled back.
-func (p *replacement) handOver(ctx workflow.Context, x *runbook.Disruption, nodes []wire.UpgradeTarget, others []plan.UpgradeNode) error {
+func (p *replacement) handOver(ctx workflow.Context, x *runbook.Disruption, nodes []wire.UpgradeTarget, others []upgradeplan.UpgradeNode) error {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(t wire.UpgradeTarget) bool {
-		return t.Node.Name != p.old.Name && !slices.ContainsFunc(others, func(n plan.UpgradeNode) bool { return n.Name == t.Node.Name })
+		return t.Node.Name != p.old.Name && !slices.ContainsFunc(others, func(n upgradeplan.UpgradeNode) bool { return n.Name == t.Node.Name })
 	})
 	err := x.HandOverLeases(ctx, activities.HandOverInput{Ref: p.Ref(), Nodes: nodes, Leaving: p.old.Name})
 	if runbook.KindOf(err) == fault.NotYet {

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -73,15 +74,15 @@ func (b *rollback) findNode(ctx workflow.Context) error {
 }
 
 // observe reads the versions of the node. A node that does not answer cannot be rolled back.
-func (b *rollback) observe(ctx workflow.Context) (plan.UpgradeNode, error) {
+func (b *rollback) observe(ctx workflow.Context) (upgradeplan.UpgradeNode, error) {
 	stage := b.recordedStage()
 	out, err := runbook.Call(ctx, &b.Caller, b.Waiting("read the versions of "+b.target.Node.Name, b.Timing().Joined), runbook.ATalos.ObserveNodes,
 		activities.ObserveNodesInput{Ref: b.Ref(), Nodes: []wire.UpgradeTarget{b.target}, Stage: &stage})
 	switch {
 	case err != nil:
-		return plan.UpgradeNode{}, err
+		return upgradeplan.UpgradeNode{}, err
 	case len(out.Nodes) != 1 || out.Nodes[0].Problem != "":
-		return plan.UpgradeNode{}, runbook.Fail(fault.Unavailable, "%s does not answer, so it cannot be rolled back: %s; "+
+		return upgradeplan.UpgradeNode{}, runbook.Fail(fault.Unavailable, "%s does not answer, so it cannot be rolled back: %s; "+
 			"restart its machine in the cloud, and if it does not come back, replace it with: %s",
 			b.target.Node.Name, upgrade.ProblemOf(out.Nodes), remedy.Replace(b.in.Cluster, b.target.Node.Name))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -28,7 +28,7 @@ const (
 
 // configure gives all nodes of a role the recorded config, and proves that they have it. Machines that were being created when the phase was
 // recorded may have the config of the phase before, so it waits for them.
-func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
+func (r *rotation) configure(ctx workflow.Context, s rotationplan.RotationStep) error {
 	members, err := r.members(ctx)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (r *rotation) configure(ctx workflow.Context, s plan.RotationStep) error {
 		r.SetDetail(ctx, r.stepName(s), "%d of %d nodes", done, len(nodes))
 		return nil
 	})
-	if steps := plan.RotationSteps(r.record.Rotation.Secret); err == nil && s == steps[len(steps)-1] {
+	if steps := rotationplan.RotationSteps(r.record.Rotation.Secret); err == nil && s == steps[len(steps)-1] {
 		r.result.Nodes = max(r.result.Nodes, affected(steps, members))
 	}
 	return err
@@ -82,10 +82,10 @@ func forNodes(ctx workflow.Context, role cluster.Role, nodes []wire.UpgradeTarge
 }
 
 // affected counts the nodes whose configs have the secret that these steps replace.
-func affected(steps []plan.RotationStep, members []runbook.AnsweredMember) int {
+func affected(steps []rotationplan.RotationStep, members []runbook.AnsweredMember) int {
 	count := 0
 	for _, m := range members {
-		if hasNode(m) && slices.ContainsFunc(steps, func(s plan.RotationStep) bool { return s.Role == m.Role }) {
+		if hasNode(m) && slices.ContainsFunc(steps, func(s rotationplan.RotationStep) bool { return s.Role == m.Role }) {
 			count++
 		}
 	}
@@ -133,7 +133,7 @@ func boots(m runbook.AnsweredMember) bool {
 
 // awaitBooting waits until the machines that boot have joined or are given up, and returns the members as they are then. Later machines have the
 // recorded config. When it takes too long, an operator has to look: the group may be paused, or the cloud may refuse to create a machine.
-func (r *rotation) awaitBooting(ctx workflow.Context, s plan.RotationStep, members []runbook.AnsweredMember) ([]runbook.AnsweredMember, error) {
+func (r *rotation) awaitBooting(ctx workflow.Context, s rotationplan.RotationStep, members []runbook.AnsweredMember) ([]runbook.AnsweredMember, error) {
 	var waits []string
 	for _, m := range members {
 		if r.awaits(s, m) {
@@ -167,7 +167,7 @@ func (r *rotation) awaitBooting(ctx workflow.Context, s plan.RotationStep, membe
 
 // node gives one node the recorded config unless it has it, and proves that it took effect. When the node does not answer, an operator decides,
 // unless its group removes the machine.
-func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
+func (r *rotation) node(ctx workflow.Context, s rotationplan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
 	return r.RetryWhenResumed(ctx, t.Node.Name, func(ctx workflow.Context) error {
 		x := r.pauses.disruption()
 		err := x.Run(ctx, func() error { return r.change(ctx, x, s, planes, t) })
@@ -186,7 +186,7 @@ func (r *rotation) node(ctx workflow.Context, s plan.RotationStep, planes []wire
 	})
 }
 
-func (r *rotation) change(ctx workflow.Context, x *runbook.Disruption, s plan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
+func (r *rotation) change(ctx workflow.Context, x *runbook.Disruption, s rotationplan.RotationStep, planes []wire.UpgradeTarget, t wire.UpgradeTarget) error {
 	stable := time.Duration(0)
 	if t.Role == cluster.RoleControlPlane {
 		stable = min(stableTime, 10*r.Timing().Poll)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -26,7 +26,7 @@ type objects struct {
 	pauses    *pauses
 }
 
-func (r *rotation) objects(s plan.RotationStep) objects {
+func (r *rotation) objects(s rotationplan.RotationStep) objects {
 	return objects{
 		Runbook: &r.Runbook, id: r.id(), secret: r.record.Rotation.Secret, step: r.stepName(s), oldTokens: r.in.OldTokens, result: &r.result,
 		pauses: r.pauses,

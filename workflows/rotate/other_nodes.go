@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -17,7 +17,7 @@ import (
 // checkOtherNodes refuses to lock out a node that works, unless the input says so. A replacement that has begun is not held up.
 func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 	ofWorkers := slices.DeleteFunc(slices.Clone(r.left), func(name cluster.SecretName) bool {
-		return !slices.ContainsFunc(plan.RotationSteps(name), func(s plan.RotationStep) bool { return s.Role == cluster.RoleWorker })
+		return !slices.ContainsFunc(rotationplan.RotationSteps(name), func(s rotationplan.RotationStep) bool { return s.Role == cluster.RoleWorker })
 	})
 	if r.in.State != nil || len(ofWorkers) == 0 || workflow.GetVersion(ctx, changeOtherNodes, workflow.DefaultVersion, 1) < 1 {
 		return nil

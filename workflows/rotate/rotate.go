@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -54,7 +55,7 @@ func (r *rotation) replace(ctx workflow.Context, name cluster.SecretName) error 
 	if err := r.Step(ctx, string(name)+": make a new one", func(ctx workflow.Context) error { return r.renew(ctx, name) }); err != nil {
 		return err
 	}
-	for _, s := range plan.RemainingRotation(*r.record.Rotation) {
+	for _, s := range rotationplan.RemainingRotation(*r.record.Rotation) {
 		if err := r.Step(ctx, r.stepName(s), func(ctx workflow.Context) error { return r.phase(ctx, s) }); err != nil {
 			return err
 		}
@@ -66,7 +67,7 @@ func (r *rotation) replace(ctx workflow.Context, name cluster.SecretName) error 
 }
 
 // phase brings the nodes of a role to a phase.
-func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
+func (r *rotation) phase(ctx workflow.Context, s rotationplan.RotationStep) error {
 	if r.skipsWorkers(s) {
 		return nil
 	}
@@ -79,7 +80,7 @@ func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
 	if err := r.configure(ctx, s); err != nil {
 		return err
 	}
-	if steps := plan.RotationSteps(r.record.Rotation.Secret); s == steps[len(steps)-1] {
+	if steps := rotationplan.RotationSteps(r.record.Rotation.Secret); s == steps[len(steps)-1] {
 		return r.objects(s).revoke(ctx)
 	}
 	if s.Phase != cluster.RotationUse || s.Role != cluster.RoleControlPlane {
@@ -89,9 +90,9 @@ func (r *rotation) phase(ctx workflow.Context, s plan.RotationStep) error {
 }
 
 // pause gives people the time to bring the new service account key to verifiers outside the cluster, before it signs the first token.
-func (r *rotation) pause(ctx workflow.Context, s plan.RotationStep) error {
+func (r *rotation) pause(ctx workflow.Context, s rotationplan.RotationStep) error {
 	now := *r.record.Rotation
-	if !r.in.PauseBeforeSigning || now.Secret != cluster.ServiceAccountKey || s.Phase != cluster.RotationUse || plan.IsRecorded(now, s) {
+	if !r.in.PauseBeforeSigning || now.Secret != cluster.ServiceAccountKey || s.Phase != cluster.RotationUse || rotationplan.IsRecorded(now, s) {
 		return nil
 	}
 	return r.AwaitResume(ctx, "sign with the new service-account-key",
@@ -99,11 +100,11 @@ func (r *rotation) pause(ctx workflow.Context, s plan.RotationStep) error {
 }
 
 // stepName is the name of a step in the progress.
-func (r *rotation) stepName(s plan.RotationStep) string {
+func (r *rotation) stepName(s rotationplan.RotationStep) string {
 	return string(r.record.Rotation.Secret) + ": " + describe(s)
 }
 
-func describe(s plan.RotationStep) string {
+func describe(s rotationplan.RotationStep) string {
 	who := map[cluster.Role]string{cluster.RoleControlPlane: "control planes", cluster.RoleWorker: "workers"}[s.Role]
 	return who + " " + map[cluster.RotationPhase]string{
 		cluster.RotationAccept: "accept the new one",
@@ -264,7 +265,7 @@ func (r *rotation) renew(ctx workflow.Context, name cluster.SecretName) error {
 }
 
 // advance records the phase, so that new machines get it.
-func (r *rotation) advance(ctx workflow.Context, s plan.RotationStep) error {
+func (r *rotation) advance(ctx workflow.Context, s rotationplan.RotationStep) error {
 	return r.update(runbook.Call(ctx, &r.Caller, r.conflictIsFinal("record: "+describe(s)), runbook.ARotations.AdvanceRotation,
 		rotate.AdvanceRotationInput{RotationInput: r.id(), Step: s}))
 }
@@ -309,12 +310,12 @@ func (r *rotation) finish(ctx workflow.Context, err error) (api.RotateResult, er
 	if err != nil {
 		return r.result, err
 	}
-	r.result.Exposures = plan.Exposures(r.result.Secrets)
+	r.result.Exposures = rotationplan.Exposures(r.result.Secrets)
 	switch { // the machine configs of control planes have these
 	case r.Spec.HasReplica():
-		r.result.Exposures = append(r.result.Exposures, plan.BucketExposure)
+		r.result.Exposures = append(r.result.Exposures, rotationplan.BucketExposure)
 	case r.Spec.RunsKine():
-		r.result.Exposures = append(r.result.Exposures, plan.DatabaseExposure)
+		r.result.Exposures = append(r.result.Exposures, rotationplan.DatabaseExposure)
 	}
 	r.result.Message = r.message()
 	return r.result, nil
@@ -329,8 +330,8 @@ func (r *rotation) rest() runbook.Advised {
 	}
 	var text string
 	switch {
-	case begun != nil && plan.WorkersAhead(*begun):
-		text = "the replacement of machine-token is not finished: until it is, " + plan.WorkersAheadHarm + "; "
+	case begun != nil && rotationplan.WorkersAhead(*begun):
+		text = "the replacement of machine-token is not finished: until it is, " + rotationplan.WorkersAheadHarm + "; "
 	case begun != nil:
 		text = fmt.Sprintf("the replacement of %s is not finished, and both the old and the new one may be accepted; ", begun.Secret)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -120,7 +120,7 @@ func (g AnsweredGroups) CompareInput(rec cluster.Record) drift.CompareCloudInput
 			continue
 		}
 		phase := api.MemberPhase(m.Phase)
-		in.Members = append(in.Members, plan.GroupMachine{
+		in.Members = append(in.Members, driftplan.GroupMachine{
 			ID: m.ID, Name: m.Name, Group: m.Group, Joined: phase == api.MemberReady || phase == api.MemberJoined,
 			Former: m.MadeOf != "" && m.MadeOf != settings[m.Group],
 		})

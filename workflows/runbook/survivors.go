@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -74,7 +75,7 @@ func (s *Survivors) Text(rec cluster.Record) string {
 		}
 	}
 	if slices.Sort(protected); len(protected) > 0 {
-		out += ". " + plan.SurvivorsAdvice(rec.Ref.Name, protected)
+		out += ". " + repairplan.SurvivorsAdvice(rec.Ref.Name, protected)
 	}
 	return out
 }

@@ -6,15 +6,17 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // UnfinishedText tells of a change that a restore or a recovery leaves unfinished. It follows a sentence. Both apply the addons, and
 // report those that fail.
 func UnfinishedText(rec cluster.Record) string {
 	rec.Due = plan.Except(rec.Due, plan.DueOf(plan.DueAddons(rec)))
-	left := plan.UnfinishedChange(rec)
+	left := outdated.UnfinishedChange(rec)
 	if len(left) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(". A change is not finished (%s); %s", strings.Join(left, "; "), plan.ContinueChange(rec))
+	return fmt.Sprintf(". A change is not finished (%s); %s", strings.Join(left, "; "), upgradeplan.ContinueChange(rec))
 }

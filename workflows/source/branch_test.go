@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/source"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 func TestRewrittenHistory(t *testing.T) {
@@ -19,7 +19,7 @@ func TestRewrittenHistory(t *testing.T) {
 	if out := w.pass(); out.Commit != "c1" || !strings.Contains(out.Problem, "rewritten") {
 		t.Errorf("the pass ends with %+v", out)
 	}
-	w.wants("a", cluster.FollowApplied, "")
+	w.wants("a", gitops.FollowApplied, "")
 	if s := w.status(); !s.Rewritten || s.Head != "d1" || !slices.Equal(w.earlier, []string{"c1"}) {
 		t.Errorf("the status is %+v, earlier commits %v", s, w.earlier)
 	}
@@ -28,13 +28,13 @@ func TestRewrittenHistory(t *testing.T) {
 	if w.earlier != nil {
 		t.Error("a refused commit is read in every pass")
 	}
-	w.ask(cluster.SourceRequest{Commit: "d1"})
+	w.ask(gitops.SourceRequest{Commit: "d1"})
 	w.read = source.SourceFiles{}
 	w.pass()
 	if !slices.Equal(w.earlier, []string{"c1", "d1"}) || w.status().Refused != "" {
 		t.Errorf("earlier commits %v, status %+v", w.earlier, w.status())
 	}
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestGitAway(t *testing.T) {
@@ -51,8 +51,8 @@ func TestGitAway(t *testing.T) {
 		}
 		w.now = w.now.Add(time.Minute)
 	}
-	w.wants("a", cluster.FollowApplied, "created")
-	w.wants("b", cluster.FollowApplying, "")
+	w.wants("a", gitops.FollowApplied, "created")
+	w.wants("b", gitops.FollowApplying, "")
 	if s := w.status(); !s.Since.Equal(since) {
 		t.Errorf("away since %s, want %s", s.Since, since)
 	}
@@ -95,15 +95,15 @@ func TestUnreadCommitsAreReadLessOften(t *testing.T) {
 	w.wantReads("newer commit", 0, 1)
 	w.wantReads("its first failure", 0, 1)
 	w.wantReads("its second failure", 0, 0)
-	w.ask(cluster.SourceRequest{Retry: true})
+	w.ask(gitops.SourceRequest{Retry: true})
 	w.wantReads("an operator's request", 0, 1)
 	w.wantReads("first failure after it", 0, 1)
 	w.headErr = fault.New(fault.Unavailable, "read", "connection refused")
 	w.wantReads("server away", 0, 0)
 	w.headErr, w.readErr = nil, nil
 	w.wantReads("server back", 0, 1)
-	w.wants("a", cluster.FollowApplying, "", "a")
-	if s := w.status(); s.Unreachable != "" || s.Retry != (cluster.CommitRetry{}) {
+	w.wants("a", gitops.FollowApplying, "", "a")
+	if s := w.status(); s.Unreachable != "" || s.Retry != (gitops.CommitRetry{}) {
 		t.Errorf("the status is %+v", s)
 	}
 
@@ -130,21 +130,21 @@ func TestAReadThatMakesProgressGoesOnAtOnce(t *testing.T) {
 	}
 	w.readErr = nil
 	w.wantReads("its end", time.Second, 1)
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestUnreadDocumentsAreReadLessOften(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"), source.SpecFile{Path: "clusters/b.yaml", Problem: "example.com answers 503", Unread: true})
 	w.wantReads("new commit", 0, 1)
-	w.wants("a", cluster.FollowApplying, "", "a")
-	w.wants("", cluster.FollowInvalid, "503", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
+	w.wants("", gitops.FollowInvalid, "503", "a")
 	w.running("a", "")
 	w.wantReads("first failure", 0, 1)
 	w.wantReads("second failure", 0, 0)
 	w.push("c1", file("a"), file("b"))
 	w.wantReads("a minute later", time.Minute, 1)
-	w.wants("b", cluster.FollowApplying, "", "b")
+	w.wants("b", gitops.FollowApplying, "", "b")
 	w.running("b", "")
 	w.wantReads("all was read", time.Hour, 0)
 }
@@ -162,7 +162,7 @@ func TestAnUpdateStartsNoChange(t *testing.T) {
 	w.wantReads("the check", 0, 1)
 	w.push("c1", file("a", larger))
 	w.wantReads("the URL is back", 0, 1)
-	w.wants("a", cluster.FollowApplied, "")
+	w.wants("a", gitops.FollowApplied, "")
 	w.wantReads("all was checked", time.Hour, 0)
 }
 
@@ -179,5 +179,5 @@ func TestTooLargeCommitsAreReadOnce(t *testing.T) {
 	w.read.Refused = ""
 	w.push("c3", file("a", larger))
 	w.wantReads("newer commit", 0, 1)
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -17,18 +18,18 @@ func TestExistingClustersNeedConsent(t *testing.T) {
 	old.New = false
 	w.push("c1", old)
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "--adopt a")
-	w.source(cluster.GitSource{Name: "fleet", UID: "u1", Adopt: []string{"a"}})
-	w.ask(cluster.SourceRequest{Recheck: true})
+	w.wants("a", gitops.FollowRefused, "--adopt a")
+	w.source(gitops.GitSource{Name: "fleet", UID: "u1", Adopt: []string{"a"}})
+	w.ask(gitops.SourceRequest{Recheck: true})
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 // approve stores the request of ichor approve.
 func (w *world) approve(name string) {
 	w.t.Helper()
 	c := w.followed(name)
-	w.ask(cluster.SourceRequest{Cluster: name, Digest: c.Digest, RemoveGroups: c.Removes})
+	w.ask(gitops.SourceRequest{Cluster: name, Digest: c.Digest, RemoveGroups: c.Removes})
 }
 
 func TestApprovalsAreForOneSpec(t *testing.T) {
@@ -36,31 +37,31 @@ func TestApprovalsAreForOneSpec(t *testing.T) {
 	w.applied(file("a"))
 	w.push("c2", file("a", withoutDB))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "")
+	w.wants("a", gitops.FollowApproval, "")
 	w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
 	w.approve("a")
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "RollingUpgrade is changing the cluster")
+	w.wants("a", gitops.FollowWaiting, "RollingUpgrade is changing the cluster")
 	w.approve("a")
 	w.push("c3", file("a"))
 	w.pass()
-	w.wants("a", cluster.FollowApplied, "")
+	w.wants("a", gitops.FollowApplied, "")
 	w.runs["a"] = source.ClusterRun{}
 	w.push("c4", file("a", withoutDB, larger))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "db")
+	w.wants("a", gitops.FollowApproval, "db")
 
 	// The file changes after the operator has seen it.
 	w.approve("a")
 	w.push("c5", file("a", withoutDB, largest))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "db")
+	w.wants("a", gitops.FollowApproval, "db")
 	stale := w.followed("a")
 	w.push("c6", file("a", withoutDB))
 	w.pass()
-	w.ask(cluster.SourceRequest{Cluster: "a", Digest: stale.Digest, RemoveGroups: stale.Removes})
+	w.ask(gitops.SourceRequest{Cluster: "a", Digest: stale.Digest, RemoveGroups: stale.Removes})
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "db")
+	w.wants("a", gitops.FollowApproval, "db")
 }
 
 func TestRemovedGroupsWaitForApproval(t *testing.T) {
@@ -68,21 +69,21 @@ func TestRemovedGroupsWaitForApproval(t *testing.T) {
 	w.applied(file("a"))
 	w.push("c2", file("a", withoutDB))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "db; to approve that: ichor approve a")
+	w.wants("a", gitops.FollowApproval, "db; to approve that: ichor approve a")
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "")
+	w.wants("a", gitops.FollowApproval, "")
 	w.approve("a")
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; !slices.Equal(in.RemoveGroups, []string{"db"}) || in.Shrink || in.Prune {
 		t.Errorf("the run gets %+v", in)
 	}
 
-	w = newWorld(t, func(s *cluster.GitSource) { s.Removals = true })
+	w = newWorld(t, func(s *gitops.GitSource) { s.Removals = true })
 	w.applied(file("a"))
 	w.push("c2", file("a", withoutDB))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; !slices.Equal(in.RemoveGroups, []string{"db"}) || !in.Shrink || !in.Prune {
 		t.Errorf("the run gets %+v", in)
 	}
@@ -94,21 +95,21 @@ func TestFewerControlPlanesWaitForApproval(t *testing.T) {
 	w.applied(file("a"))
 	w.push("c2", file("a", planes(3)))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	w.ends(file("a", planes(3)), source.RunOutcome{})
 	w.pass()
 	w.push("c3", file("a", planes(1), withoutDB))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "db, cp; to approve that: ichor approve a")
+	w.wants("a", gitops.FollowApproval, "db, cp; to approve that: ichor approve a")
 	w.approve("a")
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 
-	w = newWorld(t, func(s *cluster.GitSource) { s.Removals = true })
+	w = newWorld(t, func(s *gitops.GitSource) { s.Removals = true })
 	w.applied(file("a", planes(3)))
 	w.push("c2", file("a", planes(1)))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestMachinesAndAddonsWaitForApproval(t *testing.T) {
@@ -118,10 +119,10 @@ func TestMachinesAndAddonsWaitForApproval(t *testing.T) {
 	w.sizes["general"] = 3
 	w.push("c2", file("a", small))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "general/max, addon/metrics; to approve that: ichor approve a")
+	w.wants("a", gitops.FollowApproval, "general/max, addon/metrics; to approve that: ichor approve a")
 	w.approve("a")
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; !in.Shrink || !slices.Equal(in.ShrinkGroups, []string{"general"}) || in.Prune ||
 		!slices.Equal(in.RemoveAddons, []string{"metrics"}) {
 		t.Errorf("the run gets %+v", in)
@@ -133,10 +134,10 @@ func TestMachinesAndAddonsWaitForApproval(t *testing.T) {
 	w.sizes["general"] = 3
 	w.push("c2", file("a", small))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "general/max; to approve that: ichor approve a")
+	w.wants("a", gitops.FollowApproval, "general/max; to approve that: ichor approve a")
 	w.sizes["general"] = 2
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 
 	// A lower max that is above the size deletes nothing.
 	w = newWorld(t, nil)
@@ -144,7 +145,7 @@ func TestMachinesAndAddonsWaitForApproval(t *testing.T) {
 	w.sizes["general"] = 2
 	w.push("c2", file("a", small))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; in.Shrink {
 		t.Errorf("the run gets %+v", in)
 	}
@@ -160,7 +161,7 @@ func TestWhatIsLeftWaitsForApproval(t *testing.T) {
 	w.pass()
 	w.approve("a")
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	w.record(file("a", small), cluster.PhaseReady)
 	rec, rev, err := w.st.Record(t.Context(), "a")
 	if err != nil {
@@ -173,10 +174,10 @@ func TestWhatIsLeftWaitsForApproval(t *testing.T) {
 	w.ends(file("a", small), source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
 	w.push("c3", file("a", small, func(s *cluster.Spec) { s.NodeGroups[1].Max = 9 }))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "cluster: general/max, addon/metrics; to approve that")
+	w.wants("a", gitops.FollowApproval, "cluster: general/max, addon/metrics; to approve that")
 	w.approve("a")
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; !slices.Equal(in.ShrinkGroups, []string{"general"}) || !slices.Equal(in.RemoveAddons, []string{"metrics"}) {
 		t.Errorf("the run gets %+v", in)
 	}
@@ -189,10 +190,10 @@ func TestSilentGroupsAreWaitedFor(t *testing.T) {
 	w.sizeErr = fault.New(fault.Unavailable, "read the state of group general", "no answer")
 	w.push("c2", file("a", small))
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "no answer")
+	w.wants("a", gitops.FollowWaiting, "no answer")
 	w.sizes["general"], w.sizeErr = 3, nil
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "general/max")
+	w.wants("a", gitops.FollowApproval, "general/max")
 
 	// A group may be silent because of what the new commit corrects.
 	w = newWorld(t, nil)
@@ -200,15 +201,15 @@ func TestSilentGroupsAreWaitedFor(t *testing.T) {
 	w.sizeErr = fault.New(fault.Unavailable, "read the state of group general", "no answer")
 	w.push("c2", file("a", func(s *cluster.Spec) { s.NodeGroups[0].Max = 9 }))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 
 	// Where no approval is needed, no group has to answer.
-	w = newWorld(t, func(s *cluster.GitSource) { s.Removals = true })
+	w = newWorld(t, func(s *gitops.GitSource) { s.Removals = true })
 	w.applied(file("a"))
 	w.sizeErr = fault.New(fault.Unavailable, "read the state of group general", "no answer")
 	w.push("c2", file("a", small))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; !in.Shrink || len(in.ShrinkGroups) > 0 {
 		t.Errorf("the run gets %+v", in)
 	}
@@ -231,7 +232,7 @@ func TestGroupsThatAreLeftWaitForApproval(t *testing.T) {
 			left(w)
 			w.push("c2", known("a", withoutDB, larger))
 			w.pass()
-			w.wants("a", cluster.FollowApproval, "cluster: db, cp; to approve that: ichor approve a --commit c2")
+			w.wants("a", gitops.FollowApproval, "cluster: db, cp; to approve that: ichor approve a --commit c2")
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	sourceact "github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/source"
@@ -25,8 +26,8 @@ type lastMoment struct {
 	reached chan struct{}
 }
 
-func (l lastMoment) PutSourceStatus(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus) error {
-	if !slices.ContainsFunc(status.Clusters, func(c cluster.FollowedCluster) bool { return c.RunID != "" }) {
+func (l lastMoment) PutSourceStatus(ctx context.Context, src gitops.GitSource, status gitops.SourceStatus) error {
+	if !slices.ContainsFunc(status.Clusters, func(c gitops.FollowedCluster) bool { return c.RunID != "" }) {
 		return l.SourceStore.PutSourceStatus(ctx, src, status)
 	}
 	l.reached <- struct{}{}
@@ -75,7 +76,7 @@ func TestWorkerDiesBeforeItReports(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := w.followed("a"), d.GetWorkflowExecutionInfo().GetExecution().GetRunId(); got.State != cluster.FollowApplying || got.RunID != want {
+	if got, want := w.followed("a"), d.GetWorkflowExecutionInfo().GetExecution().GetRunId(); got.State != gitops.FollowApplying || got.RunID != want {
 		t.Errorf("%+v, want run %s", got, want)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -35,7 +36,7 @@ func checkDrift(ctx workflow.Context, name string) (string, error) {
 }
 
 // correcting notes the run that puts drift right. If another operation was faster, the next comparison decides again.
-func correcting(c cluster.FollowedCluster, runID string, err error) (cluster.FollowedCluster, error) {
+func correcting(c gitops.FollowedCluster, runID string, err error) (gitops.FollowedCluster, error) {
 	if temporal.IsWorkflowExecutionAlreadyStartedError(err) {
 		c.Drift.Tried = ""
 		return c, nil

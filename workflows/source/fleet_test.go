@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -22,7 +23,7 @@ type watchedStore struct {
 	keepsRequests            bool
 }
 
-func (s *watchedStore) SourceStatus(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
+func (s *watchedStore) SourceStatus(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error) {
 	s.statusReads.Add(1)
 	return s.SourceStore.SourceStatus(ctx, src)
 }
@@ -49,8 +50,8 @@ func (w *world) gates(_ context.Context, of cluster.Ref, _ []cluster.Gate) clust
 
 // withWaves returns a source with one wave, which has created some clusters.
 func withWaves(t *testing.T, names ...string) *world {
-	w := newWorld(t, func(s *cluster.GitSource) { s.Waves, s.Webhook = "waves.yaml", "env:HOOK" })
-	w.read.Waves = &cluster.Waves{Waves: []cluster.Wave{{Name: "all", MaxParallel: "1", Soak: new(cluster.Duration(time.Minute))}}}
+	w := newWorld(t, func(s *gitops.GitSource) { s.Waves, s.Webhook = "waves.yaml", "env:HOOK" })
+	w.read.Waves = &gitops.Waves{Waves: []gitops.Wave{{Name: "all", MaxParallel: "1", Soak: new(cluster.Duration(time.Minute))}}}
 	w.applied(files(names)...)
 	w.posted = nil
 	return w
@@ -74,10 +75,10 @@ func (w *world) minutes(n int) {
 	}
 }
 
-func (w *world) asksFleet(action cluster.FleetAction) {
+func (w *world) asksFleet(action gitops.FleetAction) {
 	w.t.Helper()
 	w.now = w.now.Add(time.Second)
-	w.ask(cluster.SourceRequest{Fleet: cluster.FleetRequest{Action: action, At: w.now, By: "ann"}})
+	w.ask(gitops.SourceRequest{Fleet: gitops.FleetRequest{Action: action, At: w.now, By: "ann"}})
 }
 
 // More clusters than one report has are created at once, and then held.
@@ -92,7 +93,7 @@ func TestHeldClustersCostNothing(t *testing.T) {
 	}
 	w.push("c2", files(names, larger)...)
 	w.minutes(2)
-	w.wants("c59", cluster.FollowHeld, "the canary c00", "c00")
+	w.wants("c59", gitops.FollowHeld, "the canary c00", "c00")
 	w.running("c00", "")
 	w.watched.recordReads.Store(0)
 	if w.minutes(1); w.watched.recordReads.Load() != 1 || len(w.posted) > 0 {
@@ -108,12 +109,12 @@ func TestRecoveredClusterWaitsForItsWave(t *testing.T) {
 		w.record(file("a"), cluster.PhaseDeleted)
 		w.push("c2", file("a", larger), file("b"))
 		w.minutes(3)
-		w.wants("a", cluster.FollowDeleted, "")
+		w.wants("a", gitops.FollowDeleted, "")
 		if w.recovers("a"); edited {
 			w.push("c3", file("a", larger, func(s *cluster.Spec) { s.NodeGroups[0].Max++ }), file("b"))
 		}
 		w.minutes(3)
-		w.wants("a", cluster.FollowHeld, "approv")
+		w.wants("a", gitops.FollowHeld, "approv")
 	}
 }
 
@@ -130,16 +131,16 @@ func TestBaseChangesDuringARecovery(t *testing.T) {
 	w.recovers("a")
 	w.runs["a"] = source.ClusterRun{ID: "back", Current: "back"}
 	w.minutes(3)
-	w.wants("a", cluster.FollowHeld, "approv")
+	w.wants("a", gitops.FollowHeld, "approv")
 }
 
 func TestSourceWithoutWavesStoresNone(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"), file("b"))
-	w.asksFleet(cluster.FleetPause)
+	w.asksFleet(gitops.FleetPause)
 	w.push("c2", files([]string{"a", "b"}, larger)...)
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a", "b")
+	w.wants("a", gitops.FollowApplying, "", "a", "b")
 	stored, err := w.st.GetObject(t.Context(), "sources/fleet/u1/status")
 	if text := string(stored.Reveal()); err != nil || strings.Contains(text, `"fleet"`) || strings.Contains(text, `"turn"`) || strings.Contains(text, `"wave"`) {
 		t.Errorf("%s, %v", text, err)
@@ -149,17 +150,17 @@ func TestSourceWithoutWavesStoresNone(t *testing.T) {
 // A pause by hand holds new clusters, too. Without waves the source holds nothing, and with waves that it has not read it holds all.
 func TestSettingOfWaves(t *testing.T) {
 	w, both := withWaves(t, "a", "b"), []string{"a", "b"}
-	w.asksFleet(cluster.FleetResume)
-	w.asksFleet(cluster.FleetPause)
+	w.asksFleet(gitops.FleetResume)
+	w.asksFleet(gitops.FleetPause)
 	w.push("c2", append(files(both, larger), file("new"))...)
 	w.minutes(3)
-	w.wants("new", cluster.FollowHeld, "is halted")
+	w.wants("new", gitops.FollowHeld, "is halted")
 
 	src := w.stored()
 	src.Waves = ""
 	w.source(src)
 	w.minutes(1)
-	w.wants("a", cluster.FollowApplying, "", "a", "b", "new")
+	w.wants("a", gitops.FollowApplying, "", "a", "b", "new")
 	if want := []string{" halted the fleet rollout of source fleet is paused by ann", " resolved"}; !slices.Equal(w.posted, want) {
 		t.Errorf("posted %q, want %q", w.posted, want)
 	}
@@ -168,10 +169,10 @@ func TestSettingOfWaves(t *testing.T) {
 	w.source(src)
 	clear(w.outcomes) // the runs are lost, and would begin again
 	w.minutes(1)
-	w.wants("a", cluster.FollowHeld, "")
+	w.wants("a", gitops.FollowHeld, "")
 	w.headErr = nil
 	w.minutes(1)
-	w.wants("a", cluster.FollowApplying, "", "a", "b", "new")
+	w.wants("a", gitops.FollowApplying, "", "a", "b", "new")
 }
 
 // A run that fails for good halts the source. One request to resume tries it again once, although the request stays in the store.
@@ -182,14 +183,14 @@ func TestResumeIsGrantedOnce(t *testing.T) {
 	w.minutes(2)
 	fails := func() {
 		t.Helper()
-		w.wants("b", cluster.FollowHeld, "the canary a", "a")
+		w.wants("b", gitops.FollowHeld, "the canary a", "a")
 		w.ends(changed[0], source.RunOutcome{Kind: fault.Invalid, Message: "it is broken"})
 		w.minutes(4)
-		w.wants("b", cluster.FollowHeld, "is halted")
+		w.wants("b", gitops.FollowHeld, "is halted")
 	}
 	fails()
 	w.watched.keepsRequests = true
-	w.asksFleet(cluster.FleetResume)
+	w.asksFleet(gitops.FleetResume)
 	w.minutes(2)
 	fails()
 	if len(w.published) != 3 || w.published[2].Cluster != "a" || !strings.Contains(w.published[2].Notices[0].What, "it is broken") {
@@ -219,7 +220,7 @@ func TestRevertEndsThePausedRun(t *testing.T) {
 	}
 	w.ends(file("a"), source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
 	w.minutes(3)
-	w.wants("b", cluster.FollowApplied, "", "a")
+	w.wants("b", gitops.FollowApplied, "", "a")
 	if rec := w.edit(func(*cluster.Record) {}); rec.Pause.Active() {
 		t.Fatalf("%+v", rec.Pause)
 	}
@@ -239,7 +240,7 @@ func TestAPausedRunIsNoFailure(t *testing.T) {
 	run.Paused = true
 	w.runs["a"] = run
 	w.minutes(8)
-	w.wants("b", cluster.FollowHeld, "the canary a")
+	w.wants("b", gitops.FollowHeld, "the canary a")
 }
 
 // The revert of a version is refused for the half-upgraded canary, so its file gets the version again. That is no fix.
@@ -261,16 +262,16 @@ func TestAPinFinishesNoUpgrade(t *testing.T) {
 
 			w.push("c3", older...)
 			w.minutes(2)
-			w.wants("a", cluster.FollowWaiting, "cannot be applied")
+			w.wants("a", gitops.FollowWaiting, "cannot be applied")
 			w.push("c4", files(both, version)[0], older[1])
 			w.minutes(2)
-			w.asksFleet(cluster.FleetResume)
+			w.asksFleet(gitops.FleetResume)
 			if w.minutes(2); !slices.Equal(w.pauses, []string{"a true"}) || !w.followed("a").Turn.Skipped {
 				t.Fatalf("requests: %q", w.pauses)
 			}
 			w.ends(newer[0], source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
 			w.minutes(3)
-			w.wants("b", cluster.FollowApplied, "") // and no run has begun
+			w.wants("b", gitops.FollowApplied, "") // and no run has begun
 		})
 	}
 }
@@ -286,8 +287,8 @@ func TestACanaryThatLacksTheChange(t *testing.T) {
 		"its group is empty": {own: "machine: {sysctls: {b: '1'}}", lacksNodes: "a", begin: []string{"b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, func(s *cluster.GitSource) { s.Waves = "waves.yaml" })
-			w.read.Waves = &cluster.Waves{Waves: []cluster.Wave{{Name: "all", MaxParallel: "3", Soak: new(cluster.Duration(time.Minute))}}}
+			w := newWorld(t, func(s *gitops.GitSource) { s.Waves = "waves.yaml" })
+			w.read.Waves = &gitops.Waves{Waves: []gitops.Wave{{Name: "all", MaxParallel: "3", Soak: new(cluster.Duration(time.Minute))}}}
 			patched := func(name string, patches ...string) source.SpecFile {
 				f := file(name)
 				for _, text := range patches {
@@ -309,7 +310,7 @@ func TestACanaryThatLacksTheChange(t *testing.T) {
 			w.minutes(2)
 			w.ends(w.files[0], source.RunOutcome{})
 			w.minutes(3)
-			w.wants("b", cluster.FollowApplying, "", c.begin...)
+			w.wants("b", gitops.FollowApplying, "", c.begin...)
 		})
 	}
 }
@@ -323,7 +324,7 @@ func TestChangeByHandIsNoSoak(t *testing.T) {
 	w.ends(changed[0], source.RunOutcome{})
 	w.record(file("a"), cluster.PhaseReady)
 	w.minutes(5)
-	w.wants("b", cluster.FollowHeld, "the canary a")
+	w.wants("b", gitops.FollowHeld, "the canary a")
 	if check := w.followed("a").Turn.Check; !strings.Contains(check.Detail, "changed by hand") {
 		t.Errorf("%+v", check)
 	}
@@ -338,7 +339,7 @@ func TestUnhealthyClusterHoldsNoNeighbour(t *testing.T) {
 	w.ends(changed[0], source.RunOutcome{Kind: fault.Unsafe, Reason: fault.Unhealthy, Message: "etcd has an alarm"})
 	w.minutes(1)
 	w.pass()
-	w.wants("a", cluster.FollowHeld, "", "b")
+	w.wants("a", gitops.FollowHeld, "", "b")
 	if check := w.followed("a").Turn.Check; !strings.Contains(check.Detail, "etcd has an alarm") || w.status().Fleet.Canary != "b" {
 		t.Errorf("%+v", w.status())
 	}
@@ -351,14 +352,14 @@ func TestLostStartOfARun(t *testing.T) {
 	w.minutes(2)
 	status := w.status()
 	a := &status.Clusters[0]
-	a.State, a.RunID, a.Applying = cluster.FollowWaiting, "", ""
+	a.State, a.RunID, a.Applying = gitops.FollowWaiting, "", ""
 	if err := w.st.PutSourceStatus(t.Context(), w.stored(), status); err != nil {
 		t.Fatal(err)
 	}
 	w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Running: true, Blocked: "a node is not Ready", Parent: scheduledRun}
 	w.push("c3", files(both, func(*cluster.Spec) {})...)
 	w.minutes(1)
-	w.wants("a", cluster.FollowWaiting, "ends at its next safe point")
+	w.wants("a", gitops.FollowWaiting, "ends at its next safe point")
 	if !slices.Equal(w.cancelled, []string{"a"}) {
 		t.Errorf("cancelled: %q", w.cancelled)
 	}

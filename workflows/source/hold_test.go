@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -37,24 +38,24 @@ func (w *world) fileFlickers() {
 
 func TestACancelHolds(t *testing.T) {
 	for name, end := range map[string]func(*world){
-		"resumed":  func(w *world) { w.ask(cluster.SourceRequest{Resume: "a"}) },
+		"resumed":  func(w *world) { w.ask(gitops.SourceRequest{Resume: "a"}) },
 		"new file": func(w *world) { w.push("c3", known("a", largest)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := changing(t)
-			w.ask(cluster.SourceRequest{Resume: "a"}) // before the cancellation
+			w.ask(gitops.SourceRequest{Resume: "a"}) // before the cancellation
 			w.pass()
 			w.ends(file("a", larger), cancelled)
-			for _, r := range []cluster.SourceRequest{{}, {Recheck: true}, {Retry: true}, {Resume: "b"}} {
+			for _, r := range []gitops.SourceRequest{{}, {Recheck: true}, {Retry: true}, {Resume: "b"}} {
 				w.ask(r)
 				w.pass()
-				w.wants("a", cluster.FollowStopped, "ichor source resume fleet --cluster a")
+				w.wants("a", gitops.FollowStopped, "ichor source resume fleet --cluster a")
 			}
 			w.fileFlickers()
-			w.wants("a", cluster.FollowStopped, "cancelled")
+			w.wants("a", gitops.FollowStopped, "cancelled")
 			end(w)
 			w.pass()
-			w.wants("a", cluster.FollowApplying, "", "a")
+			w.wants("a", gitops.FollowApplying, "", "a")
 		})
 	}
 }
@@ -62,27 +63,27 @@ func TestACancelHolds(t *testing.T) {
 func TestACancelHoldsHoweverTheRunEnds(t *testing.T) {
 	for _, forgotten := range []bool{true, false} {
 		w := changing(t)
-		w.ask(cluster.SourceRequest{Cancelled: w.followed("a").RunID})
+		w.ask(gitops.SourceRequest{Cancelled: w.followed("a").RunID})
 		w.ends(file("a", larger), source.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
 		if forgotten { // during a long pause
 			clear(w.outcomes)
 			clear(w.runs)
 		}
-		w.ask(cluster.SourceRequest{Retry: true})
+		w.ask(gitops.SourceRequest{Retry: true})
 		w.pass()
-		w.wants("a", cluster.FollowStopped, "--cluster a")
-		w.ask(cluster.SourceRequest{Resume: "a"})
+		w.wants("a", gitops.FollowStopped, "--cluster a")
+		w.ask(gitops.SourceRequest{Resume: "a"})
 		w.pass()
-		w.wants("a", cluster.FollowApplying, "", "a")
+		w.wants("a", gitops.FollowApplying, "", "a")
 	}
 }
 
 func TestResumeRightAfterACancel(t *testing.T) {
 	w := changing(t)
 	w.ends(file("a", larger), cancelled)
-	w.ask(cluster.SourceRequest{Resume: "a"})
+	w.ask(gitops.SourceRequest{Resume: "a"})
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestAFailureOutlastsABrokenFile(t *testing.T) {
@@ -90,7 +91,7 @@ func TestAFailureOutlastsABrokenFile(t *testing.T) {
 	w.ends(file("a", larger), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
 	w.pass()
 	w.fileFlickers()
-	w.wants("a", cluster.FollowFailed, "too many machines")
+	w.wants("a", gitops.FollowFailed, "too many machines")
 }
 
 func TestRetriesKeepFixesByHand(t *testing.T) {
@@ -98,12 +99,12 @@ func TestRetriesKeepFixesByHand(t *testing.T) {
 	for name, tc := range map[string]struct {
 		latest  source.ClusterRun
 		spec    source.SpecFile
-		state   cluster.FollowState
+		state   gitops.FollowState
 		started []string
 	}{
-		"an operation by hand":   {latest: source.ClusterRun{ID: "by-hand"}, spec: file("a"), state: cluster.FollowStopped},
-		"a repair after the fix": {latest: repair, spec: file("a", largest), state: cluster.FollowStopped},
-		"only a repair":          {latest: repair, spec: file("a"), state: cluster.FollowApplying, started: []string{"a"}},
+		"an operation by hand":   {latest: source.ClusterRun{ID: "by-hand"}, spec: file("a"), state: gitops.FollowStopped},
+		"a repair after the fix": {latest: repair, spec: file("a", largest), state: gitops.FollowStopped},
+		"only a repair":          {latest: repair, spec: file("a"), state: gitops.FollowApplying, started: []string{"a"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := changing(t)
@@ -135,11 +136,11 @@ func TestCommitsThatMayBeGoneAreNotApplied(t *testing.T) {
 			}
 			w.ends(file("a", larger), source.RunOutcome{})
 			w.pass()
-			w.wants("a", cluster.FollowWaiting, "the newest commit has not been synced")
+			w.wants("a", gitops.FollowWaiting, "the newest commit has not been synced")
 			w.read, w.readErr = source.SourceFiles{}, nil
-			w.ask(cluster.SourceRequest{Commit: "d1"})
+			w.ask(gitops.SourceRequest{Commit: "d1"})
 			w.pass()
-			w.wants("a", cluster.FollowApplying, "", "a")
+			w.wants("a", gitops.FollowApplying, "", "a")
 		})
 	}
 }
@@ -152,30 +153,30 @@ func TestTriggersEndNoPause(t *testing.T) {
 	if out := w.pass(); out.Problem != "the source is paused" || out.Commit != "c1" {
 		t.Errorf("the pass ends with %+v", out)
 	}
-	w.wants("a", cluster.FollowApplied, "")
+	w.wants("a", gitops.FollowApplied, "")
 	w.paused = false
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestPausedClusters(t *testing.T) {
 	w := changing(t)
-	w.source(cluster.GitSource{Name: "fleet", UID: "u1", Paused: []string{"a"}})
+	w.source(gitops.GitSource{Name: "fleet", UID: "u1", Paused: []string{"a"}})
 	w.running("a", "2 nodes failed")
 	w.push("c3", known("a", largest), file("b"))
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "paused; to go on: ichor source resume fleet --cluster a", "b")
+	w.wants("a", gitops.FollowWaiting, "paused; to go on: ichor source resume fleet --cluster a", "b")
 	w.running("b", "")
 	w.ends(file("a", larger), source.RunOutcome{})
-	w.ask(cluster.SourceRequest{Retry: true})
+	w.ask(gitops.SourceRequest{Retry: true})
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "paused")
+	w.wants("a", gitops.FollowWaiting, "paused")
 	if len(w.cancelled) > 0 {
 		t.Errorf("cancelled %v", w.cancelled)
 	}
-	w.source(cluster.GitSource{Name: "fleet", UID: "u1"})
+	w.source(gitops.GitSource{Name: "fleet", UID: "u1"})
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestRunsThatOnlyWaitAreSuperseded(t *testing.T) {
@@ -188,7 +189,7 @@ func TestRunsThatOnlyWaitAreSuperseded(t *testing.T) {
 	}
 	w.push("c3", known("a"))
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "the run for an earlier commit waits, and ends")
+	w.wants("a", gitops.FollowWaiting, "the run for an earlier commit waits, and ends")
 	if len(w.cancelled) != 1 {
 		t.Errorf("cancelled %v", w.cancelled)
 	}
@@ -197,7 +198,7 @@ func TestRunsThatOnlyWaitAreSuperseded(t *testing.T) {
 	w.push("c4", known("a", larger))
 	w.ends(file("a", larger), cancelled)
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestCreationsCanBeCorrected(t *testing.T) {
@@ -208,27 +209,27 @@ func TestCreationsCanBeCorrected(t *testing.T) {
 	w.running("a", "the token is wrong")
 	w.push("c2", known("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "is blocked: the token is wrong; to give it up for the newer spec: ichor cancel a")
+	w.wants("a", gitops.FollowWaiting, "is blocked: the token is wrong; to give it up for the newer spec: ichor cancel a")
 
 	// The spec says to keep the resources.
 	w.ends(file("a"), cancelled)
 	w.record(file("a"), cluster.PhaseFailed)
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "first run: ichor delete a; to go on: ichor source resume fleet --cluster a")
+	w.wants("a", gitops.FollowRefused, "first run: ichor delete a; to go on: ichor source resume fleet --cluster a")
 	w.record(file("a"), cluster.PhaseDeleted)
 	w.deletes("a", "deletion")
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "")
-	w.ask(cluster.SourceRequest{Resume: "a"})
+	w.wants("a", gitops.FollowRefused, "")
+	w.ask(gitops.SourceRequest{Resume: "a"})
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 // The source is resumed after a pause, or for another cluster.
 func TestResumingTheSourceKeepsFixesByHand(t *testing.T) {
 	for _, kind := range []fault.Kind{fault.Capacity, fault.Quota} {
 		for _, end := range []func(*world){
-			func(w *world) { w.ask(cluster.SourceRequest{Resume: "a"}) },
+			func(w *world) { w.ask(gitops.SourceRequest{Resume: "a"}) },
 			func(w *world) { w.push("c3", known("a", largest)) },
 		} {
 			w := changing(t)
@@ -236,24 +237,24 @@ func TestResumingTheSourceKeepsFixesByHand(t *testing.T) {
 			w.pass()
 			w.record(file("a", withoutDB), cluster.PhaseReady)
 			w.runs["a"] = source.ClusterRun{ID: "by-hand"}
-			w.ask(cluster.SourceRequest{Retry: true})
+			w.ask(gitops.SourceRequest{Retry: true})
 			w.pass()
-			w.wants("a", cluster.FollowStopped, "changed by hand")
+			w.wants("a", gitops.FollowStopped, "changed by hand")
 			end(w)
 			w.pass()
-			w.wants("a", cluster.FollowApplying, "", "a")
+			w.wants("a", gitops.FollowApplying, "", "a")
 		}
 	}
 }
 
 func TestResumeWhileACancelledRunEnds(t *testing.T) {
 	w := changing(t)
-	w.ask(cluster.SourceRequest{Cancelled: w.followed("a").RunID})
-	w.ask(cluster.SourceRequest{Resume: "a"})
+	w.ask(gitops.SourceRequest{Cancelled: w.followed("a").RunID})
+	w.ask(gitops.SourceRequest{Resume: "a"})
 	w.pass()
 	w.ends(file("a", larger), cancelled)
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestACancelHoldsAfterThatOfTheSource(t *testing.T) {
@@ -263,8 +264,8 @@ func TestACancelHoldsAfterThatOfTheSource(t *testing.T) {
 	w.pass()
 	w.push("c4", known("a", larger))
 	w.pass()
-	w.ask(cluster.SourceRequest{Cancelled: w.followed("a").RunID})
+	w.ask(gitops.SourceRequest{Cancelled: w.followed("a").RunID})
 	w.ends(file("a", larger), cancelled)
 	w.pass()
-	w.wants("a", cluster.FollowStopped, "--cluster a")
+	w.wants("a", gitops.FollowStopped, "--cluster a")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -18,29 +19,29 @@ func TestFailures(t *testing.T) {
 	w.ends(file("a"), source.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
 	w.ends(file("b"), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "sold out")
-	w.wants("b", cluster.FollowFailed, "too many machines")
+	w.wants("a", gitops.FollowWaiting, "sold out")
+	w.wants("b", gitops.FollowFailed, "too many machines")
 	w.now = w.now.Add(59 * time.Second)
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "sold out")
+	w.wants("a", gitops.FollowWaiting, "sold out")
 	w.now = w.now.Add(time.Second)
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 
 	// The other one is tried again for a new commit, or when an operator asks for it.
 	w.running("a", "")
 	w.push("c2", file("a"), file("b", larger))
 	w.pass()
-	w.wants("b", cluster.FollowApplying, "", "b")
+	w.wants("b", gitops.FollowApplying, "", "b")
 	w.ends(file("b", larger), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
-	w.ask(cluster.SourceRequest{Recheck: true})
+	w.ask(gitops.SourceRequest{Recheck: true})
 	w.pass()
-	w.ask(cluster.SourceRequest{Recheck: true})
+	w.ask(gitops.SourceRequest{Recheck: true})
 	w.pass()
-	w.wants("b", cluster.FollowFailed, "too many machines")
-	w.ask(cluster.SourceRequest{Retry: true})
+	w.wants("b", gitops.FollowFailed, "too many machines")
+	w.ask(gitops.SourceRequest{Retry: true})
 	w.pass()
-	w.wants("b", cluster.FollowApplying, "", "b")
+	w.wants("b", gitops.FollowApplying, "", "b")
 }
 
 // A run that fails after it has written the record leaves nodes as they were. So the record does not count.
@@ -54,21 +55,21 @@ func TestRecordIsNoProof(t *testing.T) {
 	w.pass()
 	w.now = w.now.Add(time.Minute)
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 
 	// The same when the file returns to what was applied before.
 	w.ends(file("a", larger), source.RunOutcome{Kind: fault.Quota, Message: "too many machines"})
 	w.pass()
-	w.wants("a", cluster.FollowFailed, "too many machines")
+	w.wants("a", gitops.FollowFailed, "too many machines")
 	w.push("c3", file("a"))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 
 	// And when Temporal has lost the run.
 	clear(w.outcomes)
 	w.runs["a"] = source.ClusterRun{}
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 // A revert gets through although the start of the run that it takes back was not stored.
@@ -81,7 +82,7 @@ func TestRevertAfterALostReport(t *testing.T) {
 		w.pass()
 		lost := w.status()
 		c := &lost.Clusters[0]
-		c.State, c.RunID, c.Applying, c.Applied = cluster.FollowWaiting, "", "", first
+		c.State, c.RunID, c.Applying, c.Applied = gitops.FollowWaiting, "", "", first
 		if err := w.st.PutSourceStatus(t.Context(), w.stored(), lost); err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +94,7 @@ func TestRevertAfterALostReport(t *testing.T) {
 		w.runs["a"] = source.ClusterRun{ID: "lost", Current: "lost", Type: api.TypeApplyCluster}
 		w.recordFor("fleet", file("a", larger), cluster.PhaseReady)
 		w.pass()
-		w.wants("a", cluster.FollowApplying, "", "a")
+		w.wants("a", gitops.FollowApplying, "", "a")
 	}
 }
 
@@ -105,31 +106,31 @@ func TestLostReport(t *testing.T) {
 	w.pass()
 	run, lost := w.followed("a").RunID, w.status()
 	c := &lost.Clusters[0]
-	c.State, c.RunID, c.Applying = cluster.FollowWaiting, "", ""
+	c.State, c.RunID, c.Applying = gitops.FollowWaiting, "", ""
 	if err := w.st.PutSourceStatus(t.Context(), w.stored(), lost); err != nil {
 		t.Fatal(err)
 	}
 	w.runs["a"] = source.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster, Running: true}
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "ApplyCluster is changing the cluster")
+	w.wants("a", gitops.FollowWaiting, "ApplyCluster is changing the cluster")
 	w.runs["a"] = source.ClusterRun{ID: run, Current: run, Type: api.TypeApplyCluster}
 	w.recordFor("fleet", file("a"), cluster.PhaseReady)
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	w.ends(file("a"), source.RunOutcome{Message: "nothing to do"})
 	w.pass()
-	w.wants("a", cluster.FollowApplied, "nothing to do")
+	w.wants("a", gitops.FollowApplied, "nothing to do")
 }
 
 func TestRetriesEnd(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"))
 	attempts := 0
-	for w.pass(); w.followed("a").State != cluster.FollowFailed; w.pass() {
+	for w.pass(); w.followed("a").State != gitops.FollowFailed; w.pass() {
 		if attempts += len(w.started); attempts > 50 {
 			t.Fatal("it is tried for ever")
 		}
-		if w.followed("a").State == cluster.FollowApplying {
+		if w.followed("a").State == gitops.FollowApplying {
 			w.ends(file("a"), source.RunOutcome{Kind: fault.Unavailable, Message: "no answer"})
 		}
 		w.now = w.now.Add(time.Hour)
@@ -147,19 +148,19 @@ func TestNewerCommits(t *testing.T) {
 	w.running("a", "")
 	w.push("c3", file("a", largest))
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "an earlier commit is being applied")
+	w.wants("a", gitops.FollowWaiting, "an earlier commit is being applied")
 	if len(w.cancelled) > 0 {
 		t.Error("a run that goes on was cancelled")
 	}
 	w.running("a", "2 nodes failed")
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "ends at its next safe point")
+	w.wants("a", gitops.FollowWaiting, "ends at its next safe point")
 	if !slices.Equal(w.cancelled, []string{"a"}) {
 		t.Errorf("cancelled %v", w.cancelled)
 	}
 	w.ends(file("a", larger), source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; in.Spec.NodeGroups[0].Max != 20 || in.Origin.Commit != "c3" {
 		t.Errorf("the run gets %+v", in)
 	}
@@ -170,7 +171,7 @@ func TestNewerCommits(t *testing.T) {
 	w.pass()
 	w.ends(file("a", largest), source.RunOutcome{})
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 // A blocked run is not cancelled for a spec that cannot follow it.
@@ -182,16 +183,16 @@ func TestBlockedRunsStayForRefusedSpecs(t *testing.T) {
 	w.running("a", "2 nodes failed")
 	w.push("c3", file("a", func(s *cluster.Spec) { s.Kubernetes.Version = "v1.36.1" }))
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "the newer one cannot be applied: ")
+	w.wants("a", gitops.FollowWaiting, "the newer one cannot be applied: ")
 	w.push("c4", file("a", withoutDB))
 	w.pass()
-	w.wants("a", cluster.FollowApproval, "db")
+	w.wants("a", gitops.FollowApproval, "db")
 	if len(w.cancelled) > 0 {
 		t.Errorf("cancelled %v", w.cancelled)
 	}
 	w.approve("a")
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "ends at its next safe point")
+	w.wants("a", gitops.FollowWaiting, "ends at its next safe point")
 	if !slices.Equal(w.cancelled, []string{"a"}) {
 		t.Errorf("cancelled %v", w.cancelled)
 	}
@@ -203,16 +204,16 @@ func TestOperationsByHand(t *testing.T) {
 	w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade, Running: true}
 	w.push("c2", file("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "RollingUpgrade is changing the cluster")
+	w.wants("a", gitops.FollowWaiting, "RollingUpgrade is changing the cluster")
 
 	// An operator has upgraded beyond the file: no downgrade, and no attempt in every pass.
 	newer := file("a", func(s *cluster.Spec) { s.Kubernetes.Version = "v1.36.4" })
 	w.record(newer, cluster.PhaseReady)
 	w.runs["a"] = source.ClusterRun{ID: "by-hand", Type: api.TypeRollingUpgrade}
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "kubernetes.version")
+	w.wants("a", gitops.FollowRefused, "kubernetes.version")
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "")
+	w.wants("a", gitops.FollowRefused, "")
 
 	// A commit that leaves the file as it is does not undo what people have changed.
 	w = newWorld(t, nil)
@@ -220,5 +221,5 @@ func TestOperationsByHand(t *testing.T) {
 	w.record(file("a", largest), cluster.PhaseReady)
 	w.push("c2", file("a"), file("b"))
 	w.pass()
-	w.wants("a", cluster.FollowApplied, "", "b")
+	w.wants("a", gitops.FollowApplied, "", "b")
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // known is a file of a cluster that exists.
@@ -36,36 +37,36 @@ func TestAFileReservesNoName(t *testing.T) {
 			w.recordFor(creator, file("a", largest), cluster.PhaseReady)
 			w.push("c2", known("a", larger))
 			w.pass()
-			w.wants("a", cluster.FollowRefused, want)
+			w.wants("a", gitops.FollowRefused, want)
 			w.wantsOwner(cluster.Owner{Source: creator})
 		}
 	}
 }
 
 func TestAdoptionCanBeTakenBack(t *testing.T) {
-	w := newWorld(t, func(s *cluster.GitSource) { s.Adopt = []string{"a"} })
+	w := newWorld(t, func(s *gitops.GitSource) { s.Adopt = []string{"a"} })
 	w.recordFor("other", file("a"), cluster.PhaseReady)
 	w.applied(known("a"))
 	w.wantsOwner(cluster.Owner{Source: "fleet", Adopted: true, Adoptions: 1})
-	w.source(cluster.GitSource{Name: "fleet", UID: "u1"})
+	w.source(gitops.GitSource{Name: "fleet", UID: "u1"})
 	w.push("c2", known("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "--adopt a")
+	w.wants("a", gitops.FollowRefused, "--adopt a")
 }
 
 // Earlier releases do not store from whom a source may take a cluster.
 func TestAdoptionOfAnEarlierReleaseTakesAClusterOnce(t *testing.T) {
-	w := newWorld(t, func(s *cluster.GitSource) { s.Adopt = []string{"a"} })
+	w := newWorld(t, func(s *gitops.GitSource) { s.Adopt = []string{"a"} })
 	w.recordFor("other", file("a"), cluster.PhaseReady)
 	w.applied(known("a"))
 	later := cluster.Owner{Source: "later", Adopted: true, Adoptions: 2}
 	w.edit(func(r *cluster.Record) { r.Owner = later })
 	w.now = w.now.Add(time.Hour)
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "belongs to source later")
+	w.wants("a", gitops.FollowRefused, "belongs to source later")
 	w.push("c2", known("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "ichor source add fleet --adopt= && ichor source add fleet --adopt=a")
+	w.wants("a", gitops.FollowRefused, "ichor source add fleet --adopt= && ichor source add fleet --adopt=a")
 	w.wantsOwner(later)
 }
 
@@ -73,17 +74,17 @@ func TestAdoptedClustersLeaveTheirCreator(t *testing.T) {
 	w := newWorld(t, nil)
 	w.applied(file("a"))
 	w.edit(func(r *cluster.Record) {
-		r.Owner = cluster.Owner{Source: cluster.ObjectSource("a").Name, Adopted: true}
+		r.Owner = cluster.Owner{Source: gitops.ObjectSource("a").Name, Adopted: true}
 	})
 	w.push("c2", known("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "belongs to custom resource a")
+	w.wants("a", gitops.FollowRefused, "belongs to custom resource a")
 }
 
 // Earlier releases write no owner.
 func TestClustersOfEarlierReleasesAreFollowed(t *testing.T) {
 	for _, adopt := range [][]string{nil, {"a"}} {
-		w := newWorld(t, func(s *cluster.GitSource) { s.Adopt = adopt })
+		w := newWorld(t, func(s *gitops.GitSource) { s.Adopt = adopt })
 		w.applied(file("a"))
 		w.edit(func(r *cluster.Record) { r.Owner = cluster.Owner{} })
 		w.now = w.now.Add(time.Hour)
@@ -91,7 +92,7 @@ func TestClustersOfEarlierReleasesAreFollowed(t *testing.T) {
 		w.wantsOwner(cluster.Owner{Source: "fleet", Adopted: adopt != nil})
 		w.push("c2", known("a", larger))
 		w.pass()
-		w.wants("a", cluster.FollowApplying, "", "a")
+		w.wants("a", gitops.FollowApplying, "", "a")
 	}
 
 	// The creation has begun before the update.
@@ -105,7 +106,7 @@ func TestClustersOfEarlierReleasesAreFollowed(t *testing.T) {
 	w.ends(file("a"), source.RunOutcome{})
 	w.push("c2", known("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	w.wantsOwner(cluster.Owner{Source: "fleet"})
 }
 
@@ -120,7 +121,7 @@ func TestAFileReservesNoRecoveredCluster(t *testing.T) {
 	w.edit(func(r *cluster.Record) { r.Owner.Recovered = true })
 	w.push("c2", known("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "--adopt a")
+	w.wants("a", gitops.FollowRefused, "--adopt a")
 
 	// Its own stays its own.
 	w = newWorld(t, nil)
@@ -128,7 +129,7 @@ func TestAFileReservesNoRecoveredCluster(t *testing.T) {
 	w.edit(func(r *cluster.Record) { r.Owner.Recovered = true })
 	w.push("c2", known("a", larger))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 func TestANameThatIsUsedAgain(t *testing.T) {
@@ -140,7 +141,7 @@ func TestANameThatIsUsedAgain(t *testing.T) {
 	if w.pass(); len(w.checked) > 0 {
 		t.Error("the cluster of another is compared")
 	}
-	w.wants("a", cluster.FollowRefused, "belongs to source other")
+	w.wants("a", gitops.FollowRefused, "belongs to source other")
 
 	// Nothing advises to delete it.
 	w.push("c2")

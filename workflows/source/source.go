@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -65,8 +66,8 @@ func FollowSource(ctx workflow.Context, in api.FollowSourceInput) (api.FollowSou
 }
 
 // followAll follows all clusters at the same time, and returns those that it could read.
-func followAll(ctx workflow.Context, d *runbook.Caller, source string, names []string) []cluster.FollowedCluster {
-	found := make([]*cluster.FollowedCluster, len(names))
+func followAll(ctx workflow.Context, d *runbook.Caller, source string, names []string) []gitops.FollowedCluster {
+	found := make([]*gitops.FollowedCluster, len(names))
 	wg := workflow.NewWaitGroup(ctx)
 	for i, name := range names {
 		wg.Add(1)
@@ -81,7 +82,7 @@ func followAll(ctx workflow.Context, d *runbook.Caller, source string, names []s
 		})
 	}
 	wg.Wait(ctx)
-	var out []cluster.FollowedCluster
+	var out []gitops.FollowedCluster
 	for _, c := range found {
 		if c != nil {
 			out = append(out, *c)
@@ -94,7 +95,7 @@ func followAll(ctx workflow.Context, d *runbook.Caller, source string, names []s
 const followTimeout = 2 * time.Minute
 
 // follow brings one cluster a step further.
-func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (cluster.FollowedCluster, error) {
+func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (gitops.FollowedCluster, error) {
 	opts := d.Short("compare cluster " + name)
 	opts.ScheduleToCloseTimeout = followTimeout
 	out, err := runbook.Call(ctx, d, opts, aSources.FollowCluster, source.FollowClusterInput{Source: from, Cluster: name})
@@ -117,12 +118,12 @@ func follow(ctx workflow.Context, d *runbook.Caller, from, name string) (cluster
 		return c, err
 	}
 	c.RunID, c.Applying, c.Applied = runID, c.Digest, ""
-	c.State, c.Message = cluster.FollowApplying, ""
+	c.State, c.Message = gitops.FollowApplying, ""
 	return c, nil
 }
 
 // apply starts ApplyCluster, which outlives this workflow, and returns its run.
-func apply(ctx workflow.Context, source string, c cluster.FollowedCluster, change source.SourceChange, corrects bool) (string, error) {
+func apply(ctx workflow.Context, source string, c gitops.FollowedCluster, change source.SourceChange, corrects bool) (string, error) {
 	origin := &api.SpecOrigin{Source: source, Repository: change.Repository, Path: c.File, Commit: change.Commit}
 	phase := cluster.PhaseCreating
 	if change.From != "" {

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -14,15 +15,15 @@ func TestClustersAppearAndChange(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"), file("b"))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a", "b")
+	w.wants("a", gitops.FollowApplying, "", "a", "b")
 	if in := w.started[0]; in.Origin == nil || in.Origin.Commit != "c1" || in.Origin.Source != "fleet" || in.Origin.Path == "" || in.From != "" {
 		t.Errorf("the run gets %+v", in)
 	}
 	w.running("a", "")
 	w.ends(file("b"), source.RunOutcome{Message: "created"})
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "")
-	w.wants("b", cluster.FollowApplied, "created")
+	w.wants("a", gitops.FollowApplying, "")
+	w.wants("b", gitops.FollowApplied, "created")
 	w.ends(file("a"), source.RunOutcome{})
 	w.pass()
 	if out := w.pass(); len(out.Clusters) > 0 || out.Commit != "c1" {
@@ -31,7 +32,7 @@ func TestClustersAppearAndChange(t *testing.T) {
 
 	w.push("c2", file("a", larger), file("b"))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 	if in := w.started[0]; in.From != file("a").Spec.Digest() || len(in.RemoveGroups) > 0 || in.Shrink || in.Prune {
 		t.Errorf("the run gets %+v", in)
 	}
@@ -44,61 +45,61 @@ func TestOneBadFileStopsNoOther(t *testing.T) {
 	twice.Path = "clusters/copy.yaml"
 	w.push("c1", file("a"), bad, file("c"), twice)
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
-	w.wants("", cluster.FollowInvalid, "line 7", "a")
-	w.wants("c", cluster.FollowInvalid, "clusters/c.yaml, clusters/copy.yaml", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
+	w.wants("", gitops.FollowInvalid, "line 7", "a")
+	w.wants("c", gitops.FollowInvalid, "clusters/c.yaml, clusters/copy.yaml", "a")
 
 	// A file that breaks later changes nothing either, and once it is right again nothing is left to do.
 	w.ends(file("a"), source.RunOutcome{})
 	w.pass()
 	w.push("c2", source.SpecFile{Path: "clusters/a.yaml", Problem: "line 1: no YAML"})
 	w.pass()
-	w.wants("a", cluster.FollowInvalid, "no YAML")
+	w.wants("a", gitops.FollowInvalid, "no YAML")
 	w.push("c3", file("a"))
 	w.pass()
-	w.wants("a", cluster.FollowApplied, "")
+	w.wants("a", gitops.FollowApplied, "")
 }
 
 func TestWhatVanishesDeletesNothing(t *testing.T) {
-	w := newWorld(t, func(s *cluster.GitSource) { s.Removals = true })
+	w := newWorld(t, func(s *gitops.GitSource) { s.Removals = true })
 	w.applied(file("a"), file("b"))
 	w.push("c2", file("b"))
 	w.pass()
-	w.wants("a", cluster.FollowMissing, "ichor delete a")
+	w.wants("a", gitops.FollowMissing, "ichor delete a")
 	w.push("c3")
 	w.pass()
-	w.wants("b", cluster.FollowMissing, "the cluster stays")
+	w.wants("b", gitops.FollowMissing, "the cluster stays")
 	w.push("c4", file("renamed"))
 	w.files[0].Path = "clusters/a.yaml"
 	w.pass()
-	w.wants("a", cluster.FollowMissing, "", "renamed")
+	w.wants("a", gitops.FollowMissing, "", "renamed")
 
 	// A cluster that people have deleted is not created again, until its file goes and comes back.
 	w.push("c5", file("b"))
 	w.files[0].New = false
 	w.pass()
-	w.wants("b", cluster.FollowApplied, "")
+	w.wants("b", gitops.FollowApplied, "")
 	w.record(file("b"), cluster.PhaseDeleting)
 	w.record(file("b"), cluster.PhaseDeleted)
 	w.push("c6", file("b", larger))
 	w.pass()
-	w.wants("b", cluster.FollowDeleted, "")
+	w.wants("b", gitops.FollowDeleted, "")
 	w.push("c7")
 	w.pass()
 	w.push("c8", file("b"))
 	w.pass()
-	w.wants("b", cluster.FollowApplying, "", "b")
+	w.wants("b", gitops.FollowApplying, "", "b")
 
 	// The same if it is deleted while it has no file.
 	w.ends(file("b"), source.RunOutcome{})
 	w.pass()
 	w.push("c9")
 	w.pass()
-	w.wants("b", cluster.FollowMissing, "")
+	w.wants("b", gitops.FollowMissing, "")
 	w.record(file("b"), cluster.PhaseDeleted)
 	w.push("c10", file("b"))
 	w.pass()
-	w.wants("b", cluster.FollowApplying, "", "b")
+	w.wants("b", gitops.FollowApplying, "", "b")
 }
 
 func TestRecoveredClusterIsFollowedAgain(t *testing.T) {
@@ -108,10 +109,10 @@ func TestRecoveredClusterIsFollowedAgain(t *testing.T) {
 	w.push("c2", file("a", larger))
 	w.pass()
 	w.pass()
-	w.wants("a", cluster.FollowDeleted, "")
+	w.wants("a", gitops.FollowDeleted, "")
 	w.recovers("a")
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a")
+	w.wants("a", gitops.FollowApplying, "", "a")
 }
 
 // recovers brings a deleted cluster back, with its uid.
@@ -143,25 +144,25 @@ func TestDeletedCreationsStayDeleted(t *testing.T) {
 	w.deletes("a", "long ago")
 	w.push("c1", file("a"), file("b"))
 	w.pass()
-	w.wants("a", cluster.FollowApplying, "", "a", "b")
+	w.wants("a", gitops.FollowApplying, "", "a", "b")
 	w.ends(file("a"), source.RunOutcome{Kind: fault.Capacity, Message: "sold out"})
 	w.ends(file("b"), source.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true})
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "sold out")
-	w.wants("b", cluster.FollowStopped, "cancelled")
+	w.wants("a", gitops.FollowWaiting, "sold out")
+	w.wants("b", gitops.FollowStopped, "cancelled")
 	w.deletes("a", "new")
 	w.deletes("b", "newer")
 	w.now = w.now.Add(time.Hour)
-	w.ask(cluster.SourceRequest{Retry: true, Resume: "b"})
+	w.ask(gitops.SourceRequest{Retry: true, Resume: "b"})
 	w.pass()
-	w.wants("a", cluster.FollowDeleted, "")
-	w.wants("b", cluster.FollowDeleted, "")
+	w.wants("a", gitops.FollowDeleted, "")
+	w.wants("b", gitops.FollowDeleted, "")
 
 	// One that an operator then creates is not changed.
 	w.record(file("a"), cluster.PhaseReady)
 	w.push("c2", file("a", larger), file("b"))
 	w.pass()
-	w.wants("a", cluster.FollowRefused, "--adopt a")
+	w.wants("a", gitops.FollowRefused, "--adopt a")
 }
 
 // What a run still writes for a removed source is not that of a new one with its name.
@@ -175,13 +176,13 @@ func TestSourceBeginsAnewAfterItsRemoval(t *testing.T) {
 	if err := w.st.PutSourceStatus(t.Context(), old, status); err != nil {
 		t.Fatal(err)
 	}
-	w.source(cluster.GitSource{Name: "fleet", UID: "u2"})
+	w.source(gitops.GitSource{Name: "fleet", UID: "u2"})
 	w.files[0].New = false
 	w.pass()
 	if len(w.earlier) > 0 {
 		t.Errorf("the commit has to follow %v", w.earlier)
 	}
-	w.wants("a", cluster.FollowRefused, "--adopt a")
+	w.wants("a", gitops.FollowRefused, "--adopt a")
 	if err := w.st.Sources().Delete(t.Context(), "fleet"); err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/source"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -20,7 +20,7 @@ type commits struct {
 	asked    int
 }
 
-func (c *commits) set(_ context.Context, _ cluster.GitSource, _ secrets.Value, s cluster.CommitStatus) error {
+func (c *commits) set(_ context.Context, _ gitops.GitSource, _ secrets.Value, s gitops.CommitStatus) error {
 	c.asked++
 	for _, key := range []string{"", s.Commit} {
 		if err := c.refuse[key]; err != nil {
@@ -40,7 +40,7 @@ func (c *commits) wants(t *testing.T, want ...string) {
 	c.accepted = nil
 }
 
-func withStatuses(s *cluster.GitSource) { s.StatusToken = "env:STATUS_TOKEN" }
+func withStatuses(s *gitops.GitSource) { s.StatusToken = "env:STATUS_TOKEN" }
 
 func TestCommitsGetChangesOnce(t *testing.T) {
 	w := newWorld(t, withStatuses)
@@ -88,7 +88,7 @@ func TestRefusedStatusesAreTriedAgain(t *testing.T) {
 		}
 	}
 	w.commits.refuse = nil
-	w.ask(cluster.SourceRequest{Retry: true})
+	w.ask(gitops.SourceRequest{Retry: true})
 	w.pass()
 	w.commits.wants(t, "c1 ichor/a pending", "c1 ichor/b pending")
 	if a := w.followed("a").Written; a.Problem != "" || !a.Retry.After.IsZero() {
@@ -123,7 +123,7 @@ func TestCommitsOfRemovedFilesEnd(t *testing.T) {
 	w.ends(file("a"), soldOut)
 	w.ends(file("b"), soldOut)
 	w.pass()
-	w.wants("a", cluster.FollowWaiting, "sold out")
+	w.wants("a", gitops.FollowWaiting, "sold out")
 	w.commits.accepted = nil
 
 	w.commits.refuse = map[string]error{"": fault.New(fault.Unavailable, "write", "no answer")}
@@ -158,7 +158,7 @@ func TestCommitsOfRemovedFilesEnd(t *testing.T) {
 }
 
 func TestAnotherServerGetsAllStatuses(t *testing.T) {
-	w := newWorld(t, func(s *cluster.GitSource) {
+	w := newWorld(t, func(s *gitops.GitSource) {
 		withStatuses(s)
 		s.Repository = "https://github.com/example/fleet"
 	})

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/source"
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 func TestWebhookGetsChangesOnce(t *testing.T) {
-	w := newWorld(t, func(s *cluster.GitSource) { s.Webhook = "env:HOOK" })
+	w := newWorld(t, func(s *gitops.GitSource) { s.Webhook = "env:HOOK" })
 	w.postErr = fault.New(fault.Unavailable, "post", "no answer")
 	w.push("c1", file("a"), source.SpecFile{Path: "clusters/bad.yaml", Problem: "line 7"})
 	w.pass()
@@ -31,7 +31,7 @@ func TestWebhookGetsChangesOnce(t *testing.T) {
 }
 
 func TestWebhookKnowsThatGitIsAway(t *testing.T) {
-	w := newWorld(t, func(s *cluster.GitSource) { s.Webhook = "env:HOOK" })
+	w := newWorld(t, func(s *gitops.GitSource) { s.Webhook = "env:HOOK" })
 	w.applied(file("a"))
 	w.posted = nil
 	for i := range 30 {
@@ -51,7 +51,7 @@ func TestWebhookKnowsThatGitIsAway(t *testing.T) {
 }
 
 func TestWebhookGetsEqualOutcomes(t *testing.T) {
-	w := newWorld(t, func(s *cluster.GitSource) { s.Webhook = "env:HOOK" })
+	w := newWorld(t, func(s *gitops.GitSource) { s.Webhook = "env:HOOK" })
 	w.applied(file("a"))
 	ends := func(out source.RunOutcome) {
 		w.pass()
@@ -62,7 +62,7 @@ func TestWebhookGetsEqualOutcomes(t *testing.T) {
 	ends(source.RunOutcome{Message: "done"})
 	w.push("c3", known("a", largest))
 	ends(source.RunOutcome{Kind: fault.Quota, Message: "no"})
-	w.ask(cluster.SourceRequest{Retry: true})
+	w.ask(gitops.SourceRequest{Retry: true})
 	ends(source.RunOutcome{Kind: fault.Quota, Message: "no"})
 	if want := []string{"a applied done", "a applied done", "a failed no", "a failed no"}; !slices.Equal(w.posted, want) {
 		t.Errorf("posted %q, want %q", w.posted, want)

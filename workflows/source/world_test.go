@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -67,7 +68,7 @@ type world struct {
 	lacksNodes string
 }
 
-func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
+func newWorld(t *testing.T, change func(*gitops.GitSource)) *world {
 	t.Helper()
 	st, err := store.Create(t.Context(), store.Options{URL: "file://" + filepath.Join(t.TempDir(), "store")})
 	if err != nil {
@@ -80,7 +81,7 @@ func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
 		now:   time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 	}
 	w.watched = &watchedStore{SourceStore: w.st}
-	src := cluster.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
+	src := gitops.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
 	if change != nil {
 		change(&src)
 	}
@@ -88,14 +89,14 @@ func newWorld(t *testing.T, change func(*cluster.GitSource)) *world {
 	return w
 }
 
-func (w *world) source(src cluster.GitSource) {
+func (w *world) source(src gitops.GitSource) {
 	w.t.Helper()
 	if err := w.st.Sources().Put(w.t.Context(), src); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) stored() cluster.GitSource {
+func (w *world) stored() gitops.GitSource {
 	w.t.Helper()
 	src, err := w.st.Source(w.t.Context(), "fleet")
 	if err != nil {
@@ -104,20 +105,20 @@ func (w *world) stored() cluster.GitSource {
 	return src
 }
 
-func (w *world) ask(r cluster.SourceRequest) {
+func (w *world) ask(r gitops.SourceRequest) {
 	w.t.Helper()
 	if err := w.st.Sources().AddRequest(w.t.Context(), w.stored(), r); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) Head(context.Context, cluster.GitSource) (string, error) { return w.head, w.headErr }
+func (w *world) Head(context.Context, gitops.GitSource) (string, error) { return w.head, w.headErr }
 
-func (w *world) Read(_ context.Context, _ cluster.GitSource, earlier []string) (sourceact.SourceFiles, error) {
+func (w *world) Read(_ context.Context, _ gitops.GitSource, earlier []string) (sourceact.SourceFiles, error) {
 	w.earlier = earlier
 	w.reads++
 	out := w.read
-	out.Commit = cluster.GitCommit{ID: w.head}
+	out.Commit = gitops.GitCommit{ID: w.head}
 	if out.Refused == "" {
 		out.Files = slices.Clone(w.files)
 	}
@@ -217,7 +218,7 @@ func (w *world) follow() *testsuite.TestWorkflowEnvironment {
 	return env
 }
 
-func (w *world) status() cluster.SourceStatus {
+func (w *world) status() gitops.SourceStatus {
 	w.t.Helper()
 	s, err := w.st.SourceStatus(w.t.Context(), w.stored())
 	if err != nil {
@@ -226,7 +227,7 @@ func (w *world) status() cluster.SourceStatus {
 	return s
 }
 
-func (w *world) followed(name string) cluster.FollowedCluster {
+func (w *world) followed(name string) gitops.FollowedCluster {
 	w.t.Helper()
 	for _, c := range w.status().Clusters {
 		if c.Name == name {
@@ -234,11 +235,11 @@ func (w *world) followed(name string) cluster.FollowedCluster {
 		}
 	}
 	w.t.Fatalf("no cluster %s in %+v", name, w.status().Clusters)
-	return cluster.FollowedCluster{}
+	return gitops.FollowedCluster{}
 }
 
 // wants compares the state of a cluster, and the names of the clusters that the last pass began to change.
-func (w *world) wants(name string, state cluster.FollowState, message string, started ...string) {
+func (w *world) wants(name string, state gitops.FollowState, message string, started ...string) {
 	w.t.Helper()
 	if c := w.followed(name); c.State != state || !strings.Contains(c.Message, message) {
 		w.t.Errorf("%s is %s (%s), want %s (%s)", name, c.State, c.Message, state, message)
@@ -339,19 +340,19 @@ func (w *world) applied(files ...sourceact.SpecFile) {
 	}
 	w.pass()
 	for _, f := range files {
-		w.wants(f.Spec.Metadata.Name, cluster.FollowApplied, "done")
+		w.wants(f.Spec.Metadata.Name, gitops.FollowApplied, "done")
 	}
 }
 
 // brokenTrail is the audit trail of all tests, since no sync may depend on it.
 type brokenTrail struct{}
 
-func (brokenTrail) RecordCommit(context.Context, string, cluster.GitCommit, string) error {
+func (brokenTrail) RecordCommit(context.Context, string, gitops.GitCommit, string) error {
 	return fault.New(fault.Unavailable, "write the audit trail", "the store is away")
 }
 
 func (b brokenTrail) RecordRun(ctx context.Context, source string, _ sourceact.StartedRun) error {
-	return b.RecordCommit(ctx, source, cluster.GitCommit{}, "")
+	return b.RecordCommit(ctx, source, gitops.GitCommit{}, "")
 }
 
 // scheduledRun is the id that the schedule of the source gives to a run.

@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -17,25 +17,25 @@ type calendar struct {
 	// next is the first opening since asked, of the windows that are printed in of.
 	of    string
 	asked time.Time
-	next  plan.Opening
+	next  upgradeplan.Opening
 }
 
-// nextWindow is plan.NextWindow for a workflow.
+// nextWindow is upgradeplan.NextWindow for a workflow.
 //
 //workflowcheck:ignore The time zone database is read only within the side effect.
-func (c *calendar) nextWindow(ctx workflow.Context, windows []plan.Window, now time.Time) (time.Time, bool) {
-	zoned := func(w plan.Window) bool { return w.TimeZone != "" }
+func (c *calendar) nextWindow(ctx workflow.Context, windows []upgradeplan.Window, now time.Time) (time.Time, bool) {
+	zoned := func(w upgradeplan.Window) bool { return w.TimeZone != "" }
 	switch {
 	case !slices.ContainsFunc(windows, zoned):
-		return plan.NextWindow(windows, now)
+		return upgradeplan.NextWindow(windows, now)
 	case !runbook.Since(ctx, runbook.Release1): // for the worker that began this run, such windows never open
-		opens := plan.NextOpening(slices.DeleteFunc(slices.Clone(windows), zoned), now).From
+		opens := upgradeplan.NextOpening(slices.DeleteFunc(slices.Clone(windows), zoned), now).From
 		return opens, !opens.IsZero()
 	}
 	if of := fmt.Sprint(windows); of != c.of || now.Before(c.asked) || !now.Before(c.next.Until) {
 		c.of, c.asked = of, now
-		if workflow.SideEffect(ctx, func(workflow.Context) any { return plan.NextOpening(windows, now) }).Get(&c.next) != nil {
-			c.next = plan.Opening{}
+		if workflow.SideEffect(ctx, func(workflow.Context) any { return upgradeplan.NextOpening(windows, now) }).Get(&c.next) != nil {
+			c.next = upgradeplan.Opening{}
 		}
 	}
 	if c.next.From.After(now) {

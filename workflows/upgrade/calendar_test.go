@@ -10,30 +10,30 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // A workflow goes by the openings in its history, here of a worker that has Zurich elsewhere, and records one for each.
 func TestCalendarGoesByTheHistory(t *testing.T) {
 	at := func(hour int) time.Time { return time.Date(2027, 1, 1, hour, 0, 0, 0, time.UTC) }
-	utc := plan.Window{Start: "22:00", Length: cluster.Duration(2 * time.Hour)}
-	zoned := plan.Window{Start: "22:00", Length: utc.Length, TimeZone: "Europe/Zurich"}
+	utc := upgradeplan.Window{Start: "22:00", Length: cluster.Duration(2 * time.Hour)}
+	zoned := upgradeplan.Window{Start: "22:00", Length: utc.Length, TimeZone: "Europe/Zurich"}
 	for name, c := range map[string]struct {
-		windows  []plan.Window
+		windows  []upgradeplan.Window
 		release  workflow.Version
 		recorded []int // the hours at which openings begin
 		want     []time.Time
 	}{
-		"in a zone":                {[]plan.Window{zoned}, 1, []int{15, 39}, []time.Time{at(15), at(15), at(16), at(39)}},
-		"in UTC":                   {[]plan.Window{utc}, 1, nil, []time.Time{at(22), at(22), at(22), at(22)}},
-		"in a run of an older one": {[]plan.Window{zoned, utc}, workflow.DefaultVersion, nil, []time.Time{at(22), at(22), at(22), at(22)}},
+		"in a zone":                {[]upgradeplan.Window{zoned}, 1, []int{15, 39}, []time.Time{at(15), at(15), at(16), at(39)}},
+		"in UTC":                   {[]upgradeplan.Window{utc}, 1, nil, []time.Time{at(22), at(22), at(22), at(22)}},
+		"in a run of an older one": {[]upgradeplan.Window{zoned, utc}, workflow.DefaultVersion, nil, []time.Time{at(22), at(22), at(22), at(22)}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
 			env.OnGetVersion("release", workflow.DefaultVersion, workflow.Version(runbook.Release2)).Return(c.release).Maybe()
 			for _, hour := range c.recorded {
-				env.OnSideEffect().Return(plan.Opening{From: at(hour), Until: at(hour + 2)}).Once()
+				env.OnSideEffect().Return(upgradeplan.Opening{From: at(hour), Until: at(hour + 2)}).Once()
 			}
 			var got []time.Time
 			env.ExecuteWorkflow(func(ctx workflow.Context) error {

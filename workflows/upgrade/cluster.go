@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -24,7 +25,7 @@ type Cluster struct {
 	// Final is the state that every node has after the upgrade.
 	Final wire.PinnedStage
 	// Observed are the nodes as they were read for the plan.
-	Observed []plan.UpgradeNode
+	Observed []upgradeplan.UpgradeNode
 	// Awaited are the machines for which the run has waited while they joined or left. No plan has them, but they can be skipped.
 	Awaited []api.MemberStatus
 	// NewControlPlanes are the ids of those that this run has added.
@@ -60,15 +61,15 @@ func (c *Cluster) ControlPlanes() []wire.UpgradeTarget {
 
 // Observe reads what all targets run, and compares their configs with those of a stage unless that is nil. It leaves out
 // nodes that have left the cluster.
-func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]plan.UpgradeNode, error) {
+func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]upgradeplan.UpgradeNode, error) {
 	return c.observe(ctx, stage, c.Targets(nil))
 }
 
-func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes []wire.UpgradeTarget) ([]plan.UpgradeNode, error) {
+func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes []wire.UpgradeTarget) ([]upgradeplan.UpgradeNode, error) {
 	out, err := c.Book.ObserveNodes(ctx, c.Book.Waiting("read the versions of every node", c.Book.Timing().Joined),
 		activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes, Stage: stage, Leases: len(c.ControlPlanes()) > 1 && runbook.Since(ctx, runbook.Release2)})
 	left := c.forgetDeparted(ctx, unanswered(out.Nodes))
-	out.Nodes = slices.DeleteFunc(out.Nodes, func(n plan.UpgradeNode) bool { return slices.Contains(left, n.Name) })
+	out.Nodes = slices.DeleteFunc(out.Nodes, func(n upgradeplan.UpgradeNode) bool { return slices.Contains(left, n.Name) })
 	former := map[string][]string{}
 	for _, g := range c.Resolved.Spec.NodeGroups {
 		former[g.Name] = c.FormerMachines(g.Name)
@@ -80,11 +81,11 @@ func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes [
 }
 
 // SomeLack reports whether one of some nodes is seen to have another config than a stage gives it.
-func (c *Cluster) SomeLack(ctx workflow.Context, stage wire.PinnedStage, nodes []plan.UpgradeNode) (bool, error) {
+func (c *Cluster) SomeLack(ctx workflow.Context, stage wire.PinnedStage, nodes []upgradeplan.UpgradeNode) (bool, error) {
 	seen, err := c.observe(ctx, &stage, c.Targets(func(m api.MemberStatus) bool {
-		return slices.ContainsFunc(nodes, func(n plan.UpgradeNode) bool { return n.Machine == m.ID })
+		return slices.ContainsFunc(nodes, func(n upgradeplan.UpgradeNode) bool { return n.Machine == m.ID })
 	}))
-	return slices.ContainsFunc(seen, func(n plan.UpgradeNode) bool { return n.Problem == "" && n.ConfigSHA256 != n.WantSHA256 }), err
+	return slices.ContainsFunc(seen, func(n upgradeplan.UpgradeNode) bool { return n.Problem == "" && n.ConfigSHA256 != n.WantSHA256 }), err
 }
 
 // ObserveFinal reads the nodes for a plan. Only the final configs tell which machines have to be replaced for a patch.
@@ -120,7 +121,7 @@ func (c *Cluster) FormerMachines(group string) []string {
 
 // IsLeftOut reports whether a node keeps its versions until its machine is replaced.
 func (c *Cluster) IsLeftOut(machine string) bool {
-	return plan.LeavesOut(c.FindObserved(machine), c.Resolved.Pinned.KubernetesVersion)
+	return upgradeplan.LeavesOut(c.FindObserved(machine), c.Resolved.Pinned.KubernetesVersion)
 }
 
 // MachineSettings are the settings of which the machines of a group are made; empty if the spec has no such group.
@@ -179,7 +180,7 @@ func (c *Cluster) withCurrentGroups(s cluster.Spec) cluster.Spec {
 	s.NodeGroups = slices.DeleteFunc(slices.Clone(s.NodeGroups), func(g cluster.NodeGroup) bool {
 		return !runbook.HasGroup(c.Book.Spec, g.Name) && !c.groupExists(g)
 	})
-	return plan.WithRemovedGroups(c.Book.Spec, s)
+	return upgradeplan.WithRemovedGroups(c.Book.Spec, s)
 }
 
 // Uncommitted reports whether the record lacks the wanted spec.
@@ -208,13 +209,13 @@ func (c *Cluster) UpdateSettledRecord(ctx workflow.Context, in activities.Settle
 }
 
 // FindObserved finds a node of the cluster by machine id or name. The result is empty if there is none.
-func (c *Cluster) FindObserved(name string) plan.UpgradeNode {
+func (c *Cluster) FindObserved(name string) upgradeplan.UpgradeNode {
 	for _, n := range c.Observed {
 		if n.Machine == name || n.Name == name {
 			return n
 		}
 	}
-	return plan.UpgradeNode{}
+	return upgradeplan.UpgradeNode{}
 }
 
 // identify returns id and name of a machine that was observed or awaited. They are empty for others.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -27,7 +27,7 @@ type Control struct {
 	Cluster  *Cluster
 	Course   *Course
 	State    *api.UpgradeState
-	Strategy *plan.UpgradeStrategy
+	Strategy *upgradeplan.UpgradeStrategy
 	// PlanOnly says that the run changes nothing, and Continued that it continues an earlier one.
 	PlanOnly, Continued bool
 	// Replace does the work of ReplaceNode. begun says that a control plane is out of etcd, also after an error.
@@ -89,7 +89,7 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	c.handleResumed(ctx)
 	c.watch(ctx)
 	runbook.OnSignal(ctx, api.SignalNode, func(ctx workflow.Context, r api.NodeReport) {
-		if n := c.Course.findNode(r.Machine); n != nil && n.State == plan.RolloutRunning {
+		if n := c.Course.findNode(r.Machine); n != nil && n.State == upgradeplan.RolloutRunning {
 			n.Blocked, n.InDrain, n.Note = r.Blocked, r.InDrain, r.Note
 			if n.Blocked {
 				adviser{c}.findWayOut(ctx, n)
@@ -191,18 +191,18 @@ func aboutNode(work api.NodeWork, n *rollingNode) question {
 	return question{key: text, machine: n.Machine, text: text}
 }
 
-func aboutStage(stage plan.Stage) question {
+func aboutStage(stage upgradeplan.Stage) question {
 	key := string(stage.Kind)
 	switch {
-	case stage.Kind == plan.StageTalos && stage.From.Talos == stage.To.Talos:
+	case stage.Kind == upgradeplan.StageTalos && stage.From.Talos == stage.To.Talos:
 		key = "Talos " + stage.To.Talos + " with other extensions"
-	case stage.Kind == plan.StageTalos:
+	case stage.Kind == upgradeplan.StageTalos:
 		key = "Talos " + stage.From.Talos + " to " + stage.To.Talos
-	case stage.Kind == plan.StageKubernetes:
+	case stage.Kind == upgradeplan.StageKubernetes:
 		key = "Kubernetes " + stage.From.Kubernetes + " to " + stage.To.Kubernetes
 	case stage.Early != nil:
 		key = "machine configs before Talos " + stage.Early.Before.Talos + " with Kubernetes " + stage.Early.Before.Kubernetes
-	case stage.Kind == plan.StageConfig:
+	case stage.Kind == upgradeplan.StageConfig:
 		key = "machine configs"
 	}
 	return question{key: key, text: DescribeStage(stage)}
@@ -242,7 +242,7 @@ func (c *Control) resume(ctx workflow.Context) {
 	}
 	c.State.Paused, c.State.Pause, c.Course.changed = false, nil, true
 	for _, n := range c.Course.nodes {
-		if n.State == plan.RolloutRunning && n.Blocked {
+		if n.State == upgradeplan.RolloutRunning && n.Blocked {
 			detached, cancel := workflow.NewDisconnectedContext(ctx)
 			// An error means that the workflow has ended in the meantime.
 			_ = workflow.SignalExternalWorkflow(detached, n.Workflow, "", api.SignalResume, nil).Get(detached, nil)
@@ -333,8 +333,8 @@ func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
 	c.Book.Blocked = ""
 	if err == nil && c.Book.Resumed > seen {
 		for _, n := range c.Course.nodes {
-			if n.State == plan.RolloutFailed {
-				n.State = plan.RolloutPending
+			if n.State == upgradeplan.RolloutFailed {
+				n.State = upgradeplan.RolloutPending
 			}
 		}
 	}

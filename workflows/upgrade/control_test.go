@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -12,7 +13,7 @@ import (
 // The machine of a question says which node waits for an approval, not its text.
 func TestApprovalOfAnotherNodeIsRefused(t *testing.T) {
 	node := func(id, name string) *rollingNode {
-		return &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: plan.RolloutNode{Machine: id, Name: name}}}
+		return &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Machine: id, Name: name}}}
 	}
 	c := &Control{
 		Book:   &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}},
@@ -39,12 +40,12 @@ func TestApprovalOfAnotherStepIsRefused(t *testing.T) {
 // The state of running upgrades contains the keys of approvals, so they never change.
 func TestKeysOfApprovals(t *testing.T) {
 	from, to := plan.Versions{Talos: "v1.13.5", Kubernetes: "v1.35.1"}, plan.Versions{Talos: "v1.14.1", Kubernetes: "v1.36.3"}
-	n := &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: plan.RolloutNode{Machine: "a", Name: "demo-cp-a"}}}
+	n := &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Machine: "a", Name: "demo-cp-a"}}}
 	for want, q := range map[string]question{
-		"Talos v1.13.5 to v1.14.1":            aboutStage(plan.Stage{Kind: plan.StageTalos, From: from, To: to}),
-		"Talos v1.14.1 with other extensions": aboutStage(plan.Stage{Kind: plan.StageTalos, From: to, To: to}),
-		"Kubernetes v1.35.1 to v1.36.3":       aboutStage(plan.Stage{Kind: plan.StageKubernetes, From: from, To: to}),
-		"machine configs":                     aboutStage(plan.Stage{Kind: plan.StageConfig, From: from, To: to}),
+		"Talos v1.13.5 to v1.14.1":            aboutStage(upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: from, To: to}),
+		"Talos v1.14.1 with other extensions": aboutStage(upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: to, To: to}),
+		"Kubernetes v1.35.1 to v1.36.3":       aboutStage(upgradeplan.Stage{Kind: upgradeplan.StageKubernetes, From: from, To: to}),
+		"machine configs":                     aboutStage(upgradeplan.Stage{Kind: upgradeplan.StageConfig, From: from, To: to}),
 		"talos on demo-cp-a":                  aboutNode(api.WorkTalos, n),
 	} {
 		if q.key != want {

@@ -7,12 +7,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // Course is the plan of a run, and how far the run has come in it.
 type Course struct {
-	Plan plan.UpgradePlan
+	Plan upgradeplan.UpgradePlan
 	// Done counts the stages that are done.
 	Done     int
 	stage    int    // index into Plan.Stages
@@ -24,7 +25,7 @@ type Course struct {
 }
 
 // Enter makes the first stage that is not done the current one, and returns it with the name of its step.
-func (c *Course) Enter(attempt int) (stage plan.Stage, step string) {
+func (c *Course) Enter(attempt int) (stage upgradeplan.Stage, step string) {
 	c.stage, stage = c.Done, c.Plan.Stages[c.Done].Stage
 	c.stepName = fmt.Sprintf("stage %d: %s", c.stage+1, DescribeStage(stage))
 	if attempt > 1 {
@@ -40,7 +41,7 @@ func (c *Course) ForgetNodes() { c.nodes = nil }
 func (c *Course) OpenNodes() string {
 	var out []string
 	for _, n := range c.nodes {
-		if n.State != plan.RolloutPending && n.State != plan.RolloutRunning {
+		if n.State != upgradeplan.RolloutPending && n.State != upgradeplan.RolloutRunning {
 			continue
 		}
 		text := n.Name
@@ -56,7 +57,7 @@ func (c *Course) OpenNodes() string {
 func (c *Course) FailedNodes() string {
 	var out []string
 	for _, n := range c.nodes {
-		if n.State == plan.RolloutFailed {
+		if n.State == upgradeplan.RolloutFailed {
 			out = append(out, n.Name+": "+n.Note)
 		}
 	}
@@ -66,7 +67,7 @@ func (c *Course) FailedNodes() string {
 func (c *Course) running() int {
 	count := 0
 	for _, n := range c.nodes {
-		if n.State == plan.RolloutRunning {
+		if n.State == upgradeplan.RolloutRunning {
 			count++
 		}
 	}
@@ -76,13 +77,13 @@ func (c *Course) running() int {
 // onlyBlockedDrains reports whether all nodes in progress are workers whose drains are blocked.
 func (c *Course) onlyBlockedDrains() bool {
 	return !slices.ContainsFunc(c.nodes, func(n *rollingNode) bool {
-		return n.State == plan.RolloutRunning && (!n.Blocked || !n.InDrain || n.Role == cluster.RoleControlPlane)
+		return n.State == upgradeplan.RolloutRunning && (!n.Blocked || !n.InDrain || n.Role == cluster.RoleControlPlane)
 	})
 }
 
 // isLastWork reports whether no other work on the nodes follows the current one.
 func (c *Course) isLastWork() bool {
-	return c.stage == len(c.Plan.Stages)-1 && (c.Plan.Stages[c.stage].Kind != plan.StageKubernetes || c.work == api.WorkKubelet)
+	return c.stage == len(c.Plan.Stages)-1 && (c.Plan.Stages[c.stage].Kind != upgradeplan.StageKubernetes || c.work == api.WorkKubelet)
 }
 
 // findNode finds a node of the rollout by machine id or name.
@@ -95,18 +96,18 @@ func (c *Course) findNode(name string) *rollingNode {
 }
 
 // DescribeStage names a stage for people.
-func DescribeStage(stage plan.Stage) string {
+func DescribeStage(stage upgradeplan.Stage) string {
 	switch stage.Kind {
-	case plan.StageTalos:
+	case upgradeplan.StageTalos:
 		if stage.From.Talos == stage.To.Talos {
 			return "Talos " + stage.To.Talos + " with other extensions"
 		}
 		return "Talos " + stage.From.Talos + " to " + stage.To.Talos
-	case plan.StageKubernetes:
+	case upgradeplan.StageKubernetes:
 		return "Kubernetes " + stage.From.Kubernetes + " to " + stage.To.Kubernetes
-	case plan.StageConfig:
+	case upgradeplan.StageConfig:
 		return "machine configs"
-	case plan.StageMachines:
+	case upgradeplan.StageMachines:
 		return "machines with other settings"
 	}
 	return string(stage.Kind)

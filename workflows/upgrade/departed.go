@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -64,7 +65,7 @@ func (c *Cluster) named(names []string) []wire.UpgradeTarget {
 }
 
 // unanswered names the nodes whose state is not known.
-func unanswered(nodes []plan.UpgradeNode) (names []string) {
+func unanswered(nodes []upgradeplan.UpgradeNode) (names []string) {
 	for _, n := range nodes {
 		if n.Problem != "" {
 			names = append(names, n.Name)

@@ -9,7 +9,8 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -134,24 +135,24 @@ func (h *Holds) Flush(ctx workflow.Context) bool {
 }
 
 // next decides which nodes start now. It continues the soak of an earlier run, and has that of its own canary recorded.
-func (r *rollout) next(ctx workflow.Context) plan.RolloutDecision {
+func (r *rollout) next(ctx workflow.Context) upgradeplan.RolloutDecision {
 	h, now, to := &r.control.Holds, workflow.Now(ctx), r.course.Plan.Stages[r.course.stage].To
-	c := plan.SoakCase{
+	c := upgradeplan.SoakCase{
 		Recorded: h.soak, Stage: fmt.Sprintf("%s %s %s %s", r.course.work, to.Talos, to.Schematic, to.Kubernetes),
 		Exists: h.soak.Active() && r.cluster.FindObserved(h.soak.Canary).Name != "", Back: r.state.Back != "",
 	}
 	items, strategy, continues := c.Continue(r.items(), *r.strategy, now)
-	if own, group := plan.BegunSoak(items, strategy); h.on && !continues && own.Follows(h.soak) {
+	if own, group := upgradeplan.BegunSoak(items, strategy); h.on && !continues && own.Follows(h.soak) {
 		if n := len(r.state.Replaced); n > 0 && (r.course.work == api.WorkReplace || r.replaces(group) && r.course.work != api.WorkKubelet) {
 			own.Canary = r.state.Replaced[n-1]
 		}
-		own.Stage, own.OfSpec = c.Stage, plan.StrategyOf(r.cluster.Resolved.Spec).Soak
+		own.Stage, own.OfSpec = c.Stage, upgradeplan.StrategyOf(r.cluster.Resolved.Spec).Soak
 		h.soak, h.unsaved = own, true
 	}
 	if r.course.work == api.WorkReplace {
-		strategy = plan.OneAtATime(strategy, r.cluster.Resolved.InPlace)
+		strategy = poolplan.OneAtATime(strategy, r.cluster.Resolved.InPlace)
 	}
-	d := plan.NextNodes(items, strategy, now, func(windows []plan.Window, from time.Time) (time.Time, bool) {
+	d := upgradeplan.NextNodes(items, strategy, now, func(windows []upgradeplan.Window, from time.Time) (time.Time, bool) {
 		return r.control.calendar.nextWindow(ctx, windows, from)
 	})
 	if r.control.stale && r.course.running() > 0 {

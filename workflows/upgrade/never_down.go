@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // NeverDown is the version gate of runs that mind nodes and records with other versions than their stages have.
@@ -29,7 +30,7 @@ func (c *Cluster) unusedTalos(ctx workflow.Context, stage string) (string, error
 			return "", err
 		}
 	}
-	if !plan.NoneRunsNewer(nodes, wanted) {
+	if !upgradeplan.NoneRunsNewer(nodes, wanted) {
 		return "", nil
 	}
 	return recorded, nil

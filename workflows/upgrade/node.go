@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -319,7 +320,7 @@ func (n *nodeUpgrade) result(err error) (api.NodeUpgradeResult, error) {
 	return api.NodeUpgradeResult{Failure: runbook.FailureOf(err), Note: n.note, Working: n.in.Seen.Working}, nil
 }
 
-func runsSchematic(n plan.UpgradeNode) string {
+func runsSchematic(n upgradeplan.UpgradeNode) string {
 	if n.Variant != "" {
 		return n.Variant
 	}
@@ -327,7 +328,7 @@ func runsSchematic(n plan.UpgradeNode) string {
 }
 
 // SystemOf describes the system of a node for people.
-func SystemOf(n plan.UpgradeNode) string {
+func SystemOf(n upgradeplan.UpgradeNode) string {
 	if n.Schematic == "" {
 		return "Talos " + n.Talos
 	}

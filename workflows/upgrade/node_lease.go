@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -45,7 +45,7 @@ func RunNode(ctx workflow.Context, d *runbook.Caller, x *runbook.Disruption, id 
 // narrowed leaves out of the input of a node what concerns only other nodes. Two histories hold the input of each.
 func narrowed(in api.NodeUpgradeInput) api.NodeUpgradeInput {
 	in.Stage = in.Stage.ForNode(in.Target.Group, in.Target.Node.Name)
-	in.Strategy.Groups = slices.DeleteFunc(slices.Clone(in.Strategy.Groups), func(g plan.GroupStrategy) bool { return g.Group != in.Target.Group })
+	in.Strategy.Groups = slices.DeleteFunc(slices.Clone(in.Strategy.Groups), func(g upgradeplan.GroupStrategy) bool { return g.Group != in.Target.Group })
 	if in.Target.Role != cluster.RoleControlPlane {
 		in.ControlPlanes = nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -27,7 +28,7 @@ type nodeSteps struct {
 	// keepsAPI says that the work on a control plane restarts nothing of it, so that the only one needs no consent.
 	keepsAPI bool
 	// booted is the node as waitBooted has last seen it.
-	booted plan.UpgradeNode
+	booted upgradeplan.UpgradeNode
 }
 
 // observe reads what the node runs now, since it may have changed after the plan was made. The
@@ -54,7 +55,7 @@ func (n *nodeSteps) observe(ctx workflow.Context) error {
 }
 
 // ProblemOf returns why the first of the nodes could not be read.
-func ProblemOf(nodes []plan.UpgradeNode) string {
+func ProblemOf(nodes []upgradeplan.UpgradeNode) string {
 	if len(nodes) == 0 {
 		return "there is no information about it"
 	}
@@ -91,7 +92,7 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 func (n *nodeSteps) stableTime() time.Duration { return StableTime(n.in.Strategy) }
 
 // StableTime is how long health has to last before the next change.
-func StableTime(s plan.UpgradeStrategy) time.Duration {
+func StableTime(s upgradeplan.UpgradeStrategy) time.Duration {
 	return cmp.Or(max(time.Duration(s.Stable), 0), DefaultStable)
 }
 
@@ -170,7 +171,7 @@ func (n *nodeSteps) awaitDrain(ctx workflow.Context, opts cluster.DrainOptions, 
 }
 
 // DrainLimit is how long a drain may take before the upgrade waits for an operator.
-func DrainLimit(s plan.UpgradeStrategy, t wire.Timing) time.Duration {
+func DrainLimit(s upgradeplan.UpgradeStrategy, t wire.Timing) time.Duration {
 	return cmp.Or(max(time.Duration(s.DrainTimeout), 0), t.Drain)
 }
 

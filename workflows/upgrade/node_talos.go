@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -44,12 +45,12 @@ func (n *nodeUpgrade) talos(ctx workflow.Context) error {
 	return n.steps(detached, []nodeStep{{"all etcd members are healthy again", n.waitEtcdHealthy}, {"health gates", n.healthGates}})
 }
 
-func (t talosUpgrade) wanted(n plan.UpgradeNode) bool {
+func (t talosUpgrade) wanted(n upgradeplan.UpgradeNode) bool {
 	return n.Talos == t.want.Talos && runsSchematic(n) == t.want.Schematic
 }
 
 // ahead reports whether a node runs a newer Talos than the work would install.
-func (t talosUpgrade) ahead(ctx workflow.Context, n plan.UpgradeNode) bool {
+func (t talosUpgrade) ahead(ctx workflow.Context, n upgradeplan.UpgradeNode) bool {
 	return plan.Newer(n.Talos, t.want.Talos) && NeverDown(ctx)
 }
 

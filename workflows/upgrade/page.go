@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -32,7 +32,9 @@ func (c *Control) Page(ctx workflow.Context) {
 		page.Holds = append(page.Holds, runbook.Line{Text: strings.TrimPrefix(wait, "waits ")})
 	}
 	if len(c.Course.nodes) > 0 {
-		steady := func(n *rollingNode) bool { return n.State == plan.RolloutDone || n.State == plan.RolloutPending }
+		steady := func(n *rollingNode) bool {
+			return n.State == upgradeplan.RolloutDone || n.State == upgradeplan.RolloutPending
+		}
 		page.Body += "\n\n" + runbook.Table([]string{"Node", "State", "Note"}, c.Course.nodes, steady, func(n *rollingNode) []string {
 			return []string{n.Name, string(n.State), c.shown(n).Note}
 		})
@@ -43,7 +45,7 @@ func (c *Control) Page(ctx workflow.Context) {
 // shown is a node with the cause of its wait as its note.
 func (c *Control) shown(n *rollingNode) api.NodeRoll {
 	out := n.NodeRoll
-	if n.State == plan.RolloutRunning && !n.Blocked {
+	if n.State == upgradeplan.RolloutRunning && !n.Blocked {
 		if cause, ok := c.Book.Waits.CauseOf(n.Workflow); ok {
 			out.Note = cause.String()
 		}

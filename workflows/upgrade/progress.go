@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -17,20 +17,20 @@ import (
 const workPull api.NodeWork = "pull"
 
 // stageKey names a stage in the state. It has only the versions that the stage changes, since a later plan may have others beside them.
-func stageKey(stage plan.Stage) string {
+func stageKey(stage upgradeplan.Stage) string {
 	key := string(stage.Kind)
 	switch stage.Kind {
-	case plan.StageTalos:
+	case upgradeplan.StageTalos:
 		key += " " + stage.To.Talos + " " + stage.To.Schematic
-	case plan.StageKubernetes:
+	case upgradeplan.StageKubernetes:
 		key += " " + stage.To.Kubernetes
-	case plan.StageConfig, plan.StageMachines:
+	case upgradeplan.StageConfig, upgradeplan.StageMachines:
 	}
 	return key
 }
 
 // saveOnce stores a snapshot of etcd before a stage, unless the stage has one: a second would be from after its first changes.
-func (s *Stages) saveOnce(ctx workflow.Context, stage plan.Stage) error {
+func (s *Stages) saveOnce(ctx workflow.Context, stage upgradeplan.Stage) error {
 	if slices.Contains(s.State.Saved, stageKey(stage)) {
 		return nil
 	}
@@ -41,12 +41,12 @@ func (s *Stages) saveOnce(ctx workflow.Context, stage plan.Stage) error {
 	return err
 }
 
-func hasFinished(state *api.UpgradeState, stage plan.Stage, work api.NodeWork, machine string) bool {
+func hasFinished(state *api.UpgradeState, stage upgradeplan.Stage, work api.NodeWork, machine string) bool {
 	return slices.Contains(state.Finished[workKey(stage, work)], machine)
 }
 
 // noteFinished notes that work has succeeded on a machine, and reports whether that is the first time.
-func noteFinished(ctx workflow.Context, state *api.UpgradeState, stage plan.Stage, work api.NodeWork, machine string) bool {
+func noteFinished(ctx workflow.Context, state *api.UpgradeState, stage upgradeplan.Stage, work api.NodeWork, machine string) bool {
 	if !runbook.Since(ctx, runbook.Release1) || hasFinished(state, stage, work, machine) {
 		return false
 	}
@@ -58,7 +58,7 @@ func noteFinished(ctx workflow.Context, state *api.UpgradeState, stage plan.Stag
 	return true
 }
 
-func workKey(stage plan.Stage, work api.NodeWork) string {
+func workKey(stage upgradeplan.Stage, work api.NodeWork) string {
 	return stageKey(stage) + ": " + string(work)
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -21,7 +21,7 @@ func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work ap
 		return
 	}
 	targets := r.cluster.Targets(nil)
-	for _, id := range plan.NextInLine(r.items(), *r.strategy) {
+	for _, id := range upgradeplan.NextInLine(r.items(), *r.strategy) {
 		n := r.course.findNode(id)
 		at := slices.IndexFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if n.pulled || at < 0 || r.replaces(n.Group) || !installsApart(n.observed.Talos) {

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -19,7 +19,7 @@ import (
 // rollingNode is a node of the current rollout.
 type rollingNode struct {
 	api.NodeRoll
-	observed plan.UpgradeNode
+	observed upgradeplan.UpgradeNode
 	// stop cancels the workflow of the node, which ends at a safe point.
 	stop workflow.CancelFunc
 	// skip says that an operator skips the node.
@@ -34,7 +34,7 @@ type rollout struct {
 	cluster  *Cluster
 	course   *Course
 	state    *api.UpgradeState
-	strategy *plan.UpgradeStrategy
+	strategy *upgradeplan.UpgradeStrategy
 	control  *Control
 	warnings *Warnings
 	// record records the stage; nil once that is done.
@@ -46,12 +46,12 @@ type rollout struct {
 	// serves says that Kubernetes reported a ready node when the nodes were last read.
 	serves bool
 	// stage is the one that it rolls out, and advanced that of Stages.
-	stage    plan.Stage
+	stage    upgradeplan.Stage
 	advanced *bool
 }
 
 // runRecorded is run for work whose result new machines get. It is recorded just before the first node starts.
-func (r *rollout) runRecorded(ctx workflow.Context, stage plan.Stage, want *wire.PinnedStage, work api.NodeWork,
+func (r *rollout) runRecorded(ctx workflow.Context, stage upgradeplan.Stage, want *wire.PinnedStage, work api.NodeWork,
 	record func(workflow.Context) error,
 ) error {
 	r.record = record
@@ -82,7 +82,7 @@ func once(ctx workflow.Context, f *func(workflow.Context) error) error {
 
 // run does one kind of work on every outdated node, as fast as the strategy allows. Afterwards it
 // searches for outdated nodes that have joined meanwhile.
-func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
+func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	r.stage = stage
 	for range maxRollouts {
 		seen, err := r.read(ctx, want, work)
@@ -90,7 +90,7 @@ func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSt
 			return err
 		}
 		r.course.nodes, r.course.work = r.outdated(ctx, stage, work, seen), work
-		r.serves = slices.ContainsFunc(seen, func(n plan.UpgradeNode) bool { return n.NodeReady })
+		r.serves = slices.ContainsFunc(seen, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
 		if len(r.course.nodes) == 0 {
 			return nil
 		}
@@ -103,7 +103,7 @@ func (r *rollout) run(ctx workflow.Context, stage plan.Stage, want wire.PinnedSt
 }
 
 // read reads the nodes that may need some work. A way back reads all in any case, to learn whether one serves.
-func (r *rollout) read(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) ([]plan.UpgradeNode, error) {
+func (r *rollout) read(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) ([]upgradeplan.UpgradeNode, error) {
 	groups, targets := r.cluster.ReportingGroups(), func() []wire.UpgradeTarget { return r.cluster.Targets(nil) }
 	if slices.Contains(controlPlaneWork, work) && r.state.Back == "" && runbook.Since(ctx, runbook.Release1) {
 		groups, targets = []string{cluster.GroupID(r.book.Ref().Name, cluster.ControlPlaneGroup)}, r.cluster.ControlPlanes
@@ -122,16 +122,17 @@ var controlPlaneWork = []api.NodeWork{api.WorkAPIServer, api.WorkControllerManag
 const maxRollouts = 5
 
 // outdated are the nodes that still need the work, in order.
-func (r *rollout) outdated(ctx workflow.Context, stage plan.Stage, work api.NodeWork, seen []plan.UpgradeNode) []*rollingNode {
-	need := slices.DeleteFunc(slices.Clone(plan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)), func(n plan.UpgradeNode) bool {
-		return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Behind, n.Machine) || !needsWork(n, stage, work)
-	})
-	items := plan.RolloutOrder(stage, need, *r.strategy)
+func (r *rollout) outdated(ctx workflow.Context, stage upgradeplan.Stage, work api.NodeWork, seen []upgradeplan.UpgradeNode) []*rollingNode {
+	need := slices.DeleteFunc(slices.Clone(upgradeplan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)),
+		func(n upgradeplan.UpgradeNode) bool {
+			return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Behind, n.Machine) || !needsWork(n, stage, work)
+		})
+	items := upgradeplan.RolloutOrder(stage, need, *r.strategy)
 	if r.state.Back != "" {
-		plan.BrokenFirst(items, need)
+		upgradeplan.BrokenFirst(items, need)
 	}
 	if r.proven != nil {
-		items = plan.WithTrials(items, r.trials)
+		items = upgradeplan.WithTrials(items, r.trials)
 	}
 	sizes := map[string]int{}
 	for _, n := range seen {
@@ -142,19 +143,19 @@ func (r *rollout) outdated(ctx workflow.Context, stage plan.Stage, work api.Node
 		if runbook.Since(ctx, runbook.Release1) { // a percentage is of the whole group, also in a run that continues an earlier one
 			item.GroupSize = sizes[item.Group]
 		}
-		i := slices.IndexFunc(need, func(n plan.UpgradeNode) bool { return n.Machine == item.Machine })
+		i := slices.IndexFunc(need, func(n upgradeplan.UpgradeNode) bool { return n.Machine == item.Machine })
 		out = append(out, &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: item}, observed: need[i]})
 	}
 	return out
 }
 
 // needsWork reports whether a node is outdated in what the work changes.
-func needsWork(n plan.UpgradeNode, stage plan.Stage, work api.NodeWork) bool {
+func needsWork(n upgradeplan.UpgradeNode, stage upgradeplan.Stage, work api.NodeWork) bool {
 	switch work {
 	case api.WorkAPIServer, api.WorkControllerManager, api.WorkScheduler, api.WorkKubelet:
-		return plan.ComponentOutdated(n, string(work), stage.To.Kubernetes)
+		return upgradeplan.ComponentOutdated(n, string(work), stage.To.Kubernetes)
 	case api.WorkTalos, api.WorkConfig, api.WorkReplace:
-		return plan.NeedsStage(n, stage)
+		return upgradeplan.NeedsStage(n, stage)
 	}
 	return false
 }
@@ -203,7 +204,7 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 
 // replans reports whether the rollout would start a node with a plan from before a replacement. Until then it keeps its soak. Since
 // that node is left, the next run has this stage, too, and does what ends it.
-func (r *rollout) replans(d plan.RolloutDecision) bool {
+func (r *rollout) replans(d upgradeplan.RolloutDecision) bool {
 	return r.control.stale && !r.state.Paused && len(d.Start) > 0
 }
 
@@ -214,8 +215,8 @@ func (r *rollout) skipReplaced() {
 	}
 	targets := r.cluster.Targets(nil)
 	for _, n := range r.course.nodes {
-		if n.State == plan.RolloutPending && !slices.ContainsFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == n.Machine }) {
-			n.State, n.Note = plan.RolloutSkipped, noteDeleted
+		if n.State == upgradeplan.RolloutPending && !slices.ContainsFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == n.Machine }) {
+			n.State, n.Note = upgradeplan.RolloutSkipped, noteDeleted
 		}
 	}
 }
@@ -223,8 +224,8 @@ func (r *rollout) skipReplaced() {
 const noteDeleted = "its machine is deleted"
 
 // items are the nodes of the rollout, for its decisions.
-func (r *rollout) items() []plan.RolloutNode {
-	var items []plan.RolloutNode
+func (r *rollout) items() []upgradeplan.RolloutNode {
+	var items []upgradeplan.RolloutNode
 	for _, n := range r.course.nodes {
 		items = append(items, n.RolloutNode)
 	}
@@ -233,7 +234,7 @@ func (r *rollout) items() []plan.RolloutNode {
 
 // replaces reports whether the nodes of a group get new machines instead of an upgrade in place.
 func (r *rollout) replaces(group string) bool {
-	return slices.ContainsFunc(r.strategy.Groups, func(g plan.GroupStrategy) bool { return g.Group == group && g.Surge > 0 })
+	return slices.ContainsFunc(r.strategy.Groups, func(g upgradeplan.GroupStrategy) bool { return g.Group == group && g.Surge > 0 })
 }
 
 // sleepUntil waits until the given time, or until something changes.
@@ -274,11 +275,11 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 	targets := r.cluster.Targets(nil)
 	for _, id := range ids {
 		n := r.course.findNode(id)
-		if what := aboutNode(work, n); r.strategy.Approve == plan.ApproveNode && !slices.Contains(r.state.Approved, what.key) {
+		if what := aboutNode(work, n); r.strategy.Approve == upgradeplan.ApproveNode && !slices.Contains(r.state.Approved, what.key) {
 			// The wait also ends when another node is done: then the strategy may allow other nodes.
 			running := r.course.running()
 			err := r.control.awaitApproval(ctx, what, func() bool {
-				return n.State != plan.RolloutPending || r.course.running() < running || r.control.stale
+				return n.State != upgradeplan.RolloutPending || r.course.running() < running || r.control.stale
 			})
 			r.course.changed = true
 			return ignoreCancel(err)
@@ -288,7 +289,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 		}
 		at := slices.IndexFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {
-			n.State, n.Note = plan.RolloutSkipped, noteDeleted
+			n.State, n.Note = upgradeplan.RolloutSkipped, noteDeleted
 			r.course.changed = true
 			continue
 		}
@@ -300,7 +301,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 		r.start(ctx, n, api.NodeUpgradeInput{
 			Ref: r.book.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.cluster.ControlPlanes(),
 			Strategy: *r.strategy, CloudContext: r.book.CloudContext, Roll: cluster.LifecycleID(r.book.Ref().Name),
-			Components: plan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion), Last: r.isLastControlPlane(n),
+			Components: upgradeplan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion), Last: r.isLastControlPlane(n),
 			InPlace: work == api.WorkReplace && slices.Contains(r.cluster.Resolved.InPlace, n.Group),
 		})
 	}
@@ -310,14 +311,14 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 // isLastControlPlane reports whether a node is the only one of several control planes that lacks the work.
 func (r *rollout) isLastControlPlane(n *rollingNode) bool {
 	return n.Role == cluster.RoleControlPlane && len(r.cluster.ControlPlanes()) > 1 && !slices.ContainsFunc(r.course.nodes, func(o *rollingNode) bool {
-		return o != n && o.Role == n.Role && o.State != plan.RolloutDone && o.State != plan.RolloutSkipped
+		return o != n && o.Role == n.Role && o.State != upgradeplan.RolloutDone && o.State != upgradeplan.RolloutSkipped
 	})
 }
 
 func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgradeInput) {
 	r.relax(n, &in)
 	nodeCtx, stop := workflow.WithCancel(ctx)
-	n.State, n.Began, n.Note, n.Blocked, n.stop = plan.RolloutRunning, workflow.Now(ctx), "", false, stop
+	n.State, n.Began, n.Note, n.Blocked, n.stop = upgradeplan.RolloutRunning, workflow.Now(ctx), "", false, stop
 	n.Workflow = cluster.NodeWorkID(r.book.Ref().Name, n.Name)
 	workflow.GoNamed(nodeCtx, "node "+n.Name, func(ctx workflow.Context) {
 		out, err := RunNode(ctx, &r.book.Caller, r.disruptionOf(n), n.Workflow, in)
@@ -326,19 +327,19 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 		n.Ended, n.Blocked, n.stop = workflow.Now(detached), false, nil
 		switch {
 		case temporal.IsCanceledError(err), out.Cancelled:
-			n.State, n.Note = plan.RolloutPending, out.Note
+			n.State, n.Note = upgradeplan.RolloutPending, out.Note
 			if n.skip {
-				n.State = plan.RolloutSkipped
+				n.State = upgradeplan.RolloutSkipped
 			}
 		case err != nil:
-			n.State, n.Note = plan.RolloutFailed, runbook.MessageOf(err)
+			n.State, n.Note = upgradeplan.RolloutFailed, runbook.MessageOf(err)
 		case out.Gone:
-			n.State, n.Note = plan.RolloutSkipped, out.Note
+			n.State, n.Note = upgradeplan.RolloutSkipped, out.Note
 		case out.Failure != nil:
-			n.State, n.Note = plan.RolloutFailed, fmt.Sprintf("%s (%s)", out.Failure.Message, out.Failure.Kind)
+			n.State, n.Note = upgradeplan.RolloutFailed, fmt.Sprintf("%s (%s)", out.Failure.Message, out.Failure.Kind)
 			n.observed.Working = out.Working
 		default:
-			n.State, n.Note = plan.RolloutDone, out.Note
+			n.State, n.Note = upgradeplan.RolloutDone, out.Note
 			r.warnings.AddDrain(n.Name, out.Note)
 			r.upgraded(n, runbook.CurrentName(r.book, out.By))
 			*r.advanced = noteFinished(ctx, r.state, r.stage, r.course.work, n.Machine) || *r.advanced

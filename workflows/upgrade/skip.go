@@ -6,7 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -33,13 +33,13 @@ func (s skipper) validate(name string) error {
 	}
 	if n := s.course.findNode(name); n != nil {
 		switch n.State {
-		case plan.RolloutDone:
+		case upgradeplan.RolloutDone:
 			if s.course.isLastWork() {
 				return runbook.Fail(fault.Conflict, "%s is already upgraded", n.Name)
 			}
-		case plan.RolloutSkipped:
+		case upgradeplan.RolloutSkipped:
 			return runbook.Fail(fault.Conflict, "%s is already skipped", n.Name)
-		case plan.RolloutRunning:
+		case upgradeplan.RolloutRunning:
 			if !n.Blocked {
 				return runbook.Fail(fault.Conflict, "%s has been in progress since %s; skip it when it is blocked, or cancel the upgrade", n.Name,
 					n.Began.UTC().Format(time.RFC3339))
@@ -65,10 +65,10 @@ func (s skipper) validateOlderAPI(name string) error {
 	}
 	for at := s.course.Done; at < len(s.course.Plan.Stages); at++ {
 		stage := s.course.Plan.Stages[at].Stage
-		if stage.Kind != plan.StageKubernetes || at == s.course.stage && s.course.work == api.WorkKubelet {
+		if stage.Kind != upgradeplan.StageKubernetes || at == s.course.stage && s.course.work == api.WorkKubelet {
 			continue
 		}
-		if plan.ComponentOutdated(n, plan.ComponentAPIServer, stage.To.Kubernetes) {
+		if upgradeplan.ComponentOutdated(n, upgradeplan.ComponentAPIServer, stage.To.Kubernetes) {
 			return runbook.Fail(fault.Conflict, "%s is a control plane and %s follows: no kubelet may be newer than an API server; cancel the upgrade instead",
 				n.Name, DescribeStage(stage))
 		}
@@ -82,11 +82,11 @@ func (s skipper) skip(name string) string {
 	if n := s.course.findNode(name); n != nil {
 		id = n.Machine
 		switch n.State {
-		case plan.RolloutRunning:
+		case upgradeplan.RolloutRunning:
 			n.skip = true
 			n.stop()
-		case plan.RolloutPending, plan.RolloutFailed:
-			n.State = plan.RolloutSkipped
+		case upgradeplan.RolloutPending, upgradeplan.RolloutFailed:
+			n.State = upgradeplan.RolloutSkipped
 		}
 	}
 	if !slices.Contains(s.state.Skipped, id) {

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -23,7 +24,7 @@ type Stages struct {
 	Cluster  *Cluster
 	Course   *Course
 	State    *api.UpgradeState
-	Strategy *plan.UpgradeStrategy
+	Strategy *upgradeplan.UpgradeStrategy
 	Control  *Control
 	Warnings *Warnings
 	// ApplyObjects brings the Kubernetes objects from an earlier spec to the one that was just recorded.
@@ -34,7 +35,7 @@ type Stages struct {
 }
 
 // Prepare waits for the turn of a stage, renders its configs, and stores a snapshot of etcd if the stage needs one.
-func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want wire.PinnedStage, err error) {
+func (s *Stages) Prepare(ctx workflow.Context, stage upgradeplan.Stage) (want wire.PinnedStage, err error) {
 	s.Course.nodes, s.Course.work = nil, "" // those of the stage before are done
 	if err := s.AwaitStart(ctx, stage); err != nil {
 		return want, err
@@ -50,21 +51,21 @@ func (s *Stages) Prepare(ctx workflow.Context, stage plan.Stage) (want wire.Pinn
 }
 
 // Run brings the record and all nodes to a prepared stage.
-func (s *Stages) Run(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
+func (s *Stages) Run(ctx workflow.Context, stage upgradeplan.Stage, want wire.PinnedStage) error {
 	s.State.Begun = true
 	switch stage.Kind {
-	case plan.StageTalos:
+	case upgradeplan.StageTalos:
 		return s.talosStage(ctx, stage, want)
-	case plan.StageKubernetes:
+	case upgradeplan.StageKubernetes:
 		return s.kubernetesStage(ctx, stage, want)
-	case plan.StageConfig:
+	case upgradeplan.StageConfig:
 		err := s.configStage(ctx, stage, want, api.WorkConfig)
 		if e := stage.Early; err == nil && e != nil {
-			s.State.Early = slices.DeleteFunc(slices.Clone(s.State.Early), func(o plan.EarlyConfig) bool { return o.Before == e.Before })
+			s.State.Early = slices.DeleteFunc(slices.Clone(s.State.Early), func(o upgradeplan.EarlyConfig) bool { return o.Before == e.Before })
 			s.Cluster.Resolved.ConfigChanged = s.Cluster.Resolved.ConfigChanged && !e.Wanted
 		}
 		return err
-	case plan.StageMachines:
+	case upgradeplan.StageMachines:
 		if err := s.configStage(ctx, stage, want, api.WorkReplace); err != nil {
 			return err
 		}
@@ -82,8 +83,8 @@ func (s *Stages) newRollout() *rollout {
 }
 
 // AwaitStart waits for the approval of a stage, for a maintenance window, and for the end of a pause.
-func (s *Stages) AwaitStart(ctx workflow.Context, stage plan.Stage) error {
-	if s.Strategy.Approve == plan.ApproveStage {
+func (s *Stages) AwaitStart(ctx workflow.Context, stage upgradeplan.Stage) error {
+	if s.Strategy.Approve == upgradeplan.ApproveStage {
 		if err := s.Control.awaitApproval(ctx, aboutStage(stage), func() bool { return false }); err != nil {
 			return err
 		}
@@ -100,7 +101,7 @@ func (s *Stages) AwaitStart(ctx workflow.Context, stage plan.Stage) error {
 
 // talosStage changes the image of new machines first, so that nodes added by the autoscaler are up
 // to date.
-func (s *Stages) talosStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
+func (s *Stages) talosStage(ctx workflow.Context, stage upgradeplan.Stage, want wire.PinnedStage) error {
 	if err := s.NewImage(ctx, want.Recorded()); err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func (s *Stages) talosStage(ctx workflow.Context, stage plan.Stage, want wire.Pi
 // kubernetesStage upgrades one component after the other on all control planes, so that no
 // component is newer than an API server that it uses. The kubelets and the config of new machines
 // follow.
-func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage) error {
+func (s *Stages) kubernetesStage(ctx workflow.Context, stage upgradeplan.Stage, want wire.PinnedStage) error {
 	if err := s.pullImages(ctx, stage, want.ForNodes()); err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (s *Stages) kubernetesStage(ctx workflow.Context, stage plan.Stage, want wi
 }
 
 // configStage records the configs for new machines first, and then changes the nodes.
-func (s *Stages) configStage(ctx workflow.Context, stage plan.Stage, want wire.PinnedStage, work api.NodeWork) error {
+func (s *Stages) configStage(ctx workflow.Context, stage upgradeplan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	r := s.newRollout()
 	record := func(ctx workflow.Context) error { return s.CommitAndApply(ctx, want.Recorded()) }
 	if wanted := stage.Early == nil || stage.Early.Wanted; work == api.WorkConfig && wanted && s.needsTrial(ctx) {
@@ -189,16 +190,16 @@ func lacksGroupImage(ctx workflow.Context, pinned cluster.Pinned) bool {
 }
 
 // ResolveStage renders the configs of a stage.
-func (s *Stages) ResolveStage(ctx workflow.Context, stage plan.Stage) (wire.PinnedStage, error) {
+func (s *Stages) ResolveStage(ctx workflow.Context, stage upgradeplan.Stage) (wire.PinnedStage, error) {
 	return s.resolve(ctx, stage, false)
 }
 
 // resolve is ResolveStage, which also stores the stage if nodes are to get it.
-func (s *Stages) resolve(ctx workflow.Context, stage plan.Stage, store bool) (wire.PinnedStage, error) {
+func (s *Stages) resolve(ctx workflow.Context, stage upgradeplan.Stage, store bool) (wire.PinnedStage, error) {
 	in := activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Early: stage.Early != nil, Store: store}
 	if last := s.Cluster.Resolved; last.Spec.Cloud.HasPool() { // machines get their own images with the first stage that installs Talos
 		in.ImagesOf = last.Spec.Cloud.Pool
-		in.KeepsImages = stage.Kind != plan.StageTalos && (stage.To.Talos != last.Pinned.TalosVersion || stage.To.Schematic != last.Pinned.Schematic)
+		in.KeepsImages = stage.Kind != upgradeplan.StageTalos && (stage.To.Talos != last.Pinned.TalosVersion || stage.To.Schematic != last.Pinned.Schematic)
 	}
 	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg, in)
 	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil && NeverDown(ctx) {
@@ -210,8 +211,8 @@ func (s *Stages) resolve(ctx workflow.Context, stage plan.Stage, store bool) (wi
 
 // stageSpec is the spec during a stage. Config changes that do not come from versions have a stage
 // of their own: the last, unless the pre-flight has put it earlier. Groups are added and removed after it.
-func (s *Stages) stageSpec(stage plan.Stage) cluster.Spec {
-	own := slices.ContainsFunc(s.Course.Plan.Stages, func(l plan.StagePlan) bool { return l.Kind == plan.StageConfig })
+func (s *Stages) stageSpec(stage upgradeplan.Stage) cluster.Spec {
+	own := slices.ContainsFunc(s.Course.Plan.Stages, func(l upgradeplan.StagePlan) bool { return l.Kind == upgradeplan.StageConfig })
 	if stage.Early == nil && (!own || !stage.Installs()) {
 		spec := s.Cluster.withCurrentGroups(s.Cluster.Resolved.Spec)
 		if have := max(s.Book.Spec.ControlPlane.Replicas, len(s.Cluster.ControlPlanes())); s.HasBrokenControlPlane() && have < spec.ControlPlane.Replicas {
@@ -231,7 +232,7 @@ func (s *Stages) stageSpec(stage plan.Stage) cluster.Spec {
 	if to.Schematic == s.Cluster.Resolved.Pinned.Schematic {
 		spec.Talos.Schematic, spec.Talos.Extensions = s.Cluster.Resolved.Spec.Talos.Schematic, s.Cluster.Resolved.Spec.Talos.Extensions
 		if to.Talos == s.Cluster.Resolved.Pinned.TalosVersion {
-			return plan.WithGroupSchematics(spec, s.Cluster.Resolved.Spec)
+			return upgradeplan.WithGroupSchematics(spec, s.Cluster.Resolved.Spec)
 		}
 	}
 	return spec

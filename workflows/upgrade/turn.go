@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -17,7 +18,7 @@ func (c *Control) Disruption(key, text string) *runbook.Disruption {
 
 // disruptionOf is the work on a node, which is approved by itself or with its stage.
 func (r *rollout) disruptionOf(n *rollingNode) *runbook.Disruption {
-	if r.strategy.Approve == plan.ApproveNode {
+	if r.strategy.Approve == upgradeplan.ApproveNode {
 		return turn{r.control, aboutNode(r.course.work, n)}.disruption()
 	}
 	return turn{r.control, aboutStage(r.course.Plan.Stages[r.course.stage].Stage)}.disruption()

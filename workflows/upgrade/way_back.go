@@ -5,7 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -18,25 +18,25 @@ func (r *rollout) relax(n *rollingNode, in *api.NodeUpgradeInput) {
 	if r.state.Back == "" {
 		return
 	}
-	in.Components = plan.WithPatchRelease(in.Components, n.observed, r.stage)
+	in.Components = upgradeplan.WithPatchRelease(in.Components, n.observed, r.stage)
 	if isBrokenControlPlane(n.observed) {
 		serves := r.serves || len(r.state.Upgraded) > 0
 		in.Damage = api.Damage{
 			Broken: true, Undrained: !serves,
 			More: slices.ContainsFunc(r.course.nodes, func(o *rollingNode) bool {
-				return o != n && o.State == plan.RolloutPending && isBrokenControlPlane(o.observed)
+				return o != n && o.State == upgradeplan.RolloutPending && isBrokenControlPlane(o.observed)
 			}),
 		}
 	}
 	// New settings have to prove themselves on the first node. A new version reaches the control planes before a broken worker node.
-	if in.Damage.More || r.state.Back == plan.Reverts || r.stage.RaisesVersions() {
+	if in.Damage.More || r.state.Back == upgradeplan.Reverts || r.stage.RaisesVersions() {
 		in.Strategy.Gates = HeldGates(r.strategy.Gates, r.state)
 	}
 }
 
 // HeldGates are the gates that held when the upgrade began.
-func HeldGates(all []plan.Gate, state *api.UpgradeState) []plan.Gate {
-	return slices.DeleteFunc(slices.Clone(all), func(g plan.Gate) bool { return slices.Contains(state.Unhealthy, preflight.GateField(g)) })
+func HeldGates(all []upgradeplan.Gate, state *api.UpgradeState) []upgradeplan.Gate {
+	return slices.DeleteFunc(slices.Clone(all), func(g upgradeplan.Gate) bool { return slices.Contains(state.Unhealthy, preflight.GateField(g)) })
 }
 
 // HasBrokenControlPlane reports whether this is a way back with a broken control plane.
@@ -44,6 +44,6 @@ func (s *Stages) HasBrokenControlPlane() bool {
 	return s.State.Back != "" && slices.ContainsFunc(s.Cluster.Observed, isBrokenControlPlane)
 }
 
-func isBrokenControlPlane(n plan.UpgradeNode) bool {
+func isBrokenControlPlane(n upgradeplan.UpgradeNode) bool {
 	return n.Role == cluster.RoleControlPlane && n.Broken()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -24,14 +25,14 @@ func (c adviser) wayOut(ctx workflow.Context, n *rollingNode) string {
 	switch stage := c.Course.Plan.Stages[c.Course.stage].Stage; {
 	case !stage.RaisesVersions() && (stage.Early == nil || c.State.Cure == ""), n == nil && !c.State.RolloutDue, n != nil && n.InDrain:
 		return ""
-	case n != nil && stage.Kind == plan.StageTalos:
+	case n != nil && stage.Kind == upgradeplan.StageTalos:
 		nodes := c.Cluster.Targets(func(m api.MemberStatus) bool { return m.Role == cluster.RoleControlPlane || m.ID == n.Machine })
 		caller := &runbook.Caller{CloudContext: c.Book.CloudContext} // its failure blocks nothing: no rollback is named then
 		out, _ := caller.ObserveNodes(ctx, caller.Short("read what "+n.Name+" runs"), activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes})
-		if i := slices.IndexFunc(out.Nodes, func(o plan.UpgradeNode) bool { return o.Machine == n.Machine }); i > 0 {
+		if i := slices.IndexFunc(out.Nodes, func(o upgradeplan.UpgradeNode) bool { return o.Machine == n.Machine }); i > 0 {
 			out.Nodes[0], out.Nodes[i] = out.Nodes[i], out.Nodes[0]
 		}
-		return "; " + string(plan.WayOut(c.Book.Ref().Name, out.Nodes, stage.From.Talos, true))
+		return "; " + string(upgradeplan.WayOut(c.Book.Ref().Name, out.Nodes, stage.From.Talos, true))
 	}
 	return "; " + string(plan.CorrectTheSpec())
 }
@@ -48,7 +49,7 @@ func (c adviser) findWayOut(ctx workflow.Context, n *rollingNode) {
 
 // firstFailed returns the first failed node of the rollout; nil if there is none.
 func (c *Course) firstFailed() *rollingNode {
-	if i := slices.IndexFunc(c.nodes, func(n *rollingNode) bool { return n.State == plan.RolloutFailed }); i >= 0 {
+	if i := slices.IndexFunc(c.nodes, func(n *rollingNode) bool { return n.State == upgradeplan.RolloutFailed }); i >= 0 {
 		return c.nodes[i]
 	}
 	return nil

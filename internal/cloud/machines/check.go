@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -48,7 +48,7 @@ func (p *Provider) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud.Acc
 		taken := fit[:max(0, min(missing, len(fit)))]
 		out = append(out, lostImages(m.Field, taken, target)...)
 		offer.free = slices.DeleteFunc(offer.free, func(f freeMachine) bool {
-			return slices.ContainsFunc(taken, func(c plan.Candidate) bool { return c.Entry.Name == f.Entry.Name })
+			return slices.ContainsFunc(taken, func(c poolplan.Candidate) bool { return c.Entry.Name == f.Entry.Name })
 		})
 	}
 	return out, nil
@@ -70,7 +70,7 @@ func (p *Provider) afterReset(ctx context.Context, claims []cluster.Claim, ids [
 			return nil, err
 		}
 		seen, found := p.locate(ctx, bundle, pool, c)
-		f := freeMachine{Candidate: plan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address}, used: true}
+		f := freeMachine{Candidate: poolplan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address}, used: true}
 		if !found {
 			f.missing = seen.instead(c.Identity)
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // Faults implements cloud.Pool. It uses the pool of the record, since that of a group may be older.
@@ -38,7 +38,7 @@ func (p *Provider) Faults(ctx context.Context, of cluster.Ref, nodes []string) (
 		// Another node may have got its address, and have a disk with the same bus path.
 		if isUp(s.hardware) && (isSeen(c) || s.hasSystemDiskOf(c) && !slices.ContainsFunc(all, isSeen)) {
 			entry, _ := pool.Named(c.Name)
-			out[c.Name] = plan.MachineFaults(rec, plan.Candidate{Entry: entry, Claim: c, Hardware: s.hardware, Address: s.address})
+			out[c.Name] = poolplan.MachineFaults(rec, poolplan.Candidate{Entry: entry, Claim: c, Hardware: s.hardware, Address: s.address})
 		}
 	}
 	return out, nil

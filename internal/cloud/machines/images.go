@@ -5,7 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // OwnImages returns those of the pool's entries.
@@ -15,7 +15,7 @@ func (p *Provider) OwnImages(ctx context.Context) ([]cluster.OwnImage, error) {
 }
 
 // lostImages warns of the machines that a group takes and gives another image than they run. It leaves out nodes that are to be reset.
-func lostImages(field string, taken []plan.Candidate, t cloud.Target) (out []cloud.AccountProblem) {
+func lostImages(field string, taken []poolplan.Candidate, t cloud.Target) (out []cloud.AccountProblem) {
 	for _, c := range taken {
 		if why := c.LosesImage(t.Pinned); why != "" && c.Claim.Free() {
 			out = append(out, cloud.AccountProblem{Field: field, Problem: why, Uncertain: true})

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -167,14 +168,15 @@ func (i *installation) refusal(pool cluster.Pool, claims []cluster.Claim) string
 	if !listed || entry.Identity().MAC != i.claim.MAC {
 		return "the pool does not list it any more"
 	}
-	c := plan.Candidate{Entry: entry, Claim: i.claim, Hardware: h, Address: i.seen.address}
+	c := poolplan.Candidate{Entry: entry, Claim: i.claim, Hardware: h, Address: i.seen.address}
 	if !use.Sent.IsZero() { // what is on the disk is from the installation that has failed
 		c.Entry.Disk, c.Entry.Erase, c.Claim.Erased = use.Disk, use.Disk, ""
 	}
-	if disk, why := plan.SystemDisk(c.Entry, h, c.Claim.Erased); why == "" && h.DiskID(disk) != use.Disk {
+	if disk, why := poolplan.SystemDisk(c.Entry, h, c.Claim.Erased); why == "" && h.DiskID(disk) != use.Disk {
 		return fmt.Sprintf("its system disk was %q when it was taken, and is %q now", use.Disk, h.DiskID(disk))
 	}
-	return c.Unfit(plan.Taker{Cluster: use.Cluster.Name, Pinned: i.Target.Pinned, Subnet: i.Target.Subnet, TrustNetwork: pool.Spec.TrustNetwork}, time.Now())
+	return c.Unfit(poolplan.Taker{Cluster: use.Cluster.Name, Pinned: i.Target.Pinned, Subnet: i.Target.Subnet, TrustNetwork: pool.Spec.TrustNetwork},
+		time.Now())
 }
 
 func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
@@ -182,7 +184,7 @@ func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {
 	out := cluster.NodeRecord{
 		Group: use.Group, MachineID: use.MachineID, Disk: use.Disk, Flavor: use.Flavor, Zone: use.Zone, Installer: i.system().InstallerImage,
 	}
-	if h.Platform != plan.MetalPlatform {
+	if h.Platform != poolplan.MetalPlatform {
 		out.Platform = h.Platform
 	}
 	link, _, ok := h.LinkIn(i.Target.Subnet)
@@ -211,7 +213,7 @@ func (i *installation) upgrade(ctx context.Context) (string, error) {
 	if has, want := i.seen.hardware.Version, i.Target.Pinned.TalosVersion; plan.Newer(has, want) { // the cluster has given up an upgrade
 		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "it has Talos %s, which is newer than the cluster's %s", has, want)
 	}
-	if why := plan.WrongInstaller(i.claim.Name, image, i.Target.Pinned.TalosVersion); why != "" {
+	if why := poolplan.WrongInstaller(i.claim.Name, image, i.Target.Pinned.TalosVersion); why != "" {
 		return "", fault.New(fault.Invalid, "install "+i.claim.Name, "%s", why)
 	}
 	waits := fmt.Sprintf("it has Talos %s from earlier, and gets the cluster's before it joins", i.seen.hardware.Version)

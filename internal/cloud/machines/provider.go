@@ -17,7 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -105,7 +105,7 @@ func (*Provider) Capabilities() cloud.Capabilities {
 	return cloud.Capabilities{
 		Pool: catalog.Machines().Pool, StartTimeout: startTimeout, Idempotency: cloud.NativeToken,
 		Settle: 30 * time.Second, AbsenceWindow: 5 * time.Second, CreateTimeout: 2 * time.Minute, PostWindow: 20 * time.Second, Poll: 4 * time.Second,
-		ProviderIDPrefix: providerIDPrefix, NodesByProviderID: true, TalosPlatform: plan.MetalPlatform, ImageFormat: "iso",
+		ProviderIDPrefix: providerIDPrefix, NodesByProviderID: true, TalosPlatform: poolplan.MetalPlatform, ImageFormat: "iso",
 	}
 }
 

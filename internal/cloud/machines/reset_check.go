@@ -7,7 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // CheckResets implements cloud.Pool. It does not search for a machine that has moved: the check at its reset covers that one.
@@ -63,13 +63,13 @@ func (p *Pools) checkReset(ctx context.Context, c cluster.Claim, seen sighting) 
 	return resetOf(rec, pool, c, seen).Check(), nil
 }
 
-func resetOf(rec cluster.Record, pool cluster.Pool, c cluster.Claim, seen sighting) plan.Reset {
+func resetOf(rec cluster.Record, pool cluster.Pool, c cluster.Claim, seen sighting) poolplan.Reset {
 	entry, _ := pool.Named(c.Name)
 	deletion := rec.Phase == cluster.PhaseDeleting
-	return plan.Reset{
-		Candidate: plan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address},
+	return poolplan.Reset{
+		Candidate: poolplan.Candidate{Entry: entry, Claim: c, Hardware: seen.hardware, Address: seen.address},
 		Imported:  rec.Nodes[c.Name].IsImported(), Deletion: deletion,
-		LosesBuild: plan.LosesBuild(rec, c.Name, seen.hardware.Schematic, seen.hardware.BootID),
+		LosesBuild: poolplan.LosesBuild(rec, c.Name, seen.hardware.Schematic, seen.hardware.BootID),
 		// Only a creation leaves a failure in that phase. The nodes of a recovery are older than it.
 		Rollback: deletion && rec.Failure != "" && rec.Recovery == nil && !rec.IsImported(),
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/poolplan"
 )
 
 // EnsureMachine implements cloud.Provider. It claims the first free machine that fits, and sends it nothing. Errors: Capacity, with
@@ -73,8 +73,8 @@ func (p *Provider) take(ctx context.Context, op string, req cloud.EnsureMachineR
 	return cloud.MachineResult{Machine: new(machineOf(claim)), Created: true}, nil
 }
 
-func newClaim(c plan.Candidate, s cloud.MachineSpec) cluster.Claim {
-	disk, _ := plan.SystemDisk(c.Entry, c.Hardware, c.Claim.Erased)
+func newClaim(c poolplan.Candidate, s cloud.MachineSpec) cluster.Claim {
+	disk, _ := poolplan.SystemDisk(c.Entry, c.Hardware, c.Claim.Erased)
 	out, now := c.Claim, time.Now().UTC()
 	out.Identity, out.Name, out.MACs = c.Entry.Identity(), c.Entry.Name, macsOf(c.Hardware)
 	out.State, out.Since, out.Note, out.Reserved = cluster.ClaimTaken, now, "", cluster.Reservation{}
@@ -120,7 +120,7 @@ type offer struct {
 
 // freeMachine has the hardware of a machine, or why that is not known.
 type freeMachine struct {
-	plan.Candidate
+	poolplan.Candidate
 	missing string
 	// used says that it is still to be reset, so that its fingerprint cannot be known yet.
 	used bool
@@ -149,7 +149,7 @@ func (p *Provider) offer(ctx context.Context, claims []cluster.Claim, since time
 		seen, err = p.survey(ctx, pool, since)
 	}
 	for _, m := range free {
-		f := freeMachine{Candidate: plan.Candidate{Entry: m, Claim: claimOf[m.Identity().MAC]}, namesakes: namesakes(claims, m.Name)}
+		f := freeMachine{Candidate: poolplan.Candidate{Entry: m, Claim: claimOf[m.Identity().MAC]}, namesakes: namesakes(claims, m.Name)}
 		s := seen[m.Address]
 		for i := 0; !s.is(m.Identity()) && i < len(pool.Spec.Machines); i++ {
 			if other := seen[pool.Spec.Machines[i].Address]; other.is(m.Identity()) {
@@ -165,14 +165,14 @@ func (p *Provider) offer(ctx context.Context, claims []cluster.Claim, since time
 }
 
 // judge returns the machines of a flavor that a group can take in one of some zones, and why it cannot take the others.
-func (o offer) judge(clusterName, flavor string, zones []string, t cloud.Target) (fit []plan.Candidate, unfit []string) {
+func (o offer) judge(clusterName, flavor string, zones []string, t cloud.Target) (fit []poolplan.Candidate, unfit []string) {
 	for _, f := range o.free {
 		if f.Entry.Flavor != flavor || f.Entry.Zone != "" && !slices.Contains(zones, f.Entry.Zone) {
 			continue
 		}
 		why := cmp.Or(f.missing, f.withheld(clusterName, t.Group, time.Now()))
 		if why == "" {
-			why = f.Unfit(plan.Taker{Cluster: clusterName, Pinned: t.Pinned, Subnet: t.Subnet, TrustNetwork: o.trustNetwork || f.used}, time.Now())
+			why = f.Unfit(poolplan.Taker{Cluster: clusterName, Pinned: t.Pinned, Subnet: t.Subnet, TrustNetwork: o.trustNetwork || f.used}, time.Now())
 		}
 		if why == "" {
 			fit = append(fit, f.Candidate)

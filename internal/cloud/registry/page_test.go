@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -61,7 +62,7 @@ func examples(t *testing.T) map[string]spec {
 		if err != nil {
 			return err
 		}
-		c, _, err := cluster.Decode(data)
+		c, _, err := decode.Cluster(data)
 		if _, ok := out[c.Spec.Cloud.Provider]; err == nil && !ok {
 			out[c.Spec.Cloud.Provider] = spec{c.Spec, filepath.Dir(path)}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // readsAtOnce limits the concurrent reads for a list of clusters or sources.
@@ -26,7 +27,7 @@ func readAll(n int, read func(i int)) {
 }
 
 // Following returns, by the names of clusters, the sources that own them and have a file for them. It reads each source once.
-func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[string]cluster.Following {
+func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[string]gitops.Following {
 	owned := map[string]map[string]*cluster.Record{} // by source and cluster
 	var sources []string
 	for i, rec := range records {
@@ -39,7 +40,7 @@ func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[s
 		}
 		owned[source][rec.Ref.Name] = &records[i]
 	}
-	out := map[string]cluster.Following{}
+	out := map[string]gitops.Following{}
 	var mu sync.Mutex
 	readAll(len(sources), func(i int) {
 		src, status, err := s.withStatus(ctx, sources[i])
@@ -47,12 +48,12 @@ func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[s
 		defer mu.Unlock()
 		if err != nil {
 			for name := range owned[sources[i]] {
-				out[name] = cluster.Following{Err: err}
+				out[name] = gitops.Following{Err: err}
 			}
 		}
 		for _, c := range status.Clusters {
-			if rec := owned[sources[i]][c.Name]; rec != nil && c.State != cluster.FollowMissing && src.Owns(*rec, c) {
-				out[c.Name] = cluster.Following{Source: src, Cluster: c, Lags: status.Refused != "" || status.Unreachable != ""}
+			if rec := owned[sources[i]][c.Name]; rec != nil && c.State != gitops.FollowMissing && src.Owns(*rec, c) {
+				out[c.Name] = gitops.Following{Source: src, Cluster: c, Lags: status.Refused != "" || status.Unreachable != ""}
 			}
 		}
 	})
@@ -60,9 +61,9 @@ func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[s
 }
 
 // withStatus reads a Git source or that of a Cluster object. Both results are empty if it was removed.
-func (s Sources) withStatus(ctx context.Context, name string) (src cluster.GitSource, status cluster.SourceStatus, err error) {
+func (s Sources) withStatus(ctx context.Context, name string) (src gitops.GitSource, status gitops.SourceStatus, err error) {
 	if object, is := (cluster.Owner{Source: name}).Object(); is {
-		src = cluster.ObjectSource(object)
+		src = gitops.ObjectSource(object)
 		src.Adopt = []string{object} // only the workers know their list
 	} else if src, err = s.Get(ctx, name); err != nil {
 		return src, status, unlessAbsent(err)

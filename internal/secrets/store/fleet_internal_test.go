@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -50,7 +51,7 @@ func TestReadingAFleet(t *testing.T) {
 		}
 		s, err := Create(ctx, Options{URL: "mem://", Key: "base64key://AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAE="})
 		must(err)
-		var status cluster.SourceStatus
+		var status gitops.SourceStatus
 		for i := range 200 {
 			ref := cluster.Ref{Name: fmt.Sprint("c", i), UID: fmt.Sprint("u", i)}
 			owner := map[int]string{0: "removed", 1: "damaged"}[i]
@@ -59,10 +60,10 @@ func TestReadingAFleet(t *testing.T) {
 			}
 			_, err := s.PutRecord(ctx, cluster.Record{Schema: 1, Ref: ref, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: owner}}, 0)
 			must(err)
-			status.Clusters = append(status.Clusters, cluster.FollowedCluster{Name: ref.Name, UID: ref.UID})
+			status.Clusters = append(status.Clusters, gitops.FollowedCluster{Name: ref.Name, UID: ref.UID})
 		}
-		status.Clusters[2].State, status.Clusters[3].UID = cluster.FollowMissing, "of an earlier cluster"
-		src := cluster.GitSource{Name: "fleet", UID: "1"}
+		status.Clusters[2].State, status.Clusters[3].UID = gitops.FollowMissing, "of an earlier cluster"
+		src := gitops.GitSource{Name: "fleet", UID: "1"}
 		must(s.Sources().Put(ctx, src))
 		must(s.Sources().PutStatus(ctx, src, status))
 		_, err = s.PutObject(ctx, sourceKey("damaged", sourceObject), secrets.NewValue([]byte("no source")))

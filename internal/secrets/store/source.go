@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -32,12 +33,12 @@ func sourceKey(name string, path ...string) string {
 	return "sources/" + name + "/" + strings.Join(path, "/")
 }
 
-func ownKey(src cluster.GitSource, path ...string) string {
+func ownKey(src gitops.GitSource, path ...string) string {
 	return sourceKey(src.Name, append([]string{src.UID}, path...)...)
 }
 
 // Get reads a Git source. NotFound is proof that there is none.
-func (s Sources) Get(ctx context.Context, name string) (cluster.GitSource, error) {
+func (s Sources) Get(ctx context.Context, name string) (gitops.GitSource, error) {
 	stored, err := readJSON[storedSource](ctx, s.store, sourceKey(name, sourceObject))
 	if stored.WithWaves != nil {
 		return *stored.WithWaves, err
@@ -49,13 +50,13 @@ func (s Sources) Get(ctx context.Context, name string) (cluster.GitSource, error
 // storedSource is a source or, for one with waves, a wrapper whose name is a list. Releases up to 31e08832 cannot decode that, and say so.
 // Their workers would change all clusters at once, and their commands would drop the setting.
 type storedSource struct {
-	cluster.GitSource
-	Name      any                `json:"name"`
-	WithWaves *cluster.GitSource `json:"withWaves,omitempty"`
+	gitops.GitSource
+	Name      any               `json:"name"`
+	WithWaves *gitops.GitSource `json:"withWaves,omitempty"`
 }
 
 // Put writes a Git source in place of an older one. A new source needs a UID.
-func (s Sources) Put(ctx context.Context, src cluster.GitSource) error {
+func (s Sources) Put(ctx context.Context, src gitops.GitSource) error {
 	if src.UID == "" {
 		return fault.New(fault.Internal, "store source "+src.Name, "it has no UID")
 	}
@@ -87,33 +88,33 @@ func (s Sources) Delete(ctx context.Context, name string) error {
 }
 
 // Status reads the status of a Git source. It is empty before the first run.
-func (s Sources) Status(ctx context.Context, src cluster.GitSource) (cluster.SourceStatus, error) {
-	out, err := readJSON[cluster.SourceStatus](ctx, s.store, ownKey(src, statusObject))
+func (s Sources) Status(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error) {
+	out, err := readJSON[gitops.SourceStatus](ctx, s.store, ownKey(src, statusObject))
 	if fault.Is(err, fault.NotFound) {
-		return cluster.SourceStatus{}, nil
+		return gitops.SourceStatus{}, nil
 	}
 	return out, err
 }
 
 // PutStatus writes the status of a Git source.
-func (s Sources) PutStatus(ctx context.Context, src cluster.GitSource, status cluster.SourceStatus) error {
+func (s Sources) PutStatus(ctx context.Context, src gitops.GitSource, status gitops.SourceStatus) error {
 	return s.writeJSON(ctx, ownKey(src, statusObject), status)
 }
 
 // AddRequest stores a request of an operator for the next run of a source.
-func (s Sources) AddRequest(ctx context.Context, src cluster.GitSource, r cluster.SourceRequest) error {
+func (s Sources) AddRequest(ctx context.Context, src gitops.GitSource, r gitops.SourceRequest) error {
 	return s.writeJSON(ctx, ownKey(src, requestsFolder, rand.Text()), r)
 }
 
 // Requests reads the requests for a source, by the keys with which DeleteObject ends them.
-func (s Sources) Requests(ctx context.Context, src cluster.GitSource) (map[string]cluster.SourceRequest, error) {
+func (s Sources) Requests(ctx context.Context, src gitops.GitSource) (map[string]gitops.SourceRequest, error) {
 	keys, err := s.store.List(ctx, ownKey(src, requestsFolder))
 	if err != nil {
 		return nil, err
 	}
-	out := map[string]cluster.SourceRequest{}
+	out := map[string]gitops.SourceRequest{}
 	for _, key := range keys {
-		r, err := readJSON[cluster.SourceRequest](ctx, s.store, key)
+		r, err := readJSON[gitops.SourceRequest](ctx, s.store, key)
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return nil, err
 		}
@@ -123,22 +124,22 @@ func (s Sources) Requests(ctx context.Context, src cluster.GitSource) (map[strin
 }
 
 // Spec reads the spec that a source has for a cluster.
-func (s Sources) Spec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error) {
+func (s Sources) Spec(ctx context.Context, src gitops.GitSource, clusterName string) (cluster.Cluster, error) {
 	return readJSON[cluster.Cluster](ctx, s.store, ownKey(src, specsFolder, clusterName))
 }
 
 // PutSpec writes the spec that a source has for a cluster. Its documents are references.
-func (s Sources) PutSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
+func (s Sources) PutSpec(ctx context.Context, src gitops.GitSource, spec cluster.Cluster) error {
 	return s.writeJSON(ctx, ownKey(src, specsFolder, spec.Metadata.Name), spec)
 }
 
 // StartingSpec reads the spec that a cluster had before its last change in a source with waves.
-func (s Sources) StartingSpec(ctx context.Context, src cluster.GitSource, clusterName string) (cluster.Cluster, error) {
+func (s Sources) StartingSpec(ctx context.Context, src gitops.GitSource, clusterName string) (cluster.Cluster, error) {
 	return readJSON[cluster.Cluster](ctx, s.store, ownKey(src, startsFolder, clusterName))
 }
 
 // PutStartingSpec writes that spec. It is only compared, so its documents need not stay.
-func (s Sources) PutStartingSpec(ctx context.Context, src cluster.GitSource, spec cluster.Cluster) error {
+func (s Sources) PutStartingSpec(ctx context.Context, src gitops.GitSource, spec cluster.Cluster) error {
 	return s.writeJSON(ctx, ownKey(src, startsFolder, spec.Metadata.Name), spec)
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // readsFolder has what reading each spec of a source has found. It only saves work: its objects may be deleted at any time.
@@ -20,22 +21,22 @@ type SpecRead struct {
 	Result  json.RawMessage `json:"result"`
 }
 
-func readKey(src cluster.GitSource, file string) string {
+func readKey(src gitops.GitSource, file string) string {
 	return ownKey(src, readsFolder, cluster.Digest([]byte(file)))
 }
 
 // Read returns what was kept of reading a file. Errors: NotFound, and Invalid if it is damaged.
-func (s Sources) Read(ctx context.Context, src cluster.GitSource, file string) (SpecRead, error) {
+func (s Sources) Read(ctx context.Context, src gitops.GitSource, file string) (SpecRead, error) {
 	return readJSON[SpecRead](ctx, s.store, readKey(src, file))
 }
 
 // PutRead keeps the result of reading a file, in place of an older one.
-func (s Sources) PutRead(ctx context.Context, src cluster.GitSource, file string, r SpecRead) error {
+func (s Sources) PutRead(ctx context.Context, src gitops.GitSource, file string, r SpecRead) error {
 	return s.writeJSON(ctx, readKey(src, file), r)
 }
 
 // PruneReads deletes the results of all files but some. Safe to repeat.
-func (s Sources) PruneReads(ctx context.Context, src cluster.GitSource, keep []string) error {
+func (s Sources) PruneReads(ctx context.Context, src gitops.GitSource, keep []string) error {
 	kept := map[string]bool{}
 	for _, file := range keep {
 		kept[readKey(src, file)] = true

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 )
 
 // Releases that know no waves decode the object as a GitSource. They must fail for a source with waves, and for no other.
@@ -18,7 +18,7 @@ func TestOlderReleasesCannotReadASourceWithWaves(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = st.Close() })
 	for _, waves := range []string{"waves.yaml", ""} {
-		want := cluster.GitSource{Name: "fleet", UID: "u", Branch: "main", Waves: waves}
+		want := gitops.GitSource{Name: "fleet", UID: "u", Branch: "main", Waves: waves}
 		if err := st.Sources().Put(t.Context(), want); err != nil {
 			t.Fatal(err)
 		}
@@ -29,7 +29,7 @@ func TestOlderReleasesCannotReadASourceWithWaves(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := json.Unmarshal(stored.Reveal(), &cluster.GitSource{}); (err != nil) != (waves != "") {
+		if err := json.Unmarshal(stored.Reveal(), &gitops.GitSource{}); (err != nil) != (waves != "") {
 			t.Errorf("with the waves %q, an older release gets: %v", waves, err)
 		}
 	}

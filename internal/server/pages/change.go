@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -20,7 +21,7 @@ type Change struct {
 type Wave struct {
 	Frame
 	Source, Wave string
-	Commit       cluster.GitCommit
+	Commit       gitops.GitCommit
 	Preview      ops.FleetPreview
 }
 

@@ -7,9 +7,10 @@ import (
 
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -18,10 +19,10 @@ import (
 type Cluster struct {
 	Frame
 	Status   ops.ClusterStatus
-	Standing plan.Standing
+	Standing outdated.Standing
 	// Backups are the oldest first, and Trail the newest first. Drift is nil if no source compares the cluster.
 	Backups []cluster.StoredBackup
-	Drift   *cluster.FollowedDrift
+	Drift   *gitops.FollowedDrift
 	Trail   []audit.Entry
 	// BackupsUnread, DriftUnread and TrailUnread say why a part is not known.
 	BackupsUnread, DriftUnread, TrailUnread string
@@ -188,7 +189,7 @@ func backupBadge(b cluster.StoredBackup) badge {
 // driftOldAfter is the age from which a comparison says too little about the present.
 const driftOldAfter = 2 * time.Hour
 
-func (f Frame) drift(d *cluster.FollowedDrift) badge {
+func (f Frame) drift(d *gitops.FollowedDrift) badge {
 	switch {
 	case d == nil:
 		return badge{toneUnknown, "Not compared"}

@@ -6,8 +6,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -23,7 +26,7 @@ func frame() Frame {
 	}
 }
 
-var commit = cluster.GitCommit{ID: "4be81c07a9d2f6e35b10", Author: "dev@example.com", Subject: "Upgrade to Talos 1.13.2, and retire the batch group"}
+var commit = gitops.GitCommit{ID: "4be81c07a9d2f6e35b10", Author: "dev@example.com", Subject: "Upgrade to Talos 1.13.2, and retire the batch group"}
 
 func backup(minutes int) cluster.StoredBackup {
 	return cluster.StoredBackup{Name: "backup", At: ago(minutes), Bytes: 41<<20 - int64(minutes)<<10, Proof: &cluster.BackupProof{}}
@@ -34,7 +37,7 @@ func healthyStatus(name string) ops.ClusterStatus {
 		Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Health: ops.StateOK, Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"},
 		Talos: "v1.13.2", Kubernetes: "v1.34.3", Endpoint: "https://203.0.113.10:6443", Created: ago(200000),
 		Labels:    map[string]string{"env": "prod", "team": "shop"},
-		Owner:     &ops.Owner{File: "clusters/" + name + ".yaml", State: cluster.FollowApplied},
+		Owner:     &ops.Owner{File: "clusters/" + name + ".yaml", State: gitops.FollowApplied},
 		Backup:    &ops.BackupState{Last: new(backup(42)), Every: "1h0m0s"},
 		Lifecycle: &ops.Lifecycle{Type: api.TypeApplyCluster, RunID: "run1", Status: ops.RunCompleted, Started: ago(4000)},
 		Progress:  &api.Progress{Steps: []api.StepStatus{{Name: "plan", State: api.StepDone}, {Name: "addons", State: api.StepDone}}},
@@ -58,7 +61,7 @@ func healthyStatus(name string) ops.ClusterStatus {
 
 func upgradingStatus(name string) ops.ClusterStatus {
 	s := healthyStatus(name)
-	s.Owner.State = cluster.FollowApplying
+	s.Owner.State = gitops.FollowApplying
 	s.Lifecycle = &ops.Lifecycle{
 		Type: api.TypeRollingUpgrade, RunID: "run2", Running: true, Started: ago(24), Origin: &api.SpecOrigin{Commit: commit.ID, Author: commit.Author},
 	}
@@ -70,8 +73,8 @@ func upgradingStatus(name string) ops.ClusterStatus {
 		{Name: "addons", State: api.StepPending},
 	}
 	s.Upgrade = &api.UpgradeStatus{Stage: 1}
-	for i, state := range []plan.RolloutState{"done", "done", "running", "pending", "pending", "done", "done", "done"} {
-		s.Upgrade.Nodes = append(s.Upgrade.Nodes, api.NodeRoll{RolloutNode: plan.RolloutNode{Name: s.Nodes[i].Name, State: state}})
+	for i, state := range []upgradeplan.RolloutState{"done", "done", "running", "pending", "pending", "done", "done", "done"} {
+		s.Upgrade.Nodes = append(s.Upgrade.Nodes, api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Name: s.Nodes[i].Name, State: state}})
 	}
 	s.Upgrade.Nodes[2].Note = "draining"
 	s.Doing = []ops.Work{{Node: s.Nodes[2].Name, What: "drain", Since: ago(2), Waits: "3 pods left; the budget shop/checkout allows no eviction yet"}}
@@ -109,7 +112,7 @@ func brokenStatus(name string) ops.ClusterStatus {
 
 func row(s ops.ClusterStatus, env string) ops.ListedCluster {
 	s.Labels["env"] = env
-	return ops.ListedCluster{Standing: plan.Standing{TalosSupport: plan.Supported, KubernetesSupport: plan.Supported}}.With(s)
+	return ops.ListedCluster{Standing: outdated.Standing{TalosSupport: outdated.Supported, KubernetesSupport: outdated.Supported}}.With(s)
 }
 
 func entries() []audit.Entry {
@@ -128,38 +131,38 @@ func entries() []audit.Entry {
 
 func clusterPage(s ops.ClusterStatus) Cluster {
 	return Cluster{
-		Frame: frame(), Status: s, Backups: []cluster.StoredBackup{backup(162), backup(102), backup(42)}, Drift: &cluster.FollowedDrift{Read: ago(7)},
+		Frame: frame(), Status: s, Backups: []cluster.StoredBackup{backup(162), backup(102), backup(42)}, Drift: &gitops.FollowedDrift{Read: ago(7)},
 		Trail: entries(), Server: "https://ichor.example.com",
 	}
 }
 
 func followed(troubled bool) Followed {
 	v := ops.SourceView{
-		Source:   cluster.GitSource{Name: "main", Repository: "https://git.example.com/platform/clusters.git", Branch: "main", Folder: "clusters"},
-		Status:   cluster.SourceStatus{Commit: commit, Fleet: cluster.Fleet{Since: ago(95)}},
+		Source:   gitops.GitSource{Name: "main", Repository: "https://git.example.com/platform/clusters.git", Branch: "main", Folder: "clusters"},
+		Status:   gitops.SourceStatus{Commit: commit, Fleet: gitops.Fleet{Since: ago(95)}},
 		Schedule: ops.Schedule{Checked: now.Add(-20 * time.Second), Every: cluster.Duration(time.Minute)},
 	}
-	f := &ops.FleetView{Source: "main", Since: ago(95), Canary: "dev", Waves: []plan.WaveSummary{
-		{Name: "canary", State: plan.WaveDone, MaxParallel: 1},
-		{Name: "staging", State: plan.WaveChanging, MaxParallel: 2},
-		{Name: "production", State: plan.WaveWaiting, MaxParallel: 2},
+	f := &ops.FleetView{Source: "main", Since: ago(95), Canary: "dev", Waves: []gitops.WaveSummary{
+		{Name: "canary", State: gitops.WaveDone, MaxParallel: 1},
+		{Name: "staging", State: gitops.WaveChanging, MaxParallel: 2},
+		{Name: "production", State: gitops.WaveWaiting, MaxParallel: 2},
 	}, Clusters: []ops.FleetCluster{
-		{Name: "dev", Wave: "canary", Stage: plan.FleetDone, State: cluster.FollowApplied},
-		{Name: "search-stage", Wave: "staging", Stage: plan.FleetSoaking, State: cluster.FollowApplied, SoakLeft: cluster.Duration(12 * time.Minute)},
-		{Name: "shop-stage", Wave: "staging", Stage: plan.FleetChanging, State: cluster.FollowApplying},
-		{Name: "shop-eu", Wave: "production", Stage: plan.FleetHeld, State: cluster.FollowHeld},
-		{Name: "shop-us", Wave: "production", Stage: plan.FleetHeld, State: cluster.FollowHeld},
+		{Name: "dev", Wave: "canary", Stage: gitops.FleetDone, State: gitops.FollowApplied},
+		{Name: "search-stage", Wave: "staging", Stage: gitops.FleetSoaking, State: gitops.FollowApplied, SoakLeft: cluster.Duration(12 * time.Minute)},
+		{Name: "shop-stage", Wave: "staging", Stage: gitops.FleetChanging, State: gitops.FollowApplying},
+		{Name: "shop-eu", Wave: "production", Stage: gitops.FleetHeld, State: gitops.FollowHeld},
+		{Name: "shop-us", Wave: "production", Stage: gitops.FleetHeld, State: gitops.FollowHeld},
 	}}
 	if troubled {
-		f.Waves[2].State, f.Clusters[4].State, v.Actions = plan.WaveApproval, cluster.FollowApproval, deletion().Actions
-		f.Clusters[1].Check, f.Clusters[1].Detail = cluster.CheckSilent, "the gate error-rate does not answer"
+		f.Waves[2].State, f.Clusters[4].State, v.Actions = gitops.WaveApproval, gitops.FollowApproval, deletion().Actions
+		f.Clusters[1].Check, f.Clusters[1].Detail = gitops.CheckSilent, "the gate error-rate does not answer"
 		f.Problems = []ops.Problem{{
 			What: "wave production waits for an approval", Do: "approve these specs with: " + remedy.FleetApproveDigest("main", "production", "9f2c41d07b3e"),
 			Actions: []ops.Action{{Kind: ops.ActionFleetApprove, Source: "main", Wave: "production"}},
 		}}
 	}
 	for _, c := range f.Clusters {
-		v.Status.Clusters = append(v.Status.Clusters, cluster.FollowedCluster{
+		v.Status.Clusters = append(v.Status.Clusters, gitops.FollowedCluster{
 			Name: c.Name, File: "clusters/" + c.Name + ".yaml", State: c.State, Commit: commit.ID, Removes: []string{"node group batch"},
 		})
 	}
@@ -168,7 +171,7 @@ func followed(troubled bool) Followed {
 
 func deletion() ops.Change {
 	return ops.Change{
-		Cluster: cluster.Ref{Name: "shop-us"}, Source: "main", File: "clusters/shop-us.yaml", Commit: commit, State: cluster.FollowApproval,
+		Cluster: cluster.Ref{Name: "shop-us"}, Source: "main", File: "clusters/shop-us.yaml", Commit: commit, State: gitops.FollowApproval,
 		Digest: "9f2c41d07b3e55aa", Removes: []string{"node group batch"},
 		Actions: []ops.Action{{Kind: ops.ActionApproveDeletions, Source: "main", Cluster: "shop-us", Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"}}},
 		Effects: ops.Effects{Configs: []string{"Machine config of node group web: replaces machines"}, Changes: []plan.FieldChange{
@@ -190,10 +193,10 @@ func examples() map[string]Page {
 		row(healthyStatus("dev"), "dev"), row(healthyStatus("search-stage"), "staging"), row(healthyStatus("shop-eu"), "prod"),
 		row(upgradingStatus("shop-stage"), "staging"), row(healthyStatus("shop-us"), "prod"),
 	}
-	calm[4].KubernetesSupport, calm[4].KubernetesSupportEnds = plan.SupportEnding, "2027-02-28"
+	calm[4].KubernetesSupport, calm[4].KubernetesSupportEnds = outdated.SupportEnding, "2027-02-28"
 	silent := ops.ListedCluster{
 		Ref: cluster.Ref{Name: "edge"}, Phase: cluster.PhaseReady, Health: ops.StateUnknown, Talos: "v1.10.4", Kubernetes: "v1.31.9",
-		Unknown: []string{"group web: no worker has answered"}, Standing: plan.Standing{TalosSupport: plan.SupportEnded},
+		Unknown: []string{"group web: no worker has answered"}, Standing: outdated.Standing{TalosSupport: outdated.SupportEnded},
 	}
 	recorded := clusterPage(healthyStatus("shop-eu"))
 	recorded.Frame, recorded.Status.Health = away, ops.StateUnknown

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -199,15 +199,15 @@ func (f Frame) health(phase cluster.Phase, health string, problems []ops.Problem
 }
 
 // support is empty for a version that is supported.
-func support(s plan.Support, ends string) badge {
+func support(s outdated.Support, ends string) badge {
 	switch {
-	case s == plan.SupportEnded:
+	case s == outdated.SupportEnded:
 		return badge{toneBad, "Unsupported"}
-	case s == plan.SupportEnding && ends != "":
+	case s == outdated.SupportEnding && ends != "":
 		return badge{toneWarn, "Support ends " + ends}
-	case s == plan.SupportEnding:
+	case s == outdated.SupportEnding:
 		return badge{toneWarn, "Support ends soon"}
-	case s == plan.SupportUnknown:
+	case s == outdated.SupportUnknown:
 		return badge{toneUnknown, "Support unknown"}
 	}
 	return badge{}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -85,15 +85,15 @@ func (v *view) node(m api.MemberStatus, roll api.NodeRoll) nodeView {
 	n := nodeView{Name: cmp.Or(m.Name, m.ID), Address: cmp.Or(m.Address, m.Private), Note: m.Note}
 	n.Badge = v.badge(cmp.Or(phaseTones[m.Phase], toneWarn), string(m.Phase))
 	switch {
-	case roll.State == plan.RolloutRunning && roll.Blocked:
+	case roll.State == upgradeplan.RolloutRunning && roll.Blocked:
 		n.Badge, n.Note = badge{toneWait, "Blocked"}, roll.Note
-	case roll.State == plan.RolloutRunning:
+	case roll.State == upgradeplan.RolloutRunning:
 		n.Badge, n.Note = badge{toneBusy, "Upgrading"}, roll.Note
-	case roll.State == plan.RolloutFailed:
+	case roll.State == upgradeplan.RolloutFailed:
 		n.Badge, n.Note = badge{toneBad, "Upgrade failed"}, roll.Note
 	default:
-		n.Note = cmp.Or(n.Note, map[plan.RolloutState]string{
-			plan.RolloutPending: "not upgraded yet", plan.RolloutDone: "upgraded", plan.RolloutSkipped: "skipped by the upgrade",
+		n.Note = cmp.Or(n.Note, map[upgradeplan.RolloutState]string{
+			upgradeplan.RolloutPending: "not upgraded yet", upgradeplan.RolloutDone: "upgraded", upgradeplan.RolloutSkipped: "skipped by the upgrade",
 		}[roll.State])
 	}
 	return n

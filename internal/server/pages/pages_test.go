@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 )
 
@@ -167,13 +168,13 @@ func TestUnknownIsNeverGreen(t *testing.T) {
 			s.Nodes[i].Phase = ops.StateUnknown
 		}
 		source := followed(false)
-		source.Fleet, source.View.Status = nil, cluster.SourceStatus{Commit: commit}
+		source.Fleet, source.View.Status = nil, gitops.SourceStatus{Commit: commit}
 		source.View.Schedule.Checked = ago(60)
 		for _, p := range []Page{
 			Fleet{Frame: frame(), Clusters: []ops.ListedCluster{row(s, "prod")}},
 			Cluster{Frame: frame(), Status: s},
-			Cluster{Frame: frame(), Status: s, Drift: &cluster.FollowedDrift{Read: ago(1), Unknown: []string{"nodes"}}},
-			Cluster{Frame: frame(), Status: s, Drift: &cluster.FollowedDrift{Read: ago(1000)}},
+			Cluster{Frame: frame(), Status: s, Drift: &gitops.FollowedDrift{Read: ago(1), Unknown: []string{"nodes"}}},
+			Cluster{Frame: frame(), Status: s, Drift: &gitops.FollowedDrift{Read: ago(1000)}},
 			Source{frame(), source},
 		} {
 			if found := green.FindString(html(t, p)); found != "" {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // Followed is a source with its waves; Fleet is nil if it has none.
@@ -45,7 +45,7 @@ type sourceView struct {
 
 // lane is a wave with those of its clusters that the rollout concerns.
 type lane struct {
-	plan.WaveSummary
+	gitops.WaveSummary
 	Badge    badge
 	Soak     string
 	Done     int
@@ -58,41 +58,41 @@ type chip struct {
 }
 
 type followedRow struct {
-	cluster.FollowedCluster
+	gitops.FollowedCluster
 	Badge badge
 	Run   string
 }
 
-var followBadges = map[cluster.FollowState]badge{
-	cluster.FollowApplied: {toneOK, "applied"}, cluster.FollowApplying: {toneBusy, "applying"}, cluster.FollowWaiting: {toneIdle, "queued"},
-	cluster.FollowHeld: {toneIdle, "held"}, cluster.FollowApproval: {toneWait, "needs approval"}, cluster.FollowRefused: {toneBad, "refused"},
-	cluster.FollowFailed: {toneBad, "failed"}, cluster.FollowInvalid: {toneBad, "invalid"}, cluster.FollowStopped: {toneWarn, "stopped"},
-	cluster.FollowMissing: {toneWarn, "file missing"}, cluster.FollowDeleted: {toneIdle, "deleted"},
+var followBadges = map[gitops.FollowState]badge{
+	gitops.FollowApplied: {toneOK, "applied"}, gitops.FollowApplying: {toneBusy, "applying"}, gitops.FollowWaiting: {toneIdle, "queued"},
+	gitops.FollowHeld: {toneIdle, "held"}, gitops.FollowApproval: {toneWait, "needs approval"}, gitops.FollowRefused: {toneBad, "refused"},
+	gitops.FollowFailed: {toneBad, "failed"}, gitops.FollowInvalid: {toneBad, "invalid"}, gitops.FollowStopped: {toneWarn, "stopped"},
+	gitops.FollowMissing: {toneWarn, "file missing"}, gitops.FollowDeleted: {toneIdle, "deleted"},
 }
 
-var waveBadges = map[plan.WaveState]badge{
-	plan.WaveIdle: {toneIdle, "idle"}, plan.WaveWaiting: {toneIdle, "queued"}, plan.WaveHeld: {toneIdle, "held"}, plan.WaveDone: {toneOK, "done"},
-	plan.WaveHalted: {toneBad, "halted"}, plan.WaveChanging: {toneBusy, "changing"}, plan.WaveSoaking: {toneBusy, "soaking"},
-	plan.WaveApproval: {toneWait, "needs approval"},
+var waveBadges = map[gitops.WaveState]badge{
+	gitops.WaveIdle: {toneIdle, "idle"}, gitops.WaveWaiting: {toneIdle, "queued"}, gitops.WaveHeld: {toneIdle, "held"}, gitops.WaveDone: {toneOK, "done"},
+	gitops.WaveHalted: {toneBad, "halted"}, gitops.WaveChanging: {toneBusy, "changing"}, gitops.WaveSoaking: {toneBusy, "soaking"},
+	gitops.WaveApproval: {toneWait, "needs approval"},
 }
 
-var stageTones = map[plan.FleetStage]tone{
-	plan.FleetHeld: toneIdle, plan.FleetSkipped: toneIdle, plan.FleetChanging: toneBusy, plan.FleetSoaking: toneBusy, plan.FleetDone: toneOK,
-	plan.FleetStuck: toneWarn, plan.FleetFailed: toneBad,
+var stageTones = map[gitops.FleetStage]tone{
+	gitops.FleetHeld: toneIdle, gitops.FleetSkipped: toneIdle, gitops.FleetChanging: toneBusy, gitops.FleetSoaking: toneBusy, gitops.FleetDone: toneOK,
+	gitops.FleetStuck: toneWarn, gitops.FleetFailed: toneBad,
 }
 
-func (f Frame) followed(state cluster.FollowState, paused bool) badge {
+func (f Frame) followed(state gitops.FollowState, paused bool) badge {
 	if paused {
 		return badge{toneWait, "Paused"}
 	}
 	return f.badge(followBadges[state].Tone, cmp.Or(followBadges[state].Text, string(state)))
 }
 
-func syncProblem(state cluster.FollowState, paused bool) string {
+func syncProblem(state gitops.FollowState, paused bool) string {
 	switch {
 	case paused:
 		return "its sync is paused"
-	case state == cluster.FollowApproval:
+	case state == gitops.FollowApproval:
 		return "a commit deletes parts of this cluster, and waits for an approval"
 	}
 	return "its sync has " + string(state)
@@ -124,7 +124,7 @@ func (s Followed) problems(v *view) (out []problem) {
 		}
 		what := syncProblem(c.State, s.View.Source.Pauses(c.Name))
 		if own[0].Kind == ops.ActionApproveDeletions {
-			what = "commit " + cluster.GitCommit{ID: c.Commit}.Short() + " deletes " + strings.Join(c.Removes, ", ") + ", and waits for an approval"
+			what = "commit " + gitops.GitCommit{ID: c.Commit}.Short() + " deletes " + strings.Join(c.Removes, ", ") + ", and waits for an approval"
 		}
 		add(c.Name, ClusterPath(c.Name), ops.Problem{What: what, Actions: own})
 	}
@@ -145,7 +145,7 @@ func (s Followed) summary(v *view) sourceView {
 		out.Badge = badge{toneBad, "Halted"}
 	case out.Trouble != "" || status.Commit.ID == "" || overdue(s.View.Schedule, v):
 		out.Badge = badge{toneUnknown, "Unknown"}
-	case s.Fleet != nil && slices.ContainsFunc(s.Fleet.Waves, func(w plan.WaveSummary) bool { return w.State == plan.WaveApproval }):
+	case s.Fleet != nil && slices.ContainsFunc(s.Fleet.Waves, func(w gitops.WaveSummary) bool { return w.State == gitops.WaveApproval }):
 		out.Badge = badge{toneWait, "Needs approval"}
 	case !status.Fleet.Since.IsZero():
 		out.Badge = badge{toneBusy, "Rolling out"}
@@ -205,7 +205,7 @@ func (p Source) view() *view {
 	return v
 }
 
-func (v *view) lane(w plan.WaveSummary, clusters []ops.FleetCluster) lane {
+func (v *view) lane(w gitops.WaveSummary, clusters []ops.FleetCluster) lane {
 	l := lane{WaveSummary: w, Badge: v.badge(waveBadges[w.State].Tone, cmp.Or(waveBadges[w.State].Text, string(w.State)))}
 	if w.SoakLeft > 0 {
 		l.Soak = ops.SoakLeftText(w.SoakLeft)
@@ -216,14 +216,14 @@ func (v *view) lane(w plan.WaveSummary, clusters []ops.FleetCluster) lane {
 		}
 		one := chip{Name: c.Name, Badge: v.badge(stageTones[c.Stage], string(c.Stage))}
 		switch {
-		case c.Unhealthy() || c.Stage == plan.FleetStuck || c.Stage == plan.FleetFailed:
+		case c.Unhealthy() || c.Stage == gitops.FleetStuck || c.Stage == gitops.FleetFailed:
 			if one.Note = c.Detail; one.Badge.Tone != toneBad {
 				one.Badge.Tone = toneWarn
 			}
-		case c.Stage == plan.FleetSoaking:
+		case c.Stage == gitops.FleetSoaking:
 			one.Note = ops.SoakLeftText(c.SoakLeft)
 		}
-		if l.Clusters = append(l.Clusters, one); c.Stage == plan.FleetDone {
+		if l.Clusters = append(l.Clusters, one); c.Stage == gitops.FleetDone {
 			l.Done++
 		}
 	}

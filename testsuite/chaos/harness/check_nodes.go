@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
@@ -38,7 +38,7 @@ func (h *Harness) Kube(ctx context.Context) (kubernetes.Interface, error) {
 	if err := st.Close(); err != nil {
 		return nil, err
 	}
-	kubeconfig, err := talos.Kubeconfig(talos.Access{Bundle: bundle, Cluster: rec.Ref.Name, TTL: time.Hour, Now: time.Now()}, rec.Endpoint)
+	kubeconfig, err := pki.Kubeconfig(pki.Access{Bundle: bundle, Cluster: rec.Ref.Name, TTL: time.Hour, Now: time.Now()}, rec.Endpoint)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	rolls "github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
@@ -157,7 +157,7 @@ func applyAll(t *testing.T, h *harness.Harness) api.ApplyResult {
 // applySpec takes the cluster to its spec, with the consent of the input.
 func applySpec(t *testing.T, h *harness.Harness, in api.ApplyInput) api.ApplyResult {
 	t.Helper()
-	in.Cluster, in.Strategy = h.Spec, rolls.UpgradeStrategy{Stable: cluster.Duration(time.Millisecond), MaxUnavailable: "2"}
+	in.Cluster, in.Strategy = h.Spec, upgradeplan.UpgradeStrategy{Stable: cluster.Duration(time.Millisecond), MaxUnavailable: "2"}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*harness.WorkflowTimeout) // four stages, then the settings and the control planes
 	defer cancel()
 	run, err := h.Temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: cluster.LifecycleID(harness.Cluster), TaskQueue: api.TaskQueue},

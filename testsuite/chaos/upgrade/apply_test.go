@@ -18,6 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	rolls "github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
 	"github.com/ichor-project/ichor/testsuite/promise"
@@ -74,7 +75,7 @@ func (s *upgrading) wantSpec(t *testing.T, st *faultSchedule, was cluster.Spec, 
 	want := s.Spec.Spec
 	in := api.ApplyInput{
 		Cluster: s.Spec, Removals: api.Removals{Shrink: true, Prune: true},
-		Strategy: rolls.UpgradeStrategy{
+		Strategy: upgradeplan.UpgradeStrategy{
 			Stable: cluster.Duration(time.Millisecond), MaxUnavailable: fmt.Sprint(1 + dice.IntN(2)), DrainTimeout: cluster.Duration(time.Minute),
 		},
 	}

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	rolls "github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -190,7 +190,7 @@ func (s *upgrading) done(ctx context.Context, st *faultSchedule, status api.Upgr
 		return nil
 	}
 	for _, n := range status.Nodes {
-		if n.State != rolls.RolloutDone {
+		if n.State != upgradeplan.RolloutDone {
 			continue
 		}
 		_, there, err := s.server(ctx, n.Name)

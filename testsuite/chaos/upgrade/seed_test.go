@@ -15,7 +15,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	rolls "github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/chaos/temporalproxy"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
@@ -194,7 +194,7 @@ func (s *upgrading) chooseTarget(ctx context.Context, t *testing.T, st *faultSch
 	t.Helper()
 	in := api.UpgradeInput{
 		Cluster:  harness.Cluster,
-		Strategy: rolls.UpgradeStrategy{Stable: cluster.Duration(time.Millisecond), MaxUnavailable: fmt.Sprint(1 + dice.IntN(2))},
+		Strategy: upgradeplan.UpgradeStrategy{Stable: cluster.Duration(time.Millisecond), MaxUnavailable: fmt.Sprint(1 + dice.IntN(2))},
 	}
 	spec := &s.Spec.Spec // which stays what the cluster is to be
 	if st.seed%kubernetesEvery == 0 && s.kubernetes+1 < len(kubernetesSteps) {

@@ -9,7 +9,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Etcd is the name of the component; package plan has those of Kubernetes.
@@ -44,7 +45,7 @@ var fateOf = map[cluster.Failure]Fate{cluster.ExitsAtStart: ExitsAtStart, cluste
 // that the real programs refuse, and by faults.
 func Fates(cfg config.Provider, text []byte, version string, faults ...Exit) map[string]Fate {
 	out := map[string]Fate{}
-	for _, r := range talos.RefusalsOf(cfg, cluster.RunsWith{Talos: version}) {
+	for _, r := range machineconfig.RefusalsOf(cfg, cluster.RunsWith{Talos: version}) {
 		out[r.Component] = max(out[r.Component], fateOf[r.When])
 	}
 	for _, f := range faults {
@@ -65,11 +66,11 @@ func before(version, first string) bool { return first != "" && plan.Newer(first
 func tagOf(cfg config.Provider, component string) string {
 	var program interface{ Image() string }
 	switch component {
-	case plan.ComponentAPIServer:
+	case upgradeplan.ComponentAPIServer:
 		program = cfg.K8sAPIServerConfig()
-	case plan.ComponentControllerManager:
+	case upgradeplan.ComponentControllerManager:
 		program = cfg.K8sControllerManagerConfig()
-	case plan.ComponentScheduler:
+	case upgradeplan.ComponentScheduler:
 		program = cfg.K8sSchedulerConfig()
 	default:
 		program = cfg.K8sKubeletConfig()

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 )
@@ -261,7 +261,7 @@ func (svc *kubernetesService) reconcileKubelet(config *nodeConfig) {
 		return
 	}
 
-	if faults.KubeletHangs || faults.Isolated || svc.fate(config, plan.ComponentKubelet) != components.Runs {
+	if faults.KubeletHangs || faults.Isolated || svc.fate(config, upgradeplan.ComponentKubelet) != components.Runs {
 		svc.silenceKubelet()
 
 		return

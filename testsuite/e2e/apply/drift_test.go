@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -74,7 +74,7 @@ func TestDrift(t *testing.T) {
 
 	// What people delete in Kubernetes stays deleted until they want it back.
 	r := s.Ichor(e2e.OK, []string{"ConfigMap default/kept", "--reapply"}, "status", name, "--drift")
-	if strings.Count(r.Stdout, string(plan.RemedyApply)) != 1 {
+	if strings.Count(r.Stdout, string(driftplan.RemedyApply)) != 1 {
 		t.Errorf("there is more: %s", r)
 	}
 	s.Ichor(e2e.OK, []string{"corrected: manifests"}, "apply", "-f", file, "--restore")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -26,7 +26,7 @@ func TestRestoreRefusedWhileEtcdWorks(t *testing.T) {
 	// An upgrade stores a snapshot before it asks for the control plane.
 	s.BeginUpgrade(name, api.UpgradeInput{
 		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos},
-		Strategy:      plan.UpgradeStrategy{Stable: e2e.Briefly, Approve: plan.ApproveNode, SingleControlPlane: true},
+		Strategy:      upgradeplan.UpgradeStrategy{Stable: e2e.Briefly, Approve: upgradeplan.ApproveNode, SingleControlPlane: true},
 	})
 	s.UntilAsked(name, cluster.ControlPlaneGroup)
 	s.Ichor(e2e.OK, nil, "cancel", name)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -35,7 +35,7 @@ func TestRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.Upgrade(name, api.UpgradeInput{
-		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly},
+		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: upgradeplan.UpgradeStrategy{Stable: e2e.Briefly},
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/browser"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -21,7 +22,7 @@ import (
 func (w *world) lateApproval() {
 	w.BeginUpgrade(shop, api.UpgradeInput{
 		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos},
-		Strategy:      plan.UpgradeStrategy{SingleControlPlane: true, Stable: e2e.Briefly, Approve: plan.ApproveNode},
+		Strategy:      upgradeplan.UpgradeStrategy{SingleControlPlane: true, Stable: e2e.Briefly, Approve: upgradeplan.ApproveNode},
 	})
 	w.spec.Spec.Talos.Version = e2e.NewTalos
 	controlPlane := w.NodesOf(shop, cluster.ControlPlaneGroup)[0]
@@ -84,7 +85,7 @@ func (w *world) commit(more map[string]string) string {
 	maps.Copy(files, more)
 	id, err := w.git.Push(w.T.Context(), files)
 	w.must(err)
-	return cluster.GitCommit{ID: id}.Short()
+	return gitops.GitCommit{ID: id}.Short()
 }
 
 // filesOf returns a spec and its manifests as files of the repository.
@@ -118,11 +119,11 @@ func (w *world) groups() (names []string) {
 func (w *world) untilApplied(commit string) {
 	w.T.Helper()
 	w.Until("the source has applied "+commit, func() bool {
-		var shown struct{ Status cluster.SourceStatus }
+		var shown struct{ Status gitops.SourceStatus }
 		w.must(json.Unmarshal([]byte(w.Ichor(e2e.OK, nil, "source", "show", "fleet", "-o", "json").Stdout), &shown))
 		all := shown.Status.Clusters
-		return slices.ContainsFunc(all, func(c cluster.FollowedCluster) bool { return strings.HasPrefix(c.Commit, commit) }) &&
-			!slices.ContainsFunc(all, func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplied })
+		return slices.ContainsFunc(all, func(c gitops.FollowedCluster) bool { return strings.HasPrefix(c.Commit, commit) }) &&
+			!slices.ContainsFunc(all, func(c gitops.FollowedCluster) bool { return c.State != gitops.FollowApplied })
 	})
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 	"github.com/ichor-project/ichor/testsuite/charts"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/e2e/kinetest"
@@ -103,7 +103,7 @@ func exportKeepsTheDatastore(s *kinetest.System) {
 	s.Ichor(e2e.OK, nil, "export", kinetest.Name, "--out", exportFolder(s))
 	for _, node := range s.ControlPlanes() {
 		config := readExported(s, "nodes/"+node+".yaml")
-		k, err := talos.KineOf(secrets.NewValue(config))
+		k, err := machineconfig.KineOf(secrets.NewValue(config))
 		s.Must(err)
 		if k.Image != kinetest.Image || !strings.HasPrefix(k.Database.URL.RevealString(), s.URL+"?") || k.Database.CA == "" {
 			s.T.Errorf("the config of %s has the image %s and the database %s, or lacks its password or CA", node, k.Image, k.Database.Address())

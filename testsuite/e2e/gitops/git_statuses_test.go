@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -164,10 +165,10 @@ func (f *fleet) killed(c cluster.Cluster) {
 		f.KillWorker()
 	}
 	f.StartWorker()
-	f.follows(commit, cluster.FollowApplied, c.Metadata.Name)
-	f.wait("the source knows that the commit has its status", func(s cluster.SourceStatus) bool {
-		return slices.ContainsFunc(s.Clusters, func(c cluster.FollowedCluster) bool {
-			return c.Written.Last.Commit == commit && c.Written.Last.State == cluster.CommitSuccess
+	f.follows(commit, gitops.FollowApplied, c.Metadata.Name)
+	f.wait("the source knows that the commit has its status", func(s gitops.SourceStatus) bool {
+		return slices.ContainsFunc(s.Clusters, func(c gitops.FollowedCluster) bool {
+			return c.Written.Last.Commit == commit && c.Written.Last.State == gitops.CommitSuccess
 		})
 	})
 	f.shows(commit, "success", c.Metadata.Name)

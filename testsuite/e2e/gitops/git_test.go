@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
 	"github.com/ichor-project/ichor/testsuite/promise"
@@ -50,7 +51,7 @@ func (c *chat) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // gets waits for a message about a cluster, or about the source itself if that is empty.
-func (f *fleet) gets(clusterName string, state cluster.FollowState) {
+func (f *fleet) gets(clusterName string, state gitops.FollowState) {
 	f.T.Helper()
 	f.Until("a message that "+clusterName+" is "+string(state), func() bool {
 		f.chat.mu.Lock()
@@ -69,9 +70,9 @@ func (f *fleet) push(files map[string]string) string {
 	return id
 }
 
-func (f *fleet) found() cluster.SourceStatus {
+func (f *fleet) found() gitops.SourceStatus {
 	f.T.Helper()
-	var out struct{ Status cluster.SourceStatus }
+	var out struct{ Status gitops.SourceStatus }
 	r := f.Ichor(e2e.OK, nil, "source", "show", "fleet", "-o", "json")
 	if err := json.Unmarshal([]byte(r.Stdout), &out); err != nil {
 		f.T.Fatalf("%v: %s", err, r)
@@ -80,19 +81,19 @@ func (f *fleet) found() cluster.SourceStatus {
 }
 
 // follows waits until the source follows a commit and all clusters have a state.
-func (f *fleet) follows(commit string, state cluster.FollowState, clusters ...string) {
+func (f *fleet) follows(commit string, state gitops.FollowState, clusters ...string) {
 	f.T.Helper()
-	f.wait(strings.Join(clusters, ", ")+" "+string(state)+" at "+commit, func(s cluster.SourceStatus) bool {
+	f.wait(strings.Join(clusters, ", ")+" "+string(state)+" at "+commit, func(s gitops.SourceStatus) bool {
 		return s.Commit.ID == commit && !slices.ContainsFunc(clusters, func(name string) bool {
-			return !slices.ContainsFunc(s.Clusters, func(c cluster.FollowedCluster) bool { return c.Name == name && c.State == state })
+			return !slices.ContainsFunc(s.Clusters, func(c gitops.FollowedCluster) bool { return c.Name == name && c.State == state })
 		})
 	})
 }
 
 // wait waits until the status of the source is right.
-func (f *fleet) wait(what string, ok func(cluster.SourceStatus) bool) {
+func (f *fleet) wait(what string, ok func(gitops.SourceStatus) bool) {
 	f.T.Helper()
-	var s cluster.SourceStatus
+	var s gitops.SourceStatus
 	defer func() {
 		if f.T.Failed() {
 			f.T.Logf("the status is %+v", s)
@@ -177,11 +178,11 @@ func TestGit(t *testing.T) {
 		"--status-token", "env:FLEET_STATUS_TOKEN", "--status-api", api.URL+"/api/v3", "--allow-url", strings.Join(mirrors, ","))
 
 	// The worker is killed while the clusters are created.
-	f.follows(first, cluster.FollowApplying, all...)
+	f.follows(first, gitops.FollowApplying, all...)
 	f.KillWorker()
 	f.ClearFaults()
 	f.StartWorker()
-	f.follows(first, cluster.FollowApplied, all...)
+	f.follows(first, gitops.FollowApplied, all...)
 	f.shows(first, "success", all...)
 	machines := len(s.Account().Machines())
 	if machines != 3 {
@@ -218,10 +219,10 @@ func (f *fleet) badFile(specs map[string]cluster.Cluster) {
 	files := specFiles(f.T, good)
 	files["clusters/two.yaml"] = "apiVersion: ichor.dev/v1alpha1\nkind: Cluster\nmetadata: {name: two}\nspec:\n  talos: {version: old}\n"
 	commit := f.push(files)
-	f.follows(commit, cluster.FollowApplied, "one")
-	f.follows(commit, cluster.FollowInvalid, "two")
+	f.follows(commit, gitops.FollowApplied, "one")
+	f.follows(commit, gitops.FollowInvalid, "two")
 	f.Ichor(e2e.OK, []string{"spec.talos.version (line 5)"}, "source", "show", "fleet")
-	f.gets("two", cluster.FollowInvalid)
+	f.gets("two", gitops.FollowInvalid)
 	f.showsAll(commit, map[string]string{"ichor/one": "success", "ichor/two": "failure"})
 	f.Ichor(e2e.OK, []string{"nothing was changed"}, "provision", "-f", f.Write(good))
 	f.shows(f.push(specFiles(f.T, specs["two"])), "success", "two")
@@ -235,13 +236,13 @@ func (f *fleet) rewritten(first string, all []string) {
 		f.T.Fatal(err)
 	}
 	head := f.push(nil)
-	f.wait("the new history is refused", func(s cluster.SourceStatus) bool { return s.Rewritten && s.Head == head })
+	f.wait("the new history is refused", func(s gitops.SourceStatus) bool { return s.Rewritten && s.Head == head })
 	if s := f.found(); s.Commit.ID != last {
 		f.T.Errorf("followed %s, want %s still", s.Commit.ID, last)
 	}
 	f.Ichor(e2e.OK, []string{"was rewritten", "ichor source resume fleet --commit " + head}, "source", "show", "fleet")
 	f.Ichor(e2e.OK, nil, "source", "resume", "fleet", "--commit", head)
-	f.follows(head, cluster.FollowApplied, all...)
+	f.follows(head, gitops.FollowApplied, all...)
 	f.shows(head, "success", "one")
 }
 
@@ -250,7 +251,7 @@ func (f *fleet) rewritten(first string, all []string) {
 func (f *fleet) gitAway(specs map[string]cluster.Cluster) {
 	f.T.Helper()
 	f.git.Away(true)
-	f.wait("the source is away", func(s cluster.SourceStatus) bool { return s.Unreachable != "" })
+	f.wait("the source is away", func(s gitops.SourceStatus) bool { return s.Unreachable != "" })
 	f.Ichor(e2e.OK, []string{"problem:", "503"}, "source", "show", "fleet")
 	for _, more := range []int{3, 4} {
 		c := e2e.Copied(specs["two"])
@@ -272,7 +273,7 @@ func (f *fleet) gitAway(specs map[string]cluster.Cluster) {
 		}
 	}
 	f.git.Away(false)
-	f.follows(last, cluster.FollowApplied, "one", "two")
+	f.follows(last, gitops.FollowApplied, "one", "two")
 	f.shows(last, "success", "two")
 	for _, c := range f.found().Clusters {
 		if c.Name == "two" && c.Commit != last {
@@ -299,7 +300,7 @@ func (f *fleet) killedInFetch(c cluster.Cluster) {
 	f.KillWorker()
 	last := push(6)
 	f.StartWorker()
-	f.follows(last, cluster.FollowApplied, "one", "two")
+	f.follows(last, gitops.FollowApplied, "one", "two")
 	f.shows(last, "success", "two")
 	f.showsAll(unread, map[string]string{})
 }

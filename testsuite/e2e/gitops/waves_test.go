@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
@@ -42,10 +42,10 @@ type waves struct {
 
 // wavesShown is the JSON of ichor fleet show.
 type wavesShown struct {
-	Commit cluster.GitCommit
+	Commit gitops.GitCommit
 	Since  time.Time
-	Halt   cluster.Halt
-	Waves  []plan.WaveSummary
+	Halt   gitops.Halt
+	Waves  []gitops.WaveSummary
 }
 
 // TestWaves stops a bad commit at the canary by a real Prometheus, reverts it, and rolls a good one out. It waits five minutes for the halt.
@@ -77,7 +77,7 @@ func TestWaves(t *testing.T) {
 	first := w.push(files)
 	s.Ichor(e2e.OK, nil, "source", "add", "fleet", "--repository", git.URL, "--folder", "clusters", "--waves", "waves.yaml", "--every", "5s",
 		"--login", "env:FLEET_TOKEN", "--allow", strings.Join(allowed, ","), "--allow-url", w.gate.URL+"/")
-	w.follows(first, cluster.FollowApplied, "test", "prod")
+	w.follows(first, gitops.FollowApplied, "test", "prod")
 	w.apis["test"], w.apis["prod"] = s.Kube("test"), s.Kube("prod")
 
 	stack.Step(t, "halt", func(t *testing.T) { w.on(t).halt() })
@@ -145,7 +145,7 @@ func (w *waves) reaches(commit, what string, ok func(wavesShown) bool) (shown wa
 // halt has a long soak, so that the canary cannot end it before Prometheus has seen its errors.
 func (w *waves) halt() {
 	bad := w.push(w.edition("bad", "1h"))
-	w.reaches(bad, "the canary soaks", func(s wavesShown) bool { return s.Waves[0].State == plan.WaveSoaking })
+	w.reaches(bad, "the canary soaks", func(s wavesShown) bool { return s.Waves[0].State == gitops.WaveSoaking })
 	w.wantEditions("bad", "old")
 	w.errors(0.5)
 	w.reaches(bad, "the source halts", func(s wavesShown) bool { return s.Halt.Active() })
@@ -168,7 +168,7 @@ func (w *waves) halt() {
 func (w *waves) revert() {
 	_, before := w.shop("prod")
 	revert := w.push(w.edition("old", "3s"))
-	w.follows(revert, cluster.FollowApplied, "test", "prod")
+	w.follows(revert, gitops.FollowApplied, "test", "prod")
 	w.wantEditions("old", "old")
 	w.errors(0)
 	w.reaches(revert, "the halt and the rollout end", func(s wavesShown) bool { return !s.Halt.Active() && s.Since.IsZero() })
@@ -179,7 +179,7 @@ func (w *waves) revert() {
 
 func (w *waves) rollOut() {
 	good := w.push(w.edition("good", "3s"))
-	shown := w.reaches(good, "the last wave waits for its approval", func(s wavesShown) bool { return s.Waves[1].State == plan.WaveApproval })
+	shown := w.reaches(good, "the last wave waits for its approval", func(s wavesShown) bool { return s.Waves[1].State == gitops.WaveApproval })
 	w.Ichor(e2e.OK, []string{"Source fleet is halted"}, "fleet", "pause", "fleet", "--reason", "lunch")
 	w.Ichor(e2e.OK, []string{"spec.manifests[shop]", "Approved: wave rest"}, "fleet", "approve", "fleet", "rest", "--digest", shown.Waves[1].Digest)
 	w.wantEditions("good", "old")

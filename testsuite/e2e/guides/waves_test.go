@@ -8,9 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
 )
@@ -50,8 +49,8 @@ func TestWaves(t *testing.T) {
 	}
 	s.Ichor(e2e.OK, nil, "source", "add", "fleet", "--repository", git.URL, "--folder", "clusters", "--every", "3s", "--allow", "env:CLOUDSCALE_API_TOKEN")
 	s.Until("the clusters are created", func() bool {
-		clusters := shown[struct{ Status cluster.SourceStatus }](s, "source").Status.Clusters
-		return len(slices.DeleteFunc(clusters, func(c cluster.FollowedCluster) bool { return c.State != cluster.FollowApplied })) == len(environments)
+		clusters := shown[struct{ Status gitops.SourceStatus }](s, "source").Status.Clusters
+		return len(slices.DeleteFunc(clusters, func(c gitops.FollowedCluster) bool { return c.State != gitops.FollowApplied })) == len(environments)
 	})
 
 	r := reader(s, filepath.Join(dir, "work"))
@@ -63,7 +62,7 @@ func TestWaves(t *testing.T) {
 		`git commit -qam "Upgrade Talos" && git push -q`: func() {
 			s.Until("the canary soaks", func() bool {
 				return slices.ContainsFunc(shown[ops.FleetView](s, "fleet").Clusters, func(c ops.FleetCluster) bool {
-					return c.Stage == plan.FleetSoaking && c.Check == cluster.CheckHolds
+					return c.Stage == gitops.FleetSoaking && c.Check == gitops.CheckHolds
 				})
 			})
 		},

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -61,7 +61,7 @@ func replacePlane(s *e2e.System) {
 // refused, because its former etcd cannot read the data of the upgraded members.
 func rollBack(s *e2e.System) {
 	_, err := s.Upgrade(repaired, api.UpgradeInput{
-		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly},
+		UpgradeChange: wire.UpgradeChange{TalosVersion: e2e.NewTalos}, Strategy: upgradeplan.UpgradeStrategy{Stable: e2e.Briefly},
 	})
 	if err != nil {
 		s.T.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
@@ -31,7 +31,7 @@ func TestUpgrade(t *testing.T) {
 		UpgradeChange: wire.UpgradeChange{
 			TalosVersion: e2e.NewTalos, KubernetesVersion: e2e.NewKubernetes, Extensions: []string{"siderolabs/qemu-guest-agent"},
 		},
-		Strategy: plan.UpgradeStrategy{MaxUnavailable: "2", Stable: e2e.Briefly},
+		Strategy: upgradeplan.UpgradeStrategy{MaxUnavailable: "2", Stable: e2e.Briefly},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"
@@ -18,7 +18,7 @@ import (
 )
 
 // stateOf is the state of a node in an upgrade.
-func stateOf(st api.UpgradeStatus, node string) plan.RolloutState {
+func stateOf(st api.UpgradeStatus, node string) upgradeplan.RolloutState {
 	for _, n := range st.Nodes {
 		if n.Name == node {
 			return n.State
@@ -62,8 +62,8 @@ func change(n int) wire.UpgradeChange {
 }
 
 // careful is a strategy with no waits other than those for nodes.
-func careful() plan.UpgradeStrategy {
-	return plan.UpgradeStrategy{SingleControlPlane: true, Stable: e2e.Briefly}
+func careful() upgradeplan.UpgradeStrategy {
+	return upgradeplan.UpgradeStrategy{SingleControlPlane: true, Stable: e2e.Briefly}
 }
 
 // TestUpgradeFaults has faults refuse or block upgrades, one after another, on one cluster.
@@ -86,7 +86,7 @@ func TestUpgradeFaults(t *testing.T) {
 func (u *upgrades) lostReboot() {
 	before := u.AllBoots(upgraded)
 	in := api.UpgradeInput{UpgradeChange: change(0), Strategy: careful()}
-	in.Strategy.Approve, in.Strategy.DrainTimeout = plan.ApproveNode, cluster.Duration(15*time.Second)
+	in.Strategy.Approve, in.Strategy.DrainTimeout = upgradeplan.ApproveNode, cluster.Duration(15*time.Second)
 	u.Workload(upgraded, "held", 2)
 	run := u.BeginUpgrade(upgraded, in)
 
@@ -141,7 +141,7 @@ func (u *upgrades) installerFails() {
 		{[]string{"exit code 7 (installation)", "Unsafe"}, map[string]any{"imagePullFails": true}},
 	} {
 		st := u.UntilBlocked(upgraded, append(next.texts, u.workers[0])...)
-		if got := stateOf(st, u.workers[1]); got != plan.RolloutPending {
+		if got := stateOf(st, u.workers[1]); got != upgradeplan.RolloutPending {
 			promise.Budget.Errorf(u.T, "%s is %s although the installer of the node before failed", u.workers[1], got)
 		}
 		u.WantReleased(upgraded)
@@ -184,7 +184,7 @@ func (u *upgrades) latePods() {
 	before := u.AllBoots(upgraded)
 	breakNode(u.System, upgraded, u.cp, map[string]any{"installHangs": true})
 	in := api.UpgradeInput{UpgradeChange: change(1), Strategy: careful()}
-	in.Strategy.Approve = plan.ApproveStage
+	in.Strategy.Approve = upgradeplan.ApproveStage
 	run := u.BeginUpgrade(upgraded, in)
 	u.UntilAsked(upgraded, "extensions")
 	u.Workload(upgraded, "stays", 2)

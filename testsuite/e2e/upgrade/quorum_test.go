@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/talos"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
 	"github.com/ichor-project/ichor/testsuite/e2e"
@@ -36,7 +36,7 @@ func TestUpgradeOldPath(t *testing.T) {
 	spec.Spec.ControlPlane.Replicas = 3
 	s.Ichor(e2e.OK, nil, "provision", "-f", s.Write(spec))
 	age(s)
-	in := api.UpgradeInput{Strategy: plan.UpgradeStrategy{Stable: e2e.Briefly}}
+	in := api.UpgradeInput{Strategy: upgradeplan.UpgradeStrategy{Stable: e2e.Briefly}}
 	stack.Step(t, "alarm of etcd", func(t *testing.T) { alarmBefore(s.On(t), in) })
 	stack.Step(t, "one call for each node", func(t *testing.T) { upgradeWhole(s.On(t), in) })
 	stack.Step(t, "two-member etcd", func(t *testing.T) { twoMembers(s.On(t)) })

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 )
 
@@ -70,11 +70,11 @@ func (w *World) judge(m *machine) {
 		if booted[components.Etcd] != components.Runs {
 			fates[components.Etcd] = components.ExitsAtStart
 		}
-		if booted[plan.ComponentKubelet] != components.Runs && fates[plan.ComponentKubelet] != components.Runs { // it has started no static pod
-			fates[plan.ComponentAPIServer] = components.ExitsAtStart
+		if booted[upgradeplan.ComponentKubelet] != components.Runs && fates[upgradeplan.ComponentKubelet] != components.Runs { // it has started no static pod
+			fates[upgradeplan.ComponentAPIServer] = components.ExitsAtStart
 		}
 	}
-	if fates[plan.ComponentKubelet] != components.Runs && !m.exits(plan.ComponentKubelet) {
+	if fates[upgradeplan.ComponentKubelet] != components.Runs && !m.exits(upgradeplan.ComponentKubelet) {
 		m.kubeletExited = time.Now()
 		w.after(nodeGrace, func() {})
 	}
@@ -114,7 +114,7 @@ func (m *machine) state(component string) (down, exited bool) {
 
 // exited returns the components of a node that are down.
 func (m *machine) exited() (out []string) {
-	all := plan.Components(m.Role)
+	all := upgradeplan.Components(m.Role)
 	if m.controlPlane() {
 		all = append(all, components.Etcd)
 	}
@@ -140,7 +140,7 @@ func (w *World) runElections(m *machine, servers []*machine) {
 // campaign starts and stops the components of a node that elect a leader. c is nil for none.
 func (w *World) campaign(m *machine, c *config) {
 	m.campaigning, m.campaignsIn = c, m.cluster()
-	for _, name := range []string{plan.ComponentControllerManager, plan.ComponentScheduler} {
+	for _, name := range []string{upgradeplan.ComponentControllerManager, upgradeplan.ComponentScheduler} {
 		var next campaign
 		if c != nil && !m.exits(name) {
 			if e, elects := c.elections[name]; elects {

@@ -15,8 +15,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // config is what a node reads from a machine config. It never changes.
@@ -46,7 +48,7 @@ type config struct {
 	bootstrapToken string
 	machineToken   string
 	// kine is nil unless the API server stores its objects in a database.
-	kine    *talos.Kine
+	kine    *machineconfig.Kine
 	kinePod cluster.SystemPod
 }
 
@@ -69,17 +71,17 @@ func (c *configs) parse(text secrets.Value) (*config, error) {
 			return nil, err
 		}
 		for name, image := range map[string]string{
-			plan.ComponentKubelet: out.images.Kubelet, plan.ComponentAPIServer: out.images.APIServer,
-			plan.ComponentControllerManager: out.images.ControllerManager, plan.ComponentScheduler: out.images.Scheduler,
+			upgradeplan.ComponentKubelet: out.images.Kubelet, upgradeplan.ComponentAPIServer: out.images.APIServer,
+			upgradeplan.ComponentControllerManager: out.images.ControllerManager, upgradeplan.ComponentScheduler: out.images.Scheduler,
 		} {
 			if image != "" {
 				out.versions[name] = cluster.ImageTag(image)
 			}
 		}
 		if strings.Contains(out.text, "egress-selector-config-file") {
-			if k, err := talos.KineOf(text); err == nil {
+			if k, err := machineconfig.KineOf(text); err == nil {
 				out.kine = &k
-				out.kinePod, _ = talos.KinePod(text) // it has one
+				out.kinePod, _ = machineconfig.KinePod(text) // it has one
 			}
 		}
 		out.elections = talos.Elections(cfg)
@@ -132,7 +134,7 @@ func (c *config) readMachine(cfg coreconfig.Provider) error {
 func (c *config) staticPods() map[string]map[string]string {
 	out := map[string]map[string]string{}
 	for name := range c.versions {
-		if name != plan.ComponentKubelet {
+		if name != upgradeplan.ComponentKubelet {
 			out[name] = map[string]string{"talos.dev/config-version": c.digest}
 		}
 	}

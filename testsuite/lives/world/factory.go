@@ -9,11 +9,13 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Factory returns the product's client of the Image Factory of testsuite/devcloud. Its requests are calls of a function.
-func (w *World) Factory() talos.Factory {
-	return talos.Factory{URL: "https://factory.invalid", HTTP: &http.Client{Transport: inProcess{w.factory}}}
+func (w *World) Factory() imagefactory.Factory {
+	return imagefactory.Factory{URL: "https://factory.invalid", HTTP: &http.Client{Transport: inProcess{w.factory}}}
 }
 
 type inProcess struct{ http.Handler }
@@ -30,7 +32,7 @@ func (h inProcess) RoundTrip(req *http.Request) (*http.Response, error) {
 func (w *World) Inspector() activities.Inspector { return inspector{w.Factory(), machineAPI{w}} }
 
 type inspector struct {
-	talos.Factory
+	imagefactory.Factory
 	nodes machineAPI
 }
 
@@ -44,9 +46,9 @@ func (i inspector) Node(ctx context.Context, bundle secrets.Value, address strin
 }
 
 func (inspector) Refusals(config secrets.Value, on cluster.RunsWith) ([]cluster.RefusedSetting, error) {
-	return talos.Refusals(config, on)
+	return machineconfig.Refusals(config, on)
 }
 
 func (inspector) PatchWithout(patch []byte, settings []cluster.RefusedSetting) ([]byte, error) {
-	return talos.PatchWithout(patch, settings)
+	return machineconfig.PatchWithout(patch, settings)
 }

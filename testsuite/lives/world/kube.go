@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -98,7 +99,7 @@ func (k kubeAPI) Ready(ctx context.Context) error {
 	return k.read(ctx, func(*kubeState) error { return nil })
 }
 
-func (k kubeAPI) Gate(ctx context.Context, g plan.Gate) error {
+func (k kubeAPI) Gate(ctx context.Context, g upgradeplan.Gate) error {
 	return k.read(ctx, func(*kubeState) error {
 		if k.w.faults[GatesFail] {
 			return fault.New(fault.NotYet, "evaluate gate "+g.Name, "it does not hold")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // nodeGrace is for how long a Node object keeps the status of a kubelet that has stopped (the default of node-monitor-grace-period).
@@ -58,7 +59,7 @@ func (s *kubeState) setToken(token string, exists bool) {
 // apiServers returns the control planes of a cluster whose API server works.
 func (w *World) apiServers(of cluster.Ref) (out []*machine) {
 	for _, m := range w.planes {
-		if m.cluster() == of && m.services != nil && m.serves() && !m.exits(plan.ComponentAPIServer) && w.hasStorage(m) {
+		if m.cluster() == of && m.services != nil && m.serves() && !m.exits(upgradeplan.ComponentAPIServer) && w.hasStorage(m) {
 			out = append(out, m)
 		}
 	}
@@ -95,8 +96,8 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 	switch {
 	case m.isCutOff(), m.services != nil && (m.services.held || m.isStalled(n)):
 	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
-	case m.exits(plan.ComponentKubelet) && time.Since(m.kubeletExited) < nodeGrace:
-	case m.services != nil && !m.exits(plan.ComponentKubelet) && (!m.controlPlane() || m.etcd != nil):
+	case m.exits(upgradeplan.ComponentKubelet) && time.Since(m.kubeletExited) < nodeGrace:
+	case m.services != nil && !m.exits(upgradeplan.ComponentKubelet) && (!m.controlPlane() || m.etcd != nil):
 		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {
 			m.kubeletCA = servers[0].services.kubeCAs[0]
 		}
@@ -104,7 +105,7 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 			n = w.register(state, m)
 		}
 		n.report(m)
-		state.writtenBy(m.services.versions[plan.ComponentAPIServer])
+		state.writtenBy(m.services.versions[upgradeplan.ComponentAPIServer])
 	case !n.isOf(m) || time.Since(m.halted) < nodeGrace:
 	case m.gone && m.box == nil:
 		delete(state.nodes, m.Name)
@@ -136,7 +137,7 @@ func (n *nodeObject) isOf(m *machine) bool {
 
 func (w *World) register(state *kubeState, m *machine) *nodeObject {
 	if m.boots == 1 && m.services == m.first {
-		w.notDown(m, "the API server of the cluster", state.newest, m.services.versions[plan.ComponentAPIServer])
+		w.notDown(m, "the API server of the cluster", state.newest, m.services.versions[upgradeplan.ComponentAPIServer])
 	}
 	n := &nodeObject{KubeNode: cluster.KubeNode{Name: m.Name, ProviderID: m.ProviderID, Taints: m.services.settings.Taints, Joining: true}}
 	for _, f := range flavors {
@@ -167,7 +168,7 @@ func (n *nodeObject) report(m *machine) {
 		former = n.config.settings.Labels
 	}
 	n.label(former, m.services.settings.Labels)
-	n.config, n.started, n.BootID, n.Version = m.services, time.Now(), m.bootID(), m.services.versions[plan.ComponentKubelet]
+	n.config, n.started, n.BootID, n.Version = m.services, time.Now(), m.bootID(), m.services.versions[upgradeplan.ComponentKubelet]
 }
 
 func (n *nodeObject) label(off, on []cluster.Tag) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Times of a node.
@@ -96,7 +96,7 @@ func (m *machine) up() bool             { return !m.since.IsZero() }
 func (m *machine) bootID() string       { return m.Ref.ID + "-boot-" + strconv.Itoa(m.boots) }
 
 func (m *machine) healthy() bool {
-	return m.services != nil && !m.services.broken && !m.brokenKubelet && !m.exits(plan.ComponentKubelet)
+	return m.services != nil && !m.services.broken && !m.brokenKubelet && !m.exits(upgradeplan.ComponentKubelet)
 }
 
 func (m *machine) of(o cloud.Owner) bool {

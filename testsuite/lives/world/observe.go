@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Machine is the state of a machine that the cloud has.
@@ -54,7 +54,7 @@ func (w *World) Machines() []Machine {
 		seen := Machine{
 			ID: m.Ref.ID, CloudID: m.Ref.Cloud, Name: m.Name, Group: m.Ref.Owner.Group, Flavor: m.Flavor, Zone: m.Zone, Cluster: m.cluster(),
 			ControlPlane: m.controlPlane(), EtcdMember: m.etcd != nil && m.etcd.has(m), Alive: m.up(), Public: m.Public, Private: m.Private,
-			Talos: m.system.version, Kubelet: m.active.versions[plan.ComponentKubelet], APIServer: m.active.versions[plan.ComponentAPIServer],
+			Talos: m.system.version, Kubelet: m.active.versions[upgradeplan.ComponentKubelet], APIServer: m.active.versions[upgradeplan.ComponentAPIServer],
 			Config: m.active.text, NextConfig: m.saved.text, BootConfig: m.booted.text, Boots: m.boots, MachineToken: m.active.machineToken,
 			Exited: strings.Join(m.exited(), " "), Schematic: m.system.schematic, Image: m.ImageID, Built: m.built, Installer: m.system.installer,
 		}

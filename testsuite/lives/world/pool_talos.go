@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // boxAt returns the machine that is switched on at an address, or nil.
@@ -49,7 +50,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 			h := m.box.hardware()
 			h.Version, h.Schematic, h.BootID, h.Stage = m.system.version, m.system.schematic, m.bootID(), "running"
 			h.Volumes, h.Static = m.box.reportedVolumes(), talos.StaticAddressesOf(m.active.provider)
-			h.Failed, h.LacksVIPLink = m.box.failedVolumes(), talos.LacksVIPLink(m.active.provider, h.Links)
+			h.Failed, h.LacksVIPLink = m.box.failedVolumes(), machineconfig.LacksVIPLink(m.active.provider, h.Links)
 			if m.services == nil || m.controlPlane() && m.etcd == nil && !m.left {
 				h.Stage = "booting"
 			}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/kube"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -53,7 +53,7 @@ func (p simulatedPrometheus) answer(clusterName, query string) Answer {
 	return p[[2]string{}]
 }
 
-func (k kubeAPI) PrometheusGate(ctx context.Context, g plan.Gate, token secrets.Value) error {
+func (k kubeAPI) PrometheusGate(ctx context.Context, g upgradeplan.Gate, token secrets.Value) error {
 	if g.Prometheus.Service != "" {
 		if err := k.Ready(ctx); err != nil {
 			return err

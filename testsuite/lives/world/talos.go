@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -114,7 +114,7 @@ func (a machineAPI) Facts(ctx context.Context, bundle secrets.Value, address str
 			f.Stage, f.Unmet = "booting", []string{"services: not all are running"}
 		case m.controlPlane() && !m.serves():
 			f.Unmet = []string{"services: etcd is not healthy"}
-		case m.exits(plan.ComponentKubelet):
+		case m.exits(upgradeplan.ComponentKubelet):
 			f.Unmet = []string{"services: kubelet is not healthy"}
 		case len(down) > 0:
 			f.Unmet = []string{"staticPods: kube-system/" + down[0] + "-" + m.Name + " not ready"}

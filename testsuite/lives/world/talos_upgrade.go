@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Times of an upgrade.
@@ -115,7 +115,7 @@ func (m *machine) readsConfig() bool {
 	if !plan.Newer(m.other.version, m.system.version) {
 		return true
 	}
-	unknown, err := talos.UnknownTo(secrets.NewValue([]byte(m.saved.text)), m.system.version)
+	unknown, err := machineconfig.UnknownTo(secrets.NewValue([]byte(m.saved.text)), m.system.version)
 	return err == nil && len(unknown) == 0
 }
 

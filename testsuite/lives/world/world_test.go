@@ -15,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitsource"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -51,7 +51,7 @@ func newFixture(t *testing.T) *fixture {
 	f.rec.Spec.Cloud, f.rec.Spec.Network.CIDR = cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"}, "10.0.0.0/24"
 	f.rec.Spec.Talos.Version, f.rec.Spec.Kubernetes.Version = "v1.13.5", "v1.35.2"
 	f.rec.Spec.NodeGroups = []cluster.NodeGroup{{Name: "w"}}
-	f.rec.Pinned = must(f.Factory().Pin(ctx, f.rec.Spec.Talos, "v1.35.2", talos.Target{Platform: "openstack", Arch: "amd64", Format: "qcow2"}))
+	f.rec.Pinned = must(f.Factory().Pin(ctx, f.rec.Spec.Talos, "v1.35.2", imagefactory.Target{Platform: "openstack", Arch: "amd64", Format: "qcow2"}))
 	f.bundle = must(f.Configs().NewBundle(f.rec.Pinned.Contract))
 	must(f.Store().PutRecord(ctx, f.rec, 0))
 	f.provider, _, _ = f.Clouds().Open(ctx, f.rec.Spec.Cloud)

@@ -8,13 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/client"
+	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/testsuite"
-
-	"github.com/siderolabs/talos/pkg/machinery/client"
-	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
@@ -26,6 +25,8 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos"
+	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/talos/pki"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 
@@ -201,7 +202,7 @@ func (c *Cluster) dial(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := talos.Talosconfig(talos.Access{Bundle: bundle, Cluster: c.ref.Name, TTL: time.Hour, Now: time.Now()}, []string{c.env.Address()}, nil)
+	raw, err := pki.Talosconfig(pki.Access{Bundle: bundle, Cluster: c.ref.Name, TTL: time.Hour, Now: time.Now()}, []string{c.env.Address()}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -303,7 +304,7 @@ type images struct{}
 func (images) Pin(_ context.Context, spec cluster.Spec, _ cluster.Talos, _ string, _ cloud.Capabilities) (cluster.Pinned, error) {
 	return cluster.Pinned{
 		Contract: "v1.13", TalosVersion: spec.Talos.Version, KubernetesVersion: spec.Kubernetes.Version, Schematic: schematic,
-		Image:          talos.ImageName(schematic, spec.Talos.Version, "openstack", "amd64"),
+		Image:          imagefactory.ImageName(schematic, spec.Talos.Version, "openstack", "amd64"),
 		InstallerImage: installerOf(spec.Talos.Version),
 	}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -83,7 +84,7 @@ func (p *planes) workOn(at wire.UpgradeTarget) activities.NodeWorkInput {
 }
 
 // booted returns a node once it is ready with a version of Talos, in another boot than the given one if that is not empty.
-func (p *planes) booted(at wire.UpgradeTarget, before, version string) plan.UpgradeNode {
+func (p *planes) booted(at wire.UpgradeTarget, before, version string) upgradeplan.UpgradeNode {
 	p.t.Helper()
 	return do(p.Cluster, p.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: p.workOn(at), BootID: before, Want: plan.Versions{Talos: version}})
 }

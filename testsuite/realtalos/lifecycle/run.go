@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // Run brings up a control plane in an Environment, changes its config, restarts it, lets etcd
@@ -144,7 +145,7 @@ func (c *Cluster) reconfigure() {
 func (c *Cluster) reboot() {
 	c.t.Helper()
 	at := c.target("c1")
-	read := func() plan.UpgradeNode {
+	read := func() upgradeplan.UpgradeNode {
 		c.t.Helper()
 		return do(c, c.talos.ObserveNodes, activities.ObserveNodesInput{Ref: c.ref, Nodes: []wire.UpgradeTarget{at}}).Nodes[0]
 	}
@@ -153,7 +154,7 @@ func (c *Cluster) reboot() {
 		c.t.Fatalf("before the reboot it is %+v", before)
 	}
 	do(c, none(c.talos.RebootNode), activities.RebootInput{NodeWorkInput: c.work("c1"), BootID: before.BootID, Mode: cluster.RebootPowerCycle})
-	var after plan.UpgradeNode
+	var after upgradeplan.UpgradeNode
 	for begun := c.env.Elapsed(); after.BootID == "" || after.BootID == before.BootID; after = read() {
 		if c.env.Elapsed()-begun > c.env.StepTimeout() {
 			c.t.Fatalf("it does not boot anew: %+v", after)

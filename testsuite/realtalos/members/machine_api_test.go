@@ -31,7 +31,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
+	talospki "github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // etcd is a cluster of etcd on some nodes. Calls with a context go to the member on the given node, and return its errors.
@@ -70,7 +70,7 @@ type pki struct {
 }
 
 func newPKI(t *testing.T) pki {
-	bundle, err := talos.NewBundle("v1.13", time.Now())
+	bundle, err := talospki.NewBundle("v1.13", time.Now())
 	must(t, err)
 	var parsed machinery.Bundle
 	must(t, yaml.Unmarshal(bundle.Reveal(), &parsed))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -30,7 +30,7 @@ func (r *recorder) ahead(ctx context.Context) error {
 	to := func(talos, kubernetes, approve string) api.UpgradeInput {
 		return api.UpgradeInput{
 			UpgradeChange: wire.UpgradeChange{TalosVersion: talos, KubernetesVersion: kubernetes},
-			Strategy:      plan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond), Approve: approve},
+			Strategy:      upgradeplan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond), Approve: approve},
 		}
 	}
 	var last api.UpgradeStatus
@@ -50,7 +50,7 @@ func (r *recorder) ahead(ctx context.Context) error {
 		func(ctx context.Context) error { return r.breakInstaller(ctx, "-cp-", 0) },
 		r.rolling("talos-given-up", to("v1.13.9", "", ""), anyhow),
 		r.rolling("kubernetes-older", to("", "v1.35.1", ""), anyhow),
-		r.rolling("kubernetes-ahead", to("v1.13.9", "v1.36.3", plan.ApproveNode), cancelled, asksAnew, r.tell(api.SignalApprove), asksAnew, cancel),
+		r.rolling("kubernetes-ahead", to("v1.13.9", "v1.36.3", upgradeplan.ApproveNode), cancelled, asksAnew, r.tell(api.SignalApprove), asksAnew, cancel),
 		func(ctx context.Context) error { return r.restoreBefore(ctx, last) },
 		r.saving("restore-older", cluster.LifecycleID(rolled)),
 		func(ctx context.Context) error {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -44,12 +44,13 @@ func (r *recorder) phases(ctx context.Context) error {
 	p := &phasing{recorder: r, group: "-" + c.Spec.NodeGroups[0].Name + "-"}
 	in := api.UpgradeInput{
 		UpgradeChange: wire.UpgradeChange{KubernetesVersion: "v1.36.3", Extensions: []string{"siderolabs/qemu-guest-agent"}},
-		Strategy: plan.UpgradeStrategy{
-			SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond), Approve: plan.ApproveStage, DrainTimeout: cluster.Duration(3 * time.Second),
+		Strategy: upgradeplan.UpgradeStrategy{
+			SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond), Approve: upgradeplan.ApproveStage,
+			DrainTimeout: cluster.Duration(3 * time.Second),
 		},
 	}
 	gated := in
-	gated.Strategy.Gates = []plan.Gate{{
+	gated.Strategy.Gates = []upgradeplan.Gate{{
 		Name: held, Resource: "v1/configmaps", Namespace: metav1.NamespaceDefault, ObjectName: held,
 		Expression: `object.data.open == "yes"`,
 	}}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -45,7 +45,7 @@ func (r *recorder) running(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	strategy := plan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond)}
+	strategy := upgradeplan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond)}
 	upgrade := func(change wire.UpgradeChange) api.UpgradeInput {
 		return api.UpgradeInput{UpgradeChange: change, Strategy: strategy}
 	}

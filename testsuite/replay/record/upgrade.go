@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -32,10 +32,10 @@ func (r *recorder) upgrade(ctx context.Context) error {
 	ng := &c.Spec.NodeGroups[0]
 	ng.Min, ng.Max, ng.Count = 0, 5, &two
 	change := wire.UpgradeChange{TalosVersion: "v1.14.1", KubernetesVersion: "v1.36.3"}
-	single := plan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond)}
+	single := upgradeplan.UpgradeStrategy{SingleControlPlane: true, Stable: cluster.Duration(time.Millisecond)}
 	approve, surge := single, single
-	approve.Approve = plan.ApproveNode
-	surge.Groups = []plan.GroupStrategy{{Group: ng.Name, Surge: 1}}
+	approve.Approve = upgradeplan.ApproveNode
+	surge.Groups = []upgradeplan.GroupStrategy{{Group: ng.Name, Surge: 1}}
 	var worker string
 	return all(ctx,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
@@ -63,7 +63,7 @@ func (r *recorder) upgrade(ctx context.Context) error {
 			api.UpgradeInput{UpgradeChange: wire.UpgradeChange{Extensions: []string{"siderolabs/qemu-guest-agent"}}, Strategy: surge}, nil,
 			r.rollIs(func(s api.UpgradeStatus) bool {
 				for _, n := range s.Nodes {
-					if n.State == plan.RolloutRunning && n.Group == ng.Name {
+					if n.State == upgradeplan.RolloutRunning && n.Group == ng.Name {
 						worker = n.Workflow
 					}
 				}
@@ -185,7 +185,7 @@ func (r *recorder) keepFailed(ctx context.Context, file string) error {
 		return err
 	}
 	for _, n := range s.Nodes {
-		if n.State == plan.RolloutFailed {
+		if n.State == upgradeplan.RolloutFailed {
 			return r.keepRun(ctx, file, n.Workflow)
 		}
 	}

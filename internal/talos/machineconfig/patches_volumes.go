@@ -1,0 +1,34 @@
+package machineconfig
+
+import (
+	"regexp"
+
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+)
+
+// onlySystemDisk is a disk selector that no other disk matches.
+var onlySystemDisk = regexp.MustCompile(`^(?:[^|]*&&)?\s*system_disk\s*(?:&&[^|]*)?$`)
+
+// partitions finds volumes on a system disk that EPHEMERAL fills. Talos creates that first, as large as its maxSize allows.
+func (n *inspection) partitions() {
+	onSystemDisk := func(p config.VolumeProvisioningConfig, byDefault bool) bool {
+		if selector, chosen := p.DiskSelector().Get(); chosen {
+			return onlySystemDisk.MatchString(selector.String())
+		}
+		return byDefault
+	}
+	ephemeral, _ := n.cfg.Volumes().ByName(constants.EphemeralPartitionLabel)
+	if p := ephemeral.Provisioning(); p.MaxSize().IsPresent() || p.RelativeMaxSize().IsPresent() || !onSystemDisk(p, true) {
+		return
+	}
+	for _, doc := range n.cfg.Documents() {
+		volume, ok := doc.(interface {
+			Provisioning() config.VolumeProvisioningConfig
+		})
+		if ok && doc.Kind() != "VolumeConfig" && onSystemDisk(volume.Provisioning(), false) {
+			n.warn("%s %s gets no space, since EPHEMERAL fills the system disk; choose another disk, or set provisioning.maxSize in a "+
+				"VolumeConfig named EPHEMERAL, which replaces existing machines", doc.Kind(), NameOf(doc))
+		}
+	}
+}
