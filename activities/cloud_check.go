@@ -68,11 +68,11 @@ func (c *Cloud) lacks(ctx context.Context, in wire.CheckAccountInput) (wire.Chec
 func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckAccountInput, flavors []cloud.Flavor) ([]cloud.AccountProblem, error) {
 	var out []cloud.AccountProblem
 	spec := in.Spec
-	sizes := unknownFlavors(spec, flavors)
+	sizes := UnknownFlavors(spec, flavors)
 	for _, problem := range slices.Concat(sizes, c.newlyTooSmall(ctx, in, flavors)) {
 		out = append(out, cloud.AccountProblem{Field: problem.Field, Problem: problem.Reason})
 	}
-	pinned, unresolved := resolveVersions(ctx, c.Factory, spec, p.Capabilities(), flavors)
+	pinned, unresolved := ResolveVersions(ctx, c.Factory, spec, p.Capabilities(), flavors)
 	if asker, ok := p.(cloud.AccountChecker); ok && len(sizes) == 0 { // the needs of an unknown flavor are not known
 		needs := needsOf(in.Name, spec)
 		if catalog.Of(spec.Cloud).Installs {
@@ -115,7 +115,7 @@ func (c *Cloud) awaitsControlPlanes(ctx context.Context, name string) bool {
 
 // newlyTooSmall is what is too small in a spec, unless its cluster has it or the store cannot tell.
 func (c *Cloud) newlyTooSmall(ctx context.Context, in wire.CheckAccountInput, flavors []cloud.Flavor) ProblemList {
-	all := tooSmall(cluster.Spec{}, in.Spec, flavors)
+	all := TooSmall(cluster.Spec{}, in.Spec, flavors)
 	if len(all) == 0 {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (c *Cloud) newlyTooSmall(ctx context.Context, in wire.CheckAccountInput, fl
 		return all
 	}
 	if err == nil {
-		return tooSmall(rec.Spec, in.Spec, flavors)
+		return TooSmall(rec.Spec, in.Spec, flavors)
 	}
 	return nil
 }
@@ -140,15 +140,6 @@ func clockLack(ahead time.Duration) cloud.AccountProblem {
 			ahead.Abs().Round(time.Second), way),
 		Remedy: remedy.SyncClock(),
 	}
-}
-
-// lackOf reports an error from outside the cloud account.
-func lackOf(field string, err error) cloud.AccountProblem {
-	lack := cloud.AccountProblem{Field: field, Problem: err.Error()}
-	if fault.Is(err, fault.Unavailable) {
-		lack.Problem += "; check that ichor-worker can reach it, and try again"
-	}
-	return lack
 }
 
 // needsOf lists the resources that a spec needs in an account.

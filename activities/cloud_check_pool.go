@@ -8,7 +8,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // poolNetworkProblems checks the addresses of a cluster that is about to be created on a pool. It leaves out what the store does not tell.
@@ -31,33 +30,6 @@ func poolNetworkProblems(ctx context.Context, c *Cloud, name string, spec cluste
 		}
 	}
 	return out
-}
-
-// vipProblem returns why a new cluster cannot have a virtual IP address, empty if it can. A damaged record is left out, so that it stops no
-// other cluster.
-func vipProblem(ctx context.Context, s Store, name, vip string) (string, error) {
-	if vip == "" {
-		return "", nil
-	}
-	names, err := s.Names(ctx)
-	for _, other := range names {
-		switch rec, _, err := s.Record(ctx, other); {
-		case fault.Is(err, fault.Unavailable, fault.RateLimited):
-			return "", err
-		case err == nil && other != name && rec.Phase != cluster.PhaseDeleted && rec.Spec.Endpoint.VIP == vip:
-			return fmt.Sprintf("is that of cluster %q, too; choose an unused address", other), nil
-		}
-	}
-	return "", err
-}
-
-// RefuseUsedVIP returns Invalid if another cluster has the virtual IP address of one that is created or recovered.
-func RefuseUsedVIP(ctx context.Context, s Store, name string, spec cluster.Spec) error {
-	problem, err := vipProblem(ctx, s, name, spec.Endpoint.VIP)
-	if problem != "" {
-		return fault.New(fault.Invalid, "check the spec", "spec.endpoint.vip: %s", problem)
-	}
-	return err
 }
 
 // firewallBlocks reports whether the nodes refuse their machine API to an IPv4 address. It is false for an unknown one.

@@ -1,7 +1,6 @@
 package activities_test
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -19,32 +18,12 @@ import (
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
-// askable is an account that reports problems, and records the requests.
-type askable struct {
-	*fixture.Group
-	lacks  []cloud.AccountProblem
-	asked  []cloud.Needs
-	closed error
-	ahead  time.Duration
-}
-
-func (a *askable) Ahead() time.Duration { return a.ahead }
-
-func (a *askable) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
-	return a, "acc0", a.closed
-}
-
-func (a *askable) CheckAccount(_ context.Context, n cloud.Needs) ([]cloud.AccountProblem, error) {
-	a.asked = append(a.asked, n)
-	return a.lacks, nil
-}
-
 func TestCheckAccountNamesEverythingAtOnce(t *testing.T) {
-	spec := mixed()
+	spec := fixture.MixedSpec()
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 3, "x"
 	spec.Secrets = []cluster.KubeSecret{{From: "env:TOKEN"}}
 	quota := cloud.AccountProblem{Field: "spec.nodeGroups[0]", Problem: "5 servers are left, 9 are needed", Remedy: "ask for more"}
-	a := &askable{Group: &fixture.Group{Offered: mixedFlavors}, lacks: []cloud.AccountProblem{quota}}
+	a := &fixture.Askable{Group: &fixture.Group{Offered: mixedFlavors}, Lacks: []cloud.AccountProblem{quota}}
 	c := &activities.Cloud{Clouds: a, Secrets: a, Factory: namingFactory{refuses: "nvidia"}}
 	got, err := activities.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: spec})
 	if err != nil {
@@ -57,10 +36,10 @@ func TestCheckAccountNamesEverythingAtOnce(t *testing.T) {
 	if diff := cmp.Diff([]string{"spec.nodeGroups[0]", "spec.talos", "spec.secrets[0].from"}, fields); diff != "" {
 		t.Errorf("missing (-want +got):\n%s\n%+v", diff, got.Lacks)
 	}
-	if len(a.asked) != 1 || len(a.asked[0].Machines) != 1+len(spec.NodeGroups) {
-		t.Errorf("the account was asked %+v", a.asked)
+	if len(a.Asked) != 1 || len(a.Asked[0].Machines) != 1+len(spec.NodeGroups) {
+		t.Errorf("the account was asked %+v", a.Asked)
 	}
-	for _, m := range a.asked[0].Machines {
+	for _, m := range a.Asked[0].Machines {
 		if len(m.Zones) == 0 || m.Flavor == "" || m.Max < m.Now {
 			t.Errorf("the account is asked for %+v", m)
 		}
@@ -77,7 +56,7 @@ func TestCheckAccountTellsAWrongClock(t *testing.T) {
 		-2 * time.Hour: "the clock of ichor-worker's machine is 2h0m0s behind the cloud's, " +
 			"so machines and clusters will refuse the certificates that it issues",
 	} {
-		a := &askable{Group: &fixture.Group{Offered: mixedFlavors}, ahead: ahead}
+		a := &fixture.Askable{Group: &fixture.Group{Offered: mixedFlavors}, Skew: ahead}
 		got, err := activities.Lacks(&activities.Cloud{Clouds: a}, t.Context(),
 			wire.CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}})
 		if err != nil {
@@ -88,20 +67,20 @@ func TestCheckAccountTellsAWrongClock(t *testing.T) {
 			text += l.Problem
 		}
 		if text != want {
-			t.Errorf("%s ahead: %q, want %q", ahead, text, want)
+			t.Errorf("%s Skew: %q, want %q", ahead, text, want)
 		}
 	}
 }
 
 // An unknown flavor is reported with its field in the spec, without a check of its quota.
 func TestCheckAccountOfUnknownSizes(t *testing.T) {
-	a := &askable{Group: &fixture.Group{Offered: mixedFlavors[:1]}}
+	a := &fixture.Askable{Group: &fixture.Group{Offered: mixedFlavors[:1]}}
 	c := &activities.Cloud{Clouds: a, Secrets: a, Factory: namingFactory{}}
-	spec := mixed()
+	spec := fixture.MixedSpec()
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 3, "x"
 	got, err := activities.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: spec})
-	if err != nil || len(got.Lacks) == 0 || len(a.asked) != 0 {
-		t.Fatalf("%+v, %v, asked %d times", got, err, len(a.asked))
+	if err != nil || len(got.Lacks) == 0 || len(a.Asked) != 0 {
+		t.Fatalf("%+v, %v, asked %d times", got, err, len(a.Asked))
 	}
 }
 
@@ -118,7 +97,7 @@ func TestCheckAccountWithoutMachines(t *testing.T) {
 		"refused credentials":  {spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}, closed: refused, kind: fault.Unauthorized},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &activities.Cloud{Clouds: &askable{Group: &fixture.Group{}, closed: tc.closed}}
+			c := &activities.Cloud{Clouds: &fixture.Askable{Group: &fixture.Group{}, Closed: tc.closed}}
 			got, err := activities.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: tc.spec})
 			if (err != nil) != (tc.kind != "") || err != nil && fault.KindOf(err) != tc.kind {
 				t.Fatalf("error %v, want kind %q", err, tc.kind)
@@ -134,14 +113,14 @@ func TestCheckAccountWithoutMachines(t *testing.T) {
 }
 
 func TestSynchronisedClockIsAccepted(t *testing.T) {
-	a := &askable{Group: &fixture.Group{Offered: mixedFlavors}, ahead: time.Hour}
+	a := &fixture.Askable{Group: &fixture.Group{Offered: mixedFlavors}, Skew: time.Hour}
 	advice.Follow(t, advice.Person{
 		Sees: func() string {
 			in := wire.CheckAccountInput{Name: "demo", Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}}
 			return fmt.Sprint(activities.Lacks(&activities.Cloud{Clouds: a}, t.Context(), in))
 		},
 		Types: func([]string) string { // a test must not set the clock of its host
-			a.ahead = 0
+			a.Skew = 0
 			return ""
 		},
 	}, "ahead of the cloud's", remedy.SyncClock())

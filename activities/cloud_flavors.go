@@ -11,9 +11,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
-// unknownFlavors lists every flavor that the account does not offer in the zone for which
+// UnknownFlavors lists every flavor that the account does not offer in the zone for which
 // the spec names it, and groups whose image does not suit their flavor.
-func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
+func UnknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
 	var out ProblemList
 	names := make([]string, 0, len(flavors))
 	for _, f := range flavors {
@@ -60,8 +60,8 @@ func unknownFlavors(spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
 	return out
 }
 
-// tooSmall lists the flavors and disks of a spec that are too small, except those that the cluster has already by its spec had.
-func tooSmall(had, spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
+// TooSmall lists the flavors and disks of a spec that are too small, except those that the cluster has already by its spec had.
+func TooSmall(had, spec cluster.Spec, flavors []cloud.Flavor) ProblemList {
 	return append(smallerAlternatives(had, spec, flavors), smallerDisks(had, spec, flavors)...)
 }
 

@@ -30,19 +30,19 @@ func (c *Cloud) FreezeVersions(ctx context.Context, in PinVersionsInput) (cluste
 		return cluster.Pinned{}, err
 	}
 	// Only a new cluster gets here, not one that continues or returns from a backup.
-	if problems := tooSmall(cluster.Spec{}, in.Spec, flavors); len(problems) > 0 {
+	if problems := TooSmall(cluster.Spec{}, in.Spec, flavors); len(problems) > 0 {
 		return cluster.Pinned{}, fault.Wrap(fault.Invalid, "check flavors", problems)
 	}
-	out, err := resolveVersions(ctx, c.Factory, in.Spec, in.Capabilities, flavors)
+	out, err := ResolveVersions(ctx, c.Factory, in.Spec, in.Capabilities, flavors)
 	if err == nil {
 		out.OwnImages, err = ownImagesOf(ctx, p)
 	}
 	return out, err
 }
 
-// resolveVersions resolves the image of a cluster, and those of groups whose machines have
+// ResolveVersions resolves the image of a cluster, and those of groups whose machines have
 // another architecture or extensions of their own. A group with an existing image is left out.
-func resolveVersions(ctx context.Context, factory Factory, spec cluster.Spec, caps cloud.Capabilities, flavors []cloud.Flavor) (cluster.Pinned, error) {
+func ResolveVersions(ctx context.Context, factory Factory, spec cluster.Spec, caps cloud.Capabilities, flavors []cloud.Flavor) (cluster.Pinned, error) {
 	main, err := factory.Pin(ctx, spec, spec.Talos, archOf(flavors, spec.ControlPlane.Flavor), caps)
 	if err != nil {
 		return cluster.Pinned{}, err

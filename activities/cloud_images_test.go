@@ -42,25 +42,10 @@ var mixedFlavors = []cloud.Flavor{
 	{Name: "gpu", Arch: "amd64", GPUs: 1, GPUName: "NVIDIA T4", Zones: []string{"a"}},
 }
 
-func mixed() cluster.Spec {
-	return cluster.Spec{
-		Cloud:        cluster.Cloud{Zone: "a"},
-		Talos:        cluster.Talos{Version: "v1.14.1", Extensions: []string{"ucode"}},
-		ControlPlane: cluster.ControlPlane{Flavor: "x86"},
-		NodeGroups: []cluster.NodeGroup{
-			{Name: "plain", Flavor: "x86-large"},
-			{Name: "graviton", Flavor: "arm"},
-			{Name: "gpu", Flavor: "gpu", Extensions: []string{"siderolabs/nvidia-container-toolkit-lts", "siderolabs/nvidia-open-gpu-kernel-modules-lts"}},
-			{Name: "own", Flavor: "arm", Image: "ami-1"},
-			{Name: "batch", Flavor: "arm"},
-		},
-	}
-}
-
 // Groups with another architecture or other extensions get images of their own. Groups with an
 // existing image do not.
 func TestImagesOfGroupsThatDiffer(t *testing.T) {
-	got, err := activities.ResolveVersions(t.Context(), namingFactory{}, mixed(), cloud.Capabilities{}, mixedFlavors)
+	got, err := activities.ResolveVersions(t.Context(), namingFactory{}, fixture.MixedSpec(), cloud.Capabilities{}, mixedFlavors)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,43 +60,9 @@ func TestImagesOfGroupsThatDiffer(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	_, err = activities.ResolveVersions(t.Context(), namingFactory{refuses: "nvidia"}, mixed(), cloud.Capabilities{}, mixedFlavors)
+	_, err = activities.ResolveVersions(t.Context(), namingFactory{refuses: "nvidia"}, fixture.MixedSpec(), cloud.Capabilities{}, mixedFlavors)
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.nodeGroups[2]") {
 		t.Errorf("an extension that there is not: %v", err)
-	}
-}
-
-// An upgrade keeps the ids of images that the cluster still uses, and records the others as former
-// ones.
-func TestRetireImagesOfGroups(t *testing.T) {
-	was, err := activities.ResolveVersions(t.Context(), namingFactory{}, mixed(), cloud.Capabilities{}, mixedFlavors)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, i := range was.Images() {
-		was = was.WithImageID(i.Image, "id of "+i.Image)
-	}
-	spec := mixed()
-	spec.NodeGroups[2].Extensions = append(spec.NodeGroups[2].Extensions, "siderolabs/zfs")
-	if activities.SameImages(mixed(), spec) || !activities.SameImages(spec, spec) {
-		t.Error("another extension of a group is a change of images, and only that")
-	}
-	now, err := activities.ResolveVersions(t.Context(), namingFactory{}, spec, cloud.Capabilities{}, mixedFlavors)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rec := cluster.Record{Pinned: now}
-	activities.NoteFormer(&rec, was)
-	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "nvidia") || strings.Contains(rec.Former[0].Image, "zfs") {
-		t.Errorf("retired: %+v", rec.Former)
-	}
-	rec.Pinned = was
-	activities.NoteFormer(&rec, now)
-	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "zfs") {
-		t.Errorf("retired after going back: %+v", rec.Former)
-	}
-	if activities.IDOf(was, "ucode/arm64") != "id of ucode/arm64" || activities.IDOf(was, "other") != "" {
-		t.Error("ids of images are mixed up")
 	}
 }
 
@@ -140,7 +91,7 @@ func TestChecksOfMixedGroups(t *testing.T) {
 		{"all zones", func(s *cluster.Spec) { s.ControlPlane.Zones = []string{"a", "b"} }, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			spec := mixed()
+			spec := fixture.MixedSpec()
 			tc.edit(&spec)
 			got := activities.UnknownFlavors(spec, mixedFlavors).Error()
 			if (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
@@ -152,7 +103,7 @@ func TestChecksOfMixedGroups(t *testing.T) {
 
 // The infrastructure covers all zones in which machines may be.
 func TestZonesOfTheInfrastructure(t *testing.T) {
-	spec := mixed()
+	spec := fixture.MixedSpec()
 	spec.ControlPlane.Zones = []string{"c", "a"}
 	spec.NodeGroups[0].Alternatives = []cluster.Alternative{{Zone: "d"}, {Flavor: "x86"}}
 	spec.NodeGroups[1].Zone = "b"

@@ -11,24 +11,6 @@ import (
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
 
-// imageFixture is a fixture whose cloud imports images.
-type imageFixture struct {
-	*fixture.Group
-	cloud.Images
-	images []cloud.Image
-}
-
-func (s imageFixture) ListImages(_ context.Context, user cloud.Owner) ([]cloud.Image, error) {
-	if user.Cluster != fixture.Ref {
-		return nil, nil
-	}
-	return s.images, nil
-}
-
-func (s imageFixture) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
-	return s, s.Account, nil
-}
-
 // A config contains secrets, so only machines with the record's groups, account and images get one.
 func TestConfigsOfTheRecordOnly(t *testing.T) {
 	for name, tc := range map[string]struct {
@@ -54,7 +36,7 @@ func TestConfigsOfTheRecordOnly(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := &fixture.Group{}
 			c := s.Cloud()
-			c.Clouds = imageFixture{Group: s, images: []cloud.Image{{ID: "image-former", Name: "former-z1"}, {ID: "image-strange", Name: "strange-z1"}}}
+			c.Clouds = fixture.ImageFixture{Group: s, Held: []cloud.Image{{ID: "image-former", Name: "former-z1"}, {ID: "image-strange", Name: "strange-z1"}}}
 			in := activities.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
 				ID: "a", Name: "demo-worker-a", Owner: fixture.Owner, Role: cluster.RoleWorker, ImageID: "image-now",
 			}}
@@ -76,7 +58,7 @@ func TestFormerCredentialsServe(t *testing.T) {
 	for account, want := range map[string]fault.Kind{"the cluster's": "", "another": fault.Unsafe} {
 		s := &fixture.Group{Account: account, Accounts: []string{"the cluster's"}}
 		c := s.Cloud()
-		c.Clouds = imageFixture{Group: s}
+		c.Clouds = fixture.ImageFixture{Group: s}
 		in := activities.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
 			ID: "a", Name: "demo-worker-a", Owner: fixture.Owner, Role: cluster.RoleWorker, ImageID: "image-now",
 		}}

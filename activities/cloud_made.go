@@ -3,7 +3,6 @@ package activities
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -98,35 +97,6 @@ func findMade(ctx context.Context, s Store, p cloud.Provider, rec *cluster.Recor
 		found = append(found, v)
 	}
 	return found, err
-}
-
-// confirmBalancers returns the load balancers of a cluster that is being deleted, after it has noted those that go in the record.
-func confirmBalancers(ctx context.Context, s Store, p cloud.Provider, rec *cluster.Record) ([]cluster.MadeResource, error) {
-	cleaner, ok := p.(cloud.Cleaner)
-	if !ok || rec.Phase != cluster.PhaseDeleting {
-		return nil, nil
-	}
-	found, err := cleaner.FindBalancers(ctx, cloud.FindBalancersRequest{
-		Owner: cloud.Owner{Cluster: rec.Ref}, Existing: rec.Spec.Network.Existing, Listed: rec.Made.Balancers, Confirmed: rec.Made.Confirmed,
-	})
-	if err != nil || len(found) == 0 {
-		return nil, err
-	}
-	*rec, err = changeMade(ctx, s, rec.Ref, func(rec *cluster.Record) bool {
-		before := len(rec.Made.Confirmed)
-		for _, r := range going(found) {
-			if !slices.Contains(rec.Made.Confirmed, r.ID) {
-				rec.Made.Confirmed = append(rec.Made.Confirmed, r.ID)
-			}
-		}
-		return len(rec.Made.Confirmed) > before
-	})
-	return found, err
-}
-
-// going returns the resources that have no reason to stay.
-func going(all []cluster.MadeResource) []cluster.MadeResource {
-	return slices.DeleteFunc(slices.Clone(all), func(r cluster.MadeResource) bool { return r.Stays != "" })
 }
 
 // unconfirmable names the listed load balancers of a cluster whose cloud is no cloud.Cleaner.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -50,7 +49,7 @@ func TestStagesChangeAdministrators(t *testing.T) {
 	u := s.Activities()
 	spec := s.Rec.Spec
 	spec.Network.AdminCIDRs = []string{"203.0.113.0/24"}
-	stage, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+	stage, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 	fixture.WantType(t, err, "")
 	for i, b := range stage.Pinned.BaseConfig {
 		if b.Ref == s.Rec.Pinned.BaseConfig[i].Ref {
@@ -58,7 +57,7 @@ func TestStagesChangeAdministrators(t *testing.T) {
 		}
 	}
 	spec.Network.AdminCIDRs = []string{"203.0.113.0/25"}
-	other, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+	other, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 	fixture.WantType(t, err, "")
 	if other.Pinned.BaseConfig[0].Ref == stage.Pinned.BaseConfig[0].Ref {
 		t.Error("two ranges have one base config")
@@ -96,30 +95,10 @@ func TestAdministratorsKeepTheWorker(t *testing.T) {
 	}
 }
 
-// planner is a cloud whose network has a subnet for each zone and a listener.
-type planner struct {
-	cloud.Provider
-	cloud.Infrastructure
-}
-
-func (planner) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
-	var out []cloud.Step
-	for _, z := range spec.Zones {
-		out = append(out, cloud.Step{Kind: cloud.KindSubnet, Key: z})
-	}
-	return append(out, cloud.Step{Kind: "listener", Params: []cluster.Tag{
-		{Key: "allowed", Value: strings.Join(spec.AllowedCIDRs, ",")}, {Key: "former", Value: strings.Join(spec.FormerCIDRs, ",")},
-	}}), nil
-}
-
-func (planner) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
-	return planner{}, "acc", nil
-}
-
 func TestPlanNetworkChange(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
-	u.Cloud.Clouds = planner{}
+	u.Cloud.Clouds = fixture.Planner{}
 	spec := s.Rec.Spec
 	spec.Network.AdminCIDRs = []string{"203.0.113.0/24"}
 	spec.NodeGroups = append(slices.Clone(spec.NodeGroups), cluster.NodeGroup{Name: "far", Flavor: "small", Zone: "z2", Max: 1})
@@ -145,7 +124,7 @@ func TestPlanNetworkChange(t *testing.T) {
 	if diff := cmp.Diff(open, steps(false)); diff != "" || s.Rev != rev || !slices.Equal(s.Rec.FormerAdmins, []string{"203.0.113.0/24"}) {
 		t.Errorf("again it writes %v:\n%s", s.Rec.FormerAdmins, diff)
 	}
-	stage, err := fixture.Act(t, s.Activities().FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+	stage, err := fixture.Act(t, s.Activities().FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 	fixture.WantType(t, err, "")
 	_, err = fixture.Act(t, u.CommitLeg, activities.CommitStageInput{Ref: fixture.Ref, Spec: stage.Spec, SpecDigest: stage.SpecDigest, Pinned: stage.Pinned})
 	fixture.WantType(t, err, "")
@@ -175,7 +154,7 @@ func TestSettleRecord(t *testing.T) {
 func TestRecordOfSettingsAtEveryMoment(t *testing.T) {
 	fixture.EveryMoment(t, fixture.New, func(ctx context.Context, s *fixture.Cluster) error {
 		u := s.Activities()
-		u.Cloud.Clouds = planner{}
+		u.Cloud.Clouds = fixture.Planner{}
 		spec := s.Rec.Spec
 		spec.Network.AdminCIDRs = []string{"203.0.113.0/24"}
 		out, err := u.PlanNetworkChange(ctx, activities.PlanNetworkChangeInput{Ref: fixture.Ref, Spec: spec})

@@ -62,14 +62,6 @@ func (c *Cloud) takeMachine(ctx context.Context, m cloud.MachineSpec) (cloud.Mac
 	return out, nil
 }
 
-func nodeIDOf(m cloud.Machine) cluster.NodeID {
-	return cluster.NodeID{Name: m.Name, Machines: []string{m.ProviderID}}
-}
-
-func (k *KubeClients) deleteNodeOf(ctx context.Context, m cloud.Machine) error {
-	return k.Node(ctx, wire.KubeTarget{Ref: m.Ref.Owner.Cluster}, func(ctx context.Context, api KubeAPI) error { return api.DeleteNode(ctx, nodeIDOf(m)) })
-}
-
 // InstallMachineInput names a machine that a group has taken from a pool.
 type InstallMachineInput struct {
 	Ref cloud.MachineRef `json:"ref"`
@@ -133,11 +125,6 @@ func installsBeforeAPI(ctx context.Context, c *Cloud, m cloud.MachineRef) bool {
 	return true
 }
 
-func (k *KubeClients) isReady(ctx context.Context, ref cluster.Ref) bool {
-	api, _, err := k.API(ctx, ref)
-	return err == nil && ready(ctx, api) == nil
-}
-
 func recordNode(ctx context.Context, s Store, ref cluster.Ref, name string, n cluster.NodeRecord) error {
 	_, err := SwapRecord(ctx, s, time.Now, ref, func(rec *cluster.Record) (bool, error) {
 		was, protected := rec.Nodes[name], rec.Survivors.Has(name)
@@ -156,65 +143,6 @@ func firstConfig(ctx context.Context, c *Cloud, owner cloud.Owner, name string, 
 	versions := upgradeplan.NewMachineVersions(r.Rec, role)
 	config, _, err := r.render(ctx, UserDataRequest{Role: role, Group: owner.Group, Machine: name, Held: held, Components: versions})
 	return config, err
-}
-
-// ReconcilePool follows the machines of a pool to new addresses, and resets those that have returned after their deletion. Such a machine has
-// registered a Node again, which is drained and deleted. Other providers need nothing. What fails is logged, and left to the next call.
-func (k *KubeClients) ReconcilePool(ctx context.Context, p cloud.Provider, owner cloud.Owner) {
-	pool, ok := p.(cloud.Pool)
-	if !ok {
-		return
-	}
-	addresses := map[string]string{}
-	nodes, _ := k.NodeObjects(ctx, owner.Cluster) // without them no address changes
-	for name, n := range nodes {
-		addresses[name] = n.Address
-	}
-	out, err := pool.Reconcile(ctx, owner, addresses, func(ctx context.Context, m cloud.Machine) string {
-		waits, err := k.drainReturned(ctx, m)
-		if err != nil && m.Role == cluster.RoleWorker { // a restore may wait for the machine of a control plane
-			return "its node cannot be drained: " + fault.MessageOf(err)
-		}
-		return waits
-	})
-	for _, m := range out.Reset {
-		err = cmp.Or(err, k.deleteNodeOf(ctx, m))
-	}
-	if err != nil {
-		activity.GetLogger(ctx).Warn("the machines of the pool are not reconciled", "cluster", owner.Cluster.Name, "error", err)
-	}
-}
-
-// drainReturned cordons the node of a deleted machine that has returned, and evicts its pods once. It returns what keeps the machine from its reset.
-func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits string, err error) {
-	t := wire.KubeTarget{Ref: m.Ref.Owner.Cluster}
-	api, rec, err := k.API(ctx, t.Ref)
-	if err != nil {
-		return "", err
-	}
-	ctx, cancel := attempt.Within(ctx, drainTimeout)
-	defer cancel()
-	if _, err := api.CordonNode(ctx, nodeIDOf(m)); fault.Is(err, fault.NotFound) {
-		return "", nil
-	} else if err != nil {
-		return "", err
-	}
-	settings := rec.DrainOf(m.Ref.Owner.Group)
-	if !settings.DeleteLocalVolumes {
-		volumes, err := api.PinnedVolumes(ctx, []string{m.Name})
-		if err != nil {
-			return "", err
-		}
-		if claims := volumes[m.Name]; len(claims) > 0 {
-			return "has the local volumes of " + namedFew(claims, ", ") + "; save their data, and delete these claims", nil
-		}
-	}
-	left, err := api.DrainRound(ctx, cluster.Drain{Node: nodeIDOf(m), ID: m.Ref.ID + "/returned", Final: true, Options: settings.Options()})
-	if err != nil || len(left.Pods) == 0 {
-		return "", err
-	}
-	pods, _ := describeLeft(left.Pods)
-	return "is being drained: " + pods, nil
 }
 
 // awaitReturned waits until the deleted machines of a cluster are free. When its time is over, it returns the names of those that are not.

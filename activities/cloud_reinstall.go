@@ -3,15 +3,12 @@ package activities
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
 // PrepareReplacementInput names a node of a cluster on a pool.
@@ -136,34 +133,4 @@ func sourcesOf(ctx context.Context, p cloud.Provider, rec cluster.Record, want c
 		}
 	}
 	return out, nil
-}
-
-// checkMachines returns the groups whose nodes a change reinstalls in place, or an error if it cannot get the machines that it needs.
-func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, want cluster.Spec, patches patchEffects, have []cloud.Machine,
-	s upgradeplan.UpgradeStrategy,
-) (inPlace []string, err error) {
-	replaced := slices.Concat(patches.replaced, plan.ReplacedGroups(rec.Spec, want))
-	groups, former := slices.Concat(replaced, patches.renewed), FormerMachines(rec, want, have) // with those that an earlier change has left
-	for _, m := range have {
-		if slices.Contains(former, m.Ref.ID) {
-			groups = append(groups, m.Ref.Owner.Group)
-		}
-	}
-	sources, err := sourcesOf(ctx, p, rec, want, groups, have)
-	if err != nil {
-		return nil, err
-	}
-	hint := ""
-	for _, group := range plan.SortedKeys(sources) {
-		if source := sources[group]; source.InPlace {
-			inPlace = append(inPlace, group)
-		} else if source.Lacks != "" && slices.Contains(replaced, group) {
-			hint = cmp.Or(hint, fmt.Sprintf("the nodes of group %s cannot be reinstalled in place: counting their machines, it %s", group, source.Lacks))
-		}
-	}
-	replaced = slices.DeleteFunc(replaced, func(group string) bool {
-		byRestore := group == cluster.ControlPlaneGroup && catalog.Of(want.Cloud).Resets && !want.AddsControlPlanes()
-		return byRestore || slices.Contains(inPlace, group)
-	})
-	return inPlace, checkCloud(ctx, p, rec, want, moreMachines(rec.Spec, want, replaced, have, s), hint)
 }

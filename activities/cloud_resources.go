@@ -42,7 +42,7 @@ func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (Resolve
 	if err != nil {
 		return out, err
 	}
-	if problems := unknownFlavors(in.Spec, flavors); len(problems) > 0 {
+	if problems := UnknownFlavors(in.Spec, flavors); len(problems) > 0 {
 		return out, fault.Wrap(fault.Invalid, "check flavors", problems)
 	}
 	inUse, err := secretsInUse(ctx, c.Store, in.Ref.Name, in.Spec)
@@ -112,19 +112,6 @@ func zonesOf(spec cluster.Spec) []string {
 
 func infrastructure(ctx context.Context, clouds Clouds, c cluster.Cloud) (cloud.Infrastructure, cloud.Capabilities, error) {
 	return openAs[cloud.Infrastructure](ctx, clouds, c, "has no infrastructure that Ichor manages")
-}
-
-// openAs opens an account of a cloud that must implement T. Errors: Invalid when it does not.
-func openAs[T any](ctx context.Context, clouds Clouds, c cluster.Cloud, lacks string) (out T, caps cloud.Capabilities, err error) {
-	p, _, err := clouds.Open(ctx, c)
-	if err != nil {
-		return out, caps, err
-	}
-	out, ok := p.(T)
-	if !ok {
-		return out, caps, fault.New(fault.Invalid, "open cloud", "cloud %q %s", c.Provider, lacks)
-	}
-	return out, p.Capabilities(), nil
 }
 
 // EnsureResourceInput is one planned resource; Create as in EnsureMachineInput.
@@ -243,18 +230,6 @@ type ListOwnedInput struct {
 	// OnlyReturns makes WaitDeleted wait only for the deleted machines of a pool.
 	OnlyReturns bool `json:"onlyReturns,omitempty"`
 }
-
-// ListOwnedResult lists everything with the cluster's tags.
-type ListOwnedResult struct {
-	Machines  []cloud.Machine  `json:"machines,omitempty"`
-	Resources []cloud.Resource `json:"resources,omitempty"` // in the order of deletion
-	Images    []cloud.Image    `json:"images,omitempty"`    // tagged with it as a user
-	// Unreturned are the names of deleted machines of a pool that are not reset yet. Only WaitDeleted sets it, and nothing else then.
-	Unreturned []string `json:"unreturned,omitempty"`
-}
-
-// Empty reports whether nothing remains.
-func (r ListOwnedResult) Empty() bool { return len(r.Machines)+len(r.Resources)+len(r.Images) == 0 }
 
 // ListOwned lists all resources of a cluster in an account; the list is complete. Errors:
 // Unauthorized when it is empty and the account may be another one than the cluster's.

@@ -19,7 +19,7 @@ import (
 
 // withRoles is an account whose machines have a role, unless reading it fails.
 type withRoles struct {
-	*askable
+	*fixture.Askable
 	cloud.Roles
 	rolesErr, flavorsErr error
 }
@@ -72,12 +72,12 @@ func TestMachinesWithoutARole(t *testing.T) {
 		"no answer":              {rolesErr: fault.New(fault.Unavailable, "read", "silence")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			spec := mixed()
+			spec := fixture.MixedSpec()
 			spec.ControlPlane.Replicas, spec.Cloud.Provider = 1, "x"
 			if !tc.ownController {
 				spec.Manifests = []cluster.Manifest{{Name: cluster.ControllerManifest, BuiltinFor: "v1.36"}}
 			}
-			a := withRoles{askable: &askable{Group: &fixture.Group{}}, rolesErr: tc.rolesErr}
+			a := withRoles{Askable: &fixture.Askable{Group: &fixture.Group{}}, rolesErr: tc.rolesErr}
 			c := &activities.Cloud{Clouds: a, Factory: namingFactory{}, Store: inPhase{phase: tc.phase, controlPlanes: tc.controlPlanes}}
 			got, err := activities.Lacks(c, t.Context(), wire.CheckAccountInput{Name: "demo", Spec: spec})
 			if err != nil || len(got.Lacks) != tc.lacks || len(got.Warnings) != tc.warnings {
@@ -95,9 +95,9 @@ func TestMachinesWithoutARole(t *testing.T) {
 }
 
 func TestUncertainProblemsAreWarnings(t *testing.T) {
-	spec := mixed()
+	spec := fixture.MixedSpec()
 	spec.ControlPlane.Replicas, spec.Cloud.Provider = 1, "x"
-	a := &askable{Group: &fixture.Group{Offered: mixedFlavors}, lacks: []cloud.AccountProblem{{Problem: "a dry run is refused", Uncertain: true}}}
+	a := &fixture.Askable{Group: &fixture.Group{Offered: mixedFlavors}, Lacks: []cloud.AccountProblem{{Problem: "a dry run is refused", Uncertain: true}}}
 	got, err := activities.Lacks(&activities.Cloud{Clouds: a, Factory: namingFactory{}}, t.Context(), wire.CheckAccountInput{Spec: spec})
 	if err != nil || len(got.Lacks) != 0 || len(got.Warnings) != 1 {
 		t.Errorf("%+v, %v", got, err)
@@ -106,7 +106,7 @@ func TestUncertainProblemsAreWarnings(t *testing.T) {
 
 func TestCheckAccountDoesNotWaitForCredentials(t *testing.T) {
 	for reason, want := range map[fault.Reason]fault.Kind{fault.NoCredentials: fault.Unauthorized, "": fault.Unavailable} {
-		a := withRoles{askable: &askable{Group: &fixture.Group{}}, flavorsErr: &fault.Error{Kind: fault.Unavailable, Reason: reason}}
+		a := withRoles{Askable: &fixture.Askable{Group: &fixture.Group{}}, flavorsErr: &fault.Error{Kind: fault.Unavailable, Reason: reason}}
 		in := wire.CheckAccountInput{Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}}
 		if _, err := activities.Lacks(&activities.Cloud{Clouds: a}, t.Context(), in); fault.KindOf(err) != want {
 			t.Errorf("with the reason %q: %s, want %s", reason, fault.KindOf(err), want)

@@ -378,3 +378,29 @@ type GroupLeases interface {
 
 // NeedsReboot is the code of the error of Machines.Apply and Try when the config can only be staged.
 const NeedsReboot = "NeedsReboot"
+
+// LeaseInput requests or returns the lease of a member of a group. The group does not delete or
+// replace a member while a lease is held.
+type LeaseInput struct {
+	Ref     cluster.Ref `json:"ref"`
+	Group   string      `json:"group"`
+	Machine string      `json:"machine"`
+	Holder  string      `json:"holder"`
+	Release bool        `json:"release,omitempty"`
+	// RequestID is the prefix of the id of each attempt.
+	RequestID string `json:"requestID"`
+	Reason    string `json:"reason,omitempty"`
+}
+
+// LeaseResult is the state of the lease.
+type LeaseResult struct {
+	Held    bool   `json:"held"`
+	Message string `json:"message,omitempty"`
+}
+
+// Runs reads the state of workflows.
+type Runs interface {
+	// Holder returns the id and the type of the open run with a workflow id; empty when there is
+	// none. Errors: Unavailable.
+	Holder(ctx context.Context, workflowID string) (runID, workflowType string, err error)
+}

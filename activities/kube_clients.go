@@ -150,18 +150,6 @@ func (k *KubeClients) Node(ctx context.Context, t wire.KubeTarget, do func(conte
 	return err
 }
 
-// WaitKubernetesAPI returns when the API answers through the endpoint.
-func (k *Kube) WaitKubernetesAPI(ctx context.Context, in WaitAPIInput) error {
-	api, rec, err := k.Clients.API(ctx, in.Ref)
-	if err != nil {
-		return err
-	}
-	return attempt.Poll(ctx, "wait for the Kubernetes API", k.Timing.Soon(), func(ctx context.Context) (bool, string, error) {
-		err := ready(ctx, api)
-		return err == nil, "asking " + rec.Endpoint, err
-	})
-}
-
 // APISilent is the detail of members whose nodes could not be read.
 const APISilent = "the Kubernetes API does not answer yet"
 

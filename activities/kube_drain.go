@@ -3,8 +3,6 @@ package activities
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/activity"
@@ -13,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // DrainNodeInput names a node whose machine will be deleted.
@@ -134,50 +131,4 @@ func (k *Kube) drain(
 	}
 	activity.GetLogger(ctx).Warn("volumes are still attached after the drain", "node", d.Node.Name, "volumes", attached)
 	return DrainResult{Note: "volumes were still attached after the drain: " + namedFew(attached, ", ")}, nil
-}
-
-// drainTimeout limits the requests for eviction of all pods on a node, not the drain: a node has up to
-// 110 pods, and webhooks may delay each request. It is shorter than any sensible heartbeat timeout.
-const drainTimeout = 15 * time.Second
-
-// podsNamed limits how many pods or volumes a message names.
-const podsNamed = 5
-
-// describeLeft says which pods are left and why, those first that one budget blocks, and returns the remedy for that budget.
-func describeLeft(left []cluster.RemainingPod) (text string, advice remedy.Remedy) {
-	var first cluster.RemainingPod
-	var blocked, others, parts []string
-	for _, p := range left {
-		if first.Budget == "" {
-			first = p
-		}
-		if p.Budget != "" && p.Namespace == first.Namespace && p.Budget == first.Budget {
-			blocked = append(blocked, p.Namespace+"/"+p.Name)
-		} else {
-			others = append(others, fmt.Sprintf("%s/%s: %s", p.Namespace, p.Name, p.Why))
-		}
-	}
-	if len(blocked) > 0 {
-		parts = append(parts, fmt.Sprintf("budget %s blocks %s: %s: %s", first.Budget, podCount(len(blocked)), namedFew(blocked, ", "), first.Why))
-		advice = "give its workload more ready replicas, or relax the budget: " + remedy.RelaxBudget(first.Namespace, first.Budget)
-	}
-	if len(others) > 0 {
-		parts = append(parts, fmt.Sprintf("%s left: %s", podCount(len(others)), namedFew(others, "; ")))
-	}
-	return strings.Join(parts, "; "), advice
-}
-
-func podCount(n int) string {
-	if n == 1 {
-		return "1 pod"
-	}
-	return fmt.Sprintf("%d pods", n)
-}
-
-// namedFew joins the first names, and counts the others.
-func namedFew(names []string, separator string) string {
-	if len(names) <= podsNamed {
-		return strings.Join(names, separator)
-	}
-	return fmt.Sprintf("%s%sand %d more", strings.Join(names[:podsNamed], separator), separator, len(names)-podsNamed)
 }

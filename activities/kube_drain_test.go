@@ -176,7 +176,7 @@ func TestDrainHoldsTheReplacementAgain(t *testing.T) {
 func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
-	stages := []activities.CommitStageInput{pinnedStage(t, s, "v1.13.9", "v1.35.1"), pinnedStage(t, s, "v1.13.9", "v1.35.2")}
+	stages := []activities.CommitStageInput{fixture.PinnedStage(t, s, "v1.13.9", "v1.35.1"), fixture.PinnedStage(t, s, "v1.13.9", "v1.35.2")}
 	s.Rec.Spec.NodeGroups = append(slices.Clone(s.Rec.Spec.NodeGroups), cluster.NodeGroup{Name: "old"})
 	s.Rec.Spec.Updates = &cluster.UpgradeStrategy{Groups: []cluster.GroupStrategy{{Group: "old", Force: true}, {Group: "worker", Force: true}}}
 	s.Rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}

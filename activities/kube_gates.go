@@ -11,28 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
-
-// NodeReady reads the Node object of a target, and returns why it is not ready.
-func (k *KubeClients) NodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
-	api, rec, err := k.API(ctx, in.Ref)
-	if err != nil {
-		return cluster.KubeNode{}, APISilent, err
-	}
-	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
-	defer cancel()
-	o, err := api.GetNode(reading, in.Target.Node.Name)
-	switch {
-	case fault.Is(err, fault.NotFound):
-		return o, "it has no Node object", nil
-	case err != nil:
-		return o, k.whySilent(ctx, rec), err
-	case !o.Ready:
-		return o, "its node is not Ready: " + o.Reason, nil
-	}
-	return o, "", nil
-}
 
 // WaitComponentInput names a component of a node: kube-apiserver, kube-controller-manager,
 // kube-scheduler or kubelet.
@@ -46,7 +25,7 @@ type WaitComponentInput struct {
 func (k *Kube) WaitComponent(ctx context.Context, in WaitComponentInput) error {
 	node := in.Target.Node.Name
 	// A node that has got a newer version in the meantime keeps it.
-	reached := func(runs string) bool { return tagOf(runs) == in.Version || plan.Newer(tagOf(runs), in.Version) }
+	reached := func(runs string) bool { return TagOf(runs) == in.Version || plan.Newer(TagOf(runs), in.Version) }
 	return attempt.Poll(ctx, "wait for "+in.Component+" of "+node, k.Timing.Poll, func(ctx context.Context) (bool, string, error) {
 		api, rec, err := k.Clients.API(ctx, in.Ref)
 		if err != nil {
@@ -129,25 +108,4 @@ func (k *Kube) gatesHold(ctx context.Context, in GatesInput) (missing string, er
 		}
 	}
 	return "", nil
-}
-
-// gateTimeout limits one evaluation of a gate, such as a slow HTTP request.
-const gateTimeout = drainTimeout
-
-// GateHolds evaluates a gate of a cluster once, and returns nil when it holds. Errors: NotYet when it does not, Invalid when the gate itself
-// is wrong; others say that there is no answer.
-func (k *KubeClients) GateHolds(ctx context.Context, api KubeAPI, of cluster.Ref, g upgradeplan.Gate) error {
-	ctx, cancel := attempt.Within(ctx, gateTimeout)
-	defer cancel()
-	if g = g.For(of.Name); g.Prometheus == nil {
-		return api.Gate(ctx, g)
-	}
-	var token secrets.Value
-	if ref := secrets.Ref(g.Prometheus.Token); ref != "" {
-		var err error
-		if token, err = k.Secrets.Resolve(ctx, ref); err != nil {
-			return fault.New(fault.Unavailable, "gate "+g.Name, "its token cannot be read: %v", err)
-		}
-	}
-	return api.PrometheusGate(ctx, g, token)
 }

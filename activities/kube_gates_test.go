@@ -202,7 +202,7 @@ func TestVersionsOfImages(t *testing.T) {
 		"registry.k8s.io/kube-scheduler:v1.37.0-rc.1": "v1.37.0-rc.1",
 	} {
 		if got := activities.TagOf(image); got != want {
-			t.Errorf("tagOf(%q) = %q, want %q", image, got, want)
+			t.Errorf("TagOf(%q) = %q, want %q", image, got, want)
 		}
 	}
 }

@@ -139,19 +139,19 @@ func (k *Kube) CordonNode(ctx context.Context, in CordonNodeInput) (CordonNodeRe
 	return out, err
 }
 
-// changeHold holds or releases a node, if one is named, only against the autoscaler. A node that another workflow holds is protected
-// already, and no state of a new node may keep the old one from being deleted.
-func (k *KubeClients) changeHold(ctx context.Context, t wire.KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
-	if name == "" {
-		return nil
-	}
-	if err := k.Node(ctx, t, do); !fault.Is(err, fault.Conflict, fault.Invalid) {
-		return err
-	}
-	return nil
-}
-
 // WaitAPIInput names a cluster.
 type WaitAPIInput struct {
 	Ref cluster.Ref `json:"ref"`
+}
+
+// WaitKubernetesAPI returns when the API answers through the endpoint.
+func (k *Kube) WaitKubernetesAPI(ctx context.Context, in WaitAPIInput) error {
+	api, rec, err := k.Clients.API(ctx, in.Ref)
+	if err != nil {
+		return err
+	}
+	return attempt.Poll(ctx, "wait for the Kubernetes API", k.Timing.Soon(), func(ctx context.Context) (bool, string, error) {
+		err := ready(ctx, api)
+		return err == nil, "asking " + rec.Endpoint, err
+	})
 }

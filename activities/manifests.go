@@ -2,7 +2,6 @@ package activities
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
@@ -132,15 +131,4 @@ func ReadManifest(ctx context.Context, store Store, ref cluster.Ref, m cluster.M
 		err = fault.New(fault.KindOf(err), "read manifest "+m.Name, "%v", err)
 	}
 	return body, err
-}
-
-// ChangedManifests returns the manifests of now that are new or have another content than before.
-func ChangedManifests(before, now []cluster.Manifest) []cluster.Manifest {
-	var out []cluster.Manifest
-	for _, m := range now {
-		if !slices.ContainsFunc(before, func(b cluster.Manifest) bool { return b.Name == m.Name && b.SHA256 == m.SHA256 }) {
-			out = append(out, m)
-		}
-	}
-	return out
 }

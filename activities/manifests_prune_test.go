@@ -20,7 +20,7 @@ func withFormer() *fixture.Cluster {
 	s := fixture.New()
 	s.Bodies["m0@s0"] = "old"
 	s.Rec.FormerManifests = []cluster.Manifest{{Name: "ccm", Source: fixture.Source("m0", "s0")}}
-	s.Rec.Spec.Secrets = []cluster.KubeSecret{kubeSecret("token", "env:OLD")}
+	s.Rec.Spec.Secrets = []cluster.KubeSecret{fixture.KubeSecret("token", "env:OLD")}
 	s.Left = []cluster.ObjectChange{
 		{Kind: "ConfigMap", Namespace: "a", Name: "gone", Change: cluster.ChangeDeleted},
 		{Kind: "Role", Name: "before", Change: cluster.ChangeAbsent},

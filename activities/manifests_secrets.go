@@ -52,9 +52,3 @@ func SetSecrets(ctx context.Context, from secrets.Resolver, api KubeAPI, spec cl
 	}
 	return out, nil
 }
-
-// SecretName names a key of a Secret as "namespace/name#key".
-func SecretName(s cluster.KubeSecret) string { return s.Namespace + "/" + s.Name + "#" + s.Key }
-
-// RefOf returns the reference from which a Secret of a spec gets its value.
-func RefOf(s cluster.KubeSecret) secrets.Ref { return secrets.Ref(s.From) }

@@ -18,15 +18,15 @@ import (
 func withSecrets() *fixture.Cluster {
 	s := fixture.New()
 	s.Values = map[secrets.Ref]string{"env:OLD": fixture.Canary + " old", "env:NEW": fixture.Canary + " new"}
-	s.Rec.Spec.Secrets = []cluster.KubeSecret{kubeSecret("same", "env:OLD"), kubeSecret("renewed", "env:NEW"), kubeSecret("more", "env:NEW")}
+	s.Rec.Spec.Secrets = []cluster.KubeSecret{
+		fixture.KubeSecret("same", "env:OLD"), fixture.KubeSecret("renewed", "env:NEW"), fixture.KubeSecret("more", "env:NEW"),
+	}
 	return s
 }
 
-func kubeSecret(key, from string) cluster.KubeSecret {
-	return cluster.KubeSecret{Namespace: "kube-system", Name: "cloud", Key: key, From: from}
+var secretsBefore = []cluster.KubeSecret{
+	fixture.KubeSecret("same", "env:OLD"), fixture.KubeSecret("renewed", "env:OLD"), fixture.KubeSecret("removed", "env:OLD"),
 }
-
-var secretsBefore = []cluster.KubeSecret{kubeSecret("same", "env:OLD"), kubeSecret("renewed", "env:OLD"), kubeSecret("removed", "env:OLD")}
 
 // Only changed Secrets are set: the others may have been changed in the cluster.
 func TestSetKubeSecretsAtEveryMoment(t *testing.T) {

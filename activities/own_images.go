@@ -53,11 +53,3 @@ func unknownSchematics(ctx context.Context, c *Cloud, name string, spec cluster.
 	}
 	return out
 }
-
-// noteSlots changes the record of a pool's node after an installation or a rollback. It writes nothing for most nodes.
-func noteSlots(ctx context.Context, s Store, in NodeWorkInput, change func(cluster.NodeRecord) cluster.NodeRecord) error {
-	_, err := SwapRecord(ctx, s, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
-		return rec.ChangeNode(in.Target.Node.Name, change), nil
-	})
-	return err
-}

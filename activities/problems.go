@@ -3,7 +3,9 @@ package activities
 import (
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // ProblemList is a list of problems with fields of a spec, as one error.
@@ -20,4 +22,13 @@ func (p ProblemList) Error() string {
 // Add adds a problem of a field.
 func (p *ProblemList) Add(field, format string, args ...any) {
 	(*cluster.Problems)(p).Add(field, format, args...)
+}
+
+// lackOf reports an error from outside the cloud account.
+func lackOf(field string, err error) cloud.AccountProblem {
+	lack := cloud.AccountProblem{Field: field, Problem: err.Error()}
+	if fault.Is(err, fault.Unavailable) {
+		lack.Problem += "; check that ichor-worker can reach it, and try again"
+	}
+	return lack
 }

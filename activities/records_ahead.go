@@ -16,8 +16,8 @@ func sawAhead(rec *cluster.Record, has cluster.Components) {
 	}
 }
 
-// goAhead adds versions that a control plane is about to get.
-func goAhead(rec *cluster.Record, gets cluster.Components, now time.Time) {
+// GoAhead adds versions that a control plane is about to get.
+func GoAhead(rec *cluster.Record, gets cluster.Components, now time.Time) {
 	known := rec.Ahead
 	rec.Ahead = upgradeplan.Ahead(*rec, gets)
 	if known == (cluster.Components{}) && rec.Ahead != known {

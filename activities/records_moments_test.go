@@ -52,7 +52,7 @@ func TestStoredStageAtEveryMoment(t *testing.T) {
 	fixture.EveryMoment(t, fixture.New, func(ctx context.Context, s *fixture.Cluster) error {
 		u, spec := s.Activities(), s.Rec.Spec
 		u.Versions.Store, spec.Kubernetes.Version = objectWrites{fixture.Store{Cluster: s}}, "v1.36.2"
-		in := pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.36.2")
+		in := fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.36.2")
 		in.Store = true
 		out, err := u.FreezeLeg(ctx, in)
 		if err == nil {

@@ -2,9 +2,13 @@ package activities
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/poolplan"
@@ -81,3 +85,86 @@ func SpecDigestOf(rec cluster.Record) string {
 	c := cluster.Cluster{APIVersion: cluster.APIVersion, Kind: cluster.Kind, Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}
 	return c.Normalise().Digest()
 }
+
+// vipProblem returns why a new cluster cannot have a virtual IP address, empty if it can. A damaged record is left out, so that it stops no
+// other cluster.
+func vipProblem(ctx context.Context, s Store, name, vip string) (string, error) {
+	if vip == "" {
+		return "", nil
+	}
+	names, err := s.Names(ctx)
+	for _, other := range names {
+		switch rec, _, err := s.Record(ctx, other); {
+		case fault.Is(err, fault.Unavailable, fault.RateLimited):
+			return "", err
+		case err == nil && other != name && rec.Phase != cluster.PhaseDeleted && rec.Spec.Endpoint.VIP == vip:
+			return fmt.Sprintf("is that of cluster %q, too; choose an unused address", other), nil
+		}
+	}
+	return "", err
+}
+
+// RefuseUsedVIP returns Invalid if another cluster has the virtual IP address of one that is created or recovered.
+func RefuseUsedVIP(ctx context.Context, s Store, name string, spec cluster.Spec) error {
+	problem, err := vipProblem(ctx, s, name, spec.Endpoint.VIP)
+	if problem != "" {
+		return fault.New(fault.Invalid, "check the spec", "spec.endpoint.vip: %s", problem)
+	}
+	return err
+}
+
+// withoutLost leaves out the claims whose entries a pool may lose or give another MAC address, since their machines are dead or changed. That
+// frees and resets nothing: a claim has the identity and the last address of its machine.
+func withoutLost(ctx context.Context, clouds Clouds, rec cluster.Record, had, gets cluster.Pool, claims []cluster.Claim) []cluster.Claim {
+	if len(poolplan.PoolRefusals(rec.Ref, had, gets, claims)) == 0 {
+		return claims
+	}
+	pool, _, err := openAs[cloud.Retaker](ctx, clouds, rec.Spec.Cloud, "has no pool")
+	if err != nil {
+		return claims
+	}
+	lost := make([]bool, len(claims))
+	_ = attempt.Each(claims, func(i int, c cluster.Claim) error { // a machine that cannot be asked is not lost
+		settled := c.State == cluster.ClaimMember || c.State == cluster.ClaimDirty // others are silent while they reboot
+		stays := slices.ContainsFunc(gets.Spec.Machines, func(m cluster.PoolMachine) bool { return m.MAC == c.MAC })
+		lost[i] = settled && !stays && len(poolplan.PoolRefusals(rec.Ref, had, gets, claims[i:i+1])) > 0 && pool.IsUnreachable(ctx, c)
+		return nil
+	})
+	var out []cluster.Claim
+	for i, c := range claims {
+		if !lost[i] {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// ReadPool returns the stored pool of a cluster's spec; zero on a cloud. Errors: those of the store; Invalid for a document that is
+// no pool with all its patches.
+func ReadPool(ctx context.Context, s Store, ref cluster.Ref, c cluster.Cloud) (cluster.Pool, error) {
+	const op = "read the pool"
+	if !c.HasPool() {
+		return cluster.Pool{}, nil
+	}
+	body, err := s.Body(ctx, ref, c.Pool.Ref, c.Pool.SHA256)
+	if err != nil {
+		return cluster.Pool{}, err
+	}
+	pool, err := decode.StoredPool(body.Reveal())
+	for _, m := range pool.Spec.Machines {
+		if i := slices.IndexFunc(m.Patches, func(s cluster.Source) bool { return s.Inline == "" }); i >= 0 {
+			return cluster.Pool{}, fault.New(fault.Invalid, op, "%s was not stored with the pool", m.PatchField(i))
+		}
+	}
+	return pool, fault.Wrap(fault.Invalid, op, err)
+}
+
+// readPools returns the recorded pool and another one.
+func readPools(ctx context.Context, s Store, rec cluster.Record, other cluster.Source) (had, gets cluster.Pool, err error) {
+	if had, err = ReadPool(ctx, s, rec.Ref, rec.Spec.Cloud); err == nil {
+		gets, err = ReadPool(ctx, s, rec.Ref, cluster.Cloud{Pool: other})
+	}
+	return had, gets, err
+}
+
+func samePool(a, b cluster.Spec) bool { return a.Cloud.Pool.SHA256 == b.Cloud.Pool.SHA256 }

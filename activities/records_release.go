@@ -3,12 +3,10 @@ package activities
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 )
 
 // releasable returns Conflict for a cluster that cannot be released.
@@ -104,59 +102,4 @@ func (r *Records) freeClaims(ctx context.Context, ref cluster.Ref) error {
 		}
 	}
 	return nil
-}
-
-// StopWorkflowsInput names a cluster that is being released.
-type StopWorkflowsInput struct {
-	Ref cluster.Ref `json:"ref"`
-	// Nodes are the names of its nodes, as far as they are known.
-	Nodes []string `json:"nodes,omitempty"`
-}
-
-// StopWorkflowsResult names the nodes that a workflow was changing.
-type StopWorkflowsResult struct {
-	Interrupted []string `json:"interrupted,omitempty"`
-}
-
-// StopWorkflows terminates all workflows of a cluster but the one with its lock and its notifications. A terminated workflow runs no
-// further step, whichever release has begun it, whereas a node group that is asked to end deletes its machines. Safe to repeat.
-// Errors: Conflict when it cannot be released.
-func (l *Locks) StopWorkflows(ctx context.Context, in StopWorkflowsInput) (StopWorkflowsResult, error) {
-	defer attempt.Heartbeat(ctx, "terminating workflows")()
-	var out StopWorkflowsResult
-	rec, _, err := ReadRecord(ctx, l.Store, in.Ref)
-	if err == nil {
-		err = releasable(rec)
-	}
-	if err != nil {
-		return out, err
-	}
-	// Temporal lists a run only after a moment, so known ids do not depend on that. Groups come first, since they start repairs.
-	name := in.Ref.Name
-	ids := slices.Concat(rec.GroupWorkflows, []string{cluster.RepairID(name), cluster.DriftID(name), cluster.SnapshotID(name)})
-	for _, node := range in.Nodes {
-		ids = append(ids, cluster.NodeWorkID(name, node))
-	}
-	listed, err := l.Stopper.Running(ctx, cluster.IDPrefix(name))
-	if err != nil {
-		return out, err
-	}
-	for _, id := range append(ids, plan.Except(listed, append(slices.Clip(ids), cluster.LifecycleID(name), cluster.NoticesID(name)))...) {
-		ran, err := l.Stopper.Terminate(ctx, id, "cluster "+name+" is unmanaged")
-		if err != nil {
-			return out, err
-		}
-		if node, ok := strings.CutPrefix(id, cluster.NodeWorkID(name, "")); ok && ran {
-			out.Interrupted = append(out.Interrupted, node)
-		}
-	}
-	return out, nil
-}
-
-// Stopper ends workflows. Errors: Unavailable.
-type Stopper interface {
-	// Running returns the ids with a prefix of the workflows that Temporal lists as running.
-	Running(ctx context.Context, prefix string) ([]string, error)
-	// Terminate terminates the open run with a workflow id, and reports whether there was one.
-	Terminate(ctx context.Context, workflowID, reason string) (bool, error)
 }

@@ -13,7 +13,7 @@ func TestRenewalIsDueFromItsPatchUntilItIsDone(t *testing.T) {
 	s := fixture.New()
 	group, records := s.Rec.Spec.NodeGroups[0].Name, s.Activities().Records
 	due := cluster.DueRenewal(group)
-	stage := pinnedStage(t, s, "v1.14.1", "v1.35.1")
+	stage := fixture.PinnedStage(t, s, "v1.14.1", "v1.35.1")
 	stage.Renewed = []string{group}
 	rec, err := fixture.Act(t, records.CommitLeg, stage)
 	if fixture.WantType(t, err, ""); slices.Contains(rec.Due, due) {

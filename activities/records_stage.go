@@ -330,3 +330,22 @@ func formerAdmins(rec cluster.Record, spec cluster.Spec) []string {
 func sameAdmins(a, b cluster.Spec) bool {
 	return slices.Equal(a.Network.AdminCIDRs, b.Network.AdminCIDRs)
 }
+
+// ChangedManifests returns the manifests of now that are new or have another content than before.
+func ChangedManifests(before, now []cluster.Manifest) []cluster.Manifest {
+	var out []cluster.Manifest
+	for _, m := range now {
+		if !slices.ContainsFunc(before, func(b cluster.Manifest) bool { return b.Name == m.Name && b.SHA256 == m.SHA256 }) {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// VersionsOf are the versions that a cluster is pinned to.
+func VersionsOf(f cluster.Pinned) plan.Versions {
+	return plan.Versions{Talos: f.TalosVersion, Schematic: f.Schematic, Kubernetes: f.KubernetesVersion}
+}
+
+// shortID shortens a schematic for messages.
+func shortID(schematic string) string { return schematic[:min(12, len(schematic))] }

@@ -16,7 +16,7 @@ func TestStoredStage(t *testing.T) {
 	s := fixture.New()
 	u, spec := s.Activities(), s.Rec.Spec
 	spec.Kubernetes.Version = "v1.36.2"
-	in := pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.36.2")
+	in := fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.36.2")
 	pin := func() wire.PinnedStage {
 		out, err := fixture.Act(t, u.FreezeLeg, in)
 		fixture.WantType(t, err, "")

@@ -57,7 +57,7 @@ func TestAdministratorsInTheRecordAtEveryMoment(t *testing.T) {
 				return s
 			}, func(ctx context.Context, s *fixture.Cluster) error {
 				u := s.Activities()
-				u.Cloud.Clouds = planner{}
+				u.Cloud.Clouds = fixture.Planner{}
 				spec := fixture.UpgradeSpec
 				spec.Network.AdminCIDRs = []string{office}
 				return tc.run(ctx, u, spec)

@@ -40,3 +40,9 @@ func secretsInUse(ctx context.Context, store Store, name string, spec cluster.Sp
 	}
 	return rec.Spec.Secrets, nil
 }
+
+// SecretName names a key of a Secret as "namespace/name#key".
+func SecretName(s cluster.KubeSecret) string { return s.Namespace + "/" + s.Name + "#" + s.Key }
+
+// RefOf returns the reference from which a Secret of a spec gets its value.
+func RefOf(s cluster.KubeSecret) secrets.Ref { return secrets.Ref(s.From) }

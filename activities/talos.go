@@ -2,7 +2,6 @@ package activities
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -22,14 +21,6 @@ type Talos struct {
 	Timing   wire.Timing
 	// Completion may be nil.
 	Completion *Completion
-}
-
-// WaitMachineAPIInput names a running machine of a control plane.
-type WaitMachineAPIInput struct {
-	Ref   cluster.Ref         `json:"ref"`
-	Group string              `json:"group"`
-	Role  cluster.Role        `json:"role"`
-	Node  cluster.NodeAddress `json:"node"`
 }
 
 // WaitMachineAPI returns when the node's machine API answers with a certificate of the cluster.
@@ -67,31 +58,4 @@ func (a *Talos) WaitMachineAPI(ctx context.Context, in WaitMachineAPIInput) (clu
 		return false, "it waits for its config", nil
 	})
 	return last, err
-}
-
-// NodeWorkInput names a node to work on.
-type NodeWorkInput struct {
-	Ref    cluster.Ref        `json:"ref"`
-	Target wire.UpgradeTarget `json:"target"`
-	// Holder is the id of the workflow that works on it.
-	Holder string `json:"holder,omitempty"`
-}
-
-// ControlPlanes converts the control planes of a record.
-func ControlPlanes(nodes []cluster.NodeAddress) []wire.UpgradeTarget {
-	out := make([]wire.UpgradeTarget, len(nodes))
-	for i, n := range nodes {
-		out[i] = wire.UpgradeTarget{Node: n, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane}
-	}
-	return out
-}
-
-// NodeNames returns the names of targets, sorted.
-func NodeNames(targets []wire.UpgradeTarget) []string {
-	out := make([]string, 0, len(targets))
-	for _, t := range targets {
-		out = append(out, t.Node.Name)
-	}
-	slices.Sort(out)
-	return out
 }

@@ -183,7 +183,7 @@ func (g *configChange) keepNewer(ctx context.Context, r *Renderer, t wire.Upgrad
 		had := rec.Ahead
 		sawAhead(rec, nodeOf(t, f).Components())
 		before = *rec
-		goAhead(rec, gets, time.Now())
+		GoAhead(rec, gets, time.Now())
 		return rec.Ahead != had, nil
 	})
 	if err == nil && after.Ahead != before.Ahead {

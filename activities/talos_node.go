@@ -143,7 +143,7 @@ func (a *Talos) InstallTalos(ctx context.Context, in InstallInput) (out cluster.
 		case fault.Is(err, fault.Ambiguous):
 			pulled = false // the image may have been removed as damaged
 			return failed("the installer's result is not known", err)
-		case err == nil && in.BootID == "" && out.Version != "" && out.Version != tagOf(in.Image):
+		case err == nil && in.BootID == "" && out.Version != "" && out.Version != TagOf(in.Image):
 			return false, "", fault.New(fault.Unsafe, op, "it has installed %s but not booted it; resume the upgrade, "+
 				"which reverts that installation", out.Version)
 		}
@@ -340,4 +340,12 @@ func imageText(version, schematic string) string {
 		return version
 	}
 	return version + " with schematic " + shortID(schematic)
+}
+
+// noteSlots changes the record of a pool's node after an installation or a rollback. It writes nothing for most nodes.
+func noteSlots(ctx context.Context, s Store, in NodeWorkInput, change func(cluster.NodeRecord) cluster.NodeRecord) error {
+	_, err := SwapRecord(ctx, s, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+		return rec.ChangeNode(in.Target.Node.Name, change), nil
+	})
+	return err
 }

@@ -16,9 +16,6 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// StageMaintenance is the stage, as Talos names it, of a node that waits for a config.
-const StageMaintenance = "maintenance"
-
 // ObserveNodesInput names nodes. Their configs are compared with those of Stage, if set, else of
 // the record.
 type ObserveNodesInput struct {
@@ -161,7 +158,7 @@ func nodeOf(t wire.UpgradeTarget, f cluster.NodeFacts) upgradeplan.UpgradeNode {
 	return upgradeplan.UpgradeNode{
 		Machine: t.Node.MachineID, Name: t.Node.Name, Group: t.Group, Role: t.Role,
 		Ready: f.Ready, Stage: f.Stage, Unmet: f.Unmet, BootID: f.BootID, Talos: f.Version, Schematic: f.Schematic,
-		Kubelet: tagOf(f.Kubelet), APIServer: tagOf(f.APIServer), ControllerManager: tagOf(f.ControllerManager), Scheduler: tagOf(f.Scheduler),
+		Kubelet: TagOf(f.Kubelet), APIServer: TagOf(f.APIServer), ControllerManager: TagOf(f.ControllerManager), Scheduler: TagOf(f.Scheduler),
 		ConfigSHA256: f.ConfigSHA256,
 	}
 }
@@ -171,9 +168,6 @@ func (a *Talos) etcdRole(ctx context.Context, bundle secrets.Value, t wire.Upgra
 	h, err := MemberHealth(ctx, a.Machines, bundle, t)
 	return err == nil && h.Running && h.Leader != 0 && h.Leader == h.MemberID, err == nil && !h.Running
 }
-
-// tagOf returns the tag of an image, or the argument if it has none.
-func tagOf(image string) string { return cmp.Or(cluster.ImageTag(image), image) }
 
 // sameImage reports whether a node runs the wanted versions; empty ones are not compared.
 func sameImage(have upgradeplan.UpgradeNode, want plan.Versions) bool {

@@ -61,7 +61,7 @@ func TestObserveNodes(t *testing.T) {
 	t.Run("what is applied is what is wanted", func(t *testing.T) {
 		s := fixture.New()
 		u := s.Activities()
-		stage := pinnedStage(t, s, "v1.13.5", "v1.36.2")
+		stage := fixture.PinnedStage(t, s, "v1.13.5", "v1.36.2")
 		frozen := &wire.PinnedStage{Spec: stage.Spec, SpecDigest: stage.SpecDigest, Pinned: stage.Pinned}
 		target := fixture.Workers[:1]
 		_, err := fixture.Act(t, u.ApplyMachineConfig,

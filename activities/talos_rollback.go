@@ -2,7 +2,6 @@ package activities
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -89,27 +88,6 @@ func (a *Talos) condition(ctx context.Context, bundle secrets.Value, t wire.Upgr
 		n.Leader, n.LeftEtcd = a.etcdRole(ctx, bundle, t)
 	}
 	return n
-}
-
-// oldestOtherSlot returns the minor version before the one that a node runs, since Talos does not report its other slot. It returns
-// the running version if the node cannot have run the older one, which cannot read the base config of the cluster.
-func (r *Renderer) oldestOtherSlot(ctx context.Context, t wire.UpgradeTarget, runs string) (string, error) {
-	v, ok := cluster.ParseVersion(runs)
-	if !ok || v.Minor == 0 {
-		return "", fault.New(fault.NotYet, "roll back", "%s does not report its version", t.Node.Name)
-	}
-	older := fmt.Sprintf("v%d.%d.0", v.Major, v.Minor-1)
-	if r.Rec.Nodes[t.Node.Name].IsImported() { // it had other configs before
-		return older, nil
-	}
-	base, err := r.Base(ctx, t.Role)
-	if err != nil {
-		return "", err
-	}
-	if unknown, err := r.configs.UnknownTo(base, older); err != nil || len(unknown) > 0 {
-		return runs, err
-	}
-	return older, nil
 }
 
 // readsConfigAfter returns an error (Unsafe) when a version of Talos cannot read the config with which a node boots next.

@@ -56,7 +56,3 @@ func evicting(taints []cluster.Taint) []cluster.Taint {
 	}
 	return out
 }
-
-func without(list, others []cluster.Taint) []cluster.Taint {
-	return slices.DeleteFunc(slices.Clone(list), func(t cluster.Taint) bool { return slices.Contains(others, t) })
-}

@@ -3,6 +3,7 @@ package activities
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"go.temporal.io/sdk/activity"
 
@@ -187,25 +188,6 @@ func (g *Groups) LeaveControlPlane(ctx context.Context, in LeaveInput) (ReplaceR
 	return g.Replacements.Leave(ctx, in)
 }
 
-// LeaseInput requests or returns the lease of a member of a group. The group does not delete or
-// replace a member while a lease is held.
-type LeaseInput struct {
-	Ref     cluster.Ref `json:"ref"`
-	Group   string      `json:"group"`
-	Machine string      `json:"machine"`
-	Holder  string      `json:"holder"`
-	Release bool        `json:"release,omitempty"`
-	// RequestID is the prefix of the id of each attempt.
-	RequestID string `json:"requestID"`
-	Reason    string `json:"reason,omitempty"`
-}
-
-// LeaseResult is the state of the lease.
-type LeaseResult struct {
-	Held    bool   `json:"held"`
-	Message string `json:"message,omitempty"`
-}
-
 // LeaseMember takes or returns the lease of a group's member. Each attempt has an id of its own,
 // since Temporal answers a repeated id with the first answer, even if that was a refusal. Returning
 // the lease of a member that is gone is success. Errors: Conflict when another holder has the lease
@@ -218,5 +200,39 @@ func (g *Groups) LeaseMember(ctx context.Context, in LeaseInput) (LeaseResult, e
 	if in.Release && fault.Is(err, fault.NotFound) {
 		return LeaseResult{Message: "the group or its member is gone"}, nil
 	}
+	return out, err
+}
+
+// ReadGroupInput names a node group.
+type ReadGroupInput struct {
+	Ref   cluster.Ref `json:"ref"`
+	Group string      `json:"group"`
+	// Until are the phases that members may have when the activity returns; empty means any.
+	Until []string `json:"until,omitempty"`
+	// AtLeast is how many members must have one of these phases; 0 means all. With it, a group that cannot work ends the wait, too.
+	AtLeast int `json:"atLeast,omitempty"`
+}
+
+// ReadGroup returns the state of a node group as soon as the group knows its machines, and these are in the
+// wanted phases. It only reads, and the group does not notice it. Errors: NotFound when the group's workflow
+// does not run; NotYet when the time is over.
+func (g *Groups) ReadGroup(ctx context.Context, in ReadGroupInput) (GroupState, error) {
+	var out GroupState
+	err := attempt.Poll(ctx, "read group "+in.Group, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		var err error
+		if out, err = g.States.GroupState(ctx, in.Ref, in.Group); err != nil || len(in.Until) == 0 {
+			return err == nil, "", err
+		}
+		if in.AtLeast > 0 {
+			n := len(slices.DeleteFunc(slices.Clone(out.Members), func(m GroupMember) bool { return m.Surge || m.Kept || !slices.Contains(in.Until, m.Phase) }))
+			return n >= in.AtLeast || out.Failure+out.Blocked+out.Paused != "", fmt.Sprintf("%d of %d machines", n, in.AtLeast), nil
+		}
+		for _, m := range out.Members {
+			if !slices.Contains(in.Until, m.Phase) {
+				return false, fmt.Sprintf("%s is %s", m.Name, m.Phase), nil
+			}
+		}
+		return true, "", nil
+	})
 	return out, err
 }

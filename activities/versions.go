@@ -146,7 +146,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		Record: rec, Spec: spec, SpecDigest: digest, Changes: plan.SettingChanges(rec.Spec, spec),
 		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: FormerMachines(rec, spec, machines),
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines, Upgrading: isUpgrading(rec),
-		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: wayBack(rec, spec), Trials: patches.trials, Merged: merged,
+		Account: account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: WayBack(rec, spec), Trials: patches.trials, Merged: merged,
 		InPlace: inPlace,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {
@@ -232,7 +232,7 @@ func (v *Versions) lockedOut(rec cluster.Record, want cluster.Spec) ProblemList 
 func (v *Versions) pin(ctx context.Context, rec cluster.Record, spec cluster.Spec, p cloud.Provider) (cluster.Pinned, error) {
 	out := rec.Pinned
 	out.KubernetesVersion = spec.Kubernetes.Version
-	if sameImages(rec.Spec, spec) {
+	if SameImages(rec.Spec, spec) {
 		var err error
 		if out, err = v.pinGroups(ctx, out, rec.Spec, spec, p); err != nil {
 			return cluster.Pinned{}, err
@@ -242,7 +242,7 @@ func (v *Versions) pin(ctx context.Context, rec cluster.Record, spec cluster.Spe
 		if err != nil {
 			return cluster.Pinned{}, err
 		}
-		fresh, err := resolveVersions(ctx, v.Factory, spec, p.Capabilities(), flavors)
+		fresh, err := ResolveVersions(ctx, v.Factory, spec, p.Capabilities(), flavors)
 		if err != nil {
 			return cluster.Pinned{}, err
 		}
@@ -286,19 +286,4 @@ func (v *Versions) pinGroups(ctx context.Context, out cluster.Pinned, was, want 
 		out = out.WithVariant(g.Name, runs)
 	}
 	return out, nil
-}
-
-// sameImages reports whether two specs have the same images for the cluster and for the groups that
-// both have.
-func sameImages(a, b cluster.Spec) bool {
-	return sameTalos(a.Talos, b.Talos) && a.ControlPlane.Flavor == b.ControlPlane.Flavor &&
-		!slices.ContainsFunc(a.NodeGroups, func(x cluster.NodeGroup) bool {
-			return slices.ContainsFunc(b.NodeGroups, func(y cluster.NodeGroup) bool {
-				return x.Name == y.Name && (x.Flavor != y.Flavor || x.Image != y.Image || !sameTalos(a.TalosOf(x.Name), b.TalosOf(y.Name)))
-			})
-		})
-}
-
-func sameVersions(a, b cluster.Pinned) bool {
-	return a.TalosVersion == b.TalosVersion && a.KubernetesVersion == b.KubernetesVersion && a.Schematic == b.Schematic && a.InstallerImage == b.InstallerImage
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -106,37 +105,5 @@ func (v *Versions) unresolved(ctx context.Context, was, want cluster.Spec) (Prob
 	return out, nil
 }
 
-// configOnly returns the part of a spec from which machine configs are rendered, without versions
-// and without groups that other lacks.
-func configOnly(s, other cluster.Spec) cluster.Spec {
-	documents := func(list []cluster.Source) []cluster.Source {
-		var out []cluster.Source
-		for _, src := range list {
-			out = append(out, cluster.Source{SHA256: src.SHA256})
-		}
-		return out
-	}
-	out := cluster.Spec{
-		Talos:        cluster.Talos{Patches: documents(s.Talos.Patches)},
-		Network:      cluster.Network{AdminCIDRs: s.Network.AdminCIDRs},
-		ControlPlane: cluster.ControlPlane{Labels: s.ControlPlane.Labels, Patches: documents(s.ControlPlane.Patches)},
-	}
-	for _, g := range s.NodeGroups {
-		if !slices.ContainsFunc(other.NodeGroups, func(o cluster.NodeGroup) bool { return o.Name == g.Name }) {
-			continue
-		}
-		out.NodeGroups = append(out.NodeGroups, cluster.NodeGroup{Name: g.Name, Labels: g.Labels, Taints: g.Taints, Patches: documents(g.Patches)})
-	}
-	slices.SortFunc(out.NodeGroups, func(a, b cluster.NodeGroup) int { return compareText(a.Name, b.Name) })
-	return out
-}
-
 // sameConfig reports whether the configs of two specs differ only in versions.
 func sameConfig(a, b cluster.Spec) bool { return reflect.DeepEqual(configOnly(a, b), configOnly(b, a)) }
-
-// sameTalos reports whether two specs name the same Talos image.
-func sameTalos(a, b cluster.Talos) bool {
-	return a.Version == b.Version && a.Schematic == b.Schematic && slices.Equal(a.Extensions, b.Extensions)
-}
-
-func compareText(a, b string) int { return strings.Compare(a, b) }

@@ -13,7 +13,7 @@ func TestStageWithoutAFirstDocument(t *testing.T) {
 	s.Bodies["v@1"], s.Bodies["w@2"] = "VolumeConfig", "other"
 	u := s.Activities()
 	pin := func(spec cluster.Spec) error {
-		_, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		_, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 		return err
 	}
 	spec := s.Rec.Spec
@@ -21,7 +21,7 @@ func TestStageWithoutAFirstDocument(t *testing.T) {
 	spec.NodeGroups[0].Patches = []cluster.Source{fixture.Source("v", "1")}
 	fixture.WantType(t, pin(spec), "")
 
-	u.Versions.Clouds = oneDocument{&fixture.Group{}}
+	u.Versions.Clouds = fixture.OneDocument{&fixture.Group{}}
 	fixture.WantType(t, pin(spec), fault.Invalid, "spec.nodeGroups[0].patches[0]")
 
 	// A group that has the patch takes other changes.

@@ -1,7 +1,9 @@
 package activities
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -51,14 +53,6 @@ func crowded(want cluster.ControlPlane, planes []cloud.Machine) (ids []string) {
 	return ids
 }
 
-func nodeGroup(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
-	i := slices.IndexFunc(s.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == name })
-	if i < 0 {
-		return cluster.NodeGroup{}, false
-	}
-	return s.NodeGroups[i], true
-}
-
 // moreMachines are those that a change needs beside the present ones: new control planes, the first machines of new
 // groups, and as many of each group as are replaced at the same time, since the new ones come first.
 func moreMachines(was, want cluster.Spec, replaced []string, have []cloud.Machine, s upgradeplan.UpgradeStrategy) []cloud.MachineNeeds {
@@ -104,7 +98,7 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 	if err != nil {
 		return err
 	}
-	if problems := append(unknownFlavors(want, flavors), tooSmall(rec.Spec, want, flavors)...); len(problems) > 0 {
+	if problems := append(UnknownFlavors(want, flavors), TooSmall(rec.Spec, want, flavors)...); len(problems) > 0 {
 		return fault.Wrap(fault.Invalid, "check flavors", problems)
 	}
 	asker, ok := p.(cloud.AccountChecker)
@@ -133,4 +127,34 @@ func checkCloud(ctx context.Context, p cloud.Provider, rec cluster.Record, want 
 		problems.Add(cluster.PoolField, "%s", hint)
 	}
 	return fault.Wrap(fault.Invalid, "check the account", problems)
+}
+
+// checkMachines returns the groups whose nodes a change reinstalls in place, or an error if it cannot get the machines that it needs.
+func checkMachines(ctx context.Context, p cloud.Provider, rec cluster.Record, want cluster.Spec, patches patchEffects, have []cloud.Machine,
+	s upgradeplan.UpgradeStrategy,
+) (inPlace []string, err error) {
+	replaced := slices.Concat(patches.replaced, plan.ReplacedGroups(rec.Spec, want))
+	groups, former := slices.Concat(replaced, patches.renewed), FormerMachines(rec, want, have) // with those that an earlier change has left
+	for _, m := range have {
+		if slices.Contains(former, m.Ref.ID) {
+			groups = append(groups, m.Ref.Owner.Group)
+		}
+	}
+	sources, err := sourcesOf(ctx, p, rec, want, groups, have)
+	if err != nil {
+		return nil, err
+	}
+	hint := ""
+	for _, group := range plan.SortedKeys(sources) {
+		if source := sources[group]; source.InPlace {
+			inPlace = append(inPlace, group)
+		} else if source.Lacks != "" && slices.Contains(replaced, group) {
+			hint = cmp.Or(hint, fmt.Sprintf("the nodes of group %s cannot be reinstalled in place: counting their machines, it %s", group, source.Lacks))
+		}
+	}
+	replaced = slices.DeleteFunc(replaced, func(group string) bool {
+		byRestore := group == cluster.ControlPlaneGroup && catalog.Of(want.Cloud).Resets && !want.AddsControlPlanes()
+		return byRestore || slices.Contains(inPlace, group)
+	})
+	return inPlace, checkCloud(ctx, p, rec, want, moreMachines(rec.Spec, want, replaced, have, s), hint)
 }

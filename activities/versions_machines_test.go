@@ -120,7 +120,7 @@ func TestResolveUpgradeAsksTheAccount(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
 			u := s.Activities()
-			a := &askable{Group: &fixture.Group{Offered: []cloud.Flavor{{Name: "small"}, {Name: "large"}}}, lacks: []cloud.AccountProblem{tc.lack}}
+			a := &fixture.Askable{Group: &fixture.Group{Offered: []cloud.Flavor{{Name: "small"}, {Name: "large"}}}, Lacks: []cloud.AccountProblem{tc.lack}}
 			for range 4 {
 				a.Machines = append(a.Machines, cloud.Machine{Ref: cloud.MachineRef{Owner: fixture.Owner}})
 			}
@@ -137,7 +137,7 @@ func TestResolveUpgradeAsksTheAccount(t *testing.T) {
 				fixture.WantType(t, err, tc.want, "spec.nodeGroups[0].flavor: 3 servers are left; ask for more")
 			}
 			var asked []int
-			for _, n := range a.asked {
+			for _, n := range a.Asked {
 				for _, m := range n.Machines {
 					asked = append(asked, m.Now)
 				}
@@ -173,7 +173,7 @@ func TestUpgradeChangesCredentials(t *testing.T) {
 	out, err := fixture.Act(t, u.ResolveUpgrade, in)
 	fixture.WantType(t, err, "")
 	for _, kubernetes := range []string{"v1.35.1", "v1.36.2"} {
-		stage, err := fixture.Act(t, u.FreezeLeg, pinTo(s, out.Spec, "v1.13.5", fixture.SchematicA, kubernetes))
+		stage, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, out.Spec, "v1.13.5", fixture.SchematicA, kubernetes))
 		fixture.WantType(t, err, "")
 		if stage.Spec.Cloud.Credentials != "env:OTHER" {
 			t.Errorf("the stage to Kubernetes %s records %q", kubernetes, stage.Spec.Cloud.Credentials)

@@ -52,14 +52,14 @@ func TestChangeOfAPool(t *testing.T) {
 	_, err := resolve("b")
 	fixture.WantType(t, err, fault.Invalid, `spec.cloud.pool: removes a, which cluster "demo" has`)
 
-	_, err = fixture.Act(t, u.FreezeLeg, pinTo(s, withPool(s, "a", "b=bad"), "v1.13.5", fixture.SchematicA, "v1.35.1"))
+	_, err = fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, withPool(s, "a", "b=bad"), "v1.13.5", fixture.SchematicA, "v1.35.1"))
 	fixture.WantType(t, err, fault.Invalid, "spec.cloud.pool[b].patches[0]")
 
 	// Patches come with the last versions, and new machines at once.
 	for machine, early := range map[string]bool{"c": true, "c=own": false} {
 		want := withPool(s, "a", machine)
 		want.Kubernetes.Version = "v1.37.0"
-		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.13.5", fixture.SchematicA, "v1.36.2"))
+		out, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, want, "v1.13.5", fixture.SchematicA, "v1.36.2"))
 		if err != nil || (out.Spec.Cloud.Pool == want.Cloud.Pool) != early {
 			t.Errorf("%s: an intermediate stage has the pool %v, %v", machine, out.Spec.Cloud.Pool, err)
 		}

@@ -113,11 +113,6 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (wire.PinnedS
 	return out, nil
 }
 
-// VersionsOf are the versions that a cluster is pinned to.
-func VersionsOf(f cluster.Pinned) plan.Versions {
-	return plan.Versions{Talos: f.TalosVersion, Schematic: f.Schematic, Kubernetes: f.KubernetesVersion}
-}
-
 // stageSpec returns the recorded spec with the versions of an intermediate stage, and with the wanted credentials. It has the
 // groups whose removal is taken back, since their nodes take part.
 func stageSpec(rec cluster.Record, want cluster.Spec, final cluster.Pinned, to plan.Versions) cluster.Spec {
@@ -218,9 +213,9 @@ func pinned(images cluster.Images, group, version string) error {
 		{upgradeplan.ComponentScheduler, images.Scheduler},
 		{upgradeplan.ComponentKubelet, images.Kubelet},
 	} {
-		if c.image != "" && tagOf(c.image) != version {
+		if c.image != "" && TagOf(c.image) != version {
 			return fault.New(fault.Invalid, "render the configs of group "+group,
-				"a config patch keeps %s at %s, but the cluster should run %s: change or remove that patch", c.name, tagOf(c.image), version)
+				"a config patch keeps %s at %s, but the cluster should run %s: change or remove that patch", c.name, TagOf(c.image), version)
 		}
 	}
 	return nil
@@ -230,6 +225,3 @@ func pinned(images cluster.Images, group, version string) error {
 func stageID(from cluster.BaseConfig, f cluster.Pinned) string {
 	return cluster.Digest([]byte(fmt.Sprintf("%s\n%s\n%s\n%s\n%s", from.SHA256, f.TalosVersion, f.Schematic, f.KubernetesVersion, f.InstallerImage)))[:12]
 }
-
-// shortID shortens a schematic for messages.
-func shortID(schematic string) string { return schematic[:min(12, len(schematic))] }

@@ -14,7 +14,6 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -104,7 +103,7 @@ func TestResolveKeepsWhatDoesNotChange(t *testing.T) {
 }
 
 // refusing is a cloud that cannot give a cluster its zones.
-type refusing struct{ planner }
+type refusing struct{ fixture.Planner }
 
 func (refusing) PlanInfrastructure(cloud.InfrastructureSpec) ([]cloud.Step, error) {
 	return nil, fault.New(fault.Invalid, "plan infrastructure", "no such zone")
@@ -189,10 +188,6 @@ func TestResolveUpgradeNeedsAReadyCluster(t *testing.T) {
 	}
 }
 
-func pinTo(_ *fixture.Cluster, spec cluster.Spec, talos, schematic, kubernetes string) activities.PinStageInput {
-	return activities.PinStageInput{Ref: fixture.Ref, Spec: spec, To: plan.Versions{Talos: talos, Schematic: schematic, Kubernetes: kubernetes}}
-}
-
 func TestPinStage(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
@@ -203,7 +198,7 @@ func TestPinStage(t *testing.T) {
 	before := s.Rec
 
 	t.Run("intermediate", func(t *testing.T) {
-		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.35.1"))
+		out, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.35.1"))
 		fixture.WantType(t, err, "")
 		f := out.Pinned
 		if f.TalosVersion != "v1.14.1" || f.Schematic != fixture.SchematicB || f.KubernetesVersion != "v1.35.1" || f.ImageID != "" || f.Contract != "v1.13" ||
@@ -213,14 +208,14 @@ func TestPinStage(t *testing.T) {
 		if len(out.Spec.Talos.Patches) != 0 || out.Spec.Kubernetes.Version != "v1.35.1" || out.Spec.Talos.Contract != "v1.13" {
 			t.Errorf("an intermediate stage has the spec %+v", out.Spec)
 		}
-		again, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.35.1"))
+		again, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.35.1"))
 		fixture.WantType(t, err, "")
 		if diff := cmp.Diff(out, again); diff != "" {
 			t.Errorf("a repetition differs:\n%s", diff)
 		}
 	})
 	t.Run("last", func(t *testing.T) {
-		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.36.2"))
+		out, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, want, "v1.14.1", fixture.SchematicB, "v1.36.2"))
 		fixture.WantType(t, err, "")
 		if len(out.Spec.Talos.Patches) != 1 || len(out.Pinned.BaseConfig) != 2 {
 			t.Errorf("the last stage is %+v", out)
@@ -235,7 +230,7 @@ func TestPinStage(t *testing.T) {
 	})
 	t.Run("a schematic of neither", func(t *testing.T) {
 		third := strings.Repeat("c", 64)
-		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, want, "v1.13.9", third, "v1.35.1"))
+		out, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, want, "v1.13.9", third, "v1.35.1"))
 		fixture.WantType(t, err, "")
 		if out.Pinned.Schematic != third || out.Spec.Talos.Schematic != third {
 			t.Errorf("frozen %+v", out.Pinned)
@@ -244,7 +239,7 @@ func TestPinStage(t *testing.T) {
 	t.Run("config only", func(t *testing.T) {
 		spec := s.Rec.Spec
 		spec.Talos.Patches = []cluster.Source{fixture.Source("p", "1")}
-		out, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		out, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 		fixture.WantType(t, err, "")
 		if diff := cmp.Diff(s.Rec.Pinned, out.Pinned); diff != "" {
 			t.Errorf("frozen (-want +got):\n%s", diff)
@@ -255,14 +250,14 @@ func TestPinStage(t *testing.T) {
 		spec := s.Rec.Spec
 		spec.NodeGroups = []cluster.NodeGroup{spec.NodeGroups[0]}
 		spec.NodeGroups[0].Patches = []cluster.Source{fixture.Source("q", "2")}
-		_, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		_, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 		fixture.WantType(t, err, fault.Invalid, "spec.nodeGroups[0].patches[0]")
 	})
 	t.Run("patch that pins an image", func(t *testing.T) {
 		s.Bodies["r@3"] = "pin-kubelet"
 		spec := s.Rec.Spec
 		spec.Talos.Patches = []cluster.Source{fixture.Source("r", "3")}
-		_, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		_, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 		fixture.WantType(t, err, fault.Invalid, "keeps kubelet at v1.30.0", "v1.35.1")
 	})
 	if diff := cmp.Diff(before, s.Rec); diff != "" {
@@ -270,20 +265,10 @@ func TestPinStage(t *testing.T) {
 	}
 }
 
-// pinnedStage is a stage to other versions.
-func pinnedStage(t *testing.T, s *fixture.Cluster, talos, kubernetes string) activities.CommitStageInput {
-	t.Helper()
-	spec := s.Rec.Spec
-	spec.Talos.Version, spec.Kubernetes.Version = talos, kubernetes
-	f, err := fixture.Act(t, s.Activities().FreezeLeg, pinTo(s, spec, talos, fixture.SchematicA, kubernetes))
-	fixture.WantType(t, err, "")
-	return activities.CommitStageInput{Ref: fixture.Ref, From: s.Rec.SpecDigest, Spec: f.Spec, SpecDigest: f.SpecDigest, Pinned: f.Pinned}
-}
-
 func TestCommitStage(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
-	first := pinnedStage(t, s, "v1.14.1", "v1.35.1")
+	first := fixture.PinnedStage(t, s, "v1.14.1", "v1.35.1")
 	// Another field is written in between.
 	s.Meanwhile = func(rec *cluster.Record) { rec.Accounts = []string{"acc"} }
 	rec, err := fixture.Act(t, u.CommitLeg, first)
@@ -317,7 +302,7 @@ func TestCommitStage(t *testing.T) {
 		t.Errorf("recorded %+v", rec)
 	}
 
-	second := pinnedStage(t, s, "v1.14.1", "v1.36.2")
+	second := fixture.PinnedStage(t, s, "v1.14.1", "v1.36.2")
 	_, err = fixture.Act(t, u.CommitLeg, second)
 	fixture.WantType(t, err, "")
 	_, err = fixture.Act(t, u.CommitLeg, first)
@@ -332,7 +317,7 @@ func TestPartOfASpecIsRecordedAgain(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
 	s.Rec.Spec.Backup = &cluster.Backup{Off: true}
-	in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
+	in := fixture.PinnedStage(t, s, "v1.14.1", "v1.35.1")
 	_, err := fixture.Act(t, u.CommitLeg, in)
 	fixture.WantType(t, err, "")
 	resolve := activities.ResolveUpgradeInput{Name: "demo", Change: wire.UpgradeChange{Spec: &in.Spec}}
@@ -360,10 +345,10 @@ func TestPartOfASpecIsRecordedAgain(t *testing.T) {
 func TestCommitRecordsWhatIsDue(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
-	in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
+	in := fixture.PinnedStage(t, s, "v1.14.1", "v1.35.1")
 	in.Spec.Manifests = []cluster.Manifest{{Name: "cni", Source: fixture.Source("m1", "other")}, {Name: "ccm", Source: fixture.Source("elsewhere", "s2")}}
-	s.Rec.Spec.Secrets = []cluster.KubeSecret{kubeSecret("same", "env:OLD")}
-	in.Spec.Secrets = []cluster.KubeSecret{kubeSecret("same", "env:OLD"), kubeSecret("more", "env:NEW")}
+	s.Rec.Spec.Secrets = []cluster.KubeSecret{fixture.KubeSecret("same", "env:OLD")}
+	in.Spec.Secrets = []cluster.KubeSecret{fixture.KubeSecret("same", "env:OLD"), fixture.KubeSecret("more", "env:NEW")}
 	rec, err := fixture.Act(t, u.CommitLeg, in)
 	fixture.WantType(t, err, "")
 	if diff := cmp.Diff([]string{activities.DueBootstrap, "groups", "manifest/cni", "secret/kube-system/cloud#more"}, rec.Due); diff != "" {
@@ -378,7 +363,7 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 	rec, err = fixture.Act(t, u.SettleRecord,
 		activities.SettleRecordInput{Ref: fixture.Ref, Done: []string{activities.DueBootstrap, "groups", "secret/kube-system/cloud#more"}})
 	fixture.WantType(t, err, "")
-	next := pinnedStage(t, s, "v1.14.1", "v1.36.2")
+	next := fixture.PinnedStage(t, s, "v1.14.1", "v1.36.2")
 	next.Spec.Manifests, next.Spec.Secrets = in.Spec.Manifests, in.Spec.Secrets
 	again, err := fixture.Act(t, u.CommitLeg, next)
 	fixture.WantType(t, err, "")
@@ -408,7 +393,7 @@ func TestCommitStageRefuses(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := fixture.New()
-			in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
+			in := fixture.PinnedStage(t, s, "v1.14.1", "v1.35.1")
 			tc.change(s, &in)
 			_, err := fixture.Act(t, s.Activities().CommitLeg, in)
 			fixture.WantType(t, err, tc.want)
@@ -422,7 +407,7 @@ func TestCommitStageRefuses(t *testing.T) {
 func TestCommitStageTwiceAtOnce(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
-	in := pinnedStage(t, s, "v1.14.1", "v1.35.1")
+	in := fixture.PinnedStage(t, s, "v1.14.1", "v1.35.1")
 	errs := make([]error, 6)
 	var both sync.WaitGroup
 	for i := range errs {
@@ -448,7 +433,7 @@ func TestFormerDocumentsAreKept(t *testing.T) {
 	commit := func(manifests ...cluster.Manifest) {
 		spec := s.Rec.Spec
 		spec.Manifests = manifests
-		f, err := fixture.Act(t, u.FreezeLeg, pinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
+		f, err := fixture.Act(t, u.FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 		fixture.WantType(t, err, "")
 		_, err = fixture.Act(t, u.CommitLeg, activities.CommitStageInput{Ref: fixture.Ref, Spec: f.Spec, SpecDigest: f.SpecDigest, Pinned: f.Pinned})
 		fixture.WantType(t, err, "")

@@ -10,6 +10,8 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // AskGatesTimeout is the longest time that AskGates takes.
@@ -159,4 +161,25 @@ func groupHolds(g cluster.NodeGroup, state GroupState, ready map[string]bool) er
 // isLeaving reports whether Ichor or the Cluster Autoscaler removes a node.
 func isLeaving(n cluster.KubeNode) bool {
 	return n.Deleting || slices.ContainsFunc(n.Taints, func(t cluster.Taint) bool { return t.Key == cluster.AutoscalerTaint })
+}
+
+// gateTimeout limits one evaluation of a gate, such as a slow HTTP request.
+const gateTimeout = drainTimeout
+
+// GateHolds evaluates a gate of a cluster once, and returns nil when it holds. Errors: NotYet when it does not, Invalid when the gate itself
+// is wrong; others say that there is no answer.
+func (k *KubeClients) GateHolds(ctx context.Context, api KubeAPI, of cluster.Ref, g upgradeplan.Gate) error {
+	ctx, cancel := attempt.Within(ctx, gateTimeout)
+	defer cancel()
+	if g = g.For(of.Name); g.Prometheus == nil {
+		return api.Gate(ctx, g)
+	}
+	var token secrets.Value
+	if ref := secrets.Ref(g.Prometheus.Token); ref != "" {
+		var err error
+		if token, err = k.Secrets.Resolve(ctx, ref); err != nil {
+			return fault.New(fault.Unavailable, "gate "+g.Name, "its token cannot be read: %v", err)
+		}
+	}
+	return api.PrometheusGate(ctx, g, token)
 }

@@ -94,3 +94,11 @@ func (c *Completion) Workers(
 		return nil
 	})
 }
+
+// WaitMachineAPIInput names a running machine of a control plane.
+type WaitMachineAPIInput struct {
+	Ref   cluster.Ref         `json:"ref"`
+	Group string              `json:"group"`
+	Role  cluster.Role        `json:"role"`
+	Node  cluster.NodeAddress `json:"node"`
+}

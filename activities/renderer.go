@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -147,4 +148,14 @@ func (r *Renderer) body(ctx context.Context, src cluster.Source) (secrets.Value,
 		r.have[key] = body
 	}
 	return body, err
+}
+
+// refuseUnlisted returns Invalid for a node whose entry was removed while it was unreachable. Its config would lack its address and its patches.
+func (r *Renderer) refuseUnlisted(ctx context.Context, name string) error {
+	pool, err := r.Pool(ctx)
+	if _, listed := pool.Named(name); err != nil || listed || !r.Rec.Spec.Cloud.HasPool() {
+		return err
+	}
+	return fault.New(fault.Invalid, "apply the config of "+name, "the pool lacks %s; put its entry back, change nothing else, and run: %s",
+		name, remedy.ApplyEdited(remedy.File))
 }

@@ -1,7 +1,9 @@
 package activities
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -48,3 +50,28 @@ func unidentified(want cluster.NodeAddress, hostname string) error {
 	err.Reason = fault.Unidentified
 	return err
 }
+
+// ControlPlanes converts the control planes of a record.
+func ControlPlanes(nodes []cluster.NodeAddress) []wire.UpgradeTarget {
+	out := make([]wire.UpgradeTarget, len(nodes))
+	for i, n := range nodes {
+		out[i] = wire.UpgradeTarget{Node: n, Group: cluster.ControlPlaneGroup, Role: cluster.RoleControlPlane}
+	}
+	return out
+}
+
+// NodeNames returns the names of targets, sorted.
+func NodeNames(targets []wire.UpgradeTarget) []string {
+	out := make([]string, 0, len(targets))
+	for _, t := range targets {
+		out = append(out, t.Node.Name)
+	}
+	slices.Sort(out)
+	return out
+}
+
+// StageMaintenance is the stage, as Talos names it, of a node that waits for a config.
+const StageMaintenance = "maintenance"
+
+// TagOf returns the tag of an image, or the argument if it has none.
+func TagOf(image string) string { return cmp.Or(cluster.ImageTag(image), image) }

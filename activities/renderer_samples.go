@@ -3,9 +3,12 @@ package activities
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -75,4 +78,29 @@ func (r *Renderer) nextNode(ctx context.Context, role cluster.Role, group string
 		out.Taints = slices.Concat(out.Taints, without(own.Taints, out.Taints))
 	}
 	return out, mixed, nil
+}
+
+// oldestOtherSlot returns the minor version before the one that a node runs, since Talos does not report its other slot. It returns
+// the running version if the node cannot have run the older one, which cannot read the base config of the cluster.
+func (r *Renderer) oldestOtherSlot(ctx context.Context, t wire.UpgradeTarget, runs string) (string, error) {
+	v, ok := cluster.ParseVersion(runs)
+	if !ok || v.Minor == 0 {
+		return "", fault.New(fault.NotYet, "roll back", "%s does not report its version", t.Node.Name)
+	}
+	older := fmt.Sprintf("v%d.%d.0", v.Major, v.Minor-1)
+	if r.Rec.Nodes[t.Node.Name].IsImported() { // it had other configs before
+		return older, nil
+	}
+	base, err := r.Base(ctx, t.Role)
+	if err != nil {
+		return "", err
+	}
+	if unknown, err := r.configs.UnknownTo(base, older); err != nil || len(unknown) > 0 {
+		return runs, err
+	}
+	return older, nil
+}
+
+func without(list, others []cluster.Taint) []cluster.Taint {
+	return slices.DeleteFunc(slices.Clone(list), func(t cluster.Taint) bool { return slices.Contains(others, t) })
 }

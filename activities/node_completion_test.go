@@ -3,7 +3,6 @@ package activities_test
 import (
 	"context"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -12,41 +11,8 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
-
-// begun are nodes that have only the first document of their config.
-type begun struct {
-	mu     sync.Mutex
-	asked  []string
-	silent map[string]bool
-}
-
-func (b *begun) Complete(_ context.Context, _ secrets.Value, address string, whole func() (secrets.Value, error)) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.asked = append(b.asked, address)
-	if b.silent[address] {
-		return fault.New(fault.Unavailable, "dial", "refused")
-	}
-	_, err := whole()
-	return err
-}
-
-// oneDocument is a cloud that accepts only the first document.
-type oneDocument struct{ *fixture.Group }
-
-func (o oneDocument) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
-	return o, "", nil
-}
-
-func (o oneDocument) Capabilities() cloud.Capabilities {
-	caps := o.Group.Capabilities()
-	caps.UserDataFirst = true
-	return caps
-}
 
 func TestCompletionOfWorkers(t *testing.T) {
 	running := func(id, address string) wire.MemberFact {
@@ -68,8 +34,8 @@ func TestCompletionOfWorkers(t *testing.T) {
 		"a cluster that Ichor did not make":  {group: "worker", unknown: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, nodes := &fixture.Group{Unknown: test.unknown}, &begun{silent: map[string]bool{"192.0.2.2": true}}
-			var p cloud.Provider = oneDocument{s}
+			s, nodes := &fixture.Group{Unknown: test.unknown}, &fixture.Begun{Silent: map[string]bool{"192.0.2.2": true}}
+			var p cloud.Provider = fixture.OneDocument{s}
 			if test.whole {
 				p = s
 			}
@@ -88,8 +54,8 @@ func TestCompletionOfWorkers(t *testing.T) {
 				return nil
 			})
 			fixture.WantType(t, err, "")
-			slices.Sort(nodes.asked)
-			if diff := cmp.Diff(test.asked, nodes.asked); diff != "" {
+			slices.Sort(nodes.Asked)
+			if diff := cmp.Diff(test.asked, nodes.Asked); diff != "" {
 				t.Errorf("nodes that were asked (-want +got):\n%s", diff)
 			}
 			var names []string
@@ -109,14 +75,14 @@ func TestCompletionOfWorkers(t *testing.T) {
 // A control plane is ready only when it has its complete config.
 func TestCompletionOfAControlPlane(t *testing.T) {
 	s := fixture.New()
-	nodes := &begun{}
-	talos := &activities.Talos{Store: fixture.Store{Cluster: s}, Machines: answering{}, Timing: fixture.Quick, Completion: &activities.Completion{
-		Clouds: oneDocument{&fixture.Group{}}, Store: fixture.Store{Cluster: s}, Configs: fixture.Configs{Cluster: s}, Nodes: nodes,
+	nodes := &fixture.Begun{}
+	talos := &activities.Talos{Store: fixture.Store{Cluster: s}, Machines: fixture.Answering{}, Timing: fixture.Quick, Completion: &activities.Completion{
+		Clouds: fixture.OneDocument{&fixture.Group{}}, Store: fixture.Store{Cluster: s}, Configs: fixture.Configs{Cluster: s}, Nodes: nodes,
 	}}
 	_, err := fixture.Act(t, talos.WaitMachineAPI,
 		activities.WaitMachineAPIInput{Ref: fixture.Ref, Group: "cp", Role: fixture.Planes[0].Role, Node: fixture.Planes[0].Node})
 	fixture.WantType(t, err, "")
-	if diff := cmp.Diff([]string{fixture.Planes[0].Node.Address}, nodes.asked); diff != "" {
+	if diff := cmp.Diff([]string{fixture.Planes[0].Node.Address}, nodes.Asked); diff != "" {
 		t.Errorf("nodes that were asked (-want +got):\n%s", diff)
 	}
 }

@@ -2,10 +2,7 @@ package activities
 
 import (
 	"context"
-	"fmt"
-	"slices"
 
-	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -58,38 +55,4 @@ type GroupMember struct {
 	Leased  string `json:"leased,omitempty"`
 	// CloudID is only read by activities.
 	CloudID string `json:"-"`
-}
-
-// ReadGroupInput names a node group.
-type ReadGroupInput struct {
-	Ref   cluster.Ref `json:"ref"`
-	Group string      `json:"group"`
-	// Until are the phases that members may have when the activity returns; empty means any.
-	Until []string `json:"until,omitempty"`
-	// AtLeast is how many members must have one of these phases; 0 means all. With it, a group that cannot work ends the wait, too.
-	AtLeast int `json:"atLeast,omitempty"`
-}
-
-// ReadGroup returns the state of a node group as soon as the group knows its machines, and these are in the
-// wanted phases. It only reads, and the group does not notice it. Errors: NotFound when the group's workflow
-// does not run; NotYet when the time is over.
-func (g *Groups) ReadGroup(ctx context.Context, in ReadGroupInput) (GroupState, error) {
-	var out GroupState
-	err := attempt.Poll(ctx, "read group "+in.Group, g.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		var err error
-		if out, err = g.States.GroupState(ctx, in.Ref, in.Group); err != nil || len(in.Until) == 0 {
-			return err == nil, "", err
-		}
-		if in.AtLeast > 0 {
-			n := len(slices.DeleteFunc(slices.Clone(out.Members), func(m GroupMember) bool { return m.Surge || m.Kept || !slices.Contains(in.Until, m.Phase) }))
-			return n >= in.AtLeast || out.Failure+out.Blocked+out.Paused != "", fmt.Sprintf("%d of %d machines", n, in.AtLeast), nil
-		}
-		for _, m := range out.Members {
-			if !slices.Contains(in.Until, m.Phase) {
-				return false, fmt.Sprintf("%s is %s", m.Name, m.Phase), nil
-			}
-		}
-		return true, "", nil
-	})
-	return out, err
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -42,7 +43,7 @@ func IsUnfinished(rec cluster.Record) bool { return slices.Contains(rec.Due, due
 // isUpgrading reports whether the unfinished change of a record is one of versions: it has a former image, or renders other manifests
 // from settings that were healthy.
 func isUpgrading(rec cluster.Record) bool {
-	return IsUnfinished(rec) && (len(rec.Former) > 0 || slices.Contains(rec.Due, DueBootstrap) && wayBack(rec, rec.Spec) == upgradeplan.Reverts)
+	return IsUnfinished(rec) && (len(rec.Former) > 0 || slices.Contains(rec.Due, DueBootstrap) && WayBack(rec, rec.Spec) == upgradeplan.Reverts)
 }
 
 // healthySettings returns the HealthySettings of a record's groups. A group that no change has judged counts as healthy with its
@@ -84,8 +85,8 @@ func provenSettings(rec cluster.Record, unhealthy []string) map[string][]string 
 	return out
 }
 
-// wayBack returns how a spec takes back an earlier change of a cluster. Groups that come or go have no part in it.
-func wayBack(rec cluster.Record, spec cluster.Spec) upgradeplan.WayBack {
+// WayBack returns how a spec takes back an earlier change of a cluster. Groups that come or go have no part in it.
+func WayBack(rec cluster.Record, spec cluster.Spec) upgradeplan.WayBack {
 	healthy, wanted, unfinished := healthySettings(rec), nodeSettings(spec), IsUnfinished(rec)
 	var touches, untried, corrects bool
 	for group, has := range nodeSettings(rec.Spec) {
@@ -104,4 +105,59 @@ func wayBack(rec cluster.Record, spec cluster.Spec) upgradeplan.WayBack {
 		return upgradeplan.Corrects
 	}
 	return ""
+}
+
+func sameVersions(a, b cluster.Pinned) bool {
+	return a.TalosVersion == b.TalosVersion && a.KubernetesVersion == b.KubernetesVersion && a.Schematic == b.Schematic && a.InstallerImage == b.InstallerImage
+}
+
+// configOnly returns the part of a spec from which machine configs are rendered, without versions
+// and without groups that other lacks.
+func configOnly(s, other cluster.Spec) cluster.Spec {
+	documents := func(list []cluster.Source) []cluster.Source {
+		var out []cluster.Source
+		for _, src := range list {
+			out = append(out, cluster.Source{SHA256: src.SHA256})
+		}
+		return out
+	}
+	out := cluster.Spec{
+		Talos:        cluster.Talos{Patches: documents(s.Talos.Patches)},
+		Network:      cluster.Network{AdminCIDRs: s.Network.AdminCIDRs},
+		ControlPlane: cluster.ControlPlane{Labels: s.ControlPlane.Labels, Patches: documents(s.ControlPlane.Patches)},
+	}
+	for _, g := range s.NodeGroups {
+		if !slices.ContainsFunc(other.NodeGroups, func(o cluster.NodeGroup) bool { return o.Name == g.Name }) {
+			continue
+		}
+		out.NodeGroups = append(out.NodeGroups, cluster.NodeGroup{Name: g.Name, Labels: g.Labels, Taints: g.Taints, Patches: documents(g.Patches)})
+	}
+	slices.SortFunc(out.NodeGroups, func(a, b cluster.NodeGroup) int { return compareText(a.Name, b.Name) })
+	return out
+}
+
+func compareText(a, b string) int { return strings.Compare(a, b) }
+
+// sameTalos reports whether two specs name the same Talos image.
+func sameTalos(a, b cluster.Talos) bool {
+	return a.Version == b.Version && a.Schematic == b.Schematic && slices.Equal(a.Extensions, b.Extensions)
+}
+
+func nodeGroup(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
+	i := slices.IndexFunc(s.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == name })
+	if i < 0 {
+		return cluster.NodeGroup{}, false
+	}
+	return s.NodeGroups[i], true
+}
+
+// SameImages reports whether two specs have the same images for the cluster and for the groups that
+// both have.
+func SameImages(a, b cluster.Spec) bool {
+	return sameTalos(a.Talos, b.Talos) && a.ControlPlane.Flavor == b.ControlPlane.Flavor &&
+		!slices.ContainsFunc(a.NodeGroups, func(x cluster.NodeGroup) bool {
+			return slices.ContainsFunc(b.NodeGroups, func(y cluster.NodeGroup) bool {
+				return x.Name == y.Name && (x.Flavor != y.Flavor || x.Image != y.Image || !sameTalos(a.TalosOf(x.Name), b.TalosOf(y.Name)))
+			})
+		})
 }

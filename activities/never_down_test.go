@@ -29,7 +29,7 @@ func TestRecordRefusesOlderVersions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
-			in := pinnedStage(t, s, tc.talos, tc.kubernetes)
+			in := fixture.PinnedStage(t, s, tc.talos, tc.kubernetes)
 			in.UnusedTalos = tc.unused
 			for range 2 {
 				_, err := fixture.Act(t, s.Activities().CommitLeg, in)
@@ -44,7 +44,7 @@ func TestRecordRefusesOlderVersions(t *testing.T) {
 
 func TestPinStageForLaggingNodes(t *testing.T) {
 	s := fixture.New()
-	in := pinTo(s, s.Rec.Spec, "v1.13.0", fixture.SchematicA, "v1.34.2")
+	in := fixture.PinTo(s, s.Rec.Spec, "v1.13.0", fixture.SchematicA, "v1.34.2")
 	in.Record = activities.VersionsOf(s.Rec.Pinned)
 	out, err := fixture.Act(t, s.Activities().FreezeLeg, in)
 	fixture.WantType(t, err, "")
@@ -74,7 +74,7 @@ func TestApplyMachineConfigKeepsNewerComponents(t *testing.T) {
 // The record knows a new API server before a control plane gets it, and until it pins that version.
 func TestRecordIsAheadOfControlPlanes(t *testing.T) {
 	s := fixture.New()
-	commit := pinnedStage(t, s, "v1.13.5", "v1.36.2")
+	commit := fixture.PinnedStage(t, s, "v1.13.5", "v1.36.2")
 	want := cluster.Components{APIServer: "v1.36.2"}
 	s.Hook = func(method, _ string, _ bool) error {
 		if strings.HasPrefix(method, "apply") && s.Rec.Ahead != want {
@@ -114,7 +114,7 @@ func (s aheadStore) Record(ctx context.Context, name string) (cluster.Record, in
 func TestNewControlPlanesGetTheNewestAPIServer(t *testing.T) {
 	s := &fixture.Group{}
 	c := s.Cloud()
-	c.Clouds, c.Store = imageFixture{Group: s}, aheadStore{fixture.StoreOf{Group: s}}
+	c.Clouds, c.Store = fixture.ImageFixture{Group: s}, aheadStore{fixture.StoreOf{Group: s}}
 	owner := cloud.Owner{Cluster: fixture.Ref, Group: cluster.ControlPlaneGroup}
 	fixture.WantType(t, s.Run(t, func(ctx context.Context) error {
 		if _, err := c.EnsureMachine(ctx, activities.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
@@ -126,7 +126,7 @@ func TestNewControlPlanesGetTheNewestAPIServer(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return activities.CompleteNode(&activities.Completion{Nodes: &begun{}}, ctx, r, cluster.RoleControlPlane, owner.Group, "demo-cp-a", "192.0.2.1")
+		return activities.CompleteNode(&activities.Completion{Nodes: &fixture.Begun{}}, ctx, r, cluster.RoleControlPlane, owner.Group, "demo-cp-a", "192.0.2.1")
 	}), "")
 	want := cluster.Components{APIServer: "v1.36.2"}
 	if len(s.Rendered) != 2 || s.Rendered[0].Components != want || s.Rendered[1].Components != want {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // HoldIsLeft reports whether the work for which a node is held has ended without releasing it: Temporal says that the holder does not
@@ -20,4 +22,24 @@ func (k *KubeClients) HoldIsLeft(ctx context.Context, n cluster.KubeNode, all []
 	}
 	run, _, err := k.Runs.Holder(ctx, n.Holder)
 	return err == nil && run == "", err
+}
+
+// changeHold holds or releases a node, if one is named, only against the autoscaler. A node that another workflow holds is protected
+// already, and no state of a new node may keep the old one from being deleted.
+func (k *KubeClients) changeHold(ctx context.Context, t wire.KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
+	if name == "" {
+		return nil
+	}
+	if err := k.Node(ctx, t, do); !fault.Is(err, fault.Conflict, fault.Invalid) {
+		return err
+	}
+	return nil
+}
+
+// NodeWorkInput names a node to work on.
+type NodeWorkInput struct {
+	Ref    cluster.Ref        `json:"ref"`
+	Target wire.UpgradeTarget `json:"target"`
+	// Holder is the id of the workflow that works on it.
+	Holder string `json:"holder,omitempty"`
 }

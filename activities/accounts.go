@@ -110,3 +110,28 @@ func owned(ctx context.Context, p cloud.Provider, owner cloud.Owner) (ListOwnedR
 	}
 	return out, cloud.EachRead(ctx, len(lists), func(i int) error { return lists[i]() })
 }
+
+// openAs opens an account of a cloud that must implement T. Errors: Invalid when it does not.
+func openAs[T any](ctx context.Context, clouds Clouds, c cluster.Cloud, lacks string) (out T, caps cloud.Capabilities, err error) {
+	p, _, err := clouds.Open(ctx, c)
+	if err != nil {
+		return out, caps, err
+	}
+	out, ok := p.(T)
+	if !ok {
+		return out, caps, fault.New(fault.Invalid, "open cloud", "cloud %q %s", c.Provider, lacks)
+	}
+	return out, p.Capabilities(), nil
+}
+
+// ListOwnedResult lists everything with the cluster's tags.
+type ListOwnedResult struct {
+	Machines  []cloud.Machine  `json:"machines,omitempty"`
+	Resources []cloud.Resource `json:"resources,omitempty"` // in the order of deletion
+	Images    []cloud.Image    `json:"images,omitempty"`    // tagged with it as a user
+	// Unreturned are the names of deleted machines of a pool that are not reset yet. Only WaitDeleted sets it, and nothing else then.
+	Unreturned []string `json:"unreturned,omitempty"`
+}
+
+// Empty reports whether nothing remains.
+func (r ListOwnedResult) Empty() bool { return len(r.Machines)+len(r.Resources)+len(r.Images) == 0 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -106,4 +107,24 @@ func (k *KubeClients) workingDaemonSets(ctx context.Context, ref cluster.Ref, no
 		}
 	}
 	return working, err
+}
+
+// NodeReady reads the Node object of a target, and returns why it is not ready.
+func (k *KubeClients) NodeReady(ctx context.Context, in NodeWorkInput) (cluster.KubeNode, string, error) {
+	api, rec, err := k.API(ctx, in.Ref)
+	if err != nil {
+		return cluster.KubeNode{}, APISilent, err
+	}
+	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
+	defer cancel()
+	o, err := api.GetNode(reading, in.Target.Node.Name)
+	switch {
+	case fault.Is(err, fault.NotFound):
+		return o, "it has no Node object", nil
+	case err != nil:
+		return o, k.whySilent(ctx, rec), err
+	case !o.Ready:
+		return o, "its node is not Ready: " + o.Reason, nil
+	}
+	return o, "", nil
 }

@@ -1,0 +1,90 @@
+package activities
+
+import (
+	"context"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// Times for the list of what controllers made.
+const (
+	// madeTimeout limits one list.
+	madeTimeout = 20 * time.Second
+	// madeRetries is how long a silent API is asked again before volumes are deleted by the stored list: a reclaim policy may have
+	// been changed a moment ago.
+	madeRetries = time.Minute
+)
+
+// readMade lists the objects through one control plane, or through the endpoint if node is empty.
+func (k *KubeClients) readMade(ctx context.Context, ref cluster.Ref, p cloud.Provider, node string) (cluster.Made, error) {
+	ctx, cancel := context.WithTimeout(ctx, madeTimeout)
+	defer cancel()
+	api, err := k.apiAt(ctx, ref, node)
+	if err != nil {
+		return cluster.Made{}, err
+	}
+	var of cluster.Controllers
+	if c, ok := p.(cloud.Cleaner); ok {
+		of = c.Controllers()
+	}
+	made, err := api.Made(ctx, of)
+	if len(made.Balancers)+len(made.Volumes) > 0 {
+		made.ListedAt = time.Now().UTC()
+	}
+	return made, err
+}
+
+// RefreshMade renews the stored list of a ready cluster, for the day on which it is deleted without an API. After a failure the
+// earlier list stays. k may be nil.
+func (k *KubeClients) RefreshMade(ctx context.Context, rec cluster.Record, p cloud.Provider) {
+	if k == nil {
+		return
+	}
+	made, err := k.readMade(ctx, rec.Ref, p, "")
+	if err == nil {
+		_, err = storeMade(ctx, k.Store, rec, made)
+	}
+	if err != nil {
+		activity.GetLogger(ctx).Warn("load balancers and volumes could not be listed", "cluster", rec.Ref.Name, "error", err)
+	}
+}
+
+// storeMade replaces the stored list, unless the cluster has left the phase of was.
+func storeMade(ctx context.Context, s Store, was cluster.Record, made cluster.Made) (cluster.Record, error) {
+	return changeMade(ctx, s, was.Ref, func(rec *cluster.Record) bool {
+		unchanged := made.ListedAt.IsZero() && rec.Made.ListedAt.IsZero()
+		if unchanged || rec.Phase != was.Phase {
+			return false
+		}
+		made.Confirmed = rec.Made.Confirmed
+		rec.Made = made
+		return true
+	})
+}
+
+// changeMade changes Record.Made. UpdatedAt stays, since workflows tell by it whether the cluster was changed.
+func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*cluster.Record) bool) (cluster.Record, error) {
+	var updated time.Time
+	return SwapRecord(ctx, s, func() time.Time { return updated }, ref, func(rec *cluster.Record) (bool, error) {
+		updated = rec.UpdatedAt
+		return change(rec), nil
+	})
+}
+
+// openDeleted returns the record and the cloud of a cluster that is being deleted, or is deleted. A recovered one has the same uid.
+func openDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
+	rec, _, err := ReadRecord(ctx, s, ref)
+	if err != nil {
+		return rec, nil, err
+	}
+	if rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted {
+		return rec, nil, fault.New(fault.Unsafe, "check the cluster record", "cluster %q is %s; nothing was deleted", ref.Name, rec.Phase)
+	}
+	p, _, err := clouds.Open(ctx, rec.Spec.Cloud)
+	return rec, p, err
+}

@@ -1,0 +1,45 @@
+package activities_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/fixture"
+)
+
+// An upgrade keeps the ids of images that the cluster still uses, and records the others as former
+// ones.
+func TestRetireImagesOfGroups(t *testing.T) {
+	was, err := activities.ResolveVersions(t.Context(), namingFactory{}, fixture.MixedSpec(), cloud.Capabilities{}, mixedFlavors)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, i := range was.Images() {
+		was = was.WithImageID(i.Image, "id of "+i.Image)
+	}
+	spec := fixture.MixedSpec()
+	spec.NodeGroups[2].Extensions = append(spec.NodeGroups[2].Extensions, "siderolabs/zfs")
+	if activities.SameImages(fixture.MixedSpec(), spec) || !activities.SameImages(spec, spec) {
+		t.Error("another extension of a group is a change of images, and only that")
+	}
+	now, err := activities.ResolveVersions(t.Context(), namingFactory{}, spec, cloud.Capabilities{}, mixedFlavors)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rec := cluster.Record{Pinned: now}
+	activities.NoteFormer(&rec, was)
+	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "nvidia") || strings.Contains(rec.Former[0].Image, "zfs") {
+		t.Errorf("retired: %+v", rec.Former)
+	}
+	rec.Pinned = was
+	activities.NoteFormer(&rec, now)
+	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "zfs") {
+		t.Errorf("retired after going back: %+v", rec.Former)
+	}
+	if activities.IDOf(was, "ucode/arm64") != "id of ucode/arm64" || activities.IDOf(was, "other") != "" {
+		t.Error("ids of images are mixed up")
+	}
+}
