@@ -21,8 +21,8 @@ type Accounts struct {
 	Known string
 }
 
-// seen records that the account has resources of the cluster.
-func (a Accounts) seen(ctx context.Context, ref cluster.Ref, account string) error {
+// Seen records that the account has resources of the cluster.
+func (a Accounts) Seen(ctx context.Context, ref cluster.Ref, account string) error {
 	if cloud.IsUnproven(account) {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (a Accounts) Prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, 
 	if !unnamed && (len(known) == 0 || slices.Contains(known, account)) {
 		return nil
 	}
-	have, err := owned(ctx, p, cloud.Owner{Cluster: ref})
+	have, err := Owned(ctx, p, cloud.Owner{Cluster: ref})
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (a Accounts) Prove(ctx context.Context, ref cluster.Ref, p cloud.Provider, 
 				"resource there, for example to an empty network",
 			ref.Name, cloud.TagKey(p, cluster.TagCluster), ref.UID)
 	}
-	return a.seen(ctx, ref, account)
+	return a.Seen(ctx, ref, account)
 }
 
 // record returns nil for an owner without a record.
@@ -90,8 +90,8 @@ func (a Accounts) record(ctx context.Context, ref cluster.Ref) (*cluster.Record,
 	return &rec, nil
 }
 
-// owned lists all resources of a cluster in an account.
-func owned(ctx context.Context, p cloud.Provider, owner cloud.Owner) (ListOwnedResult, error) {
+// Owned lists all resources of a cluster in an account.
+func Owned(ctx context.Context, p cloud.Provider, owner cloud.Owner) (ListOwnedResult, error) {
 	var out ListOwnedResult
 	lists := []func() error{
 		func() (err error) { out.Machines, err = p.ListMachines(ctx, owner); return err },
@@ -111,8 +111,8 @@ func owned(ctx context.Context, p cloud.Provider, owner cloud.Owner) (ListOwnedR
 	return out, cloud.EachRead(ctx, len(lists), func(i int) error { return lists[i]() })
 }
 
-// openAs opens an account of a cloud that must implement T. Errors: Invalid when it does not.
-func openAs[T any](ctx context.Context, clouds Clouds, c cluster.Cloud, lacks string) (out T, caps cloud.Capabilities, err error) {
+// OpenAs opens an account of a cloud that must implement T. Errors: Invalid when it does not.
+func OpenAs[T any](ctx context.Context, clouds Clouds, c cluster.Cloud, lacks string) (out T, caps cloud.Capabilities, err error) {
 	p, _, err := clouds.Open(ctx, c)
 	if err != nil {
 		return out, caps, err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -52,7 +52,7 @@ func TestPartOfTheListsProvesNothing(t *testing.T) {
 			c := s.Cloud()
 			c.Clouds = partial{Group: s, fails: fails}
 			fixture.WantType(t, s.Run(t, func(ctx context.Context) error {
-				_, err := c.ListOwned(ctx, activities.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
+				_, err := c.ListOwned(ctx, cloudact.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
 				return err
 			}), want)
 		})
@@ -63,7 +63,7 @@ func TestPartOfTheListsProvesNothing(t *testing.T) {
 func TestDeletionThatWasSeenIsBelieved(t *testing.T) {
 	s := &fixture.Group{Account: "B", Accounts: []string{"A"}, Machines: []cloud.Machine{fixture.Machine("a", "1", cloud.MachineRunning)}}
 	err := s.Run(t, func(ctx context.Context) error {
-		return s.Cloud().DeleteMachine(ctx, activities.DeleteMachineInput{Ref: s.Machines[0].Ref})
+		return s.Cloud().DeleteMachine(ctx, cloudact.DeleteMachineInput{Ref: s.Machines[0].Ref})
 	})
 	fixture.WantType(t, err, "")
 }
@@ -73,7 +73,7 @@ func TestResolveCloudNotesTheAccount(t *testing.T) {
 		s.Offered = []cloud.Flavor{{Name: "a"}}
 		return s.Run(t, func(ctx context.Context) error {
 			_, err := s.Cloud().ResolveCloud(ctx,
-				activities.ResolveCloudInput{Ref: fixture.Ref, Spec: cluster.Spec{ControlPlane: cluster.ControlPlane{Flavor: "a"}}})
+				cloudact.ResolveCloudInput{Ref: fixture.Ref, Spec: cluster.Spec{ControlPlane: cluster.ControlPlane{Flavor: "a"}}})
 			return err
 		})
 	}

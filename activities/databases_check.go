@@ -23,7 +23,7 @@ func DatabaseProblem(err error) plan.Refusal {
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		field = cmp.Or(f.Field, field)
 	}
-	return plan.Refusal{Field: field, Reason: strings.TrimPrefix(lackOf(field, err).Problem, field+": ")}
+	return plan.Refusal{Field: field, Reason: strings.TrimPrefix(LackOf(field, err).Problem, field+": ")}
 }
 
 // CheckSpec fails unless the cluster with a name can use the database of a spec, whether that cluster is ready, is being created or does
@@ -117,8 +117,8 @@ func refuseKept(rec cluster.Record, has cluster.DatabaseState) error {
 	return fault.New(fault.Invalid, "", "the database %s has the objects of the deleted cluster %q; name an empty database", has.Address, rec.Ref.Name)
 }
 
-// checkAccount adds the problem of a spec's database to the result of CheckAccount.
-func (d *DatabaseClients) checkAccount(ctx context.Context, in wire.CheckAccountInput, out *wire.CheckAccountResult) {
+// CheckAccount adds the problem of a spec's database to the result of CheckAccount.
+func (d *DatabaseClients) CheckAccount(ctx context.Context, in wire.CheckAccountInput, out *wire.CheckAccountResult) {
 	if !in.Spec.HasDatabase() || in.Spec.Kine.URL == "" {
 		return
 	}
@@ -144,8 +144,8 @@ func (d *DatabaseClients) Outage(ctx context.Context, rec cluster.Record) error 
 	return err
 }
 
-// whySilent is APISilent, with the database if that is the cause.
-func (k *KubeClients) whySilent(ctx context.Context, rec cluster.Record) string {
+// WhySilent is APISilent, with the database if that is the cause.
+func (k *KubeClients) WhySilent(ctx context.Context, rec cluster.Record) string {
 	if err := k.Databases.Outage(ctx, rec); err != nil {
 		return "the Kubernetes API needs its database: " + err.Error()
 	}

@@ -1,16 +1,7 @@
-// Package activities has the calls of outside systems that all features share. Each exported method of these structs is an activity:
+// Package activities has the activities for the record of a cluster, and what all other activities stand on: the interfaces of the clients,
+// which package worker implements with those in internal, the connections to Kubernetes and to databases, and the renderer of machine configs.
 //
-//   - Records: the record of a cluster, in the encrypted store
-//   - Cloud: machines, networks, load balancers and images of a cloud account
-//   - Versions: versions and images after a change of a spec, resolved at the Image Factory
-//   - Talos: nodes, through their machine API
-//   - Etcd: the members of etcd, through the machine API of control planes
-//   - Kube: nodes, through the Kubernetes API
-//   - Manifests: the manifests and Secrets of a spec, and the manifests that Talos renders
-//   - Groups and Locks: other workflows, through Temporal
-//
-// Files are named after the system that they call. interfaces.go has the interfaces of the clients, which package worker implements with
-// those in internal. Each feature has its activities in a package below this one, and uses the exported functions here.
+// The packages below it have the activities for one system, such as cloudact and talosact, or for one feature, such as backup.
 //
 // Temporal knows an activity by the name of its method alone, so a method may move to another struct or package but keeps its name.
 // The order of steps is decided in workflows; rules about versions and quorum are in internal/plan.

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -66,8 +67,8 @@ func TestReadGroup(t *testing.T) {
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			g := &activities.Groups{States: &tc.group, Timing: fixture.Quick}
-			got, err := fixture.Act(t, g.ReadGroup, activities.ReadGroupInput{Ref: fixture.Ref, Group: "worker", Until: tc.until, AtLeast: tc.least})
+			g := &temporalact.Groups{States: &tc.group, Timing: fixture.Quick}
+			got, err := fixture.Act(t, g.ReadGroup, temporalact.ReadGroupInput{Ref: fixture.Ref, Group: "worker", Until: tc.until, AtLeast: tc.least})
 			fixture.WantType(t, err, tc.kind)
 			if diff := cmp.Diff(tc.want, got); diff != "" || tc.group.asked != tc.asked {
 				t.Errorf("asked %d times (-want +got):\n%s", tc.group.asked, diff)
@@ -76,7 +77,7 @@ func TestReadGroup(t *testing.T) {
 	}
 	// A machine that never joins: the caller learns which.
 	slow := &groupAnswers{states: []activities.GroupState{in("booting")}, errs: []error{nil}}
-	_, err := fixture.Act(t, (&activities.Groups{States: slow, Timing: fixture.Quick}).ReadGroup,
-		activities.ReadGroupInput{Ref: fixture.Ref, Group: "worker", Until: []string{"ready"}})
+	_, err := fixture.Act(t, (&temporalact.Groups{States: slow, Timing: fixture.Quick}).ReadGroup,
+		temporalact.ReadGroupInput{Ref: fixture.Ref, Group: "worker", Until: []string{"ready"}})
 	fixture.WantType(t, err, fault.NotYet, "demo-worker-b is booting")
 }

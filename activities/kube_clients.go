@@ -58,7 +58,7 @@ func (k *KubeClients) API(ctx context.Context, ref cluster.Ref) (KubeAPI, cluste
 // Serves reports whether the API server at the address of a control plane is ready, which includes its storage. Without an address it asks the endpoint.
 func (k *KubeClients) Serves(ctx context.Context, rec cluster.Record, bundle secrets.Value, address string) bool {
 	api, err := k.cached(ctx, rec, bundle, address)
-	return err == nil && ready(ctx, api) == nil
+	return err == nil && Ready(ctx, api) == nil
 }
 
 // cached returns the client for one control plane, or for the endpoint if node is empty.
@@ -120,9 +120,9 @@ func (k *KubeClients) Open(ctx context.Context, t wire.KubeTarget) (KubeAPI, err
 	return api, nil
 }
 
-// dropped removes a client from the cache if its credentials were refused, so that the next call
+// Dropped removes a client from the cache if its credentials were refused, so that the next call
 // reads the kubeconfig again.
-func (k *KubeClients) dropped(t wire.KubeTarget, err error) {
+func (k *KubeClients) Dropped(t wire.KubeTarget, err error) {
 	if t.Kubeconfig == "" || !fault.Is(err, fault.Unauthorized) {
 		return
 	}
@@ -143,7 +143,7 @@ func (k *KubeClients) Node(ctx context.Context, t wire.KubeTarget, do func(conte
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	err = do(ctx, api)
-	k.dropped(t, err)
+	k.Dropped(t, err)
 	if fault.Is(err, fault.NotFound) {
 		return nil
 	}
@@ -158,7 +158,7 @@ func (k *KubeClients) List(ctx context.Context, target wire.KubeTarget, api Kube
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	nodes, err := api.Nodes(ctx)
-	k.dropped(target, err)
+	k.Dropped(target, err)
 	return nodes, err
 }
 
@@ -179,8 +179,8 @@ func (k *KubeClients) NodeObjects(ctx context.Context, ref cluster.Ref) (map[str
 	return out, ""
 }
 
-// openWithRecord returns a client and the record, which is empty for a cluster without one.
-func (k *KubeClients) openWithRecord(ctx context.Context, t wire.KubeTarget) (KubeAPI, cluster.Record, error) {
+// OpenWithRecord returns a client and the record, which is empty for a cluster without one.
+func (k *KubeClients) OpenWithRecord(ctx context.Context, t wire.KubeTarget) (KubeAPI, cluster.Record, error) {
 	if t.Kubeconfig != "" {
 		api, err := k.Open(ctx, t)
 		return api, cluster.Record{}, err
@@ -214,23 +214,24 @@ func (k *KubeClients) FirstAPI(ctx context.Context, ref cluster.Ref, address str
 	var first KubeAPI
 	err = attempt.Poll(ctx, "wait for an API server", t.Soon(), func(ctx context.Context) (bool, string, error) {
 		first = node
-		err := ready(ctx, node)
+		err := Ready(ctx, node)
 		if err != nil { // the worker may reach the endpoint only
-			first, err = endpoint, ready(ctx, endpoint)
+			first, err = endpoint, Ready(ctx, endpoint)
 		}
 		return err == nil, "asking " + address + " and " + rec.Endpoint, err
 	})
 	return first, err
 }
 
-// ready asks an API server once.
-func ready(ctx context.Context, api KubeAPI) error {
+// Ready asks an API server once.
+func Ready(ctx context.Context, api KubeAPI) error {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	return api.Ready(ctx)
 }
 
-func (k *KubeClients) onNode(ctx context.Context, in NodeWorkInput, do func(context.Context, KubeAPI) error) error {
+// OnNode calls do with the Kubernetes API of the cluster of a node.
+func (k *KubeClients) OnNode(ctx context.Context, in NodeWorkInput, do func(context.Context, KubeAPI) error) error {
 	api, _, err := k.API(ctx, in.Ref)
 	if err != nil {
 		return err

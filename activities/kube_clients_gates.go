@@ -164,7 +164,7 @@ func isLeaving(n cluster.KubeNode) bool {
 }
 
 // gateTimeout limits one evaluation of a gate, such as a slow HTTP request.
-const gateTimeout = drainTimeout
+const gateTimeout = DrainTimeout
 
 // GateHolds evaluates a gate of a cluster once, and returns nil when it holds. Errors: NotYet when it does not, Invalid when the gate itself
 // is wrong; others say that there is no answer.

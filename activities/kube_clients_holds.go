@@ -24,9 +24,9 @@ func (k *KubeClients) HoldIsLeft(ctx context.Context, n cluster.KubeNode, all []
 	return err == nil && run == "", err
 }
 
-// changeHold holds or releases a node, if one is named, only against the autoscaler. A node that another workflow holds is protected
+// ChangeHold holds or releases a node, if one is named, only against the autoscaler. A node that another workflow holds is protected
 // already, and no state of a new node may keep the old one from being deleted.
-func (k *KubeClients) changeHold(ctx context.Context, t wire.KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
+func (k *KubeClients) ChangeHold(ctx context.Context, t wire.KubeTarget, name string, do func(context.Context, KubeAPI) error) error {
 	if name == "" {
 		return nil
 	}

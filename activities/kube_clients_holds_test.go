@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -46,7 +47,7 @@ func TestOnlyALeftHoldIsTakenOver(t *testing.T) {
 		s, holder, want := fixture.New(), before, before
 		k := s.Activities().Kube
 		k.Clients.Kube, k.Clients.Runs = heldNode{fixture.Kube{Cluster: s}, &holder}, fixture.Holders{}
-		fixture.WantType(t, fixture.Do(t, k.HoldNode, activities.HoldNodeInput{NodeWorkInput: activities.NodeWorkInput{Ref: fixture.Ref, Holder: "next"}}),
+		fixture.WantType(t, fixture.Do(t, k.HoldNode, kubeact.HoldNodeInput{NodeWorkInput: activities.NodeWorkInput{Ref: fixture.Ref, Holder: "next"}}),
 			kind)
 		if kind == "" {
 			want = "next"

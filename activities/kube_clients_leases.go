@@ -41,12 +41,12 @@ func (k *KubeClients) workLacks(
 	if missing := writeLacks(ctx, own, endpoint, node.Name); missing != "" {
 		return missing, nil
 	}
-	return eachElection(elections, func(component string) (string, error) {
-		seen, err := watchLease(ctx, endpoint, elections[component].Lease)
+	return EachElection(elections, func(component string) (string, error) {
+		seen, err := WatchLease(ctx, endpoint, elections[component].Lease)
 		if err != nil {
 			return APISilent, err
 		}
-		return seen.lacks(ctx, endpoint, component), nil
+		return seen.Lacks(ctx, endpoint, component), nil
 	})
 }
 
@@ -68,15 +68,15 @@ func writeLacks(ctx context.Context, own, endpoint KubeAPI, node string) string 
 
 // Leaderless returns the components whose Lease is seen not to be renewed, for longer than an election takes.
 func Leaderless(ctx context.Context, api KubeAPI, elections map[string]cluster.Election) string {
-	missing, _ := eachElection(elections, func(component string) (string, error) {
-		seen, err := watchLease(ctx, api, elections[component].Lease)
-		if err == nil && !seen.renewed {
-			seen, err = watchLease(ctx, api, seen.name)
+	missing, _ := EachElection(elections, func(component string) (string, error) {
+		seen, err := WatchLease(ctx, api, elections[component].Lease)
+		if err == nil && !seen.WasRenewed {
+			seen, err = WatchLease(ctx, api, seen.Name)
 		}
-		if err != nil || seen.renewed {
+		if err != nil || seen.WasRenewed {
 			return "", err
 		}
-		return seen.lacks(ctx, api, component), nil
+		return seen.Lacks(ctx, api, component), nil
 	})
 	return missing
 }
@@ -97,7 +97,7 @@ func LostLeaders(ctx context.Context, api KubeAPI, elections map[string]cluster.
 			l, renewed, err = awaitRenewal(ctx, get, leaderRenewal)
 		}
 		if err == nil {
-			lost[i] = !renewed || lost[i] && watchedLease{Lease: l, renewed: true}.lacks(ctx, api, component) != ""
+			lost[i] = !renewed || lost[i] && WatchedLease{Lease: l, WasRenewed: true}.Lacks(ctx, api, component) != ""
 		}
 		return err
 	})
@@ -109,8 +109,8 @@ func LostLeaders(ctx context.Context, api KubeAPI, elections map[string]cluster.
 	return out
 }
 
-// holdsLease reports whether a control plane is named in the Lease of one of its components; false without an answer.
-func (k *KubeClients) holdsLease(ctx context.Context, ref cluster.Ref, bundle secrets.Value, node cluster.NodeAddress) bool {
+// HoldsLease reports whether a control plane is named in the Lease of one of its components; false without an answer.
+func (k *KubeClients) HoldsLease(ctx context.Context, ref cluster.Ref, bundle secrets.Value, node cluster.NodeAddress) bool {
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	api, _, err := k.API(ctx, ref)
@@ -126,8 +126,8 @@ func (k *KubeClients) holdsLease(ctx context.Context, ref cluster.Ref, bundle se
 	return false
 }
 
-// eachElection calls check for all components at the same time, and joins what they miss.
-func eachElection(elections map[string]cluster.Election, check func(component string) (string, error)) (string, error) {
+// EachElection calls check for all components at the same time, and joins what they miss.
+func EachElection(elections map[string]cluster.Election, check func(component string) (string, error)) (string, error) {
 	missing := make([]string, len(elections))
 	err := attempt.Each(plan.SortedKeys(elections), func(i int, component string) (err error) {
 		missing[i], err = check(component)
@@ -136,20 +136,20 @@ func eachElection(elections map[string]cluster.Election, check func(component st
 	return strings.Join(slices.Compact(slices.DeleteFunc(missing, func(s string) bool { return s == "" })), "; "), err
 }
 
-// watchedLease is a Lease after a wait for its renewal; the zero value if there is none.
-type watchedLease struct {
+// WatchedLease is a Lease after a wait for its renewal; the zero value if there is none.
+type WatchedLease struct {
 	cluster.Lease
-	name    cluster.LeaseName
-	renewed bool
+	Name       cluster.LeaseName
+	WasRenewed bool
 }
 
-// watchLease waits for the renewal of the Lease of an election, at most until it expires.
-func watchLease(ctx context.Context, api KubeAPI, name cluster.LeaseName) (watchedLease, error) {
+// WatchLease waits for the renewal of the Lease of an election, at most until it expires.
+func WatchLease(ctx context.Context, api KubeAPI, name cluster.LeaseName) (WatchedLease, error) {
 	l, renewed, err := awaitRenewal(ctx, func(ctx context.Context) (cluster.Lease, error) { return api.Lease(ctx, name) }, 0)
 	if fault.Is(err, fault.NotFound) {
 		err = nil
 	}
-	return watchedLease{l, name, renewed}, err
+	return WatchedLease{l, name, renewed}, err
 }
 
 // awaitRenewal reads a Lease until its time of renewal changes, for the time patience, or else for its duration. That time is compared
@@ -175,25 +175,25 @@ func awaitRenewal(
 	return last, err == nil && !last.Renewed.Equal(first.Renewed), err
 }
 
-// lacks returns why a component has no leader that lasts: one that has kept the Lease for twice its duration.
-func (l watchedLease) lacks(ctx context.Context, api KubeAPI, component string) string {
+// Lacks returns why a component has no leader that lasts: one that has kept the Lease for twice its duration.
+func (l WatchedLease) Lacks(ctx context.Context, api KubeAPI, component string) string {
 	led, need := l.Renewed.Sub(l.Acquired), min(2*l.Duration, longestTrial)
 	switch {
 	case l.Holder == "":
-		return fmt.Sprintf("%s has no leader: nobody holds the Lease %s", component, l.name)
+		return fmt.Sprintf("%s has no leader: nobody holds the Lease %s", component, l.Name)
 	case l.Holder == cluster.RevokedHolder:
-		return fmt.Sprintf("%s has no leader: no other node has taken the Lease %s yet", component, l.name)
-	case !l.renewed:
+		return fmt.Sprintf("%s has no leader: no other node has taken the Lease %s yet", component, l.Name)
+	case !l.WasRenewed:
 		return fmt.Sprintf("%s has no leader: that on %s no longer renews the Lease %s%s",
-			component, cmp.Or(l.Host(), l.Holder), l.name, lastExit(ctx, api, l.Host(), component))
+			component, cmp.Or(l.Host(), l.Holder), l.Name, LastExit(ctx, api, l.Host(), component))
 	case led >= 0 && led < need: // a holder whose clock was set back has a negative time
 		return fmt.Sprintf("%s on %s has led for %s of %s", component, cmp.Or(l.Host(), l.Holder), led.Round(time.Second), need)
 	}
 	return ""
 }
 
-// lastExit returns how a component on a node has last ended, in brackets; empty if that is not known.
-func lastExit(ctx context.Context, api KubeAPI, node, component string) string {
+// LastExit returns how a component on a node has last ended, in brackets; empty if that is not known.
+func LastExit(ctx context.Context, api KubeAPI, node, component string) string {
 	if node == "" {
 		return ""
 	}

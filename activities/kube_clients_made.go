@@ -15,13 +15,13 @@ import (
 const (
 	// madeTimeout limits one list.
 	madeTimeout = 20 * time.Second
-	// madeRetries is how long a silent API is asked again before volumes are deleted by the stored list: a reclaim policy may have
+	// MadeRetries is how long a silent API is asked again before volumes are deleted by the stored list: a reclaim policy may have
 	// been changed a moment ago.
-	madeRetries = time.Minute
+	MadeRetries = time.Minute
 )
 
-// readMade lists the objects through one control plane, or through the endpoint if node is empty.
-func (k *KubeClients) readMade(ctx context.Context, ref cluster.Ref, p cloud.Provider, node string) (cluster.Made, error) {
+// ReadMade lists the objects through one control plane, or through the endpoint if node is empty.
+func (k *KubeClients) ReadMade(ctx context.Context, ref cluster.Ref, p cloud.Provider, node string) (cluster.Made, error) {
 	ctx, cancel := context.WithTimeout(ctx, madeTimeout)
 	defer cancel()
 	api, err := k.apiAt(ctx, ref, node)
@@ -45,18 +45,18 @@ func (k *KubeClients) RefreshMade(ctx context.Context, rec cluster.Record, p clo
 	if k == nil {
 		return
 	}
-	made, err := k.readMade(ctx, rec.Ref, p, "")
+	made, err := k.ReadMade(ctx, rec.Ref, p, "")
 	if err == nil {
-		_, err = storeMade(ctx, k.Store, rec, made)
+		_, err = StoreMade(ctx, k.Store, rec, made)
 	}
 	if err != nil {
 		activity.GetLogger(ctx).Warn("load balancers and volumes could not be listed", "cluster", rec.Ref.Name, "error", err)
 	}
 }
 
-// storeMade replaces the stored list, unless the cluster has left the phase of was.
-func storeMade(ctx context.Context, s Store, was cluster.Record, made cluster.Made) (cluster.Record, error) {
-	return changeMade(ctx, s, was.Ref, func(rec *cluster.Record) bool {
+// StoreMade replaces the stored list, unless the cluster has left the phase of was.
+func StoreMade(ctx context.Context, s Store, was cluster.Record, made cluster.Made) (cluster.Record, error) {
+	return ChangeMade(ctx, s, was.Ref, func(rec *cluster.Record) bool {
 		unchanged := made.ListedAt.IsZero() && rec.Made.ListedAt.IsZero()
 		if unchanged || rec.Phase != was.Phase {
 			return false
@@ -67,8 +67,8 @@ func storeMade(ctx context.Context, s Store, was cluster.Record, made cluster.Ma
 	})
 }
 
-// changeMade changes Record.Made. UpdatedAt stays, since workflows tell by it whether the cluster was changed.
-func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*cluster.Record) bool) (cluster.Record, error) {
+// ChangeMade changes Record.Made. UpdatedAt stays, since workflows tell by it whether the cluster was changed.
+func ChangeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*cluster.Record) bool) (cluster.Record, error) {
 	var updated time.Time
 	return SwapRecord(ctx, s, func() time.Time { return updated }, ref, func(rec *cluster.Record) (bool, error) {
 		updated = rec.UpdatedAt
@@ -76,8 +76,8 @@ func changeMade(ctx context.Context, s Store, ref cluster.Ref, change func(*clus
 	})
 }
 
-// openDeleted returns the record and the cloud of a cluster that is being deleted, or is deleted. A recovered one has the same uid.
-func openDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
+// OpenDeleted returns the record and the cloud of a cluster that is being deleted, or is deleted. A recovered one has the same uid.
+func OpenDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
 	rec, _, err := ReadRecord(ctx, s, ref)
 	if err != nil {
 		return rec, nil, err

@@ -21,13 +21,15 @@ func nodeIDOf(m cloud.Machine) cluster.NodeID {
 	return cluster.NodeID{Name: m.Name, Machines: []string{m.ProviderID}}
 }
 
-func (k *KubeClients) deleteNodeOf(ctx context.Context, m cloud.Machine) error {
+// DeleteNodeOf deletes the Node of a machine that is given back.
+func (k *KubeClients) DeleteNodeOf(ctx context.Context, m cloud.Machine) error {
 	return k.Node(ctx, wire.KubeTarget{Ref: m.Ref.Owner.Cluster}, func(ctx context.Context, api KubeAPI) error { return api.DeleteNode(ctx, nodeIDOf(m)) })
 }
 
-func (k *KubeClients) isReady(ctx context.Context, ref cluster.Ref) bool {
+// IsReady reports whether the Kubernetes API of a cluster is ready.
+func (k *KubeClients) IsReady(ctx context.Context, ref cluster.Ref) bool {
 	api, _, err := k.API(ctx, ref)
-	return err == nil && ready(ctx, api) == nil
+	return err == nil && Ready(ctx, api) == nil
 }
 
 // ReconcilePool follows the machines of a pool to new addresses, and resets those that have returned after their deletion. Such a machine has
@@ -50,7 +52,7 @@ func (k *KubeClients) ReconcilePool(ctx context.Context, p cloud.Provider, owner
 		return waits
 	})
 	for _, m := range out.Reset {
-		err = cmp.Or(err, k.deleteNodeOf(ctx, m))
+		err = cmp.Or(err, k.DeleteNodeOf(ctx, m))
 	}
 	if err != nil {
 		activity.GetLogger(ctx).Warn("the machines of the pool are not reconciled", "cluster", owner.Cluster.Name, "error", err)
@@ -64,7 +66,7 @@ func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits
 	if err != nil {
 		return "", err
 	}
-	ctx, cancel := attempt.Within(ctx, drainTimeout)
+	ctx, cancel := attempt.Within(ctx, DrainTimeout)
 	defer cancel()
 	if _, err := api.CordonNode(ctx, nodeIDOf(m)); fault.Is(err, fault.NotFound) {
 		return "", nil
@@ -78,26 +80,26 @@ func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits
 			return "", err
 		}
 		if claims := volumes[m.Name]; len(claims) > 0 {
-			return "has the local volumes of " + namedFew(claims, ", ") + "; save their data, and delete these claims", nil
+			return "has the local volumes of " + NamedFew(claims, ", ") + "; save their data, and delete these claims", nil
 		}
 	}
 	left, err := api.DrainRound(ctx, cluster.Drain{Node: nodeIDOf(m), ID: m.Ref.ID + "/returned", Final: true, Options: settings.Options()})
 	if err != nil || len(left.Pods) == 0 {
 		return "", err
 	}
-	pods, _ := describeLeft(left.Pods)
+	pods, _ := DescribeLeft(left.Pods)
 	return "is being drained: " + pods, nil
 }
 
-// drainTimeout limits the requests for eviction of all pods on a node, not the drain: a node has up to
+// DrainTimeout limits the requests for eviction of all pods on a node, not the drain: a node has up to
 // 110 pods, and webhooks may delay each request. It is shorter than any sensible heartbeat timeout.
-const drainTimeout = 15 * time.Second
+const DrainTimeout = 15 * time.Second
 
 // podsNamed limits how many pods or volumes a message names.
 const podsNamed = 5
 
-// describeLeft says which pods are left and why, those first that one budget blocks, and returns the remedy for that budget.
-func describeLeft(left []cluster.RemainingPod) (text string, advice remedy.Remedy) {
+// DescribeLeft says which pods are left and why, those first that one budget blocks, and returns the remedy for that budget.
+func DescribeLeft(left []cluster.RemainingPod) (text string, advice remedy.Remedy) {
 	var first cluster.RemainingPod
 	var blocked, others, parts []string
 	for _, p := range left {
@@ -111,11 +113,11 @@ func describeLeft(left []cluster.RemainingPod) (text string, advice remedy.Remed
 		}
 	}
 	if len(blocked) > 0 {
-		parts = append(parts, fmt.Sprintf("budget %s blocks %s: %s: %s", first.Budget, podCount(len(blocked)), namedFew(blocked, ", "), first.Why))
+		parts = append(parts, fmt.Sprintf("budget %s blocks %s: %s: %s", first.Budget, podCount(len(blocked)), NamedFew(blocked, ", "), first.Why))
 		advice = "give its workload more ready replicas, or relax the budget: " + remedy.RelaxBudget(first.Namespace, first.Budget)
 	}
 	if len(others) > 0 {
-		parts = append(parts, fmt.Sprintf("%s left: %s", podCount(len(others)), namedFew(others, "; ")))
+		parts = append(parts, fmt.Sprintf("%s left: %s", podCount(len(others)), NamedFew(others, "; ")))
 	}
 	return strings.Join(parts, "; "), advice
 }
@@ -127,8 +129,8 @@ func podCount(n int) string {
 	return fmt.Sprintf("%d pods", n)
 }
 
-// namedFew joins the first names, and counts the others.
-func namedFew(names []string, separator string) string {
+// NamedFew joins the first names, and counts the others.
+func NamedFew(names []string, separator string) string {
 	if len(names) <= podsNamed {
 		return strings.Join(names, separator)
 	}

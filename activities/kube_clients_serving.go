@@ -21,18 +21,18 @@ func (k *KubeClients) Serving(ctx context.Context, ref cluster.Ref, t wire.Upgra
 	if err != nil {
 		return "", err
 	}
-	boot, missing, err := k.podsServing(ctx, ref, bundle, t, daemonSets)
+	boot, missing, err := k.PodsServing(ctx, ref, bundle, t, daemonSets)
 	if _, serves := boot.StaticPods[upgradeplan.ComponentAPIServer]; err != nil || missing != "" || !serves {
 		return missing, err
 	}
 	return k.workLacks(ctx, rec, bundle, t.Node, boot.Elections)
 }
 
-// podsServing is Serving without the work of a control plane.
+// PodsServing is Serving without the work of a control plane.
 //
 // Being ready does not show that pods work. Kubernetes keeps the statuses of a node and its pods across a reboot until the
 // kubelet replaces them, and Talos does not miss a static pod that has no status yet.
-func (k *KubeClients) podsServing(
+func (k *KubeClients) PodsServing(
 	ctx context.Context, ref cluster.Ref, bundle secrets.Value, t wire.UpgradeTarget, daemonSets []string,
 ) (boot cluster.NodeBoot, missing string, err error) {
 	reading, cancel := attempt.Within(ctx, attempt.FactsTimeout)
@@ -91,15 +91,15 @@ func podsLack(boot cluster.NodeBoot, pods []cluster.SystemPod, daemonSets []stri
 }
 
 func (k *KubeClients) systemPods(ctx context.Context, ref cluster.Ref, node string) (pods []cluster.SystemPod, err error) {
-	err = k.onNode(ctx, NodeWorkInput{Ref: ref}, func(ctx context.Context, api KubeAPI) error {
+	err = k.OnNode(ctx, NodeWorkInput{Ref: ref}, func(ctx context.Context, api KubeAPI) error {
 		pods, err = api.SystemPods(ctx, node)
 		return err
 	})
 	return pods, err
 }
 
-// workingDaemonSets returns the system's DaemonSets that have a working pod on a node.
-func (k *KubeClients) workingDaemonSets(ctx context.Context, ref cluster.Ref, node string) (working []string, err error) {
+// WorkingDaemonSets returns the system's DaemonSets that have a working pod on a node.
+func (k *KubeClients) WorkingDaemonSets(ctx context.Context, ref cluster.Ref, node string) (working []string, err error) {
 	pods, err := k.systemPods(ctx, ref, node)
 	for _, p := range pods {
 		if !p.Static && p.Lacks == "" {
@@ -122,7 +122,7 @@ func (k *KubeClients) NodeReady(ctx context.Context, in NodeWorkInput) (cluster.
 	case fault.Is(err, fault.NotFound):
 		return o, "it has no Node object", nil
 	case err != nil:
-		return o, k.whySilent(ctx, rec), err
+		return o, k.WhySilent(ctx, rec), err
 	case !o.Ready:
 		return o, "its node is not Ready: " + o.Reason, nil
 	}

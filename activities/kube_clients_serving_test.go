@@ -6,7 +6,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -62,7 +64,7 @@ func TestGatesWaitForWhatANodeServes(t *testing.T) {
 			t.Parallel()
 			s, p := servingFixture()
 			tc.set(s, p)
-			in := activities.GatesInput{Ref: fixture.Ref, Node: node, Target: fixture.Planes[0]}
+			in := kubeact.GatesInput{Ref: fixture.Ref, Node: node, Target: fixture.Planes[0]}
 			if !tc.broken {
 				in.Working = []string{proxySet}
 			}
@@ -79,7 +81,7 @@ func TestGatesWaitForWhatANodeServes(t *testing.T) {
 func TestObserveWorkingDaemonSets(t *testing.T) {
 	s, pods := servingFixture()
 	pods[2] = cluster.SystemPod{Of: "DaemonSet kube-system/broken", Lacks: "is not ready (Error)"}
-	out, err := fixture.Act(t, s.Activities().ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Planes[:1], Pods: true})
+	out, err := fixture.Act(t, s.Activities().ObserveNodes, talosact.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Planes[:1], Pods: true})
 	fixture.WantType(t, err, "")
 	if diff := cmp.Diff([]string{proxySet}, out.Nodes[0].Working); diff != "" {
 		t.Error(diff)
@@ -89,7 +91,7 @@ func TestObserveWorkingDaemonSets(t *testing.T) {
 // A control plane is not removed while the components of another one, which may be new, do not work.
 func TestRemovalWaitsForTheComponentsOfOthers(t *testing.T) {
 	s, pods := servingFixture()
-	in := activities.EtcdGateInput{Ref: fixture.Ref, Nodes: fixture.Planes, Leaving: fixture.Planes[2].Node.Name, ForGood: true}
+	in := etcdact.EtcdGateInput{Ref: fixture.Ref, Nodes: fixture.Planes, Leaving: fixture.Planes[2].Node.Name, ForGood: true}
 	pods[1].Lacks = "is not ready (Error)"
 	_, err := fixture.Act(t, s.Activities().WaitEtcdGate, in)
 	fixture.WantType(t, err, "")

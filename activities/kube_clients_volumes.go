@@ -23,7 +23,7 @@ func (k *KubeClients) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes
 	if len(nodes) == 0 || t.None {
 		return nil, nil
 	}
-	api, rec, err := k.openWithRecord(ctx, t)
+	api, rec, err := k.OpenWithRecord(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +34,7 @@ func (k *KubeClients) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes
 		activity.GetLogger(ctx).Warn("local volumes cannot be checked", "error", err)
 		return nil, nil
 	}
-	k.dropped(t, err)
+	k.Dropped(t, err)
 	if err != nil {
 		return nil, err
 	}

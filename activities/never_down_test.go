@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -60,10 +62,10 @@ func TestApplyMachineConfigKeepsNewerComponents(t *testing.T) {
 		s := fixture.New()
 		s.Nodes[fixture.Planes[0].Node.Address].Facts.APIServer = "registry.k8s.io/kube-apiserver:v1.36.2"
 		out, err := fixture.Act(t, s.Activities().ApplyMachineConfig,
-			activities.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: asked})
+			talosact.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: asked})
 		fixture.WantType(t, err, "")
 		same, err := fixture.Act(t, fixture.New().Activities().ApplyMachineConfig,
-			activities.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: cluster.Components{APIServer: "v1.36.2"}})
+			talosact.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: cluster.Components{APIServer: "v1.36.2"}})
 		fixture.WantType(t, err, "")
 		if out.SHA256 != same.SHA256 || s.Nodes[fixture.Planes[0].Node.Address].Facts.ConfigSHA256 != same.SHA256 {
 			t.Errorf("asked for %+v, it has lost its API server", asked)
@@ -83,7 +85,7 @@ func TestRecordIsAheadOfControlPlanes(t *testing.T) {
 		return nil
 	}
 	old := upgradeplan.UpgradeNode{Role: cluster.RoleControlPlane, APIServer: "v1.35.1", ControllerManager: "v1.35.1", Scheduler: "v1.35.1", Kubelet: "v1.35.1"}
-	_, err := fixture.Act(t, s.Activities().ApplyMachineConfig, activities.ApplyConfigInput{
+	_, err := fixture.Act(t, s.Activities().ApplyMachineConfig, talosact.ApplyConfigInput{
 		NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Stage: &wire.PinnedStage{Spec: commit.Spec, Pinned: commit.Pinned},
 		Components: upgradeplan.ComponentVersions(old, upgradeplan.ComponentAPIServer, "v1.36.2"),
 	})
@@ -117,7 +119,7 @@ func TestNewControlPlanesGetTheNewestAPIServer(t *testing.T) {
 	c.Clouds, c.Store = fixture.ImageFixture{Group: s}, aheadStore{fixture.StoreOf{Group: s}}
 	owner := cloud.Owner{Cluster: fixture.Ref, Group: cluster.ControlPlaneGroup}
 	fixture.WantType(t, s.Run(t, func(ctx context.Context) error {
-		if _, err := c.EnsureMachine(ctx, activities.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
+		if _, err := c.EnsureMachine(ctx, cloudact.EnsureMachineInput{Cloud: fixture.Cloud, Create: true, Machine: cloud.MachineSpec{
 			ID: "a", Name: "demo-cp-a", Owner: owner, Role: cluster.RoleControlPlane, ImageID: "image-now",
 		}}); err != nil {
 			return err

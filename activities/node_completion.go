@@ -34,8 +34,8 @@ type Completer interface {
 // completionTimeout limits one attempt, which may be repeated.
 const completionTimeout = 15 * time.Second
 
-// machine completes the config of a control plane whose machine API answers.
-func (c *Completion) machine(ctx context.Context, rec cluster.Record, bundle secrets.Value, in WaitMachineAPIInput) error {
+// Machine completes the config of a control plane whose machine API answers.
+func (c *Completion) Machine(ctx context.Context, rec cluster.Record, bundle secrets.Value, in WaitMachineAPIInput) error {
 	if c == nil {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (c *Completion) machine(ctx context.Context, rec cluster.Record, bundle sec
 func (c *Completion) node(ctx context.Context, r *Renderer, role cluster.Role, group, name, address string) error {
 	ctx, cancel := attempt.Within(ctx, completionTimeout)
 	defer cancel()
-	return c.Nodes.Complete(ctx, r.bundle, address, func() (secrets.Value, error) {
+	return c.Nodes.Complete(ctx, r.Bundle, address, func() (secrets.Value, error) {
 		whole, _, err := r.Config(ctx, role, group, name, upgradeplan.NewMachineVersions(r.Rec, role))
 		return whole, err
 	})

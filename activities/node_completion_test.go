@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -35,7 +36,7 @@ func TestCompletionOfWorkers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, nodes := &fixture.Group{Unknown: test.unknown}, &fixture.Begun{Silent: map[string]bool{"192.0.2.2": true}}
-			var p cloud.Provider = fixture.OneDocument{s}
+			var p cloud.Provider = fixture.OneDocument{Group: s}
 			if test.whole {
 				p = s
 			}
@@ -76,8 +77,8 @@ func TestCompletionOfWorkers(t *testing.T) {
 func TestCompletionOfAControlPlane(t *testing.T) {
 	s := fixture.New()
 	nodes := &fixture.Begun{}
-	talos := &activities.Talos{Store: fixture.Store{Cluster: s}, Machines: fixture.Answering{}, Timing: fixture.Quick, Completion: &activities.Completion{
-		Clouds: fixture.OneDocument{&fixture.Group{}}, Store: fixture.Store{Cluster: s}, Configs: fixture.Configs{Cluster: s}, Nodes: nodes,
+	talos := &talosact.Talos{Store: fixture.Store{Cluster: s}, Machines: fixture.Answering{}, Timing: fixture.Quick, Completion: &activities.Completion{
+		Clouds: fixture.OneDocument{Group: &fixture.Group{}}, Store: fixture.Store{Cluster: s}, Configs: fixture.Configs{Cluster: s}, Nodes: nodes,
 	}}
 	_, err := fixture.Act(t, talos.WaitMachineAPI,
 		activities.WaitMachineAPIInput{Ref: fixture.Ref, Group: "cp", Role: fixture.Planes[0].Role, Node: fixture.Planes[0].Node})

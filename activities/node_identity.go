@@ -26,7 +26,7 @@ func ReadFacts(ctx context.Context, m Machines, bundle secrets.Value, t wire.Upg
 	if err != nil || f.Stage == StageMaintenance || f.Hostname == t.Node.Name {
 		return f, err
 	}
-	return cluster.NodeFacts{}, unidentified(t.Node, f.Hostname)
+	return cluster.NodeFacts{}, Unidentified(t.Node, f.Hostname)
 }
 
 // Identify returns nil when a node may be changed through its address, for callers that need no facts. Errors: those of ReadFacts.
@@ -38,8 +38,8 @@ func Identify(ctx context.Context, m Machines, bundle secrets.Value, node cluste
 // generatedHostname begins the name that Talos gives a node until its config has set one.
 const generatedHostname = "talos-"
 
-// unidentified is Unavailable, since the node that is meant has not answered: whether it runs is as unknown as after silence.
-func unidentified(want cluster.NodeAddress, hostname string) error {
+// Unidentified is Unavailable, since the node that is meant has not answered: whether it runs is as unknown as after silence.
+func Unidentified(want cluster.NodeAddress, hostname string) error {
 	op := "identify " + want.Name
 	err := fault.New(fault.Unavailable, op, "%s answers at %s, the address of %s; check the address reservations of both machines",
 		hostname, want.Address, want.Name)

@@ -4,7 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -12,23 +13,23 @@ import (
 func TestNothingIsSentToAnUnidentifiedNode(t *testing.T) {
 	node := fixture.Planes[0]
 	work := fixture.WorkOn(node)
-	boot := activities.RebootInput{NodeWorkInput: work, BootID: "boot-0"}
+	boot := talosact.RebootInput{NodeWorkInput: work, BootID: "boot-0"}
 	for name, change := range map[string]func(*testing.T, *fixture.Activities) error{
 		"config": func(t *testing.T, a *fixture.Activities) error {
-			_, err := fixture.Act(t, a.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: work})
+			_, err := fixture.Act(t, a.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: work})
 			return err
 		},
 		"installation": func(t *testing.T, a *fixture.Activities) error {
-			_, err := fixture.Act(t, a.InstallTalos, activities.InstallInput{NodeWorkInput: work, Image: "img"})
+			_, err := fixture.Act(t, a.InstallTalos, talosact.InstallInput{NodeWorkInput: work, Image: "img"})
 			return err
 		},
 		"upgrade": func(t *testing.T, a *fixture.Activities) error {
-			return fixture.Do(t, a.UpgradeTalosWhole, activities.WholeUpgradeInput{NodeWorkInput: work, Image: "img", BootID: "boot-0"})
+			return fixture.Do(t, a.UpgradeTalosWhole, talosact.WholeUpgradeInput{NodeWorkInput: work, Image: "img", BootID: "boot-0"})
 		},
 		"reboot":   func(t *testing.T, a *fixture.Activities) error { return fixture.Do(t, a.RebootNode, boot) },
 		"rollback": func(t *testing.T, a *fixture.Activities) error { return fixture.Do(t, a.RollbackNode, boot) },
 		"shutdown": func(t *testing.T, a *fixture.Activities) error {
-			return fixture.Do(t, a.StopControlPlanes, activities.StopControlPlanesInput{Ref: fixture.Ref, Nodes: fixture.Planes[:1]})
+			return fixture.Do(t, a.StopControlPlanes, talosact.StopControlPlanesInput{Ref: fixture.Ref, Nodes: fixture.Planes[:1]})
 		},
 	} {
 		for hostname, cause := range map[string]string{
@@ -52,14 +53,14 @@ func TestNothingIsSentToAnUnidentifiedNode(t *testing.T) {
 func TestAnotherNodeIsNamedAfterTalos(t *testing.T) {
 	s, work := fixture.New(), fixture.WorkOn(fixture.Workers[0])
 	work.Target.Node.Name, s.Nodes[work.Target.Node.Address].Name = "talos-w1", "talos-w2"
-	err := fixture.Do(t, s.Activities().RebootNode, activities.RebootInput{NodeWorkInput: work, BootID: "boot-0"})
+	err := fixture.Do(t, s.Activities().RebootNode, talosact.RebootInput{NodeWorkInput: work, BootID: "boot-0"})
 	fixture.WantType(t, err, fault.Unavailable, "talos-w2 answers at")
 }
 
 func TestAnotherNodeIsNotObserved(t *testing.T) {
 	s := fixture.New()
 	s.Nodes[fixture.Workers[0].Node.Address].Name = "node2"
-	out, err := fixture.Act(t, s.Activities().ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1]})
+	out, err := fixture.Act(t, s.Activities().ObserveNodes, talosact.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1]})
 	fixture.WantType(t, err, "")
 	if n := out.Nodes[0]; !n.Silent || n.BootID != "" || !strings.Contains(n.Problem, "node2 answers at") {
 		t.Errorf("%+v", n)
@@ -80,7 +81,7 @@ func TestAnotherNodeDoesNotLeaveEtcd(t *testing.T) {
 			}
 			return nil
 		}
-		err := fixture.Do(t, s.Activities().RemoveEtcdMember, activities.RemoveEtcdMemberInput{Ref: fixture.Ref, Nodes: fixture.Planes, Name: old.Name})
+		err := fixture.Do(t, s.Activities().RemoveEtcdMember, etcdact.RemoveEtcdMemberInput{Ref: fixture.Ref, Nodes: fixture.Planes, Name: old.Name})
 		if listsMembers {
 			fixture.WantType(t, err, "")
 		}

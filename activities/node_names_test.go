@@ -5,7 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -19,11 +20,11 @@ func TestNodesWithOwnNames(t *testing.T) {
 	}
 	s.ObjectsOf["node3"] = &cluster.KubeNode{Name: "node3"}
 
-	found, err := fixture.Act(t, s.Activities().FindLocalVolumes, activities.FindLocalVolumesInput{Ref: fixture.Ref, Groups: []string{"db"}})
+	found, err := fixture.Act(t, s.Activities().FindLocalVolumes, kubeact.FindLocalVolumesInput{Ref: fixture.Ref, Groups: []string{"db"}})
 	if err != nil || len(found.Refusals) != 1 || !strings.Contains(found.Refusals[0].Reason, "for group db") {
 		t.Errorf("local volumes of a removed group: %+v, %v", found, err)
 	}
-	lost, err := fixture.Act(t, s.Activities().DeleteLostNodes, activities.DeleteLostNodesInput{Ref: fixture.Ref})
+	lost, err := fixture.Act(t, s.Activities().DeleteLostNodes, etcdact.DeleteLostNodesInput{Ref: fixture.Ref})
 	if slices.Sort(lost.Deleted); err != nil || !slices.Equal(lost.Deleted, []string{"node1", "node2"}) {
 		t.Errorf("lost nodes: %+v, %v", lost, err)
 	}

@@ -29,7 +29,7 @@ func (r *Resets) Check(ctx context.Context, ref cluster.Ref, q cloud.ResetQuery)
 	} else if err != nil {
 		return nil, err
 	}
-	pool, _, err := openAs[cloud.Pool](ctx, r.Clouds, rec.Spec.Cloud, "has no pool")
+	pool, _, err := OpenAs[cloud.Pool](ctx, r.Clouds, rec.Spec.Cloud, "has no pool")
 	if err != nil {
 		return nil, err
 	}
@@ -42,10 +42,11 @@ func (r *Resets) Refuse(ctx context.Context, ref cluster.Ref, node string) error
 	if err != nil {
 		return err
 	}
-	return refusedResets(verdicts)
+	return RefusedResets(verdicts)
 }
 
-func refusedResets(verdicts []cluster.ResetVerdict) error {
+// RefusedResets is the error for resets that lack a consent; nil if none does.
+func RefusedResets(verdicts []cluster.ResetVerdict) error {
 	if why := poolplan.ResetRefusals(verdicts); why != "" {
 		return &fault.Error{Kind: fault.Unsafe, Reason: fault.ResetRefused, Message: why}
 	}

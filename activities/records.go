@@ -85,13 +85,13 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		return out, fault.New(fault.Conflict, op, "cluster %q is partially deleted; run: %s", name, remedy.FinishDeletion(name))
 	default:
 		if old.Phase != cluster.PhaseReady {
-			if err := r.haveBodies(ctx, spec); err != nil {
+			if err := HaveBodies(ctx, r, spec); err != nil {
 				return out, err
 			}
 		}
 		return OpenRecordResult{Record: old, Ready: old.Phase == cluster.PhaseReady, Resumed: old.Ref.UID != in.UID}, nil
 	}
-	if err := cmp.Or(RefuseUsedVIP(ctx, r.Store, name, spec.Spec), r.haveBodies(ctx, spec)); err != nil {
+	if err := cmp.Or(RefuseUsedVIP(ctx, r.Store, name, spec.Spec), HaveBodies(ctx, r, spec)); err != nil {
 		return out, err
 	}
 	now := r.Now().UTC()
@@ -112,8 +112,8 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	return OpenRecordResult{Record: rec}, nil
 }
 
-// haveBodies checks that all files of the spec are in the store. The error names all missing ones.
-func (r *Records) haveBodies(ctx context.Context, c cluster.Cluster) error {
+// HaveBodies checks that all files of the spec are in the store. The error names all missing ones.
+func HaveBodies(ctx context.Context, r *Records, c cluster.Cluster) error {
 	var problems ProblemList
 	for _, s := range c.Sources() {
 		switch _, err := r.Store.Body(ctx, cluster.Ref{Name: c.Metadata.Name}, s.Source.Ref, s.Source.SHA256); {
@@ -177,7 +177,7 @@ type RecordChange struct {
 func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Record, error) {
 	defer attempt.Heartbeat(ctx, "updating the record")()
 	return SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
-		if err := notReady(*rec, in.Ref); err != nil && in.UnlessReady {
+		if err := NotReady(*rec, in.Ref); err != nil && in.UnlessReady {
 			return false, err
 		}
 		if err := r.replacePool(ctx, rec, in.Pool); err != nil {
@@ -196,7 +196,7 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 			rec.HealthySettings = healthySettings(*rec)
 			rec.Due = plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
 		}
-		return true, apply(rec, in)
+		return true, ApplyChange(rec, in)
 	})
 }
 
@@ -228,7 +228,8 @@ func SwapRecord(ctx context.Context, s Store, now func() time.Time, ref cluster.
 	}
 }
 
-func apply(rec *cluster.Record, in RecordChange) error {
+// ApplyChange changes a record in memory.
+func ApplyChange(rec *cluster.Record, in RecordChange) error {
 	if in.BootstrapMachine != "" {
 		if rec.BootstrapMachine != "" && rec.BootstrapMachine != in.BootstrapMachine {
 			return fault.New(fault.Unsafe, "choose the bootstrap machine",
@@ -245,7 +246,7 @@ func apply(rec *cluster.Record, in RecordChange) error {
 	if in.Pinned != nil {
 		fill(&rec.Pinned, *in.Pinned)
 	}
-	sawAhead(rec, in.Ahead)
+	SawAhead(rec, in.Ahead)
 	dropAhead(rec, in.Restored)
 	hold(rec, in.Pause, in.Soak)
 	if in.Endpoint != "" {

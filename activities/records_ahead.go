@@ -7,8 +7,8 @@ import (
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 )
 
-// sawAhead adds versions that a control plane has already. If the record did not know them, it is not known since when.
-func sawAhead(rec *cluster.Record, has cluster.Components) {
+// SawAhead adds versions that a control plane has already. If the record did not know them, it is not known since when.
+func SawAhead(rec *cluster.Record, has cluster.Components) {
 	known := upgradeplan.Ahead(*rec, cluster.Components{})
 	rec.Ahead = upgradeplan.Ahead(*rec, has)
 	if rec.Ahead != known || known == (cluster.Components{}) {

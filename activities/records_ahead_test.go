@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -43,7 +44,7 @@ func TestRefusedConfigIsNotAhead(t *testing.T) {
 				return err
 			}
 			_, err := fixture.Act(t, s.Activities().ApplyMachineConfig,
-				activities.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: newerAPIServer})
+				talosact.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: newerAPIServer})
 			fixture.WantType(t, err, fault.Invalid)
 			if (s.Rec.Ahead == newerAPIServer) != tc.stays || s.Rec.AheadSince.IsZero() == tc.since {
 				t.Errorf("%+v since %v", s.Rec.Ahead, s.Rec.AheadSince)

@@ -65,7 +65,7 @@ func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (For
 	if err != nil {
 		return out, err
 	}
-	if err := notReady(rec, in.Ref); err != nil {
+	if err := NotReady(rec, in.Ref); err != nil {
 		return out, err
 	}
 	if r.Policies != nil {

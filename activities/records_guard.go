@@ -9,9 +9,9 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// mayCreate refuses a resource that no deletion would remove. One that is under way waits for creates and finds their results by
+// MayCreate refuses a resource that no deletion would remove. One that is under way waits for creates and finds their results by
 // their tags. Errors: Unsafe when the cluster is deleted, or has lost its name to another.
-func mayCreate(ctx context.Context, s Store, owner cloud.Owner) error {
+func MayCreate(ctx context.Context, s Store, owner cloud.Owner) error {
 	rec, _, err := s.Record(ctx, owner.Cluster.Name)
 	// A stand-alone group has no record, or that of a deleted cluster which had the name.
 	if owner.Group != "" && (fault.Is(err, fault.NotFound) || err == nil && rec.Phase == cluster.PhaseDeleted && rec.Ref.UID != owner.Cluster.UID) {
@@ -20,11 +20,11 @@ func mayCreate(ctx context.Context, s Store, owner cloud.Owner) error {
 	if err != nil {
 		return err
 	}
-	return stillWanted(rec, owner.Cluster)
+	return StillWanted(rec, owner.Cluster)
 }
 
-// stillWanted is mayCreate for a record that was read.
-func stillWanted(rec cluster.Record, ref cluster.Ref) error {
+// StillWanted is mayCreate for a record that was read.
+func StillWanted(rec cluster.Record, ref cluster.Ref) error {
 	const op = "check the cluster record"
 	switch {
 	case rec.Ref.UID != ref.UID:
@@ -35,9 +35,9 @@ func stillWanted(rec cluster.Record, ref cluster.Ref) error {
 	return nil
 }
 
-// stillManaged refuses to delete a machine of a cluster that is released, or that another installation manages now. The deletion
+// StillManaged refuses to delete a machine of a cluster that is released, or that another installation manages now. The deletion
 // was decided with the record, so it does not wait for a store that is away. Errors: Unsafe.
-func stillManaged(ctx context.Context, s Store, ref cluster.Ref) error {
+func StillManaged(ctx context.Context, s Store, ref cluster.Ref) error {
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	if _, _, err := s.Record(ctx, ref.Name); fault.Is(err, fault.Unsafe) {
@@ -46,8 +46,8 @@ func stillManaged(ctx context.Context, s Store, ref cluster.Ref) error {
 	return nil
 }
 
-// notReady refuses the deletion of a ready cluster: DeleteCluster changes its phase first. Errors: Unsafe, with the reason WasReady.
-func notReady(rec cluster.Record, ref cluster.Ref) error {
+// NotReady refuses the deletion of a ready cluster: DeleteCluster changes its phase first. Errors: Unsafe, with the reason WasReady.
+func NotReady(rec cluster.Record, ref cluster.Ref) error {
 	if rec.Ref.UID != ref.UID || rec.Phase != cluster.PhaseReady {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -13,7 +14,7 @@ import (
 // An upgrade keeps the ids of images that the cluster still uses, and records the others as former
 // ones.
 func TestRetireImagesOfGroups(t *testing.T) {
-	was, err := activities.ResolveVersions(t.Context(), namingFactory{}, fixture.MixedSpec(), cloud.Capabilities{}, mixedFlavors)
+	was, err := cloudact.ResolveVersions(t.Context(), fixture.NamingFactory{}, fixture.MixedSpec(), cloud.Capabilities{}, fixture.MixedFlavors)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +26,7 @@ func TestRetireImagesOfGroups(t *testing.T) {
 	if activities.SameImages(fixture.MixedSpec(), spec) || !activities.SameImages(spec, spec) {
 		t.Error("another extension of a group is a change of images, and only that")
 	}
-	now, err := activities.ResolveVersions(t.Context(), namingFactory{}, spec, cloud.Capabilities{}, mixedFlavors)
+	now, err := cloudact.ResolveVersions(t.Context(), fixture.NamingFactory{}, spec, cloud.Capabilities{}, fixture.MixedFlavors)
 	if err != nil {
 		t.Fatal(err)
 	}

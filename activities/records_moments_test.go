@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -57,7 +58,7 @@ func TestStoredStageAtEveryMoment(t *testing.T) {
 		out, err := u.FreezeLeg(ctx, in)
 		if err == nil {
 			stage := out.ForNode(fixture.Workers[0].Group, "")
-			_, err = u.ObserveNodes(ctx, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1], Stage: &stage})
+			_, err = u.ObserveNodes(ctx, talosact.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1], Stage: &stage})
 		}
 		return err
 	}, func(t *testing.T, s *fixture.Cluster) {

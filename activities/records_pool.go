@@ -23,7 +23,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if !rec.Spec.Cloud.HasPool() {
 		return fault.New(fault.Invalid, op, "cluster %q is not on a pool", rec.Ref.Name)
 	}
-	had, gets, err := readPools(ctx, r.Store, *rec, pool)
+	had, gets, err := ReadPools(ctx, r.Store, *rec, pool)
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 	if err != nil {
 		return err
 	}
-	if refusals := poolplan.PoolRefusals(rec.Ref, had, gets, withoutLost(ctx, r.Clouds, *rec, had, gets, claims)); len(refusals) > 0 {
+	if refusals := poolplan.PoolRefusals(rec.Ref, had, gets, WithoutLost(ctx, r.Clouds, *rec, had, gets, claims)); len(refusals) > 0 {
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
 	setPool(rec, pool, gets)
@@ -54,7 +54,7 @@ func (r *Records) resize(ctx context.Context, rec *cluster.Record, in *Resize) e
 	if in == nil {
 		return nil
 	}
-	had, gets, err := readPools(ctx, r.Store, *rec, in.Pool)
+	had, gets, err := ReadPools(ctx, r.Store, *rec, in.Pool)
 	if err != nil {
 		return err
 	}
@@ -86,9 +86,9 @@ func SpecDigestOf(rec cluster.Record) string {
 	return c.Normalise().Digest()
 }
 
-// vipProblem returns why a new cluster cannot have a virtual IP address, empty if it can. A damaged record is left out, so that it stops no
+// VipProblem returns why a new cluster cannot have a virtual IP address, empty if it can. A damaged record is left out, so that it stops no
 // other cluster.
-func vipProblem(ctx context.Context, s Store, name, vip string) (string, error) {
+func VipProblem(ctx context.Context, s Store, name, vip string) (string, error) {
 	if vip == "" {
 		return "", nil
 	}
@@ -106,20 +106,20 @@ func vipProblem(ctx context.Context, s Store, name, vip string) (string, error) 
 
 // RefuseUsedVIP returns Invalid if another cluster has the virtual IP address of one that is created or recovered.
 func RefuseUsedVIP(ctx context.Context, s Store, name string, spec cluster.Spec) error {
-	problem, err := vipProblem(ctx, s, name, spec.Endpoint.VIP)
+	problem, err := VipProblem(ctx, s, name, spec.Endpoint.VIP)
 	if problem != "" {
 		return fault.New(fault.Invalid, "check the spec", "spec.endpoint.vip: %s", problem)
 	}
 	return err
 }
 
-// withoutLost leaves out the claims whose entries a pool may lose or give another MAC address, since their machines are dead or changed. That
+// WithoutLost leaves out the claims whose entries a pool may lose or give another MAC address, since their machines are dead or changed. That
 // frees and resets nothing: a claim has the identity and the last address of its machine.
-func withoutLost(ctx context.Context, clouds Clouds, rec cluster.Record, had, gets cluster.Pool, claims []cluster.Claim) []cluster.Claim {
+func WithoutLost(ctx context.Context, clouds Clouds, rec cluster.Record, had, gets cluster.Pool, claims []cluster.Claim) []cluster.Claim {
 	if len(poolplan.PoolRefusals(rec.Ref, had, gets, claims)) == 0 {
 		return claims
 	}
-	pool, _, err := openAs[cloud.Retaker](ctx, clouds, rec.Spec.Cloud, "has no pool")
+	pool, _, err := OpenAs[cloud.Retaker](ctx, clouds, rec.Spec.Cloud, "has no pool")
 	if err != nil {
 		return claims
 	}
@@ -159,12 +159,13 @@ func ReadPool(ctx context.Context, s Store, ref cluster.Ref, c cluster.Cloud) (c
 	return pool, fault.Wrap(fault.Invalid, op, err)
 }
 
-// readPools returns the recorded pool and another one.
-func readPools(ctx context.Context, s Store, rec cluster.Record, other cluster.Source) (had, gets cluster.Pool, err error) {
+// ReadPools returns the recorded pool and another one.
+func ReadPools(ctx context.Context, s Store, rec cluster.Record, other cluster.Source) (had, gets cluster.Pool, err error) {
 	if had, err = ReadPool(ctx, s, rec.Ref, rec.Spec.Cloud); err == nil {
 		gets, err = ReadPool(ctx, s, rec.Ref, cluster.Cloud{Pool: other})
 	}
 	return had, gets, err
 }
 
-func samePool(a, b cluster.Spec) bool { return a.Cloud.Pool.SHA256 == b.Cloud.Pool.SHA256 }
+// SamePool reports whether two specs have the same file of machines.
+func SamePool(a, b cluster.Spec) bool { return a.Cloud.Pool.SHA256 == b.Cloud.Pool.SHA256 }

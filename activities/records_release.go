@@ -9,8 +9,8 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 )
 
-// releasable returns Conflict for a cluster that cannot be released.
-func releasable(rec cluster.Record) error {
+// Releasable returns Conflict for a cluster that cannot be released.
+func Releasable(rec cluster.Record) error {
 	if why := rec.Unreleasable(); why != "" {
 		return fault.New(fault.Conflict, "stop managing the cluster", "%s", why)
 	}
@@ -38,7 +38,7 @@ func (r *Records) ReleaseRecord(ctx context.Context, in ReleaseRecordInput) erro
 		}
 	}
 	_, err = SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
-		if err := releasable(*rec); err != nil || rec.Phase == cluster.PhaseReleased {
+		if err := Releasable(*rec); err != nil || rec.Phase == cluster.PhaseReleased {
 			return false, err
 		}
 		rec.Phase, rec.Released = cluster.PhaseReleased, in.Released
@@ -64,7 +64,7 @@ func (r *Records) FinishRelease(ctx context.Context, in FinishReleaseInput) (clu
 			return false, fault.New(fault.Conflict, "finish the handover", "cluster %q is %s", in.Ref.Name, rec.Phase)
 		}
 		rec.Released.Finished = true
-		return true, r.freeClaims(ctx, in.Ref)
+		return true, FreeClaims(ctx, r, in.Ref)
 	})
 	return rec.Released, err
 }
@@ -86,9 +86,9 @@ func (r *Records) claimsOf(ctx context.Context, ref cluster.Ref) ([]cluster.Clai
 	return slices.DeleteFunc(all, func(c cluster.Claim) bool { return c.Use.Cluster != ref }), err
 }
 
-// freeClaims frees the claims of a cluster in any state, so that nothing resets their machines later. No group takes such a machine
+// FreeClaims frees the claims of a cluster in any state, so that nothing resets their machines later. No group takes such a machine
 // before its owner brings it into maintenance mode.
-func (r *Records) freeClaims(ctx context.Context, ref cluster.Ref) error {
+func FreeClaims(ctx context.Context, r *Records, ref cluster.Ref) error {
 	claims, err := r.claimsOf(ctx, ref)
 	if err != nil {
 		return err

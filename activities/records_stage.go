@@ -60,13 +60,13 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		rec.HealthySettings = healthySettings(*rec)
 		rec.Due = plan.SortedSet(slices.Concat(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in), dueRendering(*rec, in)))
 		rec.Unverified = plan.SortedSet(slices.Concat(rec.Unverified, plan.Unverified(rec.Spec, in.Spec)))
-		rec.FormerAdmins = formerAdmins(*rec, in.Spec)
+		rec.FormerAdmins = FormerAdmins(*rec, in.Spec)
 		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
 		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
 		rec.FormerBackups = cluster.FormerBackups(*rec, in.Spec)
 		rec.FormerDrains = cluster.FormerDrains(*rec, in.Spec)
 		rec.Spec, rec.SpecDigest, rec.Pinned = in.Spec, in.SpecDigest, in.Pinned
-		sawAhead(rec, cluster.Components{})
+		SawAhead(rec, cluster.Components{})
 		for _, had := range was.Images() {
 			if had.ImageID != "" && idOf(rec.Pinned, had.Image) == "" {
 				rec.Pinned = rec.Pinned.WithImageID(had.Image, had.ImageID)
@@ -98,7 +98,7 @@ const (
 	dueGroups   = "groups"
 	dueManifest = "manifest/"
 	dueSecret   = "secret/"
-	dueReplace  = "replace/"
+	DueReplace  = "replace/"
 	// DueBootstrap stands for the manifests that Talos renders, and their rollout.
 	DueBootstrap = "bootstrap-manifests"
 )
@@ -114,7 +114,7 @@ func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 		out = append(out, dueSecret+SecretName(s))
 	}
 	for _, what := range plan.Withdrawn(rec.Spec, spec) {
-		out = append(out, dueReplace+what)
+		out = append(out, DueReplace+what)
 	}
 	return plan.SortedSet(out)
 }
@@ -122,7 +122,7 @@ func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
 // dueRenewals returns the entries of a record's Due for the renewed groups whose patches a stage changes.
 func dueRenewals(was cluster.Spec, in CommitStageInput) (out []string) {
 	for _, group := range in.Renewed {
-		if !samePatches(was, in.Spec, group) || !samePool(was, in.Spec) {
+		if !samePatches(was, in.Spec, group) || !SamePool(was, in.Spec) {
 			out = append(out, cluster.DueRenewal(group))
 		}
 	}
@@ -131,7 +131,7 @@ func dueRenewals(was cluster.Spec, in CommitStageInput) (out []string) {
 
 // dueRendering returns DueBootstrap if a stage changes what control planes render their manifests from.
 func dueRendering(rec cluster.Record, in CommitStageInput) []string {
-	if sameVersions(rec.Pinned, in.Pinned) && slices.Equal(rec.Pinned.BaseConfig, in.Pinned.BaseConfig) &&
+	if SameVersions(rec.Pinned, in.Pinned) && slices.Equal(rec.Pinned.BaseConfig, in.Pinned.BaseConfig) &&
 		samePatches(rec.Spec, in.Spec, cluster.ControlPlaneGroup) {
 		return nil
 	}
@@ -139,12 +139,13 @@ func dueRendering(rec cluster.Record, in CommitStageInput) []string {
 }
 
 func samePatches(a, b cluster.Spec, group string) bool {
-	role := roleOfGroup(group)
+	role := RoleOfGroup(group)
 	return slices.EqualFunc(a.PatchesOf(role, group), b.PatchesOf(role, group),
 		func(a, b cluster.NamedSource) bool { return a.Source.SHA256 == b.Source.SHA256 })
 }
 
-func roleOfGroup(group string) cluster.Role {
+// RoleOfGroup returns the role of the nodes of a group.
+func RoleOfGroup(group string) cluster.Role {
 	if group == cluster.ControlPlaneGroup {
 		return cluster.RoleControlPlane
 	}
@@ -162,7 +163,7 @@ func DueManifests(list []cluster.Manifest) []string {
 
 // DueBeforeNodes returns what is due in a record apart from the replacement of machines.
 func DueBeforeNodes(rec cluster.Record) []string {
-	return slices.DeleteFunc(slices.Clone(rec.Due), func(due string) bool { return strings.HasPrefix(due, dueReplace) })
+	return slices.DeleteFunc(slices.Clone(rec.Due), func(due string) bool { return strings.HasPrefix(due, DueReplace) })
 }
 
 // DueWithoutGroups returns the entries of a record's Due without the one that every recorded stage adds.
@@ -213,7 +214,7 @@ func samePinned(have, want cluster.Pinned) bool {
 	if want.ImageID == "" {
 		want.ImageID = have.ImageID
 	}
-	return sameVersions(have, want) && have.Image == want.Image && have.ImageURL == want.ImageURL && have.ImageID == want.ImageID &&
+	return SameVersions(have, want) && have.Image == want.Image && have.ImageURL == want.ImageURL && have.ImageID == want.ImageID &&
 		have.Arch == want.Arch && cluster.SameVariants(have.Variants, want.Variants) && cluster.SameOwnImages(have.OwnImages, want.OwnImages) &&
 		have.Contract == want.Contract && have.Bundle == want.Bundle && slices.Equal(have.BaseConfig, want.BaseConfig)
 }
@@ -321,13 +322,13 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 	})
 }
 
-// formerAdmins returns the address ranges to remove once a spec is recorded.
-func formerAdmins(rec cluster.Record, spec cluster.Spec) []string {
+// FormerAdmins returns the address ranges to remove once a spec is recorded.
+func FormerAdmins(rec cluster.Record, spec cluster.Spec) []string {
 	return plan.Except(plan.SortedSet(slices.Concat(rec.FormerAdmins, rec.Spec.Network.AdminCIDRs)), spec.Network.AdminCIDRs)
 }
 
-// sameAdmins reports whether two normalised specs admit the same administrators.
-func sameAdmins(a, b cluster.Spec) bool {
+// SameAdmins reports whether two normalised specs admit the same administrators.
+func SameAdmins(a, b cluster.Spec) bool {
 	return slices.Equal(a.Network.AdminCIDRs, b.Network.AdminCIDRs)
 }
 
@@ -347,5 +348,5 @@ func VersionsOf(f cluster.Pinned) plan.Versions {
 	return plan.Versions{Talos: f.TalosVersion, Schematic: f.Schematic, Kubernetes: f.KubernetesVersion}
 }
 
-// shortID shortens a schematic for messages.
-func shortID(schematic string) string { return schematic[:min(12, len(schematic))] }
+// ShortID shortens a schematic for messages.
+func ShortID(schematic string) string { return schematic[:min(12, len(schematic))] }

@@ -11,8 +11,8 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// storeStage stores a stage under its digest, and returns the key. The object is deleted with the cluster.
-func storeStage(ctx context.Context, s Store, ref cluster.Ref, stage wire.PinnedStage) (string, error) {
+// StoreStage stores a stage under its digest, and returns the key. The object is deleted with the cluster.
+func StoreStage(ctx context.Context, s Store, ref cluster.Ref, stage wire.PinnedStage) (string, error) {
 	body, err := json.Marshal(stage)
 	if err != nil {
 		return "", fault.Wrap(fault.Internal, "store a stage of the upgrade", err)

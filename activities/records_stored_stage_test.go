@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -22,8 +22,8 @@ func TestStoredStage(t *testing.T) {
 		fixture.WantType(t, err, "")
 		return out
 	}
-	observe := func(stage wire.PinnedStage) (activities.ObserveNodesResult, error) {
-		return fixture.Act(t, u.ObserveNodes, activities.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1], Stage: &stage})
+	observe := func(stage wire.PinnedStage) (talosact.ObserveNodesResult, error) {
+		return fixture.Act(t, u.ObserveNodes, talosact.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.Workers[:1], Stage: &stage})
 	}
 	whole := pin().ForNode(fixture.Workers[0].Group, "")
 	in.Store = true

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/fixture"
@@ -42,7 +43,7 @@ func TestAdministratorsInTheRecordAtEveryMoment(t *testing.T) {
 		want []string
 	}{
 		"let in": {func(ctx context.Context, u *fixture.Activities, spec cluster.Spec) error {
-			_, err := u.PlanNetworkChange(ctx, activities.PlanNetworkChangeInput{Ref: fixture.Ref, Spec: spec})
+			_, err := u.PlanNetworkChange(ctx, cloudact.PlanNetworkChangeInput{Ref: fixture.Ref, Spec: spec})
 			return err
 		}, []string{home, office}},
 		"shut out": {func(ctx context.Context, u *fixture.Activities, _ cluster.Spec) error {

@@ -17,7 +17,7 @@ const mostHealthySettings = 10
 // nodeSettings returns for each group a short digest of what a spec says about its nodes, apart from their versions and their
 // number: configs, systems and machines.
 func nodeSettings(s cluster.Spec) map[string]string {
-	configs := configOnly(s, s)
+	configs := ConfigOnly(s, s)
 	digest := func(group string, own ...any) string {
 		shared, talos := configs.Talos, s.TalosOf(group)
 		shared.Schematic, shared.Extensions = talos.Schematic, talos.Extensions
@@ -31,7 +31,7 @@ func nodeSettings(s cluster.Spec) map[string]string {
 	cp.Flavor, cp.DiskGiB = s.ControlPlane.Flavor, s.ControlPlane.DiskGiB
 	out := map[string]string{cluster.ControlPlaneGroup: digest(cluster.ControlPlaneGroup, cp)}
 	for _, config := range configs.NodeGroups {
-		g, _ := nodeGroup(s, config.Name)
+		g, _ := plan.GroupNamed(s, config.Name)
 		out[g.Name] = digest(g.Name, config, plan.MachineSettings(g))
 	}
 	return out
@@ -40,9 +40,9 @@ func nodeSettings(s cluster.Spec) map[string]string {
 // IsUnfinished reports whether nodes may lack what a record has.
 func IsUnfinished(rec cluster.Record) bool { return slices.Contains(rec.Due, dueGroups) }
 
-// isUpgrading reports whether the unfinished change of a record is one of versions: it has a former image, or renders other manifests
+// IsUpgrading reports whether the unfinished change of a record is one of versions: it has a former image, or renders other manifests
 // from settings that were healthy.
-func isUpgrading(rec cluster.Record) bool {
+func IsUpgrading(rec cluster.Record) bool {
 	return IsUnfinished(rec) && (len(rec.Former) > 0 || slices.Contains(rec.Due, DueBootstrap) && WayBack(rec, rec.Spec) == upgradeplan.Reverts)
 }
 
@@ -107,13 +107,14 @@ func WayBack(rec cluster.Record, spec cluster.Spec) upgradeplan.WayBack {
 	return ""
 }
 
-func sameVersions(a, b cluster.Pinned) bool {
+// SameVersions reports whether two pins have the same versions.
+func SameVersions(a, b cluster.Pinned) bool {
 	return a.TalosVersion == b.TalosVersion && a.KubernetesVersion == b.KubernetesVersion && a.Schematic == b.Schematic && a.InstallerImage == b.InstallerImage
 }
 
-// configOnly returns the part of a spec from which machine configs are rendered, without versions
+// ConfigOnly returns the part of a spec from which machine configs are rendered, without versions
 // and without groups that other lacks.
-func configOnly(s, other cluster.Spec) cluster.Spec {
+func ConfigOnly(s, other cluster.Spec) cluster.Spec {
 	documents := func(list []cluster.Source) []cluster.Source {
 		var out []cluster.Source
 		for _, src := range list {
@@ -138,26 +139,18 @@ func configOnly(s, other cluster.Spec) cluster.Spec {
 
 func compareText(a, b string) int { return strings.Compare(a, b) }
 
-// sameTalos reports whether two specs name the same Talos image.
-func sameTalos(a, b cluster.Talos) bool {
+// SameTalos reports whether two specs name the same Talos image.
+func SameTalos(a, b cluster.Talos) bool {
 	return a.Version == b.Version && a.Schematic == b.Schematic && slices.Equal(a.Extensions, b.Extensions)
-}
-
-func nodeGroup(s cluster.Spec, name string) (cluster.NodeGroup, bool) {
-	i := slices.IndexFunc(s.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == name })
-	if i < 0 {
-		return cluster.NodeGroup{}, false
-	}
-	return s.NodeGroups[i], true
 }
 
 // SameImages reports whether two specs have the same images for the cluster and for the groups that
 // both have.
 func SameImages(a, b cluster.Spec) bool {
-	return sameTalos(a.Talos, b.Talos) && a.ControlPlane.Flavor == b.ControlPlane.Flavor &&
+	return SameTalos(a.Talos, b.Talos) && a.ControlPlane.Flavor == b.ControlPlane.Flavor &&
 		!slices.ContainsFunc(a.NodeGroups, func(x cluster.NodeGroup) bool {
 			return slices.ContainsFunc(b.NodeGroups, func(y cluster.NodeGroup) bool {
-				return x.Name == y.Name && (x.Flavor != y.Flavor || x.Image != y.Image || !sameTalos(a.TalosOf(x.Name), b.TalosOf(y.Name)))
+				return x.Name == y.Name && (x.Flavor != y.Flavor || x.Image != y.Image || !SameTalos(a.TalosOf(x.Name), b.TalosOf(y.Name)))
 			})
 		})
 }

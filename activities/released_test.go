@@ -12,8 +12,15 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/watch"
 )
 
@@ -27,8 +34,8 @@ func TestReleasedMessages(t *testing.T) {
 	}
 	byName := map[string]reflect.Method{}
 	for _, s := range []any{
-		&activities.Records{}, &activities.Cloud{}, &watch.Watch{}, &activities.Talos{}, &activities.Etcd{}, &activities.Kube{}, &activities.Manifests{},
-		&activities.Versions{}, &activities.Groups{}, &activities.Locks{},
+		&activities.Records{}, &cloudact.Cloud{}, &watch.Watch{}, &talosact.Talos{}, &etcdact.Etcd{}, &kubeact.Kube{}, &manifestact.Manifests{},
+		&versionact.Versions{}, &temporalact.Groups{}, &temporalact.Locks{},
 		&preflight.Preflight{}, &sweep.Sweeps{}, &backup.Backups{}, &backup.Snapshots{}, &backup.Restores{},
 	} {
 		for m := range reflect.TypeOf(s).Methods() {

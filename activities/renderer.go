@@ -12,9 +12,9 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// groupOf returns an error (Unsafe) for a group that the record does not have, since a config
+// GroupOf returns an error (Unsafe) for a group that the record does not have, since a config
 // contains secrets of the cluster.
-func groupOf(rec cluster.Record, role cluster.Role, group string) error {
+func GroupOf(rec cluster.Record, role cluster.Role, group string) error {
 	known := role == cluster.RoleControlPlane && group == cluster.ControlPlaneGroup ||
 		role == cluster.RoleWorker && slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == group })
 	if known {
@@ -26,22 +26,22 @@ func groupOf(rec cluster.Record, role cluster.Role, group string) error {
 // Renderer renders machine configs of one cluster, and caches the stored objects that it needs. It
 // is safe for concurrent use.
 type Renderer struct {
-	store   Store
-	configs MachineConfigs
+	Store   Store
+	Configs MachineConfigs
 	Rec     cluster.Record
-	bundle  secrets.Value
+	Bundle  secrets.Value
 
 	mu    sync.Mutex
 	Bases map[cluster.Role]secrets.Value
 	have  map[string]secrets.Value // files by key
 	pool  *cluster.Pool
-	// recorded is that of the record, if Rec has a stage.
-	recorded cluster.Pinned
+	// Recorded is that of the record, if Rec has a stage.
+	Recorded cluster.Pinned
 }
 
 // NewRenderer returns a renderer for a record and the PKI bundle of its cluster.
 func NewRenderer(s Store, configs MachineConfigs, rec cluster.Record, bundle secrets.Value) *Renderer {
-	return &Renderer{store: s, configs: configs, Rec: rec, bundle: bundle, Bases: map[cluster.Role]secrets.Value{}, have: map[string]secrets.Value{}}
+	return &Renderer{Store: s, Configs: configs, Rec: rec, Bundle: bundle, Bases: map[cluster.Role]secrets.Value{}, have: map[string]secrets.Value{}}
 }
 
 // OpenRenderer returns a renderer for the record, or for a stage that is not recorded yet.
@@ -55,31 +55,31 @@ func OpenRenderer(ctx context.Context, s Store, configs MachineConfigs, ref clus
 		if stage, err = wholeStage(ctx, s, ref, stage); err != nil {
 			return nil, bundle, err
 		}
-		rec.FormerAdmins = formerAdmins(rec, stage.Spec) // the stage may not be recorded yet
+		rec.FormerAdmins = FormerAdmins(rec, stage.Spec) // the stage may not be recorded yet
 		was = rec.Pinned
 		rec.Spec, rec.SpecDigest, rec.Pinned = stage.Spec, stage.SpecDigest, stage.Pinned
 		noteFormer(&rec, was)
 	}
 	r := NewRenderer(s, configs, rec, bundle)
-	r.recorded = was
+	r.Recorded = was
 	return r, bundle, nil
 }
 
 // Config renders the uncompressed config of a machine. c has versions that differ from the record's.
 func (r *Renderer) Config(ctx context.Context, role cluster.Role, group, name string, c cluster.Components) (secrets.Value, string, error) {
-	return r.render(ctx, UserDataRequest{Role: role, Group: group, Machine: name, Components: c})
+	return r.Render(ctx, UserDataRequest{Role: role, Group: group, Machine: name, Components: c})
 }
 
-// render adds the cluster's data to a request, and renders it.
-func (r *Renderer) render(ctx context.Context, req UserDataRequest) (secrets.Value, string, error) {
+// Render adds the cluster's data to a request, and renders it.
+func (r *Renderer) Render(ctx context.Context, req UserDataRequest) (secrets.Value, string, error) {
 	return r.renderFor(ctx, r.Rec, req)
 }
 
 func (r *Renderer) renderFor(ctx context.Context, rec cluster.Record, req UserDataRequest) (secrets.Value, string, error) {
-	if err := groupOf(r.Rec, req.Role, req.Group); err != nil {
+	if err := GroupOf(r.Rec, req.Role, req.Group); err != nil {
 		return secrets.Value{}, "", err
 	}
-	req.Record, req.Bundle = rec, r.bundle
+	req.Record, req.Bundle = rec, r.Bundle
 	var err error
 	if req.Base, err = r.Base(ctx, req.Role); err != nil {
 		return secrets.Value{}, "", err
@@ -87,7 +87,7 @@ func (r *Renderer) renderFor(ctx context.Context, rec cluster.Record, req UserDa
 	if req.Bodies, err = r.PatchesOfNode(ctx, req.Role, req.Group, req.Machine); err != nil {
 		return secrets.Value{}, "", err
 	}
-	return r.configs.UserData(req)
+	return r.Configs.UserData(req)
 }
 
 // Base returns the base config of a role.
@@ -99,7 +99,7 @@ func (r *Renderer) Base(ctx context.Context, role cluster.Role) (secrets.Value, 
 	}
 	for _, b := range r.Rec.Pinned.BaseConfig {
 		if b.Role == role {
-			base, err := r.store.Object(ctx, r.Rec.Ref, b.Ref)
+			base, err := r.Store.Object(ctx, r.Rec.Ref, b.Ref)
 			if err == nil {
 				r.Bases[role] = base
 			}
@@ -143,15 +143,15 @@ func (r *Renderer) body(ctx context.Context, src cluster.Source) (secrets.Value,
 	if body, ok := r.have[key]; ok {
 		return body, nil
 	}
-	body, err := r.store.Body(ctx, r.Rec.Ref, src.Ref, src.SHA256)
+	body, err := r.Store.Body(ctx, r.Rec.Ref, src.Ref, src.SHA256)
 	if err == nil {
 		r.have[key] = body
 	}
 	return body, err
 }
 
-// refuseUnlisted returns Invalid for a node whose entry was removed while it was unreachable. Its config would lack its address and its patches.
-func (r *Renderer) refuseUnlisted(ctx context.Context, name string) error {
+// RefuseUnlisted returns Invalid for a node whose entry was removed while it was unreachable. Its config would lack its address and its patches.
+func (r *Renderer) RefuseUnlisted(ctx context.Context, name string) error {
 	pool, err := r.Pool(ctx)
 	if _, listed := pool.Named(name); err != nil || listed || !r.Rec.Spec.Cloud.HasPool() {
 		return err

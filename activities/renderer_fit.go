@@ -7,58 +7,58 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// fitted is a wanted machine config as a node can take it.
-type fitted struct {
-	config secrets.Value
-	sha256 string
-	// lacks are the paths of the wanted config that only a new machine gets.
-	lacks []string
-	// running is the node's present config. It is not read if it is the wanted one.
-	running secrets.Value
+// Fitted is a wanted machine config as a node can take it.
+type Fitted struct {
+	Config secrets.Value
+	SHA256 string
+	// Lacks are the paths of the wanted config that only a new machine gets.
+	Lacks []string
+	// Running is the node's present config. It is not read if it is the wanted one.
+	Running secrets.Value
 }
 
-// fit leaves a node, whose running config has the digest runs, the settings with which its machine was made. Without an answer of
+// Fit leaves a node, whose running config has the digest runs, the settings with which its machine was made. Without an answer of
 // the node the result is the wanted config, with the error.
-func (r *Renderer) fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (out fitted, err error) {
-	out.config = wanted
-	if out.sha256, err = r.configs.Digest(wanted); err != nil || out.sha256 == runs {
+func (r *Renderer) Fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (out Fitted, err error) {
+	out.Config = wanted
+	if out.SHA256, err = r.Configs.Digest(wanted); err != nil || out.SHA256 == runs {
 		return out, err
 	}
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
-	if out.running, err = m.Config(ctx, r.bundle, address); err != nil {
+	if out.Running, err = m.Config(ctx, r.Bundle, address); err != nil {
 		return out, err
 	}
-	if _, lacks, err := r.configs.Fit(out.running, wanted, nil); err != nil || len(lacks) == 0 {
+	if _, lacks, err := r.Configs.Fit(out.Running, wanted, nil); err != nil || len(lacks) == 0 {
 		return out, err
 	}
-	encrypted, err := m.Encryption(ctx, r.bundle, address)
+	encrypted, err := m.Encryption(ctx, r.Bundle, address)
 	if err != nil {
 		return out, err
 	}
-	config, lacks, err := r.configs.Fit(out.running, wanted, encrypted)
+	config, lacks, err := r.Configs.Fit(out.Running, wanted, encrypted)
 	if err != nil {
 		return out, err
 	}
-	out.config, out.lacks = config, lacks
-	out.sha256, err = r.configs.Digest(config)
+	out.Config, out.Lacks = config, lacks
+	out.SHA256, err = r.Configs.Digest(config)
 	return out, err
 }
 
-// needsReboot reports whether a node is known to need a reboot for a config, once it runs the Talos that the config is for.
-func (r *Renderer) needsReboot(f fitted) bool {
-	if f.running.Empty() {
+// NeedsReboot reports whether a node is known to need a reboot for a config, once it runs the Talos that the config is for.
+func (r *Renderer) NeedsReboot(f Fitted) bool {
+	if f.Running.Empty() {
 		return false
 	}
-	needs, err := r.configs.NeedsReboot(f.running, f.config, r.Rec.Pinned.TalosVersion)
+	needs, err := r.Configs.NeedsReboot(f.Running, f.Config, r.Rec.Pinned.TalosVersion)
 	return err == nil && needs
 }
 
-// keepsAPI reports whether a control plane is known to serve the Kubernetes API while it gets a config.
-func (r *Renderer) keepsAPI(f fitted, talos string) bool {
-	if f.running.Empty() {
+// KeepsAPI reports whether a control plane is known to serve the Kubernetes API while it gets a config.
+func (r *Renderer) KeepsAPI(f Fitted, talos string) bool {
+	if f.Running.Empty() {
 		return false
 	}
-	keeps, err := r.configs.KeepsAPI(f.running, f.config, talos)
+	keeps, err := r.Configs.KeepsAPI(f.Running, f.Config, talos)
 	return err == nil && keeps
 }

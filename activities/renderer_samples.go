@@ -18,7 +18,7 @@ func (r *Renderer) Pool(ctx context.Context) (cluster.Pool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.pool == nil {
-		pool, err := ReadPool(ctx, r.store, r.Rec.Ref, r.Rec.Spec.Cloud)
+		pool, err := ReadPool(ctx, r.Store, r.Rec.Ref, r.Rec.Spec.Cloud)
 		if err != nil {
 			return pool, err
 		}
@@ -48,9 +48,9 @@ func (r *Renderer) withoutNodes() cluster.Record {
 	return rec
 }
 
-// nextNode returns the settings that the next node of a group will have, whichever machine it gets: the labels that all of them have,
+// NextNode returns the settings that the next node of a group will have, whichever machine it gets: the labels that all of them have,
 // the taints that any has, and the kubelet of the first. mixed says that their kubelets or volumes differ.
-func (r *Renderer) nextNode(ctx context.Context, role cluster.Role, group string) (out plan.NodeSettings, mixed bool, err error) {
+func (r *Renderer) NextNode(ctx context.Context, role cluster.Role, group string) (out plan.NodeSettings, mixed bool, err error) {
 	pool, err := r.Pool(ctx)
 	if err != nil {
 		return out, false, err
@@ -65,7 +65,7 @@ func (r *Renderer) nextNode(ctx context.Context, role cluster.Role, group string
 		if err != nil {
 			return out, false, err
 		}
-		own, err := r.configs.NodeSettings(config)
+		own, err := r.Configs.NodeSettings(config)
 		if err != nil {
 			return out, false, err
 		}
@@ -75,14 +75,14 @@ func (r *Renderer) nextNode(ctx context.Context, role cluster.Role, group string
 		}
 		mixed = mixed || own.KubeletDigest != out.KubeletDigest || own.VolumesDigest != out.VolumesDigest
 		out.Labels = slices.DeleteFunc(slices.Clone(out.Labels), func(l cluster.Tag) bool { return !slices.Contains(own.Labels, l) })
-		out.Taints = slices.Concat(out.Taints, without(own.Taints, out.Taints))
+		out.Taints = slices.Concat(out.Taints, WithoutTaints(own.Taints, out.Taints))
 	}
 	return out, mixed, nil
 }
 
-// oldestOtherSlot returns the minor version before the one that a node runs, since Talos does not report its other slot. It returns
+// OldestOtherSlot returns the minor version before the one that a node runs, since Talos does not report its other slot. It returns
 // the running version if the node cannot have run the older one, which cannot read the base config of the cluster.
-func (r *Renderer) oldestOtherSlot(ctx context.Context, t wire.UpgradeTarget, runs string) (string, error) {
+func (r *Renderer) OldestOtherSlot(ctx context.Context, t wire.UpgradeTarget, runs string) (string, error) {
 	v, ok := cluster.ParseVersion(runs)
 	if !ok || v.Minor == 0 {
 		return "", fault.New(fault.NotYet, "roll back", "%s does not report its version", t.Node.Name)
@@ -95,12 +95,13 @@ func (r *Renderer) oldestOtherSlot(ctx context.Context, t wire.UpgradeTarget, ru
 	if err != nil {
 		return "", err
 	}
-	if unknown, err := r.configs.UnknownTo(base, older); err != nil || len(unknown) > 0 {
+	if unknown, err := r.Configs.UnknownTo(base, older); err != nil || len(unknown) > 0 {
 		return runs, err
 	}
 	return older, nil
 }
 
-func without(list, others []cluster.Taint) []cluster.Taint {
+// WithoutTaints returns the taints of a list that another lacks.
+func WithoutTaints(list, others []cluster.Taint) []cluster.Taint {
 	return slices.DeleteFunc(slices.Clone(list), func(t cluster.Taint) bool { return slices.Contains(others, t) })
 }

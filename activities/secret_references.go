@@ -26,8 +26,8 @@ func CheckSecret(ctx context.Context, from secrets.Resolver, s cluster.KubeSecre
 
 func isFromFile(s cluster.KubeSecret) bool { return strings.HasPrefix(s.From, "file:") }
 
-// secretsInUse returns the Secrets of a cluster that is ready or is being recovered, if CheckSecret needs them for a spec. Errors: those of the store.
-func secretsInUse(ctx context.Context, store Store, name string, spec cluster.Spec) ([]cluster.KubeSecret, error) {
+// SecretsInUse returns the Secrets of a cluster that is ready or is being recovered, if CheckSecret needs them for a spec. Errors: those of the store.
+func SecretsInUse(ctx context.Context, store Store, name string, spec cluster.Spec) ([]cluster.KubeSecret, error) {
 	if !slices.ContainsFunc(spec.Secrets, isFromFile) {
 		return nil, nil
 	}

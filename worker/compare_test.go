@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
@@ -137,7 +138,7 @@ func (w *creation) pin() (secrets.Value, cluster.Record) {
 	records := &activities.Records{Store: w.kept, Checker: check.Checker{}, Configs: adapter.Configs{}, Now: time.Now}
 	rec := ok(t, records.OpenRecord, activities.OpenRecordInput{Cluster: c, UID: "u1"}).Record
 	w.cloud = recorderOf(t, rec.Spec.Cloud)
-	pinned := ok(t, w.activities().FreezeVersions, activities.PinVersionsInput{Spec: rec.Spec, Capabilities: w.cloud.Capabilities()})
+	pinned := ok(t, w.activities().FreezeVersions, cloudact.PinVersionsInput{Spec: rec.Spec, Capabilities: w.cloud.Capabilities()})
 	pinned.Bundle = ok(t, records.EnsureSecrets, activities.EnsureSecretsInput{Ref: rec.Ref, Contract: pinned.Contract}).Bundle
 	rec = ok(t, records.UpdateRecord, activities.RecordChange{Ref: rec.Ref, Pinned: &pinned})
 	bundle, err := w.kept.Object(t.Context(), rec.Ref, pinned.Bundle)
@@ -159,7 +160,7 @@ func (w *creation) base(rec cluster.Record, endpoint string) cluster.Record {
 // machine creates one and returns the config that the cloud was sent.
 func (w *creation) machine(rec cluster.Record, role cluster.Role, group string) []byte {
 	w.t.Helper()
-	ok(w.t, w.activities().EnsureMachine, activities.EnsureMachineInput{Cloud: rec.Spec.Cloud, Create: true, Machine: cloud.MachineSpec{
+	ok(w.t, w.activities().EnsureMachine, cloudact.EnsureMachineInput{Cloud: rec.Spec.Cloud, Create: true, Machine: cloud.MachineSpec{
 		ID: "sample", Name: cluster.MachineName(rec.Ref.Name, group, "sample"), Owner: cloud.Owner{Cluster: rec.Ref, Group: group}, Role: role,
 		ImageID: rec.Pinned.ForGroup(group).ImageID,
 	}})
@@ -178,13 +179,13 @@ func (w *creation) machine(rec cluster.Record, role cluster.Role, group string) 
 	return raw
 }
 
-func (w *creation) activities() *activities.Cloud {
+func (w *creation) activities() *cloudact.Cloud {
 	f, err := factory.New(nil)
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	here := &http.Client{Transport: handled{f}}
-	return &activities.Cloud{Clouds: w.cloud, Store: w.kept, Configs: adapter.Configs{}, Factory: factoryAdapter{imagefactory.Factory{HTTP: here}}}
+	return &cloudact.Cloud{Clouds: w.cloud, Store: w.kept, Configs: adapter.Configs{}, Factory: factoryAdapter{imagefactory.Factory{HTTP: here}}}
 }
 
 // handled answers requests to any host.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
@@ -14,7 +14,7 @@ import (
 func TestKineInTheImageOfEtcdEndsTheWait(t *testing.T) {
 	f := newFleet(t, 1)
 	f.nodes[0].Inject(talosnode.Faults{EtcdIsKine: true})
-	_, err := act(t, f.etcd.WaitEtcd, activities.WaitEtcdInput{Ref: f.ref, Nodes: []cluster.NodeAddress{f.targets[0].Node}})
+	_, err := act(t, f.etcd.WaitEtcd, etcdact.WaitEtcdInput{Ref: f.ref, Nodes: []cluster.NodeAddress{f.targets[0].Node}})
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "server other than etcd") || !strings.Contains(err.Error(), cluster.DatastoreGuide) {
 		t.Error(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
@@ -31,25 +32,25 @@ func (g groups) Lease(ctx context.Context, in activities.LeaseInput) (activities
 	return out, updateFault("ask for the lease of "+in.Machine, err)
 }
 
-// Replace implements activities.GroupReplacements. Each attempt has an update id of its own, since
+// Replace implements temporalact.GroupReplacements. Each attempt has an update id of its own, since
 // Temporal would answer a repeated id with the first answer, even a refusal. The group makes sure
 // that a member is replaced once.
-func (g groups) Replace(ctx context.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
-	var out activities.ReplaceResult
+func (g groups) Replace(ctx context.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
+	var out temporalact.ReplaceResult
 	err := g.update(ctx, cluster.GroupID(in.Ref.Name, in.Group), api.UpdateReplace, "", in, &out)
 	return out, updateFault("ask for a replacement of "+in.Machine, err)
 }
 
-// Join implements activities.GroupReplacements.
-func (g groups) Join(ctx context.Context, in activities.JoinInput) (activities.ReplaceResult, error) {
-	var out activities.ReplaceResult
+// Join implements temporalact.GroupReplacements.
+func (g groups) Join(ctx context.Context, in temporalact.JoinInput) (temporalact.ReplaceResult, error) {
+	var out temporalact.ReplaceResult
 	err := g.update(ctx, cluster.GroupID(in.Ref.Name, cluster.ControlPlaneGroup), api.UpdateJoin, "", in, &out)
 	return out, updateFault("ask for a control plane", err)
 }
 
-// Leave implements activities.GroupReplacements.
-func (g groups) Leave(ctx context.Context, in activities.LeaveInput) (activities.ReplaceResult, error) {
-	var out activities.ReplaceResult
+// Leave implements temporalact.GroupReplacements.
+func (g groups) Leave(ctx context.Context, in temporalact.LeaveInput) (temporalact.ReplaceResult, error) {
+	var out temporalact.ReplaceResult
 	err := g.update(ctx, cluster.GroupID(in.Ref.Name, cluster.ControlPlaneGroup), api.UpdateLeave, "", in, &out)
 	return out, updateFault("ask to delete "+in.Machine, err)
 }
@@ -99,17 +100,17 @@ func (g groups) status(ctx context.Context, id string) (api.GroupStatus, error) 
 	return s, fault.New(fault.NotYet, "read "+id, "it does not know its machines yet")
 }
 
-// Progress implements activities.GroupReplacements.
-func (g groups) Progress(ctx context.Context, in activities.ReplaceInput) (activities.ReplaceProgress, error) {
+// Progress implements temporalact.GroupReplacements.
+func (g groups) Progress(ctx context.Context, in temporalact.ReplaceInput) (temporalact.ReplaceProgress, error) {
 	s, err := g.status(ctx, cluster.GroupID(in.Ref.Name, in.Group))
 	if err != nil {
-		return activities.ReplaceProgress{}, groupFault("read the progress of a replacement", err)
+		return temporalact.ReplaceProgress{}, groupFault("read the progress of a replacement", err)
 	}
 	return replaced(s, in.Machine, in.By), nil
 }
 
 // replaced finds the state of a replacement in a group's status. by may be empty.
-func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress {
+func replaced(s api.GroupStatus, machine, by string) temporalact.ReplaceProgress {
 	find := func(f func(api.GroupMember) bool) *api.GroupMember {
 		if i := slices.IndexFunc(s.Members, f); i >= 0 {
 			return &s.Members[i]
@@ -127,32 +128,32 @@ func replaced(s api.GroupStatus, machine, by string) activities.ReplaceProgress 
 	case old == nil:
 		successor := find(func(m api.GroupMember) bool { return m.IsCalled(s.Cluster.Name, by) && m.Counted() })
 		if by == "" || successor == nil {
-			return activities.ReplaceProgress{Done: true, Unreplaced: by != ""}
+			return temporalact.ReplaceProgress{Done: true, Unreplaced: by != ""}
 		}
-		return activities.ReplaceProgress{Done: true, By: successor.Name}
+		return temporalact.ReplaceProgress{Done: true, By: successor.Name}
 	case old.Leaving():
-		return activities.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is %s: %s", old.Name, old.Phase, old.Note)}
+		return temporalact.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is %s: %s", old.Name, old.Phase, old.Note)}
 	case replacement != nil && replacement.Retakes != "":
-		return activities.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is being drained: %s", old.Name, cmp.Or(old.Note, replacement.Note))}
+		return temporalact.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is being drained: %s", old.Name, cmp.Or(old.Note, replacement.Note))}
 	case replacement != nil:
-		return activities.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", replacement.Name, replacement.Phase, replacement.Note)}
+		return temporalact.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", replacement.Name, replacement.Phase, replacement.Note)}
 	case old.Spared != "":
-		return activities.ReplaceProgress{Failed: old.Spared, Spared: true}
+		return temporalact.ReplaceProgress{Failed: old.Spared, Spared: true}
 	case old.ReplaceFailed != "":
-		return activities.ReplaceProgress{Failed: old.ReplaceFailed}
+		return temporalact.ReplaceProgress{Failed: old.ReplaceFailed}
 	}
-	return activities.ReplaceProgress{Note: "the group has not begun"}
+	return temporalact.ReplaceProgress{Note: "the group has not begun"}
 }
 
 // reinstalled is the state of a reinstallation in place whose old member is gone.
-func reinstalled(m api.GroupMember) activities.ReplaceProgress {
+func reinstalled(m api.GroupMember) temporalact.ReplaceProgress {
 	switch m.Phase {
 	case api.MemberReady:
-		return activities.ReplaceProgress{Done: true, By: m.Name}
+		return temporalact.ReplaceProgress{Done: true, By: m.Name}
 	case api.MemberFailed:
-		return activities.ReplaceProgress{Failed: m.Note}
+		return temporalact.ReplaceProgress{Failed: m.Note}
 	}
-	return activities.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", m.Name, m.Phase, m.Note)}
+	return temporalact.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", m.Name, m.Phase, m.Note)}
 }
 
 // GroupState implements activities.GroupStates.
@@ -236,7 +237,7 @@ func (r runs) onlyWaits(ctx context.Context, id string) (waits, replaces bool, s
 	return waits, s.TakesReplacement, spared
 }
 
-// changeIsPaused is activities.Locks.Paused. Other operations refuse the query.
+// changeIsPaused is temporalact.Locks.Paused. Other operations refuse the query.
 func (r runs) changeIsPaused(ctx context.Context, id string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()

@@ -33,7 +33,7 @@ func (s fencedStore) refuseReleased(ctx context.Context, ref cluster.Ref, info a
 	return refusal
 }
 
-// Running implements activities.Stopper.
+// Running implements temporalact.Stopper.
 func (r runs) Running(ctx context.Context, prefix string) (ids []string, err error) {
 	list := &workflowservice.ListWorkflowExecutionsRequest{Query: fmt.Sprintf("%s AND WorkflowId STARTS_WITH %q", api.StillRuns, prefix)}
 	for {
@@ -52,7 +52,7 @@ func (r runs) Running(ctx context.Context, prefix string) (ids []string, err err
 	}
 }
 
-// Terminate implements activities.Stopper.
+// Terminate implements temporalact.Stopper.
 func (r runs) Terminate(ctx context.Context, id, reason string) (bool, error) {
 	err := r.temporal.TerminateWorkflow(ctx, id, "", reason)
 	if _, ended := errors.AsType[*serviceerror.NotFound](err); ended {

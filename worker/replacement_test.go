@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -41,10 +41,10 @@ func TestReplacementThatIsDeletedToo(t *testing.T) {
 		"none is asked for it": {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := &activities.Groups{Replacements: groups{memberServer{members: tc.members}}}
+			g := &temporalact.Groups{Replacements: groups{memberServer{members: tc.members}}}
 			var got error
 			wait := func(ctx context.Context) error {
-				got = g.WaitReplaced(ctx, activities.ReplaceInput{Group: "worker", Machine: "old", By: tc.by})
+				got = g.WaitReplaced(ctx, temporalact.ReplaceInput{Group: "worker", Machine: "old", By: tc.by})
 				return nil
 			}
 			env := new(testsuite.WorkflowTestSuite).NewTestActivityEnvironment()

@@ -13,7 +13,7 @@ import (
 // cliIdentity matches the name that the CLI of every release has as a client of Temporal: its host and its process id.
 var cliIdentity = regexp.MustCompile(`^ichor@[^/ ]*/\d+$`)
 
-// startedByCLI is activities.Versions.StartedByCLI. The Temporal UI copies the input and the search attributes of a run, but not the
+// startedByCLI is versionact.Versions.StartedByCLI. The Temporal UI copies the input and the search attributes of a run, but not the
 // identity of its client.
 func (r runs) startedByCLI(ctx context.Context, id, runID string) (bool, error) {
 	op := "read the start of " + id

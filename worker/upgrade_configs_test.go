@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -51,15 +53,15 @@ func TestConfigThatNeedsARebootOnAnEmulatedNode(t *testing.T) {
 	f.talos.Machines = m
 	stage := f.patched("cluster: {etcd: {extraArgs: {quota-backend-bytes: '8589934592'}}}\n---\napiVersion: v1alpha1\nkind: NetworkRuleConfig\n" +
 		"name: metrics\nportSelector: {ports: [9100], protocol: tcp}\ningress: [{subnet: 10.11.0.0/24}]\n")
-	apply := func(undrained bool) (activities.ApplyConfigResult, cluster.NodeFacts) {
-		out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: stage, Undrained: undrained})
+	apply := func(undrained bool) (talosact.ApplyConfigResult, cluster.NodeFacts) {
+		out := ok(t, f.talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: stage, Undrained: undrained})
 		facts, err := talos.Machines{}.Facts(t.Context(), f.bundle(), f.targets[0].Node.Address)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return out, facts
 	}
-	var out activities.ApplyConfigResult
+	var out talosact.ApplyConfigResult
 	var has cluster.NodeFacts
 	for range 2 { // the second time it takes back what was staged
 		if out, has = apply(true); !out.NeedsReboot || out.Staged || has.ConfigSHA256 == out.SHA256 || has.NextConfigSHA256 != "" {
@@ -72,8 +74,8 @@ func TestConfigThatNeedsARebootOnAnEmulatedNode(t *testing.T) {
 	if len(m.tried) != 1 || !strings.Contains(m.tried[0], "name: metrics") || strings.Contains(m.tried[0], "quota-backend-bytes") {
 		t.Errorf("the firewall was not tried alone, once: %d trials", len(m.tried))
 	}
-	ok(t, none(f.talos.RebootNode), activities.RebootInput{NodeWorkInput: f.work(0), BootID: out.BootID})
-	ok(t, f.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: f.work(0), BootID: out.BootID})
+	ok(t, none(f.talos.RebootNode), talosact.RebootInput{NodeWorkInput: f.work(0), BootID: out.BootID})
+	ok(t, f.talos.WaitBooted, talosact.WaitBootedInput{NodeWorkInput: f.work(0), BootID: out.BootID})
 	if out, has = apply(true); out.NeedsReboot || out.Changed || has.ConfigSHA256 != out.SHA256 {
 		t.Errorf("after the reboot: %+v, %+v", out, has)
 	}
@@ -104,7 +106,7 @@ func TestConfigHasToFitTheVolumesOfANode(t *testing.T) {
 	keeps := func(node int, stage *wire.PinnedStage) {
 		t.Helper()
 		before := f.observe(node, stage)
-		out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(node), Stage: stage})
+		out := ok(t, f.talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: f.work(node), Stage: stage})
 		if len(before.Lacks) == 0 || before.WantSHA256 != before.ConfigSHA256 || out.Changed || out.SHA256 != before.ConfigSHA256 {
 			t.Errorf("node %d: %+v, %+v", node, before, out)
 		}
@@ -115,7 +117,7 @@ func TestConfigHasToFitTheVolumesOfANode(t *testing.T) {
 	if err := (talos.Machines{}).Apply(t.Context(), f.bundle(), first.Address, encrypting(first.Name), false); err != nil {
 		t.Fatal(err)
 	}
-	if out := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0)}); !out.Changed {
+	if out := ok(t, f.talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: f.work(0)}); !out.Changed {
 		t.Errorf("the node that got it later does not go back: %+v", out)
 	}
 
@@ -161,7 +163,7 @@ func TestWorkerRefusesAPatchOfWhatIsFixed(t *testing.T) {
 	f := newFleet(t, 1)
 	f.changes.Checker, f.changes.Releases, f.changes.Clouds = asWritten{}, asWritten{}, cloudWith{node: f.targets[0].Node}
 	spec := f.patched("cluster:\n  network:\n    serviceSubnets: [10.51.0.0/16]\n").Spec
-	_, err := act(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: wire.UpgradeChange{Spec: &spec}})
+	_, err := act(t, f.changes.ResolveUpgrade, versionact.ResolveUpgradeInput{Name: f.ref.Name, Change: wire.UpgradeChange{Spec: &spec}})
 	if !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "spec.talos.patches[0]: its line 3 changes cluster.network.serviceSubnets") {
 		t.Error(err)
 	}
@@ -175,6 +177,6 @@ func TestWorkerRefusesAPatchOfWhatIsFixed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []*cluster.Spec{&spec, &former} {
-		ok(t, f.changes.ResolveUpgrade, activities.ResolveUpgradeInput{Name: f.ref.Name, Change: wire.UpgradeChange{Spec: want}})
+		ok(t, f.changes.ResolveUpgrade, versionact.ResolveUpgradeInput{Name: f.ref.Name, Change: wire.UpgradeChange{Spec: want}})
 	}
 }

@@ -11,6 +11,9 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -102,10 +105,10 @@ type fleet struct {
 	t         *testing.T
 	lab       *nodetest.Cloud
 	kept      activities.Store
-	talos     *activities.Talos
-	etcd      *activities.Etcd
+	talos     *talosact.Talos
+	etcd      *etcdact.Etcd
 	records   *activities.Records
-	changes   *activities.Versions
+	changes   *versionact.Versions
 	snapshots *backup.Snapshots
 	restores  *backup.Restores
 	ref       cluster.Ref
@@ -122,12 +125,12 @@ func newFleet(t *testing.T, count int) *fleet {
 	machines, configs := talos.Machines{}, adapter.Configs{}
 	kube := &activities.KubeClients{Store: kept, Kube: readyKube{}}
 	f.kept = kept
-	f.talos = &activities.Talos{Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: oneCloud{}, Timing: timing}
-	f.etcd = &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: oneCloud{}, Timing: timing, Now: time.Now}
+	f.talos = &talosact.Talos{Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: oneCloud{}, Timing: timing}
+	f.etcd = &etcdact.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: oneCloud{}, Timing: timing, Now: time.Now}
 	f.snapshots = &backup.Snapshots{Store: kept, Machines: machines}
 	f.restores = &backup.Restores{Store: kept, Files: etcd.Files{}, Machines: machines, Etcd: f.etcd, Timing: timing, Now: time.Now}
 	f.records = &activities.Records{Store: kept, Configs: configs, Now: time.Now}
-	f.changes = &activities.Versions{Store: kept, Configs: configs, Factory: twoSchematics{}, Machines: machines, Clouds: oneCloud{}, Timing: timing}
+	f.changes = &versionact.Versions{Store: kept, Configs: configs, Factory: twoSchematics{}, Machines: machines, Clouds: oneCloud{}, Timing: timing}
 	spec := cluster.Cluster{Spec: cluster.Spec{
 		Cloud: cluster.Cloud{Provider: "dev", Zone: "z"}, Talos: cluster.Talos{Version: "v1.13.5"}, Kubernetes: cluster.Kubernetes{Version: "v1.35.2"},
 		Network:      cluster.Network{CIDR: "10.11.0.0/24", AdminCIDRs: []string{"127.0.0.0/8"}},
@@ -153,7 +156,7 @@ func newFleet(t *testing.T, count int) *fleet {
 	if err := (talos.Machines{}).Bootstrap(t.Context(), f.bundle(), f.bootstrapped(0).Node.Address); err != nil {
 		t.Fatal(err)
 	}
-	ok(t, f.etcd.WaitEtcdGate, activities.EtcdGateInput{Ref: f.ref, Nodes: f.targets})
+	ok(t, f.etcd.WaitEtcdGate, etcdact.EtcdGateInput{Ref: f.ref, Nodes: f.targets})
 	return f
 }
 
@@ -206,7 +209,7 @@ func (f *fleet) work(i int) activities.NodeWorkInput {
 
 func (f *fleet) observe(i int, stage *wire.PinnedStage) upgradeplan.UpgradeNode {
 	f.t.Helper()
-	return ok(f.t, f.talos.ObserveNodes, activities.ObserveNodesInput{Ref: f.ref, Nodes: f.targets[i : i+1], Stage: stage}).Nodes[0]
+	return ok(f.t, f.talos.ObserveNodes, talosact.ObserveNodesInput{Ref: f.ref, Nodes: f.targets[i : i+1], Stage: stage}).Nodes[0]
 }
 
 func (f *fleet) pin(to plan.Versions) *wire.PinnedStage {
@@ -215,7 +218,7 @@ func (f *fleet) pin(to plan.Versions) *wire.PinnedStage {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	stage := ok(f.t, f.changes.FreezeLeg, activities.PinStageInput{Ref: f.ref, Spec: rec.Spec, To: to})
+	stage := ok(f.t, f.changes.FreezeLeg, versionact.PinStageInput{Ref: f.ref, Spec: rec.Spec, To: to})
 	return &stage
 }
 
@@ -264,13 +267,13 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 
 	to := plan.Versions{Talos: "v1.14.1", Schematic: otherSchematic, Kubernetes: "v1.35.2"}
 	stage := f.pin(to)
-	ok(t, none(f.talos.PullImage), activities.PullImageInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage, Space: cluster.SystemImage})
-	ok(t, none(f.talos.PullComponentImages), activities.PullComponentsInput{NodeWorkInput: f.work(0), Stage: *stage})
+	ok(t, none(f.talos.PullImage), talosact.PullImageInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage, Space: cluster.SystemImage})
+	ok(t, none(f.talos.PullComponentImages), talosact.PullComponentsInput{NodeWorkInput: f.work(0), Stage: *stage})
 	install := func() {
 		t.Helper()
 		f.nodes[0].Inject(talosnode.Faults{BreakInstallStream: true})
 		for range 2 {
-			ok(t, f.talos.InstallTalos, activities.InstallInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage})
+			ok(t, f.talos.InstallTalos, talosact.InstallInput{NodeWorkInput: f.work(0), Image: stage.Pinned.InstallerImage})
 		}
 		if next, other := f.nodes[0].Systems(); next != "v1.14.1" || other != "v1.13.5" {
 			t.Errorf("the disk has %s and %s", next, other)
@@ -279,12 +282,12 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 	reboot := func(bootID string) {
 		t.Helper()
 		for range 2 { // a second attempt finds it done
-			ok(t, none(f.talos.RebootNode), activities.RebootInput{NodeWorkInput: f.work(0), BootID: bootID})
+			ok(t, none(f.talos.RebootNode), talosact.RebootInput{NodeWorkInput: f.work(0), BootID: bootID})
 		}
 	}
 	refused := func(image, words string) {
 		t.Helper()
-		_, err := act(t, f.talos.InstallTalos, activities.InstallInput{NodeWorkInput: f.work(0), Image: image})
+		_, err := act(t, f.talos.InstallTalos, talosact.InstallInput{NodeWorkInput: f.work(0), Image: image})
 		if !fault.Is(err, fault.Unsafe) || !strings.Contains(err.Error(), words) {
 			t.Errorf("got %v, want Unsafe with %q", err, words)
 		}
@@ -296,14 +299,14 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 	refused("factory.talos.dev/openstack-installer/x:v1.14.0", "it has installed v1.14.1 but not booted it")
 	f.nodes[0].Inject(talosnode.Faults{BootOldSlot: true})
 	reboot(seen.BootID)
-	_, err := act(t, f.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: f.work(0), BootID: seen.BootID, Want: to})
+	_, err := act(t, f.talos.WaitBooted, talosact.WaitBootedInput{NodeWorkInput: f.work(0), BootID: seen.BootID, Want: to})
 	if !fault.Is(err, fault.Unsafe) || !strings.Contains(err.Error(), "booted the old slot: runs v1.13.5") {
 		t.Fatalf("a silent rollback ends with %v", err)
 	}
 	fell := f.observe(0, nil)
 	install()
 	reboot(fell.BootID)
-	up := ok(t, f.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: f.work(0), BootID: fell.BootID, Want: to, Stable: 200 * time.Millisecond})
+	up := ok(t, f.talos.WaitBooted, talosact.WaitBootedInput{NodeWorkInput: f.work(0), BootID: fell.BootID, Want: to, Stable: 200 * time.Millisecond})
 	if up.Talos != "v1.14.1" || up.Schematic != otherSchematic || !up.NodeReady {
 		t.Errorf("it came up as %+v", up)
 	}
@@ -311,7 +314,7 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 
 	next := f.pin(plan.Versions{Talos: "v1.14.1", Schematic: otherSchematic, Kubernetes: "v1.36.1"})
 	half := cluster.Components{ControllerManager: "v1.35.2", Scheduler: "v1.35.2", Kubelet: "v1.35.2"}
-	got := ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: next, Components: half})
+	got := ok(t, f.talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: next, Components: half})
 	if !got.Changed || got.Staged {
 		t.Errorf("a new API server: %+v", got)
 	}
@@ -319,7 +322,7 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 		t.Errorf("half-way it is %+v", n)
 	}
 	for i := range 2 {
-		got = ok(t, f.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: next})
+		got = ok(t, f.talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: f.work(0), Stage: next})
 		if got.Changed != (i == 0) {
 			t.Errorf("attempt %d: %+v", i, got)
 		}
@@ -333,7 +336,7 @@ func TestUpgradeOfEmulatedNodes(t *testing.T) {
 // snapshot after all control planes are lost.
 func TestEtcdOfEmulatedNodes(t *testing.T) {
 	f := newFleet(t, 3)
-	gate := activities.EtcdGateInput{Ref: f.ref, Nodes: f.targets}
+	gate := etcdact.EtcdGateInput{Ref: f.ref, Nodes: f.targets}
 	before := ok(t, f.etcd.WaitEtcdGate, gate)
 	gate.Leaving = before.Leader
 	ok(t, f.etcd.WaitEtcdGate, gate)
@@ -348,7 +351,7 @@ func TestEtcdOfEmulatedNodes(t *testing.T) {
 	}
 
 	f.nodes[2].Destroy()
-	remove := activities.RemoveEtcdMemberInput{Ref: f.ref, Nodes: f.targets, Name: f.targets[2].Node.Name}
+	remove := etcdact.RemoveEtcdMemberInput{Ref: f.ref, Nodes: f.targets, Name: f.targets[2].Node.Name}
 	for range 2 {
 		ok(t, none(f.etcd.RemoveEtcdMember), remove)
 	}
@@ -365,7 +368,7 @@ func TestEtcdOfEmulatedNodes(t *testing.T) {
 	for range 2 {
 		ok(t, none(f.restores.RestoreEtcd), restore)
 	}
-	ok(t, f.etcd.WaitEtcdGate, activities.EtcdGateInput{Ref: f.ref, Nodes: f.targets[3:]})
+	ok(t, f.etcd.WaitEtcdGate, etcdact.EtcdGateInput{Ref: f.ref, Nodes: f.targets[3:]})
 	rec, _, err := f.kept.Record(t.Context(), f.ref.Name)
 	if err != nil || rec.BootstrapMachine != "c4" {
 		t.Errorf("the record names %s, %v", rec.BootstrapMachine, err)

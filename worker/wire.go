@@ -9,12 +9,19 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/datastore"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
@@ -55,7 +62,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	resolver, files, factory, machines := sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
 	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}, Groups: groups{temporal}}
-	etcd := &activities.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
+	etcd := &etcdact.Etcd{Store: kept, Machines: machines, Kube: kube, Clouds: accounts, Timing: c.Timing, Now: time.Now}
 	databases := &activities.DatabaseClients{
 		Databases: sys.Databases, Replicas: sys.Replicas, Store: kept, StoreURL: c.Store, Secrets: resolver, Configs: adapter.Kine{},
 	}
@@ -72,8 +79,8 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	}
 	return workflows.Activities{
 		Records: records,
-		Imports: &activities.Imports{Records: records, Checker: check.Checker{}, Machines: machines, Kube: kube},
-		Cloud: &activities.Cloud{
+		Imports: &talosact.Imports{Records: records, Checker: check.Checker{}, Machines: machines, Kube: kube},
+		Cloud: &cloudact.Cloud{
 			Clouds: accounts, Store: kept, Configs: configs, Factory: factory, Releases: factory, Timing: c.Timing, Secrets: resolver, Kube: kube,
 			Machines: machines, Databases: databases,
 		},
@@ -82,12 +89,12 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 			States: groups{temporal}, Replacements: groups{temporal}, Runs: runs{temporal}, OnlyWaits: runs{temporal}.onlyWaits, Backups: backedUp,
 			Monitored: newMonitored(temporal, sys, c.TaskQueue), MonitorSlots: c.Activities, Observe: sys.Boundary.Observe,
 		},
-		Talos: &activities.Talos{
+		Talos: &talosact.Talos{
 			Store: kept, Machines: machines, Configs: configs, Kube: kube, Clouds: accounts, Timing: c.Timing, Completion: completion,
 		},
 		Etcd:      etcd,
-		Kube:      &activities.Kube{Clients: kube, Clouds: accounts, Timing: c.Timing},
-		Manifests: &activities.Manifests{Store: kept, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs, Timing: c.Timing},
+		Kube:      &kubeact.Kube{Clients: kube, Clouds: accounts, Timing: c.Timing},
+		Manifests: &manifestact.Manifests{Store: kept, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs, Timing: c.Timing},
 		Addons:    &addons.Addons{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Timing: c.Timing},
 		Drift:     &drift.Drift{Store: kept, Clouds: accounts, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs},
 		Snapshots: &backup.Snapshots{Store: kept, Machines: machines, Databases: databases, Settings: c.snapshots()},
@@ -95,18 +102,18 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 			Store: kept, Stores: stores, Files: files, Machines: machines, Databases: databases, Etcd: etcd, Timing: c.Timing, Now: time.Now,
 		},
 		Datastore: &datastore.Datastore{Store: kept, Databases: databases, Machines: machines, Kube: kube, Timing: c.Timing, Now: time.Now},
-		Versions: &activities.Versions{
+		Versions: &versionact.Versions{
 			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
 			Secrets: resolver, Claims: adapter.PoolClaims{Store: st.Claims()}, Timing: c.Timing, StartedByCLI: runs{temporal}.startedByCLI,
 		},
 		Preflight: &preflight.Preflight{
 			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: sys.Inspect, Now: time.Now,
 		},
-		Groups: &activities.Groups{
+		Groups: &temporalact.Groups{
 			Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Paused: runs{temporal}.changeIsPaused, Timing: c.Timing,
 			Resets: kube.Resets,
 		},
-		Locks: &activities.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal}},
+		Locks: &temporalact.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal}},
 		Rotations: &rotate.Rotations{
 			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
 		},

@@ -16,7 +16,11 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
@@ -129,8 +133,8 @@ func TestRegistrationOnARealWorker(t *testing.T) {
 	defer c.Close()
 	w := worker.New(c, api.TaskQueue, worker.Options{})
 	workflows.Register(w, workflows.Activities{
-		Records: &activities.Records{}, Cloud: &activities.Cloud{}, Watch: &watch.Watch{}, Talos: &activities.Talos{},
-		Kube: &activities.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &activities.Locks{},
+		Records: &activities.Records{}, Cloud: &cloudact.Cloud{}, Watch: &watch.Watch{}, Talos: &talosact.Talos{},
+		Kube: &kubeact.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &temporalact.Locks{},
 	})
 	defer func() {
 		if recover() == nil {
@@ -138,7 +142,7 @@ func TestRegistrationOnARealWorker(t *testing.T) {
 		}
 	}()
 	workflows.Register(w, workflows.Activities{
-		Records: &activities.Records{}, Cloud: &activities.Cloud{}, Watch: &watch.Watch{}, Talos: &activities.Talos{},
-		Kube: &activities.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &activities.Locks{},
+		Records: &activities.Records{}, Cloud: &cloudact.Cloud{}, Watch: &watch.Watch{}, Talos: &talosact.Talos{},
+		Kube: &kubeact.Kube{}, Sweeps: &sweep.Sweeps{}, Locks: &temporalact.Locks{},
 	})
 }

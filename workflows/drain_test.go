@@ -10,7 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -37,7 +38,7 @@ func (f *fakeFleet) drainsWith(group string, own *cluster.DrainSettings) {
 	f.drains = append(f.drains, own.Over(f.record.DrainOf(group)).Options())
 }
 
-func (f *fakeFleet) DrainForWork(_ context.Context, in activities.DrainForWorkInput) (activities.DrainResult, error) {
+func (f *fakeFleet) DrainForWork(_ context.Context, in kubeact.DrainForWorkInput) (kubeact.DrainResult, error) {
 	f.mu.Lock()
 	in.Options.Taints = nil
 	f.drains = append(f.drains, in.Options)
@@ -47,7 +48,7 @@ func (f *fakeFleet) DrainForWork(_ context.Context, in activities.DrainForWorkIn
 	return out, f.act("drain", in.Target, nil)
 }
 
-func (f *fakeFleet) DrainNode(_ context.Context, in activities.DrainNodeInput) (activities.DrainResult, error) {
+func (f *fakeFleet) DrainNode(_ context.Context, in kubeact.DrainNodeInput) (kubeact.DrainResult, error) {
 	f.mu.Lock()
 	f.drainsWith(in.Group, in.Drain)
 	f.mu.Unlock()
@@ -180,8 +181,8 @@ func TestRollbackDrainsWithTheGroupsOptions(t *testing.T) {
 func TestGroupsDrainWithTheirOptions(t *testing.T) {
 	for name, ask := range map[string]func(env *testsuite.TestWorkflowEnvironment, machine string, own *cluster.DrainSettings){
 		"replace": func(env *testsuite.TestWorkflowEnvironment, machine string, own *cluster.DrainSettings) {
-			update(env, t, api.UpdateReplace, "r", activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: machine, Drain: own},
-				func(activities.ReplaceResult, error) {})
+			update(env, t, api.UpdateReplace, "r", temporalact.ReplaceInput{Ref: demoRef, Group: "worker", Machine: machine, Drain: own},
+				func(temporalact.ReplaceResult, error) {})
 		},
 		"set-target": func(env *testsuite.TestWorkflowEnvironment, _ string, own *cluster.DrainSettings) {
 			env.SignalWorkflow(api.SignalSetTarget, api.ScaleRequest{RequestID: "r", Target: new(1), Drain: own.Request()})
@@ -231,16 +232,16 @@ func TestLaterRequestsForAReplacement(t *testing.T) {
 			runGroup(t, w, scalable(1, 0, 3), map[time.Duration]act{
 				1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 					w.change(func() { w.record.Spec.Updates = strategyWith("worker", 0, carefulDrain) })
-					first := activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: status(t, env).Members[0].ID, Drain: &forcedDrain}
+					first := temporalact.ReplaceInput{Ref: demoRef, Group: "worker", Machine: status(t, env).Members[0].ID, Drain: &forcedDrain}
 					second := first
 					second.Drain, second.ResetsDrain = nil, tc.resets
 					if tc.deletes {
 						req := api.ScaleRequest{RequestID: "first", Nodes: []string{first.Machine}, Drain: first.Drain.Request()}
 						env.SignalWorkflow(api.SignalDeleteNodes, req)
 					} else {
-						update(env, t, api.UpdateReplace, "first", first, func(activities.ReplaceResult, error) {})
+						update(env, t, api.UpdateReplace, "first", first, func(temporalact.ReplaceResult, error) {})
 					}
-					again := func() { update(env, t, api.UpdateReplace, "second", second, func(activities.ReplaceResult, error) {}) }
+					again := func() { update(env, t, api.UpdateReplace, "second", second, func(temporalact.ReplaceResult, error) {}) }
 					if tc.after == 0 {
 						again()
 					} else {

@@ -10,8 +10,9 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	driftact "github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -91,18 +92,18 @@ func (f *fakeFleet) correcting(env *testsuite.TestWorkflowEnvironment) {
 		f.log = append(f.log, text)
 	}
 	for name, fn := range map[string]any{
-		"OpenAccount": func(context.Context, activities.OpenAccountInput) (activities.ResolveCloudResult, error) {
-			return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
+		"OpenAccount": func(context.Context, cloudact.OpenAccountInput) (cloudact.ResolveCloudResult, error) {
+			return cloudact.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
 		},
-		"EnsureResource": func(_ context.Context, in activities.EnsureResourceInput) (cloud.ResourceResult, error) {
+		"EnsureResource": func(_ context.Context, in cloudact.EnsureResourceInput) (cloud.ResourceResult, error) {
 			note("ensure " + in.Step.Key)
 			return cloud.ResourceResult{Resource: &cloud.Resource{Kind: in.Step.Kind, Key: in.Step.Key, ID: "1", Ready: true}}, nil
 		},
-		"SyncEndpoint": func(context.Context, activities.SyncEndpointInput) (cloud.MembersStatus, error) {
+		"SyncEndpoint": func(context.Context, cloudact.SyncEndpointInput) (cloud.MembersStatus, error) {
 			note("sync")
 			return cloud.MembersStatus{}, nil
 		},
-		"WaitReplaced": func(_ context.Context, in activities.ReplaceInput) error {
+		"WaitReplaced": func(_ context.Context, in temporalact.ReplaceInput) error {
 			note("gone " + in.Machine)
 			return nil
 		},

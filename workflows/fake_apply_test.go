@@ -10,7 +10,9 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -46,31 +48,31 @@ func (f *fakeFleet) GetRecord(_ context.Context, in activities.GetRecordInput) (
 }
 
 // FindHolder finds every group but a lost one that was not started again, and the workflows of nodes that are worked on.
-func (f *fakeFleet) FindHolder(_ context.Context, in activities.FindHolderInput) (activities.FindHolderResult, error) {
+func (f *fakeFleet) FindHolder(_ context.Context, in temporalact.FindHolderInput) (temporalact.FindHolderResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, n := range f.nodes {
 		if in.WorkflowID == cluster.NodeWorkID("demo", n.Name) && !n.worked {
-			return activities.FindHolderResult{}, nil
+			return temporalact.FindHolderResult{}, nil
 		}
 	}
 	if name := runbook.GroupOf(in.WorkflowID); name == f.lost && f.index("start "+name) < 0 {
-		return activities.FindHolderResult{}, nil
+		return temporalact.FindHolderResult{}, nil
 	}
-	return activities.FindHolderResult{RunID: "run", Type: api.TypeScaleNodeGroup}, nil
+	return temporalact.FindHolderResult{RunID: "run", Type: api.TypeScaleNodeGroup}, nil
 }
 
-func (f *fakeFleet) ResolveCloud(_ context.Context, in activities.ResolveCloudInput) (activities.ResolveCloudResult, error) {
+func (f *fakeFleet) ResolveCloud(_ context.Context, in cloudact.ResolveCloudInput) (cloudact.ResolveCloudResult, error) {
 	if len(in.Spec.Secrets) > 0 {
-		return activities.ResolveCloudResult{}, fault.New(fault.NotFound, "check secrets", "they were removed after the creation")
+		return cloudact.ResolveCloudResult{}, fault.New(fault.NotFound, "check secrets", "they were removed after the creation")
 	}
-	return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
+	return cloudact.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
 }
 
 func (f *fakeFleet) EnsureSweep(context.Context, sweep.EnsureSweepInput) error { return nil }
 
 // ReadGroup finds machines that are booting when it is asked for the first time.
-func (f *fakeFleet) ReadGroup(_ context.Context, in activities.ReadGroupInput) (activities.GroupState, error) {
+func (f *fakeFleet) ReadGroup(_ context.Context, in temporalact.ReadGroupInput) (activities.GroupState, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out activities.GroupState

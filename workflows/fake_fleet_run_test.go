@@ -14,8 +14,8 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -146,8 +146,8 @@ func (f *fakeFleet) register(env *testsuite.TestWorkflowEnvironment) {
 	}
 }
 
-func (f *fakeFleet) HandOverLeases(context.Context, activities.HandOverInput) (activities.HandOverResult, error) {
-	return activities.HandOverResult{}, nil
+func (f *fakeFleet) HandOverLeases(context.Context, kubeact.HandOverInput) (kubeact.HandOverResult, error) {
+	return kubeact.HandOverResult{}, nil
 }
 
 func (f *fakeFleet) FindDeparted(_ context.Context, in watch.FindDepartedInput) (out watch.FindDepartedResult, _ error) {

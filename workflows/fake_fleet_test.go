@@ -14,7 +14,12 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -54,8 +59,8 @@ type fakeFleet struct {
 	// back is how the change takes back an earlier one.
 	back upgradeplan.WayBack
 	// gates and quorum, if set, answer for the health gates and for the checks of etcd.
-	gates  func(activities.GatesInput) error
-	quorum func(activities.EtcdGateInput) error
+	gates  func(kubeact.GatesInput) error
+	quorum func(etcdact.EtcdGateInput) error
 	// asksConsent makes the pre-flight refuse an outage of the API without consent.
 	asksConsent bool
 	// lost is a group whose workflow does not run. The first late lists of machines contain one machine of a
@@ -75,7 +80,7 @@ type fakeFleet struct {
 	again, checked []string
 	// drains are the options of all drains, drained is the result of each.
 	drains  []cluster.DrainOptions
-	drained activities.DrainResult
+	drained kubeact.DrainResult
 	// more registers other activities.
 	more func(*testsuite.TestWorkflowEnvironment)
 }
@@ -150,9 +155,9 @@ func (f *fakeFleet) act(action string, t wire.UpgradeTarget, do func(n *fakeNode
 
 func (f *fakeFleet) index(entry string) int { return slices.Index(f.log, entry) }
 
-func (f *fakeFleet) ResolveUpgrade(_ context.Context, in activities.ResolveUpgradeInput) (activities.ResolveUpgradeResult, error) {
+func (f *fakeFleet) ResolveUpgrade(_ context.Context, in versionact.ResolveUpgradeInput) (versionact.ResolveUpgradeResult, error) {
 	if r := upgradeplan.CheckStrategy(in.Strategy, []string{"worker", "batch"}); len(r) > 0 {
-		return activities.ResolveUpgradeResult{}, fault.New(fault.Invalid, "check the strategy", "%s", apply.Refusals(r))
+		return versionact.ResolveUpgradeResult{}, fault.New(fault.Invalid, "check the strategy", "%s", apply.Refusals(r))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -166,7 +171,7 @@ func (f *fakeFleet) ResolveUpgrade(_ context.Context, in activities.ResolveUpgra
 			former = append(former, n.Machine)
 		}
 	}
-	return activities.ResolveUpgradeResult{
+	return versionact.ResolveUpgradeResult{
 		Former: former, ConfigChanged: f.configured != nil && !f.configured(), Replaces: len(plan.ReplacedGroups(f.record.Spec, f.spec(f.to))) > 0,
 		Record: f.record, Spec: f.spec(f.to), SpecDigest: fakeDigest(f.spec(f.to)),
 		Pinned:  cluster.Pinned{TalosVersion: f.to.Talos, Schematic: f.to.Schematic, KubernetesVersion: f.to.Kubernetes, Image: "img-" + f.to.Talos},
@@ -206,7 +211,7 @@ var fleetRules = plan.VersionRules{
 	TalosReleases: []string{"v1.12.8", "v1.13.9", "v1.14.1"}, KubernetesReleases: []string{"v1.35.4"}, KubernetesMax: "1.37",
 }
 
-func (f *fakeFleet) FreezeLeg(_ context.Context, in activities.PinStageInput) (wire.PinnedStage, error) {
+func (f *fakeFleet) FreezeLeg(_ context.Context, in versionact.PinStageInput) (wire.PinnedStage, error) {
 	pin := func(to plan.Versions) *wire.PinnedStage {
 		in.Spec.Talos.Version, in.Spec.Kubernetes.Version = to.Talos, to.Kubernetes
 		var variants []cluster.Variant
@@ -272,10 +277,10 @@ func (f *fakeFleet) UpdateRecord(_ context.Context, in activities.RecordChange) 
 	return f.record, nil
 }
 
-func (f *fakeFleet) ObserveNodes(_ context.Context, in activities.ObserveNodesInput) (activities.ObserveNodesResult, error) {
+func (f *fakeFleet) ObserveNodes(_ context.Context, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var out activities.ObserveNodesResult
+	var out talosact.ObserveNodesResult
 	for _, t := range in.Nodes {
 		n := f.node(t)
 		if n == nil || f.out[n.Name] {
@@ -305,7 +310,7 @@ func (f *fakeFleet) SnapshotEtcd(_ context.Context, in backup.SnapshotInput) (wi
 	return wire.SnapshotResult{Key: in.Name}, f.act("snapshot", in.Target, nil)
 }
 
-func (f *fakeFleet) PullImage(ctx context.Context, in activities.PullImageInput) error {
+func (f *fakeFleet) PullImage(ctx context.Context, in talosact.PullImageInput) error {
 	if activity.GetInfo(ctx).WorkflowType.Name == api.TypeUpgradeNode {
 		return f.act("pull", in.Target, nil)
 	}
@@ -318,11 +323,11 @@ func (f *fakeFleet) PullImage(ctx context.Context, in activities.PullImageInput)
 	return f.refuse("pull ahead", in.Target.Node.Name, 0)
 }
 
-func (f *fakeFleet) PullComponentImages(_ context.Context, in activities.PullComponentsInput) error {
+func (f *fakeFleet) PullComponentImages(_ context.Context, in talosact.PullComponentsInput) error {
 	return f.act("pull", in.Target, nil)
 }
 
-func (f *fakeFleet) InstallTalos(_ context.Context, in activities.InstallInput) (out cluster.Installation, err error) {
+func (f *fakeFleet) InstallTalos(_ context.Context, in talosact.InstallInput) (out cluster.Installation, err error) {
 	err = f.act("install", in.Target, func(n *fakeNode) {
 		out.Earlier = n.installed.Talos != "" || n.unsure || in.BootID != "" && in.BootID != n.BootID
 		if !n.unsure {
@@ -337,21 +342,21 @@ func (f *fakeFleet) InstallTalos(_ context.Context, in activities.InstallInput) 
 }
 
 // RollbackNode takes back an installation that was not booted.
-func (f *fakeFleet) RollbackNode(ctx context.Context, in activities.RebootInput) error {
+func (f *fakeFleet) RollbackNode(ctx context.Context, in talosact.RebootInput) error {
 	if err := f.act("roll back", in.Target, func(n *fakeNode) { n.installed = plan.Versions{} }); err != nil {
 		return err
 	}
 	return f.RebootNode(ctx, in)
 }
 
-func (f *fakeFleet) UpgradeTalosWhole(ctx context.Context, in activities.WholeUpgradeInput) error {
-	if _, err := f.InstallTalos(ctx, activities.InstallInput{NodeWorkInput: in.NodeWorkInput, Image: in.Image}); err != nil {
+func (f *fakeFleet) UpgradeTalosWhole(ctx context.Context, in talosact.WholeUpgradeInput) error {
+	if _, err := f.InstallTalos(ctx, talosact.InstallInput{NodeWorkInput: in.NodeWorkInput, Image: in.Image}); err != nil {
 		return err
 	}
-	return f.RebootNode(ctx, activities.RebootInput{NodeWorkInput: in.NodeWorkInput, BootID: in.BootID})
+	return f.RebootNode(ctx, talosact.RebootInput{NodeWorkInput: in.NodeWorkInput, BootID: in.BootID})
 }
 
-func (f *fakeFleet) RebootNode(_ context.Context, in activities.RebootInput) error {
+func (f *fakeFleet) RebootNode(_ context.Context, in talosact.RebootInput) error {
 	return f.act("reboot", in.Target, func(n *fakeNode) {
 		if n.BootID != in.BootID {
 			return
@@ -371,7 +376,7 @@ func (f *fakeFleet) RebootNode(_ context.Context, in activities.RebootInput) err
 	})
 }
 
-func (f *fakeFleet) WaitBooted(_ context.Context, in activities.WaitBootedInput) (upgradeplan.UpgradeNode, error) {
+func (f *fakeFleet) WaitBooted(_ context.Context, in talosact.WaitBootedInput) (upgradeplan.UpgradeNode, error) {
 	time.Sleep(time.Millisecond)
 	var out upgradeplan.UpgradeNode
 	err := f.act("boot", in.Target, func(n *fakeNode) {
@@ -387,7 +392,7 @@ func (f *fakeFleet) WaitBooted(_ context.Context, in activities.WaitBootedInput)
 	return out, err
 }
 
-func (f *fakeFleet) HoldNode(_ context.Context, in activities.HoldNodeInput) error {
+func (f *fakeFleet) HoldNode(_ context.Context, in kubeact.HoldNodeInput) error {
 	return f.act("hold", in.Target, func(n *fakeNode) { n.held, n.Cordoned = true, n.Cordoned || in.Cordon })
 }
 
@@ -395,28 +400,28 @@ func (f *fakeFleet) ReleaseNode(_ context.Context, in activities.NodeWorkInput) 
 	return f.act("release", in.Target, func(n *fakeNode) { n.held, n.Cordoned = false, false })
 }
 
-func (f *fakeFleet) WaitEtcdGate(_ context.Context, in activities.EtcdGateInput) (activities.EtcdGateResult, error) {
+func (f *fakeFleet) WaitEtcdGate(_ context.Context, in etcdact.EtcdGateInput) (etcdact.EtcdGateResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.quorum != nil {
-		return activities.EtcdGateResult{}, f.quorum(in)
+		return etcdact.EtcdGateResult{}, f.quorum(in)
 	}
 	for _, t := range in.Nodes {
 		if f.out[t.Node.Name] && t.Node.Name != in.Leaving {
-			return activities.EtcdGateResult{}, fault.New(fault.NotYet, "wait for etcd", "%s is out", t.Node.Name)
+			return etcdact.EtcdGateResult{}, fault.New(fault.NotYet, "wait for etcd", "%s is out", t.Node.Name)
 		}
 	}
-	return activities.EtcdGateResult{}, nil
+	return etcdact.EtcdGateResult{}, nil
 }
 
-func (f *fakeFleet) ForfeitLeadership(context.Context, activities.EtcdGateInput) error {
+func (f *fakeFleet) ForfeitLeadership(context.Context, etcdact.EtcdGateInput) error {
 	return nil
 }
 
-func (f *fakeFleet) ApplyMachineConfig(_ context.Context, in activities.ApplyConfigInput) (activities.ApplyConfigResult, error) {
-	out := activities.ApplyConfigResult{Changed: true}
+func (f *fakeFleet) ApplyMachineConfig(_ context.Context, in talosact.ApplyConfigInput) (talosact.ApplyConfigResult, error) {
+	out := talosact.ApplyConfigResult{Changed: true}
 	if f.configsReboot && in.Undrained {
-		return activities.ApplyConfigResult{NeedsReboot: true}, nil
+		return talosact.ApplyConfigResult{NeedsReboot: true}, nil
 	}
 	err := f.act("apply", in.Target, func(n *fakeNode) {
 		out.Staged, out.BootID = f.configsReboot, n.BootID
@@ -439,11 +444,11 @@ func (f *fakeFleet) ApplyMachineConfig(_ context.Context, in activities.ApplyCon
 	return out, err
 }
 
-func (f *fakeFleet) WaitComponent(_ context.Context, in activities.WaitComponentInput) error {
+func (f *fakeFleet) WaitComponent(_ context.Context, in kubeact.WaitComponentInput) error {
 	return f.act("wait "+in.Component, in.Target, nil)
 }
 
-func (f *fakeFleet) WaitGates(_ context.Context, in activities.GatesInput) error {
+func (f *fakeFleet) WaitGates(_ context.Context, in kubeact.GatesInput) error {
 	if in.Node == "" && len(in.Gates) > 0 {
 		return f.act("gates", wire.UpgradeTarget{}, nil)
 	}
@@ -458,10 +463,10 @@ func (f *fakeFleet) WaitGates(_ context.Context, in activities.GatesInput) error
 	return nil
 }
 
-func (f *fakeFleet) ApplyUpgradeManifests(_ context.Context, in activities.ApplyUpgradeManifestsInput) (activities.ApplyUpgradeManifestsResult, error) {
+func (f *fakeFleet) ApplyUpgradeManifests(_ context.Context, in manifestact.ApplyUpgradeManifestsInput) (manifestact.ApplyUpgradeManifestsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var out activities.ApplyUpgradeManifestsResult
+	var out manifestact.ApplyUpgradeManifestsResult
 	for _, m := range f.record.Spec.Manifests {
 		if !slices.Contains(in.Before, m) {
 			if f.stuck != "" {
@@ -479,10 +484,10 @@ func (f *fakeFleet) ApplyUpgradeManifests(_ context.Context, in activities.Apply
 	return out, nil
 }
 
-func (f *fakeFleet) SetKubeSecrets(_ context.Context, in activities.SetKubeSecretsInput) (activities.SetKubeSecretsResult, error) {
+func (f *fakeFleet) SetKubeSecrets(_ context.Context, in manifestact.SetKubeSecretsInput) (manifestact.SetKubeSecretsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var out activities.SetKubeSecretsResult
+	var out manifestact.SetKubeSecretsResult
 	for _, s := range plan.ChangedSecrets(in.Before, f.record.Spec.Secrets) {
 		f.log = append(f.log, "secret "+s.Key)
 		out.Set = append(out.Set, s.Key)
@@ -490,7 +495,7 @@ func (f *fakeFleet) SetKubeSecrets(_ context.Context, in activities.SetKubeSecre
 	return out, nil
 }
 
-func (f *fakeFleet) PruneManifests(context.Context, activities.PruneManifestsInput) (wire.PruneManifestsResult, error) {
+func (f *fakeFleet) PruneManifests(context.Context, manifestact.PruneManifestsInput) (wire.PruneManifestsResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	out := wire.PruneManifestsResult{Kept: []string{"Namespace shop: it may hold data"}}
@@ -520,7 +525,7 @@ func (f *fakeFleet) DiffUpgradeManifests(_ context.Context, in preflight.DiffUpg
 	return f.diff, nil
 }
 
-func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in activities.SyncBootstrapInput) (wire.SyncBootstrapResult, error) {
+func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in manifestact.SyncBootstrapInput) (wire.SyncBootstrapResult, error) {
 	f.mu.Lock()
 	out := f.synced
 	f.mu.Unlock()
@@ -533,7 +538,7 @@ func (f *fakeFleet) SyncBootstrapManifests(_ context.Context, in activities.Sync
 	return out, f.act("sync", wire.UpgradeTarget{}, nil)
 }
 
-func (f *fakeFleet) WaitRollout(_ context.Context, in activities.WaitRolloutInput) error {
+func (f *fakeFleet) WaitRollout(_ context.Context, in manifestact.WaitRolloutInput) error {
 	return f.act(fmt.Sprint("rollout ", in.Workloads), wire.UpgradeTarget{}, nil)
 }
 

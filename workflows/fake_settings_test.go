@@ -12,6 +12,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -77,14 +80,14 @@ func (f *fakeFleet) settles(env *testsuite.TestWorkflowEnvironment) {
 	})
 }
 
-func (f *fakeFleet) PlanNetworkChange(_ context.Context, in activities.PlanNetworkChangeInput) (activities.PlanNetworkChangeResult, error) {
+func (f *fakeFleet) PlanNetworkChange(_ context.Context, in cloudact.PlanNetworkChangeInput) (cloudact.PlanNetworkChangeResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	step := cloud.Step{Kind: "listener", Key: "open"}
 	if in.Close {
 		step.Key = "close"
 	}
-	return activities.PlanNetworkChangeResult{Record: f.record, Steps: []cloud.Step{step}}, nil
+	return cloudact.PlanNetworkChangeResult{Record: f.record, Steps: []cloud.Step{step}}, nil
 }
 
 func (f *fakeFleet) SettleRecord(_ context.Context, in activities.SettleRecordInput) (cluster.Record, error) {
@@ -122,12 +125,12 @@ func (f *fakeFleet) tellAll() {
 }
 
 // ReplaceMember replaces a machine by one with the settings of the group and the versions of the record.
-func (f *fakeFleet) ReplaceMember(_ context.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
+func (f *fakeFleet) ReplaceMember(_ context.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.refuse != nil {
 		if err := f.refuse("replace", in.Machine, 1); err != nil {
-			return activities.ReplaceResult{}, err
+			return temporalact.ReplaceResult{}, err
 		}
 	}
 	for _, n := range f.nodes {
@@ -136,13 +139,13 @@ func (f *fakeFleet) ReplaceMember(_ context.Context, in activities.ReplaceInput)
 			f.drainsWith(in.Group, in.Drain)
 			n.Machine, n.Name, n.made, n.zone = n.Machine+"n", n.Name+"n", runbook.MachineSettings(f.told[n.Group]), ""
 			n.Talos, n.Schematic, n.Kubelet = f.record.Pinned.TalosVersion, f.record.Pinned.Schematic, f.record.Pinned.KubernetesVersion
-			return activities.ReplaceResult{By: n.Name}, nil
+			return temporalact.ReplaceResult{By: n.Name}, nil
 		}
 	}
-	return activities.ReplaceResult{}, fault.New(fault.NotFound, "replace", "no member %s", in.Machine)
+	return temporalact.ReplaceResult{}, fault.New(fault.NotFound, "replace", "no member %s", in.Machine)
 }
 
-func (f *fakeFleet) WaitReplaced(_ context.Context, in activities.ReplaceInput) error {
+func (f *fakeFleet) WaitReplaced(_ context.Context, in temporalact.ReplaceInput) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.counts["gone "+in.Machine]++
@@ -174,18 +177,18 @@ func (f *fakeFleet) setTarget(group string, arg any) {
 	})
 }
 
-func (f *fakeFleet) ListOwned(context.Context, activities.ListOwnedInput) (activities.ListOwnedResult, error) {
+func (f *fakeFleet) ListOwned(context.Context, cloudact.ListOwnedInput) (activities.ListOwnedResult, error) {
 	return activities.ListOwnedResult{Resources: []cloud.Resource{{Kind: cloud.KindSubnet, ID: "subnet-1"}}}, nil
 }
 
-func (f *fakeFleet) EnsureResource(_ context.Context, in activities.EnsureResourceInput) (cloud.ResourceResult, error) {
+func (f *fakeFleet) EnsureResource(_ context.Context, in cloudact.EnsureResourceInput) (cloud.ResourceResult, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.log = append(f.log, in.Step.Key+" "+in.Step.Kind)
 	return cloud.ResourceResult{Resource: &cloud.Resource{Kind: in.Step.Kind, ID: "listener-1", Ready: true}}, nil
 }
 
-func (f *fakeFleet) ListMachines(_ context.Context, in activities.ListMachinesInput) ([]cloud.Machine, error) {
+func (f *fakeFleet) ListMachines(_ context.Context, in cloudact.ListMachinesInput) ([]cloud.Machine, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out []cloud.Machine
@@ -198,7 +201,7 @@ func (f *fakeFleet) ListMachines(_ context.Context, in activities.ListMachinesIn
 	return out, nil
 }
 
-func (f *fakeFleet) DeleteMachine(_ context.Context, in activities.DeleteMachineInput) error {
+func (f *fakeFleet) DeleteMachine(_ context.Context, in cloudact.DeleteMachineInput) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	at := slices.IndexFunc(f.nodes, func(n *fakeNode) bool { return n.Machine == in.Ref.ID })
@@ -210,14 +213,14 @@ func (f *fakeFleet) DeleteMachine(_ context.Context, in activities.DeleteMachine
 	return nil
 }
 
-func (f *fakeFleet) CordonNode(_ context.Context, in activities.CordonNodeInput) (activities.CordonNodeResult, error) {
-	return activities.CordonNodeResult{UID: in.Name}, f.act("cordon", wire.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
+func (f *fakeFleet) CordonNode(_ context.Context, in kubeact.CordonNodeInput) (kubeact.CordonNodeResult, error) {
+	return kubeact.CordonNodeResult{UID: in.Name}, f.act("cordon", wire.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
 }
 
-func (f *fakeFleet) FindLocalVolumes(context.Context, activities.FindLocalVolumesInput) (activities.FindLocalVolumesResult, error) {
-	return activities.FindLocalVolumesResult{}, nil
+func (f *fakeFleet) FindLocalVolumes(context.Context, kubeact.FindLocalVolumesInput) (kubeact.FindLocalVolumesResult, error) {
+	return kubeact.FindLocalVolumesResult{}, nil
 }
 
-func (f *fakeFleet) DeleteNode(_ context.Context, in activities.DeleteNodeInput) error {
+func (f *fakeFleet) DeleteNode(_ context.Context, in kubeact.DeleteNodeInput) error {
 	return f.act("forget", wire.UpgradeTarget{Node: cluster.NodeAddress{Name: in.Name}}, nil)
 }

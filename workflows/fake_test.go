@@ -15,9 +15,15 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -443,20 +449,20 @@ func (w *fakeWorld) activities() Activities {
 	t := wire.DefaultTiming()
 	t.Poll = cmp.Or(w.poll, 10*time.Millisecond)
 	kube := &activities.KubeClients{Store: fakeStore{w}, Kube: fakeKube{w: w}, Secrets: w, Machines: fakeMachines{w: w}}
-	etcd := &activities.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t}
+	etcd := &etcdact.Etcd{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t}
 	return Activities{
 		Records:   &activities.Records{Store: fakeStore{w}, Checker: w, Configs: w, Now: time.Now},
-		Cloud:     &activities.Cloud{Clouds: w, Store: fakeStore{w}, Configs: w, Factory: w, Timing: t, Secrets: w},
+		Cloud:     &cloudact.Cloud{Clouds: w, Store: fakeStore{w}, Configs: w, Factory: w, Timing: t, Secrets: w},
 		Watch:     &watch.Watch{Clouds: w, Kube: kube, Timing: t},
-		Talos:     &activities.Talos{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t},
+		Talos:     &talosact.Talos{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Timing: t},
 		Etcd:      etcd,
-		Kube:      &activities.Kube{Clients: kube, Timing: t},
-		Manifests: &activities.Manifests{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
+		Kube:      &kubeact.Kube{Clients: kube, Timing: t},
+		Manifests: &manifestact.Manifests{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
 		Addons:    &addons.Addons{Store: fakeStore{w}, Kube: kube, Secrets: w, Timing: t},
 		Drift:     &drift.Drift{Store: fakeStore{w}, Clouds: w, Kube: kube, Secrets: w, Machines: fakeMachines{w: w}},
 		Snapshots: &backup.Snapshots{Store: fakeStore{w}, Machines: fakeMachines{w: w}},
 		Restores:  &backup.Restores{Store: fakeStore{w}, Machines: fakeMachines{w: w}, Etcd: etcd, Timing: t},
-		Locks:     &activities.Locks{Runs: w},
+		Locks:     &temporalact.Locks{Runs: w},
 		Notices:   &notify.Notices{Store: fakeStore{w}, Receivers: w.receivers, Queue: w},
 		Sweeps: &sweep.Sweeps{
 			Store: fakeStore{w}, Clouds: w, Schedules: w, Owners: w, Kube: kube,

@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -34,7 +34,7 @@ func TestGroupAddsAndDeletesControlPlanes(t *testing.T) {
 	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 		env := newEnv(t, w, cluster.GroupID("demo", in.Group))
 		ask := func(name, id string, in any, want fault.Kind, check func(string)) {
-			update(env, t, name, id, in, func(r activities.ReplaceResult, err error) {
+			update(env, t, name, id, in, func(r temporalact.ReplaceResult, err error) {
 				if runbook.KindOf(err) != want {
 					t.Errorf("%s %s: %v, want %q", name, id, err, want)
 				}
@@ -43,11 +43,11 @@ func TestGroupAddsAndDeletesControlPlanes(t *testing.T) {
 				}
 			})
 		}
-		join := func(key, zone string) activities.JoinInput {
-			return activities.JoinInput{Ref: demoRef, Key: key, Zone: zone}
+		join := func(key, zone string) temporalact.JoinInput {
+			return temporalact.JoinInput{Ref: demoRef, Key: key, Zone: zone}
 		}
-		leave := func(id string, out bool) activities.LeaveInput {
-			return activities.LeaveInput{Ref: demoRef, Machine: id, Out: out}
+		leave := func(id string, out bool) temporalact.LeaveInput {
+			return temporalact.LeaveInput{Ref: demoRef, Machine: id, Out: out}
 		}
 		for when, f := range map[time.Duration]func(){
 			1 * time.Hour: func() {
@@ -117,7 +117,7 @@ func TestGroupAddsAndDeletesControlPlanes(t *testing.T) {
 func TestOnlyControlPlanesJoin(t *testing.T) {
 	runGroup(t, newFakeWorld(), scalable(1, 0, 3), map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			update(env, t, api.UpdateJoin, "j", activities.JoinInput{Ref: demoRef, Key: "k"}, func(_ activities.ReplaceResult, err error) {
+			update(env, t, api.UpdateJoin, "j", temporalact.JoinInput{Ref: demoRef, Key: "k"}, func(_ temporalact.ReplaceResult, err error) {
 				if runbook.KindOf(err) != fault.Invalid {
 					t.Errorf("a worker joined: %v", err)
 				}

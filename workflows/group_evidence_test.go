@@ -12,6 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -30,18 +32,18 @@ var bothSides = map[string]workflow.Version{"a run from before": workflow.Defaul
 // lostCreate delays the answer to the first create by an hour, as if no worker had run. The
 // machine exists all that time. The odd seconds keep the answer from racing with a periodic inspection.
 func lostCreate(w *fakeWorld, env *testsuite.TestWorkflowEnvironment) {
-	ensure := func(ctx context.Context, in activities.EnsureMachineInput) (activities.EnsureMachineResult, error) {
-		var out activities.EnsureMachineResult
+	ensure := func(ctx context.Context, in cloudact.EnsureMachineInput) (cloudact.EnsureMachineResult, error) {
+		var out cloudact.EnsureMachineResult
 		var err error
 		out.MachineResult, err = fakeProvider{w}.EnsureMachine(ctx, cloud.EnsureMachineRequest{Spec: in.Machine, Create: in.Create})
 		return out, attempt.ApplicationError(err)
 	}
 	env.OnActivity("EnsureMachine", mock.Anything, mock.Anything).Once().After(time.Hour + 7*time.Second).Return(
-		func(ctx context.Context, in activities.EnsureMachineInput) (activities.EnsureMachineResult, error) {
+		func(ctx context.Context, in cloudact.EnsureMachineInput) (cloudact.EnsureMachineResult, error) {
 			if _, err := ensure(ctx, in); err != nil {
-				return activities.EnsureMachineResult{}, err
+				return cloudact.EnsureMachineResult{}, err
 			}
-			return activities.EnsureMachineResult{}, attempt.ApplicationError(fault.New(fault.Ambiguous, "create", "no answer in time"))
+			return cloudact.EnsureMachineResult{}, attempt.ApplicationError(fault.New(fault.Ambiguous, "create", "no answer in time"))
 		})
 	env.OnActivity("EnsureMachine", mock.Anything, mock.Anything).Return(ensure)
 }
@@ -138,7 +140,7 @@ func TestTemplateIsFetchedAgain(t *testing.T) {
 				began(env, version)
 				env.OnGetVersion("template-anew"+"-1", workflow.DefaultVersion, workflow.Version(1)).Return(workflow.Version(1)).Maybe()
 				env.OnActivity("GetNodeTemplate", mock.Anything, mock.Anything).Return(
-					func(context.Context, activities.GetNodeTemplateInput) (cluster.NodeTemplate, error) {
+					func(context.Context, cloudact.GetNodeTemplateInput) (cluster.NodeTemplate, error) {
 						return cluster.NodeTemplate{Taints: []cluster.Taint{{Key: taint}}}, nil
 					})
 			}
@@ -400,7 +402,7 @@ func TestLeaseOfARunningHolderStays(t *testing.T) {
 func TestRenewedLeaseLasts(t *testing.T) {
 	w := newFakeWorld()
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-		env.OnActivity("FindHolder", mock.Anything, mock.Anything).After(40*time.Second).Return(activities.FindHolderResult{}, nil)
+		env.OnActivity("FindHolder", mock.Anything, mock.Anything).After(40*time.Second).Return(temporalact.FindHolderResult{}, nil)
 	}
 	take := func(id string) act {
 		return func(env *testsuite.TestWorkflowEnvironment) {

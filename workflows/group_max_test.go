@@ -7,7 +7,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -49,8 +49,8 @@ func refusesToReplace(t *testing.T, env *testsuite.TestWorkflowEnvironment, mach
 			t.Errorf("the replacement of %s got no answer", machine)
 		}
 	})
-	update(env, t, api.UpdateReplace, "refused", activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: machine},
-		func(_ activities.ReplaceResult, err error) {
+	update(env, t, api.UpdateReplace, "refused", temporalact.ReplaceInput{Ref: demoRef, Group: "worker", Machine: machine},
+		func(_ temporalact.ReplaceResult, err error) {
 			if answered = true; runbook.KindOf(err) != fault.Invalid {
 				t.Errorf("the replacement of %s: %v", machine, err)
 			}

@@ -11,8 +11,8 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -105,8 +105,8 @@ func TestRestartedGroupReplacesNoControlPlaneTwice(t *testing.T) {
 	(&restarting{}).prepare(w, in, 0)
 	runGroup(t, w, in, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			request := activities.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: "old", Out: true, Lost: true, Replaced: true}
-			update(env, t, api.UpdateReplace, "delete", request, func(_ activities.ReplaceResult, err error) {
+			request := temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: "old", Out: true, Lost: true, Replaced: true}
+			update(env, t, api.UpdateReplace, "delete", request, func(_ temporalact.ReplaceResult, err error) {
 				if err != nil {
 					t.Error(err)
 				}

@@ -8,7 +8,7 @@ import (
 
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -20,8 +20,8 @@ func replaceFirst(t *testing.T, machine *string) act {
 		if *machine == "" {
 			*machine = status(t, env).Members[0].ID
 		}
-		update(env, t, api.UpdateReplace, "r"+workflowNow(env), activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: *machine},
-			func(_ activities.ReplaceResult, err error) {
+		update(env, t, api.UpdateReplace, "r"+workflowNow(env), temporalact.ReplaceInput{Ref: demoRef, Group: "worker", Machine: *machine},
+			func(_ temporalact.ReplaceResult, err error) {
 				if err != nil {
 					t.Errorf("replace: %v", err)
 				}
@@ -116,8 +116,8 @@ func TestReplacementBeyondMax(t *testing.T) {
 		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})
 			ready, beyond = s.Members[0].ID, s.Members[1].ID
-			update(env, t, api.UpdateReplace, "r", activities.ReplaceInput{Ref: demoRef, Group: "worker", Machine: beyond},
-				func(_ activities.ReplaceResult, err error) { refused = err })
+			update(env, t, api.UpdateReplace, "r", temporalact.ReplaceInput{Ref: demoRef, Group: "worker", Machine: beyond},
+				func(_ temporalact.ReplaceResult, err error) { refused = err })
 		},
 		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1, api.MemberFailed: 1})

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -214,7 +214,7 @@ func TestRequestsDuringTheStart(t *testing.T) {
 	down := true
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("ListMachines", mock.Anything, mock.Anything).Return(
-			func(context.Context, activities.ListMachinesInput) ([]cloud.Machine, error) {
+			func(context.Context, cloudact.ListMachinesInput) ([]cloud.Machine, error) {
 				if down {
 					return nil, attempt.ApplicationError(fault.New(fault.Invalid, "list", "down"))
 				}
@@ -288,8 +288,8 @@ func TestPauseStopsQueuedCreates(t *testing.T) {
 	w := newFakeWorld()
 	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("EnsureMachine", mock.Anything, mock.Anything).After(time.Minute).Return(
-			func(ctx context.Context, in activities.EnsureMachineInput) (activities.EnsureMachineResult, error) {
-				var out activities.EnsureMachineResult
+			func(ctx context.Context, in cloudact.EnsureMachineInput) (cloudact.EnsureMachineResult, error) {
+				var out cloudact.EnsureMachineResult
 				var err error
 				out.MachineResult, err = fakeProvider{w}.EnsureMachine(ctx, cloud.EnsureMachineRequest{Spec: in.Machine, Create: in.Create})
 				return out, err

@@ -13,8 +13,8 @@ import (
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -46,7 +46,7 @@ func (c *creates) before(t *testing.T, a, b string) bool {
 func (c *creates) watch(w *fakeWorld) func(*testsuite.TestWorkflowEnvironment) {
 	return func(env *testsuite.TestWorkflowEnvironment) {
 		env.OnActivity("EnsureResource", mock.Anything, mock.Anything).After(time.Minute).Return(
-			func(ctx context.Context, in activities.EnsureResourceInput) (cloud.ResourceResult, error) {
+			func(ctx context.Context, in cloudact.EnsureResourceInput) (cloud.ResourceResult, error) {
 				r, err := fakeProvider{w}.EnsureResource(ctx, in.EnsureResourceRequest)
 				if in.Create {
 					c.add("end " + in.Step.Key)
@@ -54,7 +54,7 @@ func (c *creates) watch(w *fakeWorld) func(*testsuite.TestWorkflowEnvironment) {
 				return r, attempt.ApplicationError(err)
 			})
 		env.SetOnActivityStartedListener(func(info *activity.Info, _ context.Context, args converter.EncodedValues) {
-			var in activities.EnsureResourceInput
+			var in cloudact.EnsureResourceInput
 			if info.ActivityType.Name == "EnsureResource" && args.Get(&in) == nil && in.Create {
 				c.add("begin " + in.Step.Key)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
@@ -20,10 +21,10 @@ func TestActivitiesAskTheRecord(t *testing.T) {
 	in, owner := groupInput(0), cloud.Owner{Cluster: demoRef}
 	group := cloud.Owner{Cluster: demoRef, Group: in.Group}
 	resource := func(o cloud.Owner) any {
-		return activities.EnsureResourceInput{EnsureResourceRequest: cloud.EnsureResourceRequest{Owner: o, Step: cloud.Step{Key: "k"}, Create: true}}
+		return cloudact.EnsureResourceInput{EnsureResourceRequest: cloud.EnsureResourceRequest{Owner: o, Step: cloud.Step{Key: "k"}, Create: true}}
 	}
 	image := func(create bool) any {
-		return activities.EnsureImageInput{EnsureImageRequest: cloud.EnsureImageRequest{User: owner, Create: create}}
+		return cloudact.EnsureImageInput{EnsureImageRequest: cloud.EnsureImageRequest{User: owner, Create: create}}
 	}
 	states := []struct {
 		uid   string
@@ -42,14 +43,14 @@ func TestActivitiesAskTheRecord(t *testing.T) {
 		// goes has a + for each state in which the activity succeeds. In the others it fails for good, and creates nothing.
 		goes string
 	}{
-		{"machine", "EnsureMachine", activities.EnsureMachineInput{
+		{"machine", "EnsureMachine", cloudact.EnsureMachineInput{
 			Cloud: in.Cloud, Create: true, Machine: cloud.MachineSpec{ID: "m", Owner: group, Role: cluster.RoleWorker, ImageID: in.ImageID},
 		}, "+++---"},
 		{"network", "EnsureResource", resource(owner), "+++---"},
 		{"placement group, which may be a stand-alone group's", "EnsureResource", resource(group), "+++--+"},
 		{"import", "EnsureImage", image(true), "+++---"},
 		{"search for an image", "EnsureImage", image(false), "+++---"},
-		{"infrastructure", "DeleteResources", activities.DeleteResourcesInput{Owner: owner}, "+-++++"},
+		{"infrastructure", "DeleteResources", cloudact.DeleteResourcesInput{Owner: owner}, "+-++++"},
 		{"secrets", "ForgetCluster", activities.ForgetClusterInput{Ref: demoRef}, "+-++--"},
 	} {
 		for i, state := range states {

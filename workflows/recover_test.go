@@ -12,6 +12,10 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/manifestact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -31,8 +35,8 @@ type leftWorker struct {
 	did           []string
 }
 
-func (l *leftWorker) ObserveNodes(_ context.Context, in activities.ObserveNodesInput) (activities.ObserveNodesResult, error) {
-	var out activities.ObserveNodesResult
+func (l *leftWorker) ObserveNodes(_ context.Context, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
+	var out talosact.ObserveNodesResult
 	for _, t := range in.Nodes {
 		n := upgradeplan.UpgradeNode{Name: t.Node.Name, BootID: "boot-1"}
 		if n.Name == l.node.Name {
@@ -56,19 +60,19 @@ func (l *leftWorker) joins(what, name string) {
 	})
 }
 
-func (l *leftWorker) ApplyMachineConfig(_ context.Context, in activities.ApplyConfigInput) (activities.ApplyConfigResult, error) {
+func (l *leftWorker) ApplyMachineConfig(_ context.Context, in talosact.ApplyConfigInput) (talosact.ApplyConfigResult, error) {
 	l.joins("configure", in.Target.Node.Name)
-	return activities.ApplyConfigResult{Staged: l.staged}, nil
+	return talosact.ApplyConfigResult{Staged: l.staged}, nil
 }
 
-func (l *leftWorker) RebootNode(_ context.Context, in activities.RebootInput) error {
+func (l *leftWorker) RebootNode(_ context.Context, in talosact.RebootInput) error {
 	l.joins("reboot", in.Target.Node.Name)
 	return nil
 }
 
-func (l *leftWorker) ReplaceMember(_ context.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
+func (l *leftWorker) ReplaceMember(_ context.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	l.joins("replace", cluster.MachineName("demo", in.Group, in.Machine))
-	return activities.ReplaceResult{By: "another"}, nil
+	return temporalact.ReplaceResult{By: "another"}, nil
 }
 
 // recover loses all control planes and recovers the cluster.
@@ -84,15 +88,15 @@ func (l *leftWorker) recover(t *testing.T, more ...func(*testsuite.TestWorkflowE
 				return backup.FindBackupResult{Record: l.record, Backup: cluster.StoredBackup{Key: "one"}}, nil
 			},
 			"RenewRestoredTokens": noTokens,
-			"ProveEtcdLost":       func(context.Context, activities.EtcdLossInput) error { return nil },
+			"ProveEtcdLost":       func(context.Context, etcdact.EtcdLossInput) error { return nil },
 			"RestoreEtcd": func(context.Context, backup.RestoreEtcdInput) error {
 				l.change(func() { l.objects["etcd"] = "runs" })
 				return nil
 			},
-			"DeleteLostNodes": func(context.Context, activities.DeleteLostNodesInput) (activities.DeleteLostNodesResult, error) {
-				return activities.DeleteLostNodesResult{}, nil
+			"DeleteLostNodes": func(context.Context, etcdact.DeleteLostNodesInput) (etcdact.DeleteLostNodesResult, error) {
+				return etcdact.DeleteLostNodesResult{}, nil
 			},
-			"SyncBootstrapManifests": func(context.Context, activities.SyncBootstrapInput) (wire.SyncBootstrapResult, error) {
+			"SyncBootstrapManifests": func(context.Context, manifestact.SyncBootstrapInput) (wire.SyncBootstrapResult, error) {
 				return wire.SyncBootstrapResult{}, nil
 			},
 		} {

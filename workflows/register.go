@@ -7,13 +7,20 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	backupact "github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/datastore"
 	driftact "github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/activities/preflight"
 	rotateact "github.com/ichor-project/ichor/activities/rotate"
 	sourceact "github.com/ichor-project/ichor/activities/source"
 	sweepact "github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/apply"
@@ -40,26 +47,26 @@ type Registry interface {
 // Activities are the instances that a worker runs.
 type Activities struct {
 	Records   *activities.Records
-	Cloud     *activities.Cloud
+	Cloud     *cloudact.Cloud
 	Watch     *watch.Watch
-	Talos     *activities.Talos
-	Etcd      *activities.Etcd
-	Kube      *activities.Kube
-	Versions  *activities.Versions
+	Talos     *talosact.Talos
+	Etcd      *etcdact.Etcd
+	Kube      *kubeact.Kube
+	Versions  *versionact.Versions
 	Preflight *preflight.Preflight
-	Groups    *activities.Groups
+	Groups    *temporalact.Groups
 	Sweeps    *sweepact.Sweeps
-	Locks     *activities.Locks
+	Locks     *temporalact.Locks
 	Sources   *sourceact.Sources
 	Notices   *notify.Notices
 	Backups   *backupact.Backups
 	Rotations *rotateact.Rotations
-	Manifests *activities.Manifests
+	Manifests *manifestact.Manifests
 	Addons    *addons.Addons
 	Drift     *driftact.Drift
 	Snapshots *backupact.Snapshots
 	Restores  *backupact.Restores
-	Imports   *activities.Imports
+	Imports   *talosact.Imports
 	Datastore *datastore.Datastore
 }
 

@@ -17,6 +17,9 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -81,29 +84,29 @@ func (s *sickNode) LeaseMember(_ context.Context, in activities.LeaseInput) (act
 	return activities.LeaseResult{Held: true}, s.did("lease")
 }
 
-func (s *sickNode) ObserveNodes(_ context.Context, in activities.ObserveNodesInput) (activities.ObserveNodesResult, error) {
+func (s *sickNode) ObserveNodes(_ context.Context, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
 	n := upgradeplan.UpgradeNode{Name: in.Nodes[0].Node.Name, BootID: "boot-1"}
 	if s.deaf || s.closed {
 		n = upgradeplan.UpgradeNode{Name: n.Name, Problem: "no answer", Silent: s.deaf}
 	}
-	return activities.ObserveNodesResult{Nodes: []upgradeplan.UpgradeNode{n}}, s.did("ask")
+	return talosact.ObserveNodesResult{Nodes: []upgradeplan.UpgradeNode{n}}, s.did("ask")
 }
 
-func (s *sickNode) RebootNode(_ context.Context, in activities.RebootInput) error {
+func (s *sickNode) RebootNode(_ context.Context, in talosact.RebootInput) error {
 	if in.BootID != "boot-1" {
 		return attempt.ApplicationError(fault.New(fault.Invalid, "reboot", "another boot"))
 	}
 	return s.did("reboot")
 }
 
-func (s *sickNode) HoldNode(context.Context, activities.HoldNodeInput) error { return s.did("hold") }
+func (s *sickNode) HoldNode(context.Context, kubeact.HoldNodeInput) error { return s.did("hold") }
 
 func (s *sickNode) ReleaseNode(context.Context, activities.NodeWorkInput) error {
 	return s.did("release")
 }
 
-func (s *sickNode) ReplaceMember(context.Context, activities.ReplaceInput) (activities.ReplaceResult, error) {
-	return activities.ReplaceResult{By: "demo-w-fghij"}, s.did("replace")
+func (s *sickNode) ReplaceMember(context.Context, temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
+	return temporalact.ReplaceResult{By: "demo-w-fghij"}, s.did("replace")
 }
 
 func (s *sickNode) PublishNotices(_ context.Context, u plan.NoticesUpdate) error {

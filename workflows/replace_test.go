@@ -11,7 +11,11 @@ import (
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -58,14 +62,14 @@ func (r *replacing) did(what string) error {
 	return nil
 }
 
-func (r *replacing) PrepareEtcdRemoval(_ context.Context, in activities.RemoveEtcdMemberInput) (out activities.EtcdRemoval, err error) {
+func (r *replacing) PrepareEtcdRemoval(_ context.Context, in etcdact.RemoveEtcdMemberInput) (out etcdact.EtcdRemoval, err error) {
 	if len(in.Nodes) < 3 {
 		return out, fault.New(fault.Unsafe, "remove", "etcd has no quorum; run: ichor restore %s", in.Ref.Name)
 	}
-	return activities.EtcdRemoval{ReadOnly: slices.Contains(r.etcd, r.alarm)}, nil
+	return etcdact.EtcdRemoval{ReadOnly: slices.Contains(r.etcd, r.alarm)}, nil
 }
 
-func (r *replacing) RemoveEtcdMember(_ context.Context, in activities.RemoveEtcdMemberInput) error {
+func (r *replacing) RemoveEtcdMember(_ context.Context, in etcdact.RemoveEtcdMemberInput) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.refuses {
@@ -75,7 +79,7 @@ func (r *replacing) RemoveEtcdMember(_ context.Context, in activities.RemoveEtcd
 	return r.did("remove " + in.Name)
 }
 
-func (r *replacing) ReplaceMember(_ context.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
+func (r *replacing) ReplaceMember(_ context.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i := slices.IndexFunc(r.nodes, func(n *fakeNode) bool { return n.Machine == in.Machine || n.Name == in.Machine })
@@ -88,17 +92,17 @@ func (r *replacing) ReplaceMember(_ context.Context, in activities.ReplaceInput)
 		id = "cp" + id
 	}
 	if by := r.replacements[id]; by != "" {
-		return activities.ReplaceResult{By: by}, nil
+		return temporalact.ReplaceResult{By: by}, nil
 	}
 	switch {
 	case i < 0 && !in.Lost:
-		return activities.ReplaceResult{}, fault.New(fault.NotFound, "replace", "no member %s", in.Machine)
+		return temporalact.ReplaceResult{}, fault.New(fault.NotFound, "replace", "no member %s", in.Machine)
 	case !in.Out:
-		return activities.ReplaceResult{}, fault.New(fault.Unsafe, "replace", "etcd")
+		return temporalact.ReplaceResult{}, fault.New(fault.Unsafe, "replace", "etcd")
 	}
 	if i >= 0 {
 		if slices.Contains(r.etcd, r.nodes[i].Name) {
-			return activities.ReplaceResult{}, fault.New(fault.Internal, "replace", "%s is in etcd still", in.Machine)
+			return temporalact.ReplaceResult{}, fault.New(fault.Internal, "replace", "%s is in etcd still", in.Machine)
 		}
 		r.nodes = slices.Delete(r.nodes, i, i+1)
 	}
@@ -110,10 +114,10 @@ func (r *replacing) ReplaceMember(_ context.Context, in activities.ReplaceInput)
 	}
 	r.replacements[id] = by
 	r.etcd, r.objects = append(r.etcd, name), append(r.objects, name)
-	return activities.ReplaceResult{By: by}, r.did("replace " + id)
+	return temporalact.ReplaceResult{By: by}, r.did("replace " + id)
 }
 
-func (r *replacing) SyncEndpoint(_ context.Context, in activities.SyncEndpointInput) (cloud.MembersStatus, error) {
+func (r *replacing) SyncEndpoint(_ context.Context, in cloudact.SyncEndpointInput) (cloud.MembersStatus, error) {
 	r.forwards = nil
 	for _, m := range in.Members {
 		r.forwards = append(r.forwards, m.MachineID)
@@ -130,36 +134,36 @@ func (r *replacing) WaitMachineAPI(_ context.Context, in activities.WaitMachineA
 	return cluster.NodeProbe{}, r.did("answers " + in.Node.Name)
 }
 
-func (r *replacing) WaitEtcdGate(_ context.Context, in activities.EtcdGateInput) (activities.EtcdGateResult, error) {
+func (r *replacing) WaitEtcdGate(_ context.Context, in etcdact.EtcdGateInput) (etcdact.EtcdGateResult, error) {
 	for _, t := range in.Nodes {
 		if !slices.Contains(r.etcd, t.Node.Name) {
-			return activities.EtcdGateResult{}, fault.New(fault.NotYet, "gate", "%s is no member", t.Node.Name)
+			return etcdact.EtcdGateResult{}, fault.New(fault.NotYet, "gate", "%s is no member", t.Node.Name)
 		}
 	}
 	if len(in.Nodes) != len(r.etcd) {
-		return activities.EtcdGateResult{}, fault.New(fault.NotYet, "gate", "members %v", r.etcd)
+		return etcdact.EtcdGateResult{}, fault.New(fault.NotYet, "gate", "members %v", r.etcd)
 	}
-	return activities.EtcdGateResult{Voters: r.etcd, Leader: r.etcd[0]}, r.did("votes all")
+	return etcdact.EtcdGateResult{Voters: r.etcd, Leader: r.etcd[0]}, r.did("votes all")
 }
 
-func (r *replacing) DeleteNode(_ context.Context, in activities.DeleteNodeInput) error {
+func (r *replacing) DeleteNode(_ context.Context, in kubeact.DeleteNodeInput) error {
 	r.objects = slices.DeleteFunc(r.objects, func(n string) bool { return n == in.Name })
 	return r.did("object " + in.Name)
 }
 
-func (r *replacing) CordonNode(_ context.Context, in activities.CordonNodeInput) (activities.CordonNodeResult, error) {
-	return activities.CordonNodeResult{UID: "uid"}, r.did("cordon " + in.Name)
+func (r *replacing) CordonNode(_ context.Context, in kubeact.CordonNodeInput) (kubeact.CordonNodeResult, error) {
+	return kubeact.CordonNodeResult{UID: "uid"}, r.did("cordon " + in.Name)
 }
 
-func (r *replacing) DrainNode(_ context.Context, in activities.DrainNodeInput) (activities.DrainResult, error) {
-	return activities.DrainResult{}, r.did("drain " + in.Name)
+func (r *replacing) DrainNode(_ context.Context, in kubeact.DrainNodeInput) (kubeact.DrainResult, error) {
+	return kubeact.DrainResult{}, r.did("drain " + in.Name)
 }
 
 func (r *replacing) uncordon(_ context.Context, in drift.RestoreNodesInput) (drift.RestoreNodesResult, error) {
 	return drift.RestoreNodesResult{}, r.did("uncordon " + strings.Join(in.Uncordon, " "))
 }
 
-func (r *replacing) ListOwned(context.Context, activities.ListOwnedInput) (activities.ListOwnedResult, error) {
+func (r *replacing) ListOwned(context.Context, cloudact.ListOwnedInput) (activities.ListOwnedResult, error) {
 	return activities.ListOwnedResult{}, nil
 }
 
@@ -199,7 +203,7 @@ func TestReplacementOfAWorkerAwaitsItsNewMachine(t *testing.T) {
 		env, s := repairEnv(t, f, repair.ReplaceNode), &slots{fakeFleet: f}
 		for name, fn := range map[string]any{
 			"GetRecord": s.GetRecord, "OpenAccount": s.OpenAccount, "ReplaceMember": f.ReplaceMember,
-			"WaitReplaced": func(_ context.Context, in activities.ReplaceInput) error {
+			"WaitReplaced": func(_ context.Context, in temporalact.ReplaceInput) error {
 				return fault.New(fault.NotFound, "wait", "[%s] is deleted", in.By)
 			},
 		} {
@@ -359,21 +363,21 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 	in.Group, in.Role = cluster.ControlPlaneGroup, cluster.RoleControlPlane
 	var old, kept api.GroupMember
 	var by string
-	ask := func(env *testsuite.TestWorkflowEnvironment, id, machine string, out bool, check func(activities.ReplaceResult, error)) {
-		update(env, t, api.UpdateReplace, id, activities.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: machine, Out: out}, check)
+	ask := func(env *testsuite.TestWorkflowEnvironment, id, machine string, out bool, check func(temporalact.ReplaceResult, error)) {
+		update(env, t, api.UpdateReplace, id, temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: machine, Out: out}, check)
 	}
 	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 		env := newEnv(t, w, cluster.GroupID("demo", in.Group))
 		for when, f := range map[time.Duration]act{
 			1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				old = status(t, env).Members[1]
-				ask(env, "not-out", old.ID, false, func(_ activities.ReplaceResult, err error) {
+				ask(env, "not-out", old.ID, false, func(_ temporalact.ReplaceResult, err error) {
 					if runbook.KindOf(err) != fault.Unsafe {
 						t.Errorf("replaced while it is in etcd: %v", err)
 					}
 				})
 				quota = true
-				ask(env, "a", old.ID, true, func(r activities.ReplaceResult, _ error) { by = r.By })
+				ask(env, "a", old.ID, true, func(r temporalact.ReplaceResult, _ error) { by = r.By })
 			},
 			2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				s := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2, api.MemberFailed: 1})
@@ -381,7 +385,7 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 					t.Errorf("target %d, failure %+v", s.Target, s.Failure)
 				}
 				quota = false
-				ask(env, "b", old.Name, true, func(r activities.ReplaceResult, err error) {
+				ask(env, "b", old.Name, true, func(r temporalact.ReplaceResult, err error) {
 					if err != nil || r.By != by || by == "" {
 						t.Errorf("asked again: %+v, %v, want %s", r, err, by)
 					}
@@ -392,12 +396,12 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 				if s.Target != 3 || slices.ContainsFunc(s.Members, func(m api.GroupMember) bool { return m.ID == old.ID }) {
 					t.Errorf("%+v", s)
 				}
-				ask(env, "c", old.ID, true, func(r activities.ReplaceResult, err error) {
+				ask(env, "c", old.ID, true, func(r temporalact.ReplaceResult, err error) {
 					if err != nil || r.By != by {
 						t.Errorf("long done: %+v, %v", r, err)
 					}
 				})
-				ask(env, "d", "xxxxx", true, func(_ activities.ReplaceResult, err error) {
+				ask(env, "d", "xxxxx", true, func(_ temporalact.ReplaceResult, err error) {
 					if runbook.KindOf(err) != fault.NotFound {
 						t.Errorf("unknown: %v", err)
 					}
@@ -406,8 +410,8 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 			// A restored cluster keeps the old machine until it is ready.
 			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				kept = status(t, env).Members[0]
-				update(env, t, api.UpdateReplace, "keep", activities.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: kept.ID, Out: true, Keep: true},
-					func(r activities.ReplaceResult, err error) {
+				update(env, t, api.UpdateReplace, "keep", temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: kept.ID, Out: true, Keep: true},
+					func(r temporalact.ReplaceResult, err error) {
 						if by = r.By; err != nil || by == "" {
 							t.Errorf("keep: %+v, %v", r, err)
 						}
@@ -423,7 +427,7 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 				if s.Target != 3 || i < 0 || !s.Members[i].Kept || s.Members[i].Counted() || !strings.Contains(s.Members[i].Note, "kept until") {
 					t.Errorf("the old machine is not kept: %+v", s)
 				}
-				ask(env, "let go", kept.ID, true, func(r activities.ReplaceResult, err error) {
+				ask(env, "let go", kept.ID, true, func(r temporalact.ReplaceResult, err error) {
 					if err != nil || r.By != by {
 						t.Errorf("let go: %+v, %v, want %s", r, err, by)
 					}

@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 )
 
-func (r *restoring) DeleteLostNodes(context.Context, activities.DeleteLostNodesInput) (activities.DeleteLostNodesResult, error) {
-	return activities.DeleteLostNodesResult{}, r.did("forget lost nodes")
+func (r *restoring) DeleteLostNodes(context.Context, etcdact.DeleteLostNodesInput) (etcdact.DeleteLostNodesResult, error) {
+	return etcdact.DeleteLostNodesResult{}, r.did("forget lost nodes")
 }
 
 // The snapshot may have nodes that were removed since, and the kube-proxy of an older Kubernetes.

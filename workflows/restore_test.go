@@ -12,7 +12,12 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -30,19 +35,19 @@ type restoring struct {
 }
 
 // ObserveNodes says that the worker has no Node object, since it joined after the snapshot.
-func (r *restoring) ObserveNodes(ctx context.Context, in activities.ObserveNodesInput) (activities.ObserveNodesResult, error) {
+func (r *restoring) ObserveNodes(ctx context.Context, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
 	out, err := r.replacing.ObserveNodes(ctx, in)
 	out.Missing = []string{"demo-worker-00"}
 	return out, err
 }
 
-func (r *restoring) ListMachines(context.Context, activities.ListMachinesInput) ([]cloud.Machine, error) {
+func (r *restoring) ListMachines(context.Context, cloudact.ListMachinesInput) ([]cloud.Machine, error) {
 	return []cloud.Machine{{
 		Name: "demo-worker-00", Role: cluster.RoleWorker, Ref: cloud.MachineRef{ID: "worker00", Owner: cloud.Owner{Group: "worker"}},
 	}}, nil
 }
 
-func (r *restoring) ProveEtcdLost(_ context.Context, in activities.EtcdLossInput) error {
+func (r *restoring) ProveEtcdLost(_ context.Context, in etcdact.EtcdLossInput) error {
 	if len(in.Nodes) != 3 {
 		return fault.New(fault.Internal, "prove", "asked of %d control planes", len(in.Nodes))
 	}
@@ -53,19 +58,19 @@ func (r *restoring) ProveEtcdLost(_ context.Context, in activities.EtcdLossInput
 }
 
 // ReplaceMember keeps the old machine while the request says so.
-func (r *restoring) ReplaceMember(ctx context.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
+func (r *restoring) ReplaceMember(ctx context.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	if in.Keep {
 		r.kept[in.Machine] = true
 	} else {
 		if !slices.Contains(r.log, "votes all") {
-			return activities.ReplaceResult{}, fault.New(fault.Internal, "replace", "%s is deleted before the new ones vote", in.Machine)
+			return temporalact.ReplaceResult{}, fault.New(fault.Internal, "replace", "%s is deleted before the new ones vote", in.Machine)
 		}
 		delete(r.kept, in.Machine)
 	}
 	return r.replacing.ReplaceMember(ctx, in)
 }
 
-func (r *restoring) StopControlPlanes(_ context.Context, in activities.StopControlPlanesInput) error {
+func (r *restoring) StopControlPlanes(_ context.Context, in talosact.StopControlPlanesInput) error {
 	if len(r.kept) != 3 || len(in.Nodes) != 3 || len(r.seeds) > 0 && r.breaks != "" {
 		return fault.New(fault.Internal, "stop", "of %d control planes, %d are kept", len(in.Nodes), len(r.kept))
 	}
@@ -119,7 +124,7 @@ func (r *restoring) RestoreEtcd(_ context.Context, in backup.RestoreEtcdInput) e
 	return r.did("restore " + in.Target.Node.Name)
 }
 
-func (r *restoring) WaitKubernetesAPI(context.Context, activities.WaitAPIInput) error {
+func (r *restoring) WaitKubernetesAPI(context.Context, kubeact.WaitAPIInput) error {
 	return r.did("kubernetes answers")
 }
 

@@ -17,6 +17,9 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -37,26 +40,26 @@ type slots struct {
 	falls, older bool
 }
 
-func (s *slots) WaitEtcdGate(ctx context.Context, in activities.EtcdGateInput) (activities.EtcdGateResult, error) {
+func (s *slots) WaitEtcdGate(ctx context.Context, in etcdact.EtcdGateInput) (etcdact.EtcdGateResult, error) {
 	if s.older && in.Back && in.Other == "" {
-		return activities.EtcdGateResult{}, fault.New(fault.Unsafe, "roll back", "%s would lose its etcd", in.Leaving)
+		return etcdact.EtcdGateResult{}, fault.New(fault.Unsafe, "roll back", "%s would lose its etcd", in.Leaving)
 	}
 	return s.fakeFleet.WaitEtcdGate(ctx, in)
 }
 
-func (s *slots) CheckRollback(_ context.Context, in activities.CheckRollbackInput) (activities.CheckRollbackResult, error) {
-	return activities.CheckRollbackResult{Other: in.Other}, nil
+func (s *slots) CheckRollback(_ context.Context, in talosact.CheckRollbackInput) (talosact.CheckRollbackResult, error) {
+	return talosact.CheckRollbackResult{Other: in.Other}, nil
 }
 
 func (s *slots) GetRecord(context.Context, activities.GetRecordInput) (cluster.Record, error) {
 	return s.record, nil
 }
 
-func (s *slots) OpenAccount(context.Context, activities.OpenAccountInput) (activities.ResolveCloudResult, error) {
-	return activities.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
+func (s *slots) OpenAccount(context.Context, cloudact.OpenAccountInput) (cloudact.ResolveCloudResult, error) {
+	return cloudact.ResolveCloudResult{Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming()}, nil
 }
 
-func (s *slots) RollbackNode(_ context.Context, in activities.RebootInput) error {
+func (s *slots) RollbackNode(_ context.Context, in talosact.RebootInput) error {
 	if s.other.Talos == "" {
 		return fault.New(fault.Unsafe, "roll back", "the other slot is empty")
 	}
@@ -71,7 +74,7 @@ func (s *slots) RollbackNode(_ context.Context, in activities.RebootInput) error
 	})
 }
 
-func (s *slots) WaitBooted(_ context.Context, in activities.WaitBootedInput) (upgradeplan.UpgradeNode, error) {
+func (s *slots) WaitBooted(_ context.Context, in talosact.WaitBootedInput) (upgradeplan.UpgradeNode, error) {
 	var out upgradeplan.UpgradeNode
 	err := s.act("boot", in.Target, func(n *fakeNode) { out = n.UpgradeNode })
 	if out.BootID == in.BootID {

@@ -13,7 +13,10 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	rotateact "github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -123,11 +126,11 @@ func (r *rotating) FinishRotation(_ context.Context, in rotateact.RotationInput)
 	return r.record, r.did("finish")
 }
 
-func (r *rotating) ApplyMachineConfig(_ context.Context, in activities.ApplyConfigInput) (activities.ApplyConfigResult, error) {
+func (r *rotating) ApplyMachineConfig(_ context.Context, in talosact.ApplyConfigInput) (talosact.ApplyConfigResult, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.phases[in.Target.Node.Name] = r.recorded(in.Target.Role)
-	return activities.ApplyConfigResult{Changed: true}, r.did("apply " + in.Target.Node.Name)
+	return talosact.ApplyConfigResult{Changed: true}, r.did("apply " + in.Target.Node.Name)
 }
 
 func (r *rotating) ProveRotation(_ context.Context, in rotateact.ProveRotationInput) error {
@@ -148,7 +151,7 @@ func (r *rotating) EvictOldPods(_ context.Context, in rotateact.EvictOldPodsInpu
 	return r.did("evict " + in.Workloads[0].Name)
 }
 
-func (r *rotating) WaitRollout(_ context.Context, in activities.WaitRolloutInput) error {
+func (r *rotating) WaitRollout(_ context.Context, in manifestact.WaitRolloutInput) error {
 	return r.did("rollout " + in.Workloads[0].Name)
 }
 
@@ -176,7 +179,7 @@ func (r *rotating) CheckBackup(_ context.Context, in backup.CheckBackupInput) (b
 	return backup.CheckBackupResult{Backup: cluster.StoredBackup{Proof: &cluster.BackupProof{}}}, r.did("check " + in.Key)
 }
 
-func (r *rotating) ReadGroup(ctx context.Context, in activities.ReadGroupInput) (activities.GroupState, error) {
+func (r *rotating) ReadGroup(ctx context.Context, in temporalact.ReadGroupInput) (activities.GroupState, error) {
 	out, err := r.fakeFleet.ReadGroup(ctx, in)
 	r.mu.Lock()
 	defer r.mu.Unlock()

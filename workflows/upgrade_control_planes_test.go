@@ -16,6 +16,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -114,7 +117,7 @@ func (p *planesFleet) do(what string, work func() error) error {
 	return nil
 }
 
-func (p *planesFleet) JoinControlPlane(_ context.Context, in activities.JoinInput) (out activities.ReplaceResult, err error) {
+func (p *planesFleet) JoinControlPlane(_ context.Context, in temporalact.JoinInput) (out temporalact.ReplaceResult, err error) {
 	err = p.do("join "+in.Key, func() error {
 		if p.soldOut {
 			p.refused, out.By = "zz", "demo-cp-zz"
@@ -138,7 +141,7 @@ func (p *planesFleet) JoinControlPlane(_ context.Context, in activities.JoinInpu
 	return out, err
 }
 
-func (p *planesFleet) RemoveEtcdMember(_ context.Context, in activities.RemoveEtcdMemberInput) error {
+func (p *planesFleet) RemoveEtcdMember(_ context.Context, in etcdact.RemoveEtcdMemberInput) error {
 	return p.do("remove "+in.Name, func() error {
 		i := slices.IndexFunc(p.etcd, func(id string) bool { return nameOf(id) == in.Name })
 		if i < 0 {
@@ -157,7 +160,7 @@ func (p *planesFleet) RemoveEtcdMember(_ context.Context, in activities.RemoveEt
 	})
 }
 
-func (p *planesFleet) LeaveControlPlane(_ context.Context, in activities.LeaveInput) (out activities.ReplaceResult, err error) {
+func (p *planesFleet) LeaveControlPlane(_ context.Context, in temporalact.LeaveInput) (out temporalact.ReplaceResult, err error) {
 	return out, p.do("leave "+in.Machine, func() error {
 		if p.refuse != nil {
 			if err := p.refuse("leave", in.Machine, 1); err != nil {
@@ -175,7 +178,7 @@ func (p *planesFleet) LeaveControlPlane(_ context.Context, in activities.LeaveIn
 	})
 }
 
-func (p *planesFleet) SyncEndpoint(_ context.Context, in activities.SyncEndpointInput) (out cloud.MembersStatus, err error) {
+func (p *planesFleet) SyncEndpoint(_ context.Context, in cloudact.SyncEndpointInput) (out cloud.MembersStatus, err error) {
 	return out, p.do(fmt.Sprint("sync ", len(in.Members)), func() error {
 		p.forwards = nil
 		for _, m := range in.Members {
@@ -201,7 +204,7 @@ func (p *planesFleet) WaitMachineAPI(_ context.Context, in activities.WaitMachin
 }
 
 // WaitEtcdGate demands that the control planes and the members of etcd are the same, apart from the leaving one.
-func (p *planesFleet) WaitEtcdGate(_ context.Context, in activities.EtcdGateInput) (out activities.EtcdGateResult, err error) {
+func (p *planesFleet) WaitEtcdGate(_ context.Context, in etcdact.EtcdGateInput) (out etcdact.EtcdGateResult, err error) {
 	return out, p.do(fmt.Sprint("gate ", len(in.Nodes), in.Leaving), func() error {
 		var nodes []string
 		for _, t := range in.Nodes {

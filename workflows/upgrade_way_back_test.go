@@ -10,7 +10,8 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -29,13 +30,13 @@ func brokenFleet(back upgradeplan.WayBack, bad ...int) (*fakeFleet, api.UpgradeI
 	}
 	isBad := func(n *fakeNode) bool { return n.ConfigSHA256 == "bad" }
 	f.problems = []plan.Refusal{{Field: "gate shop", Reason: "does not hold now", Kind: plan.RefusedUnhealthy}}
-	f.gates = func(in activities.GatesInput) error {
+	f.gates = func(in kubeact.GatesInput) error {
 		if len(in.Gates) > 0 && slices.ContainsFunc(f.nodes, isBad) {
 			return fault.New(fault.NotYet, "wait for health gates", "gate shop")
 		}
 		return nil
 	}
-	f.quorum = func(in activities.EtcdGateInput) error {
+	f.quorum = func(in etcdact.EtcdGateInput) error {
 		spared := slices.ContainsFunc(f.nodes, func(n *fakeNode) bool { return n.Name == in.Leaving && isBad(n) && in.Broken })
 		if !spared && slices.ContainsFunc(f.nodes[:3], func(n *fakeNode) bool { return n.Name != in.Leaving && isBad(n) }) {
 			return fault.New(fault.NotYet, "wait for etcd", "a member is down")
@@ -83,7 +84,7 @@ func TestRevertEndsWithItsGates(t *testing.T) {
 			}
 			f.wanted = func(s *cluster.Spec) { s.Manifests = []cluster.Manifest{{Name: "shop"}} }
 			f.synced = wire.SyncBootstrapResult{Changed: []string{"kube-proxy"}, Workloads: []cluster.WorkloadRef{{Name: "kube-proxy"}}}
-			f.gates = func(in activities.GatesInput) error {
+			f.gates = func(in kubeact.GatesInput) error {
 				if len(in.Gates) > 0 && f.index("manifest shop") < 0 {
 					return fault.New(fault.NotYet, "wait for health gates", "gate shop")
 				}
@@ -203,7 +204,7 @@ func TestCancelEndsInTime(t *testing.T) {
 			f := newFleet(1, 2, v13, v13)
 			f.nodes[1].ConfigSHA256 = "former"
 			never := fault.New(tc.kind, "wait", "it does not work")
-			f.gates = func(activities.GatesInput) error { return never }
+			f.gates = func(kubeact.GatesInput) error { return never }
 			f.refuse = func(action, _ string, _ int) error {
 				if action == tc.action {
 					return never

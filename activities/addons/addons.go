@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -24,7 +25,7 @@ type Addons struct {
 // ReadRelease reads the documents of an addon of a cluster that is to have a spec.
 func ReadRelease(ctx context.Context, store activities.Store, rec cluster.Record, spec cluster.Spec, a cluster.Addon) (cluster.Release, error) {
 	out := cluster.Release{Name: a.Name, Namespace: a.Namespace, NamespaceLabels: a.NamespaceLabels, SkipCRDs: a.SkipCRDs, Digest: a.Rendered.From}
-	others, err := activities.ReadManifests(ctx, store, rec.Ref, spec.Manifests)
+	others, err := manifestact.ReadManifests(ctx, store, rec.Ref, spec.Manifests)
 	read := func(s cluster.Source) []byte {
 		if s.Ref == "" || err != nil {
 			return nil
@@ -35,7 +36,7 @@ func ReadRelease(ctx context.Context, store activities.Store, rec cluster.Record
 		}
 		return body.Reveal()
 	}
-	out.Archive, out.Manifest, out.Others = read(a.Rendered.Archive), read(a.Rendered.Manifest), append(others, activities.SecretObjects(spec.Secrets)...)
+	out.Archive, out.Manifest, out.Others = read(a.Rendered.Archive), read(a.Rendered.Manifest), append(others, manifestact.SecretObjects(spec.Secrets)...)
 	for _, v := range a.Values {
 		out.Values = append(out.Values, read(v))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -125,8 +126,8 @@ type installation struct {
 func (i *installation) prepare(ctx context.Context) {
 	defer attempt.Heartbeat(ctx, "applying namespaces and definitions")()
 	if i.in.Begin && !i.in.NoHooks {
-		_, _ = activities.SetSecrets(ctx, i.Secrets, i.api, i.rec.Spec, i.rec.Spec.Secrets)
-		_, _ = activities.ApplyManifests(ctx, i.Store, i.api, i.rec, i.rec.Spec.Manifests)
+		_, _ = manifestact.SetSecrets(ctx, i.Secrets, i.api, i.rec.Spec, i.rec.Spec.Secrets)
+		_, _ = manifestact.ApplyManifests(ctx, i.Store, i.api, i.rec, i.rec.Spec.Manifests)
 	}
 	for _, a := range i.left {
 		if i.in.NoHooks || len(a.Rendered.APIs) > 0 && len(i.left) > 1 {
@@ -145,7 +146,7 @@ func (i *installation) keepNeeded(ctx context.Context) {
 	}
 	pending, refused := activities.ChangedManifests(activities.AppliedManifests(i.rec), i.rec.Spec.Manifests), map[string]bool{}
 	for _, m := range pending {
-		body, _ := activities.ReadManifest(ctx, i.Store, i.rec.Ref, m) // what fails here fails again where the manifests are applied
+		body, _ := manifestact.ReadManifest(ctx, i.Store, i.rec.Ref, m) // what fails here fails again where the manifests are applied
 		changes, _ := i.api.DiffManifests(ctx, m.Name, body.Reveal())
 		for _, c := range changes {
 			if c.Problem != nil {
@@ -161,7 +162,7 @@ func (i *installation) keepNeeded(ctx context.Context) {
 	}
 	i.in.Begin = false // the manifests wait for its hooks
 	for _, m := range cluster.InApplyOrder(pending) {
-		_, _ = activities.ApplyManifests(ctx, i.Store, i.api, i.rec, []cluster.Manifest{m})
+		_, _ = manifestact.ApplyManifests(ctx, i.Store, i.api, i.rec, []cluster.Manifest{m})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -118,7 +119,7 @@ func (ad *Addons) uninstall(
 		}
 	}
 	if f.Ref != "" { // what no release has taken over: hooks, or all objects
-		pruned, err := activities.PruneObjects(ctx, ad.Store, api, rec, []cluster.Manifest{f.Manifest})
+		pruned, err := manifestact.PruneObjects(ctx, ad.Store, api, rec, []cluster.Manifest{f.Manifest})
 		if f.StaysIn(rec.Spec) || len(changes) > 0 {
 			pruned = slices.DeleteFunc(pruned, func(c cluster.ObjectChange) bool { return c.Why != "" && c.Change != cluster.ChangeTerminating })
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -91,7 +92,7 @@ func (g *snapshotSources) ask(ctx context.Context) {
 		return
 	}
 	g.asked = true
-	healths, errs := activities.AskEtcd(ctx, g.machines, g.bundle, g.planes)
+	healths, errs := etcdact.AskEtcd(ctx, g.machines, g.bundle, g.planes)
 	rank, applied := map[string]int{}, map[string]uint64{}
 	for i, t := range g.planes {
 		h := healths[i]
@@ -100,7 +101,7 @@ func (g *snapshotSources) ask(ctx context.Context) {
 			g.why = append(g.why, t.Node.Name+": "+errs[i].Error())
 			continue
 		case !h.Running:
-			g.why = append(g.why, t.Node.Name+": "+activities.EtcdDown)
+			g.why = append(g.why, t.Node.Name+": "+etcdact.EtcdDown)
 			continue
 		case h.Leader == 0:
 			g.alone, applied[t.Node.Name] = append(g.alone, t), h.Applied

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -129,7 +130,7 @@ func (rs *Restores) RestoreObjects(ctx context.Context, in RestoreObjectsInput) 
 // the newest backup again. Since stays, because the objects may have gone back. Nobody returns to a closed replica.
 func (b *Backups) endAbandonedRestore(ctx context.Context, rec cluster.Record, bundle secrets.Value) error {
 	seen := rec.Restoring
-	if seen.Key == "" || rec.Spec.HasReplica() || !activities.OldEtcdWorks(ctx, b.Machines, rec, bundle) {
+	if seen.Key == "" || rec.Spec.HasReplica() || !etcdact.OldEtcdWorks(ctx, b.Machines, rec, bundle) {
 		return nil
 	}
 	_, err := activities.SwapRecord(ctx, b.Store, time.Now, rec.Ref, func(rec *cluster.Record) (bool, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -103,7 +104,7 @@ func (rs *Restores) CloseReplica(ctx context.Context, in GenerationInput) (has c
 	if err != nil {
 		return has, err
 	}
-	_, unanswered := activities.AskEtcd(ctx, rs.Machines, bundle, activities.ControlPlanes(rec.ControlPlanes))
+	_, unanswered := etcdact.AskEtcd(ctx, rs.Machines, bundle, activities.ControlPlanes(rec.ControlPlanes))
 	for moved := time.Now(); ; time.Sleep(time.Second) {
 		before := has.Position
 		if has, err = r.Inspect(ctx, in.From); has.Position != before {

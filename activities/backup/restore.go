@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -24,7 +25,7 @@ type Restores struct {
 	// Databases are needed for kine only.
 	Databases *activities.DatabaseClients
 	// Etcd tells whether other control planes run etcd.
-	Etcd   *activities.Etcd
+	Etcd   *etcdact.Etcd
 	Timing wire.Timing
 	// Now returns the time for records.
 	Now func() time.Time
@@ -126,18 +127,18 @@ func (r *restore) reading() time.Duration {
 func (r *restore) check(ctx context.Context) (bool, string, error) {
 	const op = "restore etcd"
 	rs, node := r.restores, r.in.Target.Node
-	own, err := activities.MemberHealth(ctx, rs.Machines, r.bundle, r.in.Target)
+	own, err := etcdact.MemberHealth(ctx, rs.Machines, r.bundle, r.in.Target)
 	switch {
 	case err != nil:
 		return false, "asking " + node.Name, err
 	case own.Running:
 		return true, "etcd runs", nil
-	case r.accepted && own.Service != activities.EtcdFailed:
+	case r.accepted && own.Service != etcdact.EtcdFailed:
 		return false, "the node has the snapshot; its etcd is " + own.Service, nil
-	case !r.sent.IsZero() && own.Service != activities.EtcdFailed && time.Since(r.sent) < r.reading():
+	case !r.sent.IsZero() && own.Service != etcdact.EtcdFailed && time.Since(r.sent) < r.reading():
 		return false, "checking whether the node already has the snapshot", nil
 	}
-	if err := activities.ProveNoEtcd(ctx, rs.Etcd, op, r.rec, r.bundle, r.in.Peers); err != nil {
+	if err := etcdact.ProveNoEtcd(ctx, rs.Etcd, op, r.rec, r.bundle, r.in.Peers); err != nil {
 		return false, "", err
 	}
 	if err := r.raise(ctx); err != nil {
@@ -154,7 +155,7 @@ func (r *restore) deliver(ctx context.Context, service string) (bool, string, er
 	case err == nil, fault.Is(err, fault.Ambiguous), r.rec.Spec.HasDatabase() && fault.Is(err, fault.Unavailable):
 		r.sent, r.accepted = time.Now(), err == nil
 		return false, "sent the snapshot", nil
-	case fault.Is(err, fault.Unsafe) && service != activities.EtcdFailed:
+	case fault.Is(err, fault.Unsafe) && service != etcdact.EtcdFailed:
 		r.accepted = true // sent by an earlier attempt, since the record names this node
 		return false, "the node has the snapshot already", nil
 	case fault.Is(err, fault.Unsafe):

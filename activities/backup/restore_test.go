@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -55,7 +55,7 @@ func TestRestoreEtcd(t *testing.T) {
 		}},
 		{name: "a worker was lost before it sent it", sent: 1, set: func(s *fixture.Cluster, _ *RestoreEtcdInput) { s.Rec.BootstrapMachine = "n1" }},
 		{name: "the node has given up half-way", sent: 1, set: func(s *fixture.Cluster, _ *RestoreEtcdInput) {
-			s.Nodes["192.0.2.50"].Etcd.Service = activities.EtcdFailed
+			s.Nodes["192.0.2.50"].Etcd.Service = etcdact.EtcdFailed
 			s.Hook = func(method, _ string, after bool) error {
 				if strings.HasPrefix(method, "recover") && !after {
 					return fault.New(fault.Unsafe, "recover", "the node has etcd data already")

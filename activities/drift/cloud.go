@@ -7,6 +7,9 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -84,7 +87,7 @@ func (d *Drift) CompareCloud(ctx context.Context, in CompareCloudInput) (Compare
 	for i, m := range machines {
 		listed[i] = shown(m, rec.Spec.Cloud)
 	}
-	former := activities.FormerMachines(rec, rec.Spec, machines) // groups do not know the zones of their machines
+	former := versionact.FormerMachines(rec, rec.Spec, machines) // groups do not know the zones of their machines
 	for i, m := range in.Members {
 		in.Members[i].Former = m.Former || slices.Contains(former, m.ID)
 	}
@@ -111,7 +114,7 @@ func (d *Drift) addFaults(ctx context.Context, rec cluster.Record, members []dri
 			names = append(names, m.Name)
 		}
 	}
-	found, err := activities.MachineFaults(ctx, d.Clouds, rec.Spec.Cloud, rec.Ref, names)
+	found, err := cloudact.MachineFaults(ctx, d.Clouds, rec.Spec.Cloud, rec.Ref, names)
 	for _, name := range plan.SortedKeys(found) {
 		for _, f := range found[name] {
 			out.Differences = append(out.Differences, poolplan.FaultDrift(f))
@@ -135,7 +138,7 @@ func shown(m cloud.Machine, c cluster.Cloud) driftplan.CloudMachine {
 // leftEtcd returns the control planes of a record that the members of etcd do not list.
 func (d *Drift) leftEtcd(ctx context.Context, rec cluster.Record, bundle secrets.Value) (absent []string) {
 	nodes := activities.ControlPlanes(rec.ControlPlanes)
-	if etcd, err := activities.ReadEtcd(ctx, d.Machines, bundle, nodes); err == nil && len(etcd.Voters) > 0 {
+	if etcd, err := etcdact.ReadEtcd(ctx, d.Machines, bundle, nodes); err == nil && len(etcd.Voters) > 0 {
 		_, absent = etcd.Compare(activities.NodeNames(nodes))
 	}
 	return absent
@@ -153,7 +156,7 @@ type networkComparison struct {
 func (n *networkComparison) owner() cloud.Owner { return cloud.Owner{Cluster: n.rec.Ref} }
 
 func (n *networkComparison) run(ctx context.Context, planes []cloud.Member) error {
-	spec := activities.InfrastructureSpec(n.rec.Ref, n.rec.Spec)
+	spec := cloudact.InfrastructureSpec(n.rec.Ref, n.rec.Spec)
 	// Former administrators keep their access until an upgrade has ended.
 	spec.AllowedCIDRs = plan.SortedSet(slices.Concat(spec.AllowedCIDRs, n.rec.FormerAdmins))
 	steps, err := n.infra.PlanInfrastructure(spec)

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -98,7 +99,7 @@ func (c *objectComparison) unknown(what string, err error) {
 // are corrected only on request.
 func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 	name := "manifest " + m.Name
-	body, err := activities.ReadManifest(ctx, c.Store, c.rec.Ref, m)
+	body, err := manifestact.ReadManifest(ctx, c.Store, c.rec.Ref, m)
 	if err != nil {
 		c.unknown(name, err)
 		return
@@ -181,8 +182,8 @@ func (c *objectComparison) bootstrap(ctx context.Context, in CompareObjectsInput
 		return
 	}
 	const what = "the manifests that Talos renders"
-	manifest, node, _, err := activities.CurrentBootstrap(ctx, c.Store, c.Configs, c.Machines,
-		activities.SyncBootstrapInput{Ref: in.Ref, Nodes: in.ControlPlanes})
+	manifest, node, _, err := manifestact.CurrentBootstrap(ctx, c.Store, c.Configs, c.Machines,
+		manifestact.SyncBootstrapInput{Ref: in.Ref, Nodes: in.ControlPlanes})
 	if err != nil {
 		c.unknown(what, err)
 		return

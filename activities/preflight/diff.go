@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -39,7 +40,7 @@ func (p *Preflight) DiffUpgradeManifests(ctx context.Context, in DiffUpgradeMani
 	}
 	runs := &dryRuns{out: &out, in: in, rec: rec}
 	for _, m := range activities.ChangedManifests(in.Before, in.Stage.Spec.Manifests) {
-		body, err := activities.ReadManifest(ctx, p.Store, in.Ref, m)
+		body, err := manifestact.ReadManifest(ctx, p.Store, in.Ref, m)
 		if err != nil {
 			return out, err
 		}
@@ -167,7 +168,7 @@ func (p *Preflight) firstRendering(
 		if f, err = activities.ReadFacts(ctx, p.Machines, bundle, t); err != nil {
 			continue
 		}
-		if manifest, err = activities.RenderedManifests(ctx, p.Machines, bundle, t); err == nil {
+		if manifest, err = manifestact.RenderedManifests(ctx, p.Machines, bundle, t); err == nil {
 			return manifest, t, f, nil
 		}
 	}

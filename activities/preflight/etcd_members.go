@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -13,7 +13,7 @@ import (
 
 // silentMembers reports the control planes whose etcd does not answer. Only a node that answers shows its services, and only an etcd with a
 // leader lets a member be replaced.
-func (c *findings) silentMembers(v activities.EtcdState, nodes []wire.UpgradeTarget) {
+func (c *findings) silentMembers(v etcdact.EtcdState, nodes []wire.UpgradeTarget) {
 	for _, name := range plan.SortedKeys(v.Silent) {
 		text := v.Silent[name]
 		if i := slices.IndexFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.Name == name }); v.IsDown(name) {
@@ -27,7 +27,7 @@ func (c *findings) silentMembers(v activities.EtcdState, nodes []wire.UpgradeTar
 }
 
 // strangeMembers reports the members with these names, which no control plane has. Several may have the same, or none.
-func (c *findings) strangeMembers(v activities.EtcdState, nodes []wire.UpgradeTarget, names []string) {
+func (c *findings) strangeMembers(v etcdact.EtcdState, nodes []wire.UpgradeTarget, names []string) {
 	told := map[uint64]bool{}
 	for _, t := range nodes {
 		for _, m := range v.Seen[t.Node.Name].Members {
@@ -41,7 +41,7 @@ func (c *findings) strangeMembers(v activities.EtcdState, nodes []wire.UpgradeTa
 }
 
 // failingMembers reports alarms, and the errors of members. None can be replaced while no member has a leader.
-func (c *findings) failingMembers(v activities.EtcdState, nodes []wire.UpgradeTarget) {
+func (c *findings) failingMembers(v etcdact.EtcdState, nodes []wire.UpgradeTarget) {
 	if len(v.Alarms) > 0 {
 		c.unhealthy("etcd", "%s", v.AlarmText(c.in.Ref.Name, nodes))
 	}

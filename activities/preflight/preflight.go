@@ -8,6 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -209,7 +210,7 @@ func (c *findings) etcd(ctx context.Context) {
 	if len(nodes) == 0 {
 		return
 	}
-	v, err := activities.ReadEtcd(ctx, c.Machines, c.bundle, nodes)
+	v, err := etcdact.ReadEtcd(ctx, c.Machines, c.bundle, nodes)
 	if err != nil {
 		c.problem("etcd", "cannot be checked: %v; check that the worker's store has this cluster's secrets", err)
 		return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -87,9 +88,9 @@ func (a *Rotations) EvictOldPods(ctx context.Context, in EvictOldPodsInput) erro
 			}
 			left += n
 		}
-		if left > 0 && slices.Contains(in.Workloads, activities.KubeProxy) { // new agents of the CNI may need the rules that WaitRollout brings back so
+		if left > 0 && slices.Contains(in.Workloads, manifestact.KubeProxy) { // new agents of the CNI may need the rules that WaitRollout brings back so
 			if all, _, err := a.Kube.API(ctx, in.Ref); err == nil {
-				_ = activities.TouchAPIEndpoints(ctx, all) // WaitRollout follows, and reports a refusal
+				_ = manifestact.TouchAPIEndpoints(ctx, all) // WaitRollout follows, and reports a refusal
 			}
 		}
 		return left == 0, fmt.Sprintf("%d old pods are left", left), nil

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/internal/cluster"
 )
 
@@ -30,7 +31,7 @@ func (w *Watch) seeEtcd(ctx context.Context, in WatchNodesInput) []cluster.EtcdP
 		return in.Known.Etcd
 	}
 	nodes := activities.ControlPlanes(rec.ControlPlanes)
-	v, err := activities.ReadEtcd(ctx, w.Kube.Machines, bundle, nodes)
+	v, err := etcdact.ReadEtcd(ctx, w.Kube.Machines, bundle, nodes)
 	if err != nil || v.Leader == "" || v.Split != "" {
 		return in.Known.Etcd
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -34,7 +34,7 @@ func (w *Watch) seeFaults(ctx context.Context, in WatchNodesInput, down []string
 	if len(due) > 0 {
 		ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 		defer cancel()
-		found, _ := activities.MachineFaults(ctx, w.Clouds, in.Cloud, in.Cluster, due) // an error is no answer
+		found, _ := cloudact.MachineFaults(ctx, w.Clouds, in.Cloud, in.Cluster, due) // an error is no answer
 		for name, faults := range found {
 			known[name] = slices.DeleteFunc(faults, func(f cluster.MachineFault) bool { return f.Kind == cluster.FaultNoDisk })
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -169,7 +170,7 @@ func (w *Watch) checkNodes(
 // or has not reported its resources, is ignored. GPUs are left out, since their device plugin reports them
 // late.
 func (m Models) least(o *Observed, member string, n cluster.KubeNode) *Observed {
-	flavor := n.Labels[activities.FlavorLabel] // the group does not know that of an adopted or resized machine
+	flavor := n.Labels[cloudact.FlavorLabel] // the group does not know that of an adopted or resized machine
 	other := slices.Contains(m.Except, member) || m.Flavor != "" && flavor != "" && flavor != m.Flavor
 	if other || n.Capacity.MemoryBytes == 0 || n.Allocatable.MemoryBytes == 0 {
 		return o

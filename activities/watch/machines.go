@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/notify"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -26,7 +27,7 @@ type Watch struct {
 	Completion *activities.Completion
 	// States, Replacements and Runs are for FindUnreadyNodes.
 	States       activities.GroupStates
-	Replacements activities.GroupReplacements
+	Replacements temporalact.GroupReplacements
 	Runs         activities.Runs
 	// OnlyWaits reports whether the run with a cluster's lock has said that it leaves the nodes alone for now, whether it would replace a
 	// control plane, and the machine ids or names of nodes that it may have broken. It may be nil.

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -304,17 +305,17 @@ func TestAnotherAccountProvesNothing(t *testing.T) {
 	known := []wire.MemberFact{fact("a", "1", wasReady)}
 	asks := map[string]func(context.Context, *fixture.Group, string) error{
 		"ListOwned": func(ctx context.Context, s *fixture.Group, _ string) error {
-			_, err := s.Cloud().ListOwned(ctx, activities.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
+			_, err := s.Cloud().ListOwned(ctx, cloudact.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
 			return err
 		},
 		"DeleteMachine": func(ctx context.Context, s *fixture.Group, account string) error {
-			return s.Cloud().DeleteMachine(ctx, activities.DeleteMachineInput{Ref: gone, Account: account})
+			return s.Cloud().DeleteMachine(ctx, cloudact.DeleteMachineInput{Ref: gone, Account: account})
 		},
 		"DeleteMachines": func(ctx context.Context, s *fixture.Group, account string) error {
-			return s.Cloud().DeleteMachines(ctx, activities.DeleteMachinesInput{Machines: []cloud.MachineRef{gone}, Account: account})
+			return s.Cloud().DeleteMachines(ctx, cloudact.DeleteMachinesInput{Machines: []cloud.MachineRef{gone}, Account: account})
 		},
 		"WaitDeleted": func(ctx context.Context, s *fixture.Group, _ string) error {
-			_, err := s.Cloud().WaitDeleted(ctx, activities.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
+			_, err := s.Cloud().WaitDeleted(ctx, cloudact.ListOwnedInput{Owner: cloud.Owner{Cluster: fixture.Ref}})
 			return err
 		},
 		"InspectGroup": func(ctx context.Context, s *fixture.Group, account string) error {
@@ -381,7 +382,7 @@ func TestOnlyModelsAreObserved(t *testing.T) {
 		memory         int64
 	}{{"former", "own", 100}, {"adopted", "other", 200}, {"unlabelled", "", 400}, {"new", "own", 300}} {
 		seen := KubeNode(n.member, "1", true, n.memory)
-		seen.Labels = map[string]string{activities.FlavorLabel: n.flavor}
+		seen.Labels = map[string]string{cloudact.FlavorLabel: n.flavor}
 		got = models.least(got, n.member, seen)
 	}
 	if got.Capacity.MemoryBytes != 300 || got.Basis != "b" {

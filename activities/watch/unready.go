@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -128,7 +129,7 @@ func groupNameOf(id string) string { return id[strings.LastIndex(id, "/")+1:] }
 
 // replacement returns how far a replacement is; nil if that is not known.
 func (w *Watch) replacement(ctx context.Context, in FindUnreadyInput) *repairplan.RepairProgress {
-	p, err := w.Replacements.Progress(ctx, activities.ReplaceInput{Ref: in.Ref, Group: in.Group, Machine: in.Machine, By: in.By})
+	p, err := w.Replacements.Progress(ctx, temporalact.ReplaceInput{Ref: in.Ref, Group: in.Group, Machine: in.Machine, By: in.By})
 	if err != nil {
 		return nil
 	}

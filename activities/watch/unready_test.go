@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -18,7 +19,7 @@ import (
 
 // unreadyFixture has the workflows of a cluster as Temporal shows them.
 type unreadyFixture struct {
-	activities.GroupReplacements
+	temporalact.GroupReplacements
 	groups map[string]activities.GroupState
 	silent string // a group that does not answer
 	holder string // the type of the workflow that changes the cluster
@@ -32,8 +33,8 @@ func (f unreadyFixture) GroupState(_ context.Context, _ cluster.Ref, group strin
 	return f.groups[group], nil
 }
 
-func (f unreadyFixture) Progress(_ context.Context, in activities.ReplaceInput) (activities.ReplaceProgress, error) {
-	return activities.ReplaceProgress{Draining: in.Group == "worker" && in.Machine == "w1"}, nil
+func (f unreadyFixture) Progress(_ context.Context, in temporalact.ReplaceInput) (temporalact.ReplaceProgress, error) {
+	return temporalact.ReplaceProgress{Draining: in.Group == "worker" && in.Machine == "w1"}, nil
 }
 
 func (f unreadyFixture) Holder(_ context.Context, id string) (string, string, error) {

@@ -16,6 +16,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/helm"
@@ -174,12 +175,12 @@ func (a advisedWithAPI) budget() {
 	a.kubectl("rollout status deployment/web")
 
 	a.kubectl("cordon " + workerNode)
-	drains := &activities.Kube{Clients: a.kube, Timing: wire.Timing{Poll: 200 * time.Millisecond}}
+	drains := &kubeact.Kube{Clients: a.kube, Timing: wire.Timing{Poll: 200 * time.Millisecond}}
 	drain := func() error { // one attempt of the activity
 		return fixture.Execute(a.t, nil, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 			defer cancel()
-			_, err := drains.DrainNode(ctx, activities.DrainNodeInput{Kube: wire.KubeTarget{Ref: fixture.Ref}, Name: workerNode})
+			_, err := drains.DrainNode(ctx, kubeact.DrainNodeInput{Kube: wire.KubeTarget{Ref: fixture.Ref}, Name: workerNode})
 			return err
 		})
 	}

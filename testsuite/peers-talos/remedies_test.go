@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -62,7 +63,7 @@ func TestAdviceForNodesAndEtcd(t *testing.T) {
 	l.Fleet.Node(servers[1].UUID).Inject(talosnode.Faults{NTPNeverSyncs: true})
 	a.ctl.says([]string{"-n", a.address(1), "reboot", "--wait=false"})
 	a.ctl.says([]string{"-n", a.address(1), "service", "etcd"}, "waiting for time")
-	advice.Look(t, person, activities.EtcdDown, remedy.Services(a.address(1)), "waiting for time")
+	advice.Look(t, person, etcdact.EtcdDown, remedy.Services(a.address(1)), "waiting for time")
 
 	a.machines = withoutVersion{a.machines}
 	advice.Look(t, person, "does not report its version", remedy.KernelLog(a.address(1)), "booting Talos "+oldTalos)

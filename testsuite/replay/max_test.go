@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/converter"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 )
 
 // TestMaxIsRecorded requires that the same requests are recorded on both sides of the version gate for a group's max, with
@@ -36,7 +36,7 @@ func TestMaxIsRecorded(t *testing.T) {
 				d.Refused = append(d.Refused, update.GetOutcome().GetFailure() != nil)
 			}
 			if a := e.GetActivityTaskScheduledEventAttributes(); a.GetActivityType().GetName() == "EnsureMachine" {
-				var in activities.EnsureMachineInput
+				var in cloudact.EnsureMachineInput
 				if err := payloads.FromPayloads(a.GetInput(), &in); err != nil {
 					t.Fatal(err)
 				}

@@ -7,8 +7,8 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
-// PoolClaims implements activities.PoolClaims.
+// PoolClaims implements versionact.PoolClaims.
 type PoolClaims struct{ Store *store.Claims }
 
-// Claims implements activities.PoolClaims.
+// Claims implements versionact.PoolClaims.
 func (c PoolClaims) Claims(ctx context.Context) ([]cluster.Claim, error) { return c.Store.All(ctx) }

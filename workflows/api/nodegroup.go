@@ -368,12 +368,12 @@ func (m GroupMemo) Same(o GroupMemo) bool {
 //workflowcheck:ignore The checker cannot see that DeepEqual only reads the two values.
 func Equal[T any](a, b T) bool { return reflect.DeepEqual(a, b) }
 
-// UpdateReplace replaces a member by a new machine (activities.ReplaceInput). The old one is drained
+// UpdateReplace replaces a member by a new machine (temporalact.ReplaceInput). The old one is drained
 // once the new one is ready, and the target does not change.
 const UpdateReplace = "replace-member"
 
-// UpdateJoin adds a control plane (activities.JoinInput), and UpdateLeave deletes one that is no member of etcd
-// (activities.LeaveInput).
+// UpdateJoin adds a control plane (temporalact.JoinInput), and UpdateLeave deletes one that is no member of etcd
+// (temporalact.LeaveInput).
 const (
 	UpdateJoin  = "join-control-plane"
 	UpdateLeave = "leave-control-plane"

@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -256,7 +256,7 @@ func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 		return all, nil
 	}
 	machines, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("find the zones of control planes"), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: m.book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.book.Ref(), Group: cluster.ControlPlaneGroup}})
+		cloudact.ListMachinesInput{Cloud: m.book.Spec.Cloud, Owner: cloud.Owner{Cluster: m.book.Ref(), Group: cluster.ControlPlaneGroup}})
 	for i := range all {
 		for _, machine := range machines {
 			if machine.Ref.ID == all[i].ID {
@@ -278,7 +278,7 @@ func readVIPs(ctx workflow.Context, book *runbook.Runbook, all []plan.ControlPla
 		}
 		member, _ := book.FindMember(c.ID)
 		faults, err := runbook.Call(ctx, &book.Caller, book.Short("check the link of "+member.Name), runbook.ACloud.FindMachineFaults,
-			activities.FindMachineFaultsInput{Ref: book.Ref(), Cloud: book.Spec.Cloud, Node: member.Name})
+			cloudact.FindMachineFaultsInput{Ref: book.Ref(), Cloud: book.Spec.Cloud, Node: member.Name})
 		if err != nil {
 			return err
 		}

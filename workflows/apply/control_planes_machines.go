@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -28,5 +29,5 @@ func (m machineSettings) wanted() (spec cluster.Spec, differs bool) {
 // pin renders a spec with the recorded versions.
 func (m machineSettings) pin(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
 	return runbook.Call(ctx, &m.book.Caller, m.book.Short("render the configs of control planes"), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: m.book.Ref(), Spec: spec, To: activities.VersionsOf(m.cluster.Resolved.Record.Pinned)})
+		versionact.PinStageInput{Ref: m.book.Ref(), Spec: spec, To: activities.VersionsOf(m.cluster.Resolved.Record.Pinned)})
 }

@@ -8,7 +8,9 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -25,7 +27,7 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 		return runbook.Fail(fault.Unsafe, "%s", plan.OnlyByRestore(m.book.Ref().Name))
 	}
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("ask for a control plane"), runbook.AGroups.JoinControlPlane,
-		activities.JoinInput{Ref: m.book.Ref(), Key: key, Zone: zone})
+		temporalact.JoinInput{Ref: m.book.Ref(), Key: key, Zone: zone})
 	if err != nil {
 		return err
 	}
@@ -95,7 +97,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	// Even if its node is not ready, it may be a healthy member of etcd, and one of two then has to agree to leave.
 	leaves := func(these runbook.ControlPlanes) error {
 		return these.RemoveFromEtcd(ctx, x, "remove "+member.Name+" from etcd", id,
-			activities.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true})
+			etcdact.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true})
 	}
 	all := m.members()
 	all.NeedsHealthy = serves && !m.cluster.FindObserved(id).LeftEtcd
@@ -107,12 +109,12 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 		return err
 	}
 	if _, err := runbook.CallDisruptive(ctx, x, m.book.Short("delete "+member.Name), runbook.AGroups.LeaveControlPlane,
-		activities.LeaveInput{Ref: m.book.Ref(), Machine: id, Out: true}); err != nil {
+		temporalact.LeaveInput{Ref: m.book.Ref(), Machine: id, Out: true}); err != nil {
 		return err
 	}
 	if err := runbook.Do(ctx, &m.book.Caller, m.book.Waiting("wait until "+member.Name+" is deleted", m.book.Timing().Delete),
 		runbook.AGroups.WaitReplaced,
-		activities.ReplaceInput{Ref: m.book.Ref(), Group: cluster.ControlPlaneGroup, Machine: id}); err != nil {
+		temporalact.ReplaceInput{Ref: m.book.Ref(), Group: cluster.ControlPlaneGroup, Machine: id}); err != nil {
 		return err
 	}
 	if !serves && member.CloudID != "" {
@@ -131,13 +133,13 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 // relieve drains a control plane and hands over its leadership, once etcd and the API servers of the others can do
 // without it.
 func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member api.MemberStatus) error {
-	gate := activities.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, ForGood: true}
+	gate := etcdact.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, ForGood: true}
 	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("etcd gate", m.book.Timing().Bootstrap),
 		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
 		return err
 	}
 	if runbook.Since(ctx, runbook.Release2) {
-		if err := x.HandOverLeases(ctx, activities.HandOverInput{Ref: gate.Ref, Nodes: gate.Nodes, Leaving: member.Name}); err != nil {
+		if err := x.HandOverLeases(ctx, kubeact.HandOverInput{Ref: gate.Ref, Nodes: gate.Nodes, Leaving: member.Name}); err != nil {
 			return err
 		}
 	}

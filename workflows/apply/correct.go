@@ -8,9 +8,11 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/manifestact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -80,7 +82,7 @@ func (a *application) correctNetwork(ctx workflow.Context, in drift.CompareCloud
 	a.corrected = append(a.corrected, "load balancer")
 	req := cloud.SyncMembersRequest{Owner: a.Owner(), Have: have, Members: found.Serving(in.ControlPlanes)}
 	// The pre-flight needs the endpoint. If no member gets healthy, the change may be the cure.
-	_, err := runbook.SyncMembers(ctx, &a.Caller, activities.SyncEndpointInput{Cloud: in.Cloud, SyncMembersRequest: req}, !a.lacksAPI)
+	_, err := runbook.SyncMembers(ctx, &a.Caller, cloudact.SyncEndpointInput{Cloud: in.Cloud, SyncMembersRequest: req}, !a.lacksAPI)
 	return runbook.Failed("load balancer", err)
 }
 
@@ -103,7 +105,7 @@ func (a *application) replaceGone(ctx workflow.Context, groups runbook.AnsweredG
 	}
 	for _, m := range gone {
 		err := runbook.Do(ctx, &a.Caller, a.Waiting("wait until "+m.Name+" is replaced", a.Timing().Delete), runbook.AGroups.WaitReplaced,
-			activities.ReplaceInput{Ref: a.Ref(), Group: m.Group, Machine: m.ID})
+			temporalact.ReplaceInput{Ref: a.Ref(), Group: m.Group, Machine: m.ID})
 		if err != nil {
 			return runbook.Failed("replace "+m.Name, err)
 		}
@@ -130,12 +132,12 @@ func (a *application) correctNodes(ctx workflow.Context) error {
 	}
 	return a.Step(ctx, stepRestore, func(ctx workflow.Context) error {
 		set, err := runbook.Call(ctx, &a.Caller, a.Waiting("secrets", restoreWithin), runbook.AManifests.SetKubeSecrets,
-			activities.SetKubeSecretsInput{Ref: a.Ref()})
+			manifestact.SetKubeSecretsInput{Ref: a.Ref()})
 		if err != nil {
 			return err
 		}
 		applied, err := runbook.Call(ctx, &a.Caller, a.Waiting("manifests", restoreWithin), runbook.AManifests.ApplyUpgradeManifests,
-			activities.ApplyUpgradeManifestsInput{Ref: a.Ref()})
+			manifestact.ApplyUpgradeManifestsInput{Ref: a.Ref()})
 		a.corrected = append(a.corrected, fmt.Sprintf("manifests (%d) and Secrets (%d)", len(applied.Applied), len(set.Set)))
 		if err != nil || len(a.in.Spec.Addons) == 0 {
 			return err

@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -40,7 +41,7 @@ func (d *database) recordForRestore(ctx workflow.Context) error {
 }
 
 // takePatches gives a spec those of the wanted patches that need neither an upgrade nor a trial on a worker node, and says which.
-func takePatches(spec *cluster.Spec, want activities.ResolveUpgradeResult) string {
+func takePatches(spec *cluster.Spec, want versionact.ResolveUpgradeResult) string {
 	if activities.VersionsOf(want.Pinned) != activities.VersionsOf(want.Record.Pinned) {
 		return "without patches; to correct these, apply a file with the present versions"
 	}

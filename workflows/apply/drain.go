@@ -3,7 +3,7 @@ package apply
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
@@ -21,7 +21,7 @@ type drains struct {
 
 func (d *drains) forGood(ctx workflow.Context, x *runbook.Disruption, group, node string, machines []string) error {
 	opts := d.book.Waiting("drain "+node, upgrade.DrainLimit(*d.strategy, d.book.Timing()))
-	out, err := runbook.CallDisruptive(ctx, x, opts, runbook.AKube.DrainNode, activities.DrainNodeInput{
+	out, err := runbook.CallDisruptive(ctx, x, opts, runbook.AKube.DrainNode, kubeact.DrainNodeInput{
 		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Group: group, Drain: d.override(group), Volumes: d.volumeCheck(group),
 	})
 	d.warnings.AddDrain(node, out.Note)
@@ -37,12 +37,12 @@ func (d *drains) override(group string) *cluster.DrainSettings {
 }
 
 // cordon cordons a node for its removal, unless it has local volumes.
-func (d *drains) cordon(ctx workflow.Context, x *runbook.Disruption, group, node string, machines []string) (activities.CordonNodeResult, error) {
-	return runbook.CallDisruptive(ctx, x, d.book.Short("cordon "+node), runbook.AKube.CordonNode, activities.CordonNodeInput{
+func (d *drains) cordon(ctx workflow.Context, x *runbook.Disruption, group, node string, machines []string) (kubeact.CordonNodeResult, error) {
+	return runbook.CallDisruptive(ctx, x, d.book.Short("cordon "+node), runbook.AKube.CordonNode, kubeact.CordonNodeInput{
 		Kube: wire.KubeTarget{Ref: d.book.Ref()}, Name: node, Machines: machines, Removal: true, Volumes: d.volumeCheck(group),
 	})
 }
 
-func (d *drains) volumeCheck(group string) *activities.VolumeCheck {
-	return &activities.VolumeCheck{Group: group, Drain: d.override(group), Removal: true}
+func (d *drains) volumeCheck(group string) *kubeact.VolumeCheck {
+	return &kubeact.VolumeCheck{Group: group, Drain: d.override(group), Removal: true}
 }

@@ -3,7 +3,7 @@ package apply
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -36,6 +36,6 @@ func (g *gates) needCure(workflow.Context) bool { return len(g.held()) < len(g.s
 func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.strategy.Gates) }
 
 func (g *gates) wait(ctx workflow.Context, which []upgradeplan.Gate) error {
-	in := activities.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)}
+	in := kubeact.GatesInput{Ref: g.book.Ref(), Gates: which, Stable: upgrade.StableTime(*g.strategy)}
 	return runbook.Do(ctx, &g.book.Caller, g.book.Waiting(stepGates, g.book.Timing().Joined+runbook.ForStable(in.Stable)), runbook.AKube.WaitGates, in)
 }

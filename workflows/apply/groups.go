@@ -6,6 +6,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -49,7 +52,7 @@ func (s *settings) pending(ctx workflow.Context) bool {
 // ones.
 func (s *settings) resolveAllGroups(ctx workflow.Context, spec cluster.Spec) (wire.PinnedStage, error) {
 	return runbook.Call(ctx, &s.book.Caller, s.book.Short("render the configs of all groups"), runbook.AVersions.FreezeLeg,
-		activities.PinStageInput{Ref: s.book.Ref(), Spec: spec, To: activities.VersionsOf(s.cluster.Resolved.Pinned)})
+		versionact.PinStageInput{Ref: s.book.Ref(), Spec: spec, To: activities.VersionsOf(s.cluster.Resolved.Pinned)})
 }
 
 // createsFirst reports whether new groups have to be created before machines are replaced.
@@ -187,7 +190,7 @@ func (s *settings) removeGroup(ctx workflow.Context, name string) error {
 	if err != nil && !runbook.IsNotRunning(err) {
 		return err
 	}
-	var nodes []activities.DeleteNodeInput
+	var nodes []kubeact.DeleteNodeInput
 	x := s.removalOf(name)
 	if err := x.Run(ctx, func() (err error) {
 		if nodes, err = s.drainGroup(ctx, x, name); err != nil {
@@ -227,7 +230,7 @@ func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name 
 		}
 		for _, m := range *left {
 			err := runbook.DoDisruptive(ctx, x, s.book.Waiting("delete "+m.Name, s.book.Timing().Delete), runbook.ACloud.DeleteMachine,
-				activities.DeleteMachineInput{Cloud: s.book.Spec.Cloud, Ref: m.Ref})
+				cloudact.DeleteMachineInput{Cloud: s.book.Spec.Cloud, Ref: m.Ref})
 			if err != nil {
 				return err
 			}
@@ -241,25 +244,25 @@ func (s *settings) clearGroup(ctx workflow.Context, x *runbook.Disruption, name 
 
 func (s *settings) machinesOf(ctx workflow.Context, group string) ([]cloud.Machine, error) {
 	return runbook.Call(ctx, &s.book.Caller, s.book.Short("find machines of "+group), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: s.book.Spec.Cloud, Owner: cloud.Owner{Cluster: s.book.Ref(), Group: group}})
+		cloudact.ListMachinesInput{Cloud: s.book.Spec.Cloud, Owner: cloud.Owner{Cluster: s.book.Ref(), Group: group}})
 }
 
 // drainGroup drains the nodes of a group, and repeats this until no other has joined: a paused
 // group finishes its creates in progress.
-func (s *settings) drainGroup(ctx workflow.Context, x *runbook.Disruption, group string) ([]activities.DeleteNodeInput, error) {
-	var done []activities.DeleteNodeInput
+func (s *settings) drainGroup(ctx workflow.Context, x *runbook.Disruption, group string) ([]kubeact.DeleteNodeInput, error) {
+	var done []kubeact.DeleteNodeInput
 	for {
 		machines, err := s.machinesOf(ctx, group)
 		if err != nil {
 			return nil, err
 		}
 		nodes, err := s.cordon(ctx, x, slices.DeleteFunc(machines, func(m cloud.Machine) bool {
-			return slices.ContainsFunc(done, func(n activities.DeleteNodeInput) bool { return n.Name == m.Name })
+			return slices.ContainsFunc(done, func(n kubeact.DeleteNodeInput) bool { return n.Name == m.Name })
 		}))
 		if err != nil || len(nodes) == 0 {
 			return done, err
 		}
-		if err := runbook.ForEach(ctx, "drain", maxParallelDrains, nodes, func(ctx workflow.Context, n activities.DeleteNodeInput) error {
+		if err := runbook.ForEach(ctx, "drain", maxParallelDrains, nodes, func(ctx workflow.Context, n kubeact.DeleteNodeInput) error {
 			return runbook.Failed("drain "+n.Name, s.drains.forGood(ctx, x, group, n.Name, n.Machines))
 		}); err != nil {
 			return nil, err
@@ -270,10 +273,10 @@ func (s *settings) drainGroup(ctx workflow.Context, x *runbook.Disruption, group
 
 // cordon cordons the nodes of all machines before the first is drained, so that no pod moves from
 // one to the next. It returns the existing nodes.
-func (s *settings) cordon(ctx workflow.Context, x *runbook.Disruption, machines []cloud.Machine) ([]activities.DeleteNodeInput, error) {
-	var out []activities.DeleteNodeInput
+func (s *settings) cordon(ctx workflow.Context, x *runbook.Disruption, machines []cloud.Machine) ([]kubeact.DeleteNodeInput, error) {
+	var out []kubeact.DeleteNodeInput
 	for _, m := range machines {
-		n := activities.DeleteNodeInput{Ref: s.book.Ref(), Name: m.Name}
+		n := kubeact.DeleteNodeInput{Ref: s.book.Ref(), Name: m.Name}
 		if m.ProviderID != "" {
 			n.Machines = []string{m.ProviderID}
 		}

@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -38,8 +38,8 @@ func (p *planner) checkVolumes(ctx workflow.Context) error {
 
 // deletedNodes returns the nodes whose machines the change deletes, without the groups that may lose local volumes. A group that is
 // reduced chooses its nodes itself.
-func (p *planner) deletedNodes() activities.FindLocalVolumesInput {
-	out := activities.FindLocalVolumesInput{Ref: p.book.Ref(), Nodes: map[string]string{}}
+func (p *planner) deletedNodes() kubeact.FindLocalVolumesInput {
+	out := kubeact.FindLocalVolumesInput{Ref: p.book.Ref(), Nodes: map[string]string{}}
 	mayLose := func(group string) bool {
 		if _, named := p.strategy.Of(group); !named && !p.cluster.IsWanted(group) {
 			return p.cluster.Resolved.Record.DrainOf(group).DeleteLocalVolumes

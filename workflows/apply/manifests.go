@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -82,7 +83,7 @@ func (m *manifests) compare(ctx workflow.Context) error {
 func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 	if changed := plan.ChangedSecrets(before.Secrets, m.cluster.Resolved.Record.Spec.Secrets); len(changed) > 0 {
 		if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("secrets", m.book.Timing().Joined), runbook.AManifests.SetKubeSecrets,
-			activities.SetKubeSecretsInput{Ref: m.book.Ref(), Before: before.Secrets}); err != nil {
+			manifestact.SetKubeSecretsInput{Ref: m.book.Ref(), Before: before.Secrets}); err != nil {
 			return err
 		}
 		m.secrets = append(m.secrets, changed...)
@@ -91,7 +92,7 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 		return err
 	}
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("manifests", m.book.Timing().Joined), runbook.AManifests.ApplyUpgradeManifests,
-		activities.ApplyUpgradeManifestsInput{Ref: m.book.Ref(), Before: before.Manifests})
+		manifestact.ApplyUpgradeManifestsInput{Ref: m.book.Ref(), Before: before.Manifests})
 	if err == nil {
 		m.applied, m.covered = append(m.applied, out.Applied...), append(m.covered, out.Covered...)
 	}
@@ -112,7 +113,7 @@ func (m *manifests) prunes(workflow.Context) bool {
 func (m *manifests) prune(ctx workflow.Context) error {
 	m.state.Begun = true
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("delete objects of previous manifests", m.book.Timing().Joined),
-		runbook.AManifests.PruneManifests, activities.PruneManifestsInput{Ref: m.book.Ref()})
+		runbook.AManifests.PruneManifests, manifestact.PruneManifestsInput{Ref: m.book.Ref()})
 	if err != nil {
 		return err
 	}
@@ -137,14 +138,14 @@ func (m *manifests) prune(ctx workflow.Context) error {
 func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 	m.state.RolloutDue = true
 	out, err := runbook.Call(ctx, &m.book.Caller, m.book.Refusable("apply Talos' bootstrap manifests", m.book.Timing().Joined),
-		runbook.AManifests.SyncBootstrapManifests, activities.SyncBootstrapInput{Ref: m.book.Ref(), Nodes: m.cluster.ControlPlanes()})
+		runbook.AManifests.SyncBootstrapManifests, manifestact.SyncBootstrapInput{Ref: m.book.Ref(), Nodes: m.cluster.ControlPlanes()})
 	if err != nil {
 		return runbook.Failed(stepRendered, err)
 	}
 	m.noteBootstrap(ctx, out)
 	if len(out.Workloads) > 0 && m.state.Begun { // otherwise no workload has changed
 		err = runbook.Do(ctx, &m.book.Caller, m.book.Waiting("rollout of Talos' bootstrap manifests", m.book.Timing().Joined),
-			runbook.AManifests.WaitRollout, activities.WaitRolloutInput{Ref: m.book.Ref(), Workloads: out.Workloads})
+			runbook.AManifests.WaitRollout, manifestact.WaitRolloutInput{Ref: m.book.Ref(), Workloads: out.Workloads})
 		if err == nil {
 			err = m.gates.afterRollout(ctx)
 		}

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -39,8 +40,8 @@ func (n *network) addsAdministrators(ctx workflow.Context) bool {
 
 // addsZones reports whether machines may be in zones in which the recorded spec has none.
 func (n *network) addsZones(ctx workflow.Context) bool {
-	have := activities.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Record.Spec).Zones
-	want := activities.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Spec).Zones
+	have := cloudact.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Record.Spec).Zones
+	want := cloudact.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Spec).Zones
 	some := slices.ContainsFunc(want, func(z string) bool { return !slices.Contains(have, z) })
 	return some && upgrade.KnowsZones(ctx)
 }
@@ -84,7 +85,7 @@ func (n *network) close(ctx workflow.Context) error {
 // change applies the wanted changes of the cluster's network, and returns all its resources.
 func (n *network) change(ctx workflow.Context, closes bool) ([]cloud.Resource, error) {
 	out, err := runbook.Call(ctx, &n.book.Caller, n.book.Short("plan the network"), runbook.ACloud.PlanNetworkChange,
-		activities.PlanNetworkChangeInput{Ref: n.book.Ref(), Spec: n.cluster.Resolved.Spec, Close: closes})
+		cloudact.PlanNetworkChangeInput{Ref: n.book.Ref(), Spec: n.cluster.Resolved.Spec, Close: closes})
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -40,7 +40,7 @@ func (p *planner) awaitNode(ctx workflow.Context, node string, until time.Time) 
 	id, backoff := cluster.NodeWorkID(p.book.Ref().Name, node), p.book.Timing().Backoff
 	for pause := backoff; workflow.Now(ctx).Before(until); pause = min(2*pause, 15*backoff) {
 		holder, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check whether "+id+" runs"), runbook.ALocks.FindHolder,
-			activities.FindHolderInput{WorkflowID: id})
+			temporalact.FindHolderInput{WorkflowID: id})
 		if err != nil || holder.RunID == "" {
 			return err
 		}

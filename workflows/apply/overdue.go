@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -28,7 +28,7 @@ func (a *application) awaitOverdue(ctx workflow.Context, groups runbook.Answered
 				size++
 			}
 		}
-		in := activities.ReadGroupInput{Ref: a.Ref(), Group: group, Until: []string{string(api.MemberReady)}, AtLeast: size}
+		in := temporalact.ReadGroupInput{Ref: a.Ref(), Group: group, Until: []string{string(api.MemberReady)}, AtLeast: size}
 		state, err := runbook.Call(ctx, &a.Caller, a.Waiting("wait for the missing nodes of "+group, a.Timing().Provision), runbook.AGroups.ReadGroup, in)
 		if err != nil {
 			in.Until, in.AtLeast = nil, 0

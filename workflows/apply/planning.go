@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -67,7 +68,7 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	}
 	out, err := runbook.Call(ctx, &p.book.Caller, p.cluster.ConflictIsFinal("resolve versions and check the change"),
 		runbook.AVersions.ResolveUpgrade,
-		activities.ResolveUpgradeInput{
+		versionact.ResolveUpgradeInput{
 			Name: p.name, Change: change, Strategy: p.override.Strategy, Merges: !p.override.Replace, Cleared: p.override.Cleared, PlanOnly: p.planOnly,
 		})
 	if err != nil {

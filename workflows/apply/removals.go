@@ -5,8 +5,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
@@ -35,7 +35,7 @@ func (r *removals) findEnded(ctx workflow.Context) error {
 			return nil
 		}
 		s, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("read group "+g.Name), runbook.AGroups.ReadGroup,
-			activities.ReadGroupInput{Ref: r.book.Ref(), Group: g.Name})
+			temporalact.ReadGroupInput{Ref: r.book.Ref(), Group: g.Name})
 		switch {
 		case runbook.KindOf(err) == fault.NotFound:
 		case err != nil:

@@ -5,7 +5,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -33,7 +34,7 @@ func (a *application) reviveGroups(ctx workflow.Context) error {
 		spec := a.Spec
 		spec.Secrets = nil // they are in the cluster
 		out, err := runbook.Call(ctx, &a.Caller, a.Short("resolve the cloud account"), runbook.ACloud.ResolveCloud,
-			activities.ResolveCloudInput{Ref: a.Ref(), Spec: spec})
+			cloudact.ResolveCloudInput{Ref: a.Ref(), Spec: spec})
 		if err != nil {
 			return err
 		}
@@ -75,7 +76,7 @@ func (a *application) lostGroups(ctx workflow.Context) ([]string, error) {
 	})
 	var lost []string
 	err := runbook.ForEach(ctx, "find group", maxParallelCalls, wanted, func(ctx workflow.Context, id string) error {
-		out, err := runbook.Call(ctx, &a.Caller, a.Short("find "+id), runbook.ALocks.FindHolder, activities.FindHolderInput{WorkflowID: id})
+		out, err := runbook.Call(ctx, &a.Caller, a.Short("find "+id), runbook.ALocks.FindHolder, temporalact.FindHolderInput{WorkflowID: id})
 		if err == nil && out.RunID == "" {
 			lost = append(lost, runbook.GroupOf(id))
 		}
@@ -89,7 +90,7 @@ func (a *application) lostGroups(ctx workflow.Context) ([]string, error) {
 // broken, and the upgrade says so.
 func (a *application) awaitMembers(ctx workflow.Context, group string) error {
 	_, err := runbook.Call(ctx, &a.Caller, a.Waiting("wait for the machines of "+group, a.Timing().Joined), runbook.AGroups.ReadGroup,
-		activities.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined})
+		temporalact.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined})
 	switch runbook.KindOf(err) {
 	case fault.NotYet, fault.Ambiguous, fault.Unavailable:
 		return nil

@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -118,7 +119,7 @@ func (a *application) settle(ctx workflow.Context, found drift.Comparison, n int
 	}
 	_ = runbook.ForEach(ctx, "grow", maxParallelCalls, names, func(ctx workflow.Context, group string) error {
 		_, _ = runbook.Call(ctx, &a.Caller, a.Waiting("wait until group "+group+" has its min", a.Timing().Joined), runbook.AGroups.ReadGroup,
-			activities.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined, AtLeast: short[group]})
+			temporalact.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined, AtLeast: short[group]})
 		return nil
 	})
 	if len(names) > 0 {

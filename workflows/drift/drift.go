@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -194,7 +195,7 @@ func (c *check) nodes(ctx workflow.Context) part {
 	if len(targets) == 0 {
 		return part{}
 	}
-	seen, err := c.ObserveNodes(ctx, c.reading("read the versions of every node"), activities.ObserveNodesInput{Ref: c.rec.Ref, Nodes: targets})
+	seen, err := c.ObserveNodes(ctx, c.reading("read the versions of every node"), talosact.ObserveNodesInput{Ref: c.rec.Ref, Nodes: targets})
 	if err != nil {
 		return failed("the versions of all nodes", err)
 	}

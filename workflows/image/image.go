@@ -4,7 +4,7 @@ package image
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -29,7 +29,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	user := cloud.Owner{Cluster: in.User}
 	if in.Release {
 		return api.ImageResult{}, runbook.Do(ctx, d, d.Waiting("clean up "+in.Image.Name, d.Timing().Delete), runbook.ACloud.ReleaseImage,
-			activities.ReleaseImageInput{Cloud: in.Cloud, Image: in.Image, User: user})
+			cloudact.ReleaseImageInput{Cloud: in.Cloud, Image: in.Image, User: user})
 	}
 	ev := &plan.CreateAttempt{}
 	find := func(ctx workflow.Context, create bool) (*cloud.Image, error) {
@@ -37,7 +37,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 		if create {
 			opts = d.Once("import image " + in.Image.Name)
 		}
-		out, err := runbook.Call(ctx, d, opts, runbook.ACloud.EnsureImage, activities.EnsureImageInput{
+		out, err := runbook.Call(ctx, d, opts, runbook.ACloud.EnsureImage, cloudact.EnsureImageInput{
 			Cloud: in.Cloud, EnsureImageRequest: cloud.EnsureImageRequest{Spec: in.Image, User: user, Create: create},
 		})
 		return out.Image, err
@@ -49,7 +49,7 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 	if err == nil && image.State != cloud.ImageReady {
 		var done cloud.Image
 		done, err = runbook.Call(ctx, d, d.Waiting("import "+in.Image.Name, d.Timing().Image), runbook.ACloud.WaitImage,
-			activities.WaitImageInput{Cloud: in.Cloud, ID: image.ID})
+			cloudact.WaitImageInput{Cloud: in.Cloud, ID: image.ID})
 		image = &done
 	}
 	if err != nil {
@@ -76,5 +76,5 @@ func buildImage(ctx workflow.Context, d *runbook.Caller, image cloud.ImageSpec, 
 	if found, err := find(ctx, false); found != nil || err != nil {
 		return err
 	}
-	return runbook.Do(ctx, d, d.Waiting("build "+image.Name, d.Timing().Image), runbook.ACloud.BuildImage, activities.BuildImageInput{Image: image})
+	return runbook.Do(ctx, d, d.Waiting("build "+image.Name, d.Timing().Image), runbook.ACloud.BuildImage, cloudact.BuildImageInput{Image: image})
 }

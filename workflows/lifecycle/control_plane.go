@@ -8,6 +8,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -77,7 +81,7 @@ func (c *controlPlane) endpointMembers(ctx workflow.Context) error {
 		req.Members = append(req.Members, cloud.Member{MachineID: n.MachineID, Name: n.Name, Address: n.Private})
 	}
 	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("sync endpoint members", c.Timing().Running), runbook.ACloud.SyncEndpoint,
-		activities.SyncEndpointInput{Cloud: c.Spec.Cloud, SyncMembersRequest: req})
+		cloudact.SyncEndpointInput{Cloud: c.Spec.Cloud, SyncMembersRequest: req})
 	return err
 }
 
@@ -167,23 +171,23 @@ func (c *controlPlane) bootstrap(ctx workflow.Context) error {
 	c.bootstrapped = node.Address
 	peers = slices.DeleteFunc(peers, func(n cluster.NodeAddress) bool { return n.MachineID == node.MachineID })
 	return runbook.Do(ctx, &c.Caller, c.Waiting("bootstrap etcd on "+node.Name, c.Timing().Bootstrap), runbook.AEtcd.BootstrapEtcd,
-		activities.BootstrapEtcdInput{Ref: c.Ref(), Node: node, Peers: peers})
+		etcdact.BootstrapEtcdInput{Ref: c.Ref(), Node: node, Peers: peers})
 }
 
 func (c *controlPlane) kubernetesAPI(ctx workflow.Context) error {
-	return runbook.Do(ctx, &c.Caller, c.Waiting("Kubernetes API", c.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI, activities.WaitAPIInput{Ref: c.Ref()})
+	return runbook.Do(ctx, &c.Caller, c.Waiting("Kubernetes API", c.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI, kubeact.WaitAPIInput{Ref: c.Ref()})
 }
 
 func (c *controlPlane) voters(ctx workflow.Context) error {
 	all := c.reachable()
 	_, err := runbook.Call(ctx, &c.Caller,
 		c.Waiting(fmt.Sprintf("%d etcd voters", len(all)), runbook.VotersTimeout(c.Timing().Bootstrap, len(all))), runbook.AEtcd.WaitEtcd,
-		activities.WaitEtcdInput{Ref: c.Ref(), Nodes: all})
+		etcdact.WaitEtcdInput{Ref: c.Ref(), Nodes: all})
 	return err
 }
 
 func (c *controlPlane) addons(ctx workflow.Context) error {
 	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("secrets and manifests", c.Timing().Bootstrap+c.Timing().Joined), runbook.AManifests.ApplyAddons,
-		activities.ApplyAddonsInput{Ref: c.Ref(), Node: c.bootstrapped})
+		manifestact.ApplyAddonsInput{Ref: c.Ref(), Node: c.bootstrapped})
 	return err
 }

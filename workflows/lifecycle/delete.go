@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -297,7 +298,7 @@ func removeMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
 	done := 0
 	err = runbook.ForEach(ctx, "delete machine", maxParallelDeletes, owned.Machines, func(ctx workflow.Context, m cloud.Machine) error {
 		err := runbook.DoDisruptive(ctx, l.Disruption(plan.ForDeletion), l.Waiting("delete "+m.Name, l.Timing().Delete), runbook.ACloud.DeleteMachine,
-			activities.DeleteMachineInput{Cloud: l.Spec.Cloud, Ref: m.Ref})
+			cloudact.DeleteMachineInput{Cloud: l.Spec.Cloud, Ref: m.Ref})
 		if err == nil {
 			done++
 		}
@@ -319,13 +320,13 @@ func requestMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
 
 func listMachines(ctx workflow.Context, l *runbook.Runbook) ([]cloud.Machine, error) {
 	return runbook.Call(ctx, &l.Caller, l.Short("list the machines"), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
+		cloudact.ListMachinesInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
 }
 
 // deleteResources deletes the infrastructure. With machines it leaves what has to wait for their end.
-func deleteResources(ctx workflow.Context, l *runbook.Runbook, machines bool) (activities.DeleteResourcesResult, error) {
+func deleteResources(ctx workflow.Context, l *runbook.Runbook, machines bool) (cloudact.DeleteResourcesResult, error) {
 	return runbook.Call(ctx, &l.Caller, l.Waiting("delete load balancer, network and placement groups", l.Timing().Delete),
-		runbook.ACloud.DeleteResources, activities.DeleteResourcesInput{Cloud: l.Spec.Cloud, Owner: l.Owner(), Machines: machines})
+		runbook.ACloud.DeleteResources, cloudact.DeleteResourcesInput{Cloud: l.Spec.Cloud, Owner: l.Owner(), Machines: machines})
 }
 
 // removeResources deletes the infrastructure in the order that the cloud provider lists.
@@ -343,7 +344,7 @@ func removeResources(ctx workflow.Context, l *runbook.Runbook, step string) (int
 			l.SetDetail(ctx, step, "%d of %d: %s %s", i+1, len(owned.Resources), r.Kind, r.Name)
 		}
 		err := runbook.Do(ctx, &l.Caller, l.Waiting("delete "+r.Kind+" "+r.Name, l.Timing().Delete), runbook.ACloud.DeleteResource,
-			activities.DeleteResourceInput{Cloud: l.Spec.Cloud, Resource: r})
+			cloudact.DeleteResourceInput{Cloud: l.Spec.Cloud, Resource: r})
 		if err != nil {
 			return i, err
 		}
@@ -418,7 +419,7 @@ func remaining(ctx workflow.Context, l *runbook.Runbook, atOnce bool) (*activiti
 	if !atOnce {
 		return nil, nil
 	}
-	return someOf(waitDeleted(ctx, l, "confirm that nothing remains", activities.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()}))
+	return someOf(waitDeleted(ctx, l, "confirm that nothing remains", cloudact.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()}))
 }
 
 // someOf returns nil for an empty list.

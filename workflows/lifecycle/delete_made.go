@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -22,7 +22,7 @@ const (
 type madeDeletion struct {
 	// volumes says that volumes are deleted, too.
 	volumes bool
-	listed  activities.ListMadeResult
+	listed  kubeact.ListMadeResult
 	// ended says that stepDeleteMade has ended, and failed how.
 	ended  bool
 	failed error
@@ -31,7 +31,7 @@ type madeDeletion struct {
 // listMade runs before the first deletion, while the Kubernetes API may answer and the cloud shows the nodes.
 func (d *deletion) listMade(ctx workflow.Context) (err error) {
 	d.made.listed, err = runbook.Call(ctx, &d.Caller, d.Waiting(stepListMade, d.Timing().Delete), runbook.AKube.ListMade,
-		activities.MadeInput{Ref: d.Ref(), Volumes: d.made.volumes})
+		kubeact.MadeInput{Ref: d.Ref(), Volumes: d.made.volumes})
 	l := d.made.listed
 	d.result.OmittedObjects = l.Omitted
 	if l.Unlisted != "" {
@@ -59,7 +59,7 @@ func (d *deletion) deleteMade(ctx workflow.Context) (err error) {
 
 func (d *deletion) removeMade(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &d.Caller, d.Waiting(stepDeleteMade, d.Timing().Delete), runbook.ACloud.DeleteMade,
-		activities.MadeInput{Ref: d.Ref(), Volumes: d.made.volumes})
+		kubeact.MadeInput{Ref: d.Ref(), Volumes: d.made.volumes})
 	d.result.Resources, d.result.Kept = d.result.Resources+out.Deleted, out.Kept
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -20,7 +22,7 @@ func (d *deletion) checkResets(ctx workflow.Context) error {
 		return nil
 	}
 	found, err := runbook.Call(ctx, &d.Caller, d.Short("check what the resets destroy"), runbook.AKube.FindLocalVolumes,
-		activities.FindLocalVolumesInput{Ref: d.Ref(), Resets: cloud.ResetQuery{Deletion: true}})
+		kubeact.FindLocalVolumesInput{Ref: d.Ref(), Resets: cloud.ResetQuery{Deletion: true}})
 	if err != nil || len(found.Refusals) == 0 {
 		return err
 	}
@@ -46,12 +48,12 @@ func (d *deletion) returnWorkers(ctx workflow.Context, groups []string) error {
 		return err
 	}
 	d.result.Machines += len(left)
-	_, err = waitDeleted(ctx, d.Runbook, "reset the worker nodes", activities.ListOwnedInput{Cloud: d.Spec.Cloud, Owner: d.Owner(), OnlyReturns: true})
+	_, err = waitDeleted(ctx, d.Runbook, "reset the worker nodes", cloudact.ListOwnedInput{Cloud: d.Spec.Cloud, Owner: d.Owner(), OnlyReturns: true})
 	return err
 }
 
 // waitDeleted repeats WaitDeleted while machines of a pool are not reset, since that needs the keys of their cluster.
-func waitDeleted(ctx workflow.Context, l *runbook.Runbook, summary string, in activities.ListOwnedInput) (activities.ListOwnedResult, error) {
+func waitDeleted(ctx workflow.Context, l *runbook.Runbook, summary string, in cloudact.ListOwnedInput) (activities.ListOwnedResult, error) {
 	for {
 		out, err := runbook.Call(ctx, &l.Caller, l.Waiting(summary, l.Timing().Delete), runbook.ACloud.WaitDeleted, in)
 		if err != nil || len(out.Unreturned) == 0 {

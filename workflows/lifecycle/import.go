@@ -10,8 +10,8 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -41,7 +41,7 @@ func ImportCluster(ctx workflow.Context, in api.ImportInput) (api.ImportResult, 
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(ref.Name), api.TypeImportCluster); err != nil {
 		return api.ImportResult{}, err
 	}
-	i := &importing{provision: &provision{}, spec: in.Cluster, of: activities.ImportInput{Ref: ref, Key: in.Key}}
+	i := &importing{provision: &provision{}, spec: in.Cluster, of: talosact.ImportInput{Ref: ref, Key: in.Key}}
 	i.Spec = in.Cluster.Spec
 	prepare := []runbook.Phase{
 		{Name: "check spec, open record", Do: i.open},
@@ -74,7 +74,7 @@ func ImportCluster(ctx workflow.Context, in api.ImportInput) (api.ImportResult, 
 type importing struct {
 	*provision
 	spec   cluster.Cluster
-	of     activities.ImportInput
+	of     talosact.ImportInput
 	record cluster.Record
 	backup string
 }
@@ -91,7 +91,7 @@ func (i *importing) unlessImported(do func(workflow.Context) error) func(workflo
 
 func (i *importing) open(ctx workflow.Context) error {
 	rec, err := runbook.Call(ctx, &i.Caller, i.Short("check the spec, open the record"), runbook.AImports.OpenImport,
-		activities.OpenImportInput{ImportInput: i.of, Cluster: i.spec})
+		talosact.OpenImportInput{ImportInput: i.of, Cluster: i.spec})
 	if err == nil {
 		i.record, i.Spec, i.pinned = rec, rec.Spec, rec.Pinned
 		i.Phase(ctx, rec.Phase)
@@ -184,7 +184,7 @@ func (i *importing) adoptNodes(ctx workflow.Context) error {
 func (i *importing) discard(ctx workflow.Context, cause error) error {
 	i.Progress.Failure = runbook.FailureOf(cause)
 	outcome := runbook.Advised{Text: "nothing was imported, and no node was changed"}
-	switch err := discardImport(ctx, &i.Runbook, activities.DiscardImportInput{ImportInput: i.of, Spec: i.spec.Spec}); {
+	switch err := discardImport(ctx, &i.Runbook, talosact.DiscardImportInput{ImportInput: i.of, Spec: i.spec.Spec}); {
 	case err == nil && i.record.Importing():
 		i.Phase(ctx, cluster.PhaseDeleted)
 	case err == nil: // the name may be another cluster's
@@ -201,13 +201,13 @@ func (i *importing) discard(ctx workflow.Context, cause error) error {
 	return runbook.Fail(runbook.KindOf(cause), "%s; %s", runbook.Cause(cause), outcome)
 }
 
-func discardImport(ctx workflow.Context, l *runbook.Runbook, in activities.DiscardImportInput) error {
+func discardImport(ctx workflow.Context, l *runbook.Runbook, in talosact.DiscardImportInput) error {
 	return runbook.Do(ctx, &l.Caller, l.Short("remove the import from the store"), runbook.AImports.DiscardImport, in)
 }
 
 // deleteImport is the deletion of a cluster whose import has not finished. Its machines were never Ichor's.
 func (d *deletion) deleteImport(ctx workflow.Context) error {
-	if err := discardImport(ctx, d.Runbook, activities.DiscardImportInput{ImportInput: activities.ImportInput{Ref: d.Ref()}}); err != nil {
+	if err := discardImport(ctx, d.Runbook, talosact.DiscardImportInput{ImportInput: talosact.ImportInput{Ref: d.Ref()}}); err != nil {
 		return err
 	}
 	d.result.Message = fmt.Sprintf("the unfinished import of cluster %q is removed from the store; the cluster keeps running", d.Ref().Name)

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -37,7 +38,7 @@ func (p *provision) infrastructure(ctx workflow.Context) error {
 	host := p.Spec.Endpoint.Address
 	if host == "" {
 		host, err = runbook.Call(ctx, &p.Caller, p.Short("find the endpoint's address"), runbook.ACloud.GetEndpointHost,
-			activities.EndpointInput{Cloud: p.Spec.Cloud, Have: p.resources})
+			cloudact.EndpointInput{Cloud: p.Spec.Cloud, Have: p.resources})
 		if err != nil {
 			return err
 		}

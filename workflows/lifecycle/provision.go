@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -172,7 +173,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 // continues an earlier one uses the recorded ones.
 func (p *provision) resolve(ctx workflow.Context) error {
 	out, err := runbook.Call(ctx, &p.Caller, p.Short("resolve the cloud account"), runbook.ACloud.ResolveCloud,
-		activities.ResolveCloudInput{Ref: p.Ref(), Spec: p.Spec})
+		cloudact.ResolveCloudInput{Ref: p.Ref(), Spec: p.Spec})
 	if err != nil {
 		return err
 	}
@@ -182,7 +183,7 @@ func (p *provision) resolve(ctx workflow.Context) error {
 		return nil
 	}
 	p.pinned, err = runbook.Call(ctx, &p.Caller, p.Short("resolve versions, schematic and image"), runbook.ACloud.FreezeVersions,
-		activities.PinVersionsInput{Spec: p.Spec, Capabilities: out.Capabilities})
+		cloudact.PinVersionsInput{Spec: p.Spec, Capabilities: out.Capabilities})
 	if err != nil {
 		return err
 	}

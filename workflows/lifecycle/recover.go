@@ -9,6 +9,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -174,7 +176,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	}
 	if len(rec.ControlPlanes) > 0 {
 		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepLost, r.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost,
-			activities.EtcdLossInput{Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes), Snapshot: key, NewPool: newPool}); err != nil {
+			etcdact.EtcdLossInput{Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes), Snapshot: key, NewPool: newPool}); err != nil {
 			return err
 		}
 	}
@@ -253,14 +255,14 @@ func (r *recovery) clean(ctx workflow.Context) error {
 		r.rotations = r.RedoRotations(ctx, r.backup.Record.Revoked)
 	}
 	if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepClean, r.Timing().Joined), runbook.AEtcd.DeleteLostNodes,
-		activities.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
+		etcdact.DeleteLostNodesInput{Ref: r.Ref()}); err != nil {
 		return err
 	}
 	if err := r.restoreLeft(ctx); err != nil {
 		return err
 	}
 	_, err := runbook.Call(ctx, &r.Caller, r.Waiting("apply Talos' bootstrap manifests", r.Timing().Joined), runbook.AManifests.SyncBootstrapManifests,
-		activities.SyncBootstrapInput{Ref: r.Ref(), Nodes: activities.ControlPlanes(r.control.reachable())})
+		manifestact.SyncBootstrapInput{Ref: r.Ref(), Nodes: activities.ControlPlanes(r.control.reachable())})
 	return err
 }
 

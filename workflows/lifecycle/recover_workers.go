@@ -3,8 +3,8 @@ package lifecycle
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -55,7 +55,7 @@ func (r *recovery) replaceLost(ctx workflow.Context, nodes []wire.UpgradeTarget)
 			return err
 		}
 		_, err := runbook.CallDisruptive(ctx, r.Disruption(plan.ForRepair), r.Short("replace "+t.Node.Name),
-			runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+			runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
 				Ref: r.Ref(), Group: t.Group, Machine: t.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 			})
 		if err != nil && runbook.KindOf(err) != fault.NotFound { // it was deleted meanwhile

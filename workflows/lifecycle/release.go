@@ -11,6 +11,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -112,7 +114,7 @@ func (r *release) readGroups(ctx workflow.Context) error {
 	return runbook.ForEach(ctx, "read group", len(ids), ids, func(ctx workflow.Context, id string) error {
 		group := runbook.GroupOf(id)
 		state, err := runbook.Call(ctx, &r.Caller, r.briefly("read group "+group), runbook.AGroups.ReadGroup,
-			activities.ReadGroupInput{Ref: r.Ref(), Group: group})
+			temporalact.ReadGroupInput{Ref: r.Ref(), Group: group})
 		if err != nil && runbook.KindOf(err) != fault.NotFound {
 			r.note("group %s did not answer, so it may have been adding or removing nodes: %s", group, runbook.MessageOf(err))
 		}
@@ -134,7 +136,7 @@ func (r *release) readGroups(ctx workflow.Context) error {
 }
 
 func (r *release) stopWorkflows(ctx workflow.Context) error {
-	in := activities.StopWorkflowsInput{Ref: r.Ref()}
+	in := temporalact.StopWorkflowsInput{Ref: r.Ref()}
 	for _, n := range r.had.Nodes {
 		in.Nodes = append(in.Nodes, n.Name)
 	}
@@ -148,7 +150,7 @@ func (r *release) stopWorkflows(ctx workflow.Context) error {
 // listResources adds what the cloud has with the cluster's tags. It knows the machines of groups that do not run, too.
 func (r *release) listResources(ctx workflow.Context) error {
 	owned, err := runbook.Call(ctx, &r.Caller, r.briefly("list the cluster's resources"), runbook.ACloud.ListOwned,
-		activities.ListOwnedInput{Cloud: r.Spec.Cloud, Owner: r.Owner()})
+		cloudact.ListOwnedInput{Cloud: r.Spec.Cloud, Owner: r.Owner()})
 	if err != nil {
 		r.note("the cloud did not list the cluster's machines and resources, which are tagged with its uid %s: %s", r.Ref().UID, runbook.MessageOf(err))
 	}

@@ -3,7 +3,7 @@ package nodegroup
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -20,7 +20,7 @@ type controlPlanes struct {
 // registerControlPlaneHandlers registers the updates by which the number of control planes changes.
 func (r *run) registerControlPlaneHandlers(ctx workflow.Context) error {
 	c := &controlPlanes{group: r.group, limits: r.limits}
-	err := handleUpdate(ctx, r, api.UpdateJoin, c.join, func(_ workflow.Context, in activities.JoinInput) error {
+	err := handleUpdate(ctx, r, api.UpdateJoin, c.join, func(_ workflow.Context, in temporalact.JoinInput) error {
 		if in.Key == "" {
 			return runbook.Fail(fault.Invalid, "key is required")
 		}
@@ -29,7 +29,7 @@ func (r *run) registerControlPlaneHandlers(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	return handleUpdate(ctx, r, api.UpdateLeave, c.leave, func(_ workflow.Context, in activities.LeaveInput) error {
+	return handleUpdate(ctx, r, api.UpdateLeave, c.leave, func(_ workflow.Context, in temporalact.LeaveInput) error {
 		if in.Machine == "" {
 			return runbook.Fail(fault.Invalid, "machine is required")
 		}
@@ -38,9 +38,9 @@ func (r *run) registerControlPlaneHandlers(ctx workflow.Context) error {
 }
 
 // join adds a control plane. If the request is known, it adds none, and tries its machine again if that has failed.
-func (c *controlPlanes) join(ctx workflow.Context, in activities.JoinInput) (activities.ReplaceResult, error) {
+func (c *controlPlanes) join(ctx workflow.Context, in temporalact.JoinInput) (temporalact.ReplaceResult, error) {
 	if err := c.mayChange(in.Ref); err != nil {
-		return activities.ReplaceResult{}, err
+		return temporalact.ReplaceResult{}, err
 	}
 	known := c.findMember(func(m *api.Member) bool { return (m.ID == in.Key || m.For == in.Key) && m.Counted() })
 	now := workflow.Now(ctx)
@@ -53,19 +53,19 @@ func (c *controlPlanes) join(ctx workflow.Context, in activities.JoinInput) (act
 		c.limits.retry(now, known)
 		c.changed()
 	}
-	return activities.ReplaceResult{By: known.Name}, nil
+	return temporalact.ReplaceResult{By: known.Name}, nil
 }
 
 // leave deletes the machine of a control plane that is no member of etcd.
-func (c *controlPlanes) leave(ctx workflow.Context, in activities.LeaveInput) (activities.ReplaceResult, error) {
-	var out activities.ReplaceResult
+func (c *controlPlanes) leave(ctx workflow.Context, in temporalact.LeaveInput) (temporalact.ReplaceResult, error) {
+	var out temporalact.ReplaceResult
 	if err := c.mayChange(in.Ref); err != nil {
 		return out, err
 	}
 	m := c.member(in.Machine)
 	switch {
 	case m == nil && c.wasDeleted(in.Machine), m != nil && m.Leaving():
-		return activities.ReplaceResult{Message: "it is already removed"}, nil
+		return temporalact.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", c.in.Group, in.Machine)
 	case !in.Out:
@@ -77,7 +77,7 @@ func (c *controlPlanes) leave(ctx workflow.Context, in activities.LeaveInput) (a
 	}
 	c.removeMember(workflow.Now(ctx), m, plan.ForChange, false)
 	c.changed()
-	return activities.ReplaceResult{Message: "its machine is being deleted"}, nil
+	return temporalact.ReplaceResult{Message: "its machine is being deleted"}, nil
 }
 
 // mayChange returns why the group refuses to change its size now.

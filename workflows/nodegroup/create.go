@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -138,7 +138,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 			return nil, runbook.Fail(fault.Invalid, "%s was removed from the group", m.Name) // Invalid is not retried
 		}
 		flavor, zone := c.flavorAndZone(m)
-		in := activities.EnsureMachineInput{Cloud: c.in.Cloud, Create: create, Machine: cloud.MachineSpec{
+		in := cloudact.EnsureMachineInput{Cloud: c.in.Cloud, Create: create, Machine: cloud.MachineSpec{
 			ID: id, Name: m.Name, Owner: c.owner(), Role: c.in.Role, Zone: zone, Flavor: flavor,
 			ImageID: c.in.ImageID, DiskGiB: c.in.DiskGiB, Subnets: c.subnetsOf(zone), Networks: c.in.Networks,
 			PlacementGroup: placement, Spot: c.in.Spot, Tags: c.in.Tags, Params: c.in.Params, Attempt: m.Attempt,

@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -54,7 +54,7 @@ func (p changePause) Hold(ctx workflow.Context, binding plan.DisruptionLimits) (
 	}
 	g := p.group
 	holder, err := runbook.Call(ctx, &g.Caller, g.Short("check whether the change is paused"), runbook.ALocks.FindHolder,
-		activities.FindHolderInput{WorkflowID: cluster.LifecycleID(g.in.Cluster.Name), PauseOf: g.in.Cluster.Name})
+		temporalact.FindHolderInput{WorkflowID: cluster.LifecycleID(g.in.Cluster.Name), PauseOf: g.in.Cluster.Name})
 	return holder.Paused, err
 }
 

@@ -7,7 +7,8 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -106,7 +107,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 2}
 	}
 	err = runbook.Do(ctx, &r.Caller, opts, runbook.AKube.DeleteNode,
-		activities.DeleteNodeInput{Ref: r.in.Cluster, Kube: r.kubeTarget(), Name: m.Name, UID: uid, Machines: machines, Replacement: m.Replacement})
+		kubeact.DeleteNodeInput{Ref: r.in.Cluster, Kube: r.kubeTarget(), Name: m.Name, UID: uid, Machines: machines, Replacement: m.Replacement})
 	if err != nil && !m.Node && ctx.Err() == nil {
 		return nil
 	}
@@ -126,7 +127,7 @@ func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 		opts.ScheduleToCloseTimeout = nodeCleanupTimeout
 	}
 	out, err := runbook.CallDisruptive(ctx, r.removalOf(m), opts, runbook.AKube.CordonNode,
-		activities.CordonNodeInput{
+		kubeact.CordonNodeInput{
 			Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m), Reset: resetCheck(m),
 		})
 	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(ctx, m, err)) {
@@ -145,7 +146,7 @@ func (r *remover) drainNode(ctx workflow.Context, m *api.Member) error {
 		workflow.GoNamed(drainCtx, "drain "+m.ID, func(ctx workflow.Context) {
 			// The activity logs its note: the member is about to be forgotten.
 			_, err = runbook.CallDisruptive(ctx, r.removalOf(m), r.Waiting("drain "+m.Name, r.Timing().Drain),
-				runbook.AKube.DrainNode, activities.DrainNodeInput{
+				runbook.AKube.DrainNode, kubeact.DrainNodeInput{
 					Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Group: r.in.Group, Drain: m.DrainWith, ID: m.ID, Replacement: m.Replacement,
 					Volumes: r.volumeCheck(m),
 				})
@@ -178,7 +179,7 @@ func (r *remover) deleteMachine(ctx workflow.Context, x *runbook.Disruption, m *
 	if err := r.findUnansweredMachine(ctx, m); err != nil || m.CloudID == "" {
 		return err
 	}
-	return runbook.DoDisruptive(ctx, x, r.Waiting("delete "+m.Name, r.Timing().Delete), runbook.ACloud.DeleteMachine, activities.DeleteMachineInput{
+	return runbook.DoDisruptive(ctx, x, r.Waiting("delete "+m.Name, r.Timing().Delete), runbook.ACloud.DeleteMachine, cloudact.DeleteMachineInput{
 		Cloud: r.in.Cloud, Ref: cloud.MachineRef{Owner: r.owner(), ID: m.ID, Cloud: m.CloudID}, Account: r.CloudContext.Account,
 	})
 }
@@ -186,7 +187,7 @@ func (r *remover) deleteMachine(ctx workflow.Context, x *runbook.Disruption, m *
 // deleteMachines deletes the machines of members, of those that have one. With request it returns when the
 // cloud has accepted that.
 func (r *remover) deleteMachines(ctx workflow.Context, x *runbook.Disruption, members []*api.Member, request bool) error {
-	in := activities.DeleteMachinesInput{Cloud: r.in.Cloud, Account: r.CloudContext.Account, Request: request}
+	in := cloudact.DeleteMachinesInput{Cloud: r.in.Cloud, Account: r.CloudContext.Account, Request: request}
 	for _, m := range members {
 		if err := r.findUnansweredMachine(ctx, m); err != nil {
 			return err

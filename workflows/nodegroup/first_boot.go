@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -118,7 +118,7 @@ func (b *firstBoot) askMachines(ctx workflow.Context, nodes []cluster.NodeAddres
 	defer func() { b.asking, b.dirty = false, true }()
 	opts := b.Waiting(fmt.Sprintf("watch the first boot of %d machines of %s", len(nodes), b.in.Group), 2*d+time.Minute)
 	out, err := runbook.Call(runbook.InBackground(ctx), &runbook.Caller{CloudContext: b.CloudContext}, opts, runbook.ATalos.WatchBoot,
-		activities.WatchBootInput{Ref: b.in.Cluster, Nodes: nodes, For: d})
+		talosact.WatchBootInput{Ref: b.in.Cluster, Nodes: nodes, For: d})
 	if err != nil {
 		if ctx.Err() == nil {
 			b.askFailures++
@@ -156,7 +156,7 @@ func (b *firstBoot) restartMachine(ctx workflow.Context, m *api.Member) error {
 	opts.ScheduleToCloseTimeout = 0 // runbook.Call repeats an activity after this timeout, even one that has begun
 	caller := runbook.Caller{CloudContext: b.CloudContext}
 	out, err := runbook.CallDisruptive(ctx, caller.Disruption(plan.ForFailure), opts, runbook.ATalos.RestartSilentMachine,
-		activities.RestartSilentMachineInput{
+		talosact.RestartSilentMachineInput{
 			Cloud: b.in.Cloud, Machine: cloud.MachineRef{Owner: b.owner(), ID: m.ID, Cloud: m.CloudID}, Role: m.Role, Node: runbook.AddressOf(m.MemberStatus),
 			Peers: b.etcdPeers(),
 		})

@@ -14,6 +14,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	simulator "github.com/ichor-project/ichor/testsuite/lives/temporal"
@@ -33,7 +34,7 @@ func TestRestartIsRequestedOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g, requests := newSilentGroup(cluster.RoleWorker, api.FirstBoot{Since: time.Unix(1, 0), Unanswered: time.Hour}), 0
-			restart := func(ctx context.Context, _ activities.RestartSilentMachineInput) (out activities.RestartSilentMachineResult, _ error) {
+			restart := func(ctx context.Context, _ talosact.RestartSilentMachineInput) (out talosact.RestartSilentMachineResult, _ error) {
 				if requests++; requests > 1 {
 					return out, nil
 				}
@@ -56,8 +57,8 @@ func TestRestartIsRequestedOnce(t *testing.T) {
 // lookOften lets the group judge the machine for longer than a request for its restart can take. The machine answers afterwards.
 func (g *silentGroup) lookOften(t *testing.T, restart any) {
 	t.Helper()
-	watch := func(context.Context, activities.WatchBootInput) (activities.WatchBootResult, error) {
-		return activities.WatchBootResult{Answered: []string{g.m.ID}}, nil
+	watch := func(context.Context, talosact.WatchBootInput) (talosact.WatchBootResult, error) {
+		return talosact.WatchBootResult{Answered: []string{g.m.ID}}, nil
 	}
 	look := func(ctx workflow.Context) (err error) {
 		g.tasks.workCtx, g.tasks.untilNewRun = ctx, ctx

@@ -14,7 +14,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -26,8 +26,8 @@ type silentGroup struct {
 	*run
 	m *api.Member
 	// watched and restarted are the results of the activities, and watchErr is the error of each watch.
-	watched   activities.WatchBootResult
-	restarted activities.RestartSilentMachineResult
+	watched   talosact.WatchBootResult
+	restarted talosact.RestartSilentMachineResult
 	watchErr  error
 }
 
@@ -54,10 +54,10 @@ func (g *silentGroup) watch(t *testing.T) (did remedies) {
 		suite.SetLogger(log.NewStructuredLogger(slog.New(slog.DiscardHandler)))
 		env := suite.NewTestWorkflowEnvironment()
 		env.SetStartTime(began)
-		env.RegisterActivityWithOptions(func(context.Context, activities.WatchBootInput) (activities.WatchBootResult, error) {
+		env.RegisterActivityWithOptions(func(context.Context, talosact.WatchBootInput) (talosact.WatchBootResult, error) {
 			return g.watched, g.watchErr
 		}, activity.RegisterOptions{Name: "WatchBoot"})
-		env.RegisterActivityWithOptions(func(context.Context, activities.RestartSilentMachineInput) (activities.RestartSilentMachineResult, error) {
+		env.RegisterActivityWithOptions(func(context.Context, talosact.RestartSilentMachineInput) (talosact.RestartSilentMachineResult, error) {
 			did.restarts++
 			return g.restarted, nil
 		}, activity.RegisterOptions{Name: "RestartSilentMachine"})

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -53,7 +54,7 @@ func (r *run) registerHandlers(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	err = handleUpdate(ctx, r, api.UpdateReplace, r.replacer.replaceMember, func(_ workflow.Context, in activities.ReplaceInput) error {
+	err = handleUpdate(ctx, r, api.UpdateReplace, r.replacer.replaceMember, func(_ workflow.Context, in temporalact.ReplaceInput) error {
 		if in.Machine == "" {
 			return runbook.Fail(fault.Invalid, "machine is required")
 		}

@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -113,7 +114,7 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 		lease, holder, id := m.Lease, m.Lease.Holder, m.ID
 		workflow.GoNamed(l.tasks.untilNewRun, "holder of "+id, func(ctx workflow.Context) {
 			out, err := runbook.Call(ctx, &runbook.Caller{CloudContext: l.CloudContext}, l.Short("check whether "+holder+" still runs"),
-				runbook.ALocks.FindHolder, activities.FindHolderInput{WorkflowID: holder})
+				runbook.ALocks.FindHolder, temporalact.FindHolderInput{WorkflowID: holder})
 			m := l.member(id)
 			if err != nil || m == nil || m.Lease != lease {
 				return // unknown, or the lease was renewed or returned in the meantime

@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -32,19 +32,19 @@ func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, reason plan.Di
 }
 
 // volumeCheck returns the check that a member has to pass; nil for none.
-func (g *group) volumeCheck(m *api.Member) *activities.VolumeCheck {
+func (g *group) volumeCheck(m *api.Member) *kubeact.VolumeCheck {
 	if m.Unchecked == nil {
 		return nil
 	}
-	return &activities.VolumeCheck{Group: g.in.Group, Drain: m.DrainWith, Autoscaler: m.Unchecked.Autoscaler, Survivor: m.Survivor}
+	return &kubeact.VolumeCheck{Group: g.in.Group, Drain: m.DrainWith, Autoscaler: m.Unchecked.Autoscaler, Survivor: m.Survivor}
 }
 
 // resetCheck returns the check that a member of a pool has to pass; nil for none.
-func resetCheck(m *api.Member) *activities.VolumeCheck {
+func resetCheck(m *api.Member) *kubeact.VolumeCheck {
 	if m.Unreset == nil {
 		return nil
 	}
-	return &activities.VolumeCheck{Autoscaler: m.Unreset.Autoscaler}
+	return &kubeact.VolumeCheck{Autoscaler: m.Unreset.Autoscaler}
 }
 
 // awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.

@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -71,7 +71,7 @@ func (c *creator) ensurePlacementGroup(ctx workflow.Context, d *runbook.Caller, 
 // placementStep asks the cloud provider how a placement group is created.
 func (c *creator) placementStep(ctx workflow.Context, d *runbook.Caller, shard int) (cloud.Step, error) {
 	return runbook.Call(ctx, d, c.Short(fmt.Sprintf("plan placement group %d", shard)), runbook.ACloud.GetPlacementStep,
-		activities.PlacementStepInput{Cloud: c.in.Cloud, Owner: c.owner(), Zone: c.in.Zone, Shard: shard})
+		cloudact.PlacementStepInput{Cloud: c.in.Cloud, Owner: c.owner(), Zone: c.in.Zone, Shard: shard})
 }
 
 // deletePlacementGroups deletes the placement groups. If the whole cluster is deleted, its workflow

@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -76,7 +76,7 @@ func (p *pool) needsInstallation(m *api.Member) bool {
 // install fails a member only if Talos refuses it. After other errors its deadline decides.
 func (p *pool) install(ctx workflow.Context, m *api.Member) {
 	err := runbook.Do(ctx, &runbook.Caller{CloudContext: p.CloudContext}, p.Waiting("install "+m.Name, p.Timing().Running), runbook.ACloud.InstallMachine,
-		activities.InstallMachineInput{Ref: cloud.MachineRef{Owner: p.owner(), ID: m.ID, Cloud: m.CloudID}})
+		cloudact.InstallMachineInput{Ref: cloud.MachineRef{Owner: p.owner(), ID: m.ID, Cloud: m.CloudID}})
 	switch {
 	case err == nil:
 		p.installed[m.ID] = true

@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -165,8 +165,8 @@ func (r *replacer) keepUnansweredCreate(now time.Time, m *api.Member, err error)
 
 // replaceMember adds a machine that will replace a member. If the replacement exists
 // already, or the member was deleted, it adds nothing.
-func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
-	var out activities.ReplaceResult
+func (r *replacer) replaceMember(ctx workflow.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
+	var out temporalact.ReplaceResult
 	m := r.member(in.Machine)
 	switch {
 	case in.Ref.UID != "" && in.Ref.UID != r.in.Cluster.UID:
@@ -192,25 +192,25 @@ func (r *replacer) replaceMember(ctx workflow.Context, in activities.ReplaceInpu
 }
 
 // replaceRemoved answers a request for a member that has left the target. If its reinstallation has failed, that is tried again.
-func (r *replacer) replaceRemoved(now time.Time, name string) activities.ReplaceResult {
+func (r *replacer) replaceRemoved(now time.Time, name string) temporalact.ReplaceResult {
 	s := r.retakerOf(name)
 	if s == nil {
-		return activities.ReplaceResult{Message: "it is already removed"}
+		return temporalact.ReplaceResult{Message: "it is already removed"}
 	}
 	if s.Phase == api.MemberFailed {
 		r.limits.retry(now, s)
 	}
-	return activities.ReplaceResult{By: s.Name, Message: "already requested", InPlace: true}
+	return temporalact.ReplaceResult{By: s.Name, Message: "already requested", InPlace: true}
 }
 
 // replaceWorker is replaceMember for a worker node that may be replaced.
-func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in activities.ReplaceInput) (out activities.ReplaceResult, err error) {
+func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in temporalact.ReplaceInput) (out temporalact.ReplaceResult, err error) {
 	if s := r.replacementOf(m.ID); s != nil {
 		s.ReplacesWith, s.Named = drainAfter(in, s.ReplacesWith), s.Named || in.Named
 		if !reasonOf(in).Limits().Pause { // a paused change does not hold up a repair
 			s.Reason = reasonOf(in)
 		}
-		return activities.ReplaceResult{By: s.Name, Message: "already requested", InPlace: s.Retakes != ""}, nil
+		return temporalact.ReplaceResult{By: s.Name, Message: "already requested", InPlace: s.Retakes != ""}, nil
 	}
 	inPlace := in.InPlace && runbook.Since(ctx, runbook.Release2)
 	if inPlace {
@@ -227,11 +227,11 @@ func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in activit
 	if inPlace {
 		s.Retakes, s.Note = m.ID, "will get the machine of "+m.Name+", which is reinstalled in place"
 	}
-	return activities.ReplaceResult{By: s.Name, Message: "added", InPlace: inPlace}, nil
+	return temporalact.ReplaceResult{By: s.Name, Message: "added", InPlace: inPlace}, nil
 }
 
 // amendRemoval applies a request for a replacement to the next attempt to delete a member that has left the target.
-func amendRemoval(m *api.Member, in activities.ReplaceInput) {
+func amendRemoval(m *api.Member, in temporalact.ReplaceInput) {
 	if m.Replacement != "" { // else its options are those of another request
 		m.DrainWith = drainAfter(in, m.DrainWith)
 	}
@@ -241,12 +241,12 @@ func amendRemoval(m *api.Member, in activities.ReplaceInput) {
 }
 
 // reasonOf is the reason of a request. Those of older releases have none, and no pause stops them.
-func reasonOf(in activities.ReplaceInput) plan.DisruptionReason {
+func reasonOf(in temporalact.ReplaceInput) plan.DisruptionReason {
 	return cmp.Or(in.Reason, plan.ForRepair)
 }
 
 // drainAfter returns the settings of a member's drain after another request for its replacement.
-func drainAfter(in activities.ReplaceInput, before *cluster.DrainSettings) *cluster.DrainSettings {
+func drainAfter(in temporalact.ReplaceInput, before *cluster.DrainSettings) *cluster.DrainSettings {
 	if in.Drain != nil || in.ResetsDrain {
 		return in.Drain
 	}
@@ -307,8 +307,8 @@ func (r *replacer) removeUnneededSurge(now time.Time) {
 
 // replaceControlPlane adds a control plane in place of one that etcd has removed. The
 // target does not change. If the replacement exists already, none is added.
-func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.ReplaceInput) (activities.ReplaceResult, error) {
-	var out activities.ReplaceResult
+func (r *replacer) replaceControlPlane(ctx workflow.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
+	var out temporalact.ReplaceResult
 	runbook.KeepMarker(ctx, changeReplaceControlPlanes)
 	id := r.memberID(in.Machine)
 	m := r.member(id)
@@ -322,11 +322,11 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 			r.state.Failure = nil
 			replacement = r.retryReplacement(workflow.Now(ctx), replacement, in)
 		}
-		return activities.ReplaceResult{By: replacement.Name, Message: "already requested"}, nil
+		return temporalact.ReplaceResult{By: replacement.Name, Message: "already requested"}, nil
 	}
 	switch {
 	case m == nil && (in.Replaced || r.wasDeleted(in.Machine)), m != nil && m.Leaving():
-		return activities.ReplaceResult{Message: "it is already removed"}, nil
+		return temporalact.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil && !in.Lost:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
 	case !in.Out:
@@ -342,7 +342,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 	if in.Replaced {
 		r.removeMember(workflow.Now(ctx), m, reasonOf(in), false)
 		r.dirty, r.fullReportDue = true, true
-		return activities.ReplaceResult{Message: "its machine is being deleted"}, nil
+		return temporalact.ReplaceResult{Message: "its machine is being deleted"}, nil
 	}
 	replacement := r.addControlPlaneFor(workflow.Now(ctx), id, in.Machine)
 	r.state.Failure = nil
@@ -354,11 +354,11 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in activities.Repla
 		r.removeMember(workflow.Now(ctx), m, reasonOf(in), false)
 	}
 	r.dirty, r.fullReportDue = true, true
-	return activities.ReplaceResult{By: replacement.Name, Message: "added"}, nil
+	return temporalact.ReplaceResult{By: replacement.Name, Message: "added"}, nil
 }
 
 // retryReplacement tries the failed replacement of a control plane again, and returns the member that is it from now on.
-func (r *replacer) retryReplacement(now time.Time, failed *api.Member, in activities.ReplaceInput) *api.Member {
+func (r *replacer) retryReplacement(now time.Time, failed *api.Member, in temporalact.ReplaceInput) *api.Member {
 	if !failed.Lost || !in.Alone {
 		r.limits.retry(now, failed)
 		return failed

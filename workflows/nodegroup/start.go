@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -66,10 +66,10 @@ func (r *run) adoptMachines(ctx workflow.Context) {
 func (r *run) listMachines(ctx workflow.Context) ([]cloud.Machine, error) {
 	if s := r.in.Standalone; s != nil && s.AdoptTag != nil {
 		return runbook.Call(ctx, &r.Caller, r.Short("adopt machines tagged "+s.AdoptTag.Key+"="+s.AdoptTag.Value), runbook.ACloud.AdoptMachines,
-			activities.AdoptMachinesInput{Cloud: r.in.Cloud, Owner: r.owner(), Role: r.in.Role, Tag: *s.AdoptTag, Also: s.AdoptAlso})
+			cloudact.AdoptMachinesInput{Cloud: r.in.Cloud, Owner: r.owner(), Role: r.in.Role, Tag: *s.AdoptTag, Also: s.AdoptAlso})
 	}
 	return runbook.Call(ctx, &r.Caller, r.Short("find machines of "+r.in.Group), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: r.in.Cloud, Owner: r.owner()})
+		cloudact.ListMachinesInput{Cloud: r.in.Cloud, Owner: r.owner()})
 }
 
 // addExistingMachines adds members for machines that exist. If several machines have the

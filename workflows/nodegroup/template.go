@@ -7,7 +7,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -85,9 +85,9 @@ func (n *nodeTemplate) needsTemplate(now time.Time) bool {
 	return t == nil || n.requiresEvidence && (age > maxRunAge || t.Incomplete && age > maxRetryDelay)
 }
 
-func (n *nodeTemplate) templateInput() activities.GetNodeTemplateInput {
+func (n *nodeTemplate) templateInput() cloudact.GetNodeTemplateInput {
 	_, zone := n.flavorAndZone(&api.Member{})
-	in := activities.GetNodeTemplateInput{
+	in := cloudact.GetNodeTemplateInput{
 		Ref: n.in.Cluster, Cloud: n.in.Cloud, Group: n.in.Group, Role: n.in.Role, Zone: zone, Flavor: n.in.Flavor, DiskGiB: n.in.DiskGiB,
 		Mixed: n.countPlacementOptions() > 1,
 	}

@@ -8,6 +8,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -51,7 +55,7 @@ func (r *nodeRepairs) reboot(ctx workflow.Context, step repairplan.RepairStep) e
 	}
 	// After an error the node may have got the command, so it counts as rebooted, too.
 	err = runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.Waiting("reboot "+step.Node.Name, runbook.RebootTimeout), runbook.ATalos.RebootNode,
-		activities.RebootInput{NodeWorkInput: work, BootID: node.BootID})
+		talosact.RebootInput{NodeWorkInput: work, BootID: node.BootID})
 	if err != nil {
 		workflow.GetLogger(ctx).Warn("it is not known whether a node reboots", "node", step.Node.Name, "error", runbook.MessageOf(err))
 	}
@@ -68,7 +72,7 @@ func (r *nodeRepairs) reboot(ctx workflow.Context, step repairplan.RepairStep) e
 // readNode reads what the machine API of a node says.
 func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInput) (upgradeplan.UpgradeNode, error) {
 	out, err := runbook.Call(ctx, &r.Caller, r.request("ask the machine API of "+work.Target.Node.Name), runbook.ATalos.ObserveNodes,
-		activities.ObserveNodesInput{Ref: r.in.Cluster, Nodes: []wire.UpgradeTarget{work.Target}})
+		talosact.ObserveNodesInput{Ref: r.in.Cluster, Nodes: []wire.UpgradeTarget{work.Target}})
 	if err == nil && len(out.Nodes) != 1 {
 		err = runbook.Fail(fault.Internal, "%d nodes were read instead of 1", len(out.Nodes))
 	}
@@ -82,7 +86,7 @@ func (r *nodeRepairs) readNode(ctx workflow.Context, work activities.NodeWorkInp
 // that the node is removed once.
 func (r *nodeRepairs) hold(ctx workflow.Context, step repairplan.RepairStep) {
 	err := runbook.DoDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("keep the autoscaler from removing "+step.Node.Name), runbook.AKube.HoldNode,
-		activities.HoldNodeInput{NodeWorkInput: r.work(ctx, step)})
+		kubeact.HoldNodeInput{NodeWorkInput: r.work(ctx, step)})
 	if err == nil {
 		r.state = r.state.Holding(step)
 	}
@@ -91,14 +95,14 @@ func (r *nodeRepairs) hold(ctx workflow.Context, step repairplan.RepairStep) {
 // replace has the group add a machine, and delete the old one when the new one is ready. On a pool without a free machine, a node whose
 // own machine answers is reinstalled in place.
 func (r *nodeRepairs) replace(ctx workflow.Context, step repairplan.RepairStep) (err error) {
-	var source activities.ReplacementSource
+	var source cloudact.ReplacementSource
 	if r.pool {
 		if source, err = runbook.PrepareReplacement(ctx, &r.Caller, r.in.Cluster, step.Group, r.work(ctx, step).Target.Node); err != nil {
 			return err
 		}
 	}
 	out, err := runbook.CallDisruptive(ctx, r.Disruption(plan.ForRepair), r.request("replace "+step.Node.Name),
-		runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+		runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
 			Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, InPlace: source.InPlace,
 		})
 	if err != nil || out.By == "" { // it is removed already

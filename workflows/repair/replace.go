@@ -8,6 +8,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -72,7 +75,7 @@ type replacement struct {
 	// cordoned says that this run may have cordoned old.
 	cordoned bool
 	// source says where the new machine comes from, on a pool.
-	source activities.ReplacementSource
+	source cloudact.ReplacementSource
 	result api.ReplaceNodeResult
 }
 
@@ -102,7 +105,7 @@ func (p *replacement) warnOfFaults(ctx workflow.Context) {
 	if p.result.By == "" || !catalog.Of(p.record.Spec.Cloud).Resets || !runbook.Since(ctx, runbook.Release2) {
 		return
 	}
-	in := activities.FindMachineFaultsInput{Ref: p.Ref(), Cloud: p.record.Spec.Cloud, Node: p.result.By}
+	in := cloudact.FindMachineFaultsInput{Ref: p.Ref(), Cloud: p.record.Spec.Cloud, Node: p.result.By}
 	if p.source.InPlace {
 		in.Node = p.old.Name
 	}
@@ -194,7 +197,7 @@ func (p *replacement) findMachine(ctx workflow.Context) (err error) {
 
 func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) error {
 	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
-		runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+		runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
 			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost, InPlace: p.source.InPlace,
 			RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 		})
@@ -214,7 +217,7 @@ func (p *replacement) replaceWorker(ctx workflow.Context) error {
 	err := p.Step(ctx, "wait until the old machine is replaced", func(ctx workflow.Context) error {
 		return p.RetryWhenResumed(ctx, "replacement of "+p.old.Name, func(ctx workflow.Context) error {
 			return runbook.Do(ctx, &p.Caller, p.Waiting("replacement of "+p.old.Name, limit), runbook.AGroups.WaitReplaced,
-				activities.ReplaceInput{Ref: p.Ref(), Group: p.group, Machine: p.old.MachineID, By: p.result.By})
+				temporalact.ReplaceInput{Ref: p.Ref(), Group: p.group, Machine: p.old.MachineID, By: p.result.By})
 		})
 	})
 	if p.source.Lacks != "" && runbook.KindOf(err) == fault.Capacity { // the group has tried, since one of its machines may have been about to be free
@@ -247,7 +250,7 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 	if !slices.ContainsFunc(nodes, func(t wire.UpgradeTarget) bool { return t.Node.Name == p.old.Name }) {
 		nodes = append(nodes, wire.UpgradeTarget{Node: p.old, Group: p.group, Role: cluster.RoleControlPlane})
 	}
-	in := activities.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name}
+	in := etcdact.RemoveEtcdMemberInput{Ref: p.Ref(), Nodes: nodes, Name: p.old.Name}
 	return p.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
 		x := p.Disruption(plan.ForCommand)
 		postponed, err := p.drainIfWritable(ctx, x, in)
@@ -262,7 +265,7 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 }
 
 // leaveEtcd is not cancelled between the endpoint and etcd.
-func (p *replacement) leaveEtcd(ctx workflow.Context, x *runbook.Disruption, in activities.RemoveEtcdMemberInput) error {
+func (p *replacement) leaveEtcd(ctx workflow.Context, x *runbook.Disruption, in etcdact.RemoveEtcdMemberInput) error {
 	if runbook.Since(ctx, runbook.Release2) && ctx.Err() == nil {
 		ctx, _ = workflow.NewDisconnectedContext(ctx)
 	}

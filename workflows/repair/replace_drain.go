@@ -5,8 +5,10 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -16,7 +18,7 @@ import (
 
 // drainIfWritable fails if etcd cannot spare the old control plane, and otherwise drains it. While etcd has an alarm, the Kubernetes API can neither
 // cordon nor evict: then the drain is postponed until the removal of the member has ended the alarm.
-func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruption, in activities.RemoveEtcdMemberInput) (postponed bool, err error) {
+func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruption, in etcdact.RemoveEtcdMemberInput) (postponed bool, err error) {
 	if runbook.Since(ctx, runbook.Release2) {
 		etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.AEtcd.PrepareEtcdRemoval, in)
 		if err != nil || etcd.ReadOnly {
@@ -34,7 +36,7 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 		return nil
 	}
 	seen, err := p.ObserveNodes(ctx, p.Short("read the state of the control planes"),
-		activities.ObserveNodesInput{Ref: p.Ref(), Nodes: nodes, Leases: runbook.Since(ctx, runbook.Release2)})
+		talosact.ObserveNodesInput{Ref: p.Ref(), Nodes: nodes, Leases: runbook.Since(ctx, runbook.Release2)})
 	if err != nil {
 		return err
 	}
@@ -55,11 +57,11 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 	}
 	p.cordoned = true
 	if _, err := runbook.CallDisruptive(ctx, x, p.Short("cordon "+m.Name), runbook.AKube.CordonNode,
-		activities.CordonNodeInput{Kube: kube, Name: m.Name, Machines: machines, Removal: true}); err != nil {
+		kubeact.CordonNodeInput{Kube: kube, Name: m.Name, Machines: machines, Removal: true}); err != nil {
 		return err
 	}
 	_, err = runbook.CallDisruptive(ctx, x, p.Waiting("drain "+m.Name, p.Timing().Drain), runbook.AKube.DrainNode,
-		activities.DrainNodeInput{Kube: kube, Name: m.Name, Machines: machines, Group: p.group})
+		kubeact.DrainNodeInput{Kube: kube, Name: m.Name, Machines: machines, Group: p.group})
 	return err
 }
 
@@ -69,7 +71,7 @@ func (p *replacement) handOver(ctx workflow.Context, x *runbook.Disruption, node
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(t wire.UpgradeTarget) bool {
 		return t.Node.Name != p.old.Name && !slices.ContainsFunc(others, func(n upgradeplan.UpgradeNode) bool { return n.Name == t.Node.Name })
 	})
-	err := x.HandOverLeases(ctx, activities.HandOverInput{Ref: p.Ref(), Nodes: nodes, Leaving: p.old.Name})
+	err := x.HandOverLeases(ctx, kubeact.HandOverInput{Ref: p.Ref(), Nodes: nodes, Leaving: p.old.Name})
 	if runbook.KindOf(err) == fault.NotYet {
 		return runbook.Fail(fault.Unsafe, "%s. Before you replace it, correct the spec or roll back the other control planes", runbook.MessageOf(err))
 	}

@@ -12,6 +12,11 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -159,7 +164,7 @@ func (s *restoration) readSnapshot(ctx workflow.Context) error {
 }
 
 // lossInput finds the old control planes, and what their group knows of them.
-func (s *restoration) lossInput(ctx workflow.Context) (in activities.EtcdLossInput, err error) {
+func (s *restoration) lossInput(ctx workflow.Context) (in etcdact.EtcdLossInput, err error) {
 	s.old, s.result.Cluster = s.record.ControlPlanes, s.Ref()
 	if len(s.old) == 0 {
 		return in, runbook.Fail(fault.Unsafe, "the record names no control planes")
@@ -170,7 +175,7 @@ func (s *restoration) lossInput(ctx workflow.Context) (in activities.EtcdLossInp
 	if err := s.AskGroups(ctx, s.record.GroupWorkflows); err != nil {
 		return in, err
 	}
-	in = activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
+	in = etcdact.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
 	if s.Spec.Cloud.HasPool() {
 		in.Pool, in.NewPool = cmp.Or(s.in.Pool, s.Spec.Cloud.Pool), s.in.Pool != cluster.Source{}
 	}
@@ -202,7 +207,7 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 		return nil
 	}
 	_, err = runbook.Call(ctx, &s.Caller, s.Short("find the endpoint"), runbook.ACloud.GetEndpointHost,
-		activities.EndpointInput{Cloud: s.Spec.Cloud, Have: owned.Resources})
+		cloudact.EndpointInput{Cloud: s.Spec.Cloud, Have: owned.Resources})
 	if runbook.KindOf(err) != fault.Internal {
 		return err
 	}
@@ -279,8 +284,8 @@ func (s *restoration) replacePool(ctx workflow.Context) error {
 
 // replaceOld tells the group to replace an old control plane, and with keep to keep its machine. Called
 // again without keep, the group deletes the machine.
-func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster.NodeAddress, keep bool) (activities.ReplaceResult, error) {
-	return runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), s.Short(summary), runbook.AGroups.ReplaceMember, activities.ReplaceInput{
+func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster.NodeAddress, keep bool) (temporalact.ReplaceResult, error) {
+	return runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), s.Short(summary), runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
 		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, Out: true, Lost: true, Keep: keep, Replaced: s.oldKept && !keep,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Alone: len(s.old) == 1 && keep == s.keepsOld,
 	})
@@ -291,7 +296,7 @@ func (s *restoration) stopOld(ctx workflow.Context) error {
 	return s.RetryWhenResumed(ctx, "turn the old control planes off", func(ctx workflow.Context) error {
 		return runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Waiting("turn the old control planes off", s.Timing().Running),
 			runbook.ATalos.StopControlPlanes,
-			activities.StopControlPlanesInput{Ref: s.Ref(), Nodes: s.targets()})
+			talosact.StopControlPlanesInput{Ref: s.Ref(), Nodes: s.targets()})
 	})
 }
 
@@ -354,7 +359,7 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 func (s *restoration) waitKubernetes(ctx workflow.Context) error {
 	err := s.RetryWhenResumed(ctx, "Kubernetes API", func(ctx workflow.Context) error {
 		return runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI,
-			activities.WaitAPIInput{Ref: s.Ref()})
+			kubeact.WaitAPIInput{Ref: s.Ref()})
 	})
 	if err == nil && !s.keepsObjects {
 		s.rotations = s.RedoRotations(ctx, s.record.Revoked)

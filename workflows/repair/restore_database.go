@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -140,7 +141,7 @@ func (k *kineRestoration) proveStoppable(ctx workflow.Context) error {
 }
 
 // proveStoppableAll checks the old control planes, and those of a run that this one supersedes.
-func (k *kineRestoration) proveStoppableAll(ctx workflow.Context, in activities.EtcdLossInput) error {
+func (k *kineRestoration) proveStoppableAll(ctx workflow.Context, in etcdact.EtcdLossInput) error {
 	in.MayWork = true
 	if err := k.proveLoss(ctx, in); err != nil || !k.supersedes {
 		return err
@@ -306,7 +307,7 @@ func (k *kineRestoration) restoreObjects(ctx workflow.Context) error {
 // deleteLostNodes is for worker nodes that were lost with the control planes. These are back by then, so a failure is only noted.
 func (k *kineRestoration) deleteLostNodes(ctx workflow.Context) error {
 	_, err := runbook.Call(ctx, &k.Caller, k.Waiting(stepLostNode, min(reapplyWithin, k.Timing().Joined)), runbook.AEtcd.DeleteLostNodes,
-		activities.DeleteLostNodesInput{Ref: k.Ref()})
+		etcdact.DeleteLostNodesInput{Ref: k.Ref()})
 	if err != nil && ctx.Err() == nil {
 		k.Note(ctx, "Node objects of lost machines may be left: %s", runbook.MessageOf(err))
 	}

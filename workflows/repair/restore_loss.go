@@ -5,7 +5,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -26,7 +27,7 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 	return s.endEtcd(ctx)
 }
 
-func (s *restoration) proveLoss(ctx workflow.Context, in activities.EtcdLossInput) error {
+func (s *restoration) proveLoss(ctx workflow.Context, in etcdact.EtcdLossInput) error {
 	_, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
 	return err
 }
@@ -40,14 +41,14 @@ func (s *restoration) endEtcd(ctx workflow.Context) error {
 	if err := stop(ctx); err != nil {
 		return err
 	}
-	in := activities.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), Snapshot: s.in.Snapshot.Key, UnreachableIsLost: true}
+	in := etcdact.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), Snapshot: s.in.Snapshot.Key, UnreachableIsLost: true}
 	return s.proveLoss(ctx, in)
 }
 
 // resetOld gives the old machines back to their pool. Their group would take the first replacement while the others still have a quorum.
 func (s *restoration) resetOld(ctx workflow.Context) error {
 	machines, err := runbook.Call(ctx, &s.Caller, s.Short("list the machines"), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: s.Spec.Cloud, Owner: s.Owner()})
+		cloudact.ListMachinesInput{Cloud: s.Spec.Cloud, Owner: s.Owner()})
 	if err != nil {
 		return err
 	}

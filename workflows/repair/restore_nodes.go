@@ -6,6 +6,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -23,7 +25,7 @@ const (
 // groups have created and still wait for.
 func (s *restoration) protect(ctx workflow.Context) error {
 	machines, err := runbook.Call(ctx, &s.Caller, s.Short("list the machines"), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: s.Spec.Cloud, Owner: s.Owner()})
+		cloudact.ListMachinesInput{Cloud: s.Spec.Cloud, Owner: s.Owner()})
 	if err != nil {
 		return err
 	}
@@ -73,7 +75,7 @@ func (s *restoration) rejoinReady(ctx workflow.Context) error {
 		return nil
 	}
 	seen, err := runbook.Call(ctx, &s.Caller, s.Short("find nodes that Kubernetes does not know"), runbook.ATalos.ObserveNodes,
-		activities.ObserveNodesInput{Ref: s.Ref(), Nodes: workers})
+		talosact.ObserveNodesInput{Ref: s.Ref(), Nodes: workers})
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -81,11 +83,11 @@ func (s *restoration) rejoinReady(ctx workflow.Context) error {
 		s.Note(ctx, "worker nodes that joined after the snapshot may have to be rebooted: %s", runbook.MessageOf(err))
 		return nil
 	}
-	var newer []activities.RebootInput
+	var newer []talosact.RebootInput
 	for i, n := range seen.Nodes {
 		if n.BootID != "" && slices.Contains(seen.Missing, n.Name) {
 			work := activities.NodeWorkInput{Ref: s.Ref(), Target: workers[i], Holder: workflow.GetInfo(ctx).WorkflowExecution.ID}
-			newer = append(newer, activities.RebootInput{NodeWorkInput: work, BootID: n.BootID})
+			newer = append(newer, talosact.RebootInput{NodeWorkInput: work, BootID: n.BootID})
 		}
 	}
 	s.SetDetail(ctx, stepRejoin, "%d rebooted", len(newer))

@@ -6,8 +6,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/datastore"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -126,7 +126,7 @@ func (r *replicaRestoration) successorFailed(ctx workflow.Context) (bool, error)
 // lastControlPlane returns the name of the machine that has served last; empty if it is gone.
 func (r *replicaRestoration) lastControlPlane(ctx workflow.Context) (string, error) {
 	machines, err := runbook.Call(ctx, &r.Caller, r.Short("list the machines"), runbook.ACloud.ListMachines,
-		activities.ListMachinesInput{Cloud: r.Spec.Cloud, Owner: r.Owner()})
+		cloudact.ListMachinesInput{Cloud: r.Spec.Cloud, Owner: r.Owner()})
 	for _, m := range machines {
 		if m.Ref.ID == r.record.BootstrapMachine && m.State != cloud.MachineDeleting {
 			return m.Name, nil

@@ -10,6 +10,8 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -39,11 +41,11 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	s.BlocksOnRefusal = false // the reference of a Secret may have been withdrawn since it was set
 	var due []string
 	if workflow.GetVersion(ctx, changeRenew, workflow.DefaultVersion, 1) >= 1 {
-		_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, activities.DeleteLostNodesInput{Ref: ref})
+		_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, etcdact.DeleteLostNodesInput{Ref: ref})
 		failed("the removal of nodes that are gone", err)
 		// Talos never updates them, so kube-proxy would stay at the version of the snapshot.
 		out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.AManifests.SyncBootstrapManifests,
-			activities.SyncBootstrapInput{Ref: ref, Nodes: s.controlPlanes().Targets()})
+			manifestact.SyncBootstrapInput{Ref: ref, Nodes: s.controlPlanes().Targets()})
 		if err == nil && out.Reason != "" {
 			err = runbook.Fail(fault.NotYet, "%s", out.Reason)
 		}
@@ -55,7 +57,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		drift.RestoreNodesInput{Ref: ref, AllTaints: true})
 	failed("labels and taints", err)
 	if len(spec.Secrets) > 0 {
-		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AManifests.SetKubeSecrets, activities.SetKubeSecretsInput{Ref: ref})
+		_, err := runbook.Call(ctx, &s.Caller, within("secrets"), runbook.AManifests.SetKubeSecrets, manifestact.SetKubeSecretsInput{Ref: ref})
 		failed("Secrets", err)
 	}
 	if len(spec.Addons) > 0 { // manifests may need their kinds
@@ -72,7 +74,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	}
 	if len(spec.Manifests) > 0 {
 		_, err := runbook.Call(ctx, &s.Caller, within("manifests"), runbook.AManifests.ApplyUpgradeManifests,
-			activities.ApplyUpgradeManifestsInput{Ref: ref})
+			manifestact.ApplyUpgradeManifestsInput{Ref: ref})
 		if failed("manifests", err) {
 			due = append(due, activities.DueManifests(spec.Manifests)...)
 		}

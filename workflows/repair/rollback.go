@@ -6,7 +6,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -77,7 +77,7 @@ func (b *rollback) findNode(ctx workflow.Context) error {
 func (b *rollback) observe(ctx workflow.Context) (upgradeplan.UpgradeNode, error) {
 	stage := b.recordedStage()
 	out, err := runbook.Call(ctx, &b.Caller, b.Waiting("read the versions of "+b.target.Node.Name, b.Timing().Joined), runbook.ATalos.ObserveNodes,
-		activities.ObserveNodesInput{Ref: b.Ref(), Nodes: []wire.UpgradeTarget{b.target}, Stage: &stage})
+		talosact.ObserveNodesInput{Ref: b.Ref(), Nodes: []wire.UpgradeTarget{b.target}, Stage: &stage})
 	switch {
 	case err != nil:
 		return upgradeplan.UpgradeNode{}, err

@@ -8,7 +8,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/rotate"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -175,7 +178,7 @@ func (r *rotation) node(ctx workflow.Context, s rotationplan.RotationStep, plane
 			return err
 		}
 		group, lost := runbook.Call(ctx, &r.Caller, r.Short("read group "+t.Group), runbook.AGroups.ReadGroup,
-			activities.ReadGroupInput{Ref: r.Ref(), Group: t.Group})
+			temporalact.ReadGroupInput{Ref: r.Ref(), Group: t.Group})
 		remains := slices.ContainsFunc(group.Members, func(m activities.GroupMember) bool {
 			return m.ID == t.Node.MachineID && stays(runbook.AnsweredMember{GroupMember: m})
 		})
@@ -192,12 +195,12 @@ func (r *rotation) change(ctx workflow.Context, x *runbook.Disruption, s rotatio
 		stable = min(stableTime, 10*r.Timing().Poll)
 		// Components restart, but not etcd; it must not have problems of its own meanwhile.
 		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting("etcd is healthy", r.Timing().Bootstrap), runbook.AEtcd.WaitEtcdGate,
-			activities.EtcdGateInput{Ref: r.Ref(), Nodes: planes}); err != nil {
+			etcdact.EtcdGateInput{Ref: r.Ref(), Nodes: planes}); err != nil {
 			return err
 		}
 	}
 	out, err := runbook.CallDisruptive(ctx, x, r.Waiting("apply the config of "+t.Node.Name, r.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
-		activities.ApplyConfigInput{NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: t}, KeepVersions: true})
+		talosact.ApplyConfigInput{NodeWorkInput: activities.NodeWorkInput{Ref: r.Ref(), Target: t}, KeepVersions: true})
 	if err != nil {
 		return err
 	}

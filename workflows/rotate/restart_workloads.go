@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -65,7 +65,7 @@ func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done
 		}
 	}
 	return o.noteLate(ctx, runbook.Do(ctx, &o.Caller, o.Waiting("rollout of the restarted workloads", limit), runbook.AManifests.WaitRollout,
-		activities.WaitRolloutInput{Ref: o.Ref(), Workloads: out.Workloads}))
+		manifestact.WaitRolloutInput{Ref: o.Ref(), Workloads: out.Workloads}))
 }
 
 // noteLate only notes a rollout that has not ended in time. Its workload had problems before, and the later ones cannot use the API while they wait.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -51,7 +52,7 @@ func ReadAllGroups(ctx workflow.Context, d *Caller, rec cluster.Record) (Answere
 	err := ForEach(ctx, "read group", maxParallelReads, rec.GroupWorkflows, func(ctx workflow.Context, id string) error {
 		name := GroupOf(id)
 		s, err := Call(ctx, d, d.Waiting("read group "+name, answerTimeout), AGroups.ReadGroup,
-			activities.ReadGroupInput{Ref: rec.Ref, Group: name})
+			temporalact.ReadGroupInput{Ref: rec.Ref, Group: name})
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()

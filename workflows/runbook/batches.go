@@ -6,8 +6,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -26,12 +26,12 @@ func batches[T any](ctx workflow.Context, all []T) (out [][]T) {
 }
 
 // ObserveNodes calls that activity for any number of nodes, one batch after the other. Unseen may concern only some of them.
-func (d *Caller) ObserveNodes(ctx workflow.Context, opts workflow.ActivityOptions, in activities.ObserveNodesInput) (activities.ObserveNodesResult, error) {
-	var all activities.ObserveNodesResult
+func (d *Caller) ObserveNodes(ctx workflow.Context, opts workflow.ActivityOptions, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
+	var all talosact.ObserveNodesResult
 	for _, in.Nodes = range batches(ctx, in.Nodes) {
 		out, err := Call(ctx, d, opts, ATalos.ObserveNodes, in)
 		if err != nil {
-			return activities.ObserveNodesResult{}, err
+			return talosact.ObserveNodesResult{}, err
 		}
 		all.Nodes, all.Missing, all.Unseen = append(all.Nodes, out.Nodes...), append(all.Missing, out.Missing...), cmp.Or(all.Unseen, out.Unseen)
 	}

@@ -12,11 +12,18 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/datastore"
 	"github.com/ichor-project/ichor/activities/drift"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/preflight"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/activities/sweep"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -29,24 +36,24 @@ import (
 // compiler checks.
 var (
 	ARecords   *activities.Records
-	ACloud     *activities.Cloud
+	ACloud     *cloudact.Cloud
 	AWatch     *watch.Watch
-	ATalos     *activities.Talos
-	AEtcd      *activities.Etcd
-	AKube      *activities.Kube
-	AVersions  *activities.Versions
+	ATalos     *talosact.Talos
+	AEtcd      *etcdact.Etcd
+	AKube      *kubeact.Kube
+	AVersions  *versionact.Versions
 	APreflight *preflight.Preflight
-	AGroups    *activities.Groups
+	AGroups    *temporalact.Groups
 	ASweeps    *sweep.Sweeps
-	ALocks     *activities.Locks
+	ALocks     *temporalact.Locks
 	ABackups   *backup.Backups
 	ARotations *rotate.Rotations
-	AManifests *activities.Manifests
+	AManifests *manifestact.Manifests
 	AAddons    *addons.Addons
 	ADrift     *drift.Drift
 	ASnapshots *backup.Snapshots
 	ARestores  *backup.Restores
-	AImports   *activities.Imports
+	AImports   *talosact.Imports
 	ADatastore *datastore.Datastore
 )
 
@@ -117,7 +124,7 @@ func (d *Caller) refresh(ctx workflow.Context) {
 
 // OpenAccount opens the account of a cloud and pins its capabilities for all further calls.
 func (d *Caller) OpenAccount(ctx workflow.Context, c cluster.Cloud) error {
-	out, err := Call(ctx, d, d.Short("open the cloud account"), ACloud.OpenAccount, activities.OpenAccountInput{Cloud: c})
+	out, err := Call(ctx, d, d.Short("open the cloud account"), ACloud.OpenAccount, cloudact.OpenAccountInput{Cloud: c})
 	if err == nil {
 		d.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
 	}

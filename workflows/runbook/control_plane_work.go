@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -36,12 +36,12 @@ func (c ControlPlanes) waitWorking(ctx workflow.Context, m api.MemberStatus, lim
 		return nil
 	}
 	return Do(ctx, &c.Caller, c.Waiting("control plane "+m.Name, limit), AKube.WaitGates,
-		activities.GatesInput{Ref: c.Ref(), Node: m.Name, Target: TargetOf(m)})
+		kubeact.GatesInput{Ref: c.Ref(), Node: m.Name, Target: TargetOf(m)})
 }
 
 // HandOverLeases returns when the cluster is known to have a controller manager and a scheduler without one of its control planes.
 // Errors: NotYet if the others do not keep their leases.
-func (x *Disruption) HandOverLeases(ctx workflow.Context, in activities.HandOverInput) error {
+func (x *Disruption) HandOverLeases(ctx workflow.Context, in kubeact.HandOverInput) error {
 	opts := x.caller.Waiting("hand over the leases of "+in.Leaving, x.caller.Timing().Joined)
 	out, err := CallDisruptive(ctx, x, opts, AKube.HandOverLeases, in)
 	if err == nil && out.Failure != "" {

@@ -9,6 +9,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -78,7 +81,7 @@ func (c ControlPlanes) DeleteNodeObject(ctx workflow.Context, old cluster.NodeAd
 	if m, ok := c.FindMember(old.Name); ok && m.ID != old.MachineID && !m.Leaving() {
 		return nil
 	}
-	return Do(ctx, &c.Caller, c.Short("delete the Node object "+old.Name), AKube.DeleteNode, activities.DeleteNodeInput{Ref: c.Ref(), Name: old.Name})
+	return Do(ctx, &c.Caller, c.Short("delete the Node object "+old.Name), AKube.DeleteNode, kubeact.DeleteNodeInput{Ref: c.Ref(), Name: old.Name})
 }
 
 // awaitReport waits for reports of the group, and requests one after a long time without any.
@@ -126,7 +129,7 @@ func (c ControlPlanes) syncEndpoint(ctx workflow.Context, healthy bool) error {
 	if len(req.Members) == 0 {
 		return Fail(fault.Internal, "no control plane has an address")
 	}
-	status, err := SyncMembers(ctx, &c.Caller, activities.SyncEndpointInput{Cloud: c.Spec.Cloud, SyncMembersRequest: req}, healthy)
+	status, err := SyncMembers(ctx, &c.Caller, cloudact.SyncEndpointInput{Cloud: c.Spec.Cloud, SyncMembersRequest: req}, healthy)
 	if err == nil && healthy && status.Total > 0 && status.Healthy == 0 {
 		return Fail(fault.Unsafe, "the load balancer reports no other control plane as healthy; check that its health checks reach port 6443")
 	}
@@ -134,7 +137,7 @@ func (c ControlPlanes) syncEndpoint(ctx workflow.Context, healthy bool) error {
 }
 
 // SyncMembers sets the members of a load balancer. With healthy, it also gives them time to pass its health check.
-func SyncMembers(ctx workflow.Context, d *Caller, in activities.SyncEndpointInput, healthy bool) (cloud.MembersStatus, error) {
+func SyncMembers(ctx workflow.Context, d *Caller, in cloudact.SyncEndpointInput, healthy bool) (cloud.MembersStatus, error) {
 	limit := d.Timing().Running
 	if healthy {
 		in.HealthyBy, limit = workflow.Now(ctx).Add(min(limit, healthyWithin)), limit+min(limit, healthyWithin)
@@ -160,15 +163,15 @@ func (c ControlPlanes) Record(ctx workflow.Context) (cluster.Record, error) {
 }
 
 // WaitVoters waits until every member has been a healthy voter for a while and etcd has no other member.
-func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (activities.EtcdGateResult, error) {
+func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (etcdact.EtcdGateResult, error) {
 	nodes := c.Targets()
 	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+ForStable(stable)), AEtcd.WaitEtcdGate,
-		activities.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable})
+		etcdact.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable})
 }
 
 // RemoveFromEtcd takes a control plane, which has this machine id, out of the endpoint and then out of etcd: without its member, its API server
 // fails requests but passes the load balancer's check. If etcd or the endpoint cannot spare it, or a limit keeps it, the endpoint forwards to it again.
-func (c ControlPlanes) RemoveFromEtcd(ctx workflow.Context, x *Disruption, summary, id string, in activities.RemoveEtcdMemberInput) error {
+func (c ControlPlanes) RemoveFromEtcd(ctx workflow.Context, x *Disruption, summary, id string, in etcdact.RemoveEtcdMemberInput) error {
 	rest := ControlPlanes{Runbook: c.Runbook, Without: append(slices.Clone(c.Without), id)}
 	withdraws := Since(ctx, Release2) && len(rest.Members()) > 0
 	var err error

@@ -6,7 +6,10 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -110,7 +113,7 @@ func (x *Disruption) call(ctx workflow.Context, opts workflow.ActivityOptions, a
 	if err := x.admit(ctx, in); err != nil {
 		return err
 	}
-	if request, ok := in.(activities.ReplaceInput); ok { // the group does the rest, within the same limits
+	if request, ok := in.(temporalact.ReplaceInput); ok { // the group does the rest, within the same limits
 		request.Reason, request.Named = x.reason, !x.reason.Limits().LocalVolumes
 		in = request
 	}
@@ -118,11 +121,11 @@ func (x *Disruption) call(ctx workflow.Context, opts workflow.ActivityOptions, a
 		return err
 	}
 	switch in := in.(type) {
-	case activities.CordonNodeInput:
-		if node, ok := out.(*activities.CordonNodeResult); ok && node.UID != "" { // it has joined
+	case kubeact.CordonNodeInput:
+		if node, ok := out.(*kubeact.CordonNodeResult); ok && node.UID != "" { // it has joined
 			x.undrained = append(x.undrained, in.Name)
 		}
-	case activities.DrainNodeInput:
+	case kubeact.DrainNodeInput:
 		x.undrained = slices.DeleteFunc(x.undrained, func(name string) bool { return name == in.Name })
 	}
 	return nil
@@ -177,7 +180,7 @@ func (x *Disruption) lacksLimits() error {
 // deletesMachines reports whether machines are lost with a step. A control plane cannot return to etcd.
 func deletesMachines(step any) bool {
 	switch step.(type) {
-	case deletion, api.EndGroup, activities.DeleteMachineInput, activities.DeleteMachinesInput, activities.RemoveEtcdMemberInput, activities.LeaveInput:
+	case deletion, api.EndGroup, cloudact.DeleteMachineInput, cloudact.DeleteMachinesInput, etcdact.RemoveEtcdMemberInput, temporalact.LeaveInput:
 		return true
 	}
 	return false
@@ -186,9 +189,9 @@ func deletesMachines(step any) bool {
 // ignoresVolumes reports whether a step prepares the deletion of a machine without a check for local volumes.
 func ignoresVolumes(step any) bool {
 	switch in := step.(type) {
-	case activities.CordonNodeInput:
+	case kubeact.CordonNodeInput:
 		return in.Volumes == nil
-	case activities.DrainNodeInput:
+	case kubeact.DrainNodeInput:
 		return in.Volumes == nil
 	}
 	return false

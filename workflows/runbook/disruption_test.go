@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
 )
@@ -33,7 +33,7 @@ func (l *trace) Await(workflow.Context, plan.DisruptionLimits) error {
 
 // do takes one step. Those that are no activity change the limits, the first time only.
 func (l *trace) do(ctx workflow.Context, x *Disruption, step string) (err error) {
-	opts, check := x.caller.Short(step), &activities.VolumeCheck{}
+	opts, check := x.caller.Short(step), &kubeact.VolumeCheck{}
 	switch step {
 	case "pause", "close":
 		if !slices.Contains(l.steps, "wait") {
@@ -41,11 +41,11 @@ func (l *trace) do(ctx workflow.Context, x *Disruption, step string) (err error)
 		}
 		return nil
 	case "cordon":
-		_, err = CallDisruptive(ctx, x, opts, AKube.CordonNode, activities.CordonNodeInput{Name: "a", Volumes: check})
+		_, err = CallDisruptive(ctx, x, opts, AKube.CordonNode, kubeact.CordonNodeInput{Name: "a", Volumes: check})
 	case "unchecked":
-		_, err = CallDisruptive(ctx, x, opts, AKube.CordonNode, activities.CordonNodeInput{Name: "a"})
+		_, err = CallDisruptive(ctx, x, opts, AKube.CordonNode, kubeact.CordonNodeInput{Name: "a"})
 	case "drain":
-		_, err = CallDisruptive(ctx, x, opts, AKube.DrainNode, activities.DrainNodeInput{Name: "a", Volumes: check})
+		_, err = CallDisruptive(ctx, x, opts, AKube.DrainNode, kubeact.DrainNodeInput{Name: "a", Volumes: check})
 	case "delete":
 		err = x.AdmitDeletion(ctx)
 	}
@@ -76,11 +76,11 @@ func TestDisruptionAppliesTheLimitsOfItsReason(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				env, limits := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment(), &trace{}
-				env.RegisterActivityWithOptions(func(context.Context, activities.CordonNodeInput) (activities.CordonNodeResult, error) {
-					return activities.CordonNodeResult{UID: "uid"}, nil
+				env.RegisterActivityWithOptions(func(context.Context, kubeact.CordonNodeInput) (kubeact.CordonNodeResult, error) {
+					return kubeact.CordonNodeResult{UID: "uid"}, nil
 				}, activity.RegisterOptions{Name: "CordonNode"})
-				env.RegisterActivityWithOptions(func(context.Context, activities.DrainNodeInput) (activities.DrainResult, error) {
-					return activities.DrainResult{}, nil
+				env.RegisterActivityWithOptions(func(context.Context, kubeact.DrainNodeInput) (kubeact.DrainResult, error) {
+					return kubeact.DrainResult{}, nil
 				}, activity.RegisterOptions{Name: "DrainNode"})
 				env.ExecuteWorkflow(func(ctx workflow.Context) error {
 					x := new(Caller).Disruption(tc.reason)

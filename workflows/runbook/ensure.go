@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -140,7 +141,7 @@ func ResourceTry(d *Caller, c cluster.Cloud, req cloud.EnsureResourceRequest) Fi
 		if create {
 			opts = d.Once("create " + req.Step.Title)
 		}
-		out, err := Call(ctx, d, opts, ACloud.EnsureResource, activities.EnsureResourceInput{Cloud: c, EnsureResourceRequest: req})
+		out, err := Call(ctx, d, opts, ACloud.EnsureResource, cloudact.EnsureResourceInput{Cloud: c, EnsureResourceRequest: req})
 		return out.Resource, err
 	}
 }
@@ -162,7 +163,7 @@ func EnsureResource(ctx workflow.Context, d *Caller, c cluster.Cloud, req cloud.
 		return *r, nil
 	}
 	return Call(ctx, d, d.Waiting("wait for "+req.Step.Title, d.Timing().Running), ACloud.WaitResource,
-		activities.WaitResourceInput{Cloud: c, Resource: *r})
+		cloudact.WaitResourceInput{Cloud: c, Resource: *r})
 }
 
 // RemoveResource deletes a resource if it exists, once no earlier create can still take effect.
@@ -173,5 +174,5 @@ func RemoveResource(ctx workflow.Context, d *Caller, c cluster.Cloud, req cloud.
 		return err
 	}
 	return Do(ctx, d, d.Waiting("delete "+req.Step.Title, d.Timing().Delete), ACloud.DeleteResource,
-		activities.DeleteResourceInput{Cloud: c, Resource: *r})
+		cloudact.DeleteResourceInput{Cloud: c, Resource: *r})
 }

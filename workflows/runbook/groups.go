@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -184,7 +185,7 @@ func TargetOf(m api.MemberStatus) wire.UpgradeTarget {
 
 // Owned lists all resources with the cluster's tags.
 func (l *Runbook) Owned(ctx workflow.Context) (activities.ListOwnedResult, error) {
-	return Call(ctx, &l.Caller, l.Short("list what the cluster owns"), ACloud.ListOwned, activities.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
+	return Call(ctx, &l.Caller, l.Short("list what the cluster owns"), ACloud.ListOwned, cloudact.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()})
 }
 
 // DeleteMachines deletes machines of the cluster at the same time. With request it returns when the cloud
@@ -193,7 +194,7 @@ func (l *Runbook) DeleteMachines(ctx workflow.Context, x *Disruption, machines [
 	if len(machines) == 0 {
 		return nil
 	}
-	in := activities.DeleteMachinesInput{Cloud: l.Spec.Cloud, Request: request}
+	in := cloudact.DeleteMachinesInput{Cloud: l.Spec.Cloud, Request: request}
 	for _, m := range machines {
 		in.Machines = append(in.Machines, m.Ref)
 	}

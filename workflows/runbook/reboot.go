@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/plan"
 )
 
@@ -18,8 +18,8 @@ const (
 
 // RebootToJoin reboots worker nodes that a restored cluster does not know, because they joined after the backup: a kubelet registers
 // only when it starts, and Kubernetes does not know their pods either. One that may not have got the command is noted.
-func (l *Runbook) RebootToJoin(ctx workflow.Context, nodes []activities.RebootInput) error {
-	return ForEach(ctx, "reboot", maxRebooting, nodes, func(ctx workflow.Context, in activities.RebootInput) error {
+func (l *Runbook) RebootToJoin(ctx workflow.Context, nodes []talosact.RebootInput) error {
+	return ForEach(ctx, "reboot", maxRebooting, nodes, func(ctx workflow.Context, in talosact.RebootInput) error {
 		err := DoDisruptive(ctx, l.Disruption(plan.ForRestore), l.Waiting("reboot "+in.Target.Node.Name, RebootTimeout), ATalos.RebootNode, in)
 		if err != nil && ctx.Err() == nil {
 			l.Note(ctx, "cannot determine whether %s is rebooting, which it must do to join: %s", in.Target.Node.Name, MessageOf(err))

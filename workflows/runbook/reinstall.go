@@ -3,22 +3,22 @@ package runbook
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // PrepareReplacement finds out where the next machine of a node on a pool comes from. Runs of earlier releases count on a free one.
-func PrepareReplacement(ctx workflow.Context, c *Caller, ref cluster.Ref, group string, node cluster.NodeAddress) (activities.ReplacementSource, error) {
+func PrepareReplacement(ctx workflow.Context, c *Caller, ref cluster.Ref, group string, node cluster.NodeAddress) (cloudact.ReplacementSource, error) {
 	if !Since(ctx, Release2) {
-		return activities.ReplacementSource{}, nil
+		return cloudact.ReplacementSource{}, nil
 	}
 	return Call(ctx, c, c.Short("find a machine for "+node.Name), ACloud.PrepareReplacement,
-		activities.PrepareReplacementInput{Ref: ref, Group: group, Machine: node.MachineID})
+		cloudact.PrepareReplacementInput{Ref: ref, Group: group, Machine: node.MachineID})
 }
 
-// NoReplacement is the error for a node that stays because of activities.ReplacementSource.Lacks.
+// NoReplacement is the error for a node that stays because of cloudact.ReplacementSource.Lacks.
 func NoReplacement(group, node, lacks string) error {
 	fewer := "lower min and max of group " + group
 	if group == cluster.ControlPlaneGroup {

@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -35,7 +35,7 @@ func (l *Runbook) Revive(ctx workflow.Context, pinned cluster.Pinned, groups []s
 // ExistingGroups returns the inputs of a cluster's groups, with the networks that the cloud has. The cloud account is open.
 func ExistingGroups(ctx workflow.Context, d *Caller, ref cluster.Ref, spec cluster.Spec, pinned cluster.Pinned) ([]api.GroupInput, error) {
 	owned, err := Call(ctx, d, d.Short("list what the cluster owns"), ACloud.ListOwned,
-		activities.ListOwnedInput{Cloud: spec.Cloud, Owner: cloud.Owner{Cluster: ref}})
+		cloudact.ListOwnedInput{Cloud: spec.Cloud, Owner: cloud.Owner{Cluster: ref}})
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,8 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -78,7 +79,7 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 			return m, err
 		}
 	}
-	out, err := CallDisruptive(ctx, x, c.Short("replace: "+SilentText(m)), AGroups.ReplaceMember, activities.ReplaceInput{
+	out, err := CallDisruptive(ctx, x, c.Short("replace: "+SilentText(m)), AGroups.ReplaceMember, temporalact.ReplaceInput{
 		Ref: c.Ref(), Group: cluster.ControlPlaneGroup, Machine: m.ID, Out: true,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID + "-silent-" + m.ID,
 	})
@@ -106,7 +107,7 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 // keepOutOfEtcd removes the member of a silent control plane, if it has one.
 func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, x *Disruption, m api.MemberStatus) error {
 	err := c.RemoveFromEtcd(ctx, x, "keep "+m.Name+" out of etcd", m.ID,
-		activities.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: m.Name, New: true})
+		etcdact.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: m.Name, New: true})
 	if KindOf(err) == fault.Unsafe {
 		return FailFor(fault.Unsafe, ReasonOf(err), "%s has joined etcd, but does not answer on %s:50000 (check spec.network.adminCIDRs, "+
 			"and the route to private nodes). While it is unreachable it counts as unhealthy: %s", m.Name, m.Address, Cause(err))

@@ -15,6 +15,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -33,22 +36,22 @@ func replacingSilent(t *testing.T, hasEtcd bool, refusal error) (calls []string,
 		var suite testsuite.WorkflowTestSuite
 		suite.SetLogger(log.NewStructuredLogger(slog.New(slog.DiscardHandler)))
 		env := suite.NewTestWorkflowEnvironment()
-		env.RegisterActivityWithOptions(func(_ context.Context, in activities.RemoveEtcdMemberInput) error {
+		env.RegisterActivityWithOptions(func(_ context.Context, in etcdact.RemoveEtcdMemberInput) error {
 			calls = append(calls, fmt.Sprint("remove ", in.Name, ", asking ", activities.NodeNames(in.Nodes)))
 			return refusal
 		}, activity.RegisterOptions{Name: "RemoveEtcdMember"})
-		env.RegisterActivityWithOptions(func(context.Context, activities.ReplaceInput) (activities.ReplaceResult, error) {
+		env.RegisterActivityWithOptions(func(context.Context, temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 			calls, group.Members = append(calls, "replace"), append(group.Members, plane("c"))
-			return activities.ReplaceResult{By: "c"}, nil
+			return temporalact.ReplaceResult{By: "c"}, nil
 		}, activity.RegisterOptions{Name: "ReplaceMember"})
-		env.RegisterActivityWithOptions(func(context.Context, activities.DeleteMachinesInput) error {
+		env.RegisterActivityWithOptions(func(context.Context, cloudact.DeleteMachinesInput) error {
 			calls = append(calls, "delete")
 			return nil
 		}, activity.RegisterOptions{Name: "DeleteMachines"})
-		env.RegisterActivityWithOptions(func(context.Context, activities.ListOwnedInput) (out activities.ListOwnedResult, _ error) {
+		env.RegisterActivityWithOptions(func(context.Context, cloudact.ListOwnedInput) (out activities.ListOwnedResult, _ error) {
 			return out, nil
 		}, activity.RegisterOptions{Name: "ListOwned"})
-		env.RegisterActivityWithOptions(func(_ context.Context, in activities.SyncEndpointInput) (out cloud.MembersStatus, _ error) {
+		env.RegisterActivityWithOptions(func(_ context.Context, in cloudact.SyncEndpointInput) (out cloud.MembersStatus, _ error) {
 			call := "forward to"
 			for _, m := range in.Members {
 				call += " " + m.Name

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -84,7 +85,7 @@ func (s *Survivors) Text(rec cluster.Record) string {
 func (s *Survivors) Rejoin(ctx workflow.Context) ([]wire.UpgradeTarget, error) {
 	r, silent, unseen := s.Book, s.Nodes, 0
 	for read := 1; len(silent) > 0; read++ {
-		seen, err := r.ObserveNodes(ctx, r.Short("read the worker nodes that are left"), activities.ObserveNodesInput{Ref: r.Ref(), Nodes: silent})
+		seen, err := r.ObserveNodes(ctx, r.Short("read the worker nodes that are left"), talosact.ObserveNodesInput{Ref: r.Ref(), Nodes: silent})
 		if err != nil {
 			return nil, err
 		}
@@ -130,10 +131,10 @@ func (s *Survivors) LeaveToRepair(ctx workflow.Context, nodes []wire.UpgradeTarg
 }
 
 // rejoin gives nodes their config and reboots those that need it. It returns those that do not answer.
-func (s *Survivors) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, seen activities.ObserveNodesResult) ([]wire.UpgradeTarget, error) {
+func (s *Survivors) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, seen talosact.ObserveNodesResult) ([]wire.UpgradeTarget, error) {
 	r := s.Book
 	var silent []wire.UpgradeTarget
-	var reboots []activities.RebootInput
+	var reboots []talosact.RebootInput
 	for i, n := range seen.Nodes {
 		if n.Silent {
 			silent = append(silent, nodes[i])
@@ -152,7 +153,7 @@ func (s *Survivors) rejoin(ctx workflow.Context, nodes []wire.UpgradeTarget, see
 			needs = !left && (needs || staged)
 		}
 		if needs {
-			reboots = append(reboots, activities.RebootInput{NodeWorkInput: work, BootID: n.BootID})
+			reboots = append(reboots, talosact.RebootInput{NodeWorkInput: work, BootID: n.BootID})
 		}
 	}
 	return silent, r.RebootToJoin(ctx, reboots)
@@ -165,7 +166,7 @@ func (s *Survivors) configure(ctx workflow.Context, work activities.NodeWorkInpu
 	d.OnlyGone = func() bool { return true } // a removal is taken back when it finds that the node is protected
 	left, err = d.Watch(ctx, func(ctx workflow.Context) error {
 		out, err := CallDisruptive(ctx, r.Disruption(plan.ForRestore), r.Waiting("configure "+node.Name, r.Timing().Running), ATalos.ApplyMachineConfig,
-			activities.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
+			talosact.ApplyConfigInput{NodeWorkInput: work, KeepVersions: true})
 		staged = out.Staged
 		return err
 	})

@@ -9,6 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -79,7 +80,7 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 	for _, m := range found.Orphans {
 		err := runbook.DoDisruptive(ctx, d.Disruption(plan.ForOrphan), d.Waiting("delete orphaned machine "+m.Name, d.Timing().Delete),
 			runbook.ACloud.DeleteMachine,
-			activities.DeleteMachineInput{Cloud: rec.Spec.Cloud, Ref: m.Ref})
+			cloudact.DeleteMachineInput{Cloud: rec.Spec.Cloud, Ref: m.Ref})
 		if err != nil {
 			return out, err
 		}

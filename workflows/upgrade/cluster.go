@@ -7,6 +7,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -21,7 +23,7 @@ type Cluster struct {
 	// Book calls the activities, and has the recorded spec and the reports of the groups.
 	Book *runbook.Runbook
 	// Resolved has the record and the wanted spec.
-	Resolved activities.ResolveUpgradeResult
+	Resolved versionact.ResolveUpgradeResult
 	// Final is the state that every node has after the upgrade.
 	Final wire.PinnedStage
 	// Observed are the nodes as they were read for the plan.
@@ -67,7 +69,7 @@ func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]upgr
 
 func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes []wire.UpgradeTarget) ([]upgradeplan.UpgradeNode, error) {
 	out, err := c.Book.ObserveNodes(ctx, c.Book.Waiting("read the versions of every node", c.Book.Timing().Joined),
-		activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes, Stage: stage, Leases: len(c.ControlPlanes()) > 1 && runbook.Since(ctx, runbook.Release2)})
+		talosact.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes, Stage: stage, Leases: len(c.ControlPlanes()) > 1 && runbook.Since(ctx, runbook.Release2)})
 	left := c.forgetDeparted(ctx, unanswered(out.Nodes))
 	out.Nodes = slices.DeleteFunc(out.Nodes, func(n upgradeplan.UpgradeNode) bool { return slices.Contains(left, n.Name) })
 	former := map[string][]string{}

@@ -7,6 +7,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -107,7 +110,7 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 			return n.await(ctx, string(n.in.Work), func(ctx workflow.Context) error {
 				return runbook.Do(ctx, &n.Caller, n.Waiting(fmt.Sprintf("%s %s on %s", n.in.Work, version, n.name()), n.Timing().Joined),
 					runbook.AKube.WaitComponent,
-					activities.WaitComponentInput{NodeWorkInput: n.work(), Component: string(n.in.Work), Version: version})
+					kubeact.WaitComponentInput{NodeWorkInput: n.work(), Component: string(n.in.Work), Version: version})
 			})
 		}},
 		{"health gates", n.healthGates},
@@ -160,7 +163,7 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 
 // activate waits until the node works with the config of out. If that needs a reboot, the node is drained first and the config
 // staged afterwards, so that a cancelled drain leaves none behind. Workers of older releases have staged it already.
-func (n *nodeUpgrade) activate(ctx workflow.Context, out activities.ApplyConfigResult, want plan.Versions) (err error) {
+func (n *nodeUpgrade) activate(ctx workflow.Context, out talosact.ApplyConfigResult, want plan.Versions) (err error) {
 	n.note = "its config was applied"
 	if out.Staged || out.NeedsReboot {
 		n.note = "it keeps its previous config"
@@ -196,7 +199,7 @@ func (n *nodeUpgrade) activate(ctx workflow.Context, out activities.ApplyConfigR
 
 // replace lets the group add a new machine and delete the old one once the new one is ready.
 func (n *nodeUpgrade) replace(ctx workflow.Context) error {
-	in := activities.ReplaceInput{
+	in := temporalact.ReplaceInput{
 		Ref: n.in.Ref, Group: n.in.Target.Group, Machine: n.in.Target.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group), ResetsDrain: true,
 	}

@@ -6,7 +6,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -18,7 +18,7 @@ import (
 // nodeRollback is the work of booting a node's other slot.
 type nodeRollback struct {
 	*nodeUpgrade
-	found activities.CheckRollbackResult
+	found talosact.CheckRollbackResult
 }
 
 // rollback boots the node's other slot. The boot id identifies the boot, so that a repetition does not boot the first slot again.
@@ -75,7 +75,7 @@ func (r *nodeRollback) check(ctx workflow.Context) error {
 	}
 	return r.step(ctx, "the other slot can read its config", func(ctx workflow.Context) (err error) {
 		r.found, err = runbook.Call(ctx, &r.Caller, r.Waiting("check the rollback of "+r.name(), r.Timing().Joined), runbook.ATalos.CheckRollback,
-			activities.CheckRollbackInput{NodeWorkInput: r.work(), Other: r.in.OtherSlot, ControlPlanes: r.in.ControlPlanes})
+			talosact.CheckRollbackInput{NodeWorkInput: r.work(), Other: r.in.OtherSlot, ControlPlanes: r.in.ControlPlanes})
 		r.in.OtherSlot = r.found.Other
 		r.in.Damage = api.Damage{Broken: r.found.Broken, Undrained: r.found.Undrained != "", More: len(r.found.Others) > 0}
 		r.keepsAPI = r.found.NoEtcd // there is no API to keep, so the only control plane needs no consent

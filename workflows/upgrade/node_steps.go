@@ -7,7 +7,9 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -39,7 +41,7 @@ func (n *nodeSteps) observe(ctx workflow.Context) error {
 	defer func() { n.returnsLease = false }()
 	return n.withRetries(ctx, "machine API", func(ctx workflow.Context) error {
 		out, err := runbook.Call(ctx, &n.Caller, n.Waiting("read the versions of "+n.name(), n.Timing().Joined), runbook.ATalos.ObserveNodes,
-			activities.ObserveNodesInput{Ref: n.in.Ref, Nodes: []wire.UpgradeTarget{n.in.Target}, Stage: &n.in.Stage, Pods: true})
+			talosact.ObserveNodesInput{Ref: n.in.Ref, Nodes: []wire.UpgradeTarget{n.in.Target}, Stage: &n.in.Stage, Pods: true})
 		if err != nil {
 			return err
 		}
@@ -81,7 +83,7 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	}
 	limit := n.Timing().Bootstrap + runbook.ForStable(stable)
 	return n.withRetries(ctx, "etcd", func(ctx workflow.Context) error {
-		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", limit), runbook.AEtcd.WaitEtcdGate, activities.EtcdGateInput{
+		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", limit), runbook.AEtcd.WaitEtcdGate, etcdact.EtcdGateInput{
 			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: leaving, Single: n.in.Strategy.SingleControlPlane || n.keepsAPI, Stable: stable,
 			Back: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot, Broken: n.in.Damage.Broken && leaving != "",
 		})
@@ -105,7 +107,7 @@ func (n *nodeSteps) moveLeadership(ctx workflow.Context) error {
 		return nil
 	}
 	return runbook.Do(ctx, &n.Caller, n.Waiting("move etcd leadership", n.Timing().Bootstrap), runbook.AEtcd.ForfeitLeadership,
-		activities.EtcdGateInput{
+		etcdact.EtcdGateInput{
 			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name(), Single: n.in.Strategy.SingleControlPlane, Broken: n.in.Damage.Broken,
 		})
 }
@@ -118,14 +120,14 @@ func (n *nodeSteps) handOver(ctx workflow.Context) error {
 	}
 	return n.step(ctx, "a changed control plane leads", func(ctx workflow.Context) error {
 		return n.withRetries(ctx, "leader election", func(ctx workflow.Context) error {
-			return n.disruption().HandOverLeases(ctx, activities.HandOverInput{Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name()})
+			return n.disruption().HandOverLeases(ctx, kubeact.HandOverInput{Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name()})
 		})
 	})
 }
 
 func (n *nodeSteps) cordon(ctx workflow.Context, cordon bool) error {
 	err := runbook.DoDisruptive(ctx, n.disruption(), n.Short("hold "+n.name()),
-		runbook.AKube.HoldNode, activities.HoldNodeInput{NodeWorkInput: n.work(), Cordon: cordon})
+		runbook.AKube.HoldNode, kubeact.HoldNodeInput{NodeWorkInput: n.work(), Cordon: cordon})
 	n.cordoned = n.cordoned || err == nil || ctx.Err() != nil
 	return err
 }
@@ -164,7 +166,7 @@ func (n *nodeSteps) awaitDrain(ctx workflow.Context, opts cluster.DrainOptions, 
 	defer func() { n.inDrain = false }()
 	return n.withRetries(ctx, "drain", func(ctx workflow.Context) error {
 		out, err := runbook.CallDisruptive(ctx, n.disruption(), n.Waiting("drain "+n.name(), DrainLimit(n.in.Strategy, n.Timing())), runbook.AKube.DrainForWork,
-			activities.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts, Early: early})
+			kubeact.DrainForWorkInput{NodeWorkInput: n.work(), Options: opts, Early: early})
 		n.drainNote, n.terminating = out.Note, out.Terminating
 		return err
 	})
@@ -192,18 +194,18 @@ func (n *nodeSteps) drainOptions() cluster.DrainOptions {
 
 func (n *nodeSteps) reboot(ctx workflow.Context) error {
 	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("reboot "+n.name(), n.Timing().Joined), runbook.ATalos.RebootNode,
-		activities.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: cluster.RebootDefault})
+		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Mode: cluster.RebootDefault})
 }
 
 func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
 	return runbook.DoDisruptive(ctx, n.disruption(), n.Waiting("roll back "+n.name(), n.Timing().Joined), runbook.ATalos.RollbackNode,
-		activities.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID})
+		talosact.RebootInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID})
 }
 
 // waitBooted waits until the node has rebooted and runs the wanted versions. The health gates check
 // that it continues to run.
 func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Versions) error {
-	in := activities.WaitBootedInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Want: want}
+	in := talosact.WaitBootedInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Want: want}
 	in.Unready = n.in.Work == api.WorkRollback && n.in.Damage.More
 	if already {
 		in.BootID = ""
@@ -215,14 +217,14 @@ func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Ver
 }
 
 // applyStep gives the node its config; if it is undrained, only one that needs no reboot.
-func (n *nodeSteps) applyStep(ctx workflow.Context, undrained bool) (out activities.ApplyConfigResult, err error) {
+func (n *nodeSteps) applyStep(ctx workflow.Context, undrained bool) (out talosact.ApplyConfigResult, err error) {
 	name := "stage the config"
 	if undrained {
 		name = "apply the config"
 	}
 	err = n.step(ctx, name, func(ctx workflow.Context) (err error) {
 		out, err = runbook.CallDisruptive(ctx, n.disruption(), n.Waiting(name+" of "+n.name(), n.Timing().Bootstrap), runbook.ATalos.ApplyMachineConfig,
-			activities.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components, Undrained: undrained})
+			talosact.ApplyConfigInput{NodeWorkInput: n.work(), Stage: &n.in.Stage, Components: n.in.Components, Undrained: undrained})
 		return err
 	})
 	return out, err
@@ -231,7 +233,7 @@ func (n *nodeSteps) applyStep(ctx workflow.Context, undrained bool) (out activit
 // healthGates waits for the gates of the strategy and, unless the node was replaced, until all that it has
 // served before works again.
 func (n *nodeSteps) healthGates(ctx workflow.Context) error {
-	in := activities.GatesInput{Ref: n.in.Ref, Gates: n.in.Strategy.Gates, Stable: n.stableTime()}
+	in := kubeact.GatesInput{Ref: n.in.Ref, Gates: n.in.Strategy.Gates, Stable: n.stableTime()}
 	if n.in.Work != api.WorkReplace {
 		in.Node, in.Target, in.Working = n.name(), n.in.Target, n.in.Seen.Working
 	}

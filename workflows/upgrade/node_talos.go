@@ -4,6 +4,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -126,14 +127,14 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 
 func (t talosUpgrade) pull(ctx workflow.Context) error {
 	return runbook.Do(ctx, &t.Caller, t.Refusable("pull "+t.image, t.Timing().Image), runbook.ATalos.PullImage,
-		activities.PullImageInput{NodeWorkInput: t.work(), Image: t.image, Space: cluster.SystemImage})
+		talosact.PullImageInput{NodeWorkInput: t.work(), Image: t.image, Space: cluster.SystemImage})
 }
 
 func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluster.Installation, err error) {
 	err = t.step(ctx, "install "+t.want.Talos, func(ctx workflow.Context) (err error) {
 		t.note = "its installation did not finish cleanly, and may take effect with its next reboot"
 		found, err = runbook.Call(ctx, &t.Caller, t.Waiting("install "+t.image, t.Timing().Image), runbook.ATalos.InstallTalos,
-			activities.InstallInput{NodeWorkInput: t.work(), Image: t.image, BootID: bootID})
+			talosact.InstallInput{NodeWorkInput: t.work(), Image: t.image, BootID: bootID})
 		return err
 	})
 	if err == nil {
@@ -144,7 +145,7 @@ func (t talosUpgrade) install(ctx workflow.Context, bootID string) (found cluste
 
 func (t talosUpgrade) upgradeWhole(ctx workflow.Context) error {
 	return runbook.DoDisruptive(ctx, t.disruption(), t.Waiting("upgrade "+t.name(), t.Timing().Joined), runbook.ATalos.UpgradeTalosWhole,
-		activities.WholeUpgradeInput{NodeWorkInput: t.work(), Image: t.image, BootID: t.in.Seen.BootID})
+		talosact.WholeUpgradeInput{NodeWorkInput: t.work(), Image: t.image, BootID: t.in.Seen.BootID})
 }
 
 // restart ends the node's boot with send, and waits for the next one. Without versions any system will do.

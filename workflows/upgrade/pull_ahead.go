@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
@@ -33,7 +34,7 @@ func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work ap
 		n.pulled = true
 		opts := r.book.Waiting("pull the installer on "+n.Name+" before its turn", r.book.Timing().Image)
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}
-		workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.ATalos.PullImage, activities.PullImageInput{
+		workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.ATalos.PullImage, talosact.PullImageInput{
 			NodeWorkInput: activities.NodeWorkInput{Ref: r.book.Ref(), Target: targets[at]},
 			Image:         want.Pinned.ForNode(n.Group, n.Name).InstallerImage, Space: cluster.SystemImage,
 		})

@@ -8,6 +8,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -138,7 +140,7 @@ func (s *Stages) configStage(ctx workflow.Context, stage upgradeplan.Stage, want
 			spec := want.Recorded().Spec
 			spec.Network.AdminCIDRs = had
 			first, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs with the previous administrators"),
-				runbook.AVersions.FreezeLeg, activities.PinStageInput{Ref: s.Book.Ref(), Spec: spec, To: stage.Recorded()})
+				runbook.AVersions.FreezeLeg, versionact.PinStageInput{Ref: s.Book.Ref(), Spec: spec, To: stage.Recorded()})
 			if err != nil {
 				return err
 			}
@@ -196,7 +198,7 @@ func (s *Stages) ResolveStage(ctx workflow.Context, stage upgradeplan.Stage) (wi
 
 // resolve is ResolveStage, which also stores the stage if nodes are to get it.
 func (s *Stages) resolve(ctx workflow.Context, stage upgradeplan.Stage, store bool) (wire.PinnedStage, error) {
-	in := activities.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Early: stage.Early != nil, Store: store}
+	in := versionact.PinStageInput{Ref: s.Book.Ref(), Spec: s.stageSpec(stage), To: stage.To, Record: stage.Record, Early: stage.Early != nil, Store: store}
 	if last := s.Cluster.Resolved; last.Spec.Cloud.HasPool() { // machines get their own images with the first stage that installs Talos
 		in.ImagesOf = last.Spec.Cloud.Pool
 		in.KeepsImages = stage.Kind != upgradeplan.StageTalos && (stage.To.Talos != last.Pinned.TalosVersion || stage.To.Schematic != last.Pinned.Schematic)
@@ -330,7 +332,7 @@ func KnowsZones(ctx workflow.Context) bool {
 // zoneResources returns what the cluster owns if it spans several zones. Each zone has a subnet of its own, which groups
 // have to know.
 func (s *Stages) zoneResources(ctx workflow.Context) ([]cloud.Resource, error) {
-	if len(activities.InfrastructureSpec(s.Book.Ref(), s.Book.Spec).Zones) < 2 || !KnowsZones(ctx) {
+	if len(cloudact.InfrastructureSpec(s.Book.Ref(), s.Book.Spec).Zones) < 2 || !KnowsZones(ctx) {
 		return nil, nil
 	}
 	owned, err := s.Book.Owned(ctx)

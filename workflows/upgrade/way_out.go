@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
@@ -28,7 +28,7 @@ func (c adviser) wayOut(ctx workflow.Context, n *rollingNode) string {
 	case n != nil && stage.Kind == upgradeplan.StageTalos:
 		nodes := c.Cluster.Targets(func(m api.MemberStatus) bool { return m.Role == cluster.RoleControlPlane || m.ID == n.Machine })
 		caller := &runbook.Caller{CloudContext: c.Book.CloudContext} // its failure blocks nothing: no rollback is named then
-		out, _ := caller.ObserveNodes(ctx, caller.Short("read what "+n.Name+" runs"), activities.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes})
+		out, _ := caller.ObserveNodes(ctx, caller.Short("read what "+n.Name+" runs"), talosact.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes})
 		if i := slices.IndexFunc(out.Nodes, func(o upgradeplan.UpgradeNode) bool { return o.Machine == n.Machine }); i > 0 {
 			out.Nodes[0], out.Nodes[i] = out.Nodes[i], out.Nodes[0]
 		}

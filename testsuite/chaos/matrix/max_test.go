@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
@@ -148,7 +148,7 @@ func (g fullGroup) refuses(t *testing.T, member string) {
 	defer cancel()
 	update, err := g.Temporal.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
 		WorkflowID: cluster.GroupID(harness.Cluster, g.name), UpdateName: api.UpdateReplace, WaitForStage: client.WorkflowUpdateStageCompleted,
-		Args: []any{activities.ReplaceInput{Group: g.name, Machine: member}},
+		Args: []any{temporalact.ReplaceInput{Group: g.name, Machine: member}},
 	})
 	if err == nil {
 		err = update.Get(ctx, nil)

@@ -17,6 +17,10 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/cloudact"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -82,11 +86,11 @@ type Cluster struct {
 	// heartbeat, which may be nil, gets what an activity waits for. An error ends the test.
 	heartbeat func(wire.Observation) error
 
-	cloud     *activities.Cloud
-	talos     *activities.Talos
-	etcd      *activities.Etcd
+	cloud     *cloudact.Cloud
+	talos     *talosact.Talos
+	etcd      *etcdact.Etcd
 	records   *activities.Records
-	changes   *activities.Versions
+	changes   *versionact.Versions
 	snapshots *backup.Snapshots
 	restores  *backup.Restores
 }
@@ -98,15 +102,15 @@ func newCluster(t *testing.T, env Site, version string, network cluster.Network)
 	timing := wire.Timing{Poll: env.PollInterval()}
 	c := &Cluster{t: t, env: env, ref: cluster.Ref{Name: "real", UID: "u1"}, keep: keep}
 	clouds := provider{env: env}
-	c.cloud = &activities.Cloud{Clouds: clouds, Store: keep, Configs: adapter.Configs{}, Factory: images{}, Timing: timing}
+	c.cloud = &cloudact.Cloud{Clouds: clouds, Store: keep, Configs: adapter.Configs{}, Factory: images{}, Timing: timing}
 	machines, configs := talos.Machines{}, adapter.Configs{}
 	kube := &activities.KubeClients{Store: keep, Kube: noKube{}}
-	c.talos = &activities.Talos{Store: keep, Machines: machines, Configs: configs, Kube: kube, Clouds: clouds, Timing: timing}
-	c.etcd = &activities.Etcd{Store: keep, Machines: machines, Kube: kube, Clouds: clouds, Timing: timing, Now: time.Now}
+	c.talos = &talosact.Talos{Store: keep, Machines: machines, Configs: configs, Kube: kube, Clouds: clouds, Timing: timing}
+	c.etcd = &etcdact.Etcd{Store: keep, Machines: machines, Kube: kube, Clouds: clouds, Timing: timing, Now: time.Now}
 	c.snapshots = &backup.Snapshots{Store: keep, Machines: machines}
 	c.restores = &backup.Restores{Store: keep, Files: etcd.Files{}, Machines: machines, Etcd: c.etcd, Timing: timing, Now: time.Now}
 	c.records = &activities.Records{Store: keep, Configs: configs, Now: time.Now}
-	c.changes = &activities.Versions{Store: keep, Configs: configs, Factory: images{}, Machines: machines, Clouds: clouds, Timing: timing}
+	c.changes = &versionact.Versions{Store: keep, Configs: configs, Factory: images{}, Machines: machines, Clouds: clouds, Timing: timing}
 
 	patch, sum, err := keep.PutBody(t.Context(), c.ref.Name, secrets.NewValue([]byte(env.Patch())))
 	if err != nil {
@@ -163,8 +167,8 @@ func (c *Cluster) work(id string) activities.NodeWorkInput {
 }
 
 // machine is what a workflow asks a cloud for.
-func (c *Cluster) machine(id string) activities.EnsureMachineInput {
-	return activities.EnsureMachineInput{Create: true, Cloud: account, Machine: cloud.MachineSpec{
+func (c *Cluster) machine(id string) cloudact.EnsureMachineInput {
+	return cloudact.EnsureMachineInput{Create: true, Cloud: account, Machine: cloud.MachineSpec{
 		ID: id, Name: c.target(id).Node.Name, Role: cluster.RoleControlPlane,
 		Owner: cloud.Owner{Cluster: c.ref, Group: cluster.ControlPlaneGroup},
 	}}
@@ -339,7 +343,7 @@ func (noKube) GetNode(_ context.Context, name string) (cluster.KubeNode, error) 
 // WaitVoters returns when exactly these machines vote in etcd: the one at the environment's address, and the peers.
 func (c *Cluster) WaitVoters(id string, peers ...cluster.NodeAddress) {
 	c.t.Helper()
-	do(c, c.etcd.WaitEtcd, activities.WaitEtcdInput{Ref: c.ref, Nodes: append(peers, c.target(id).Node)})
+	do(c, c.etcd.WaitEtcd, etcdact.WaitEtcdInput{Ref: c.ref, Nodes: append(peers, c.target(id).Node)})
 }
 
 // Peer returns the control plane with an id that answers at another address than the environment's.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -42,7 +44,7 @@ func ReplaceMembers(t *testing.T, room Room, version string) {
 
 func (p *planes) remove(at wire.UpgradeTarget) {
 	p.t.Helper()
-	do(p.Cluster, none(p.etcd.RemoveEtcdMember), activities.RemoveEtcdMemberInput{Ref: p.ref, Nodes: p.nodes, Name: at.Node.Name})
+	do(p.Cluster, none(p.etcd.RemoveEtcdMember), etcdact.RemoveEtcdMemberInput{Ref: p.ref, Nodes: p.nodes, Name: at.Node.Name})
 	p.nodes = slices.DeleteFunc(slices.Clone(p.nodes), func(other wire.UpgradeTarget) bool { return other.Node.Name == at.Node.Name })
 	p.client.use(p.addresses())
 }
@@ -86,16 +88,16 @@ func (p *planes) workOn(at wire.UpgradeTarget) activities.NodeWorkInput {
 // booted returns a node once it is ready with a version of Talos, in another boot than the given one if that is not empty.
 func (p *planes) booted(at wire.UpgradeTarget, before, version string) upgradeplan.UpgradeNode {
 	p.t.Helper()
-	return do(p.Cluster, p.talos.WaitBooted, activities.WaitBootedInput{NodeWorkInput: p.workOn(at), BootID: before, Want: plan.Versions{Talos: version}})
+	return do(p.Cluster, p.talos.WaitBooted, talosact.WaitBootedInput{NodeWorkInput: p.workOn(at), BootID: before, Want: plan.Versions{Talos: version}})
 }
 
 // upgrade has the steps of the workflow UpgradeNode, without the drain.
 func (p *planes) upgrade(at wire.UpgradeTarget, version string, interrupted bool) {
 	p.t.Helper()
 	work, boot := p.workOn(at), p.booted(at, "", "").BootID
-	do(p.Cluster, none(p.talos.PullImage), activities.PullImageInput{NodeWorkInput: work, Image: installerOf(version), Space: cluster.SystemImage})
+	do(p.Cluster, none(p.talos.PullImage), talosact.PullImageInput{NodeWorkInput: work, Image: installerOf(version), Space: cluster.SystemImage})
 	p.relieve(at)
-	install := activities.InstallInput{NodeWorkInput: work, Image: installerOf(version), BootID: boot}
+	install := talosact.InstallInput{NodeWorkInput: work, Image: installerOf(version), BootID: boot}
 	if interrupted {
 		_, err := attempt(p.Cluster, p.installAndDie, install)
 		p.t.Logf("the first attempt has ended with: %v", err)
@@ -105,13 +107,13 @@ func (p *planes) upgrade(at wire.UpgradeTarget, version string, interrupted bool
 		p.t.Errorf("%s had an installation already: %t, want %t", at.Node.Name, found.Earlier, interrupted)
 	}
 	do(p.Cluster, p.etcd.WaitEtcdGate, p.without(at))
-	do(p.Cluster, none(p.talos.RebootNode), activities.RebootInput{NodeWorkInput: work, BootID: boot})
+	do(p.Cluster, none(p.talos.RebootNode), talosact.RebootInput{NodeWorkInput: work, BootID: boot})
 	p.booted(at, boot, version)
 	p.waitVoters()
 }
 
 // installAndDie is InstallTalos on a worker that is killed at the installer's first line. The node sees its connection end.
-func (p *planes) installAndDie(ctx context.Context, in activities.InstallInput) (cluster.Installation, error) {
+func (p *planes) installAndDie(ctx context.Context, in talosact.InstallInput) (cluster.Installation, error) {
 	ctx, die := context.WithCancel(ctx)
 	defer die()
 	worker := *p.talos
@@ -129,7 +131,7 @@ func (m dying) Install(ctx context.Context, bundle secrets.Value, address, image
 }
 
 // backwards is the input for the checks of etcd before a rollback.
-func (p *planes) backwards(at wire.UpgradeTarget) activities.EtcdGateInput {
+func (p *planes) backwards(at wire.UpgradeTarget) etcdact.EtcdGateInput {
 	in := p.without(at)
 	in.Back = true
 	return in
@@ -140,7 +142,7 @@ func (p *planes) rollBack(at wire.UpgradeTarget, version string) {
 	boot := p.booted(at, "", "").BootID
 	p.relieve(at)
 	do(p.Cluster, p.etcd.WaitEtcdGate, p.backwards(at))
-	do(p.Cluster, none(p.talos.RollbackNode), activities.RebootInput{NodeWorkInput: p.workOn(at), BootID: boot})
+	do(p.Cluster, none(p.talos.RollbackNode), talosact.RebootInput{NodeWorkInput: p.workOn(at), BootID: boot})
 	p.booted(at, boot, version)
 	p.waitVoters()
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -91,7 +93,7 @@ func form(t *testing.T, room Room, version string) *planes {
 	}
 	p.timed("three machines with Talos "+version+" answer", func() { p.add(3) })
 	p.timed("etcd is bootstrapped, and the others join it", func() {
-		do(p.Cluster, none(p.etcd.BootstrapEtcd), activities.BootstrapEtcdInput{Ref: p.ref, Node: p.nodes[0].Node})
+		do(p.Cluster, none(p.etcd.BootstrapEtcd), etcdact.BootstrapEtcdInput{Ref: p.ref, Node: p.nodes[0].Node})
 		p.waitVoters()
 	})
 	bundle, err := p.Bundle()
@@ -131,7 +133,7 @@ func (p *planes) add(count int) {
 // awaitFirstBoot restarts a machine that waits for ever for its config drive.
 func (p *planes) awaitFirstBoot(node cluster.NodeAddress) {
 	p.t.Helper()
-	machine, watch := p.site.guests[node.Name], activities.WatchBootInput{Ref: p.ref, Nodes: []cluster.NodeAddress{node}, For: 10 * p.site.room.Poll}
+	machine, watch := p.site.guests[node.Name], talosact.WatchBootInput{Ref: p.ref, Nodes: []cluster.NodeAddress{node}, For: 10 * p.site.room.Poll}
 	boots, earlier, begun, suspect := 1, 0, time.Now(), false
 	for len(do(p.Cluster, p.talos.WatchBoot, watch).Answered) == 0 {
 		console := machine.Log()
@@ -152,13 +154,13 @@ func (p *planes) awaitFirstBoot(node cluster.NodeAddress) {
 // waitVoters returns the leader, when exactly the nodes vote.
 func (p *planes) waitVoters() wire.UpgradeTarget {
 	p.t.Helper()
-	leader := do(p.Cluster, p.etcd.WaitEtcdGate, activities.EtcdGateInput{Ref: p.ref, Nodes: p.nodes, Stable: 2 * p.site.room.Poll}).Leader
+	leader := do(p.Cluster, p.etcd.WaitEtcdGate, etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.nodes, Stable: 2 * p.site.room.Poll}).Leader
 	return p.nodes[slices.Index(activities.NodeNames(p.nodes), leader)]
 }
 
 // without is the input for the checks of etcd before work on a node.
-func (p *planes) without(at wire.UpgradeTarget) activities.EtcdGateInput {
-	return activities.EtcdGateInput{Ref: p.ref, Nodes: p.nodes, Leaving: at.Node.Name}
+func (p *planes) without(at wire.UpgradeTarget) etcdact.EtcdGateInput {
+	return etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.nodes, Leaving: at.Node.Name}
 }
 
 // relieve returns when etcd has quorum without a node, and another leader.

@@ -9,6 +9,9 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/activities/talosact"
+	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/plan"
@@ -33,7 +36,7 @@ func Run(t *testing.T, env Environment) {
 	ask(waiting)
 
 	step("etcd is bootstrapped", func() {
-		do(c, none(c.etcd.BootstrapEtcd), activities.BootstrapEtcdInput{Ref: c.ref, Node: first.Node})
+		do(c, none(c.etcd.BootstrapEtcd), etcdact.BootstrapEtcdInput{Ref: c.ref, Node: first.Node})
 	})
 	step("its member votes", func() {
 		c.WaitVoters("c1")
@@ -131,9 +134,9 @@ func (c *Cluster) reconfigure() {
 		c.t.Fatal(err)
 	}
 	to := plan.Versions{Talos: TalosVersion, Schematic: rec.Pinned.Schematic, Kubernetes: nextKubernetes}
-	leg := do(c, c.changes.FreezeLeg, activities.PinStageInput{Ref: c.ref, Spec: rec.Spec, To: to})
+	leg := do(c, c.changes.FreezeLeg, versionact.PinStageInput{Ref: c.ref, Spec: rec.Spec, To: to})
 	for again := range 2 {
-		got := do(c, c.talos.ApplyMachineConfig, activities.ApplyConfigInput{NodeWorkInput: c.work("c1"), Stage: &leg})
+		got := do(c, c.talos.ApplyMachineConfig, talosact.ApplyConfigInput{NodeWorkInput: c.work("c1"), Stage: &leg})
 		if got.Staged || got.Changed != (again == 0) {
 			c.t.Errorf("the config is applied as %+v", got)
 		}
@@ -147,13 +150,13 @@ func (c *Cluster) reboot() {
 	at := c.target("c1")
 	read := func() upgradeplan.UpgradeNode {
 		c.t.Helper()
-		return do(c, c.talos.ObserveNodes, activities.ObserveNodesInput{Ref: c.ref, Nodes: []wire.UpgradeTarget{at}}).Nodes[0]
+		return do(c, c.talos.ObserveNodes, talosact.ObserveNodesInput{Ref: c.ref, Nodes: []wire.UpgradeTarget{at}}).Nodes[0]
 	}
 	before := read()
 	if before.BootID == "" || before.ConfigSHA256 != before.WantSHA256 {
 		c.t.Fatalf("before the reboot it is %+v", before)
 	}
-	do(c, none(c.talos.RebootNode), activities.RebootInput{NodeWorkInput: c.work("c1"), BootID: before.BootID, Mode: cluster.RebootPowerCycle})
+	do(c, none(c.talos.RebootNode), talosact.RebootInput{NodeWorkInput: c.work("c1"), BootID: before.BootID, Mode: cluster.RebootPowerCycle})
 	var after upgradeplan.UpgradeNode
 	for begun := c.env.Elapsed(); after.BootID == "" || after.BootID == before.BootID; after = read() {
 		if c.env.Elapsed()-begun > c.env.StepTimeout() {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 )
@@ -226,7 +226,7 @@ func noSpace(p *planes) {
 }
 
 func upgradeAndRollback(p *planes) {
-	back := activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets(), Leaving: name(0), Back: true, Other: talosOf[older]}
+	back := etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.targets(), Leaving: name(0), Back: true, Other: talosOf[older]}
 	p.stores("3.6.0")
 	for _, i := range []int{0, 1} {
 		p.restarts(i, newest)
@@ -249,7 +249,7 @@ func upgradeAndRollback(p *planes) {
 	p.fails(err, fault.Unsafe, "demo-cp-1 would lose its etcd")
 	p.restarts(0, older)
 	p.until("the older etcd ends", func() error { return holds(!p.etcd.runs(0), "it runs") })
-	p.waits("demo-cp-1: " + activities.EtcdDown)
+	p.waits("demo-cp-1: " + etcdact.EtcdDown)
 	p.restarts(0, newest)
 	p.healthy()
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -51,7 +52,7 @@ type planes struct {
 	apis  []*machineAPI
 	ref   cluster.Ref
 	world *fixture.Cluster
-	on    *activities.Etcd
+	on    *etcdact.Etcd
 	// nodes are those that the activities are told of, and ids the members with which the first three began.
 	nodes []int
 	ids   []uint64
@@ -119,8 +120,8 @@ func act[In, Out any](limit time.Duration, f func(context.Context, In) (Out, err
 	return out, err
 }
 
-func (p *planes) do(f func(context.Context, activities.RemoveEtcdMemberInput) error, in activities.RemoveEtcdMemberInput) error {
-	_, err := act(patience, func(ctx context.Context, in activities.RemoveEtcdMemberInput) (struct{}, error) {
+func (p *planes) do(f func(context.Context, etcdact.RemoveEtcdMemberInput) error, in etcdact.RemoveEtcdMemberInput) error {
+	_, err := act(patience, func(ctx context.Context, in etcdact.RemoveEtcdMemberInput) (struct{}, error) {
 		return struct{}{}, f(ctx, in)
 	}, in)
 	return err
@@ -162,10 +163,10 @@ func (p *planes) fails(err error, kind fault.Kind, words ...string) {
 	fixture.WantType(p.t, err, kind, words...)
 }
 
-func (p *planes) read() activities.EtcdState {
+func (p *planes) read() etcdact.EtcdState {
 	p.t.Helper()
-	v, err := act(patience, func(ctx context.Context, nodes []wire.UpgradeTarget) (activities.EtcdState, error) {
-		return activities.ReadEtcd(ctx, p.on.Machines, p.pki.bundle, nodes)
+	v, err := act(patience, func(ctx context.Context, nodes []wire.UpgradeTarget) (etcdact.EtcdState, error) {
+		return etcdact.ReadEtcd(ctx, p.on.Machines, p.pki.bundle, nodes)
 	}, p.targets())
 	must(p.t, err)
 	return v
@@ -200,7 +201,7 @@ func (p *planes) leader() (node int) {
 // healthy requires that the gate opens, and that etcd then takes a write.
 func (p *planes) healthy() {
 	p.t.Helper()
-	out, err := act(patience, p.on.WaitEtcdGate, activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
+	out, err := act(patience, p.on.WaitEtcdGate, etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
 	if want := slices.Sorted(slices.Values(activities.NodeNames(p.targets()))); err != nil || !slices.Equal(out.Voters, want) {
 		p.t.Fatalf("the voters are %v, want %v: %v", out.Voters, want, err)
 	}
@@ -218,7 +219,7 @@ func (p *planes) waits(words ...string) {
 	limit := poll
 	p.until(fmt.Sprintf("the gate says %q", words), func() error {
 		limit += poll // a busy machine needs longer for one check
-		_, err := act(limit, p.on.WaitEtcdGate, activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
+		_, err := act(limit, p.on.WaitEtcdGate, etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.targets()})
 		if err == nil {
 			p.t.Fatal("the gate is open")
 		}
@@ -226,8 +227,8 @@ func (p *planes) waits(words ...string) {
 	})
 }
 
-func (p *planes) removal(node int) activities.RemoveEtcdMemberInput {
-	return activities.RemoveEtcdMemberInput{Ref: p.ref, Nodes: p.targets(), Name: name(node)}
+func (p *planes) removal(node int) etcdact.RemoveEtcdMemberInput {
+	return etcdact.RemoveEtcdMemberInput{Ref: p.ref, Nodes: p.targets(), Name: name(node)}
 }
 
 // removes requires that the activity succeeds, and that etcd then has lost this member and no other.
@@ -253,8 +254,8 @@ func (p *planes) removes(node int) {
 
 func (p *planes) forfeits(node int) {
 	p.t.Helper()
-	in := activities.EtcdGateInput{Ref: p.ref, Nodes: p.targets(), Leaving: name(node)}
-	_, err := act(patience, func(ctx context.Context, in activities.EtcdGateInput) (struct{}, error) {
+	in := etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.targets(), Leaving: name(node)}
+	_, err := act(patience, func(ctx context.Context, in etcdact.EtcdGateInput) (struct{}, error) {
 		return struct{}{}, p.on.ForfeitLeadership(ctx, in)
 	}, in)
 	if err != nil || p.leader() == node {
@@ -262,8 +263,8 @@ func (p *planes) forfeits(node int) {
 	}
 }
 
-func (p *planes) proveLost() (activities.EtcdLoss, error) {
-	return act(patience, p.on.ProveEtcdLost, activities.EtcdLossInput{Ref: p.ref, Nodes: p.targets(), MayBeCorrupt: true})
+func (p *planes) proveLost() (etcdact.EtcdLoss, error) {
+	return act(patience, p.on.ProveEtcdLost, etcdact.EtcdLossInput{Ref: p.ref, Nodes: p.targets(), MayBeCorrupt: true})
 }
 
 // joins does what Talos does on a node without data, except for the promotion.

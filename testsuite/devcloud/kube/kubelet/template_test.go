@@ -9,7 +9,7 @@ import (
 	temporal "go.temporal.io/sdk/testsuite"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
@@ -70,9 +70,9 @@ func template(t *testing.T, f cloud.Flavor) cluster.NodeTemplate {
 	t.Helper()
 	var suite temporal.WorkflowTestSuite
 	env := suite.NewTestActivityEnvironment()
-	c := &activities.Cloud{Clouds: offer{flavors: []cloud.Flavor{f}}}
+	c := &cloudact.Cloud{Clouds: offer{flavors: []cloud.Flavor{f}}}
 	env.RegisterActivity(c.GetNodeTemplate)
-	value, err := env.ExecuteActivity(c.GetNodeTemplate, activities.GetNodeTemplateInput{
+	value, err := env.ExecuteActivity(c.GetNodeTemplate, cloudact.GetNodeTemplateInput{
 		Flavor: f.Name, Role: cluster.RoleWorker, DiskGiB: 50, Zone: "z", Standalone: true,
 	})
 	if err != nil {

@@ -1,7 +1,0 @@
-package activities
-
-// Most tests of this package are external, since their fixture imports it. These are the unexported names that they use.
-var (
-	Lacks               = (*Cloud).lacks
-	SmallerAlternatives = smallerAlternatives
-)

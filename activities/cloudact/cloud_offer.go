@@ -1,0 +1,59 @@
+package cloudact
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+)
+
+// offerOf returns the offer of an account with these flavors. Errors are those of the Image Factory.
+func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, releases activities.Releases) (*wire.Offer, error) {
+	rules, err := releases.Rules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &wire.Offer{Flavors: flavors, Versions: rules, NoRole: hasNoRole(ctx, p)}
+	_, out.Priced = p.(cloud.Priced)
+	return out, nil
+}
+
+// hasNoRole reports whether it is certain that machines need a role in a cloud, and get none.
+func hasNoRole(ctx context.Context, p cloud.Provider) bool {
+	r, ok := p.(cloud.Roles)
+	if !ok {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	_, err := r.MachineRoles(ctx)
+	return fault.Is(err, fault.Invalid) && fault.HTTPStatusOf(err) == 0 // other errors, and a request that was itself refused, leave it open
+}
+
+// lacksRole reports whether the nodes of a new cluster would never be initialised. Another controller than the built-in one may have
+// credentials of its own.
+func lacksRole(ctx context.Context, p cloud.Provider, spec cluster.Spec) bool {
+	return slices.ContainsFunc(spec.Manifests, cluster.Manifest.IsBuiltin) && hasNoRole(ctx, p)
+}
+
+// optionalTimeout limits requests for what an offer or a check can do without. A worker in a private network may not reach these services at all.
+const optionalTimeout = 15 * time.Second
+
+func pricesOf(ctx context.Context, p cloud.Provider, flavors []string) wire.Prices {
+	list, ok := p.(cloud.Priced)
+	if !ok || len(flavors) == 0 {
+		return wire.Prices{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	found, err := list.Prices(ctx, flavors)
+	if err != nil {
+		return wire.Prices{Flavors: found, Error: err.Error()}
+	}
+	return wire.Prices{Flavors: found}
+}

@@ -1,0 +1,107 @@
+package kubeact
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cluster"
+)
+
+// MadeInput names a cluster that is being deleted, or is deleted.
+type MadeInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Volumes says that its volumes are deleted, too.
+	Volumes bool `json:"volumes,omitempty"`
+}
+
+// ListMadeResult describes what the record has after ListMade.
+type ListMadeResult struct {
+	// Unlisted says why the objects could not be listed, so that the stored list counts. ListedAt and Omitted are those of cluster.Made.
+	Unlisted string    `json:"unlisted,omitempty"`
+	ListedAt time.Time `json:"listedAt,omitzero"`
+	Omitted  int       `json:"omitted,omitempty"`
+	// Balancers is the number of resources of load balancers that will be deleted.
+	Balancers int `json:"balancers,omitempty"`
+}
+
+// ListMade prepares the deletion of what a cluster's controllers made, while its machines exist. It lists their objects into the
+// record, where the earlier list stays if the Kubernetes API does not answer, and notes which load balancers the cloud confirms.
+// Errors: Unsafe unless the cluster is being deleted.
+func (k *Kube) ListMade(ctx context.Context, in MadeInput) (ListMadeResult, error) {
+	defer attempt.Heartbeat(ctx, "listing load balancers and volumes")()
+	var out ListMadeResult
+	if k.Clouds == nil {
+		return out, nil
+	}
+	rec, p, err := activities.OpenDeleted(ctx, k.Clients.Store, k.Clouds, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	if rec.Endpoint != "" && rec.BootstrapMachine != "" {
+		made, err := k.askMade(ctx, rec, p, in.Volumes && len(rec.Made.Volumes) > 0)
+		if ctx.Err() != nil {
+			return out, ctx.Err()
+		}
+		if err != nil {
+			out.Unlisted = err.Error()
+		} else if rec, err = activities.StoreMade(ctx, k.Clients.Store, rec, made); err != nil {
+			return out, err
+		}
+	}
+	out.ListedAt, out.Omitted = rec.Made.ListedAt, rec.Made.Omitted
+	found, err := ConfirmBalancers(ctx, k.Clients.Store, p, &rec)
+	out.Balancers = len(Going(found))
+	return out, err
+}
+
+// askMade asks the endpoint. With insist it asks each control plane, too, for madeRetries.
+func (k *Kube) askMade(ctx context.Context, rec cluster.Record, p cloud.Provider, insist bool) (cluster.Made, error) {
+	nodes := []string{""}
+	for _, n := range rec.ControlPlanes {
+		nodes = append(nodes, n.Address)
+	}
+	for i, end := 0, time.Now().Add(activities.MadeRetries); ; i++ {
+		made, err := k.Clients.ReadMade(ctx, rec.Ref, p, nodes[i%len(nodes)])
+		if err == nil || !insist || time.Now().After(end) {
+			return made, err
+		}
+		select {
+		case <-time.After(k.Timing.Poll):
+		case <-ctx.Done():
+			return made, ctx.Err()
+		}
+	}
+}
+
+// ConfirmBalancers returns the load balancers of a cluster that is being deleted, after it has noted those that go in the record.
+func ConfirmBalancers(ctx context.Context, s activities.Store, p cloud.Provider, rec *cluster.Record) ([]cluster.MadeResource, error) {
+	cleaner, ok := p.(cloud.Cleaner)
+	if !ok || rec.Phase != cluster.PhaseDeleting {
+		return nil, nil
+	}
+	found, err := cleaner.FindBalancers(ctx, cloud.FindBalancersRequest{
+		Owner: cloud.Owner{Cluster: rec.Ref}, Existing: rec.Spec.Network.Existing, Listed: rec.Made.Balancers, Confirmed: rec.Made.Confirmed,
+	})
+	if err != nil || len(found) == 0 {
+		return nil, err
+	}
+	*rec, err = activities.ChangeMade(ctx, s, rec.Ref, func(rec *cluster.Record) bool {
+		before := len(rec.Made.Confirmed)
+		for _, r := range Going(found) {
+			if !slices.Contains(rec.Made.Confirmed, r.ID) {
+				rec.Made.Confirmed = append(rec.Made.Confirmed, r.ID)
+			}
+		}
+		return len(rec.Made.Confirmed) > before
+	})
+	return found, err
+}
+
+// Going returns the resources that have no reason to stay.
+func Going(all []cluster.MadeResource) []cluster.MadeResource {
+	return slices.DeleteFunc(slices.Clone(all), func(r cluster.MadeResource) bool { return r.Stays != "" })
+}

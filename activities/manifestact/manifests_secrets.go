@@ -1,0 +1,55 @@
+package manifestact
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// SetKubeSecretsInput names a cluster whose spec has changed.
+type SetKubeSecretsInput struct {
+	Ref cluster.Ref `json:"ref"`
+	// Before are the Secrets that were set before; unchanged ones are skipped, since they may have been
+	// changed in the cluster.
+	Before []cluster.KubeSecret `json:"before,omitempty"`
+}
+
+// SetKubeSecretsResult names the keys that were set, as "namespace/name#key".
+type SetKubeSecretsResult struct {
+	Set []string `json:"set,omitempty"`
+}
+
+// SetKubeSecrets sets the changed Kubernetes Secrets of the record's spec. It keeps their other keys, and
+// deletes nothing. Safe to repeat. Errors: those of the reference, naming its field.
+func (a *Manifests) SetKubeSecrets(ctx context.Context, in SetKubeSecretsInput) (SetKubeSecretsResult, error) {
+	defer attempt.Heartbeat(ctx, "setting secrets")()
+	var out SetKubeSecretsResult
+	api, rec, err := a.Kube.API(ctx, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	out.Set, err = SetSecrets(ctx, a.Secrets, api, rec.Spec, plan.ChangedSecrets(in.Before, rec.Spec.Secrets))
+	return out, err
+}
+
+// SetSecrets sets some Secrets of a spec, and returns their names.
+func SetSecrets(ctx context.Context, from secrets.Resolver, api activities.KubeAPI, spec cluster.Spec, list []cluster.KubeSecret) ([]string, error) {
+	var out []string
+	for _, s := range list {
+		value, err := from.Resolve(ctx, activities.RefOf(s))
+		if err != nil {
+			return out, fault.New(fault.KindOf(err), "resolve secret", "spec.secrets[%d].from: %v", slices.Index(spec.Secrets, s), err)
+		}
+		if err := api.EnsureSecret(ctx, s.Namespace, s.Name, s.Key, value); err != nil {
+			return out, err
+		}
+		out = append(out, activities.SecretName(s))
+	}
+	return out, nil
+}
