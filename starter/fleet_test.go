@@ -131,14 +131,14 @@ func TestEqualChangesAreShownOnce(t *testing.T) {
 		}
 		clusters = append(clusters, ops.FleetCluster{Name: spec.Metadata.Name, Digest: spec.Digest()})
 	}
-	groups, err := ops.New(ops.Opened{}).TaskQueue().ChangesOf(t.Context(), st, src, clusters)
+	groups, err := ops.ChangesOf(t.Context(), ops.New(ops.Opened{}).TaskQueue(), st, src, clusters)
 	var out strings.Builder
 	if printEqualChanges(&out, groups); err != nil || len(groups) != 3 {
 		t.Fatalf("%v:\n%s", err, out.String())
 	}
 	wantText(t, out.String(), "2 clusters: shop-0, shop-2\n  spec.talos.version: v1.13.5 -> v1.13.9\n    drains and reboots nodes", "1 cluster: shop-3\n  new:")
 	clusters[1].Digest = "older"
-	if _, err := ops.New(ops.Opened{}).TaskQueue().ChangesOf(t.Context(), st, src, clusters); !fault.Is(err, fault.Conflict) {
+	if _, err := ops.ChangesOf(t.Context(), ops.New(ops.Opened{}).TaskQueue(), st, src, clusters); !fault.Is(err, fault.Conflict) {
 		t.Errorf("the changes of another spec are shown: %v", err)
 	}
 }

@@ -50,7 +50,7 @@ func (p *planAnswer) askTemporal(ctx context.Context, a *app, rec cluster.Record
 		return seen
 	}
 	defer done()
-	if seen, p.unread = a.queue.Groups().Observe(ctx, t, rec); p.unread != nil {
+	if seen, p.unread = ops.NewGroupReader(a.queue).Observe(ctx, t, rec); p.unread != nil {
 		p.NotAsked = p.unread.Error()
 	}
 	if l, err := ops.DescribeRun(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {

@@ -55,7 +55,7 @@ func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client
 	var r api.DriftReport
 	err := a.queue.NeedWorker(ctx, t, api.TypeCheckDrift)
 	if err == nil {
-		r, err = a.queue.CheckDrift(ctx, t, p.Cluster, driftWithin)
+		r, err = ops.RunDriftCheck(ctx, a.queue, t, p.Cluster, driftWithin)
 	}
 	if ctx.Err() != nil {
 		return ops.InterruptedError{}

@@ -137,7 +137,7 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 		if err := st.Sources().AddRequest(ctx, src, gitops.SourceRequest{Recheck: true}); err != nil {
 			return err
 		}
-		return a.queue.EnsureSchedule(ctx, t, src.Name, every)
+		return ops.EnsureSchedule(ctx, a.queue, t, src.Name, every)
 	}); err != nil {
 		return err
 	}

@@ -63,9 +63,9 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Chang
 	}
 	var seen preview.Observed
 	if t, err := s.queue.in.Temporal(ctx); err == nil {
-		seen, _ = s.queue.Groups().Observe(ctx, t, rec) // the texts leave out the numbers that are not known
+		seen, _ = NewGroupReader(s.queue).Observe(ctx, t, rec) // the texts leave out the numbers that are not known
 	}
-	out.Effects = s.queue.effectsOf(ctx, rec, spec, seen, askNodes)
+	out.Effects = effectsOf(ctx, s.queue, rec, spec, seen, askNodes)
 	return out, nil
 }
 
@@ -76,7 +76,7 @@ type Effects struct {
 	Configs []string `json:"configs,omitempty"`
 }
 
-func (q *TaskQueue) effectsOf(ctx context.Context, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
+func effectsOf(ctx context.Context, q *TaskQueue, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
 	var out Effects
 	var err error
 	switch {

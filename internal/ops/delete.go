@@ -113,7 +113,7 @@ func (a lifecycler) stopForDeletion(ctx context.Context, t client.Client, r Dele
 		out.Run = run
 		return nil
 	}
-	if err := cmp.Or(a.stillMeant(ctx, r), r.Seen.checkRun(name, held)); err != nil {
+	if err := cmp.Or(a.stillMeant(ctx, r), checkSeenRun(r.Seen, name, held)); err != nil {
 		return err
 	}
 	out.tell("Canceling %s (run %s) and waiting until it has stopped.", held.Type, held.RunID)

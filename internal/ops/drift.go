@@ -78,7 +78,7 @@ func (a reader) CheckDrift(ctx context.Context, q ClusterQuery) (d Drift, err er
 	if why := NoWorkers(ctx, t, a.queue.Name()); why != "" {
 		return d, fault.New(fault.Unavailable, "compare "+name+" with its record", "%s", why)
 	}
-	r, err := a.queue.CheckDrift(ctx, t, name, 0)
+	r, err := RunDriftCheck(ctx, a.queue, t, name, 0)
 	if err != nil {
 		return d, err
 	}
@@ -95,8 +95,8 @@ func (d *Drift) ReadRunning(ctx context.Context, t client.Client) {
 	}
 }
 
-// CheckDrift runs CheckDrift. within limits the time for each part of the cluster; 0 is the workflow's default.
-func (q *TaskQueue) CheckDrift(ctx context.Context, t client.Client, name string, within time.Duration) (api.DriftReport, error) {
+// RunDriftCheck runs CheckDrift. within limits the time for each part of the cluster; 0 is the workflow's default.
+func RunDriftCheck(ctx context.Context, q *TaskQueue, t client.Client, name string, within time.Duration) (api.DriftReport, error) {
 	var r api.DriftReport
 	limit := cmp.Or(2*within, PlanTimeout)
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{

@@ -72,20 +72,20 @@ func (a sources) Fleet(ctx context.Context, r SourceQuery) (FleetView, error) {
 	return ReadFleet(ctx, st, src, views[0].Schedule)
 }
 
-// order makes an order of a request, if that fits the fleet.
-func (v FleetView) order(r FleetRequest, by string) (order fleetOrder, err error) {
+// orderOf makes an order of a request, if that fits the fleet.
+func orderOf(v FleetView, r FleetRequest, by string) (order fleetOrder, err error) {
 	switch {
 	case r.Action == gitops.FleetPause:
 		order = haltOrder(v.Source, by, r.Reason)
 	case r.Action == gitops.FleetResume:
-		order, err = v.resumeOrder()
-		err = cmp.Or(err, r.Seen.Pause.checkHalt(v))
+		order, err = resumeOrder(v)
+		err = cmp.Or(err, checkHalt(r.Seen.Pause, v))
 	case r.Action == gitops.FleetApprove:
-		order, err = v.approveOrder(r.Wave, r.Seen.Digest)
+		order, err = approveOrder(v, r.Wave, r.Seen.Digest)
 	case r.Action == gitops.FleetSkip && len(r.Clusters) > 0:
-		order, err = v.skipOrder(r.Clusters)
+		order, err = skipOrder(v, r.Clusters)
 	case r.Action == gitops.FleetExpedite && r.All == (len(r.Clusters) == 0):
-		order, err = v.expediteOrder(r.Clusters)
+		order, err = expediteOrder(v, r.Clusters)
 	default:
 		return order, badRequest{fmt.Errorf("%q is no action for waves, or its clusters are missing", r.Action)}
 	}
@@ -93,7 +93,7 @@ func (v FleetView) order(r FleetRequest, by string) (order fleetOrder, err error
 		err = fault.New(fault.Conflict, order.op, "the clusters or their specs have changed since they were shown; nothing was done; see: %s",
 			remedy.FleetShow(v.Source))
 	}
-	return order, cmp.Or(v.refuseWhilePaused(order), err)
+	return order, cmp.Or(refuseWhilePaused(v, order), err)
 }
 
 // fleetDecision is an order with all that it was made of.
@@ -114,10 +114,10 @@ func (a sources) decide(ctx context.Context, r FleetRequest) (d fleetDecision, e
 		return d, err
 	}
 	r.Clusters = slices.Clone(r.Clusters) // they get sorted
-	if d.order, err = d.fleet.order(r, a.by); err != nil {
+	if d.order, err = orderOf(d.fleet, r, a.by); err != nil {
 		return d, err
 	}
-	d.changes, err = a.queue.ChangesOf(ctx, d.st, src, d.order.changes)
+	d.changes, err = ChangesOf(ctx, a.queue, d.st, src, d.order.changes)
 	return d, err
 }
 

@@ -48,14 +48,14 @@ func haltOrder(source, by, reason string) fleetOrder {
 }
 
 // refuseWhilePaused refuses what would wait for the end of the source's pause, and take effect when nobody expects it. A halt may wait.
-func (v FleetView) refuseWhilePaused(order fleetOrder) error {
+func refuseWhilePaused(v FleetView, order fleetOrder) error {
 	if !v.paused || order.request.Action == gitops.FleetPause {
 		return nil
 	}
 	return fault.New(fault.Conflict, order.op, "the source is paused, so it reads no requests; first resume it with: %s", remedy.ResumeSource(v.Source))
 }
 
-func (v FleetView) resumeOrder() (fleetOrder, error) {
+func resumeOrder(v FleetView) (fleetOrder, error) {
 	order := fleetOrder{op: "end the halt of source " + v.Source, request: gitops.FleetRequest{Action: gitops.FleetResume}}
 	if !v.Halt.Active() && !slices.ContainsFunc(v.Requests, func(r gitops.FleetRequest) bool { return r.Action == gitops.FleetPause }) {
 		if failed := v.Names(func(c FleetCluster) bool { return c.State == gitops.FollowFailed }); len(failed) > 0 {
@@ -67,13 +67,13 @@ func (v FleetView) resumeOrder() (fleetOrder, error) {
 		if after.Halt.Active() {
 			return "", fault.New(fault.Conflict, order.op, "%s", haltProblem(v.Source, after.status.Fleet).What)
 		}
-		return fmt.Sprintf("%sThe halt of source %s has ended; watch the waves with: %s", after.runningText(), v.Source, remedy.FleetShow(v.Source)), nil
+		return fmt.Sprintf("%sThe halt of source %s has ended; watch the waves with: %s", runningText(after), v.Source, remedy.FleetShow(v.Source)), nil
 	}
 	return order, nil
 }
 
 // runningText says in lines which changes go on after a halt, and which do not.
-func (v FleetView) runningText() (text string) {
+func runningText(v FleetView) (text string) {
 	running := func(skipped bool) []string {
 		return v.Names(func(c FleetCluster) bool {
 			return c.State == gitops.FollowApplying && skipped == (c.Stage == gitops.FleetSkipped)
@@ -90,9 +90,9 @@ func (v FleetView) runningText() (text string) {
 }
 
 // approveOrder approves the specs that a wave has now. Unless digest is empty, they must be the ones that it begins.
-func (v FleetView) approveOrder(name, digest string) (fleetOrder, error) {
+func approveOrder(v FleetView, name, digest string) (fleetOrder, error) {
 	order := fleetOrder{op: "approve wave " + name, answer: name}
-	w, err := v.wave(order.op, name)
+	w, err := waveNamed(v, order.op, name)
 	switch {
 	case err != nil:
 		return order, err
@@ -100,14 +100,14 @@ func (v FleetView) approveOrder(name, digest string) (fleetOrder, error) {
 		return order, fault.New(fault.Conflict, order.op, "it is %s, and none of its clusters waits for an approval; see: %s",
 			w.State, remedy.FleetShow(v.Source))
 	case !strings.HasPrefix(w.Digest, digest):
-		return order, v.changedSince(order.op, name)
+		return order, changedSince(v, order.op, name)
 	}
 	order.request = gitops.FleetRequest{Action: gitops.FleetApprove, Wave: name, Digest: w.Digest}
 	order.changes = slices.DeleteFunc(slices.Clone(v.Clusters), func(c FleetCluster) bool { return c.Wave != name || c.Stage != gitops.FleetHeld })
 	order.question = fmt.Sprintf("This approves wave %q.", name)
 	order.effect = func(after FleetView) (string, error) {
-		if now, err := after.wave(order.op, name); err != nil || now.NeedsApproval {
-			return "", cmp.Or(err, v.changedSince(order.op, name))
+		if now, err := waveNamed(after, order.op, name); err != nil || now.NeedsApproval {
+			return "", cmp.Or(err, changedSince(v, order.op, name))
 		}
 		return fmt.Sprintf("Approved: wave %s with %s (digest %s); watch it with: %s",
 			name, phrase.Count(len(order.changes), "cluster"), phrase.Short(w.Digest), remedy.FleetShow(v.Source)), nil
@@ -115,13 +115,13 @@ func (v FleetView) approveOrder(name, digest string) (fleetOrder, error) {
 	return order, nil
 }
 
-func (v FleetView) changedSince(op, wave string) error {
+func changedSince(v FleetView, op, wave string) error {
 	return fault.New(fault.Conflict, op, "its clusters or their specs have changed since they were shown, so it still needs an approval; "+
 		"review and approve the new ones with: %s", remedy.FleetApprove(v.Source, wave))
 }
 
-// wave finds a wave. Errors: NotFound, with the names that there are.
-func (v FleetView) wave(op, name string) (gitops.WaveSummary, error) {
+// waveNamed finds a wave. Errors: NotFound, with the names that there are.
+func waveNamed(v FleetView, op, name string) (gitops.WaveSummary, error) {
 	var names []string
 	for _, w := range v.Waves {
 		if names = append(names, w.Name); w.Name == name {
@@ -147,9 +147,9 @@ func meantOf(word string, names []string) string {
 	return "it has " + cmp.Or(phrase.SomeNames(names), "none")
 }
 
-// chosen returns clusters by their names, each once. Errors: NotFound for one that the source lacks; Conflict, with the reason that unfit
+// chosenClusters returns clusters by their names, each once. Errors: NotFound for one that the source lacks; Conflict, with the reason that unfit
 // returns, also for one that waves do not concern.
-func (v FleetView) chosen(op string, names []string, unfit func(FleetCluster) string) (out []FleetCluster, err error) {
+func chosenClusters(v FleetView, op string, names []string, unfit func(FleetCluster) string) (out []FleetCluster, err error) {
 	known, states := []string{}, map[string]gitops.FollowState{}
 	for _, c := range v.status.Clusters {
 		if c.Name != "" {
@@ -173,7 +173,7 @@ func (v FleetView) chosen(op string, names []string, unfit func(FleetCluster) st
 }
 
 // clustersOrder is an order for the specs that clusters have now. done is its text once a worker has granted it for all of them.
-func (v FleetView) clustersOrder(op string, action gitops.FleetAction, clusters []FleetCluster, done string) fleetOrder {
+func clustersOrder(v FleetView, op string, action gitops.FleetAction, clusters []FleetCluster, done string) fleetOrder {
 	digests, names := map[string]string{}, []string{}
 	for _, c := range clusters {
 		digests[c.Name], names = c.Digest, append(names, c.Name)
@@ -198,33 +198,33 @@ func (v FleetView) clustersOrder(op string, action gitops.FleetAction, clusters 
 	return fleetOrder{op: op, request: gitops.FleetRequest{Action: action, Clusters: digests}, effect: effect}
 }
 
-func (v FleetView) skipOrder(names []string) (fleetOrder, error) {
+func skipOrder(v FleetView, names []string) (fleetOrder, error) {
 	op := "skip " + phrase.SomeNames(names)
-	clusters, err := v.chosen(op, names, func(c FleetCluster) string {
+	clusters, err := chosenClusters(v, op, names, func(c FleetCluster) string {
 		if c.Wave == "" {
 			return "is " + string(c.State) + ", and not in a fleet rollout"
 		}
 		return ""
 	})
-	return v.clustersOrder(op, gitops.FleetSkip, clusters, "Skipped"), err
+	return clustersOrder(v, op, gitops.FleetSkip, clusters, "Skipped"), err
 }
 
 // expediteOrder expedites clusters; without names all that are held and not skipped.
-func (v FleetView) expediteOrder(names []string) (fleetOrder, error) {
+func expediteOrder(v FleetView, names []string) (fleetOrder, error) {
 	op := "expedite " + cmp.Or(phrase.SomeNames(names), "all held clusters")
 	if len(names) == 0 {
 		if names = v.Names(func(c FleetCluster) bool { return c.Stage == gitops.FleetHeld }); len(names) == 0 {
 			return fleetOrder{op: op}, fault.New(fault.Conflict, op, "source %s holds none; see: %s", v.Source, remedy.FleetShow(v.Source))
 		}
 	}
-	clusters, err := v.chosen(op, names, func(c FleetCluster) string {
+	clusters, err := chosenClusters(v, op, names, func(c FleetCluster) string {
 		halted := c.Stage == gitops.FleetChanging && v.Halt.Active() || c.Stage == gitops.FleetSkipped && c.State == gitops.FollowApplying
 		if c.State != gitops.FollowHeld && !halted {
 			return "is " + string(c.State) + ", not held"
 		}
 		return ""
 	})
-	order := v.clustersOrder(op, gitops.FleetExpedite, clusters, "Expedited")
+	order := clustersOrder(v, op, gitops.FleetExpedite, clusters, "Expedited")
 	const regardless = "now, regardless of waves, gates and a halt."
 	order.changes, order.answer = clusters, v.Source
 	order.question = fmt.Sprintf("This changes %s at once and %s They belong to source %q.", phrase.Count(len(clusters), "cluster"), regardless, v.Source)
@@ -269,7 +269,7 @@ type EqualChanges struct {
 
 // ChangesOf compares the specs that a source has for clusters with their records. It asks no node, so it is quick and works while they are down.
 // Errors: Conflict if the source has other specs by now.
-func (q *TaskQueue) ChangesOf(ctx context.Context, st *store.Store, src gitops.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
+func ChangesOf(ctx context.Context, q *TaskQueue, st *store.Store, src gitops.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
 	groups := map[string]int{}
 	for _, c := range clusters {
 		spec, err := st.Sources().Spec(ctx, src, c.Name)
@@ -285,7 +285,7 @@ func (q *TaskQueue) ChangesOf(ctx context.Context, st *store.Store, src gitops.G
 		}
 		one := EqualChanges{Creates: !IsLive(rec)}
 		if !one.Creates {
-			one.Effects = q.effectsOf(ctx, rec, spec, preview.Observed{}, false)
+			one.Effects = effectsOf(ctx, q, rec, spec, preview.Observed{}, false)
 		}
 		text, err := json.Marshal(one)
 		if err != nil {

@@ -108,26 +108,26 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 		err  error
 		code int
 	}{
-		"it is not halted; ichor fleet show fleet says": {refusal(v.resumeOrder()), ExitConflict},
-		"to retry test-000: ichor source resume fleet":  {refusal(failed.Fleet(t0).resumeOrder()), ExitConflict},
-		"no such wave; did you mean prod?":              {refusal(v.approveOrder("prd", "")), ExitNotFound},
-		"no such wave; it has test, staging, prod":      {refusal(v.approveOrder("everything", "")), ExitNotFound},
-		"has not read a valid file of waves":            {refusal(SourceView{}.Fleet(t0).approveOrder("prod", "")), ExitNotFound},
-		"none of its clusters waits for an approval":    {refusal(v.approveOrder("staging", "")), ExitConflict},
-		"have changed since they were shown":            {refusal(v.approveOrder("prod", "000000000000")), ExitConflict},
-		`no cluster "tset-000"; did you mean test-000?`: {refusal(v.skipOrder([]string{"prod-100", "tset-000"})), ExitNotFound},
-		"and 190 more": {refusal(v.expediteOrder([]string{""})), ExitNotFound},
-		"shop is applied, and not in a fleet rollout":        {refusal(idle.Fleet(t0).skipOrder([]string{"shop"})), ExitConflict},
-		"staging-013 is invalid, not held; nothing was done": {refusal(v.expediteOrder([]string{"prod-100", "staging-013"})), ExitConflict},
-		"source fleet holds none":                            {refusal(idle.Fleet(t0).expediteOrder(nil)), ExitConflict},
-		"first resume it with: ichor source resume fleet":    {paused.Fleet(t0).refuseWhilePaused(fleetOrder{}), ExitConflict},
+		"it is not halted; ichor fleet show fleet says": {refusal(resumeOrder(v)), ExitConflict},
+		"to retry test-000: ichor source resume fleet":  {refusal(resumeOrder(failed.Fleet(t0))), ExitConflict},
+		"no such wave; did you mean prod?":              {refusal(approveOrder(v, "prd", "")), ExitNotFound},
+		"no such wave; it has test, staging, prod":      {refusal(approveOrder(v, "everything", "")), ExitNotFound},
+		"has not read a valid file of waves":            {refusal(approveOrder(SourceView{}.Fleet(t0), "prod", "")), ExitNotFound},
+		"none of its clusters waits for an approval":    {refusal(approveOrder(v, "staging", "")), ExitConflict},
+		"have changed since they were shown":            {refusal(approveOrder(v, "prod", "000000000000")), ExitConflict},
+		`no cluster "tset-000"; did you mean test-000?`: {refusal(skipOrder(v, []string{"prod-100", "tset-000"})), ExitNotFound},
+		"and 190 more": {refusal(expediteOrder(v, []string{""})), ExitNotFound},
+		"shop is applied, and not in a fleet rollout":        {refusal(skipOrder(idle.Fleet(t0), []string{"shop"})), ExitConflict},
+		"staging-013 is invalid, not held; nothing was done": {refusal(expediteOrder(v, []string{"prod-100", "staging-013"})), ExitConflict},
+		"source fleet holds none":                            {refusal(expediteOrder(idle.Fleet(t0), nil)), ExitConflict},
+		"first resume it with: ichor source resume fleet":    {refuseWhilePaused(paused.Fleet(t0), fleetOrder{}), ExitConflict},
 	} {
 		if ExitCode(tc.err) != tc.code || !strings.Contains(fmt.Sprint(tc.err), want) {
 			t.Errorf("want exit code %d and %q, got %d: %v", tc.code, want, ExitCode(tc.err), tc.err)
 		}
 	}
 	v.Requests = []gitops.FleetRequest{{Action: gitops.FleetPause}}
-	if _, err := v.resumeOrder(); err != nil || paused.Fleet(t0).refuseWhilePaused(haltOrder("fleet", "", "")) != nil {
+	if _, err := resumeOrder(v); err != nil || refuseWhilePaused(paused.Fleet(t0), haltOrder("fleet", "", "")) != nil {
 		t.Errorf("a halt must be able to wait for a worker, and to be taken back then: %v", err)
 	}
 }
@@ -135,10 +135,10 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 // A halt keeps its time when a person takes it over.
 func TestAnOlderDialogEndsNoHaltOfAPerson(t *testing.T) {
 	shown, v := &SeenPause{Since: t0}, FleetView{Source: "fleet", Halt: gitops.Halt{Since: t0}}
-	if err := shown.checkHalt(v); err != nil {
+	if err := checkHalt(shown, v); err != nil {
 		t.Error(err)
 	}
-	if v.Halt.By = "bob"; ExitCode(shown.checkHalt(v)) != ExitConflict {
+	if v.Halt.By = "bob"; ExitCode(checkHalt(shown, v)) != ExitConflict {
 		t.Error("it ends the halt that bob has taken over")
 	}
 }
@@ -147,15 +147,15 @@ func TestAnOlderDialogEndsNoHaltOfAPerson(t *testing.T) {
 func TestOrdersAreForTheSpecsShown(t *testing.T) {
 	before, later := largeFleet().Fleet(t0), largeFleet()
 	later.Status.Clusters[100].Digest = "another"
-	approve, err := before.approveOrder("prod", phrase.Short(before.Waves[2].Digest))
+	approve, err := approveOrder(before, "prod", phrase.Short(before.Waves[2].Digest))
 	if err != nil || approve.request.Digest != before.Waves[2].Digest || len(approve.changes) != 180 {
 		t.Fatalf("%+v, %v", approve.request, err)
 	}
-	release, err := before.expediteOrder(nil)
+	release, err := expediteOrder(before, nil)
 	if _, skipped := release.request.Clusters["staging-008"]; err != nil || skipped || len(release.request.Clusters) != 186 || release.answer != "fleet" {
 		t.Fatalf("%d clusters, confirmed by %q, %v", len(release.request.Clusters), release.answer, err)
 	}
-	skip, err := before.skipOrder([]string{"prod-100", "prod-100"})
+	skip, err := skipOrder(before, []string{"prod-100", "prod-100"})
 	if diff := cmp.Diff(map[string]string{"prod-100": "of prod-100"}, skip.request.Clusters); err != nil || diff != "" {
 		t.Fatalf("%v (-want +got):\n%s", err, diff)
 	}

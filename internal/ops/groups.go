@@ -88,8 +88,8 @@ func (v *GroupView) conclude(now time.Time) {
 	v.Problems = forCluster(GroupProblems(v.GroupStatus, now), v.Cluster, nil)
 }
 
-// Groups reads node groups for a command that has a connection.
-func (q *TaskQueue) Groups() GroupReader { return GroupReader{q} }
+// NewGroupReader reads node groups for a command that has a connection.
+func NewGroupReader(q *TaskQueue) GroupReader { return GroupReader{q} }
 
 // runningGroups lists the groups that run or have just ended, of one cluster or of all, by name.
 func runningGroups(ctx context.Context, t client.Client, only string) ([]GroupName, error) {
@@ -195,7 +195,7 @@ func (a GroupReader) queryGroup(ctx context.Context, t client.Client, g GroupNam
 	}
 	s, err := GroupOf(ctx, t, g.WorkflowID())
 	if err == nil {
-		a.queue.monitors.addLastRead(ctx, t, a.queue.in.Payloads(), a.queue.in.TemporalCLI(), g.WorkflowID(), &s)
+		addLastRead(ctx, &a.queue.monitors, t, a.queue.in.Payloads(), a.queue.in.TemporalCLI(), g.WorkflowID(), &s)
 		v.GroupStatus, v.Counts = s, CountMembers(AsKnown(s, time.Now()))
 		return v, nil
 	}

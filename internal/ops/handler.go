@@ -29,12 +29,10 @@ func (c Call) Change() *Request {
 
 // Warn adds warnings to the answer.
 func (c Call) Warn(warnings []Warning) {
-	if w, ok := c.Answer.(interface{ warned() *Warned }); ok {
-		w.warned().Notices = append(w.warned().Notices, warnings...)
+	if w, ok := c.Answer.(interface{ AddWarnings([]Warning) }); ok {
+		w.AddWarnings(warnings)
 	}
 }
-
-func (w *Warned) warned() *Warned { return w }
 
 // Handler answers calls of all methods.
 type Handler func(context.Context, Call) error

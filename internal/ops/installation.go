@@ -138,7 +138,7 @@ func recordOf(ctx context.Context, in Installation, name string) (*store.Store, 
 // withRecord returns Temporal and the record of a cluster, which must be the one that was seen.
 func (a direct) withRecord(ctx context.Context, name string, seen Seen) (client.Client, cluster.Record, error) {
 	_, rec, err := recordOf(ctx, a.in, name)
-	if err = cmp.Or(err, seen.checkCluster(name, rec)); err != nil {
+	if err = cmp.Or(err, checkSeenCluster(seen, name, rec)); err != nil {
 		return nil, rec, err
 	}
 	t, err := a.in.Temporal(ctx)
@@ -156,7 +156,7 @@ func (a direct) withRun(ctx context.Context, name string, seen Seen) (client.Cli
 		return nil, nil, err
 	}
 	// The record is read second: a run of a later cluster begins after the earlier one is deleted.
-	return t, l, cmp.Or(a.checkUID(ctx, name, seen), seen.checkRun(name, l))
+	return t, l, cmp.Or(a.checkUID(ctx, name, seen), checkSeenRun(seen, name, l))
 }
 
 // checkUID refuses a request for another cluster of the same name. It needs the store only if a uid was seen.
@@ -175,7 +175,7 @@ func (a direct) checkUID(ctx context.Context, name string, seen Seen) error {
 	if rec.Phase == cluster.PhaseDeleted {
 		rec = cluster.Record{}
 	}
-	return seen.checkCluster(name, rec)
+	return checkSeenCluster(seen, name, rec)
 }
 
 // meant returns the record of the cluster that a request means. It is empty if there is none, and if the store cannot be read,

@@ -33,6 +33,6 @@ func (s *ClusterStatus) restingGroup(ctx context.Context, q *TaskQueue, t client
 	}
 	g = h.Status
 	g.Read = time.Unix(0, 0) // only a read of the monitor counts
-	q.monitors.addLastRead(ctx, t, q.in.Payloads(), s.cli, id, &g)
+	addLastRead(ctx, &q.monitors, t, q.in.Payloads(), s.cli, id, &g)
 	return g, max(size.Target-len(g.Members), 0), !nodesUnknown(g, time.Now())
 }

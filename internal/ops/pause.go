@@ -27,7 +27,7 @@ func (a operator) Pause(ctx context.Context, r ClusterRequest) (out Reply, err e
 		if err := a.sendUpgradeRequest(ctx, api.SignalPause, NodeRequest{ClusterRequest: r}, &out); KindOf(err) != fault.NotFound {
 			return out, err
 		}
-		if err := r.Seen.checkRun(r.Cluster, nil); err != nil {
+		if err := checkSeenRun(r.Seen, r.Cluster, nil); err != nil {
 			return out, err
 		}
 	}

@@ -32,8 +32,8 @@ func (r *RecoverRequest) subject() Subject {
 func (a lifecycler) DescribeRecovery(ctx context.Context, r RecoverRequest) (Preview, error) {
 	find := &backupFinder{in: a.in}
 	defer find.close()
-	found, rec, err := find.lostCluster(ctx, r.Cluster, r.Backup, r.From)
-	if err = cmp.Or(err, r.Seen.checkCluster(r.Cluster, rec)); err != nil {
+	found, rec, err := lostCluster(ctx, find, r.Cluster, r.Backup, r.From)
+	if err = cmp.Or(err, checkSeenCluster(r.Seen, r.Cluster, rec)); err != nil {
 		return Preview{}, err
 	}
 	return Preview{Text: recoverText(rec, found), Key: found.Key, Seen: Seen{UID: rec.Ref.UID}}, nil
@@ -43,8 +43,8 @@ func (a lifecycler) DescribeRecovery(ctx context.Context, r RecoverRequest) (Pre
 func (a lifecycler) Recover(ctx context.Context, r RecoverRequest) (out Started, err error) {
 	name, find := r.Cluster, &backupFinder{in: a.in}
 	defer find.close()
-	found, rec, err := find.lostCluster(ctx, name, r.Backup, r.From)
-	if err = cmp.Or(err, r.Seen.checkCluster(name, rec)); err != nil {
+	found, rec, err := lostCluster(ctx, find, name, r.Backup, r.From)
+	if err = cmp.Or(err, checkSeenCluster(r.Seen, name, rec)); err != nil {
 		return out, err
 	}
 	t, err := a.in.Temporal(ctx)
@@ -77,7 +77,7 @@ func recoverText(rec cluster.Record, from chosen) string {
 
 // lostCluster finds a backup of a cluster, also if the cluster was deleted or its record is lost. Without a key that is the newest one, and
 // with kine none.
-func (a *backupFinder) lostCluster(ctx context.Context, name, key, from string) (chosen, cluster.Record, error) {
+func lostCluster(ctx context.Context, a *backupFinder, name, key, from string) (chosen, cluster.Record, error) {
 	st, err := storeOf(ctx, a.in)
 	if err != nil {
 		return chosen{}, cluster.Record{}, err
@@ -93,7 +93,7 @@ func (a *backupFinder) lostCluster(ctx context.Context, name, key, from string) 
 	if key == "" && !missing && rec.Spec.HasDatabase() {
 		return chosen{}, rec, nil
 	}
-	return a.lostBackup(ctx, st, rec, lostRequest{name: name, key: key, from: from, missing: missing})
+	return lostBackup(ctx, a, st, rec, lostRequest{name: name, key: key, from: from, missing: missing})
 }
 
 // lostRequest has the arguments of ichor recover. missing says that the store has no record of the cluster, or that of its deletion.
@@ -103,7 +103,7 @@ type lostRequest struct {
 }
 
 // lostBackup is the part of lostCluster that reads the store of backups.
-func (a *backupFinder) lostBackup(ctx context.Context, st *store.Store, rec cluster.Record, r lostRequest) (chosen, cluster.Record, error) {
+func lostBackup(ctx context.Context, a *backupFinder, st *store.Store, rec cluster.Record, r lostRequest) (chosen, cluster.Record, error) {
 	name, key, from, missing := r.name, cmp.Or(r.key, NewestSnapshot), r.from, r.missing
 	restored := rec.BootstrapMachine != "" && !rec.Spec.HasDatabase()
 	continues := false

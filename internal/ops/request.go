@@ -96,14 +96,14 @@ func changedMeanwhile(name, format string, args ...any) error {
 		phrase.Printable(fmt.Sprintf(format, args...)), remedy.Status(name))
 }
 
-func (s Seen) checkCluster(name string, rec cluster.Record) error {
+func checkSeenCluster(s Seen, name string, rec cluster.Record) error {
 	if s.UID != "" && s.UID != rec.Ref.UID {
 		return changedMeanwhile(name, "the cluster with uid %s was deleted", s.UID)
 	}
 	return nil
 }
 
-func (s Seen) checkRun(name string, l *Lifecycle) error {
+func checkSeenRun(s Seen, name string, l *Lifecycle) error {
 	if s.RunID != "" && (l == nil || !l.Running || l.RunID != s.RunID) {
 		return changedMeanwhile(name, "run %s has ended, or continued in a new run", s.RunID)
 	}
@@ -131,6 +131,9 @@ func (w *Warned) TakeWarnings() []Warning {
 	w.Notices = nil
 	return all
 }
+
+// AddWarnings adds warnings to the answer.
+func (w *Warned) AddWarnings(all []Warning) { w.Notices = append(w.Notices, all...) }
 
 func (w *Warned) tell(format string, args ...any) {
 	w.Notices = append(w.Notices, Warning{Text: fmt.Sprintf(format, args...)})

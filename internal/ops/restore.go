@@ -64,7 +64,7 @@ func (r *RestoreRequest) subject() Subject {
 func (a lifecycler) DescribeRestore(ctx context.Context, r RestoreRequest) (Preview, error) {
 	find := &backupFinder{in: a.in}
 	defer find.close()
-	found, err := find.snapshot(ctx, r.Cluster, r.Snapshot)
+	found, err := findSnapshot(ctx, find, r.Cluster, r.Snapshot)
 	if err != nil {
 		return Preview{}, err
 	}
@@ -79,7 +79,7 @@ func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, err
 	}
 	find := &backupFinder{in: a.in}
 	defer find.close()
-	found, err := find.snapshot(ctx, r.Cluster, r.Snapshot)
+	found, err := findSnapshot(ctx, find, r.Cluster, r.Snapshot)
 	if err != nil {
 		return Started{}, err
 	}
@@ -92,8 +92,8 @@ func (a lifecycler) restore(ctx context.Context, r ClusterRequest, in api.Restor
 	return a.repair(ctx, NodeRequest{ClusterRequest: r}, api.TypeRestoreCluster, "restore from "+from.source(), in)
 }
 
-// snapshot finds a stored snapshot of a cluster. Without a key that is the newest one, and with kine none.
-func (a *backupFinder) snapshot(ctx context.Context, name, key string) (chosen, error) {
+// findSnapshot finds a stored snapshot of a cluster. Without a key that is the newest one, and with kine none.
+func findSnapshot(ctx context.Context, a *backupFinder, name, key string) (chosen, error) {
 	st, rec, err := recordOf(ctx, a.in, name)
 	if err != nil {
 		return chosen{}, err

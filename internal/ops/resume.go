@@ -57,15 +57,15 @@ func (a operator) Resume(ctx context.Context, r ResumeRequest) (out Resumed, err
 		return out, err
 	}
 	send := requester{a.queue, &out.Warned}
-	if err := send.tellMisplaced(ctx, t, r.Cluster, rec); err != nil {
+	if err := tellMisplaced(ctx, send, t, r.Cluster, rec); err != nil {
 		return out, err
 	}
 	upgrading := l != nil && l.Running && l.RunsAs() == api.TypeRollingUpgrade
-	if err := r.Seen.Pause.checkCluster(ctx, t, r.Cluster, rec, upgrading); err != nil {
+	if err := checkPauseOfCluster(ctx, r.Seen.Pause, t, r.Cluster, rec, upgrading); err != nil {
 		return out, err
 	}
 	if rec.Pause.Active() {
-		upgrading, out.Unpaused, err = send.endPause(ctx, t, st, r.ClusterRequest, l)
+		upgrading, out.Unpaused, err = endPause(ctx, send, t, st, r.ClusterRequest, l)
 	} else if r.Flag != "" && !upgrading {
 		err = badRequest{fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", r.Flag)}
 	}
@@ -78,13 +78,13 @@ func (a operator) Resume(ctx context.Context, r ResumeRequest) (out Resumed, err
 // retry tells the workflows of a cluster to go on. Only an upgrade answers.
 func (a operator) retry(ctx context.Context, t client.Client, r ClusterRequest, rec cluster.Record, upgrading bool, out *Resumed) (err error) {
 	send := requester{a.queue, &out.Warned}
-	if out.Told, out.Paused, err = send.resumeBlocked(ctx, t, r.Cluster, rec, upgrading); err != nil {
+	if out.Told, out.Paused, err = resumeBlocked(ctx, send, t, r.Cluster, rec, upgrading); err != nil {
 		return err
 	}
 	if upgrading {
 		// Last, since a refusal of the upgrade is an error: it is neither paused nor blocked.
 		req := api.UpgradeRequest{RequestID: r.ID, Reason: r.Reason, By: a.by}
-		answer, err := send.requestUpgrade(ctx, t, r.Cluster, r.Seen.RunID, api.SignalResume, req, r.wait())
+		answer, err := requestUpgrade(ctx, send, t, r.Cluster, r.Seen.RunID, api.SignalResume, req, r.wait())
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (a operator) retry(ctx context.Context, t client.Client, r ClusterRequest, 
 
 // endPause ends the recorded pause of a cluster while no operation runs. It reports whether an upgrade has the pause instead, which then
 // takes the request. While another operation runs, the request is meant for that one, and the pause stays.
-func (a requester) endPause(ctx context.Context, t client.Client, st *store.Store, r ClusterRequest, l *Lifecycle) (upgrading, ended bool, err error) {
+func endPause(ctx context.Context, a requester, t client.Client, st *store.Store, r ClusterRequest, l *Lifecycle) (upgrading, ended bool, err error) {
 	name := r.Cluster
 	if l == nil || !l.Running {
 		if ended, err = endRecordedPause(ctx, st, name, r.Seen.Pause); err != nil {
@@ -119,7 +119,7 @@ func (a requester) endPause(ctx context.Context, t client.Client, st *store.Stor
 }
 
 // tellMisplaced names the runs that no signal makes continue. It fails if the operation of the cluster is a mistaken run.
-func (a requester) tellMisplaced(ctx context.Context, t client.Client, name string, rec cluster.Record) error {
+func tellMisplaced(ctx context.Context, a requester, t client.Client, name string, rec cluster.Record) error {
 	for _, s := range a.queue.MisplacedRuns(ctx, t, idsOf(name), append([]string{cluster.LifecycleID(name)}, rec.GroupWorkflows...)...) {
 		if s.mistaken() && s.id == cluster.LifecycleID(name) {
 			return s.err(fault.Unavailable, "resume cluster "+name)
@@ -131,7 +131,7 @@ func (a requester) tellMisplaced(ctx context.Context, t client.Client, name stri
 
 // resumeBlocked tells the workflows of a cluster to retry, except a running upgrade. It returns how many
 // there are, and the groups that stay paused.
-func (a requester) resumeBlocked(ctx context.Context, t client.Client, name string, rec cluster.Record, upgrading bool,
+func resumeBlocked(ctx context.Context, a requester, t client.Client, name string, rec cluster.Record, upgrading bool,
 ) (told int, paused []string, err error) {
 	children, err := blockingWorkflows(ctx, t, name, rec)
 	if err != nil {
@@ -143,7 +143,7 @@ func (a requester) resumeBlocked(ctx context.Context, t client.Client, name stri
 	}
 	paused = []string{}
 	for _, g := range GroupsOf(name, rec) {
-		if _, memo, err := a.queue.Groups().Memo(ctx, t, g); err == nil && memo.Paused {
+		if _, memo, err := NewGroupReader(a.queue).Memo(ctx, t, g); err == nil && memo.Paused {
 			paused = append(paused, g.String())
 			continue
 		}

@@ -136,7 +136,7 @@ func checkGroup(ctx context.Context, t client.Client, g GroupName, r Request) er
 	if r.Seen.Target != nil && s.Target != *r.Seen.Target {
 		return changedMeanwhile(g.Cluster, "the target of group %s has changed from %d to %d", g.Group, *r.Seen.Target, s.Target)
 	}
-	return r.Seen.Pause.check(g.Cluster, s.Paused)
+	return checkSeenPause(r.Seen.Pause, g.Cluster, s.Paused)
 }
 
 // groupOwner returns the cluster with its uid in the store, so that the request cannot reach a group of another

@@ -56,40 +56,40 @@ func (s ClusterStatus) bindResumes(all []Problem) []Problem {
 	return all
 }
 
-// check refuses to end another pause of a cluster or of its group. present is nil if there is none.
-func (p *SeenPause) check(name string, present *api.PauseStatus) error {
+// checkSeenPause refuses to end another pause of a cluster or of its group. present is nil if there is none.
+func checkSeenPause(p *SeenPause, name string, present *api.PauseStatus) error {
 	if p == nil || present == nil || present.Since.Equal(p.Since) {
 		return nil
 	}
 	return changedMeanwhile(name, "it was paused meanwhile%s", present)
 }
 
-func (p *SeenPause) checkRecord(name string, rec cluster.Record) error {
+func checkPauseOfRecord(p *SeenPause, name string, rec cluster.Record) error {
 	if !rec.Pause.Active() {
 		return nil
 	}
-	return p.check(name, api.PauseOf(rec.Pause))
+	return checkSeenPause(p, name, api.PauseOf(rec.Pause))
 }
 
-// checkCluster asks a running upgrade, which the record follows a moment later.
-func (p *SeenPause) checkCluster(ctx context.Context, t client.Client, name string, rec cluster.Record, upgrading bool) error {
+// checkPauseOfCluster asks a running upgrade, which the record follows a moment later.
+func checkPauseOfCluster(ctx context.Context, p *SeenPause, t client.Client, name string, rec cluster.Record, upgrading bool) error {
 	if p == nil || !upgrading {
-		return p.checkRecord(name, rec)
+		return checkPauseOfRecord(p, name, rec)
 	}
 	s, err := UpgradeOf(ctx, t, name, "")
 	switch {
 	case err != nil:
 		return err
 	case s.Paused:
-		return p.check(name, s.State.Pause)
+		return checkSeenPause(p, name, s.State.Pause)
 	case s.Cluster.UID == "": // it has yet to inherit the pause
-		return p.checkRecord(name, rec)
+		return checkPauseOfRecord(p, name, rec)
 	}
 	return nil
 }
 
 // checkHalt refuses to end a later halt, also one that no worker has read.
-func (p *SeenPause) checkHalt(v FleetView) error {
+func checkHalt(p *SeenPause, v FleetView) error {
 	if p == nil {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (p *SeenPause) checkHalt(v FleetView) error {
 
 func (s Schedule) seenPause() *SeenPause { return &SeenPause{Digest: cluster.Digest([]byte(s.Note))} }
 
-func (p *SeenPause) checkSchedule(ctx context.Context, t client.Client, source string) error {
+func checkSchedule(ctx context.Context, p *SeenPause, t client.Client, source string) error {
 	if p == nil {
 		return nil
 	}

@@ -139,7 +139,7 @@ func TestResumesEndOnlyThePauseThatWasSeen(t *testing.T) {
 		{Halt: gitops.Halt{Since: t0, By: "bob"}},
 		{Halt: shown, Requests: []gitops.FleetRequest{{Action: gitops.FleetPause}}},
 	} {
-		if _, err := v.order(r, "eve"); fault.Is(err, fault.Conflict) != (i > 0) {
+		if _, err := orderOf(v, r, "eve"); fault.Is(err, fault.Conflict) != (i > 0) {
 			t.Errorf("halt %d: %v", i, err)
 		}
 	}

@@ -89,7 +89,7 @@ func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceR
 	if r.Cluster != "" {
 		return a.resumeCluster(ctx, t, st, src, r)
 	}
-	if err := r.Seen.Pause.checkSchedule(ctx, t, name); err != nil {
+	if err := checkSchedule(ctx, r.Seen.Pause, t, name); err != nil {
 		return out, err
 	}
 	err = t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Unpause(ctx, client.ScheduleUnpauseOptions{Note: "resumed by " + a.by})

@@ -28,7 +28,7 @@ func (a sources) request(ctx context.Context, t client.Client, st *store.Store, 
 	if err := st.Sources().AddRequest(ctx, src, r); err != nil {
 		return err
 	}
-	return a.queue.EnsureSchedule(ctx, t, src.Name, 0)
+	return EnsureSchedule(ctx, a.queue, t, src.Name, 0)
 }
 
 // readTimeout limits one run for a source. It only takes so long if no worker runs.
@@ -36,7 +36,7 @@ const readTimeout = 24 * time.Hour
 
 // EnsureSchedule makes sure that a source has a schedule, and starts a run now. The time between two runs
 // of an existing schedule changes only if every is not zero. A paused schedule stays paused.
-func (q *TaskQueue) EnsureSchedule(ctx context.Context, t client.Client, name string, every time.Duration) error {
+func EnsureSchedule(ctx context.Context, q *TaskQueue, t client.Client, name string, every time.Duration) error {
 	id, op := cluster.GitSourceID(name), "schedule source "+name
 	times := client.ScheduleSpec{Intervals: []client.ScheduleIntervalSpec{{Every: cmp.Or(every, FollowEvery)}}}
 	action := &client.ScheduleWorkflowAction{

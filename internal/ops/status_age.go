@@ -22,7 +22,7 @@ import (
 
 // addLastRead asks Temporal when the monitor or the group's own watch has last found its nodes unchanged. Without an answer the group's
 // own time stays, which is older. It also learns whether those reads are paused.
-func (m *monitors) addLastRead(ctx context.Context, t client.Client, payloads converter.DataConverter, at remedy.Temporal, id string, g *api.GroupStatus) {
+func addLastRead(ctx context.Context, m *monitors, t client.Client, payloads converter.DataConverter, at remedy.Temporal, id string, g *api.GroupStatus) {
 	if g.ReadLife, g.MonitorLife = cmp.Or(g.MonitorLife, g.ReadLife), 0; g.Read.IsZero() {
 		return
 	}

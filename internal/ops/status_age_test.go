@@ -113,7 +113,7 @@ func TestLastReadComesFromTemporal(t *testing.T) {
 			return len(d.GetPendingActivities()) == 1 && d.GetPendingActivities()[0].GetLastFailure() != nil
 		})
 		g := api.GroupStatus{Read: time.Unix(1, 0)}
-		if new(monitors).addLastRead(t.Context(), s.client, nil, remedy.Temporal{}, id, &g); (g.Read.Unix() > 1) != read {
+		if addLastRead(t.Context(), new(monitors), s.client, nil, remedy.Temporal{}, id, &g); (g.Read.Unix() > 1) != read {
 			t.Errorf("after %s the last read is of %s", kind, g.Read)
 		}
 		if doing, err := (workReader{t: s.client}).activities(t.Context(), id, Work{}); len(doing) > 0 || err != nil || g.PausedWatch != "" {
@@ -125,7 +125,7 @@ func TestLastReadComesFromTemporal(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if new(monitors).addLastRead(t.Context(), s.client, nil, remedy.Temporal{}, id, &g); g.PausedWatch == "" {
+		if addLastRead(t.Context(), new(monitors), s.client, nil, remedy.Temporal{}, id, &g); g.PausedWatch == "" {
 			t.Errorf("after %s the pause is not seen", kind)
 		}
 	}

@@ -70,7 +70,7 @@ func endRecordedPause(ctx context.Context, st *store.Store, name string, seen *S
 		if err != nil || !rec.Pause.Active() {
 			return false, err
 		}
-		if err := seen.checkRecord(name, rec); err != nil {
+		if err := checkPauseOfRecord(seen, name, rec); err != nil {
 			return false, err
 		}
 		rec.Pause.Ended, rec.UpdatedAt = true, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies

@@ -114,7 +114,7 @@ func (s *ClusterStatus) queryGroups(ctx context.Context, q *TaskQueue, t client.
 				}
 			}
 			groups[i], errs[i] = GroupOf(ctx, t, id)
-			q.monitors.addLastRead(ctx, t, q.in.Payloads(), s.cli, id, &groups[i])
+			addLastRead(ctx, &q.monitors, t, q.in.Payloads(), s.cli, id, &groups[i])
 			if g := groups[i]; errs[i] != nil || g.Group != cluster.ControlPlaneGroup || len(g.Members) > 0 {
 				return
 			}

@@ -49,7 +49,7 @@ func (a operator) sendUpgradeRequest(ctx context.Context, op string, r NodeReque
 			}
 		}
 	}
-	res, err := requester{a.queue, &out.Warned}.requestUpgrade(ctx, t, name, run, op, req, r.wait())
+	res, err := requestUpgrade(ctx, requester{a.queue, &out.Warned}, t, name, run, op, req, r.wait())
 	out.Cluster, out.RequestID, out.Message = name, r.ID, res.Message
 	return err
 }
@@ -98,8 +98,8 @@ func askedStep(ctx context.Context, t client.Client, name, runID string, wait ti
 
 // requestUpgrade sends a request to an upgrade and waits for its answer. A later run does not know the
 // id, but refuses what is already done. With a run id, the request goes to no other run.
-func (a requester) requestUpgrade(
-	ctx context.Context, t client.Client, name, runID, op string, req api.UpgradeRequest, wait time.Duration,
+func requestUpgrade(
+	ctx context.Context, a requester, t client.Client, name, runID, op string, req api.UpgradeRequest, wait time.Duration,
 ) (api.UpgradeAnswer, error) {
 	var answer api.UpgradeAnswer
 	err := a.sendUpdate(ctx, t, updateRequest{
@@ -169,7 +169,7 @@ func (a operator) Cancel(ctx context.Context, r ClusterRequest) (out Cancellatio
 	// Unless one was seen, without a run id, since an upgrade may have continued in a new run.
 	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), r.Seen.RunID); err != nil {
 		if Ended(err) {
-			return out, cmp.Or[error](r.Seen.checkRun(name, nil), fault.New(fault.NotFound, "cancel cluster "+name, "the run has just ended"))
+			return out, cmp.Or[error](checkSeenRun(r.Seen, name, nil), fault.New(fault.NotFound, "cancel cluster "+name, "the run has just ended"))
 		}
 		return out, connect.CLI.Fault("cancel "+l.Type, err)
 	}

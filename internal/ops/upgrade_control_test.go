@@ -105,7 +105,7 @@ func TestRequestsToUpgradesAreRepeatedUntilAnswered(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := &flakyUpgrade{errs: tc.errs, run: "now", status: tc.status}
-			res, err := quietRequester().requestUpgrade(t.Context(), f, "demo", tc.run, tc.op, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
+			res, err := requestUpgrade(t.Context(), quietRequester(), f, "demo", tc.run, tc.op, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
 			if ExitCode(err) != tc.code {
 				t.Fatalf("exit code %d, want %d (%v)", ExitCode(err), tc.code, err)
 			}
@@ -124,14 +124,14 @@ func TestRequestsToUpgradesAreRepeatedUntilAnswered(t *testing.T) {
 
 func TestNoAnswerFromAnUpgrade(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
-	_, err := quietRequester().requestUpgrade(ctx, mute{interrupt: interrupt}, "demo", "", api.SignalPause, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
+	_, err := requestUpgrade(ctx, quietRequester(), mute{interrupt: interrupt}, "demo", "", api.SignalPause, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
 	if ExitCode(err) != ExitInterrupted {
 		t.Errorf("exit code %d (%v)", ExitCode(err), err)
 	}
 	stop, _ := errors.AsType[InterruptedError](err)
 	wantText(t, stop.Note, "Request r1 may still be applied", "ichor status demo")
 
-	_, err = quietRequester().requestUpgrade(t.Context(), mute{interrupt: func() {}}, "demo", "", api.SignalPause, api.UpgradeRequest{RequestID: "r1"},
+	_, err = requestUpgrade(t.Context(), quietRequester(), mute{interrupt: func() {}}, "demo", "", api.SignalPause, api.UpgradeRequest{RequestID: "r1"},
 		time.Millisecond)
 	if ExitCode(err) != ExitUnanswered {
 		t.Errorf("exit code %d (%v)", ExitCode(err), err)
