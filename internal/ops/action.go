@@ -1,12 +1,10 @@
 package ops
 
 import (
-	"cmp"
 	"slices"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -60,62 +58,46 @@ func actions(kinds ...ActionKind) (out []Action) {
 	return out
 }
 
-// forCluster completes the actions of a cluster's problems. l is its latest run, which requests for an operation are bound to.
-func forCluster(all []Problem, ref cluster.Ref, l *Lifecycle) []Problem {
-	for i := range all {
-		actions := slices.Clone(all[i].Actions)
-		all[i].Actions = actions
-		for j := range actions {
-			a := &actions[j]
-			if a.Source != "" {
-				continue
-			}
-			a.Cluster, a.Seen.UID = ref.Name, ref.UID
-			if l != nil && l.Running && slices.Contains([]ActionKind{ActionResume, ActionApprove, ActionSkipNode, ActionCancel}, a.Kind) {
-				a.Seen.RunID = cmp.Or(a.Seen.RunID, l.RunID)
-			}
-			a.Seen.Idle = a.Kind == ActionCancel && a.Seen.RunID == "" // it is for work on nodes, not for a later operation
-		}
-	}
-	return all
+// SeenPause is the pause or halt that a resume may end. The zero value says that there was none, and nil allows any. A resume passes
+// while nothing is paused, since it ends nothing then.
+//
+// Only the pause of a record is compared in the write that ends it. Workflows and schedules do not compare, so a pause in the moment
+// between the read and the request is not noticed.
+type SeenPause struct {
+	Since time.Time `json:"since,omitzero"`
+	// By is the author of a halt, which keeps its time when a person takes it over.
+	By string `json:"by,omitempty"`
+	// Digest is that of the note of a paused schedule, which has no time.
+	Digest string `json:"digest,omitempty"`
 }
 
-func waitsForPerson(all []Problem) bool {
-	return slices.ContainsFunc(all, Problem.WaitsForPerson)
-}
-
-// unblockActions are those of unblockAdvice.
-func unblockActions(s api.UpgradeStatus) []Action {
-	if node, ok := nodeToSkip(s); ok && node != remedy.Node {
-		return []Action{{Kind: ActionResume}, {Kind: ActionSkipNode, Node: node}, {Kind: ActionCancel}}
-	}
-	return actions(ActionResume, ActionCancel)
-}
-
-// nodeActions are those for a node that does not come back.
-func nodeActions(s api.GroupStatus, m api.GroupMember) []Action {
-	kind := ActionReplace
-	if s.Role == cluster.RoleControlPlane {
-		kind = controlPlaneAction(s, m)
-	}
+// seenPause binds a resume to the pause of a workflow, or to the lack of one. Without a time it cannot.
+func seenPause(paused bool, p *api.PauseStatus) *SeenPause {
 	switch {
-	case s.Standalone || kind == "":
+	case !paused:
+		return &SeenPause{}
+	case p == nil || p.Since.IsZero():
 		return nil
-	case kind == ActionRestore:
-		return actions(kind)
 	}
-	return []Action{{Kind: kind, Group: s.Group, Node: m.Name}}
+	return &SeenPause{Since: p.Since}
 }
 
-// sourceActions are those for which a cluster of a source waits.
-func sourceActions(src gitops.GitSource, c gitops.FollowedCluster) []Action {
-	switch {
-	case src.Pauses(c.Name): // such a pause has neither a time nor an author
-		return []Action{{Kind: ActionResumeSource, Source: src.Name, Cluster: c.Name}}
-	case c.State == gitops.FollowStopped || c.State == gitops.FollowFailed:
-		return []Action{{Kind: ActionResumeSource, Source: src.Name, Cluster: c.Name, Seen: Seen{Pause: &SeenPause{}}}}
-	case c.State == gitops.FollowApproval:
-		return []Action{{Kind: ActionApproveDeletions, Source: src.Name, Cluster: c.Name, Seen: Seen{Commit: c.Commit, Digest: c.Digest}}}
-	}
-	return nil
+// Seen is what a person was shown. A request fails with Conflict unless that still holds. What is empty is read when the request is sent.
+type Seen struct {
+	// UID is the cluster's.
+	UID string `json:"uid,omitempty"`
+	// RunID is that of the running operation, and Asks the step whose approval it waits for.
+	RunID string `json:"runID,omitempty"`
+	Asks  string `json:"asks,omitempty"`
+	// Idle says that no operation was running.
+	Idle bool `json:"idle,omitempty"`
+	// Commit has the deletions to approve. Digest is that of their spec, or of a wave.
+	Commit string `json:"commit,omitempty"`
+	Digest string `json:"digest,omitempty"`
+	// Digests are those of the specs of clusters to skip or to release, by name.
+	Digests map[string]string `json:"digests,omitempty"`
+	// Target is the size of a node group.
+	Target *int `json:"target,omitempty"`
+	// Pause is the only one that a resume may end.
+	Pause *SeenPause `json:"pause,omitempty"`
 }

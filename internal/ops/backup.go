@@ -115,34 +115,6 @@ func (l *BackupList) readSnapshot(ctx context.Context, st *store.Store, ref clus
 	}
 }
 
-// FormerStore is a store that the spec has named before, and what it still has.
-type FormerStore struct {
-	Location string                 `json:"location"`
-	Backups  []cluster.StoredBackup `json:"backups,omitempty"`
-	// Unread is why it cannot be read.
-	Unread string `json:"unread,omitempty"`
-}
-
-// movedBackups reads the stores that the spec has named before. One that does not answer is part of the answer.
-func (a *backupFinder) movedBackups(ctx context.Context, st *store.Store, rec cluster.Record) []FormerStore {
-	var out []FormerStore
-	for _, where := range rec.FormerBackups {
-		f := FormerStore{Location: st.Location()}
-		if where != "" {
-			f.Location = store.Location(store.Options{URL: where})
-		}
-		at, err := a.storeAt(ctx, st, where)
-		if err == nil {
-			f.Backups, err = at.Backups().List(ctx, rec.Ref)
-		}
-		if err != nil {
-			f.Unread = err.Error()
-		}
-		out = append(out, f)
-	}
-	return out
-}
-
 // formerBackups are those of deleted clusters that had the name before, oldest first.
 func formerBackups(ctx context.Context, backups *store.Store, of cluster.Ref) ([]cluster.StoredBackup, error) {
 	refs, err := backups.Backups().Clusters(ctx, of.Name)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -82,8 +83,8 @@ func (c chosen) String() string {
 	return out
 }
 
-// source names it in the summary of a run. A cluster with kine needs none.
-func (c chosen) source() string { return cmp.Or(c.Key, "the database") }
+// origin names it in the summary of a run. A cluster with kine needs none.
+func (c chosen) origin() string { return cmp.Or(c.Key, "the database") }
 
 // lost says what a restore loses.
 func (c chosen) lost(now time.Time) string {
@@ -242,3 +243,61 @@ func olderOnly(name, upgrade string, silent error) error {
 	return fmt.Errorf("the newest backup of cluster %q cannot be read: %w. To restore an older one, run: %s. Keys are listed by: %s%s",
 		name, silent, remedy.RestoreFrom(name, AnyKey), remedy.ListBackups(name), upgrade)
 }
+
+// FormerStore is a store that the spec has named before, and what it still has.
+type FormerStore struct {
+	Location string                 `json:"location"`
+	Backups  []cluster.StoredBackup `json:"backups,omitempty"`
+	// Unread is why it cannot be read.
+	Unread string `json:"unread,omitempty"`
+}
+
+// movedBackups reads the stores that the spec has named before. One that does not answer is part of the answer.
+func (a *backupFinder) movedBackups(ctx context.Context, st *store.Store, rec cluster.Record) []FormerStore {
+	var out []FormerStore
+	for _, where := range rec.FormerBackups {
+		f := FormerStore{Location: st.Location()}
+		if where != "" {
+			f.Location = store.Location(store.Options{URL: where})
+		}
+		at, err := a.storeAt(ctx, st, where)
+		if err == nil {
+			f.Backups, err = at.Backups().List(ctx, rec.Ref)
+		}
+		if err != nil {
+			f.Unread = err.Error()
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// NewestSnapshot is the value of --snapshot that means the last one.
+const NewestSnapshot = "latest"
+
+// findSnapshot finds a stored snapshot of a cluster. Without a key that is the newest one, and with kine none.
+func findSnapshot(ctx context.Context, a *backupFinder, name, key string) (chosen, error) {
+	st, rec, err := recordOf(ctx, a.in, name)
+	if err != nil {
+		return chosen{}, err
+	}
+	folder := store.InstancePrefix(rec.Ref) + snapshotFolder
+	if key == NewestSnapshot && rec.Restoring.Key != "" { // the unfinished restore has made a newer backup, of what it replaces
+		key = rec.Restoring.Key
+	}
+	switch {
+	case key == "" && rec.Spec.HasDatabase():
+		return chosen{}, nil
+	case key == "", key == NewestSnapshot:
+		return a.newest(ctx, st, rec)
+	case strings.HasPrefix(key, store.BackupPrefix(rec.Ref)):
+		return a.backup(ctx, st, rec, key)
+	case !strings.HasPrefix(key, folder):
+		return chosen{}, badRequest{Err: fmt.Errorf("--snapshot: %q is not the key of a backup of this cluster; %s lists them", key, remedy.ListBackups(name))}
+	}
+	found, at, err := st.Streams().GetWithTime(ctx, key)
+	return chosen{Stream: found, at: at}, err
+}
+
+// snapshotFolder has the snapshots that upgrades store, in the folder of a cluster.
+const snapshotFolder = "etcd/"

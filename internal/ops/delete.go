@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
@@ -15,20 +14,6 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// IsLive reports whether a record is that of a cluster which Ichor manages.
-func IsLive(rec cluster.Record) bool { return rec.Ref.UID != "" && rec.Phase.Managed() }
-
-// ValidName refuses what is not the name of a cluster.
-func ValidName(name string) error {
-	probe := cluster.Cluster{Metadata: cluster.Metadata{Name: name}}
-	for _, p := range probe.Validate() {
-		if p.Field == "metadata.name" {
-			return badRequest{fmt.Errorf("the cluster name %s", p.Reason)}
-		}
-	}
-	return nil
-}
 
 // DeleteRequest deletes a cluster.
 type DeleteRequest struct {

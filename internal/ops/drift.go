@@ -3,7 +3,6 @@ package ops
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -163,15 +162,3 @@ func differsIn(n upgradeplan.UpgradeNode, want plan.Versions) []string {
 // PlanTimeout limits a plan, which waits for nodes that do not answer. Its run ends soon afterwards, also when this
 // command was killed.
 const PlanTimeout = 30 * time.Minute
-
-// NeedWorker returns why no worker can run a workflow type now; nil if one can.
-func (q *TaskQueue) NeedWorker(ctx context.Context, t client.Client, kind string) error {
-	if why := NoWorkers(ctx, t, q.Name()); why != "" {
-		return errors.New(why)
-	}
-	has, err := q.WorkerHas(ctx, t, kind)
-	if err == nil && !has {
-		return errors.New("the workers are of an earlier release")
-	}
-	return err
-}

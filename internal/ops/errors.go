@@ -3,6 +3,7 @@ package ops
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/temporal"
@@ -122,9 +123,12 @@ func FailRun(kind fault.Kind, format string, args ...any) *RunError {
 }
 
 // badRequest is a request that is wrong whatever the state of the clusters.
-type badRequest struct{ error }
+type badRequest struct{ Err error }
 
-func (e badRequest) Unwrap() error { return e.error }
+func (e badRequest) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e badRequest) Unwrap() error { return e.Err }
 
 // Failure is an error that survives JSON. ExitCode, KindOf and FailureOf treat it as the error that it was made of.
 type Failure struct {
@@ -213,4 +217,22 @@ func ExitCode(err error) int {
 		return codeOf(KindOf(err), ExitUnavailable)
 	}
 	return codeOf(fault.KindOf(err), ExitFailed)
+}
+
+// unanswered is a request without an answer. It may still be applied.
+type unanswered struct {
+	receiver, requestID string
+	waited              time.Duration
+	why                 string
+	// look shows a stored request, which has no id.
+	look remedy.Remedy
+}
+
+func (e unanswered) Error() string {
+	if e.look != "" {
+		return fmt.Sprintf("%s: no answer within %s: %s; the request stays stored, and takes effect with the next sync; check it with: %s",
+			e.receiver, e.waited, e.why, e.look)
+	}
+	return fmt.Sprintf("%s: no answer within %s: %s; request %s may still be applied; repeat the command, which applies it only once, with: --request-id %s",
+		e.receiver, e.waited, e.why, e.requestID, e.requestID)
 }

@@ -87,7 +87,7 @@ func orderOf(v FleetView, r FleetRequest, by string) (order fleetOrder, err erro
 	case r.Action == gitops.FleetExpedite && r.All == (len(r.Clusters) == 0):
 		order, err = expediteOrder(v, r.Clusters)
 	default:
-		return order, badRequest{fmt.Errorf("%q is no action for waves, or its clusters are missing", r.Action)}
+		return order, badRequest{Err: fmt.Errorf("%q is no action for waves, or its clusters are missing", r.Action)}
 	}
 	if err == nil && len(r.Seen.Digests) > 0 && !maps.Equal(r.Seen.Digests, order.request.Clusters) {
 		err = fault.New(fault.Conflict, order.op, "the clusters or their specs have changed since they were shown; nothing was done; see: %s",

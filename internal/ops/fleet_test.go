@@ -16,7 +16,6 @@ import (
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -70,33 +69,6 @@ func TestAFleetAsJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden(t, "fleet-json.golden", string(body)+"\n")
-}
-
-func TestStatusTellsOfWaves(t *testing.T) {
-	for _, tc := range []struct {
-		v             SourceView
-		name          string
-		problem, note string
-	}{
-		{largeFleet(), "test-000", "", ""},
-		{largeFleet(), "staging-002", "", "it soaks in wave staging, 22h30m left; see: ichor fleet show fleet"},
-		{largeFleet(), "staging-004", "it does not soak in wave staging: gate errors: 0.2; see: ichor fleet show fleet", ""},
-		{largeFleet(), "staging-006", "its change is held: gate errors: 0.2", ""},
-		{largeFleet(), "staging-008", "", "its change is held: it is skipped"},
-		{largeFleet(), "prod-100", "", "its change is held: an earlier wave has not soaked; see: ichor fleet show fleet"},
-		{halted(largeFleet(), "", "staging-004"), "staging-004", "continue with: ichor fleet resume fleet", ""},
-	} {
-		s := ClusterStatus{Cluster: cluster.Ref{Name: tc.name}, Owner: &Owner{Turn: turnOf(tc.v.Source, tc.v.Status, tc.name, t0)}}
-		var out strings.Builder
-		summarize(&out, &s)
-		problems := s.problems(t0)
-		if (len(problems) > 0) != (tc.problem != "") || !strings.Contains(fmt.Sprint(problems), tc.problem) ||
-			strings.Contains(out.String(), "Note:") != (tc.note != "") || !strings.Contains(out.String(), tc.note) {
-			t.Errorf("%s: want the problem %q and the note %q:\n%s", tc.name, tc.problem, tc.note, out.String())
-		}
-	}
-	pause := Holds{Pause: &cluster.Pause{Since: t0, By: cluster.GitSourceID("fleet")}}
-	wantText(t, fmt.Sprint(pause.PauseProblem("shop")), string(remedy.FleetResume("fleet")), string(remedy.EndPause("shop")))
 }
 
 func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
@@ -179,15 +151,5 @@ func TestWavesNeedWorkersThatKnowThem(t *testing.T) {
 				t.Errorf("%+v: %v", tc, err)
 			}
 		})
-	}
-}
-
-func TestRoughly(t *testing.T) {
-	for d, want := range map[time.Duration]string{
-		time.Millisecond: "1s", 50 * time.Second: "50s", 61 * time.Second: "2m", 10 * time.Minute: "10m", 24 * time.Hour: "24h", 70 * time.Minute: "1h10m",
-	} {
-		if got := Roughly(cluster.Duration(d)); got != want {
-			t.Errorf("%s is %s, want %s", d, got, want)
-		}
 	}
 }

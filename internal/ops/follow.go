@@ -126,7 +126,7 @@ type NodeWorkOutcome struct {
 // temporalFor returns Temporal for a call that names a cluster.
 func (a follower) temporalFor(ctx context.Context, name string) (client.Client, error) {
 	if !dnsLabel.MatchString(name) {
-		return nil, badRequest{fmt.Errorf("%q is not the name of a cluster", name)}
+		return nil, badRequest{Err: fmt.Errorf("%q is not the name of a cluster", name)}
 	}
 	return a.in.Temporal(ctx)
 }
@@ -232,7 +232,7 @@ func (a follower) NodeWorkOutcome(ctx context.Context, r NodeWorkQuery) (out Nod
 		return out, err
 	}
 	if slices.ContainsFunc(r.Work, func(w NodeWork) bool { return w.Workflow != cluster.NodeWorkID(r.Cluster, w.Node) }) {
-		return out, badRequest{fmt.Errorf("the work is not on nodes of cluster %s", r.Cluster)}
+		return out, badRequest{Err: fmt.Errorf("the work is not on nodes of cluster %s", r.Cluster)}
 	}
 	out.Texts, err = awaitNodeWork(ctx, t, r.Work)
 	return out, err

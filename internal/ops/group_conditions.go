@@ -2,7 +2,6 @@ package ops
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -211,14 +210,6 @@ func displayPhase(m api.MemberStatus) api.MemberPhase {
 		return PhaseNotReady
 	}
 	return m.Phase
-}
-
-func displayPhases(nodes []api.MemberStatus) []api.MemberStatus {
-	out := slices.Clone(nodes)
-	for i := range out {
-		out[i].Phase = displayPhase(out[i])
-	}
-	return out
 }
 
 // MemberRows are the members of a group with their failures as notes.

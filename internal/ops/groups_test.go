@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	commonpb "go.temporal.io/api/common/v1"
 	enumspb "go.temporal.io/api/enums/v1"
 	querypb "go.temporal.io/api/query/v1"
@@ -15,8 +13,6 @@ import (
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
-
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // renewing rejects the first queries, like a run that has just ended.
@@ -42,16 +38,6 @@ func TestRunsThatEndWhileAsked(t *testing.T) {
 	}
 	if _, err := GroupOf(t.Context(), &renewing{ends: []enumspb.WorkflowExecutionStatus{enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED}}, "x"); !Ended(err) {
 		t.Errorf("a group that has ended is absent: %v", err)
-	}
-}
-
-func TestMemosAreCounted(t *testing.T) {
-	m := api.GroupMemo{
-		Ready: 3, Wanted: []api.InstanceRange{{From: 2, To: 4}, {From: 0, To: 0}},
-		Others: []api.MemoInstance{{Phase: api.MemberBooting}, {Phase: api.MemberFailed}, {Phase: api.MemberDraining}, {Phase: api.MemberGone}},
-	}
-	if diff := cmp.Diff(Counts{Ready: 3, Creating: 5, Failed: 1, Deleting: 1}, countMemo(m)); diff != "" {
-		t.Error(diff)
 	}
 }
 

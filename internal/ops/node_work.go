@@ -8,9 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"go.temporal.io/api/serviceerror"
 	workflowpb "go.temporal.io/api/workflow/v1"
-	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
@@ -32,24 +30,6 @@ type NodeWork struct {
 	Waits    bool `json:"waits,omitempty"`
 }
 
-// ListRunning lists the running workflows that match a query. Temporal lists a run a moment after its start; servers without such
-// lists return none.
-func ListRunning(ctx context.Context, t client.Client, query string) (out []*workflowpb.WorkflowExecutionInfo, err error) {
-	for page := []byte(nil); ; {
-		r, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query + " AND " + api.StillRuns, NextPageToken: page})
-		if _, unsupported := errors.AsType[*serviceerror.InvalidArgument](err); unsupported {
-			return out, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, r.GetExecutions()...)
-		if page = r.GetNextPageToken(); len(page) == 0 {
-			return out, nil
-		}
-	}
-}
-
 // listNodeWork returns the workflow ids of the work on a cluster's nodes.
 func listNodeWork(ctx context.Context, t client.Client, name string) (ids []string, err error) {
 	all, err := ListRunning(ctx, t, "WorkflowType = '"+api.TypeUpgradeNode+"'")
@@ -65,8 +45,8 @@ func listNodeWork(ctx context.Context, t client.Client, name string) (ids []stri
 func outlivingWork(ctx context.Context, t client.Client, l *Lifecycle, ids []string) ([]NodeWork, error) {
 	var out []NodeWork
 	for _, id := range phrase.Distinct(ids) {
-		runs := l != nil && l.Running
-		if runs && slices.ContainsFunc(l.children, func(c *workflowpb.PendingChildExecutionInfo) bool { return c.GetWorkflowId() == id }) {
+		running := l != nil && l.Running
+		if running && slices.ContainsFunc(l.children, func(c *workflowpb.PendingChildExecutionInfo) bool { return c.GetWorkflowId() == id }) {
 			continue
 		}
 		d, err := t.DescribeWorkflowExecution(ctx, id, "")
@@ -74,7 +54,7 @@ func outlivingWork(ctx context.Context, t client.Client, l *Lifecycle, ids []str
 			return out, connect.CLI.Fault("ask whether "+id+" runs", err)
 		}
 		info := d.GetWorkflowExecutionInfo()
-		if !api.Running(info.GetStatus()) || runs && info.GetParentExecution().GetRunId() == l.RunID {
+		if !api.Running(info.GetStatus()) || running && info.GetParentExecution().GetRunId() == l.RunID {
 			continue
 		}
 		canceled := d.GetWorkflowExtendedInfo().GetCancelRequested()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -45,7 +44,8 @@ func (s ClusterStatus) overview() *Overview {
 }
 
 // addBackups completes the overviews from the store, also those of clusters about which Temporal was not asked.
-func (a reader) addBackups(ctx context.Context, st *store.Store, items []ListedCluster) {
+// addBackups adds the state of its backups to the overview of each cluster.
+func addBackups(ctx context.Context, q *TaskQueue, st *store.Store, items []ListedCluster) {
 	free := make(chan struct{}, queriesAtOnce)
 	var wg sync.WaitGroup
 	for at := range items {
@@ -54,7 +54,7 @@ func (a reader) addBackups(ctx context.Context, st *store.Store, items []ListedC
 			defer func() { <-free }()
 			i := &items[at]
 			s := stateOf(i.Name, i.record)
-			s.readBackups(ctx, a.in, st, i.record)
+			s.readBackups(ctx, q.in, st, i.record)
 			i.Overview = cmp.Or(i.Overview, s.overview())
 			i.Overview.Backup = s.Backup
 		})
@@ -81,9 +81,6 @@ func (i ListedCluster) With(s ClusterStatus) ListedCluster {
 	i.Health, i.Unknown, i.WaitsForPerson, i.Overview = s.Health, s.Unknown, s.WaitsForPerson, s.overview()
 	return i
 }
-
-// WaitsForPerson reports whether something goes on only after one of the problem's actions.
-func (t Problem) WaitsForPerson() bool { return slices.ContainsFunc(t.Actions, Action.unblocks) }
 
 // Addon is an addon as the cluster's record has it. The record does not know whether its pods run.
 type Addon struct {
@@ -112,13 +109,4 @@ func (b *BackupState) LastAt() time.Time {
 		return time.Time{}
 	}
 	return b.Last.At
-}
-
-// Standing returns the support of a cluster's versions, as a list has it. It needs no Temporal.
-func (s *Service) Standing(ctx context.Context, name string) (outdated.Standing, error) {
-	st, rec, err := recordOf(ctx, s.queue.in, name)
-	if err != nil {
-		return outdated.Standing{}, err
-	}
-	return rowsOf(ctx, st, []store.Summary{{Ref: rec.Ref, Phase: rec.Phase, Record: rec}})[0].Standing, nil
 }

@@ -97,3 +97,38 @@ func recordPause(ctx context.Context, st *store.Store, name string, pause cluste
 		}
 	}
 }
+
+// endRecordedPause ends a pause that no running upgrade has. It reports whether there was one.
+func endRecordedPause(ctx context.Context, st *store.Store, name string, seen *SeenPause) (bool, error) {
+	for attempt := 1; ; attempt++ {
+		rec, rev, err := st.Record(ctx, name)
+		if err != nil || !rec.Pause.Active() {
+			return false, err
+		}
+		if err := checkPauseOfRecord(seen, name, rec); err != nil {
+			return false, err
+		}
+		rec.Pause.Ended, rec.UpdatedAt = true, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies
+		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == MaxRecordWrites {
+			return err == nil, err
+		}
+	}
+}
+
+// MaxRecordWrites limits the attempts to write a record that workers write, too.
+const MaxRecordWrites = 8
+
+// awaitInherited waits until a change that has just begun has read the record, and reports whether it is paused. The request that follows
+// reports errors.
+func awaitInherited(ctx context.Context, t client.Client, name string, wait time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		if s, err := UpgradeOf(ctx, t, name, ""); err == nil && (s.Paused || s.Cluster.UID != "") {
+			return s.Paused
+		}
+		if l, err := DescribeRun(ctx, t, name); err != nil || l == nil || !l.Running || !sleep(ctx, PollEvery) {
+			return false
+		}
+	}
+}

@@ -6,38 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/catalog"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// The health of a cluster, and the results of checks.
-const (
-	StateOK      = "ok"
-	StateWarning = "warning"
-	StateProblem = "problem"
-	StateUnknown = "unknown"
-)
-
-// Problem is a problem and its remedy.
-type Problem struct {
-	What string        `json:"what"`
-	Do   remedy.Remedy `json:"do,omitempty"`
-	// Actions are the requests among Do that the API takes.
-	Actions []Action `json:"actions,omitempty"`
-}
-
-// String returns the problem and its remedy on one line.
-func (t Problem) String() string {
-	if t.Do == "" {
-		return t.What
-	}
-	return t.What + "; " + string(t.Do)
-}
 
 // problems returns the problems of a cluster: first missing workers, then the last run and what is left, then the groups.
 func (s ClusterStatus) problems(now time.Time) []Problem {
@@ -180,155 +153,32 @@ func WithoutWorkflows(groups []string) Problem {
 	}
 }
 
-// nodesUnreadable says why, and since when, the state of a group's nodes is unknown.
-func nodesUnreadable(s api.GroupStatus) Problem {
-	since := s.Silent.Local().Format(time.DateTime)
-	if s.Store != "" {
-		return Problem{What: "the workers cannot read the store (" + s.Store + "), so the state of the nodes is unknown since " + since, Do: api.StoreAdvice}
+// bindResumes binds every resume of a cluster to its pause: that of a blocked step would end it, too.
+func (s ClusterStatus) bindResumes(all []Problem) []Problem {
+	seen := &SeenPause{}
+	if u := s.Upgrade; u != nil {
+		seen = seenPause(u.Paused, u.State.Pause)
+	} else if s.Pause != nil {
+		seen.Since = s.Pause.Since
 	}
-	do := "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup)
-	if catalog.Of(s.Cloud).NoPowerControl && len(s.Faults) == 0 { // no cloud will report that they are gone
-		do += "; if their machines are dead or have lost their configs, correct the pool, and restore the cluster " +
-			"(with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name).WithFile(true)
-	}
-	return Problem{What: "the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown", Do: do}
-}
-
-// problem is a run that has ended without success.
-func (l Lifecycle) problem(name string) Problem {
-	verdict := " has failed: "
-	if l.Status == canceled || l.Status == terminated {
-		verdict = " has ended: "
-	}
-	kind := l.Type
-	if l.RunsAs() == api.TypeProvisionCluster { // also an apply that creates, whose machines people may not want to keep
-		kind = api.TypeProvisionCluster
-	}
-	return Problem{What: l.Type + verdict + l.Failure, Do: api.AdviceAfter(kind, name, l.Remedy)}
-}
-
-// recoveryAdvice is the remedy for a machine that was ready. No command replaces machines of a
-// stand-alone group.
-func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
-	var last remedy.Remedy
-	switch {
-	case s.Standalone:
-	case s.Role != cluster.RoleControlPlane:
-		last = "replace it: " + remedy.Replace(s.Cluster.Name, m.Name)
-	default:
-		last = controlPlaneAdvice(s, m)
-	}
-	switch stopped := m.CloudState == cloud.MachineStopped; {
-	case stopped && last == "":
-		return remedy.StartMachine()
-	case stopped:
-		return remedy.StartMachine() + ", or " + last
-	case last == "":
-		return ""
-	case s.Cloud.HasPool():
-		return "if it does not come back, " + last + " (without a free machine, repair its own first, or add one to the pool and apply the spec)"
-	}
-	return "if it does not come back, " + last
-}
-
-// controlPlaneAdvice is the remedy for a control plane that does not come back. A replacement needs the quorum of the others, and a restore
-// needs proof that it is lost, which only the cloud gives. The only control plane has neither while its machine runs, unless it has a replica.
-func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
-	return map[ActionKind]remedy.Remedy{
-		ActionRestore: "restore the cluster (with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name),
-		ActionReplace: "replace it: " + remedy.Replace(s.Cluster.Name, m.Name),
-	}[controlPlaneAction(s, m)]
-}
-
-func controlPlaneAction(s api.GroupStatus, m api.GroupMember) ActionKind {
-	voters, down := 0, 0
-	for _, o := range s.Members {
-		if o.Counted() && (o.Phase == api.MemberReady || o.Lost) {
-			voters++
-			if o.Lost || o.CloudState == cloud.MachineStopped {
-				down++
+	for _, p := range all {
+		for i := range p.Actions {
+			if p.Actions[i].Kind == ActionResume {
+				p.Actions[i].Seen.Pause = seen
 			}
 		}
 	}
-	switch {
-	case s.Database.Replica.Generation > 0, down > 0 && (down == voters || voters > 2 && 2*down >= voters):
-		return ActionRestore
-	case voters == 1 && m.Phase == api.MemberReady:
-		return ""
-	}
-	return ActionReplace
+	return all
 }
 
-// GroupProblems are the problems that a group knows of, each with a remedy.
-func GroupProblems(s api.GroupStatus, now time.Time) []Problem {
-	own := s
-	if s.APISilent() && s.InOutage() {
-		own.Silent, own.Read = time.Time{}, time.Time{}
-	}
-	return append(databaseProblems(s), ownProblems(own, s, cluster.Record{}, now)...)
+func waitsForPerson(all []Problem) bool {
+	return slices.ContainsFunc(all, Problem.WaitsForPerson)
 }
 
-// ownProblems are the reasons why a group does not have its size. planes knows the state of the database. rec may be zero.
-func ownProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) []Problem {
-	lacks, growth := s.LacksMachines(), api.GrowthAdvice(s)
-	var out []Problem
-	var others []api.GroupMember
-	for _, m := range s.Members {
-		typed := m // as commands want it named
-		if rec.Nodes[m.Name].Reused {
-			typed.Name = rec.UniqueName(s.Group, cluster.NodeAddress{Name: m.Name, MachineID: m.ID})
-		}
-		switch {
-		case m.Degraded():
-			p := Problem{What: m.Name + ": " + m.Note, Do: nodeAdvice(s, planes, typed)}
-			if m.CloudState == cloud.MachineStopped || !planes.InOutage() {
-				p.Actions = nodeActions(s, m)
-			}
-			out = append(out, p)
-		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
-			// Only a command takes a control plane out of etcd; the group makes no other.
-			out = append(out, Problem{What: failureText(m), Do: controlPlaneAdvice(s, typed), Actions: nodeActions(s, m)})
-			s.Failure = nil // which is this one's
-		default:
-			others = append(others, m)
-		}
+// unblockActions are those of unblockAdvice.
+func unblockActions(s api.UpgradeStatus) []Action {
+	if node, ok := nodeToSkip(s); ok && node != remedy.Node {
+		return []Action{{Kind: ActionResume}, {Kind: ActionSkipNode, Node: node}, {Kind: ActionCancel}}
 	}
-	for _, n := range slices.Concat(api.EtcdNotices(s.Cluster.Name, s.Etcd), api.LeaderNotices(s), api.FaultNotices(s)) {
-		out = append(out, Problem{What: n.What, Do: n.Do})
-	}
-	s.Members = others
-	s.Database = cluster.DatabaseHealth{} // databaseProblems has it
-	s.Unknown = nil                       // they are shown, and left alone
-	if !lacks {
-		s.Backoff = nil // what could not be created is not wanted any more
-	}
-	if rest := GroupConditions(s, now); len(rest) > 0 {
-		p := Problem{What: "group " + s.Group + ": " + strings.Join(rest, "; "), Do: groupAdvice(s, lacks, growth, now)}
-		if s.Paused != nil || s.Blocked != "" {
-			p.Actions = []Action{{Kind: ActionResumeGroup, Group: s.Group, Seen: Seen{Pause: seenPause(s.Paused != nil, s.Paused)}}}
-		}
-		out = append(out, p)
-	}
-	return out
-}
-
-// groupAdvice is the remedy for the conditions of a group. The workers and their store come before growth, whose remedies need both.
-// A machine stays failed after the back-off, which ends when another one joins.
-func groupAdvice(s api.GroupStatus, lacks bool, growth remedy.Remedy, now time.Time) remedy.Remedy {
-	failed := slices.ContainsFunc(s.Members, func(m api.GroupMember) bool {
-		return m.Failure != nil && (lacks || m.Failure.Reason == fault.BeyondMax)
-	})
-	switch {
-	case s.PausedWatch != "":
-		return s.PausedWatch
-	case s.Paused != nil || s.Blocked != "":
-		return "resume it with: " + remedy.ResumeGroup(s.Cluster.Name, s.Group)
-	case s.Store != "":
-		return api.StoreAdvice
-	case s.Silent.IsZero() && readTooOld(s, now):
-		return "check the workers: " + remedy.Doctor()
-	case !s.Ending && (s.Backoff != nil || failed):
-		return growth
-	}
-	return "show its machines with: " + remedy.Group(s.Cluster.Name, s.Group)
+	return actions(ActionResume, ActionCancel)
 }

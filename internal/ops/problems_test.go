@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -82,6 +83,26 @@ func TestAdviceForAGroupThatDoesNotGrow(t *testing.T) {
 		tc.change(&s)
 		if got := GroupProblems(s, at(100)); len(got) != 1 || !strings.HasPrefix(string(got[0].Do), tc.want) {
 			t.Errorf("%s: %q, want the advice %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestOnlyNodesThatMayBeSkippedAreAdvised(t *testing.T) {
+	stages := []upgradeplan.StagePlan{{Stage: upgradeplan.Stage{Kind: upgradeplan.StageTalos}}, {Stage: upgradeplan.Stage{Kind: upgradeplan.StageKubernetes}}}
+	for name, tc := range map[string]struct {
+		role  cluster.Role
+		stage int
+		work  api.NodeWork
+		want  bool
+	}{
+		"a worker node":                     {cluster.RoleWorker, 1, "", true},
+		"a control plane before Kubernetes": {cluster.RoleControlPlane, 1, "", false},
+		"its kubelet":                       {cluster.RoleControlPlane, 2, api.WorkKubelet, true},
+	} {
+		s := api.UpgradeStatus{Stage: tc.stage, Work: tc.work, Plan: upgradeplan.UpgradePlan{Stages: stages}}
+		s.Nodes = []api.NodeRoll{{RolloutNode: upgradeplan.RolloutNode{Name: "a", Role: tc.role, State: upgradeplan.RolloutRunning}, Blocked: true}}
+		if got := unblockAdvice("demo", s); strings.Contains(string(got), "skip-node demo a;") != tc.want {
+			t.Errorf("%s: %s", name, got)
 		}
 	}
 }

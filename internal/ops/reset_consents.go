@@ -39,11 +39,11 @@ var volumeID = regexp.MustCompile(`^[ur]-[A-Za-z0-9-]{1,34}$`)
 
 func (r AllowResetRequest) check() error {
 	if r.Consent.IsZero() != r.Revoke {
-		return badRequest{errors.New("give --lose, --retire or --same-address, as the refusal of the reset says, or only --revoke")}
+		return badRequest{Err: errors.New("give --lose, --retire or --same-address, as the refusal of the reset says, or only --revoke")}
 	}
 	for _, id := range r.Consent.Lose {
 		if !volumeID.MatchString(id) {
-			return badRequest{fmt.Errorf("--lose: %q is not the id of a volume; write u-NAME for a user volume, or r-NAME for a raw volume", id)}
+			return badRequest{Err: fmt.Errorf("--lose: %q is not the id of a volume; write u-NAME for a user volume, or r-NAME for a raw volume", id)}
 		}
 	}
 	return ValidName(r.Cluster)

@@ -3,18 +3,13 @@ package ops
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// NewestSnapshot is the value of --snapshot that means the last one.
-const NewestSnapshot = "latest"
 
 // restoreText says what a restore does and loses.
 func restoreText(name string, rec cluster.Record, from chosen) string {
@@ -89,32 +84,5 @@ func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, err
 // restore starts RestoreCluster with a snapshot, or with none.
 func (a lifecycler) restore(ctx context.Context, r ClusterRequest, in api.RestoreInput, from chosen) (Started, error) {
 	in.Cluster, in.Snapshot.Key, in.Snapshot.SHA256, in.Snapshot.Bytes = r.Cluster, from.Key, from.SHA256, from.Bytes
-	return a.repair(ctx, NodeRequest{ClusterRequest: r}, api.TypeRestoreCluster, "restore from "+from.source(), in)
+	return a.repair(ctx, NodeRequest{ClusterRequest: r}, api.TypeRestoreCluster, "restore from "+from.origin(), in)
 }
-
-// findSnapshot finds a stored snapshot of a cluster. Without a key that is the newest one, and with kine none.
-func findSnapshot(ctx context.Context, a *backupFinder, name, key string) (chosen, error) {
-	st, rec, err := recordOf(ctx, a.in, name)
-	if err != nil {
-		return chosen{}, err
-	}
-	folder := store.InstancePrefix(rec.Ref) + snapshotFolder
-	if key == NewestSnapshot && rec.Restoring.Key != "" { // the unfinished restore has made a newer backup, of what it replaces
-		key = rec.Restoring.Key
-	}
-	switch {
-	case key == "" && rec.Spec.HasDatabase():
-		return chosen{}, nil
-	case key == "", key == NewestSnapshot:
-		return a.newest(ctx, st, rec)
-	case strings.HasPrefix(key, store.BackupPrefix(rec.Ref)):
-		return a.backup(ctx, st, rec, key)
-	case !strings.HasPrefix(key, folder):
-		return chosen{}, badRequest{fmt.Errorf("--snapshot: %q is not the key of a backup of this cluster; %s lists them", key, remedy.ListBackups(name))}
-	}
-	found, at, err := st.Streams().GetWithTime(ctx, key)
-	return chosen{Stream: found, at: at}, err
-}
-
-// snapshotFolder has the snapshots that upgrades store, in the folder of a cluster.
-const snapshotFolder = "etcd/"

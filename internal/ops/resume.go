@@ -67,7 +67,7 @@ func (a operator) Resume(ctx context.Context, r ResumeRequest) (out Resumed, err
 	if rec.Pause.Active() {
 		upgrading, out.Unpaused, err = endPause(ctx, send, t, st, r.ClusterRequest, l)
 	} else if r.Flag != "" && !upgrading {
-		err = badRequest{fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", r.Flag)}
+		err = badRequest{Err: fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", r.Flag)}
 	}
 	if err == nil {
 		err = a.retry(ctx, t, r.ClusterRequest, rec, upgrading, &out)

@@ -87,3 +87,13 @@ func (q *TaskQueue) CheckUnlocked(ctx context.Context, t client.Client, name str
 	}
 	return q.Locked(ctx, t, name, l.RunID)
 }
+
+// memoRequest is the key in a run's memo of the id of the request that has started it.
+const memoRequest = "requestID"
+
+func requestMemo(id string) map[string]any {
+	if id == "" {
+		return nil
+	}
+	return map[string]any{memoRequest: id}
+}

@@ -2,19 +2,10 @@ package ops
 
 import (
 	"context"
-	"time"
 
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/workflows/api"
-)
-
-const (
-	// PollEvery is how often a run is asked for its progress. A query costs the
-	// worker about 2 ms and writes no history.
-	PollEvery = 500 * time.Millisecond
-	// NoAnswerAfter is the time without an answer after which a notice is shown.
-	NoAnswerAfter = 10 * time.Second
 )
 
 // ProgressQuery returns the query for the progress of a run.

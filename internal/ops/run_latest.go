@@ -1,15 +1,19 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"go.temporal.io/api/serviceerror"
 	workflowpb "go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
+	"google.golang.org/grpc/codes"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
@@ -127,4 +131,76 @@ const QueryTimeout = 10 * time.Second
 func Ended(err error) bool {
 	var missing *serviceerror.NotFound
 	return errors.As(err, &missing)
+}
+
+// problem is a run that has ended without success.
+func (l Lifecycle) problem(name string) Problem {
+	verdict := " has failed: "
+	if l.Status == canceled || l.Status == terminated {
+		verdict = " has ended: "
+	}
+	kind := l.Type
+	if l.RunsAs() == api.TypeProvisionCluster { // also an apply that creates, whose machines people may not want to keep
+		kind = api.TypeProvisionCluster
+	}
+	return Problem{What: l.Type + verdict + l.Failure, Do: api.AdviceAfter(kind, name, l.Remedy)}
+}
+
+// UpgradeOf queries the status of an upgrade. Without a run id it is the latest run under the cluster's lock.
+func UpgradeOf(ctx context.Context, c client.Client, name, runID string) (api.UpgradeStatus, error) {
+	var s api.UpgradeStatus
+	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	defer cancel()
+	v, err := c.QueryWorkflow(ctx, cluster.LifecycleID(name), runID, api.QueryUpgrade)
+	if connect.Code(err) == codes.FailedPrecondition { // no worker has polled lately
+		return s, fault.New(fault.Unavailable, "ask the upgrade", "%v", connect.Message(err))
+	}
+	if err != nil {
+		return s, connect.CLI.Fault("ask the upgrade", err)
+	}
+	err = v.Get(&s)
+	return s, err
+}
+
+// ListRunning lists the running workflows that match a query. Temporal lists a run a moment after its start; servers without such
+// lists return none.
+func ListRunning(ctx context.Context, t client.Client, query string) (out []*workflowpb.WorkflowExecutionInfo, err error) {
+	for page := []byte(nil); ; {
+		r, err := t.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query + " AND " + api.StillRuns, NextPageToken: page})
+		if _, unsupported := errors.AsType[*serviceerror.InvalidArgument](err); unsupported {
+			return out, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, r.GetExecutions()...)
+		if page = r.GetNextPageToken(); len(page) == 0 {
+			return out, nil
+		}
+	}
+}
+
+// forCluster completes the actions of a cluster's problems. l is its latest run, which requests for an operation are bound to.
+func forCluster(all []Problem, ref cluster.Ref, l *Lifecycle) []Problem {
+	for i := range all {
+		actions := slices.Clone(all[i].Actions)
+		all[i].Actions = actions
+		for j := range actions {
+			a := &actions[j]
+			if a.Source != "" {
+				continue
+			}
+			a.Cluster, a.Seen.UID = ref.Name, ref.UID
+			if l != nil && l.Running && slices.Contains([]ActionKind{ActionResume, ActionApprove, ActionSkipNode, ActionCancel}, a.Kind) {
+				a.Seen.RunID = cmp.Or(a.Seen.RunID, l.RunID)
+			}
+			a.Seen.Idle = a.Kind == ActionCancel && a.Seen.RunID == "" // it is for work on nodes, not for a later operation
+		}
+	}
+	return all
+}
+
+func isRunning(ctx context.Context, t client.Client, g GroupName) bool {
+	d, err := t.DescribeWorkflow(ctx, g.WorkflowID(), "")
+	return err != nil && !Ended(err) || err == nil && api.Running(d.Status)
 }

@@ -52,3 +52,32 @@ func AwaitOutcomeWithin(ctx context.Context, limit time.Duration, run client.Wor
 	}
 	return err
 }
+
+const (
+	// PollEvery is how often a run is asked for its progress. A query costs the
+	// worker about 2 ms and writes no history.
+	PollEvery = 500 * time.Millisecond
+	// NoAnswerAfter is the time without an answer after which a notice is shown.
+	NoAnswerAfter = 10 * time.Second
+)
+
+const (
+	// RequestTimeout is how long a request waits for its answer by default. If a worker is killed, the
+	// next one takes over within 5 s (the timeout of the sticky queue).
+	RequestTimeout = 30 * time.Second
+	// attemptTimeout limits one attempt, so that the request is repeated if its answer is lost.
+	attemptTimeout = 10 * time.Second
+	// retryAfter is the pause between two attempts: about the time of one
+	// workflow task.
+	retryAfter = 250 * time.Millisecond
+)
+
+// sleep reports whether there is still time after d.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -7,55 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-const (
-	// RequestTimeout is how long a request waits for its answer by default. If a worker is killed, the
-	// next one takes over within 5 s (the timeout of the sticky queue).
-	RequestTimeout = 30 * time.Second
-	// attemptTimeout limits one attempt, so that the request is repeated if its answer is lost.
-	attemptTimeout = 10 * time.Second
-	// retryAfter is the pause between two attempts: about the time of one
-	// workflow task.
-	retryAfter = 250 * time.Millisecond
-)
-
-// GroupName is the name of a node group, CLUSTER/GROUP.
-type GroupName struct{ Cluster, Group string }
-
-func (g GroupName) String() string { return g.Cluster + "/" + g.Group }
-
-// WorkflowID is that of the group's workflow.
-func (g GroupName) WorkflowID() string { return cluster.GroupID(g.Cluster, g.Group) }
-
-// notRunning is the error for a group without a workflow.
-func (g GroupName) notRunning() error {
-	return fault.New(fault.NotFound, "find group "+g.String(), "the group does not run; %s lists the groups and their problems", remedy.Groups())
-}
-
-var dnsLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
-
-// ParseGroup reads CLUSTER/GROUP.
-func ParseGroup(s string) (GroupName, error) {
-	c, g, ok := strings.Cut(s, "/")
-	if !ok || !dnsLabel.MatchString(c) || !dnsLabel.MatchString(g) {
-		return GroupName{}, badRequest{fmt.Errorf("%q does not name a node group; write CLUSTER/GROUP, as in demo/worker", s)}
-	}
-	return GroupName{Cluster: c, Group: g}, nil
-}
 
 // requestIDs become part of placeholder instance ids, so they are kept plain.
 var requestIDs = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
@@ -65,24 +27,6 @@ func NewRequestID() string {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails: it ends the program instead
 	return "cli-" + hex.EncodeToString(b[:])
-}
-
-// unanswered is a request without an answer. It may still be applied.
-type unanswered struct {
-	receiver, requestID string
-	waited              time.Duration
-	why                 string
-	// look shows a stored request, which has no id.
-	look remedy.Remedy
-}
-
-func (e unanswered) Error() string {
-	if e.look != "" {
-		return fmt.Sprintf("%s: no answer within %s: %s; the request stays stored, and takes effect with the next sync; check it with: %s",
-			e.receiver, e.waited, e.why, e.look)
-	}
-	return fmt.Sprintf("%s: no answer within %s: %s; request %s may still be applied; repeat the command, which applies it only once, with: --request-id %s",
-		e.receiver, e.waited, e.why, e.requestID, e.requestID)
 }
 
 // requester sends requests to workflows, and adds what it notices to an answer.
@@ -166,16 +110,6 @@ func (a requester) sendUpdate(ctx context.Context, t client.Client, u updateRequ
 	}
 }
 
-// sleep reports whether there is still time after d.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // attempt sends an update once and reads its answer.
 func attempt(ctx context.Context, t client.Client, u updateRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -212,9 +146,4 @@ func isRetryable(err error) bool {
 		return app.Type() == updateRunClosed
 	}
 	return false
-}
-
-func isRunning(ctx context.Context, t client.Client, g GroupName) bool {
-	d, err := t.DescribeWorkflow(ctx, g.WorkflowID(), "")
-	return err != nil && !Ended(err) || err == nil && api.Running(d.Status)
 }

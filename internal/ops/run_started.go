@@ -13,16 +13,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// memoRequest is the key in a run's memo of the id of the request that has started it.
-const memoRequest = "requestID"
-
-func requestMemo(id string) map[string]any {
-	if id == "" {
-		return nil
-	}
-	return map[string]any{memoRequest: id}
-}
-
 // Latest is the newest run of a workflow id; empty if Temporal has none.
 type Latest struct {
 	Run     Run  `json:"run"`

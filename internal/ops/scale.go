@@ -77,7 +77,7 @@ func (a operator) Scale(ctx context.Context, r ScaleRequest) (GroupReply, error)
 		}
 		return a.askGroup(ctx, r.GroupRequest, r.Operation(), req)
 	}
-	return GroupReply{}, badRequest{errors.New(wrong)}
+	return GroupReply{}, badRequest{Err: errors.New(wrong)}
 }
 
 func (a operator) PauseGroup(ctx context.Context, r GroupRequest) (GroupReply, error) {

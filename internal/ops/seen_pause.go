@@ -3,7 +3,6 @@ package ops
 import (
 	"context"
 	"slices"
-	"time"
 
 	"go.temporal.io/sdk/client"
 
@@ -13,48 +12,6 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// SeenPause is the pause or halt that a resume may end. The zero value says that there was none, and nil allows any. A resume passes
-// while nothing is paused, since it ends nothing then.
-//
-// Only the pause of a record is compared in the write that ends it. Workflows and schedules do not compare, so a pause in the moment
-// between the read and the request is not noticed.
-type SeenPause struct {
-	Since time.Time `json:"since,omitzero"`
-	// By is the author of a halt, which keeps its time when a person takes it over.
-	By string `json:"by,omitempty"`
-	// Digest is that of the note of a paused schedule, which has no time.
-	Digest string `json:"digest,omitempty"`
-}
-
-// seenPause binds a resume to the pause of a workflow, or to the lack of one. Without a time it cannot.
-func seenPause(paused bool, p *api.PauseStatus) *SeenPause {
-	switch {
-	case !paused:
-		return &SeenPause{}
-	case p == nil || p.Since.IsZero():
-		return nil
-	}
-	return &SeenPause{Since: p.Since}
-}
-
-// bindResumes binds every resume of a cluster to its pause: that of a blocked step would end it, too.
-func (s ClusterStatus) bindResumes(all []Problem) []Problem {
-	seen := &SeenPause{}
-	if u := s.Upgrade; u != nil {
-		seen = seenPause(u.Paused, u.State.Pause)
-	} else if s.Pause != nil {
-		seen.Since = s.Pause.Since
-	}
-	for _, p := range all {
-		for i := range p.Actions {
-			if p.Actions[i].Kind == ActionResume {
-				p.Actions[i].Seen.Pause = seen
-			}
-		}
-	}
-	return all
-}
 
 // checkSeenPause refuses to end another pause of a cluster or of its group. present is nil if there is none.
 func checkSeenPause(p *SeenPause, name string, present *api.PauseStatus) error {
@@ -101,8 +58,6 @@ func checkHalt(p *SeenPause, v FleetView) error {
 	}
 	return nil
 }
-
-func (s Schedule) seenPause() *SeenPause { return &SeenPause{Digest: cluster.Digest([]byte(s.Note))} }
 
 func checkSchedule(ctx context.Context, p *SeenPause, t client.Client, source string) error {
 	if p == nil {

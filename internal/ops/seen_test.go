@@ -144,3 +144,14 @@ func TestResumesEndOnlyThePauseThatWasSeen(t *testing.T) {
 		}
 	}
 }
+
+func TestCancelOfNodeWorkSparesALaterOperation(t *testing.T) {
+	ended := &Lifecycle{RunID: "a"}
+	seen := forCluster([]Problem{{Actions: actions(ActionCancel)}}, cluster.Ref{Name: "demo"}, ended)[0].Actions[0].Seen
+	if err := checkSeenRun(seen, "demo", ended); err != nil {
+		t.Errorf("while nothing runs: %v", err)
+	}
+	if err := checkSeenRun(seen, "demo", &Lifecycle{RunID: "b", Running: true}); !fault.Is(err, fault.Conflict) {
+		t.Errorf("after an operation has begun: %v, want a conflict", err)
+	}
+}

@@ -77,7 +77,7 @@ func (a sources) PauseSource(ctx context.Context, r SourceRequest) (out SourceRe
 func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceReply, err error) {
 	switch {
 	case r.Commit != "" && r.Cluster != "":
-		return out, badRequest{errors.New("--commit is for the whole source; give it without --cluster")}
+		return out, badRequest{Err: errors.New("--commit is for the whole source; give it without --cluster")}
 	case r.Commit != "" && !commitID.MatchString(r.Commit):
 		return out, errCommitID
 	}

@@ -17,7 +17,7 @@ import (
 // commitID is a commit's id, or enough of its first digits to identify it.
 var commitID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
-var errCommitID = badRequest{errors.New("--commit must be the id of a commit, or at least its first seven digits")}
+var errCommitID = badRequest{Err: errors.New("--commit must be the id of a commit, or at least its first seven digits")}
 
 // DeletionsRequest approves what the file of a cluster deletes. An upgrade that runs gets no approval.
 type DeletionsRequest struct {

@@ -16,27 +16,13 @@ import (
 // NamedSource reads a source. NotFound names the sources that exist.
 func NamedSource(ctx context.Context, st *store.Store, name string) (gitops.GitSource, error) {
 	if !dnsLabel.MatchString(name) {
-		return gitops.GitSource{}, badRequest{fmt.Errorf("%q is not the name of a source", name)}
+		return gitops.GitSource{}, badRequest{Err: fmt.Errorf("%q is not the name of a source", name)}
 	}
 	src, err := st.Sources().Get(ctx, name)
 	if fault.Is(err, fault.NotFound) {
 		return src, fault.New(fault.NotFound, "find source "+name, "the store %s has no such source; %s shows its sources", st.Location(), remedy.ListSources())
 	}
 	return src, err
-}
-
-// SourceView is a source with what it has found.
-type SourceView struct {
-	Source   gitops.GitSource    `json:"source"`
-	Status   gitops.SourceStatus `json:"status"`
-	Schedule Schedule            `json:"schedule"`
-	// Holds are those of the clusters that have some, by name. Only show reads them.
-	Holds map[string]Holds `json:"holds,omitempty"`
-	// Waits says why the running change of a cluster starts no node, and until when, by name. Only show asks for that.
-	Waits map[string]string `json:"waits,omitempty"`
-	// Actions are those for which the source and its clusters wait.
-	Actions []Action `json:"actions,omitempty"`
-	Warned
 }
 
 // SourcesQuery asks for all sources.
@@ -104,34 +90,11 @@ func (a sources) Source(ctx context.Context, r SourceQuery) (SourceView, error) 
 	return views[0], nil
 }
 
-func (v *SourceView) addActions(now time.Time) {
-	if v.Schedule.Paused {
-		v.Actions = append(v.Actions, Action{Kind: ActionResumeSource, Source: v.Source.Name, Seen: Seen{Pause: v.Schedule.seenPause()}})
-	}
-	for _, p := range v.WavesNeed(now) {
-		v.Actions = append(v.Actions, p.Actions...)
-	}
-	for _, c := range v.Status.Clusters {
-		v.Actions = append(v.Actions, sourceActions(v.Source, c)...)
-	}
-}
-
 func viewSource(ctx context.Context, st *store.Store, name string) (v SourceView, err error) {
 	if v.Source, err = st.Sources().Get(ctx, name); err == nil {
 		v.Status, err = st.Sources().Status(ctx, v.Source)
 	}
 	return v, err
-}
-
-// readHolds reads the pauses and soaks of the clusters. A record that cannot be read has none; the state of its cluster says why.
-func (v *SourceView) readHolds(ctx context.Context, st *store.Store) {
-	v.Holds = map[string]Holds{}
-	for _, c := range v.Status.Clusters {
-		rec, _, _ := st.Record(ctx, c.Name)
-		if h := holdsOf(rec, time.Now()); h != (Holds{}) {
-			v.Holds[c.Name] = h
-		}
-	}
 }
 
 // addWaits asks the running changes what they wait for, as far as Temporal and a worker answer. It leaves a soak to the holds.
@@ -170,17 +133,4 @@ func (a sources) addSchedules(ctx context.Context, views []SourceView) {
 		}
 		views[i].Schedule = ReadSchedule(ctx, t, views[i].Source.Name)
 	}
-}
-
-// Trouble says why a source does not follow its branch; empty if it does.
-func (v SourceView) Trouble() string {
-	switch s := v.Status; {
-	case s.Unreachable != "":
-		return fmt.Sprintf("since %s: %s", s.Since.Local().Format(time.DateTime), s.Unreachable)
-	case s.Refused != "":
-		return s.Refused
-	case v.Schedule.Paused:
-		return "paused; resume it with: " + string(remedy.ResumeSource(v.Source.Name))
-	}
-	return v.Schedule.Unknown
 }

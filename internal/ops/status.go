@@ -3,11 +3,8 @@ package ops
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
-
-	enumspb "go.temporal.io/api/enums/v1"
-	"go.temporal.io/api/serviceerror"
-	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
@@ -99,9 +96,9 @@ type ClusterStatus struct {
 	misplaced StrandedRuns
 }
 
-func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, error) {
-	name := r.Cluster
-	st, err := storeOf(ctx, a.in)
+// readStatus answers also without Temporal, with what is unknown.
+func readStatus(ctx context.Context, q *TaskQueue, name string) (ClusterStatus, error) {
+	st, err := storeOf(ctx, q.in)
 	if err != nil {
 		return ClusterStatus{}, err
 	}
@@ -110,13 +107,13 @@ func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, erro
 		return ClusterStatus{}, missing
 	}
 	s := stateOf(name, rec)
-	s.cli = a.in.TemporalCLI()
+	s.cli = q.in.TemporalCLI()
 	s.Owner, err = ownerOf(ctx, st, rec)
 	if err = cmp.Or(err, s.Owner.readTurn(ctx, st, name)); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
-	s.readBackups(ctx, a.in, st, rec)
-	t, err := a.in.Temporal(ctx)
+	s.readBackups(ctx, q.in, st, rec)
+	t, err := q.in.Temporal(ctx)
 	if err != nil {
 		if missing != nil {
 			return s, missing
@@ -126,13 +123,13 @@ func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, erro
 		s.Conclude(time.Now())
 		return s, nil
 	}
-	s.query(ctx, a.queue, t, st, a.queue.ForeignRuns(ctx, t, idsOf(name)))
+	s.query(ctx, q, t, st, q.ForeignRuns(ctx, t, idsOf(name)))
 	if s.Workers == "" {
 		s.addRefused(ctx, t)
 	}
 	if l := s.Lifecycle; l != nil {
 		if l.Type == api.TypeApplyCluster {
-			l.Origin = originOf(ctx, t, a.in.Payloads(), name, l.RunID)
+			l.Origin = originOf(ctx, t, q.in.Payloads(), name, l.RunID)
 		}
 		if l.Type == api.TypeApplyCluster && l.Status == RunCompleted {
 			if s.unmet, err = unmetProblems(ctx, t, name, l.RunID); err != nil {
@@ -143,7 +140,7 @@ func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, erro
 			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)
 		}
 	}
-	s.QueryWork(ctx, t, a.in.Payloads())
+	s.QueryWork(ctx, t, q.in.Payloads())
 	s.queryBackups(ctx, t)
 	readSlips(ctx, st, &s)
 	s.Survivors = s.survivors()
@@ -164,29 +161,6 @@ func stateOf(name string, rec cluster.Record) ClusterStatus {
 	}
 }
 
-// GroupOf queries a running group. The query is rejected by runs that have ended, and repeated after one that
-// has continued as new.
-func GroupOf(ctx context.Context, t client.Client, id string) (api.GroupStatus, error) {
-	var g api.GroupStatus
-	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
-	defer cancel()
-	for {
-		r, err := t.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
-			WorkflowID: id, QueryType: api.QueryGroup, QueryRejectCondition: enumspb.QUERY_REJECT_CONDITION_NOT_OPEN,
-		})
-		switch {
-		case err != nil:
-			return g, err
-		case r.QueryRejected == nil:
-			return g, r.QueryResult.Get(&g)
-		case r.QueryRejected.GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW:
-			return g, serviceerror.NewNotFound("the group has ended")
-		case !sleep(ctx, retryAfter):
-			return g, ctx.Err()
-		}
-	}
-}
-
 // nodes returns the members of all groups or, without groups, the nodes in the progress of the last run. Once that has ended,
 // it does not know whether they are ready.
 func (s ClusterStatus) nodes(now time.Time) []api.MemberStatus {
@@ -201,6 +175,22 @@ func (s ClusterStatus) nodes(now time.Time) []api.MemberStatus {
 				out[i].Phase, out[i].Since = phaseUnknown, time.Time{}
 			}
 		}
+	}
+	return out
+}
+
+// ControlPlanesIn returns the group that knows the state of the database; zero if it has not answered.
+func ControlPlanesIn(groups []api.GroupStatus) api.GroupStatus {
+	if i := slices.IndexFunc(groups, func(g api.GroupStatus) bool { return g.Role == cluster.RoleControlPlane }); i >= 0 {
+		return groups[i]
+	}
+	return api.GroupStatus{}
+}
+
+func displayPhases(nodes []api.MemberStatus) []api.MemberStatus {
+	out := slices.Clone(nodes)
+	for i := range out {
+		out[i].Phase = displayPhase(out[i])
 	}
 	return out
 }

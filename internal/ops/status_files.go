@@ -7,7 +7,6 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -55,18 +54,4 @@ func slipsIn(s cluster.NamedSource, body []byte) error {
 		}
 	}
 	return err
-}
-
-// refusedFiles names the files for which a source does not change its cluster.
-func (o *Owner) refusedFiles() (out []Problem) {
-	if o == nil {
-		return nil
-	}
-	if o.State == gitops.FollowInvalid {
-		out = append(out, Problem{What: "the cluster keeps its last spec until " + o.File + " is corrected: " + o.message})
-	}
-	if o.wavesProblem != "" {
-		out = append(out, Problem{What: "no change starts until the file of waves is corrected: " + o.wavesProblem})
-	}
-	return out
 }

@@ -119,7 +119,7 @@ func (s *ClusterStatus) queryGroups(ctx context.Context, q *TaskQueue, t client.
 				return
 			}
 			// A group writes its memo once the cloud has listed its machines. Only an answer after that counts.
-			if _, _, err := (GroupReader{q}).Memo(ctx, t, GroupName{Cluster: s.Cluster.Name, Group: cluster.ControlPlaneGroup}); err == nil {
+			if _, _, err := NewGroupReader(q).Memo(ctx, t, GroupName{Cluster: s.Cluster.Name, Group: cluster.ControlPlaneGroup}); err == nil {
 				groups[i], errs[i] = GroupOf(ctx, t, id)
 				s.listed = true
 			}
@@ -148,7 +148,7 @@ func (s *ClusterStatus) addMemos(ctx context.Context, q *TaskQueue, t client.Cli
 	for _, g := range GroupsOf(s.Cluster.Name, cluster.Record{GroupWorkflows: ids}) {
 		if !isRunning(ctx, t, g) {
 			s.addLost(g.WorkflowID())
-		} else if v, err := (GroupReader{q}).groupFromMemo(ctx, t, g); err == nil {
+		} else if v, err := NewGroupReader(q).groupFromMemo(ctx, t, g); err == nil {
 			s.Unknown = append(s.Unknown, fmt.Sprintf("group %s: the state of its nodes; its last saved target is %d", g.Group, v.Target))
 		}
 	}

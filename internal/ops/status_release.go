@@ -3,18 +3,8 @@ package ops
 import (
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
-
-// RefuseReleased returns Conflict for a released cluster.
-func RefuseReleased(rec cluster.Record) error {
-	if rec.Phase != cluster.PhaseReleased {
-		return nil
-	}
-	return fault.New(fault.Conflict, "find cluster "+rec.Ref.Name, "%s", cluster.ReleasedText(rec.Ref.Name))
-}
 
 // releaseProblems are all problems of a released cluster. Its nodes and refused operations are none.
 func (s ClusterStatus) releaseProblems() (out []Problem) {

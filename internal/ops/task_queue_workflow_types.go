@@ -116,3 +116,15 @@ func (q *TaskQueue) ServesWaves(ctx context.Context, t client.Client, src gitops
 	return fault.New(fault.Unavailable, "use the waves of source "+src.Name,
 		"the workers are of an older release, which cannot read a source with waves; start ichor-worker of this one")
 }
+
+// NeedWorker returns why no worker can run a workflow type now; nil if one can.
+func (q *TaskQueue) NeedWorker(ctx context.Context, t client.Client, kind string) error {
+	if why := NoWorkers(ctx, t, q.Name()); why != "" {
+		return errors.New(why)
+	}
+	has, err := q.WorkerHas(ctx, t, kind)
+	if err == nil && !has {
+		return errors.New("the workers are of an earlier release")
+	}
+	return err
+}

@@ -39,3 +39,12 @@ func (s *server) runWorker(t *testing.T, w worker.Worker) {
 	t.Cleanup(w.Stop)
 	until(t, "Temporal shows the worker", func() bool { return NoWorkers(t.Context(), s.client, api.TaskQueue) == "" })
 }
+
+func until(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(hang); !ok(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("it never happened: %s", what)
+		}
+	}
+}

@@ -11,28 +11,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// UpgradeOf queries the status of an upgrade. Without a run id it is the latest run under the cluster's lock.
-func UpgradeOf(ctx context.Context, c client.Client, name, runID string) (api.UpgradeStatus, error) {
-	var s api.UpgradeStatus
-	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
-	defer cancel()
-	v, err := c.QueryWorkflow(ctx, cluster.LifecycleID(name), runID, api.QueryUpgrade)
-	if connect.Code(err) == codes.FailedPrecondition { // no worker has polled lately
-		return s, fault.New(fault.Unavailable, "ask the upgrade", "%v", connect.Message(err))
-	}
-	if err != nil {
-		return s, connect.CLI.Fault("ask the upgrade", err)
-	}
-	err = v.Get(&s)
-	return s, err
-}
 
 // upgradeProgress is an upgrade in the form in which runs are shown. A run of ApplyCluster may also create the cluster.
 func upgradeProgress(ctx context.Context, c client.Client, name string) (api.Progress, error) {
@@ -167,18 +150,18 @@ func RolloutCount(nodes []api.NodeRoll) string {
 func lastUpgrade(ctx context.Context, c client.Client, name, latest string) string {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
-	runs := []string{latest}
+	ids := []string{latest}
 	query := fmt.Sprintf("WorkflowId = '%s' AND WorkflowType IN ('%s', '%s') AND ExecutionStatus IN ('Completed', 'Failed', 'Canceled', 'Terminated')",
 		cluster.LifecycleID(name), api.TypeRollingUpgrade, api.TypeApplyCluster)
 	// If runs cannot be listed, only the latest is checked.
 	if r, err := c.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query, PageSize: 20}); err == nil {
 		for _, e := range r.GetExecutions() {
 			if l := lifecycleOf(e); l.RunID != latest && l.RunsAs() == api.TypeRollingUpgrade {
-				runs = append(runs, l.RunID)
+				ids = append(ids, l.RunID)
 			}
 		}
 	}
-	for _, run := range runs {
+	for _, run := range ids {
 		var r api.UpgradeResult
 		err := RunFailure(c.GetWorkflow(ctx, cluster.LifecycleID(name), run).Get(ctx, &r))
 		switch {

@@ -84,7 +84,7 @@ func (f filter) failure(err error) error {
 	return scrub(f, ops.FailureOf(err))
 }
 
-// rewrite returns a deep copy of the exported parts of a value, with other strings, and without some items of its lists.
+// rewrite returns a deep copy of the parts of a value that JSON has, with other strings, and without some items of its lists.
 func rewrite(v reflect.Value, field string, text func(field, s string) string, drop func(item reflect.Value) bool) reflect.Value {
 	if v.IsZero() {
 		return v
@@ -99,7 +99,7 @@ func rewrite(v reflect.Value, field string, text func(field, s string) string, d
 		out.Elem().Set(rewrite(v.Elem(), field, text, drop))
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if out.Field(i).CanSet() && !v.Field(i).IsZero() {
+			if out.Field(i).CanSet() && !v.Field(i).IsZero() && v.Type().Field(i).Tag.Get("json") != "-" {
 				out.Field(i).Set(rewrite(v.Field(i), fieldName(v.Type(), i), text, drop))
 			}
 		}
