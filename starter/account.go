@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -66,7 +66,7 @@ func (p *planAnswer) askAccount(ctx context.Context, a *app, l loaded, via planT
 
 // refused reports whether the cloud refused the credentials, as opposed to an account that was not checked.
 func refused(err error) bool {
-	var ended *ops.RunError
+	var ended *report.RunError
 	return errors.As(err, &ended) && slices.Contains([]fault.Kind{fault.Unauthorized, fault.NotFound, fault.Invalid}, ended.Kind)
 }
 
@@ -113,7 +113,7 @@ func missingError(lacks []cloud.AccountProblem) error {
 	if n == 0 {
 		return nil
 	}
-	return &ops.RunError{
+	return &report.RunError{
 		Kind:    fault.Invalid,
 		Message: fmt.Sprintf("the cluster cannot be created: %s missing", phrase.Count(n, "requirement")+map[bool]string{true: " is", false: " are"}[n == 1]),
 	}

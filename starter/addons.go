@@ -13,7 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -166,6 +166,6 @@ func addonsError(name string, failed []string) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return &ops.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", phrase.Count(len(failed), "addon"), name,
+	return &report.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", phrase.Count(len(failed), "addon"), name,
 		phrase.SomeNames(failed), remedy.ContinueApply(remedy.File))}
 }

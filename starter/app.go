@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 )
 
 // app is one run of the command line. Its methods are the bodies of commands, which combine its parts.
@@ -14,7 +15,7 @@ type app struct {
 	cfg      config
 	systems  Systems
 	temporal *connection
-	queue    *ops.TaskQueue
+	queue    *runs.TaskQueue
 	runs     *runControl
 	store    storeAccess
 }

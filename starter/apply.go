@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -152,7 +153,7 @@ func (u *changeFlags) applyByOlder(ctx context.Context, a *app, t client.Client,
 	case rec.Phase != cluster.PhaseReady:
 		return a.create(ctx, t, st, *l, u.detach)
 	case u.reapply:
-		return &ops.RunError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
+		return &report.RunError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
 	}
 	return u.start(ctx, a, t, st, rec, l, in)
 }

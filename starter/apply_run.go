@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -89,7 +90,7 @@ func unmetError(name string, r api.ApplyResult) error {
 	if r.IsMet() {
 		return nil
 	}
-	return ops.FailRun("", "the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: %s",
+	return report.FailRun("", "the run has ended, but cluster %q could not be verified against its spec: %s; to compare again: %s",
 		name, foundText(len(driftplan.Unmet(r.Differences)), len(r.Unknown)), remedy.Drift(name))
 }
 

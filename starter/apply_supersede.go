@@ -19,13 +19,16 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // idleChange returns the change of a run that another file may supersede: a change that people have started, and that is blocked
 // or, if it has a file, only waits. It is nil for any other run, and without an answer.
-func (conn *connection) idleChange(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *api.UpgradeInput {
+func (conn *connection) idleChange(ctx context.Context, t client.Client, name string, run *runs.Lifecycle) *api.UpgradeInput {
 	if run.RunsAs() != api.TypeRollingUpgrade {
 		return nil
 	}
@@ -33,22 +36,22 @@ func (conn *connection) idleChange(ctx context.Context, t client.Client, name st
 	if asked == nil {
 		return nil
 	}
-	p, err := ops.ProgressOf(ctx, t, name, run.RunID)
+	p, err := runs.ProgressOf(ctx, t, name, run.RunID)
 	if err != nil || p.Kind == api.TypeProvisionCluster || p.Replacing != "" { // the cancellation of a creation may delete the cluster
 		return nil
 	}
 	if p.Blocked != "" {
 		return asked
 	}
-	if s, err := ops.UpgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits() && asked.Spec != nil) {
+	if s, err := runs.UpgradeOf(ctx, t, name, run.RunID); err == nil && (s.Blocked != "" || s.OnlyWaits() && asked.Spec != nil) {
 		return asked
 	}
 	return nil
 }
 
 // askedByHand returns the change in the input of a run; nil if it has neither a spec nor versions, belongs to a source, or cannot be read.
-func (conn *connection) askedByHand(ctx context.Context, t client.Client, name string, run *ops.Lifecycle) *api.UpgradeInput {
-	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
+func (conn *connection) askedByHand(ctx context.Context, t client.Client, name string, run *runs.Lifecycle) *api.UpgradeInput {
+	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 	defer cancel()
 	events := t.GetWorkflowHistory(ctx, cluster.LifecycleID(name), run.RunID, false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
 	if !events.HasNext() {
@@ -76,7 +79,7 @@ func (conn *connection) askedByHand(ctx context.Context, t client.Client, name s
 }
 
 // isSupersededBy reports whether a run is idle, and has another spec than the wanted one.
-func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *ops.Lifecycle, wanted cluster.Cluster) bool {
+func (conn *connection) isSupersededBy(ctx context.Context, t client.Client, run *runs.Lifecycle, wanted cluster.Cluster) bool {
 	asked := conn.idleChange(ctx, t, wanted.Metadata.Name, run)
 	if asked != nil && asked.Spec == nil { // a file without its versions is out of date, and no correction
 		return !plan.Newer(asked.TalosVersion, wanted.Spec.Talos.Version) && !plan.Newer(asked.KubernetesVersion, wanted.Spec.Kubernetes.Version)
@@ -100,8 +103,8 @@ func hasSpec(wanted cluster.Cluster, spec cluster.Spec) bool {
 }
 
 // checkIdle is checkUnlocked, but accepts a run that another file may supersede. It returns that run, or nil if none runs.
-func (rc *runControl) checkIdle(ctx context.Context, t client.Client, name string) (*ops.Lifecycle, error) {
-	run, err := ops.DescribeRun(ctx, t, name)
+func (rc *runControl) checkIdle(ctx context.Context, t client.Client, name string) (*runs.Lifecycle, error) {
+	run, err := runs.DescribeRun(ctx, t, name)
 	if err != nil || run == nil || !run.Running {
 		return nil, err
 	}
@@ -124,7 +127,7 @@ func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnsw
 	entry := audit.Entry{Action: access.Cancel, Cluster: name, Detail: run.Type + ", for another spec"}
 	if err := rc.installed.trail.doRun(ctx, entry, func() (audit.Run, error) {
 		err := t.CancelWorkflow(ctx, id, run.RunID)
-		if ops.Ended(err) {
+		if runs.Ended(err) {
 			err = nil
 		}
 		return audit.Run{WorkflowID: id, RunID: run.RunID}, connect.CLI.Fault("cancel "+run.Type, err)
@@ -133,12 +136,12 @@ func (rc *runControl) supersede(ctx context.Context, t client.Client, p planAnsw
 	}
 	fmt.Fprintf(rc.ui.err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, ops.CancelEffects[run.RunsAs()])
 	ending := singleRun{t.GetWorkflow(ctx, id, run.RunID)}
-	err = watchRun(ctx, ops.ProgressQuery(t, name, run.Type, run.RunID), ending, nil, &quietView{out: rc.ui.err}, rc.queue.Watching(t, id))
+	err = watchRun(ctx, clusterview.ProgressQuery(t, name, run.Type, run.RunID), ending, nil, &quietView{out: rc.ui.err}, rc.queue.Watching(t, id))
 	if ctx.Err() != nil {
 		fmt.Fprintf(rc.ui.err, "\nStopped waiting; the run ends at its next safe point, and %s is not applied. Run the command again.\n", rc.ui.specName())
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	}
-	if _, failed := errors.AsType[*ops.RunError](err); err != nil && !failed {
+	if _, failed := errors.AsType[*report.RunError](err); err != nil && !failed {
 		return err
 	}
 	return rc.queue.CheckUnlocked(ctx, t, name)

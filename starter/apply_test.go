@@ -15,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/testsuite/devcloud/tcpproxy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -57,7 +57,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 	t.Run("an existing cluster changes", func(t *testing.T) {
 		edit(t, file, "max: 6", "max: 8")
 		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "max: 6 -> 8", `This changes cluster "demo".`, "confirm with --yes")
-		if l, err := ops.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
+		if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
 			t.Fatalf("without consent there is a run: %+v, %v", l, err)
 		}
 		c := s.ichor(t, "apply", "-f", file, "--yes", "--max-unavailable", "2")
@@ -207,7 +207,7 @@ func TestApplyNeedsTheSizesOfGroups(t *testing.T) {
 	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "The numbers of machines are not known: read the size of group demo/general")
 	edit(t, file, "max: 6", "max: 5")
 	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitUnavailable, "read the size of group demo/general", "nothing was changed")
-	if l, err := ops.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
+	if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
 		t.Errorf("there is a run: %+v, %v", l, err)
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -47,7 +49,7 @@ func (a *app) backUp(ctx context.Context, name string) error {
 	switch {
 	case err != nil && ctx.Err() != nil:
 		fmt.Fprintf(a.err, "\nStopped waiting; the backup is still being stored.\n")
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	case err != nil:
 		return err
 	case a.isJSON():
@@ -74,7 +76,7 @@ The text output also names the latest snapshot taken by an upgrade.`,
 }
 
 // listedBackups are the backups in the cluster's store, and then those in its previous stores.
-func listedBackups(here []cluster.StoredBackup, moved []ops.FormerStore) []listedBackup {
+func listedBackups(here []cluster.StoredBackup, moved []backupfind.FormerStore) []listedBackup {
 	all := []listedBackup{}
 	for _, b := range here {
 		all = append(all, listedBackup{StoredBackup: b})
@@ -106,13 +108,13 @@ func (a *app) listBackups(ctx context.Context, name, from string) error {
 	}
 	if l.Snapshot != "" {
 		fmt.Fprintf(a.out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: %s\n",
-			phrase.Printable(l.Snapshot), remedy.RestoreFrom(name, ops.NewestSnapshot))
+			phrase.Printable(l.Snapshot), remedy.RestoreFrom(name, backupfind.NewestSnapshot))
 	}
 	if l.SnapshotUnread != "" {
 		fmt.Fprintf(a.out, "\nThe snapshots of upgrades cannot be read: %s\n", phrase.Printable(l.SnapshotUnread))
 	}
 	if len(l.Former) > 0 {
-		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: %s\n", remedy.RecoverFrom(name, ops.AnyKey))
+		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: %s\n", remedy.RecoverFrom(name, backupfind.AnyKey))
 		if err := backupTable(a.out, l.Former); err != nil {
 			return err
 		}
@@ -126,7 +128,7 @@ type listedBackup struct {
 	Store string `json:"store,omitempty"`
 }
 
-func printMoved(out io.Writer, all []ops.FormerStore) error {
+func printMoved(out io.Writer, all []backupfind.FormerStore) error {
 	for _, f := range all {
 		switch {
 		case f.Unread != "":

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -70,7 +70,7 @@ func TestRestoreFromFormerStores(t *testing.T) {
 			t.Errorf("%s means %q, %v; want %s", key, found.Key, err, want)
 		}
 	}
-	chooses(ops.NewestSnapshot, newest)
+	chooses(backupfind.NewestSnapshot, newest)
 	chooses(newest, newest)
 	chooses(oldest, oldest)
 	absent := store.BackupKey(rec.Ref, "scheduled-21000105T000000.000Z")
@@ -78,16 +78,16 @@ func TestRestoreFromFormerStores(t *testing.T) {
 		t.Errorf("a backup that no store has: %v", err)
 	}
 	alone := backup(present, "scheduled-21000103T000000.000Z-leaderless") // may have old data
-	chooses(ops.NewestSnapshot, newest)
+	chooses(backupfind.NewestSnapshot, newest)
 
 	if err := os.Rename(filepath.Join(dir, "former"), filepath.Join(dir, "gone")); err != nil {
 		t.Fatal(err)
 	}
-	chooses(ops.NewestSnapshot, alone)
+	chooses(backupfind.NewestSnapshot, alone)
 	if err := present.Backups().Delete(t.Context(), alone); err != nil {
 		t.Fatal(err)
 	}
-	_, err = describeRestore(t, ops.NewestSnapshot)
+	_, err = describeRestore(t, backupfind.NewestSnapshot)
 	if !fault.Is(err, fault.Unavailable) {
 		t.Fatalf("the newest backup cannot be read: %v", err)
 	}
@@ -100,5 +100,5 @@ func TestRestoreFromFormerStores(t *testing.T) {
 	if _, err := describeRestore(t, newest); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("a backup that may be in the store that is gone: %v", err)
 	}
-	chooses(ops.NewestSnapshot, backup(present, "scheduled-21000104T000000.000Z"))
+	chooses(backupfind.NewestSnapshot, backup(present, "scheduled-21000104T000000.000Z"))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -59,7 +59,7 @@ func (a *app) compare(ctx context.Context, files ...string) error {
 	}
 	r, err := compare.Compare(sides[0], sides[1])
 	if fault.Is(err, fault.Invalid) {
-		return &ops.RunError{Kind: fault.Invalid, Message: err.Error()}
+		return &report.RunError{Kind: fault.Invalid, Message: err.Error()}
 	}
 	if err != nil {
 		return err
@@ -83,11 +83,11 @@ func (a *app) compare(ctx context.Context, files ...string) error {
 // verdict returns an error if there are differences that the clouds do not require.
 func verdict(r compare.Result) error {
 	if n := r.Count(compare.Unexplained); n > 0 {
-		return &ops.RunError{Message: fmt.Sprintf("%s differ although neither the clouds nor the files require it; this is a bug in Ichor, please report it",
+		return &report.RunError{Message: fmt.Sprintf("%s differ although neither the clouds nor the files require it; this is a bug in Ichor, please report it",
 			phrase.Count(n, "field"))}
 	}
 	if n := r.Count(compare.Asked); n > 0 {
-		return &ops.RunError{Message: fmt.Sprintf("%s and %s specify different clusters: %s", r.A.File, r.B.File, phrase.Count(n, "difference"))}
+		return &report.RunError{Message: fmt.Sprintf("%s and %s specify different clusters: %s", r.A.File, r.B.File, phrase.Count(n, "difference"))}
 	}
 	return nil
 }

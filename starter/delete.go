@@ -11,6 +11,8 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -61,7 +63,7 @@ frees its name. Its machines and backups stay.`,
 			return err
 		}
 		meant := p.Record
-		r.Seen.UID, r.WasGone = meant.Ref.UID, !ops.IsLive(meant)
+		r.Seen.UID, r.WasGone = meant.Ref.UID, !runs.IsLive(meant)
 		pool := meant.Spec.Cloud.HasPool()
 		if !pool {
 			printMade(a.err, meant, *volumes, time.Now())
@@ -107,7 +109,7 @@ func (rc *runControl) deletion(ctx context.Context, r ops.DeleteRequest) (run op
 	}
 	var discarded any
 	err = rc.followRun(ctx, via, first.Run, &discarded)
-	if failed, ok := errors.AsType[*ops.RunError](err); ok {
+	if failed, ok := errors.AsType[*report.RunError](err); ok {
 		fmt.Fprintf(rc.ui.err, "%s has ended: %v\n", first.Run.Type, failed)
 	} else if err != nil {
 		return run, false, err

@@ -21,7 +21,8 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -87,28 +88,28 @@ type doctor struct {
 }
 
 func (e *doctor) ok(name, format string, args ...any) {
-	e.findings = append(e.findings, finding{Name: name, State: ops.StateOK, Detail: fmt.Sprintf(format, args...)})
+	e.findings = append(e.findings, finding{Name: name, State: report.StateOK, Detail: fmt.Sprintf(format, args...)})
 }
 
 func (e *doctor) problem(name, detail string, do remedy.Remedy) {
-	e.findings = append(e.findings, finding{Name: name, State: ops.StateProblem, Detail: detail, Remedy: do})
+	e.findings = append(e.findings, finding{Name: name, State: report.StateProblem, Detail: detail, Remedy: do})
 }
 
 func (e *doctor) unknown(name, why string) {
-	e.findings = append(e.findings, finding{Name: name, State: ops.StateUnknown, Detail: why})
+	e.findings = append(e.findings, finding{Name: name, State: report.StateUnknown, Detail: why})
 }
 
 func (e *doctor) verdict() error {
 	n := 0
 	for _, f := range e.findings {
-		if f.State == ops.StateProblem {
+		if f.State == report.StateProblem {
 			n++
 		}
 	}
 	if n == 0 {
 		return nil
 	}
-	return &ops.RunError{Message: phrase.Count(n, "problem")}
+	return &report.RunError{Message: phrase.Count(n, "problem")}
 }
 
 func (e *doctor) all(ctx context.Context, l *loaded) {
@@ -196,7 +197,7 @@ func (e *doctor) temporal(ctx context.Context, t client.Client, st *store.Store)
 
 // worker checks the workers, and reports whether one runs.
 func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) bool {
-	if why := ops.NoWorkers(ctx, t, e.app.cfg.TaskQueue); why != "" {
+	if why := runs.NoWorkers(ctx, t, e.app.cfg.TaskQueue); why != "" {
 		e.problem("worker", why, "start one with the same store: "+e.startWorker(st))
 		return false
 	}
@@ -206,7 +207,7 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 		return false
 	}
 	var versions, stores []string
-	pollers := ops.ActiveWorkers(d)
+	pollers := runs.ActiveWorkers(d)
 	for _, p := range pollers {
 		w := installation.ParseIdentity(p.GetIdentity())
 		versions = append(versions, cmp.Or(w.Version, "unknown"))
@@ -321,14 +322,14 @@ func (e *doctor) spec(ctx context.Context, st *store.Store, l loaded) {
 
 func (e *doctor) report(r specReview) {
 	for _, l := range r.Lacks {
-		f := finding{Name: cmp.Or(l.Field, "account"), State: ops.StateProblem, Detail: l.Problem, Remedy: l.Remedy}
+		f := finding{Name: cmp.Or(l.Field, "account"), State: report.StateProblem, Detail: l.Problem, Remedy: l.Remedy}
 		if l.Later {
-			f.State = ops.StateWarning
+			f.State = report.StateWarning
 		}
 		e.findings = append(e.findings, f)
 	}
 	for _, w := range r.Warnings {
-		e.findings = append(e.findings, finding{Name: cmp.Or(w.Field, "spec"), State: ops.StateWarning, Detail: w.Reason})
+		e.findings = append(e.findings, finding{Name: cmp.Or(w.Field, "spec"), State: report.StateWarning, Detail: w.Reason})
 	}
 }
 
@@ -357,7 +358,7 @@ func records(ctx context.Context, st *store.Store) (out []cluster.Record, unread
 
 func printFindings(out io.Writer, findings []finding) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	marks := map[string]string{ops.StateOK: "✔", ops.StateWarning: "!", ops.StateProblem: "✘", ops.StateUnknown: "?"}
+	marks := map[string]string{report.StateOK: "✔", report.StateWarning: "!", report.StateProblem: "✘", report.StateUnknown: "?"}
 	for _, f := range findings {
 		fmt.Fprintf(w, "%s %s\t%s\n", marks[f.State], f.Name, phrase.Printable(f.Detail))
 		if f.Remedy != "" {

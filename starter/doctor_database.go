@@ -7,7 +7,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -37,7 +37,7 @@ func (e *doctor) databases(ctx context.Context, t client.Client, st *store.Store
 			e.problem(name, answer.Lacks[0].Field+": "+answer.Lacks[0].Problem, answer.Lacks[0].Remedy)
 		case len(answer.Warnings) > 0:
 			for _, w := range answer.Warnings {
-				e.findings = append(e.findings, finding{Name: name, State: ops.StateWarning, Detail: w.Field + ": " + w.Reason})
+				e.findings = append(e.findings, finding{Name: name, State: report.StateWarning, Detail: w.Field + ": " + w.Reason})
 			}
 		default:
 			e.ok(name, "can be used by the worker (%s)", rec.Spec.Kine.URL)

@@ -13,7 +13,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -80,13 +80,13 @@ func (a *app) localOperations(ctx context.Context) ([]runningOperation, error) {
 
 // runningOperations returns those of all clusters, sorted by name.
 func runningOperations(ctx context.Context, t client.Client) ([]runningOperation, error) {
-	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 	defer cancel()
-	all, err := ops.ListRunning(ctx, t, api.AttrKind.GetName()+" IN ('lifecycle', 'node')")
+	all, err := runs.ListRunning(ctx, t, api.AttrKind.GetName()+" IN ('lifecycle', 'node')")
 	var out []runningOperation
 	for _, e := range all {
 		id := e.GetExecution().GetWorkflowId()
-		own := runningOperation{Cluster: ops.ClusterOfID(id), Type: e.GetType().GetName(), Started: e.GetStartTime().AsTime()}
+		own := runningOperation{Cluster: runs.ClusterOfID(id), Type: e.GetType().GetName(), Started: e.GetStartTime().AsTime()}
 		i := slices.IndexFunc(out, func(o runningOperation) bool { return o.Cluster == own.Cluster })
 		if i < 0 {
 			out, i = append(out, own), len(out)

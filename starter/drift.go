@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
@@ -40,9 +41,9 @@ func showDrift(ctx context.Context, a *app, name string) error {
 	}
 	found := foundText(len(failing), len(d.Unknown))
 	if d.Running != nil {
-		return ops.FailRun("", "cluster %q has drifted: %s; %s is changing the cluster; watch it with: %s", name, found, d.Running.Type, remedy.Watch(name))
+		return report.FailRun("", "cluster %q has drifted: %s; %s is changing the cluster; watch it with: %s", name, found, d.Running.Type, remedy.Watch(name))
 	}
-	return ops.FailRun("", "cluster %q has drifted: %s; see the remedies above", name, found)
+	return report.FailRun("", "cluster %q has drifted: %s; see the remedies above", name, found)
 }
 
 // foundText counts what a comparison has found.

@@ -6,21 +6,21 @@ import (
 	"fmt"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // The exit codes, under short names.
 const (
-	exitOK          = ops.ExitOK
-	exitFailed      = ops.ExitFailed
-	exitUsage       = ops.ExitUsage
-	exitInvalid     = ops.ExitInvalid
-	exitConflict    = ops.ExitConflict
-	exitNotFound    = ops.ExitNotFound
-	exitUnavailable = ops.ExitUnavailable
-	exitUnanswered  = ops.ExitUnanswered
-	exitInterrupted = ops.ExitInterrupted
+	exitOK          = report.ExitOK
+	exitFailed      = report.ExitFailed
+	exitUsage       = report.ExitUsage
+	exitInvalid     = report.ExitInvalid
+	exitConflict    = report.ExitConflict
+	exitNotFound    = report.ExitNotFound
+	exitUnavailable = report.ExitUnavailable
+	exitUnanswered  = report.ExitUnanswered
+	exitInterrupted = report.ExitInterrupted
 )
 
 // usageError is a mistake on the command line or in the configuration.
@@ -31,7 +31,7 @@ func (e usageError) Unwrap() error { return e.error }
 // report prints the one message of an error and returns the exit code.
 func (ui *terminal) report(err error) int {
 	code := exitCode(err)
-	if stop, ok := errors.AsType[ops.InterruptedError](err); ok && stop.Note != "" {
+	if stop, ok := errors.AsType[report.InterruptedError](err); ok && stop.Note != "" {
 		fmt.Fprintf(ui.err, "\n%s\n", stop.Note)
 	}
 	if code == exitOK || code == exitInterrupted {
@@ -86,7 +86,7 @@ func (ui *terminal) report(err error) int {
 
 // exitCode maps an error to the code that scripts see.
 func exitCode(err error) int {
-	code := ops.ExitCode(err)
+	code := report.ExitCode(err)
 	if _, usage := errors.AsType[usageError](err); usage && code != exitInterrupted {
 		return exitUsage
 	}

@@ -3,7 +3,7 @@ package starter
 import (
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -18,7 +18,7 @@ func (ui *terminal) withOwnFile(text string) string {
 // errorDocument is an error in JSON.
 func (ui *terminal) errorDocument(err error, code int) map[string]any {
 	e := map[string]any{"error": ui.withOwnFile(strings.TrimSpace(err.Error())), "exitCode": code}
-	f := ops.FailureOf(err)
+	f := report.FailureOf(err)
 	for key, value := range map[string]string{"kind": string(f.Kind), "remedy": ui.withOwnFile(string(f.Remedy)), "requestID": f.RequestID} {
 		if value != "" {
 			e[key] = value

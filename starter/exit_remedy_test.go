@@ -7,7 +7,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -15,7 +15,7 @@ func TestErrorsHaveTheirRemedy(t *testing.T) {
 	apply := remedy.ContinueApply(remedy.File)
 	stored := func(details ...any) error {
 		failures := temporal.GetDefaultFailureConverter()
-		return ops.RunFailure(failures.FailureToError(failures.ErrorToFailure(temporal.NewApplicationError("run: "+string(apply), "Unsafe", details...))))
+		return report.RunFailure(failures.FailureToError(failures.ErrorToFailure(temporal.NewApplicationError("run: "+string(apply), "Unsafe", details...))))
 	}
 	const own = "ichor apply -f 'my demo.yaml' --canary"
 	for name, tc := range map[string]struct {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -105,7 +105,7 @@ func exportCluster(ctx context.Context, a *app, name string, folder *exportFolde
 	files, err := e.files(ctx, ttl)
 	if ctx.Err() != nil { // nodes would count as unreachable
 		fmt.Fprintln(a.err, "Interrupted; nothing was written.")
-		return exportResult{}, ops.InterruptedError{}
+		return exportResult{}, report.InterruptedError{}
 	}
 	if err == nil {
 		err = e.checkUnchanged(ctx)

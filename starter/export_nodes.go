@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -83,7 +83,7 @@ func exportable(rec cluster.Record) error {
 
 // checkUnchanged refuses an export during which an operation has changed what configs are made of.
 func (e *clusterExport) checkUnchanged(ctx context.Context) error {
-	now, err := ops.ReadRecord(ctx, e.st, e.rec.Ref.Name)
+	now, err := runs.ReadRecord(ctx, e.st, e.rec.Ref.Name)
 	if err != nil {
 		return err
 	}
@@ -132,17 +132,17 @@ func findExportedNodes(ctx context.Context, a *app, e *clusterExport) (err error
 
 func askExportedGroups(ctx context.Context, a *app, t client.Client, e *clusterExport) error {
 	name := e.rec.Ref.Name
-	if why := ops.NoWorkers(ctx, t, a.queue.Name()); why != "" { // no group would answer, and no operation changes anything
+	if why := runs.NoWorkers(ctx, t, a.queue.Name()); why != "" { // no group would answer, and no operation changes anything
 		return fault.New(fault.Unavailable, "ask the node groups", "%s", why)
 	}
 	if err := a.queue.CheckUnlocked(ctx, t, name); err != nil {
 		return err
 	}
-	groups := ops.GroupsOf(name, e.rec)
+	groups := runs.GroupsOf(name, e.rec)
 	answers, errs := make([]api.GroupStatus, len(groups)), make([]error, len(groups))
 	var all sync.WaitGroup
 	for i, g := range groups {
-		all.Go(func() { answers[i], errs[i] = ops.GroupOf(ctx, t, g.WorkflowID()) })
+		all.Go(func() { answers[i], errs[i] = runs.GroupOf(ctx, t, g.WorkflowID()) })
 	}
 	all.Wait()
 	for i, g := range answers {
@@ -190,7 +190,7 @@ func (e *clusterExport) runningConfigs(ctx context.Context) ([]secrets.Value, []
 		free <- struct{}{}
 		all.Go(func() {
 			defer func() { <-free }()
-			ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
+			ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 			defer cancel()
 			if configs[i], errs[i] = e.via.nodeConfig(ctx, e.bundle, n.Address); errs[i] == nil {
 				configs[i], _, errs[i] = machineconfig.Texts(configs[i]) // user data may be compressed

@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -137,7 +137,7 @@ func forgetCluster(ctx context.Context, a *app, name string, yes bool) error {
 		if err := a.confirmed(op, text, name); err != nil {
 			return err
 		}
-		if now, err := ops.ReadRecord(ctx, st, name); err != nil || now.Ref != rec.Ref { // the question may have been open for long
+		if now, err := runs.ReadRecord(ctx, st, name); err != nil || now.Ref != rec.Ref { // the question may have been open for long
 			return cmp.Or[error](err, fault.New(fault.Conflict, op, "another cluster has its name now; nothing was changed"))
 		}
 	}

@@ -14,7 +14,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -75,7 +76,7 @@ func (g *fakeGroup) apply(now time.Time, op string, req api.ScaleRequest) api.Sc
 func (g *fakeGroup) memo(ctx workflow.Context) error {
 	m := api.GroupMemo{
 		RunID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Target: g.Target, Paused: g.Paused != nil,
-		Ready: ops.CountMembers(g.GroupStatus).Ready, Wanted: []api.InstanceRange{{Prefix: "ichor://demo/worker/r1", From: 0, To: 1}},
+		Ready: groupview.CountMembers(g.GroupStatus).Ready, Wanted: []api.InstanceRange{{Prefix: "ichor://demo/worker/r1", From: 0, To: 1}},
 		Others: []api.MemoInstance{{ID: "zzzzz", Instance: "ichor://demo/worker/r2-0", Phase: api.MemberFailed, Kind: fault.Quota, Message: "account full"}},
 	}
 	return workflow.UpsertMemo(ctx, map[string]any{api.MemoFacts: g.GroupFacts, api.MemoState: m})
@@ -197,7 +198,7 @@ func (s *temporalServer) become(t *testing.T, group string, target int, members 
 
 func (s *temporalServer) becomes(t *testing.T, group string, status api.GroupStatus) {
 	t.Helper()
-	g, err := ops.ParseGroup(group)
+	g, err := runs.ParseGroup(group)
 	if err != nil {
 		t.Fatal(err)
 	}

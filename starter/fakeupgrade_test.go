@@ -12,7 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -215,13 +215,13 @@ func rolling(clusterName string, states ...upgradeplan.RolloutState) api.Upgrade
 // renewed makes a fake upgrade continue in a new run, and waits for that.
 func (s *temporalServer) renewed(t *testing.T, name string) {
 	t.Helper()
-	before, err := ops.DescribeRun(t.Context(), s.client, name)
+	before, err := runs.DescribeRun(t.Context(), s.client, name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.signal(t, name, "new")
 	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
-		now, err := ops.DescribeRun(t.Context(), s.client, name)
+		now, err := runs.DescribeRun(t.Context(), s.client, name)
 		if err == nil && now.RunID != before.RunID && now.Running {
 			return
 		}

@@ -10,12 +10,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // printFleet prints a fleet. Without all, its length does not grow with the number of clusters.
-func printFleet(out io.Writer, v ops.FleetView, all bool) error {
+func printFleet(out io.Writer, v sourceview.FleetView, all bool) error {
 	printProblems(out, v.Problems)
 	fmt.Fprintf(out, "Source %s, with the waves of %s\n", v.Source, phrase.Printable(v.File))
 	if v.Commit.ID != "" {
@@ -23,7 +24,7 @@ func printFleet(out io.Writer, v ops.FleetView, all bool) error {
 	}
 	fmt.Fprintf(out, "  rollout:  %s\n", rolloutText(gitops.Fleet{Since: v.Since, Canary: v.Canary}))
 	for _, r := range v.Requests {
-		fmt.Fprintf(out, "  request:  %s of %s, which no worker has read yet\n", phrase.Printable(string(r.Action)), ops.LocalMinute(r.At))
+		fmt.Fprintf(out, "  request:  %s of %s, which no worker has read yet\n", phrase.Printable(string(r.Action)), sourceview.LocalMinute(r.At))
 	}
 	if len(v.Waves) > 0 {
 		fmt.Fprintln(out)
@@ -43,12 +44,12 @@ func rolloutText(f gitops.Fleet) string {
 	case f.Since.IsZero():
 		return "none"
 	case f.Canary != "":
-		return "since " + ops.LocalMinute(f.Since) + "; the canary is " + f.Canary
+		return "since " + sourceview.LocalMinute(f.Since) + "; the canary is " + f.Canary
 	}
-	return "since " + ops.LocalMinute(f.Since)
+	return "since " + sourceview.LocalMinute(f.Since)
 }
 
-func printWaves(out io.Writer, v ops.FleetView) error {
+func printWaves(out io.Writer, v sourceview.FleetView) error {
 	table := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(table, "WAVE\tSTATE\tCLUSTERS\tDONE\tPARALLEL\tSOAK LEFT")
 	for _, w := range v.Waves {
@@ -56,11 +57,12 @@ func printWaves(out io.Writer, v ops.FleetView) error {
 		if w.NeedsApproval && w.State != gitops.WaveApproval {
 			state += ", needs approval"
 		}
-		if members := v.Names(func(c ops.FleetCluster) bool { return c.Wave == w.Name }); len(members) > 0 {
-			done = fmt.Sprintf("%d/%d", len(v.Names(func(c ops.FleetCluster) bool { return c.Wave == w.Name && c.Stage == gitops.FleetDone })), len(members))
+		if members := v.Names(func(c sourceview.FleetCluster) bool { return c.Wave == w.Name }); len(members) > 0 {
+			done = fmt.Sprintf("%d/%d", len(v.Names(func(c sourceview.FleetCluster) bool { return c.Wave == w.Name && c.Stage == gitops.FleetDone })),
+				len(members))
 		}
 		if w.SoakLeft > 0 {
-			left = ops.Roughly(w.SoakLeft)
+			left = sourceview.Roughly(w.SoakLeft)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%d\t%s\n", w.Name, state, w.Size, done, w.MaxParallel, left)
 	}
@@ -75,13 +77,13 @@ var stageOrder = []gitops.FleetStage{
 // mostLines limits the lines for the clusters of one wave and stage.
 const mostLines = 5
 
-func printWaveClusters(out io.Writer, v ops.FleetView, title, wave string, all bool) {
-	clusters := slices.DeleteFunc(slices.Clone(v.Clusters), func(c ops.FleetCluster) bool { return c.Wave != wave })
+func printWaveClusters(out io.Writer, v sourceview.FleetView, title, wave string, all bool) {
+	clusters := slices.DeleteFunc(slices.Clone(v.Clusters), func(c sourceview.FleetCluster) bool { return c.Wave != wave })
 	if len(clusters) > 0 {
 		fmt.Fprintf(out, "\n%s\n", title)
 	}
 	for _, stage := range stageOrder {
-		lines := alike(slices.DeleteFunc(slices.Clone(clusters), func(c ops.FleetCluster) bool { return c.Stage != stage }), all)
+		lines := alike(slices.DeleteFunc(slices.Clone(clusters), func(c sourceview.FleetCluster) bool { return c.Stage != stage }), all)
 		for i, line := range lines {
 			if i == mostLines && !all {
 				fmt.Fprintf(out, "  %-8s  and %d more; --all lists them\n", stage, len(slices.Concat(lines[i:]...)))
@@ -93,14 +95,14 @@ func printWaveClusters(out io.Writer, v ops.FleetView, title, wave string, all b
 }
 
 // alike groups the clusters of one stage that differ only in their times. Unhealthy ones come first.
-func alike(clusters []ops.FleetCluster, apart bool) (out [][]ops.FleetCluster) {
-	var healthy [][]ops.FleetCluster
+func alike(clusters []sourceview.FleetCluster, apart bool) (out [][]sourceview.FleetCluster) {
+	var healthy [][]sourceview.FleetCluster
 	for _, c := range clusters {
 		into := &healthy
 		if c.Unhealthy() {
 			into = &out
 		}
-		i := slices.IndexFunc(*into, func(line []ops.FleetCluster) bool {
+		i := slices.IndexFunc(*into, func(line []sourceview.FleetCluster) bool {
 			return line[0].Detail == c.Detail && line[0].Expedited == c.Expedited
 		})
 		if i < 0 || apart {
@@ -112,7 +114,7 @@ func alike(clusters []ops.FleetCluster, apart bool) (out [][]ops.FleetCluster) {
 }
 
 // lineText describes clusters that are alike, with the longest of their waits.
-func lineText(clusters []ops.FleetCluster) string {
+func lineText(clusters []sourceview.FleetCluster) string {
 	var names, parts []string
 	c := clusters[0]
 	for _, other := range clusters {
@@ -128,9 +130,9 @@ func lineText(clusters []ops.FleetCluster) string {
 	}
 	switch {
 	case c.Stage == gitops.FleetSoaking:
-		parts = append(parts, ops.SoakLeftText(c.SoakLeft))
+		parts = append(parts, sourceview.SoakLeftText(c.SoakLeft))
 	case c.Stage == gitops.FleetHeld && !c.Since.IsZero():
-		parts = append(parts, "held since "+ops.LocalMinute(c.Since))
+		parts = append(parts, "held since "+sourceview.LocalMinute(c.Since))
 	}
 	return strings.TrimSuffix(phrase.SomeNames(names)+": "+strings.Join(parts, "; "), ": ")
 }
@@ -158,7 +160,7 @@ func printEqualChange(out io.Writer, g ops.EqualChanges) {
 }
 
 // printSourceWaves adds the waves of a source to the head of its report.
-func printSourceWaves(out io.Writer, v ops.SourceView, now time.Time) {
+func printSourceWaves(out io.Writer, v sourceview.SourceView, now time.Time) {
 	if v.Source.Waves == "" {
 		return
 	}

@@ -12,13 +12,15 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // largeFleet has 200 clusters. The first wave is done, the second is under way, and the third waits.
-func largeFleet() ops.SourceView {
+func largeFleet() sourceview.SourceView {
 	soak := func(d time.Duration) *cluster.Duration { return new(cluster.Duration(d)) }
-	v := ops.SourceView{Source: gitops.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
+	v := sourceview.SourceView{Source: gitops.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
 	v.Status.Commit = gitops.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
 	v.Status.Fleet = gitops.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: gitops.Waves{Waves: []gitops.Wave{
 		{Name: "test", Labels: map[string]string{"env": "test"}, Soak: soak(time.Hour), MaxParallel: "1"},
@@ -51,13 +53,13 @@ func largeFleet() ops.SourceView {
 	return v
 }
 
-func halted(v ops.SourceView, by string, clusters ...string) ops.SourceView {
+func halted(v sourceview.SourceView, by string, clusters ...string) sourceview.SourceView {
 	v.Status.Fleet.Halt = gitops.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
 	return v
 }
 
 // stagingDone lets the last wave have its turn.
-func stagingDone(v ops.SourceView) ops.SourceView {
+func stagingDone(v sourceview.SourceView) sourceview.SourceView {
 	v.Status.Clusters = slices.DeleteFunc(v.Status.Clusters, func(c gitops.FollowedCluster) bool { return c.Wave == "staging" })
 	for i := range v.Status.Clusters[2:] {
 		v.Status.Clusters[2+i].Turn.Reason = gitops.HoldApproval
@@ -65,7 +67,7 @@ func stagingDone(v ops.SourceView) ops.SourceView {
 	return v
 }
 
-func fleetText(t *testing.T, v ops.SourceView, all bool) string {
+func fleetText(t *testing.T, v sourceview.SourceView, all bool) string {
 	t.Helper()
 	var out strings.Builder
 	if err := printFleet(&out, v.Fleet(t0), all); err != nil {
@@ -96,7 +98,7 @@ func TestWhatAFleetNeeds(t *testing.T) {
 	unread.Status, wrong.Status.Fleet.Problem, paused.Schedule.Paused = gitops.SourceStatus{}, "waves.yaml: is empty", true
 	mending.Status.Fleet.Halt.Mending, mending.Status.Fleet.Canary = true, "test-000"
 	for name, tc := range map[string]struct {
-		v    ops.SourceView
+		v    sourceview.SourceView
 		want []string
 	}{
 		"not read":       {unread, []string{"no worker has read the file of waves yet", "rollout:  none"}},
@@ -118,7 +120,7 @@ func TestEqualChangesAreShownOnce(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = st.Close() })
 	src := largeFleet().Source
-	var clusters []ops.FleetCluster
+	var clusters []sourceview.FleetCluster
 	for i, talos := range []string{"v1.13.5", "v1.13.2", "v1.13.5", ""} {
 		spec := cluster.Cluster{Metadata: cluster.Metadata{Name: fmt.Sprint("shop-", i)}, Spec: cluster.Spec{Talos: cluster.Talos{Version: "v1.13.9"}}}
 		spec.Spec.Talos.Contract = "v1.13"
@@ -129,16 +131,16 @@ func TestEqualChangesAreShownOnce(t *testing.T) {
 		if err != nil || st.Sources().PutSpec(t.Context(), src, spec) != nil {
 			t.Fatal("cannot store the cluster", err)
 		}
-		clusters = append(clusters, ops.FleetCluster{Name: spec.Metadata.Name, Digest: spec.Digest()})
+		clusters = append(clusters, sourceview.FleetCluster{Name: spec.Metadata.Name, Digest: spec.Digest()})
 	}
-	groups, err := ops.ChangesOf(t.Context(), ops.New(ops.Opened{}).TaskQueue(), st, src, clusters)
+	groups, err := ops.ChangesOf(t.Context(), ops.New(runs.Opened{}).TaskQueue(), st, src, clusters)
 	var out strings.Builder
 	if printEqualChanges(&out, groups); err != nil || len(groups) != 3 {
 		t.Fatalf("%v:\n%s", err, out.String())
 	}
 	wantText(t, out.String(), "2 clusters: shop-0, shop-2\n  spec.talos.version: v1.13.5 -> v1.13.9\n    drains and reboots nodes", "1 cluster: shop-3\n  new:")
 	clusters[1].Digest = "older"
-	if _, err := ops.ChangesOf(t.Context(), ops.New(ops.Opened{}).TaskQueue(), st, src, clusters); !fault.Is(err, fault.Conflict) {
+	if _, err := ops.ChangesOf(t.Context(), ops.New(runs.Opened{}).TaskQueue(), st, src, clusters); !fault.Is(err, fault.Conflict) {
 		t.Errorf("the changes of another spec are shown: %v", err)
 	}
 }

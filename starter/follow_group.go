@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // followGroup shows a group until every member is ready, or until the others have failed or are
 // paused, which is an error. When ctx ends first, the group continues.
-func (rc *runControl) followGroup(ctx context.Context, g ops.GroupName, what string, begun time.Time) (api.GroupStatus, error) {
+func (rc *runControl) followGroup(ctx context.Context, g runs.GroupName, what string, begun time.Time) (api.GroupStatus, error) {
 	via, query := rc.operations(), ops.GroupQuery{Group: g.String()}
 	v := rc.ui.newView(g.String(), what)
 	var s api.GroupStatus
@@ -36,7 +39,7 @@ func (rc *runControl) followGroup(ctx context.Context, g ops.GroupName, what str
 	v.end()
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(rc.ui.err, "\nStopped watching; the group continues.\n  watch it again:  %s\n", remedy.Watch(g.String()))
-		return api.GroupStatus{}, ops.InterruptedError{}
+		return api.GroupStatus{}, report.InterruptedError{}
 	}
 	return s, err
 }
@@ -46,7 +49,7 @@ type members struct{ rows []api.MemberStatus }
 
 // progress is a group in the form in which runs are shown.
 func (m *members) progress(s api.GroupStatus, what string, begun time.Time) api.Progress {
-	rows := ops.MemberRows(s)
+	rows := groupview.MemberRows(s)
 	for _, old := range m.rows {
 		if !slices.ContainsFunc(rows, func(r api.MemberStatus) bool { return r.ID == old.ID }) {
 			if old.Phase != api.MemberGone {
@@ -59,8 +62,8 @@ func (m *members) progress(s api.GroupStatus, what string, begun time.Time) api.
 		rows = []api.MemberStatus{}
 	}
 	m.rows = rows
-	detail := ops.CountMembers(s).Describe(s.Target)
-	for _, text := range ops.GroupConditions(api.GroupStatus{Ending: s.Ending, Paused: s.Paused, Backoff: s.Backoff}, time.Now()) {
+	detail := groupview.CountMembers(s).Describe(s.Target)
+	for _, text := range groupview.GroupConditions(api.GroupStatus{Ending: s.Ending, Paused: s.Paused, Backoff: s.Backoff}, time.Now()) {
 		detail += "; " + text
 	}
 	return api.Progress{

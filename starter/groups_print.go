@@ -9,7 +9,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -35,8 +37,8 @@ func lastRequest(s api.GroupStatus, now time.Time) string {
 
 // printGroups begins with the reason why groups do not answer, then lists the groups with problems
 // first.
-func printGroups(out io.Writer, views []ops.GroupView, now time.Time) error {
-	var silent []ops.Problem
+func printGroups(out io.Writer, views []groupview.GroupView, now time.Time) error {
+	var silent []report.Problem
 	var lost []string
 	for _, v := range views {
 		if v.Lost {
@@ -44,14 +46,14 @@ func printGroups(out io.Writer, views []ops.GroupView, now time.Time) error {
 		}
 	}
 	if len(lost) > 0 {
-		silent = append(silent, ops.WithoutWorkflows(lost))
+		silent = append(silent, clusterview.WithoutWorkflows(lost))
 	}
-	urgent := func(v ops.GroupView) int { return min(len(ops.GroupProblems(v.GroupStatus, now)), 1) }
-	views = slices.DeleteFunc(slices.Clone(views), func(v ops.GroupView) bool { return v.Lost })
-	slices.SortStableFunc(views, func(a, b ops.GroupView) int { return cmp.Compare(urgent(b), urgent(a)) })
+	urgent := func(v groupview.GroupView) int { return min(len(groupview.GroupProblems(v.GroupStatus, now)), 1) }
+	views = slices.DeleteFunc(slices.Clone(views), func(v groupview.GroupView) bool { return v.Lost })
+	slices.SortStableFunc(views, func(a, b groupview.GroupView) int { return cmp.Compare(urgent(b), urgent(a)) })
 	for _, v := range views {
-		if v.Stale != "" && !slices.ContainsFunc(silent, func(p ops.Problem) bool { return p.What == v.Stale }) {
-			silent = append(silent, ops.Problem{What: v.Stale})
+		if v.Stale != "" && !slices.ContainsFunc(silent, func(p report.Problem) bool { return p.What == v.Stale }) {
+			silent = append(silent, report.Problem{What: v.Stale})
 		}
 	}
 	printProblems(out, silent)
@@ -61,7 +63,7 @@ func printGroups(out io.Writer, views []ops.GroupView, now time.Time) error {
 		fmt.Fprintf(w, "%s\t?\t?\t?\t?\t?\t?\t\tits workflow does not run\n", name)
 	}
 	for _, v := range views {
-		state := ops.GroupConditions(v.GroupStatus, now)
+		state := groupview.GroupConditions(v.GroupStatus, now)
 		if v.Stale != "" {
 			state = append([]string{"not current"}, state...)
 		}
@@ -77,13 +79,13 @@ func printGroups(out io.Writer, views []ops.GroupView, now time.Time) error {
 // requestsShown is how many of the last requests `ichor group` prints.
 const requestsShown = 10
 
-func printGroup(out io.Writer, v ops.GroupView, now time.Time) error {
-	troubles := ops.GroupProblems(v.GroupStatus, now)
+func printGroup(out io.Writer, v groupview.GroupView, now time.Time) error {
+	troubles := groupview.GroupProblems(v.GroupStatus, now)
 	for _, w := range v.Waits {
-		troubles = append(troubles, ops.Problem{What: fmt.Sprintf("waiting since %s: %s", w.Since.Local().Format(time.TimeOnly), w), Do: w.Remedy})
+		troubles = append(troubles, report.Problem{What: fmt.Sprintf("waiting since %s: %s", w.Since.Local().Format(time.TimeOnly), w), Do: w.Remedy})
 	}
 	if v.Stale != "" {
-		troubles = append([]ops.Problem{{What: v.Stale}}, troubles...)
+		troubles = append([]report.Problem{{What: v.Stale}}, troubles...)
 	}
 	printProblems(out, troubles)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
@@ -94,7 +96,7 @@ func printGroup(out io.Writer, v ops.GroupView, now time.Time) error {
 	if v.Flavor != "" {
 		row("Machines", "%s in %s, %s", v.Flavor, v.Zone, v.Cloud.Provider)
 	}
-	row("Size", "%s%s; bounds %s", v.Counts.Describe(v.Target), ops.ReadAgo(v.GroupStatus, now), bounds(v.GroupStatus))
+	row("Size", "%s%s; bounds %s", v.Counts.Describe(v.Target), clusterview.ReadAgo(v.GroupStatus, now), bounds(v.GroupStatus))
 	if v.Stale != "" {
 		row("Not current", "this is the last saved state of the group; later requests are not shown")
 	}
@@ -104,7 +106,7 @@ func printGroup(out io.Writer, v ops.GroupView, now time.Time) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	printNodes(out, api.Progress{Nodes: ops.MemberRows(ops.AsKnown(v.GroupStatus, now))}, now)
+	printNodes(out, api.Progress{Nodes: groupview.MemberRows(groupview.AsKnown(v.GroupStatus, now))}, now)
 	printRefused(out, "", v.Refused)
 	if len(v.Requests) == 0 {
 		return nil

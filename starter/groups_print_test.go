@@ -7,7 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -19,7 +19,7 @@ func utc(t *testing.T) {
 	t.Cleanup(func() { time.Local = local })
 }
 
-func groupSamples() []ops.GroupView {
+func groupSamples() []groupview.GroupView {
 	worker := workerGroup("demo", "worker", 1)
 	worker.Target, worker.Members[0].Since = 4, at(0)
 	worker.Members[0].Address = "203.0.113.8"
@@ -44,9 +44,9 @@ func groupSamples() []ops.GroupView {
 	paused.Members[0].Note, paused.Members[0].NotReady = "the machine was stopped", at(20)
 	paused.Blocked = "delete server: token refused"
 	stale := workerGroup("prod", "batch", 0)
-	var out []ops.GroupView
+	var out []groupview.GroupView
 	for _, s := range []api.GroupStatus{cp, worker, stale, paused} {
-		out = append(out, ops.GroupView{Name: s.Cluster.Name + "/" + s.Group, GroupStatus: s, Counts: ops.CountMembers(s)})
+		out = append(out, groupview.GroupView{Name: s.Cluster.Name + "/" + s.Group, GroupStatus: s, Counts: groupview.CountMembers(s)})
 	}
 	out[2].Stale = "the group does not answer: no worker runs on task queue ichor"
 	return out

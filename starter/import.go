@@ -13,7 +13,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/importer"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -87,7 +88,7 @@ type importSteps struct {
 	cfg      *config
 	systems  Systems
 	temporal *connection
-	queue    *ops.TaskQueue
+	queue    *runs.TaskQueue
 	runs     *runControl
 	store    storeAccess
 }
@@ -124,7 +125,7 @@ func (i importSteps) read(ctx context.Context, req importer.Request) (importer.C
 	c, err := importer.Read(ctx, from, req)
 	if ctx.Err() != nil { // nodes would count as unreachable
 		fmt.Fprintln(i.err, "Interrupted; nothing was changed.")
-		return c, ops.InterruptedError{}
+		return c, report.InterruptedError{}
 	}
 	return c, err
 }
@@ -162,7 +163,7 @@ func (i importSteps) describe(ctx context.Context, name string) error {
 	}
 	d, err := importer.Describe(name, c)
 	if err != nil {
-		return &ops.RunError{Kind: kindOf(err), Message: err.Error()}
+		return &report.RunError{Kind: kindOf(err), Message: err.Error()}
 	}
 	files := map[string]secrets.Value{}
 	for path, body := range d.Files {

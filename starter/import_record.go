@@ -16,7 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/importer"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -120,7 +120,7 @@ func refuseRecorded(ctx context.Context, st *store.Store, name string, bundle se
 				rec.Ref.Name, remedy.Status(rec.Ref.Name))
 		case !own, rec.Phase == cluster.PhaseDeleted, rec.Importing():
 		case rec.Phase == cluster.PhaseReleased:
-			return ops.RefuseReleased(rec)
+			return runs.RefuseReleased(rec)
 		default:
 			return fault.New(fault.Conflict, op, "another cluster has that name; describe this one with another: %s",
 				remedy.DescribeAgain("NAME", remedy.TalosconfigFile))

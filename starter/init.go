@@ -16,7 +16,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -138,7 +139,7 @@ func (w *initWorker) ask(ctx context.Context, in api.CheckAccountInput) (api.Che
 	if err := w.connect(ctx); err != nil {
 		return api.CheckAccountResult{}, err
 	}
-	answer, err := ops.RunAccountCheck(ctx, w.temporal, w.app.cfg.TaskQueue, in)
+	answer, err := runs.RunAccountCheck(ctx, w.temporal, w.app.cfg.TaskQueue, in)
 	return answer.CheckAccountResult, err
 }
 
@@ -210,7 +211,7 @@ func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, err
 func (s *setup) ended(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintln(s.out, "\nInterrupted; no file was written.")
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	}
 	return err
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/specfile"
 	"github.com/ichor-project/ichor/internal/talos/talosversion"
@@ -370,7 +370,7 @@ func TestInitNeedsAnOffer(t *testing.T) {
 			return nil
 		},
 		"(chain:)": func(*api.CheckAccountResult) error {
-			return &ops.RunError{Kind: fault.Unauthorized, Message: "refused"}
+			return &report.RunError{Kind: fault.Unauthorized, Message: "refused"}
 		},
 	} {
 		r := initTrial{edit: func(_ api.CheckAccountInput, out *api.CheckAccountResult) error { return edit(out) }}
@@ -418,9 +418,9 @@ func TestInitRecommendsApplyOnlyIfItWouldCreateTheCluster(t *testing.T) {
 	}{
 		"nothing is missing":  {next: apply},
 		"missing later":       {lacks: []cloud.AccountProblem{{Problem: "quota", Later: true}}, next: apply, warnings: 1},
-		"not checked":         {err: &ops.RunError{Kind: fault.Unavailable}, next: apply, warnings: 1},
+		"not checked":         {err: &report.RunError{Kind: fault.Unavailable}, next: apply, warnings: 1},
 		"missing now":         {lacks: []cloud.AccountProblem{{Problem: "quota"}}, next: doctor, warnings: 1},
-		"refused credentials": {err: &ops.RunError{Kind: fault.Unauthorized}, next: doctor, warnings: 1},
+		"refused credentials": {err: &report.RunError{Kind: fault.Unauthorized}, next: doctor, warnings: 1},
 		"no role":             {noRole: true, lacks: []cloud.AccountProblem{cloud.MissingRole()}, next: doctor, warnings: 1},
 		"an older worker":     {noRole: true, next: doctor, warnings: 1},
 	} {

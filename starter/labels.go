@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -25,7 +26,7 @@ import (
 
 // takesLabels reports whether a cluster is recorded, and stays.
 func takesLabels(rec cluster.Record) bool {
-	return ops.IsLive(rec) && rec.Phase != cluster.PhaseDeleting
+	return runs.IsLive(rec) && rec.Phase != cluster.PhaseDeleting
 }
 
 // relabels reports whether a spec has other labels than its cluster.
@@ -35,7 +36,7 @@ func relabels(rec cluster.Record, c cluster.Cluster) bool {
 
 // onlyRelabels reports whether an operation would have nothing to do for a spec with other labels: the cluster has the spec, or the
 // running operation, which it returns, brings it. It is false if Temporal does not say.
-func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Record, wanted cluster.Cluster) (running *ops.Lifecycle, only bool) {
+func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Record, wanted cluster.Cluster) (running *runs.Lifecycle, only bool) {
 	if !relabels(rec, wanted) {
 		return nil, false
 	}
@@ -44,13 +45,13 @@ func onlyRelabels(ctx context.Context, a *app, via planTemporal, rec cluster.Rec
 		return nil, false
 	}
 	defer done()
-	run, err := ops.DescribeRun(ctx, t, rec.Ref.Name)
+	run, err := runs.DescribeRun(ctx, t, rec.Ref.Name)
 	recorded := holds(rec, wanted, wanted.Digest())
 	switch {
 	case err != nil:
 		return nil, false
 	case run == nil || !run.Running:
-		finished := len(rec.Due)+len(outdated.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == ops.RunCompleted)
+		finished := len(rec.Due)+len(outdated.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == runs.RunCompleted)
 		return nil, recorded && finished && rec.Phase == cluster.PhaseReady
 	case run.Type == api.TypeDeleteCluster || run.Type == api.TypeReleaseCluster:
 		return nil, false

@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -61,14 +63,14 @@ func (f listFlags) list(ctx context.Context, a *app, selector string) error {
 	if err := f.print(a.terminal, listed.Store, items); err != nil || !f.behind || len(items) == 0 {
 		return err
 	}
-	behind := len(slices.DeleteFunc(slices.Clone(items), func(i ops.ListedCluster) bool { return len(i.Behind) == 0 }))
+	behind := len(slices.DeleteFunc(slices.Clone(items), func(i clusterview.ListedCluster) bool { return len(i.Behind) == 0 }))
 	if behind < len(items) {
-		return ops.FailRun("", "behind: %s; unreadable: %s", phrase.Count(behind, "cluster"), phrase.Count(len(items)-behind, "record"))
+		return report.FailRun("", "behind: %s; unreadable: %s", phrase.Count(behind, "cluster"), phrase.Count(len(items)-behind, "record"))
 	}
-	return ops.FailRun("", "behind: %s", phrase.Count(behind, "cluster"))
+	return report.FailRun("", "behind: %s", phrase.Count(behind, "cluster"))
 }
 
-func (f listFlags) print(ui *terminal, location string, items []ops.ListedCluster) error {
+func (f listFlags) print(ui *terminal, location string, items []clusterview.ListedCluster) error {
 	switch {
 	case ui.isJSON():
 		return ui.printJSON(items)

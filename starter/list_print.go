@@ -9,12 +9,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // printClusters prints the table of ichor list. Scripts rely on its first four columns, and on PROBLEM being the last.
-func printClusters(out io.Writer, items []ops.ListedCluster) error {
+func printClusters(out io.Writer, items []clusterview.ListedCluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tPHASE\tUPDATED\tUID\tTALOS\tTALOS-SUPPORT\tKUBERNETES\tKUBERNETES-SUPPORT\tLABELS\tPROBLEM")
 	for _, i := range items {
@@ -37,7 +37,7 @@ func printClusters(out io.Writer, items []ops.ListedCluster) error {
 func labelsText(all map[string]string) string { return labels.Set(all).String() }
 
 // printBehind says why each cluster is behind.
-func printBehind(out io.Writer, items []ops.ListedCluster) {
+func printBehind(out io.Writer, items []clusterview.ListedCluster) {
 	for _, i := range items {
 		if len(i.Behind) > 0 {
 			fmt.Fprintf(out, "\n%s:\n", i.Name)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
@@ -116,7 +116,7 @@ func readCode(ctx context.Context, in io.Reader) (string, error) {
 	}()
 	select {
 	case <-ctx.Done():
-		return "", ops.InterruptedError{}
+		return "", report.InterruptedError{}
 	case code := <-lines:
 		if code == "" {
 			return "", usageError{errors.New("no code was entered, so you are not signed in; standard input must stay open until you paste it")}

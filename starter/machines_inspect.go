@@ -14,7 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/talos"
@@ -43,7 +43,7 @@ JSON: a list of address and hardware.`,
 			found, unread := inspectAll(cmd.Context(), a.systems.hardware, addresses)
 			switch {
 			case cmd.Context().Err() != nil:
-				return ops.InterruptedError{}
+				return report.InterruptedError{}
 			case a.isJSON():
 				err = a.printJSON(found)
 			case len(found) > 0:
@@ -145,7 +145,7 @@ func inspectAll(ctx context.Context, read hardwareReader, addresses []string) ([
 	}
 	addOptional(found)
 	if lines != "" {
-		return found, ops.FailRun(fault.Unavailable, "%d of %s cannot be used:%s", len(all)-len(found), phrase.Count(len(all), "machine"), lines)
+		return found, report.FailRun(fault.Unavailable, "%d of %s cannot be used:%s", len(all)-len(found), phrase.Count(len(all), "machine"), lines)
 	}
 	return found, nil
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -51,7 +53,7 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 		return connect.CLI.Fault("start "+api.TypeSendNotices, err)
 	}
 	var r api.SendNoticesResult
-	if err := ops.RunFailure(ops.AwaitOutcomeWithin(ctx, ops.PlanTimeout, run, &r)); err != nil {
+	if err := report.RunFailure(runs.AwaitOutcomeWithin(ctx, ops.PlanTimeout, run, &r)); err != nil {
 		return err
 	}
 	if a.isJSON() {
@@ -67,7 +69,7 @@ func (a *app) testReceivers(ctx context.Context, name string) error {
 	}
 	for _, s := range r.Sent {
 		if s.Problem != "" && err == nil {
-			err = &ops.RunError{Message: r.Message}
+			err = &report.RunError{Message: r.Message}
 		}
 	}
 	return err

@@ -16,6 +16,8 @@ import (
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/local"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -52,7 +54,7 @@ func (rc *runControl) over(t client.Client) ops.API {
 // invoke calls an operation and prints its warnings. The answer passes through JSON, so a command prints the same with a server as without.
 func invoke[R, A any, P interface {
 	*A
-	TakeWarnings() []ops.Warning
+	TakeWarnings() []report.Warning
 }](ctx context.Context, ui *terminal, operation func(context.Context, R) (A, error), request R) (out A, err error) {
 	got, err := operation(ctx, request)
 	for _, w := range P(&got).TakeWarnings() {
@@ -111,7 +113,7 @@ func (in *installed) close() {
 }
 
 func (in *installed) OpenBackups(ctx context.Context, url string) (*store.Store, error) {
-	return ops.Opened{Options: in.options()}.OpenBackups(ctx, url)
+	return runs.Opened{Options: in.options()}.OpenBackups(ctx, url)
 }
 
 func (in *installed) Explain(ctx context.Context, err error) error {
@@ -137,7 +139,7 @@ func (in *installed) Compare(ctx context.Context, rec cluster.Record, want clust
 
 // connected is an Installation with a connection that a command has made.
 type connected struct {
-	ops.Installation
+	runs.Installation
 	client client.Client
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
@@ -68,7 +69,7 @@ type planAnswer struct {
 	// InPlace is upgradeplan.UpgradePlan.InPlace of a worker.
 	InPlace []string `json:"inPlace,omitempty"`
 	// Running is the operation that changes the cluster now.
-	Running *ops.Lifecycle `json:"running,omitempty"`
+	Running *runs.Lifecycle `json:"running,omitempty"`
 	// Supersedes is the id of that run if apply cancels it.
 	Supersedes string `json:"supersedes,omitempty"`
 	// OnlyLabels says that apply records the labels and starts no operation.
@@ -179,7 +180,7 @@ func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAns
 	p := planAnswer{Cluster: l.Cluster.Metadata.Name}
 	rec, recorded, err := a.store.recorded(ctx, p.Cluster)
 	if err == nil {
-		err = cmp.Or(ops.RefuseReleased(rec), plan.NeedsImport(p.Cluster, l.Cluster.Spec, rec))
+		err = cmp.Or(runs.RefuseReleased(rec), plan.NeedsImport(p.Cluster, l.Cluster.Spec, rec))
 	}
 	if err != nil {
 		return p, err

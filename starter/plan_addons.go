@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preset"
@@ -127,7 +127,7 @@ func (p *planAnswer) takeDryRun(r api.UpgradeResult) {
 func (p *planAnswer) failDryRun() {
 	if p.failing > 0 {
 		p.Verdict = "apply would fail, as the warnings say"
-		p.refused = &ops.RunError{Kind: fault.Unsafe, Message: fmt.Sprintf("the dry run for cluster %q has found %s; nothing was changed", p.Cluster,
+		p.refused = &report.RunError{Kind: fault.Unsafe, Message: fmt.Sprintf("the dry run for cluster %q has found %s; nothing was changed", p.Cluster,
 			phrase.Count(p.failing, "problem"))}
 	}
 }

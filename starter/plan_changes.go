@@ -13,7 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -50,10 +52,10 @@ func (p *planAnswer) askTemporal(ctx context.Context, a *app, rec cluster.Record
 		return seen
 	}
 	defer done()
-	if seen, p.unread = ops.NewGroupReader(a.queue).Observe(ctx, t, rec); p.unread != nil {
+	if seen, p.unread = groupview.NewGroupReader(a.queue).Observe(ctx, t, rec); p.unread != nil {
 		p.NotAsked = p.unread.Error()
 	}
-	if l, err := ops.DescribeRun(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
+	if l, err := runs.DescribeRun(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
 		p.Running = l
 		if a.temporal.isSupersededBy(ctx, t, l, p.wanted) {
 			p.Supersedes = l.RunID
@@ -77,7 +79,7 @@ func (p planAnswer) refusal() error {
 	if refused == 0 {
 		return p.refused
 	}
-	return &ops.RunError{Kind: fault.Invalid, Message: fmt.Sprintf("cluster %q cannot be changed in this way: %s; nothing was changed", p.Cluster,
+	return &report.RunError{Kind: fault.Invalid, Message: fmt.Sprintf("cluster %q cannot be changed in this way: %s; nothing was changed", p.Cluster,
 		phrase.Count(refused, "refused field"))}
 }
 

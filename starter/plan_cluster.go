@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -38,16 +40,16 @@ func planCluster(ctx context.Context, a *app, t client.Client, in api.UpgradeInp
 	}
 	err = watchRun(ctx, ask, run, &r, &quietView{out: a.err}, a.queue.Watching(t, run.GetID()))
 	if err != nil && ctx.Err() != nil {
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), ops.QueryTimeout)
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), runs.QueryTimeout)
 		defer cancel()
 		_ = t.CancelWorkflow(ending, run.GetID(), run.GetRunID()) // otherwise it ends by itself
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return r, fault.New(fault.Unavailable, "plan the upgrade of "+in.Cluster, "there is no plan after %s", ops.PlanTimeout)
 		}
 		fmt.Fprintln(a.err, "\nStopped; nothing was changed.")
-		return r, ops.InterruptedError{}
+		return r, report.InterruptedError{}
 	}
-	if _, failed := errors.AsType[*ops.RunError](err); failed {
+	if _, failed := errors.AsType[*report.RunError](err); failed {
 		if s, serr := answerOf[api.UpgradeStatus](ctx, t, run.GetID(), run.GetRunID(), api.QueryUpgrade); serr == nil {
 			r = knownPlan(s, err)
 		}
@@ -63,7 +65,7 @@ func knownPlan(s api.UpgradeStatus, err error) api.UpgradeResult {
 // answerOf queries a run.
 func answerOf[T any](ctx context.Context, t client.Client, id, runID, query string) (T, error) {
 	var out T
-	ctx, cancel := context.WithTimeout(ctx, ops.QueryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 	defer cancel()
 	v, err := t.QueryWorkflow(ctx, id, runID, query)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -55,7 +55,7 @@ func planFolder(ctx context.Context, a *app, folder string, flags *strategyFlags
 		return nil
 	})
 	if ctx.Err() != nil {
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	}
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -43,9 +43,9 @@ func TestEqualChangesAreGrouped(t *testing.T) {
 		p.Cluster, p.Exists = fmt.Sprint("c", i), cluster.PhaseReady
 		plans = append(plans, filePlan{planAnswer: p})
 	}
-	plans[7].err, plans[7].ExitCode = &ops.RunError{Kind: fault.Unsafe}, exitConflict
+	plans[7].err, plans[7].ExitCode = &report.RunError{Kind: fault.Unsafe}, exitConflict
 	plans = append(plans, filePlan{
-		planAnswer: planAnswer{Cluster: "c8"}, failed: true, err: &ops.RunError{}, Error: "the store is away", ExitCode: exitUnavailable,
+		planAnswer: planAnswer{Cluster: "c8"}, failed: true, err: &report.RunError{}, Error: "the store is away", ExitCode: exitUnavailable,
 	})
 	all := groupPlans(plans)
 	var groups []string

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
@@ -43,7 +44,7 @@ func (p *planAnswer) askWorker(ctx context.Context, a *app, l loaded, strategy u
 		return err
 	}
 	err = p.preflight(ctx, a, t, l, strategy)
-	if _, stopped := errors.AsType[ops.InterruptedError](err); err == nil || stopped {
+	if _, stopped := errors.AsType[report.InterruptedError](err); err == nil || stopped {
 		return err
 	}
 	p.Unknown = append(p.Unknown, "pre-flight checks: "+err.Error())
@@ -58,7 +59,7 @@ func (p *planAnswer) compareCluster(ctx context.Context, a *app, t client.Client
 		r, err = ops.RunDriftCheck(ctx, a.queue, t, p.Cluster, driftWithin)
 	}
 	if ctx.Err() != nil {
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	}
 	if err != nil {
 		r.Unknown = []string{"drift: " + err.Error()}
@@ -114,7 +115,7 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 	}
 	p.MarkWaiting(p.Stages)
 	kind := fault.Unsafe
-	if failed, ok := errors.AsType[*ops.RunError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {
+	if failed, ok := errors.AsType[*report.RunError](err); ok && failed.Kind != "" && (!failed.Kind.Retryable() || failed.Kind == fault.Conflict) {
 		if kind = failed.Kind; len(p.Problems) == 0 {
 			p.Problems = []plan.Refusal{{Reason: failed.Message}}
 		}
@@ -124,7 +125,7 @@ func (p *planAnswer) preflight(ctx context.Context, a *app, t client.Client, l l
 		return err
 	}
 	p.Verdict = "apply would refuse this spec now"
-	p.refused = &ops.RunError{Kind: kind, Message: fmt.Sprintf("cluster %q cannot be changed now: %s; nothing was changed", p.Cluster,
+	p.refused = &report.RunError{Kind: kind, Message: fmt.Sprintf("cluster %q cannot be changed now: %s; nothing was changed", p.Cluster,
 		phrase.Count(len(p.Problems), "problem"))}
 	return nil
 }

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // printProblems prints the problems at the beginning of a report.
-func printProblems(out io.Writer, all []ops.Problem) {
+func printProblems(out io.Writer, all []report.Problem) {
 	for _, t := range all {
 		fmt.Fprintf(out, "✘ %s\n", phrase.Printable(t.What))
 		if t.Do != "" {

@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func printDatabaseWarnings(out io.Writer, planes api.GroupStatus) {
 	for _, n := range api.DatabaseWarnings(planes) {
-		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(ops.Problem{What: n.What, Do: n.Do}.String()))
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(report.Problem{What: n.What, Do: n.Do}.String()))
 	}
 }
 
@@ -28,5 +29,5 @@ func printReplica(out io.Writer, planes api.GroupStatus, now time.Time) {
 		"": "less than a minute behind", cluster.ReplicaBehind: since + " behind", cluster.ReplicaUnreadable: "unreadable for " + since,
 		cluster.ReplicaClosed: "closed by a restore",
 	}[r.Fault]
-	fmt.Fprintln(out, phrase.Printable("Replica "+planes.Database.Address+": "+lag+ops.ReadAgo(planes, now)))
+	fmt.Fprintln(out, phrase.Printable("Replica "+planes.Database.Address+": "+lag+clusterview.ReadAgo(planes, now)))
 }

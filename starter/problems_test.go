@@ -13,7 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -51,9 +53,9 @@ func sick() api.GroupStatus {
 // All commands show a stopped machine as not ready.
 func TestStatusBeginsWithWhatIsWrong(t *testing.T) {
 	utc(t)
-	s := ops.ClusterStatus{
+	s := clusterview.ClusterStatus{
 		Cluster: cluster.Ref{Name: "demo", UID: "0123456789ab"}, Phase: cluster.PhaseReady, Groups: []api.GroupStatus{sick()},
-		Lifecycle: &ops.Lifecycle{Type: api.TypeReplaceNode, Status: "failed", Started: t0, Failure: "no machine came (Capacity)", RunID: "r1"},
+		Lifecycle: &runs.Lifecycle{Type: api.TypeReplaceNode, Status: "failed", Started: t0, Failure: "no machine came (Capacity)", RunID: "r1"},
 		Upgrade:   &api.UpgradeStatus{Paused: true, State: api.UpgradeState{Pause: &api.PauseStatus{Since: t0, By: "ada@laptop", Reason: "lunch"}}},
 		Workers:   "no worker runs on task queue ichor; all work waits until ichor-worker is started",
 	}
@@ -69,15 +71,15 @@ func TestStatusBeginsWithWhatIsWrong(t *testing.T) {
 // Watching a group with a stopped machine ends with a failure that names it.
 func TestStoppedMachineIsNotReady(t *testing.T) {
 	s := sick()
-	if diff := cmp.Diff(ops.Counts{Ready: 1, Failed: 2, NotReady: 2}, ops.CountMembers(s)); diff != "" {
+	if diff := cmp.Diff(groupview.Counts{Ready: 1, Failed: 2, NotReady: 2}, groupview.CountMembers(s)); diff != "" {
 		t.Errorf("counts (-want +got):\n%s", diff)
 	}
 	s.Members, s.Target, s.Backoff = s.Members[:2], 2, nil
-	done, err := ops.GroupDone(ops.GroupName{Cluster: "demo", Group: "worker"}, s, t0)
+	done, err := groupview.GroupDone(runs.GroupName{Cluster: "demo", Group: "worker"}, s, t0)
 	if !done || exitCode(err) != exitFailed || !strings.Contains(err.Error(), "0 of 2 ready, 2 not ready: demo-worker-aaaa0: the machine was stopped") {
 		t.Errorf("settled: %v, %v", done, err)
 	}
-	events := changes(api.Progress{}, api.Progress{Nodes: ops.MemberRows(s)}, time.Now())
+	events := changes(api.Progress{}, api.Progress{Nodes: groupview.MemberRows(s)}, time.Now())
 	if len(events) != 2 || events[0].State != "not ready" {
 		t.Errorf("events: %+v", events)
 	}

@@ -12,7 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -98,7 +99,7 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 		return err
 	}
 	if refusal := plan.NeedsImport(name, l.Cluster.Spec, rec); refusal != nil || err != nil || !rec.Phase.Managed() {
-		return cmp.Or(refusal, ops.RefuseReleased(rec))
+		return cmp.Or(refusal, runs.RefuseReleased(rec))
 	}
 	l.ReuseRecorded(ctx, rec, st)
 	c := l.WithDigests()
@@ -142,7 +143,7 @@ func missingNodesError(name string, missing []api.MissingNode) error {
 	for _, m := range missing {
 		text += fmt.Sprintf("\n  group %s: %s", m.Group, m.Reason)
 	}
-	return ops.FailRun("", "%s\nIchor keeps trying new machines; to see them: %s. To try at once: %s",
+	return report.FailRun("", "%s\nIchor keeps trying new machines; to see them: %s. To try at once: %s",
 		text, remedy.Status(name), remedy.ContinueApply(remedy.File))
 }
 

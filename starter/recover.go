@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -35,7 +36,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
   ichor recover demo --from s3://backups?region=eu-central-1`,
 		Args: cobra.ExactArgs(1),
 	}
-	key := c.Flags().String("backup", ops.NewestSnapshot, "key of a backup, or \"latest\" for the newest verified one")
+	key := c.Flags().String("backup", backupfind.NewestSnapshot, "key of a backup, or \"latest\" for the newest verified one")
 	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	takeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this Temporal namespace; restore nothing")
@@ -53,7 +54,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		}
 		if !cmd.Flags().Changed("backup") {
 			*key = ""
-		} else if _, err := ops.UIDOfBackup(name, *key); err != nil {
+		} else if _, err := backupfind.UIDOfBackup(name, *key); err != nil {
 			return err
 		}
 		via, r := a.runs.operations(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: *key, From: *from}

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -38,7 +38,7 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 	}
 	rec, rev, err := st.Record(ctx, name)
 	if err == nil {
-		err = ops.RefuseReleased(rec)
+		err = runs.RefuseReleased(rec)
 	}
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -47,7 +48,7 @@ func TestRecoverChoosesABackup(t *testing.T) {
 			t.Errorf("%s means %s, %v; want %s: %s", key, found.Key, err, want, found.Text)
 		}
 	}
-	chooses(ops.NewestSnapshot, newer)
+	chooses(backupfind.NewestSnapshot, newer)
 	chooses(older, older)
 	chooses(damaged, damaged)
 
@@ -63,13 +64,13 @@ func TestRecoverChoosesABackup(t *testing.T) {
 		}
 	}
 	begun(older, "")
-	chooses(ops.NewestSnapshot, older)
+	chooses(backupfind.NewestSnapshot, older)
 	chooses(newer, newer)
 	// One that turns out to be damaged is replaced until etcd is restored.
 	begun(damaged, "")
-	chooses(ops.NewestSnapshot, newer)
+	chooses(backupfind.NewestSnapshot, newer)
 	begun(damaged, "m1")
-	chooses(ops.NewestSnapshot, damaged)
+	chooses(backupfind.NewestSnapshot, damaged)
 }
 
 // With the store of the backups alone, they are listed and one is found.
@@ -89,7 +90,7 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	}
 	out, _ := ichor(t, exitOK, "backups", "lost", "--from", remote)
 	wantText(t, out, key, "complete")
-	found, err := describeRecovery(t, "lost", ops.NewestSnapshot, remote)
+	found, err := describeRecovery(t, "lost", backupfind.NewestSnapshot, remote)
 	if err != nil || found.Key != key || found.Seen.UID != lost.UID {
 		t.Errorf("found %s of %+v, %v", found.Key, found.Seen, err)
 	}
@@ -158,7 +159,7 @@ func TestBackupsInFormerStores(t *testing.T) {
 	if err := remote.Backups().Delete(t.Context(), newer); err != nil {
 		t.Fatal(err)
 	}
-	_, err = describeRecovery(t, "demo", ops.NewestSnapshot, "")
+	_, err = describeRecovery(t, "demo", backupfind.NewestSnapshot, "")
 	if !fault.Is(err, fault.NotFound) || !strings.Contains(err.Error(), "ichor recover demo --from URL") {
 		t.Errorf("people are not told of the former stores: %v", err)
 	}

@@ -6,7 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -15,11 +16,11 @@ func TestRefusedSignalsAreShown(t *testing.T) {
 	g.Refused = []api.RefusedSignal{{At: t0, Signal: api.SignalSetTarget, RequestID: "a", Cause: "target: must be a whole number"}}
 	const want = "refused request a, the signal set-target: target: must be a whole number"
 	var group, status bytes.Buffer
-	if err := printGroup(&group, (ops.GroupView{GroupStatus: g}), t0); err != nil {
+	if err := printGroup(&group, (groupview.GroupView{GroupStatus: g}), t0); err != nil {
 		t.Fatal(err)
 	}
 	wantText(t, group.String(), want)
-	if err := printStatus(&status, (ops.ClusterStatus{Groups: []api.GroupStatus{g}}), t0); err != nil {
+	if err := printStatus(&status, (clusterview.ClusterStatus{Groups: []api.GroupStatus{g}}), t0); err != nil {
 		t.Fatal(err)
 	}
 	wantText(t, status.String(), "Note: group worker: ", want)

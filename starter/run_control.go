@@ -2,13 +2,14 @@ package starter
 
 import (
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 )
 
 // runControl hands out the operations, and follows runs.
 type runControl struct {
 	ui        *terminal
 	temporal  *connection
-	queue     *ops.TaskQueue
+	queue     *runs.TaskQueue
 	installed *installed
 	service   *ops.Service
 }

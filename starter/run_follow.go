@@ -13,6 +13,9 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -54,7 +57,7 @@ func (rc *runControl) followQuery(ctx context.Context, via ops.Follower, q ops.O
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(rc.ui.err, "\nStopped watching; the run continues.\n  watch it again:  %s\n  stop it:         %s\n",
 			remedy.Watch(name), remedy.Cancel(name))
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	}
 	printSeveralProblems(rc.ui.err, refusals)
 	return err
@@ -116,11 +119,11 @@ func (h hindered) Silence(ctx context.Context, cause error) string {
 
 // followQuietly waits for a run that only plans. It shows nothing but why the run is blocked.
 func followQuietly(ctx context.Context, a *app, c client.Client, name string, run client.WorkflowRun, result any) error {
-	progress := ops.ProgressQuery(c, name, api.TypeRollingUpgrade, run.GetRunID())
+	progress := clusterview.ProgressQuery(c, name, api.TypeRollingUpgrade, run.GetRunID())
 	err := watchRun(ctx, progress, run, result, &quietView{out: a.err}, a.queue.Watching(c, run.GetID()))
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(a.err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  %s\n", remedy.Watch(name))
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	}
 	return err
 }
@@ -132,8 +135,8 @@ func watchRun(
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- ops.AwaitOutcome(waiting, run, result) }()
-	return ops.RunFailure(watch(ctx, func(ctx context.Context) answer {
+	go func() { done <- runs.AwaitOutcome(waiting, run, result) }()
+	return report.RunFailure(watch(ctx, func(ctx context.Context) answer {
 		p, err := progress(ctx)
 		if err != nil {
 			return answer{err: err}
@@ -173,7 +176,7 @@ func watch(ctx context.Context, ask func(context.Context) answer, done <-chan er
 				v.notice(strings.Join(now, "; "))
 			}
 			told = now
-			check.Reset(ops.NoAnswerAfter)
+			check.Reset(runs.NoAnswerAfter)
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-done:
@@ -190,7 +193,7 @@ func watch(ctx context.Context, ask func(context.Context) answer, done <-chan er
 			if ans.last {
 				return ans.err
 			}
-			if ans.err != nil && time.Since(answered) > ops.NoAnswerAfter && !warned {
+			if ans.err != nil && time.Since(answered) > runs.NoAnswerAfter && !warned {
 				warned = true
 				v.notice(w.Silence(ctx, ans.err))
 			}
@@ -219,6 +222,6 @@ func poll(ctx context.Context, ask func(context.Context) answer, answers chan<- 
 		if ans.last {
 			return
 		}
-		timer.Reset(ops.PollEvery)
+		timer.Reset(runs.PollEvery)
 	}
 }

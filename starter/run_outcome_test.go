@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -49,7 +50,7 @@ func TestWatchingOutlastsTemporal(t *testing.T) {
 		status.Error(codes.Unknown, "bad gateway"),
 	}
 	failure := temporal.NewApplicationError("it broke", "")
-	w := ops.New(ops.Opened{}).TaskQueue().Watching(absentTemporal{}, "cluster/demo/lifecycle")
+	w := ops.New(runs.Opened{}).TaskQueue().Watching(absentTemporal{}, "cluster/demo/lifecycle")
 	for name, tc := range map[string]struct {
 		answers []error
 		code    int

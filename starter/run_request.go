@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 )
 
 // requestFlags are the flags of commands that send a request to a group or an upgrade.
@@ -20,7 +21,7 @@ type requestFlags struct {
 func (f *requestFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.reason, "reason", "", "reason to record with the request")
 	c.Flags().StringVar(&f.id, "request-id", "", "idempotency key: requests with the same id are applied once")
-	c.Flags().DurationVar(&f.timeout, "timeout", ops.RequestTimeout, "how long to wait for a response")
+	c.Flags().DurationVar(&f.timeout, "timeout", runs.RequestTimeout, "how long to wait for a response")
 }
 
 // request returns the part of a request that the flags set. It has an id, so that it can be repeated.

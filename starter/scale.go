@@ -14,6 +14,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -49,7 +52,7 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 	force := c.Flags().Bool("force", false, "skip the drain and the check for local volumes")
 	wait := c.Flags().Bool("wait", false, "wait until the group reaches its size or fails")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		g, err := ops.ParseGroup(args[0])
+		g, err := runs.ParseGroup(args[0])
 		if err != nil {
 			return err
 		}
@@ -132,17 +135,17 @@ type scaled struct {
 }
 
 // withKept adds to the outcome of a wait why a group has more machines than were requested. If the wait itself has failed, the status is old.
-func withKept(g ops.GroupName, s api.GroupStatus, requested int, err error) error {
+func withKept(g runs.GroupName, s api.GroupStatus, requested int, err error) error {
 	i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" })
 	if s.Target <= requested || i < 0 {
 		return err
 	}
 	kept := fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)
 	if err == nil {
-		return &ops.RunError{Kind: fault.Unsafe, Message: kept}
+		return &report.RunError{Kind: fault.Unsafe, Message: kept}
 	}
-	if other, ok := errors.AsType[*ops.RunError](err); ok {
-		return &ops.RunError{Kind: cmp.Or(other.Kind, fault.Unsafe), Message: other.Message + "; " + kept, Remedy: other.Remedy}
+	if other, ok := errors.AsType[*report.RunError](err); ok {
+		return &report.RunError{Kind: cmp.Or(other.Kind, fault.Unsafe), Message: other.Message + "; " + kept, Remedy: other.Remedy}
 	}
 	return err
 }
@@ -168,7 +171,7 @@ func (ui *terminal) printGroupReply(group string, res ops.GroupReply, wait bool)
 }
 
 // followAndReport follows a group until it has no operation in progress.
-func followAndReport(ctx context.Context, a *app, g ops.GroupName, op string, begun time.Time, res *api.ScaleResult) error {
+func followAndReport(ctx context.Context, a *app, g runs.GroupName, op string, begun time.Time, res *api.ScaleResult) error {
 	s, err := a.runs.followGroup(ctx, g, op, begun)
 	if res != nil && (op == api.SignalSetTarget || op == api.SignalDeleteNodes) {
 		err = withKept(g, s, res.Target, err)
@@ -182,6 +185,6 @@ func followAndReport(ctx context.Context, a *app, g ops.GroupName, op string, be
 		}
 		return a.printResult(scaled{Request: *res, Group: s})
 	}
-	fmt.Fprintf(a.out, "\n%s: %s.\n", g, ops.CountMembers(s).Describe(s.Target))
+	fmt.Fprintf(a.out, "\n%s: %s.\n", g, groupview.CountMembers(s).Describe(s.Target))
 	return nil
 }

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func TestKeptMachinesHideNoOtherError(t *testing.T) {
-	g, s := ops.GroupName{Cluster: "demo", Group: "workers"}, api.GroupStatus{Target: 2, Members: []api.GroupMember{{Spared: "it has local volumes"}}}
+	g, s := runs.GroupName{Cluster: "demo", Group: "workers"}, api.GroupStatus{Target: 2, Members: []api.GroupMember{{Spared: "it has local volumes"}}}
 	const kept = "keeps 2 machines: it has local volumes"
 	if err := withKept(g, s, 2, nil); err != nil {
 		t.Errorf("a group of the requested size: %v", err)
@@ -19,7 +20,8 @@ func TestKeptMachinesHideNoOtherError(t *testing.T) {
 	if err := withKept(g, s, 1, nil); err == nil || !strings.Contains(err.Error(), kept) {
 		t.Errorf("without another error: %v", err)
 	}
-	if err := withKept(g, s, 1, ops.FailRun("", "no quota")); err == nil || !strings.Contains(err.Error(), kept) || !strings.Contains(err.Error(), "no quota") {
+	if err := withKept(g, s, 1, report.FailRun("", "no quota")); err == nil || !strings.Contains(err.Error(), kept) ||
+		!strings.Contains(err.Error(), "no quota") {
 		t.Errorf("with a failed machine: %v", err)
 	}
 	ended := fault.New(fault.NotFound, "watch group", "it has ended")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -169,9 +169,9 @@ func (s *temporalServer) waitsUntilFailed(t *testing.T) {
 		"demo-worker-ccccc", "the account is full (Quota)", "refused (Conflict)")
 	c = s.ichor(t, "groups", "-o", "json")
 	c.wants(t, exitOK)
-	var views []ops.GroupView
+	var views []groupview.GroupView
 	if err := json.Unmarshal([]byte(c.out.String()), &views); err != nil || len(views) != 3 || views[1].Name != "demo/worker" ||
-		views[1].Counts != (ops.Counts{Ready: 1, Failed: 1}) || views[1].Max != 5 || views[1].Stale != "" {
+		views[1].Counts != (groupview.Counts{Ready: 1, Failed: 1}) || views[1].Max != 5 || views[1].Stale != "" {
 		t.Errorf("groups: %+v, %v", views, err)
 	}
 	c = s.ichor(t, "groups", "prod")

@@ -18,6 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -154,7 +155,7 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 // changeWaves refuses waves that the workers would ignore or watch too seldom, and asks before the removal of waves lets held changes
 // begin. every is zero if the schedule keeps its interval.
 func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, was, src gitops.GitSource, every time.Duration, yes bool) error {
-	if src.Waves != "" && cmp.Or(every, time.Duration(ops.ReadSchedule(ctx, t, src.Name).Every)) > ops.FollowEvery {
+	if src.Waves != "" && cmp.Or(every, time.Duration(sourceview.ReadSchedule(ctx, t, src.Name).Every)) > ops.FollowEvery {
 		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
 	}
 	if src.Waves == was.Waves {
@@ -163,8 +164,8 @@ func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, 
 	if src.Waves != "" || yes {
 		return a.queue.ServesWaves(ctx, t, src)
 	}
-	v, err := ops.ReadFleet(ctx, st, was, ops.Schedule{})
-	held := v.Names(func(c ops.FleetCluster) bool { return c.State == gitops.FollowHeld })
+	v, err := sourceview.ReadFleet(ctx, st, was, sourceview.Schedule{})
+	held := v.Names(func(c sourceview.FleetCluster) bool { return c.State == gitops.FollowHeld })
 	if err != nil || len(held) == 0 && !v.Halt.Active() {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -102,7 +103,7 @@ func removeSource(ctx context.Context, a *app, name string) error {
 	}
 	defer t.Close()
 	err = a.store.trail.do(ctx, audit.Entry{Action: actionRemoveSource, Source: name}, func() error {
-		if err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Delete(ctx); err != nil && !ops.Ended(err) {
+		if err := t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Delete(ctx); err != nil && !runs.Ended(err) {
 			return connect.CLI.Fault("remove the schedule of source "+name, err)
 		}
 		if err := endFleetNotices(ctx, t, st, src); err != nil {
@@ -119,7 +120,7 @@ func endFleetNotices(ctx context.Context, t client.Client, st *store.Store, src 
 	for _, n := range status.Fleet.Published {
 		end := gitops.EndOfFleetNotice(src.Name, n, time.Now())
 		end.Outcome = "the source was removed"
-		if err := t.SignalWorkflow(ctx, cluster.NoticesID(n.Cluster), "", api.SignalNotices, end); err != nil && !ops.Ended(err) {
+		if err := t.SignalWorkflow(ctx, cluster.NoticesID(n.Cluster), "", api.SignalNotices, end); err != nil && !runs.Ended(err) {
 			return connect.CLI.Fault("end the notices of source "+src.Name, err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -63,7 +64,7 @@ for a maintenance window).`,
 	}
 }
 
-func printSources(out io.Writer, views []ops.SourceView) error {
+func printSources(out io.Writer, views []sourceview.SourceView) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tBRANCH\tCOMMIT\tCLUSTERS\tPROBLEM")
 	for _, v := range views {
@@ -93,7 +94,7 @@ func countStates(clusters []gitops.FollowedCluster) string {
 	return cmp.Or(strings.Join(parts, ", "), "none")
 }
 
-func printSource(out io.Writer, v ops.SourceView) error {
+func printSource(out io.Writer, v sourceview.SourceView) error {
 	src, s := v.Source, v.Status
 	fmt.Fprintf(out, "Source %s: branch %s of %s\n", src.Name, src.Branch, phrase.Printable(src.Repository))
 	if src.Folder != "" {
@@ -133,7 +134,7 @@ func printSource(out io.Writer, v ops.SourceView) error {
 	return printSourceClusters(out, v)
 }
 
-func printSourceClusters(out io.Writer, v ops.SourceView) error {
+func printSourceClusters(out io.Writer, v sourceview.SourceView) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	row := func(name, wave string, rest ...string) {
 		if v.Source.Waves != "" {

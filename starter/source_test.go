@@ -14,7 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -167,7 +167,7 @@ func TestSourceCommands(t *testing.T) {
 
 	s.run(exitOK, []string{"its clusters stay"}, "source", "remove", "fleet")
 	s.run(exitNotFound, []string{"no such source"}, "source", "remove", "fleet")
-	if _, err := s.client.ScheduleClient().GetHandle(t.Context(), cluster.GitSourceID("fleet")).Describe(t.Context()); !ops.Ended(err) {
+	if _, err := s.client.ScheduleClient().GetHandle(t.Context(), cluster.GitSourceID("fleet")).Describe(t.Context()); !runs.Ended(err) {
 		t.Errorf("the schedule stays: %v", err)
 	}
 	if keys, err := s.st.List(t.Context(), "sources"); err != nil || len(keys) > 0 {

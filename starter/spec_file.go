@@ -15,7 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/helm"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/plan/poolplan"
@@ -151,7 +151,7 @@ func checkRelease(out io.Writer, rec cluster.Record, version string) error {
 	switch {
 	case why == "" || version == rec.Spec.Kubernetes.Version:
 	case never:
-		return &ops.RunError{Kind: fault.Invalid, Message: "--kubernetes: " + why + "; nothing was changed"}
+		return &report.RunError{Kind: fault.Invalid, Message: "--kubernetes: " + why + "; nothing was changed"}
 	default:
 		printRefusals(out, "Warnings", []plan.Refusal{{Field: "--kubernetes", Reason: why}})
 	}

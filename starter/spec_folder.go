@@ -17,7 +17,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -82,7 +82,7 @@ func readFolder(ctx context.Context, a *app, folder string, onlyCheck bool) (*sp
 		return nil
 	})
 	if ctx.Err() != nil {
-		return nil, ops.InterruptedError{}
+		return nil, report.InterruptedError{}
 	}
 	if err != nil {
 		return nil, err

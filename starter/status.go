@@ -12,6 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -73,7 +75,7 @@ func (a *app) printState(ctx context.Context, name string) error {
 }
 
 // printStatusNotes prints what the last run has left, and what else is good to know.
-func printStatusNotes(out io.Writer, s ops.ClusterStatus) {
+func printStatusNotes(out io.Writer, s clusterview.ClusterStatus) {
 	if p := s.Progress; p != nil {
 		if len(p.Remaining) > 0 {
 			fmt.Fprintf(out, "\nResources that the failed run left (remove them with: %s):\n", remedy.FinishDeletion(s.Cluster.Name))
@@ -85,7 +87,7 @@ func printStatusNotes(out io.Writer, s ops.ClusterStatus) {
 			fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(n))
 		}
 	}
-	printDatabaseWarnings(out, ops.ControlPlanesIn(s.Groups))
+	printDatabaseWarnings(out, clusterview.ControlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(repairplan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
@@ -100,18 +102,18 @@ func printStatusNotes(out io.Writer, s ops.ClusterStatus) {
 	}
 }
 
-func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
+func printStatus(out io.Writer, s clusterview.ClusterStatus, now time.Time) error {
 	printProblems(out, s.Problems)
 	if err := printRecord(out, s); err != nil {
 		return err
 	}
 	printWork(out, s.Doing, now)
 	for _, g := range s.Groups {
-		text := fmt.Sprintf("Group %s: %s", g.Group, ops.CountMembers(ops.AsKnown(g, now)).Describe(g.Target))
+		text := fmt.Sprintf("Group %s: %s", g.Group, groupview.CountMembers(groupview.AsKnown(g, now)).Describe(g.Target))
 		if g.Max > 0 {
 			text += fmt.Sprintf(" (min %d, max %d)", g.Min, g.Max)
 		}
-		text += ops.ReadAgo(g, now)
+		text += clusterview.ReadAgo(g, now)
 		if n := len(g.Unknown); n > 0 {
 			text += fmt.Sprintf("; %s with its tags that it did not create", phrase.Count(n, "machine"))
 		}
@@ -120,7 +122,7 @@ func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
 	if len(s.Groups) > 0 {
 		fmt.Fprintln(out)
 	}
-	printReplica(out, ops.ControlPlanesIn(s.Groups), now)
+	printReplica(out, clusterview.ControlPlanesIn(s.Groups), now)
 	printNodes(out, api.Progress{Nodes: s.Nodes}, now)
 	if s.Upgrade != nil {
 		if err := printUpgrade(out, *s.Upgrade, now); err != nil {
@@ -144,7 +146,7 @@ func printStatus(out io.Writer, s ops.ClusterStatus, now time.Time) error {
 }
 
 // printRecord prints the record of a cluster and its last runs.
-func printRecord(out io.Writer, s ops.ClusterStatus) error {
+func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	row := func(key, format string, args ...any) {
 		fmt.Fprintf(w, "%s\t%s\n", key, phrase.Printable(fmt.Sprintf(format, args...)))

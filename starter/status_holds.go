@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // printHolds prints both with the name of their cluster.
-func printHolds(out io.Writer, h ops.Holds, name string) {
+func printHolds(out io.Writer, h sourceview.Holds, name string) {
 	for _, p := range h.PauseProblem(name) {
 		fmt.Fprintf(out, "\n%s: %s\n", name, phrase.Printable(p.String()))
 	}

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -13,7 +13,7 @@ import (
 const workShown = 12
 
 // printWork prints what is under way.
-func printWork(out io.Writer, all []ops.Work, now time.Time) {
+func printWork(out io.Writer, all []clusterview.Work, now time.Time) {
 	if len(all) > 0 {
 		fmt.Fprintln(out, "\nNow:")
 	}

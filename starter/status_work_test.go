@@ -22,7 +22,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -70,17 +70,19 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
 	s.ichor(t, "store", "create").wants(t, exitOK)
 	s.holdsDrain(t, "demo")
-	drain := ops.Work{Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: "relax it"}
+	drain := clusterview.Work{
+		Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: "relax it",
+	}
 	for name, tc := range map[string]struct {
 		queue string
-		want  []ops.Work
+		want  []clusterview.Work
 	}{
-		"with a worker": {api.TaskQueue, []ops.Work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
-		"with a worker on the run's task queue only": {"deserted", []ops.Work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
+		"with a worker": {api.TaskQueue, []clusterview.Work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
+		"with a worker on the run's task queue only": {"deserted", []clusterview.Work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
 	} {
 		c := s.ichor(t, "status", "demo", "-o", "json", "--task-queue", tc.queue)
 		c.wants(t, exitOK)
-		var got struct{ Doing []ops.Work }
+		var got struct{ Doing []clusterview.Work }
 		if err := json.Unmarshal([]byte(c.out.String()), &got); err != nil {
 			t.Fatal(err)
 		}
@@ -94,11 +96,11 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 	s.ichor(t, "status", "demo").wants(t, exitOK, "Now:\n  boot the other slot, since ", "node node-1: drain node-1, since ", "→ relax it")
 
 	drain.Node, drain.Group = "", "a"
-	for phase, want := range map[api.MemberPhase][]ops.Work{api.MemberDraining: {drain}, api.MemberReady: nil} {
+	for phase, want := range map[api.MemberPhase][]clusterview.Work{api.MemberDraining: {drain}, api.MemberReady: nil} {
 		var group api.GroupStatus
 		group.Group, group.Members = "a", make([]api.GroupMember, 1)
 		group.Members[0].Phase = phase
-		got := ops.ClusterStatus{Cluster: cluster.Ref{Name: "demo"}, Groups: []api.GroupStatus{group}}
+		got := clusterview.ClusterStatus{Cluster: cluster.Ref{Name: "demo"}, Groups: []api.GroupStatus{group}}
 		got.QueryWork(t.Context(), s.client, converter.GetDefaultDataConverter())
 		if diff := cmp.Diff(want, got.Doing, cmpopts.IgnoreTypes(time.Time{})); diff != "" || len(got.Unknown) > 0 {
 			t.Errorf("a group with a %s member, unknown %v (-want +got):\n%s", phase, got.Unknown, diff)
@@ -143,7 +145,7 @@ func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
 
 func TestPrintWork(t *testing.T) {
 	at := func(minute int) time.Time { return time.Date(2026, 1, 1, 3, minute, 0, 0, time.Local) }
-	all := []ops.Work{
+	all := []clusterview.Work{
 		{Node: "n1", What: "drain n1", Since: at(2), Until: at(12), Waits: "a pod\x1b", Seen: at(5), Retried: "no answer", Do: "free it"},
 		{Group: "general", What: "WatchGroup"},
 	}
@@ -156,7 +158,7 @@ Now:
   group general: WatchGroup
 `
 	for range workShown {
-		all = append(all, ops.Work{What: "more"})
+		all = append(all, clusterview.Work{What: "more"})
 	}
 	want += strings.Repeat("  more\n", workShown-2) + "  and 2 more, which -o json lists\n"
 	var out bytes.Buffer

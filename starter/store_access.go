@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -47,7 +47,7 @@ func (a storeAccess) openStore(ctx context.Context) (*store.Store, error) {
 // openRecord is openAnyRecord for commands that refuse a released cluster.
 func (a storeAccess) openRecord(ctx context.Context, name string) (*store.Store, cluster.Record, error) {
 	st, rec, err := a.openAnyRecord(ctx, name)
-	if refusal := ops.RefuseReleased(rec); refusal != nil {
+	if refusal := runs.RefuseReleased(rec); refusal != nil {
 		_ = st.Close() // nothing is buffered
 		return nil, cluster.Record{}, refusal
 	}
@@ -61,7 +61,7 @@ func (a storeAccess) openAnyRecord(ctx context.Context, name string) (*store.Sto
 	if err != nil {
 		return nil, cluster.Record{}, err
 	}
-	rec, err := ops.ReadRecord(ctx, st, name)
+	rec, err := runs.ReadRecord(ctx, st, name)
 	if err != nil {
 		_ = st.Close() // nothing is buffered
 		if fault.Is(err, fault.NotFound) {

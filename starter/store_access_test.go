@@ -16,7 +16,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos/pki"
@@ -102,8 +103,8 @@ func TestTheRecordIsEnoughWithoutTemporal(t *testing.T) {
 	wantText(t, out, "demo (uid 0123456789ab)", "unknown (recorded as ready)", "Talos v1.13.5", "https://198.51.100.1:6443",
 		"demo-cp-abcde, machine API at 203.0.113.7", "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
 	out, _ = ichor(t, exitOK, "status", "demo", "-o", "json")
-	var s ops.ClusterStatus
-	if err := json.Unmarshal([]byte(out), &s); err != nil || s.Phase != cluster.PhaseReady || s.Health != ops.StateUnknown || len(s.Unknown) != 1 {
+	var s clusterview.ClusterStatus
+	if err := json.Unmarshal([]byte(out), &s); err != nil || s.Phase != cluster.PhaseReady || s.Health != report.StateUnknown || len(s.Unknown) != 1 {
 		t.Errorf("status as JSON: %+v, %v", s, err)
 	}
 	out, _ = ichor(t, exitOK, "list")

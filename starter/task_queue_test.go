@@ -15,7 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -155,7 +155,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		c.says(t, "where no worker runs; it may have changed something; start a worker with: ichor-worker --task-queue ichr")
 		c.stop()
 		c.wants(t, exitInterrupted)
-		if l, err := ops.DescribeRun(t.Context(), s.client, "moved"); err != nil || !l.Running {
+		if l, err := runs.DescribeRun(t.Context(), s.client, "moved"); err != nil || !l.Running {
 			t.Errorf("the run: %+v, %v", l, err)
 		}
 	})

@@ -24,6 +24,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -67,7 +68,7 @@ func (s *temporalServer) runWorker(t *testing.T, w worker.Worker) {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.Stop)
-	until(t, "Temporal shows the worker", func() bool { return ops.NoWorkers(t.Context(), s.client, api.TaskQueue) == "" })
+	until(t, "Temporal shows the worker", func() bool { return runs.NoWorkers(t.Context(), s.client, api.TaskQueue) == "" })
 }
 
 // work runs a worker. Its ProvisionCluster waits for the signal go, which has the outcome: "" for success, "cancel"
@@ -299,13 +300,13 @@ func TestConversationsWithTemporal(t *testing.T) {
 		c.says(t, "first step: doing")
 		c.stop()
 		c.wants(t, exitInterrupted, "the run continues", "ichor watch long", "ichor cancel long")
-		l, err := ops.DescribeRun(t.Context(), s.client, "long")
+		l, err := runs.DescribeRun(t.Context(), s.client, "long")
 		if err != nil || l == nil || !l.Running {
 			t.Fatalf("the run has ended: %+v, %v", l, err)
 		}
 		s.ichor(t, "delete", "--yes", "long").wants(t, exitOK,
 			"Canceling ProvisionCluster", "all created resources were removed", `Cluster "long" is deleted (8 machines, 1 resource)`)
-		if l, err = ops.DescribeRun(t.Context(), s.client, "long"); err != nil || l.Type != api.TypeDeleteCluster {
+		if l, err = runs.DescribeRun(t.Context(), s.client, "long"); err != nil || l.Type != api.TypeDeleteCluster {
 			t.Errorf("the last run is %+v, %v; want a deletion", l, err)
 		}
 	})

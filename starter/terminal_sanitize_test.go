@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -29,7 +29,7 @@ func steered(text string) (found []rune) {
 }
 
 func TestTextOfOthersDoesNotSteerTheTerminal(t *testing.T) {
-	s := ops.ClusterStatus{
+	s := clusterview.ClusterStatus{
 		Cluster: cluster.Ref{Name: "prod", UID: "u"}, Failure: evil, Unknown: []string{evil},
 		Progress: &api.Progress{Blocked: evil, Notes: []string{evil}, Remaining: []string{evil}},
 	}

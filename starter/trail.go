@@ -96,7 +96,7 @@ func finishEntry(ctx context.Context, trail *audit.Trail, e audit.Entry, run aud
 	}
 }
 
-// start is ops.TaskQueue.Start with an entry in the trail.
+// start is runs.TaskQueue.Start with an entry in the trail.
 func (rc *runControl) start(
 	ctx context.Context, t client.Client, name, kind, summary, details string, attributes []temporal.SearchAttributeUpdate, in any,
 ) (run client.WorkflowRun, err error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/server"
 )
 
@@ -61,7 +62,7 @@ func outcomeOf(err error) error {
 		kind = fault.Ambiguous
 	case code == exitUsage:
 		kind = fault.Invalid
-	case errors.Is(err, ops.ErrMayHaveStarted):
+	case errors.Is(err, runs.ErrMayHaveStarted):
 		kind = fault.Ambiguous
 	}
 	return fault.Wrap(cmp.Or(kind, fault.Internal), "", err)

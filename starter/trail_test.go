@@ -18,6 +18,8 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/server"
 )
@@ -71,10 +73,10 @@ func TestOutcomesThatAreUnknown(t *testing.T) {
 	}{
 		{nil, ""},
 		{away, fault.Unavailable},
-		{fmt.Errorf("%w; %w", away, ops.ErrMayHaveStarted), fault.Ambiguous},
-		{&ops.Failure{ExitCode: exitUnanswered}, fault.Ambiguous},
-		{ops.InterruptedError{}, fault.Ambiguous},
-		{&ops.RunError{Kind: fault.Conflict}, fault.Conflict},
+		{fmt.Errorf("%w; %w", away, runs.ErrMayHaveStarted), fault.Ambiguous},
+		{&report.Failure{ExitCode: exitUnanswered}, fault.Ambiguous},
+		{report.InterruptedError{}, fault.Ambiguous},
+		{&report.RunError{Kind: fault.Conflict}, fault.Conflict},
 		{usageError{errors.New("wrong")}, fault.Invalid},
 	} {
 		if got := fault.KindOf(outcomeOf(tc.err)); got != tc.want {

@@ -18,7 +18,7 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/local"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -113,7 +113,7 @@ func (u *upCommand) run(ctx context.Context) error {
 		return c, err
 	})
 	if err != nil && ctx.Err() != nil {
-		return ops.InterruptedError{}
+		return report.InterruptedError{}
 	}
 	if err == nil {
 		warnOfOtherValues(u.app.err, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))

@@ -15,6 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
@@ -349,9 +351,9 @@ func planUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Recor
 	case n == 0:
 		return err
 	case err == nil:
-		err = &ops.RunError{Kind: fault.Unsafe}
+		err = &report.RunError{Kind: fault.Unsafe}
 	}
-	return &ops.RunError{Kind: kindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster,
+	return &report.RunError{Kind: kindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster,
 		phrase.Count(n, "problem"))}
 }
 
@@ -376,10 +378,10 @@ func planOnly(ctx context.Context, a *app, t client.Client, rec cluster.Record, 
 	if err = followQuietly(ctx, a, t, in.Cluster, run, &r); err == nil {
 		return r, nil
 	}
-	if _, failed := errors.AsType[*ops.RunError](err); !failed {
+	if _, failed := errors.AsType[*report.RunError](err); !failed {
 		return r, err
 	}
-	if s, serr := ops.UpgradeOf(ctx, t, in.Cluster, run.GetRunID()); serr == nil {
+	if s, serr := runs.UpgradeOf(ctx, t, in.Cluster, run.GetRunID()); serr == nil {
 		r = knownPlan(s, err)
 	}
 	return r, err

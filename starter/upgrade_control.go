@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -144,7 +145,7 @@ func cancelOperation(ctx context.Context, a *app, name string, detach bool) erro
 			Message string `json:"message"`
 		}
 		err := a.runs.followRun(ctx, via, *c.Run, &result)
-		switch failed, ok := errors.AsType[*ops.RunError](err); {
+		switch failed, ok := errors.AsType[*report.RunError](err); {
 		case ok && failed.Canceled:
 			texts = append(texts, failed.Message)
 		case err != nil:

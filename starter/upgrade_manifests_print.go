@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -107,6 +107,6 @@ func terminatingError(r api.UpgradeResult) error {
 	if len(r.Pruned.Terminating) == 0 {
 		return nil
 	}
-	return &ops.RunError{Message: fmt.Sprintf("cluster %q still has pruned objects, which wait for their finalizers: %s", r.Cluster.Name,
+	return &report.RunError{Message: fmt.Sprintf("cluster %q still has pruned objects, which wait for their finalizers: %s", r.Cluster.Name,
 		phrase.SomeNames(r.Pruned.Terminating))}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -32,7 +32,7 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Clien
 	if err != nil || !slices.ContainsFunc(docs.Configs, func(g cluster.GroupConfig) bool { return g.Replaces.Any() }) {
 		return err
 	}
-	seen, _ := ops.NewGroupReader(a.queue).Observe(ctx, t, rec) // for the addresses of the nodes, which may have the settings already
+	seen, _ := groupview.NewGroupReader(a.queue).Observe(ctx, t, rec) // for the addresses of the nodes, which may have the settings already
 	if docs, err = a.existing(st, rec, file, seen).Compare(ctx, want); err != nil {
 		return err
 	}

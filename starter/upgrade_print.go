@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
@@ -109,8 +109,8 @@ func printUpgrade(out io.Writer, s api.UpgradeStatus, now time.Time) error {
 	if err := printStages(out, s.Plan.Stages); err != nil {
 		return err
 	}
-	printNodes(out, api.Progress{Kind: api.TypeRollingUpgrade, Nodes: ops.RolloutRows(s.Nodes)}, now)
-	for _, text := range ops.WaitReasons(s) {
+	printNodes(out, api.Progress{Kind: api.TypeRollingUpgrade, Nodes: clusterview.RolloutRows(s.Nodes)}, now)
+	for _, text := range clusterview.WaitReasons(s) {
 		fmt.Fprintf(out, "\nNo node is started now: %s\n", phrase.Printable(text))
 	}
 	for _, snap := range s.State.Snapshots {
@@ -132,7 +132,7 @@ func upgradeLine(s api.UpgradeStatus) string {
 		return "in progress"
 	}
 	text := fmt.Sprintf("stage %d of %d, %s", s.Stage, len(s.Plan.Stages), stageText(s.Plan.Stages[s.Stage-1].Stage))
-	if count := ops.RolloutCount(s.Nodes); count != "" {
+	if count := clusterview.RolloutCount(s.Nodes); count != "" {
 		text += ": " + count
 	}
 	return text

@@ -18,6 +18,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -282,10 +284,10 @@ func (s *temporalServer) documented(t *testing.T, program string, least int) {
 func (s *temporalServer) ready(t *testing.T, nothing bool) {
 	t.Helper()
 	id := cluster.LifecycleID("demo")
-	if l, err := ops.DescribeRun(t.Context(), s.client, "demo"); err != nil {
+	if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil {
 		t.Fatal(err)
 	} else if l != nil && l.Running {
-		if err := s.client.TerminateWorkflow(t.Context(), id, "", "next"); err != nil && !ops.Ended(err) {
+		if err := s.client.TerminateWorkflow(t.Context(), id, "", "next"); err != nil && !runs.Ended(err) {
 			t.Fatal(err)
 		}
 	}
@@ -300,7 +302,7 @@ func (s *temporalServer) ready(t *testing.T, nothing bool) {
 	status.Asks, status.Blocked, status.Nodes[1].Name = "something", "something", "demo-worker-k3vxa"
 	s.rolls(t, "demo", status)
 	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
-		now, err := ops.UpgradeOf(t.Context(), s.client, "demo", "")
+		now, err := runs.UpgradeOf(t.Context(), s.client, "demo", "")
 		if err == nil && now.Asks != "" {
 			return
 		}
@@ -409,6 +411,6 @@ func TestPhasesOfARollFitTheFrame(t *testing.T) {
 			{Name: "stage 2: Kubernetes v1.36.3 to v1.37.0", State: api.StepPending},
 		},
 	}
-	f := frame{title: "RollingUpgrade demo", progress: ops.RolloutProgress(p, s, "demo"), start: t0, now: at(75), width: 110, height: 40}
+	f := frame{title: "RollingUpgrade demo", progress: clusterview.RolloutProgress(p, s, "demo"), start: t0, now: at(75), width: 110, height: 40}
 	golden(t, "frame-upgrade.golden", strings.Join(f.render(), "\n")+"\n")
 }

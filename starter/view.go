@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -38,7 +38,7 @@ type lineView struct {
 func (v *lineView) progress(p api.Progress) {
 	if v.last.Kind == "" && p.Kind == api.TypeScaleNodeGroup { // machines that were ready before are no events
 		v.last = api.Progress{Blocked: p.Blocked, Nodes: slices.DeleteFunc(slices.Clone(p.Nodes), func(m api.MemberStatus) bool {
-			return m.Phase != api.MemberReady && m.Phase != ops.PhaseNotReady && m.Phase != ops.PhaseKept
+			return m.Phase != api.MemberReady && m.Phase != groupview.PhaseNotReady && m.Phase != groupview.PhaseKept
 		})}
 	}
 	for _, e := range changes(v.last, p, time.Now()) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -122,7 +122,7 @@ func (l *eventList) addNodes(old, now []api.MemberStatus) {
 		switch same := i >= 0 && old[i].Phase == n.Phase; {
 		case same && n.BootNote != "" && n.BootNote != old[i].BootNote:
 			at = l.seen
-		case same, n.Phase == ops.PhaseOf(upgradeplan.RolloutPending):
+		case same, n.Phase == clusterview.PhaseOf(upgradeplan.RolloutPending):
 			continue
 		}
 		l.add(at, event{Event: "node", Name: n.Name, State: string(n.Phase), Detail: cmp.Or(n.Note, n.Address)})
@@ -143,7 +143,7 @@ func seconds(d time.Duration) float64 {
 
 // displayWord replaces a word that only JSON keeps.
 func displayWord(word string) string {
-	if word == string(ops.PhaseBlocked) {
+	if word == string(clusterview.PhaseBlocked) {
 		return "blocked"
 	}
 	return word

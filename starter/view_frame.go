@@ -8,7 +8,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -105,12 +106,13 @@ func (f frame) nodes(short bool) []string {
 	for _, n := range f.progress.Nodes {
 		color := yellow
 		switch n.Phase {
-		case api.MemberReady, ops.PhaseOf(upgradeplan.RolloutDone):
+		case api.MemberReady, clusterview.PhaseOf(upgradeplan.RolloutDone):
 			color = green
 			ready++
-		case api.MemberFailed, ops.PhaseBlocked, ops.PhaseNotReady:
+		case api.MemberFailed, clusterview.PhaseBlocked, groupview.PhaseNotReady:
 			color = red
-		case ops.PhaseKept, api.MemberGone, api.MemberWanted, ops.PhaseOf(upgradeplan.RolloutPending), ops.PhaseOf(upgradeplan.RolloutSkipped):
+		case groupview.PhaseKept, api.MemberGone, api.MemberWanted, clusterview.PhaseOf(upgradeplan.RolloutPending),
+			clusterview.PhaseOf(upgradeplan.RolloutSkipped):
 			color = dim
 		}
 		if short && color == green {

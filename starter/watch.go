@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -23,7 +24,7 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, name := cmd.Context(), args[0]
 			if strings.Contains(name, "/") {
-				g, err := ops.ParseGroup(name)
+				g, err := runs.ParseGroup(name)
 				if err != nil {
 					return err
 				}
@@ -44,7 +45,7 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 }
 
 // watch follows a run that another command started.
-func (a *app) watch(ctx context.Context, name string, l *ops.Lifecycle) error {
+func (a *app) watch(ctx context.Context, name string, l *runs.Lifecycle) error {
 	via, run := a.runs.operations(), ops.Run{Cluster: name, Type: l.Type, RunID: l.RunID}
 	if l.Type == api.TypeProvisionCluster {
 		var r api.ProvisionResult

@@ -4,6 +4,11 @@ package ops
 
 import (
 	"context"
+
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 )
 
 // API is what people do with their clusters, directly or through a server. Each method takes a request and returns an answer, and both
@@ -19,11 +24,11 @@ type API struct {
 // Reader reads clusters. It changes nothing.
 type Reader interface {
 	// Status and List answer also without Temporal, with what is unknown.
-	Status(ctx context.Context, r ClusterQuery) (ClusterStatus, error)
+	Status(ctx context.Context, r ClusterQuery) (clusterview.ClusterStatus, error)
 	List(ctx context.Context, r ListQuery) (ClusterList, error)
 	// Groups lists those of all clusters if the query names none.
 	Groups(ctx context.Context, r ClusterQuery) (GroupList, error)
-	Group(ctx context.Context, r GroupQuery) (GroupView, error)
+	Group(ctx context.Context, r GroupQuery) (groupview.GroupView, error)
 	Backups(ctx context.Context, r BackupsQuery) (BackupList, error)
 	// LastDrift is what the cluster's source has last found. CheckDrift has a worker compare the cluster now.
 	LastDrift(ctx context.Context, r ClusterQuery) (LastDrift, error)
@@ -74,12 +79,12 @@ type Lifecycles interface {
 // Sources reads and steers Git sources and their waves.
 type Sources interface {
 	ListSources(ctx context.Context, r SourcesQuery) (SourceList, error)
-	Source(ctx context.Context, r SourceQuery) (SourceView, error)
+	Source(ctx context.Context, r SourceQuery) (sourceview.SourceView, error)
 	PauseSource(ctx context.Context, r SourceRequest) (SourceReply, error)
 	ResumeSource(ctx context.Context, r SourceRequest) (SourceReply, error)
 	// ApproveDeletions fails with NotFound if no source waits for that.
 	ApproveDeletions(ctx context.Context, r DeletionsRequest) (SourceReply, error)
-	Fleet(ctx context.Context, r SourceQuery) (FleetView, error)
+	Fleet(ctx context.Context, r SourceQuery) (sourceview.FleetView, error)
 	// DescribeFleetRequest changes nothing.
 	DescribeFleetRequest(ctx context.Context, r FleetRequest) (FleetPreview, error)
 	SendFleetRequest(ctx context.Context, r FleetRequest) (FleetReply, error)
@@ -93,24 +98,24 @@ type Caller struct {
 }
 
 // Service works directly with Temporal and the store. Any number of goroutines and callers may share one.
-type Service struct{ queue *TaskQueue }
+type Service struct{ queue *runs.TaskQueue }
 
 // New returns the service of an installation.
-func New(in Installation) *Service { return &Service{&TaskQueue{in: in}} }
+func New(in runs.Installation) *Service { return &Service{&runs.TaskQueue{Installation: in}} }
 
 // As returns the API for one caller. It checks no permission.
 func (s *Service) As(c Caller) API {
-	d := direct{queue: s.queue, in: s.queue.in, by: c.Name}
+	d := direct{queue: s.queue, in: s.queue.Installation, by: c.Name}
 	return API{reader{d}, follower{d}, operator{d}, lifecycler{d}, sources{d}}
 }
 
 // TaskQueue is for commands that start runs themselves, since they read specs.
-func (s *Service) TaskQueue() *TaskQueue { return s.queue }
+func (s *Service) TaskQueue() *runs.TaskQueue { return s.queue }
 
 // direct is what the implementations of the API's parts share.
 type direct struct {
-	queue *TaskQueue
-	in    Installation
+	queue *runs.TaskQueue
+	in    runs.Installation
 	by    string
 }
 

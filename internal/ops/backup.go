@@ -10,6 +10,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -33,7 +36,7 @@ func (a operator) Backup(ctx context.Context, r ClusterRequest) (Started, error)
 		kind, in = api.TypeSnapshotCluster, api.SnapshotClusterInput{Cluster: name}
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.SnapshotID(name), TaskQueue: a.queue.Name(), StaticSummary: name + ": backup", Memo: requestMemo(r.ID),
+		ID: cluster.SnapshotID(name), TaskQueue: a.queue.Name(), StaticSummary: name + ": backup", Memo: runs.RequestMemo(r.ID),
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING, // a running backup will do
 	}, kind, in)
 	if err != nil {
@@ -56,34 +59,34 @@ func (r *BackupsQuery) subject() Subject {
 // BackupList has the backups of a cluster, the oldest first.
 type BackupList struct {
 	// Store has Own, and Former, those of deleted clusters with the same name.
-	Store  string                 `json:"store"`
-	Own    []cluster.StoredBackup `json:"own,omitempty"`
-	Former []cluster.StoredBackup `json:"former,omitempty"`
-	Moved  []FormerStore          `json:"moved,omitempty"`
+	Store  string                   `json:"store"`
+	Own    []cluster.StoredBackup   `json:"own,omitempty"`
+	Former []cluster.StoredBackup   `json:"former,omitempty"`
+	Moved  []backupfind.FormerStore `json:"moved,omitempty"`
 	// Ready says that the cluster can be backed up.
 	Ready bool `json:"ready,omitempty"`
 	// Snapshot is the newest one that an upgrade has stored, and SnapshotUnread why that is not known. It is no backup, but a restore may
 	// choose it.
 	Snapshot       string `json:"snapshot,omitempty"`
 	SnapshotUnread string `json:"snapshotUnread,omitempty"`
-	Warned
+	report.Warned
 }
 
 func (a reader) Backups(ctx context.Context, r BackupsQuery) (out BackupList, err error) {
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return out, err
 	}
-	rec, missing := ReadRecord(ctx, st, r.Cluster)
+	rec, missing := runs.ReadRecord(ctx, st, r.Cluster)
 	if missing != nil && !fault.Is(missing, fault.NotFound) {
 		return out, missing
 	}
 	if r.From != "" {
 		rec.Spec.Backup, rec.Recovery = &cluster.Backup{Where: r.From}, nil
 	}
-	find := &backupFinder{in: a.in}
-	defer find.close()
-	backups, err := find.backupStore(ctx, st, rec)
+	find := &backupfind.Finder{Installation: a.in}
+	defer find.Close()
+	backups, err := find.BackupStore(ctx, st, rec)
 	if err != nil {
 		return out, err
 	}
@@ -101,15 +104,15 @@ func (a reader) Backups(ctx context.Context, r BackupsQuery) (out BackupList, er
 		return out, err
 	}
 	out.Former, err = formerBackups(ctx, backups, rec.Ref)
-	out.Store, out.Moved, out.Ready = backups.Location(), find.movedBackups(ctx, st, rec), missing == nil && rec.Phase == cluster.PhaseReady
+	out.Store, out.Moved, out.Ready = backups.Location(), find.MovedBackups(ctx, st, rec), missing == nil && rec.Phase == cluster.PhaseReady
 	out.readSnapshot(ctx, st, rec.Ref)
 	return out, err
 }
 
 func (l *BackupList) readSnapshot(ctx context.Context, st *store.Store, ref cluster.Ref) {
-	switch found, at, err := st.Streams().Newest(ctx, store.InstancePrefix(ref)+snapshotFolder, api.SecondChoice); {
+	switch found, at, err := st.Streams().Newest(ctx, store.InstancePrefix(ref)+backupfind.SnapshotFolder, api.SecondChoice); {
 	case err == nil:
-		l.Snapshot = chosen{Stream: found, at: at}.String()
+		l.Snapshot = backupfind.Chosen{Stream: found, At: at}.String()
 	case !fault.Is(err, fault.NotFound):
 		l.SnapshotUnread = err.Error()
 	}

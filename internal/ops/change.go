@@ -6,6 +6,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
@@ -23,13 +27,13 @@ type Change struct {
 	Removes []string
 	Effects
 	// Actions are those for which the source waits. They are bound to Digest.
-	Actions []Action
+	Actions []report.Action
 }
 
 // Change compares a cluster with its file. With askNodes it says what ichor plan does; without, a patch may seem to replace machines that have
 // its settings already. Errors: NotFound for the cluster, and Conflict while the source reads a newer commit.
 func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Change, error) {
-	st, rec, err := recordOf(ctx, s.queue.in, name)
+	st, rec, err := runs.RecordOf(ctx, s.queue.Installation, name)
 	if err != nil {
 		return Change{}, err
 	}
@@ -40,7 +44,7 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Chang
 	}
 	c := f.Cluster
 	out.Source, out.File, out.State, out.Message, out.Digest = f.Source.Name, c.File, c.State, c.Message, c.Digest
-	out.Commit.ID, out.Removes, out.Actions = c.Commit, c.Removes, sourceActions(f.Source, c)
+	out.Commit.ID, out.Removes, out.Actions = c.Commit, c.Removes, sourceview.SourceActions(f.Source, c)
 	for i := range out.Actions {
 		out.Actions[i].Seen.UID = rec.Ref.UID
 	}
@@ -60,8 +64,8 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Chang
 		return out, fault.New(fault.Conflict, "read the spec of "+name, "the source is reading a newer commit")
 	}
 	var seen preview.Observed
-	if t, err := s.queue.in.Temporal(ctx); err == nil {
-		seen, _ = NewGroupReader(s.queue).Observe(ctx, t, rec) // the texts leave out the numbers that are not known
+	if t, err := s.queue.Installation.Temporal(ctx); err == nil {
+		seen, _ = groupview.NewGroupReader(s.queue).Observe(ctx, t, rec) // the texts leave out the numbers that are not known
 	}
 	out.Effects = effectsOf(ctx, s.queue, rec, spec, seen, askNodes)
 	return out, nil
@@ -74,15 +78,15 @@ type Effects struct {
 	Configs []string `json:"configs,omitempty"`
 }
 
-func effectsOf(ctx context.Context, q *TaskQueue, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
+func effectsOf(ctx context.Context, q *runs.TaskQueue, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
 	var out Effects
 	var err error
 	switch {
 	case rec.Phase != cluster.PhaseReady:
 	case askNodes:
-		seen.Documents, err = q.in.Compare(ctx, rec, spec.Spec, seen.Addresses)
+		seen.Documents, err = q.Installation.Compare(ctx, rec, spec.Spec, seen.Addresses)
 	default:
-		seen.Documents, err = q.compared.of(ctx, q.in, rec, spec)
+		seen.Documents, err = q.Compared.Of(ctx, q.Installation, rec, spec)
 	}
 	if err != nil {
 		out.Configs = []string{"The machine configs were not compared: " + err.Error()}

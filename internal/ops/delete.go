@@ -10,6 +10,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -37,7 +39,7 @@ type DeletionPreview struct {
 	Record cluster.Record `json:"record,omitzero"`
 	// Losses continues the question with the volumes that the resets of a pool destroy.
 	Losses string `json:"losses,omitempty"`
-	Warned
+	report.Warned
 }
 
 // Deletion is the run that deletes a cluster, or the one that must end first.
@@ -56,7 +58,7 @@ func (a lifecycler) DescribeDeletion(ctx context.Context, r DeleteRequest) (out 
 	a.tellOwner(ctx, r.Cluster, afterDeletion, &out.Warned)
 	out.Record = a.meant(ctx, r.Cluster, &out.Warned)
 	out.Losses = a.consentedLosses(ctx, out.Record, "")
-	return out, cmp.Or(RefuseReleased(out.Record), plan.KeepsImported(out.Record, r.ResetImported))
+	return out, cmp.Or(runs.RefuseReleased(out.Record), plan.KeepsImported(out.Record, r.ResetImported))
 }
 
 func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, err error) {
@@ -64,13 +66,13 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 		return out, err
 	}
 	name := r.Cluster
-	t, held, err := a.withRun(ctx, name, Seen{}) // the run checks the uid
+	t, held, err := a.withRun(ctx, name, report.Seen{}) // the run checks the uid
 	if err != nil {
 		return out, err
 	}
 	if r.Seen.UID == "" && !r.WasGone {
 		rec := a.meant(ctx, name, &out.Warned)
-		r.Seen.UID, r.WasGone = rec.Ref.UID, !IsLive(rec)
+		r.Seen.UID, r.WasGone = rec.Ref.UID, !runs.IsLive(rec)
 	}
 	if held != nil && held.Running && !r.Stopped {
 		if err := a.stopForDeletion(ctx, t, r, held, &out); err != nil || out.Run.RunID != "" {
@@ -81,7 +83,7 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 	if r.Stopped && r.WasGone { // the operation may have written a record since
 		r.Seen.UID = a.meant(ctx, name, &out.Warned).Ref.UID
 	}
-	run, err := a.queue.startFor(ctx, t, r.ID, name, api.TypeDeleteCluster, name+": delete", "",
+	run, err := a.queue.StartFor(ctx, t, r.ID, name, api.TypeDeleteCluster, name+": delete", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))},
 		api.DeleteInput{Name: name, UID: r.Seen.UID, DeleteVolumes: r.DeleteVolumes, ResetImported: r.ResetImported})
 	if err == nil {
@@ -91,25 +93,25 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 }
 
 // stopForDeletion cancels the operation with the lock, unless it is a deletion. out gets the run to wait for, if there is one.
-func (a lifecycler) stopForDeletion(ctx context.Context, t client.Client, r DeleteRequest, held *Lifecycle, out *Deletion) error {
+func (a lifecycler) stopForDeletion(ctx context.Context, t client.Client, r DeleteRequest, held *runs.Lifecycle, out *Deletion) error {
 	name, run := r.Cluster, Run{Cluster: r.Cluster, Type: held.Type, RunID: held.RunID}
-	if held.Type == api.TypeDeleteCluster && !a.queue.StrandedRun(ctx, t, cluster.LifecycleID(name)).mistaken() {
-		out.tell("The cluster is already being deleted (run %s).", held.RunID)
+	if held.Type == api.TypeDeleteCluster && !a.queue.StrandedRun(ctx, t, cluster.LifecycleID(name)).Mistaken() {
+		out.Tell("The cluster is already being deleted (run %s).", held.RunID)
 		out.Run = run
 		return nil
 	}
 	if err := cmp.Or(a.stillMeant(ctx, r), checkSeenRun(r.Seen, name, held)); err != nil {
 		return err
 	}
-	out.tell("Canceling %s (run %s) and waiting until it has stopped.", held.Type, held.RunID)
-	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !Ended(err) {
+	out.Tell("Canceling %s (run %s) and waiting until it has stopped.", held.Type, held.RunID)
+	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), held.RunID); err != nil && !runs.Ended(err) {
 		return connect.CLI.Fault("cancel "+held.Type, err)
 	}
-	switch text, err := a.queue.endUnbegun(ctx, t, name, held.RunID); {
+	switch text, err := a.queue.EndUnbegun(ctx, t, name, held.RunID); {
 	case err != nil:
 		return err
 	case text != "":
-		out.tell("%s.", text)
+		out.Tell("%s.", text)
 	default:
 		out.Run, out.Stopping, out.Creation = run, true, held.RunsAs() == api.TypeProvisionCluster
 	}
@@ -122,8 +124,8 @@ func (a lifecycler) stillMeant(ctx context.Context, r DeleteRequest) error {
 	if r.WasGone {
 		return nil
 	}
-	_, now, err := recordOf(ctx, a.in, r.Cluster)
-	if err != nil || IsLive(now) && now.Ref.UID == r.Seen.UID {
+	_, now, err := runs.RecordOf(ctx, a.in, r.Cluster)
+	if err != nil || runs.IsLive(now) && now.Ref.UID == r.Seen.UID {
 		return err
 	}
 	return fault.New(fault.Conflict, "delete cluster "+r.Cluster,

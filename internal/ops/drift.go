@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
@@ -38,19 +40,19 @@ type Drift struct {
 	// NodesOnly says that the workers are of an earlier release, which compares versions and machine configs only.
 	NodesOnly bool `json:"nodesOnly,omitempty"`
 	// Running is the operation that changes the cluster now. Nodes that it has not reached yet differ.
-	Running *Lifecycle `json:"running,omitempty"`
-	Warned
+	Running *runs.Lifecycle `json:"running,omitempty"`
+	report.Warned
 }
 
 // LastDrift is the last comparison of a cluster by its source.
 type LastDrift struct {
 	// Drift is nil if no source follows the cluster, or if it has no comparison that counts.
 	Drift *gitops.FollowedDrift `json:"drift,omitempty"`
-	Warned
+	report.Warned
 }
 
 func (a reader) LastDrift(ctx context.Context, r ClusterQuery) (out LastDrift, err error) {
-	st, rec, err := recordOf(ctx, a.in, r.Cluster)
+	st, rec, err := runs.RecordOf(ctx, a.in, r.Cluster)
 	if err != nil {
 		return out, err
 	}
@@ -64,7 +66,7 @@ func (a reader) LastDrift(ctx context.Context, r ClusterQuery) (out LastDrift, e
 // CheckDrift returns nothing but NodesOnly if the workers are too old for it.
 func (a reader) CheckDrift(ctx context.Context, q ClusterQuery) (d Drift, err error) {
 	name := q.Cluster
-	t, _, err := a.withRecord(ctx, name, Seen{})
+	t, _, err := a.withRecord(ctx, name, report.Seen{})
 	if err != nil {
 		return d, err
 	}
@@ -74,7 +76,7 @@ func (a reader) CheckDrift(ctx context.Context, q ClusterQuery) (d Drift, err er
 	if d.NodesOnly, err = a.queue.WorkersLack(ctx, t, api.TypeCheckDrift); err != nil || d.NodesOnly {
 		return d, err
 	}
-	if why := NoWorkers(ctx, t, a.queue.Name()); why != "" {
+	if why := runs.NoWorkers(ctx, t, a.queue.Name()); why != "" {
 		return d, fault.New(fault.Unavailable, "compare "+name+" with its record", "%s", why)
 	}
 	r, err := RunDriftCheck(ctx, a.queue, t, name, 0)
@@ -89,13 +91,13 @@ func (a reader) CheckDrift(ctx context.Context, q ClusterQuery) (d Drift, err er
 
 // ReadRunning sets Running, if Temporal answers.
 func (d *Drift) ReadRunning(ctx context.Context, t client.Client) {
-	if l, err := DescribeRun(ctx, t, d.Cluster); err == nil && l != nil && l.Running {
+	if l, err := runs.DescribeRun(ctx, t, d.Cluster); err == nil && l != nil && l.Running {
 		d.Running = l
 	}
 }
 
 // RunDriftCheck runs CheckDrift. within limits the time for each part of the cluster; 0 is the workflow's default.
-func RunDriftCheck(ctx context.Context, q *TaskQueue, t client.Client, name string, within time.Duration) (api.DriftReport, error) {
+func RunDriftCheck(ctx context.Context, q *runs.TaskQueue, t client.Client, name string, within time.Duration) (api.DriftReport, error) {
 	var r api.DriftReport
 	limit := cmp.Or(2*within, PlanTimeout)
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
@@ -106,14 +108,14 @@ func RunDriftCheck(ctx context.Context, q *TaskQueue, t client.Client, name stri
 	if err != nil {
 		return r, connect.CLI.Fault("start "+api.TypeCheckDrift, err)
 	}
-	err = AwaitOutcomeWithin(ctx, limit, run, &r)
+	err = runs.AwaitOutcomeWithin(ctx, limit, run, &r)
 	if err != nil && ctx.Err() != nil {
-		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), QueryTimeout)
+		ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), runs.QueryTimeout)
 		defer cancel()
 		_ = t.CancelWorkflow(ending, run.GetID(), run.GetRunID()) // otherwise it ends by itself
-		return r, InterruptedError{Note: "Stopped; nothing was changed."}
+		return r, report.InterruptedError{Note: "Stopped; nothing was changed."}
 	}
-	return r, RunFailure(err)
+	return r, report.RunFailure(err)
 }
 
 // DriftOf compares nodes with the versions that they should have.

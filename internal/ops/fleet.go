@@ -14,6 +14,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -52,28 +55,28 @@ type FleetPreview struct {
 	Question string `json:"question,omitempty"`
 	Answer   string `json:"answer,omitempty"`
 	// Seen binds the request to these specs.
-	Seen Seen `json:"seen,omitzero"`
-	Warned
+	Seen report.Seen `json:"seen,omitzero"`
+	report.Warned
 }
 
-func (a sources) Fleet(ctx context.Context, r SourceQuery) (FleetView, error) {
-	st, err := storeOf(ctx, a.in)
+func (a sources) Fleet(ctx context.Context, r SourceQuery) (sourceview.FleetView, error) {
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
-		return FleetView{}, err
+		return sourceview.FleetView{}, err
 	}
 	src, err := NamedSource(ctx, st, r.Source)
 	if err != nil {
-		return FleetView{}, err
+		return sourceview.FleetView{}, err
 	}
-	views := []SourceView{{Source: src}}
+	views := []sourceview.SourceView{{Source: src}}
 	if src.Waves != "" {
 		a.addSchedules(ctx, views)
 	}
-	return ReadFleet(ctx, st, src, views[0].Schedule)
+	return sourceview.ReadFleet(ctx, st, src, views[0].Schedule)
 }
 
 // orderOf makes an order of a request, if that fits the fleet.
-func orderOf(v FleetView, r FleetRequest, by string) (order fleetOrder, err error) {
+func orderOf(v sourceview.FleetView, r FleetRequest, by string) (order fleetOrder, err error) {
 	switch {
 	case r.Action == gitops.FleetPause:
 		order = haltOrder(v.Source, by, r.Reason)
@@ -87,7 +90,7 @@ func orderOf(v FleetView, r FleetRequest, by string) (order fleetOrder, err erro
 	case r.Action == gitops.FleetExpedite && r.All == (len(r.Clusters) == 0):
 		order, err = expediteOrder(v, r.Clusters)
 	default:
-		return order, badRequest{Err: fmt.Errorf("%q is no action for waves, or its clusters are missing", r.Action)}
+		return order, report.BadRequest{Err: fmt.Errorf("%q is no action for waves, or its clusters are missing", r.Action)}
 	}
 	if err == nil && len(r.Seen.Digests) > 0 && !maps.Equal(r.Seen.Digests, order.request.Clusters) {
 		err = fault.New(fault.Conflict, order.op, "the clusters or their specs have changed since they were shown; nothing was done; see: %s",
@@ -100,7 +103,7 @@ func orderOf(v FleetView, r FleetRequest, by string) (order fleetOrder, err erro
 type fleetDecision struct {
 	t       client.Client
 	st      *store.Store
-	fleet   FleetView
+	fleet   sourceview.FleetView
 	order   fleetOrder
 	changes []EqualChanges
 }
@@ -110,7 +113,7 @@ func (a sources) decide(ctx context.Context, r FleetRequest) (d fleetDecision, e
 	if d.t, d.st, src, err = a.withSource(ctx, r.Source); err != nil {
 		return d, err
 	}
-	if d.fleet, err = ReadFleet(ctx, d.st, src, ReadSchedule(ctx, d.t, r.Source)); err != nil {
+	if d.fleet, err = sourceview.ReadFleet(ctx, d.st, src, sourceview.ReadSchedule(ctx, d.t, r.Source)); err != nil {
 		return d, err
 	}
 	r.Clusters = slices.Clone(r.Clusters) // they get sorted
@@ -133,7 +136,7 @@ func (a sources) DescribeFleetRequest(ctx context.Context, r FleetRequest) (Flee
 	}
 	return FleetPreview{
 		Operation: o.op, Clusters: phrase.Distinct(names), Changes: d.changes, Question: o.question, Answer: o.answer,
-		Seen: Seen{Digest: o.request.Digest, Digests: o.request.Clusters},
+		Seen: report.Seen{Digest: o.request.Digest, Digests: o.request.Clusters},
 	}, nil
 }
 
@@ -154,29 +157,29 @@ type FleetReply struct {
 	Source  string         `json:"source"`
 	Message string         `json:"message"`
 	Changes []EqualChanges `json:"changes,omitempty"`
-	Warned
+	report.Warned
 }
 
 // send stores the request of an order, waits for its effect and returns what to tell.
-func (a sources) send(ctx context.Context, t client.Client, st *store.Store, v FleetView, order fleetOrder, r FleetRequest) (string, error) {
+func (a sources) send(ctx context.Context, t client.Client, st *store.Store, v sourceview.FleetView, order fleetOrder, r FleetRequest) (string, error) {
 	order.request.At = time.Now().UTC()
-	if err := a.request(ctx, t, st, v.source, gitops.SourceRequest{Fleet: order.request}); err != nil {
+	if err := a.request(ctx, t, st, v.GitSource, gitops.SourceRequest{Fleet: order.request}); err != nil {
 		return "", err
 	}
 	switch {
-	case v.paused:
+	case v.Paused:
 		return fmt.Sprintf("Source %s is paused, so running changes continue. The halt begins with its next sync, after: %s",
 			v.Source, remedy.ResumeSource(v.Source)), nil
 	case r.Detach:
 		return fmt.Sprintf("The request is stored for the next sync; check it with: %s", remedy.FleetShow(v.Source)), nil
 	}
-	after, err := awaitGrant(ctx, t, st, v.source, order.request, r.wait())
+	after, err := awaitGrant(ctx, t, st, v.GitSource, order.request, r.wait())
 	if ctx.Err() != nil {
-		return "", InterruptedError{Note: "Stopped waiting; the request stays stored."}
+		return "", report.InterruptedError{Note: "Stopped waiting; the request stays stored."}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		why := cmp.Or(NoWorkers(ctx, t, a.queue.Name()), "the source may be reading a commit")
-		return "", unanswered{receiver: "source " + v.Source, waited: r.wait(), why: why, look: remedy.FleetShow(v.Source)}
+		why := cmp.Or(runs.NoWorkers(ctx, t, a.queue.Name()), "the source may be reading a commit")
+		return "", report.Unanswered{Receiver: "source " + v.Source, Waited: r.wait(), Why: why, Look: remedy.FleetShow(v.Source)}
 	}
 	if err != nil {
 		return "", err

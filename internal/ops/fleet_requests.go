@@ -15,6 +15,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -26,18 +28,18 @@ type fleetOrder struct {
 	op      string
 	request gitops.FleetRequest
 	// changes are the clusters whose changes it allows, which people see first.
-	changes []FleetCluster
+	changes []sourceview.FleetCluster
 	// question is confirmed by typing answer; empty if there is nothing to confirm.
 	question, answer string
 	// effect says what the request has done, by the fleet after a worker has read it. Errors: Conflict if it came too late.
-	effect func(after FleetView) (string, error)
+	effect func(after sourceview.FleetView) (string, error)
 }
 
 func haltOrder(source, by, reason string) fleetOrder {
 	op := "halt source " + source
 	return fleetOrder{
 		op: op, request: gitops.FleetRequest{Action: gitops.FleetPause, By: cmp.Or(by, "an operator"), Reason: strings.TrimSpace(reason)},
-		effect: func(after FleetView) (string, error) {
+		effect: func(after sourceview.FleetView) (string, error) {
 			if !after.Halt.Active() {
 				return "", fault.New(fault.Conflict, op, "it is not halted; somebody has resumed it, or a worker of an older release has dropped the request")
 			}
@@ -48,24 +50,24 @@ func haltOrder(source, by, reason string) fleetOrder {
 }
 
 // refuseWhilePaused refuses what would wait for the end of the source's pause, and take effect when nobody expects it. A halt may wait.
-func refuseWhilePaused(v FleetView, order fleetOrder) error {
-	if !v.paused || order.request.Action == gitops.FleetPause {
+func refuseWhilePaused(v sourceview.FleetView, order fleetOrder) error {
+	if !v.Paused || order.request.Action == gitops.FleetPause {
 		return nil
 	}
 	return fault.New(fault.Conflict, order.op, "the source is paused, so it reads no requests; first resume it with: %s", remedy.ResumeSource(v.Source))
 }
 
-func resumeOrder(v FleetView) (fleetOrder, error) {
+func resumeOrder(v sourceview.FleetView) (fleetOrder, error) {
 	order := fleetOrder{op: "end the halt of source " + v.Source, request: gitops.FleetRequest{Action: gitops.FleetResume}}
 	if !v.Halt.Active() && !slices.ContainsFunc(v.Requests, func(r gitops.FleetRequest) bool { return r.Action == gitops.FleetPause }) {
-		if failed := v.Names(func(c FleetCluster) bool { return c.State == gitops.FollowFailed }); len(failed) > 0 {
+		if failed := v.Names(func(c sourceview.FleetCluster) bool { return c.State == gitops.FollowFailed }); len(failed) > 0 {
 			return order, fault.New(fault.Conflict, order.op, "it is not halted; to retry %s: %s", phrase.SomeNames(failed), remedy.ResumeSource(v.Source))
 		}
 		return order, fault.New(fault.Conflict, order.op, "it is not halted; %s says what its clusters wait for", remedy.FleetShow(v.Source))
 	}
-	order.effect = func(after FleetView) (string, error) {
+	order.effect = func(after sourceview.FleetView) (string, error) {
 		if after.Halt.Active() {
-			return "", fault.New(fault.Conflict, order.op, "%s", haltProblem(v.Source, after.status.Fleet).What)
+			return "", fault.New(fault.Conflict, order.op, "%s", sourceview.HaltProblem(v.Source, after.Status.Fleet).What)
 		}
 		return fmt.Sprintf("%sThe halt of source %s has ended; watch the waves with: %s", runningText(after), v.Source, remedy.FleetShow(v.Source)), nil
 	}
@@ -73,9 +75,9 @@ func resumeOrder(v FleetView) (fleetOrder, error) {
 }
 
 // runningText says in lines which changes go on after a halt, and which do not.
-func runningText(v FleetView) (text string) {
+func runningText(v sourceview.FleetView) (text string) {
 	running := func(skipped bool) []string {
-		return v.Names(func(c FleetCluster) bool {
+		return v.Names(func(c sourceview.FleetCluster) bool {
 			return c.State == gitops.FollowApplying && skipped == (c.Stage == gitops.FleetSkipped)
 		})
 	}
@@ -90,7 +92,7 @@ func runningText(v FleetView) (text string) {
 }
 
 // approveOrder approves the specs that a wave has now. Unless digest is empty, they must be the ones that it begins.
-func approveOrder(v FleetView, name, digest string) (fleetOrder, error) {
+func approveOrder(v sourceview.FleetView, name, digest string) (fleetOrder, error) {
 	order := fleetOrder{op: "approve wave " + name, answer: name}
 	w, err := waveNamed(v, order.op, name)
 	switch {
@@ -103,9 +105,9 @@ func approveOrder(v FleetView, name, digest string) (fleetOrder, error) {
 		return order, changedSince(v, order.op, name)
 	}
 	order.request = gitops.FleetRequest{Action: gitops.FleetApprove, Wave: name, Digest: w.Digest}
-	order.changes = slices.DeleteFunc(slices.Clone(v.Clusters), func(c FleetCluster) bool { return c.Wave != name || c.Stage != gitops.FleetHeld })
+	order.changes = slices.DeleteFunc(slices.Clone(v.Clusters), func(c sourceview.FleetCluster) bool { return c.Wave != name || c.Stage != gitops.FleetHeld })
 	order.question = fmt.Sprintf("This approves wave %q.", name)
-	order.effect = func(after FleetView) (string, error) {
+	order.effect = func(after sourceview.FleetView) (string, error) {
 		if now, err := waveNamed(after, order.op, name); err != nil || now.NeedsApproval {
 			return "", cmp.Or(err, changedSince(v, order.op, name))
 		}
@@ -115,13 +117,13 @@ func approveOrder(v FleetView, name, digest string) (fleetOrder, error) {
 	return order, nil
 }
 
-func changedSince(v FleetView, op, wave string) error {
+func changedSince(v sourceview.FleetView, op, wave string) error {
 	return fault.New(fault.Conflict, op, "its clusters or their specs have changed since they were shown, so it still needs an approval; "+
 		"review and approve the new ones with: %s", remedy.FleetApprove(v.Source, wave))
 }
 
 // waveNamed finds a wave. Errors: NotFound, with the names that there are.
-func waveNamed(v FleetView, op, name string) (gitops.WaveSummary, error) {
+func waveNamed(v sourceview.FleetView, op, name string) (gitops.WaveSummary, error) {
 	var names []string
 	for _, w := range v.Waves {
 		if names = append(names, w.Name); w.Name == name {
@@ -149,9 +151,9 @@ func meantOf(word string, names []string) string {
 
 // chosenClusters returns clusters by their names, each once. Errors: NotFound for one that the source lacks; Conflict, with the reason that unfit
 // returns, also for one that waves do not concern.
-func chosenClusters(v FleetView, op string, names []string, unfit func(FleetCluster) string) (out []FleetCluster, err error) {
+func chosenClusters(v sourceview.FleetView, op string, names []string, unfit func(sourceview.FleetCluster) string) (out []sourceview.FleetCluster, err error) {
 	known, states := []string{}, map[string]gitops.FollowState{}
-	for _, c := range v.status.Clusters {
+	for _, c := range v.Status.Clusters {
 		if c.Name != "" {
 			known, states[c.Name] = append(known, c.Name), c.State
 		}
@@ -160,8 +162,8 @@ func chosenClusters(v FleetView, op string, names []string, unfit func(FleetClus
 		if _, has := states[name]; !has {
 			return nil, fault.New(fault.NotFound, op, "source %s has no cluster %q; %s", v.Source, name, meantOf(name, known))
 		}
-		c := FleetCluster{Name: name, State: states[name]}
-		if i := slices.IndexFunc(v.Clusters, func(c FleetCluster) bool { return c.Name == name }); i >= 0 {
+		c := sourceview.FleetCluster{Name: name, State: states[name]}
+		if i := slices.IndexFunc(v.Clusters, func(c sourceview.FleetCluster) bool { return c.Name == name }); i >= 0 {
 			c = v.Clusters[i]
 		}
 		if why := unfit(c); why != "" {
@@ -173,14 +175,14 @@ func chosenClusters(v FleetView, op string, names []string, unfit func(FleetClus
 }
 
 // clustersOrder is an order for the specs that clusters have now. done is its text once a worker has granted it for all of them.
-func clustersOrder(v FleetView, op string, action gitops.FleetAction, clusters []FleetCluster, done string) fleetOrder {
+func clustersOrder(v sourceview.FleetView, op string, action gitops.FleetAction, clusters []sourceview.FleetCluster, done string) fleetOrder {
 	digests, names := map[string]string{}, []string{}
 	for _, c := range clusters {
 		digests[c.Name], names = c.Digest, append(names, c.Name)
 	}
-	effect := func(after FleetView) (string, error) {
+	effect := func(after sourceview.FleetView) (string, error) {
 		var late []string
-		for _, c := range after.status.Clusters {
+		for _, c := range after.Status.Clusters {
 			if was, meant := digests[c.Name]; meant && was != c.Digest {
 				late = append(late, c.Name)
 			}
@@ -198,9 +200,9 @@ func clustersOrder(v FleetView, op string, action gitops.FleetAction, clusters [
 	return fleetOrder{op: op, request: gitops.FleetRequest{Action: action, Clusters: digests}, effect: effect}
 }
 
-func skipOrder(v FleetView, names []string) (fleetOrder, error) {
+func skipOrder(v sourceview.FleetView, names []string) (fleetOrder, error) {
 	op := "skip " + phrase.SomeNames(names)
-	clusters, err := chosenClusters(v, op, names, func(c FleetCluster) string {
+	clusters, err := chosenClusters(v, op, names, func(c sourceview.FleetCluster) string {
 		if c.Wave == "" {
 			return "is " + string(c.State) + ", and not in a fleet rollout"
 		}
@@ -210,14 +212,14 @@ func skipOrder(v FleetView, names []string) (fleetOrder, error) {
 }
 
 // expediteOrder expedites clusters; without names all that are held and not skipped.
-func expediteOrder(v FleetView, names []string) (fleetOrder, error) {
+func expediteOrder(v sourceview.FleetView, names []string) (fleetOrder, error) {
 	op := "expedite " + cmp.Or(phrase.SomeNames(names), "all held clusters")
 	if len(names) == 0 {
-		if names = v.Names(func(c FleetCluster) bool { return c.Stage == gitops.FleetHeld }); len(names) == 0 {
+		if names = v.Names(func(c sourceview.FleetCluster) bool { return c.Stage == gitops.FleetHeld }); len(names) == 0 {
 			return fleetOrder{op: op}, fault.New(fault.Conflict, op, "source %s holds none; see: %s", v.Source, remedy.FleetShow(v.Source))
 		}
 	}
-	clusters, err := chosenClusters(v, op, names, func(c FleetCluster) string {
+	clusters, err := chosenClusters(v, op, names, func(c sourceview.FleetCluster) string {
 		halted := c.Stage == gitops.FleetChanging && v.Halt.Active() || c.Stage == gitops.FleetSkipped && c.State == gitops.FollowApplying
 		if c.State != gitops.FollowHeld && !halted {
 			return "is " + string(c.State) + ", not held"
@@ -238,17 +240,19 @@ func expediteOrder(v FleetView, names []string) (fleetOrder, error) {
 const retriggerEvery = 5 * time.Second
 
 // awaitGrant waits until a worker has read a stored request, and returns the fleet after that. Errors: context.DeadlineExceeded after wait.
-func awaitGrant(ctx context.Context, t client.Client, st *store.Store, src gitops.GitSource, r gitops.FleetRequest, wait time.Duration) (FleetView, error) {
+func awaitGrant(
+	ctx context.Context, t client.Client, st *store.Store, src gitops.GitSource, r gitops.FleetRequest, wait time.Duration,
+) (sourceview.FleetView, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	for triggered := time.Now(); sleep(ctx, PollEvery); {
+	for triggered := time.Now(); runs.Sleep(ctx, runs.PollEvery); {
 		requests, err := st.Sources().Requests(ctx, src)
 		waits := err != nil // the request is stored, so a store that is away for a moment is no failure
 		for _, other := range requests {
 			waits = waits || other.Fleet.Action == r.Action && other.Fleet.At.Equal(r.At)
 		}
 		if !waits {
-			if v, err := ReadFleet(ctx, st, src, Schedule{}); err == nil {
+			if v, err := sourceview.ReadFleet(ctx, st, src, sourceview.Schedule{}); err == nil {
 				return v, nil
 			}
 		} else if time.Since(triggered) >= retriggerEvery {
@@ -256,7 +260,7 @@ func awaitGrant(ctx context.Context, t client.Client, st *store.Store, src gitop
 			_ = t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(src.Name)).Trigger(ctx, client.ScheduleTriggerOptions{}) // the schedule goes on by itself
 		}
 	}
-	return FleetView{}, ctx.Err()
+	return sourceview.FleetView{}, ctx.Err()
 }
 
 // EqualChanges are the changed fields that some clusters have in common.
@@ -269,7 +273,9 @@ type EqualChanges struct {
 
 // ChangesOf compares the specs that a source has for clusters with their records. It asks no node, so it is quick and works while they are down.
 // Errors: Conflict if the source has other specs by now.
-func ChangesOf(ctx context.Context, q *TaskQueue, st *store.Store, src gitops.GitSource, clusters []FleetCluster) (out []EqualChanges, err error) {
+func ChangesOf(
+	ctx context.Context, q *runs.TaskQueue, st *store.Store, src gitops.GitSource, clusters []sourceview.FleetCluster,
+) (out []EqualChanges, err error) {
 	groups := map[string]int{}
 	for _, c := range clusters {
 		spec, err := st.Sources().Spec(ctx, src, c.Name)
@@ -283,7 +289,7 @@ func ChangesOf(ctx context.Context, q *TaskQueue, st *store.Store, src gitops.Gi
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return nil, err
 		}
-		one := EqualChanges{Creates: !IsLive(rec)}
+		one := EqualChanges{Creates: !runs.IsLive(rec)}
 		if !one.Creates {
 			one.Effects = effectsOf(ctx, q, rec, spec, preview.Observed{}, false)
 		}

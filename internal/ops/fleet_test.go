@@ -7,64 +7,25 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// largeFleet has 200 clusters. The first wave is done, the second is under way, and the third waits.
-func largeFleet() SourceView {
-	soak := func(d time.Duration) *cluster.Duration { return new(cluster.Duration(d)) }
-	v := SourceView{Source: gitops.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
-	v.Status.Commit = gitops.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
-	v.Status.Fleet = gitops.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: gitops.Waves{Waves: []gitops.Wave{
-		{Name: "test", Labels: map[string]string{"env": "test"}, Soak: soak(time.Hour), MaxParallel: "1"},
-		{Name: "staging", Labels: map[string]string{"env": "staging"}, Soak: soak(24 * time.Hour), MaxParallel: "2"},
-		{Name: "prod", Soak: soak(30 * time.Minute), MaxParallel: "10%", Approve: true},
-	}}}
-	add := func(wave string, n int, state gitops.FollowState, message string, turn gitops.Turn) {
-		turn.Since = v.Status.Fleet.Since
-		for range n {
-			name := fmt.Sprintf("%s-%03d", wave, len(v.Status.Clusters))
-			v.Status.Clusters = append(v.Status.Clusters, gitops.FollowedCluster{
-				Name: name, File: name + ".yaml", Labels: map[string]string{"env": wave}, Wave: wave, Digest: "of " + name,
-				State: state, Message: message, Turn: turn,
-			})
-		}
-	}
-	holds, fails := gitops.TurnCheck{At: t0, Result: gitops.CheckHolds}, gitops.TurnCheck{At: t0, Result: gitops.CheckFails, Detail: "gate errors: 0.2"}
-	add("test", 2, gitops.FollowApplied, "1 node was upgraded", gitops.Turn{Soaked: *soak(time.Hour), Check: holds})
-	add("staging", 2, gitops.FollowApplied, "", gitops.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
-	add("staging", 1, gitops.FollowApplied, "", gitops.Turn{Check: fails})
-	add("staging", 1, gitops.FollowApplying, "", gitops.Turn{Busy: true})
-	add("staging", 1, gitops.FollowHeld, "gate errors: 0.2", gitops.Turn{Reason: gitops.HoldGates, Check: fails})
-	add("staging", 1, gitops.FollowHeld, "its window is closed", gitops.Turn{Reason: gitops.HoldWindow})
-	add("staging", 1, gitops.FollowHeld, "it is skipped", gitops.Turn{Reason: gitops.HoldSkipped, Skipped: true})
-	add("staging", 4, gitops.FollowHeld, "its wave has no room", gitops.Turn{Reason: gitops.HoldRoom})
-	for i := range 7 {
-		add("staging", 1, gitops.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), gitops.Turn{})
-	}
-	add("prod", 180, gitops.FollowHeld, "an earlier wave has not soaked", gitops.Turn{Reason: gitops.HoldOrder})
-	return v
-}
-
-func halted(v SourceView, by string, clusters ...string) SourceView {
-	v.Status.Fleet.Halt = gitops.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
-	return v
-}
-
 func TestAFleetAsJSON(t *testing.T) {
-	utc(t)
-	v := halted(largeFleet(), "", "staging-004")
+	opstest.UTC(t)
+	v := opstest.Halted(opstest.LargeFleet(), "", "staging-004")
 	v.Status.Clusters = v.Status.Clusters[4:7:7]
-	body, err := json.MarshalIndent(v.Fleet(t0), "", "  ")
+	body, err := json.MarshalIndent(v.Fleet(opstest.T0), "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +33,7 @@ func TestAFleetAsJSON(t *testing.T) {
 }
 
 func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
-	v, failed, paused, idle := largeFleet().Fleet(t0), largeFleet(), largeFleet(), largeFleet()
+	v, failed, paused, idle := opstest.LargeFleet().Fleet(opstest.T0), opstest.LargeFleet(), opstest.LargeFleet(), opstest.LargeFleet()
 	failed.Status.Clusters[0].State, paused.Schedule.Paused = gitops.FollowFailed, true
 	idle.Status.Clusters = []gitops.FollowedCluster{{Name: "shop", State: gitops.FollowApplied}}
 	refusal := func(_ fleetOrder, err error) error { return err }
@@ -80,44 +41,44 @@ func TestOrdersThatDoNotFitAreRefused(t *testing.T) {
 		err  error
 		code int
 	}{
-		"it is not halted; ichor fleet show fleet says": {refusal(resumeOrder(v)), ExitConflict},
-		"to retry test-000: ichor source resume fleet":  {refusal(resumeOrder(failed.Fleet(t0))), ExitConflict},
-		"no such wave; did you mean prod?":              {refusal(approveOrder(v, "prd", "")), ExitNotFound},
-		"no such wave; it has test, staging, prod":      {refusal(approveOrder(v, "everything", "")), ExitNotFound},
-		"has not read a valid file of waves":            {refusal(approveOrder(SourceView{}.Fleet(t0), "prod", "")), ExitNotFound},
-		"none of its clusters waits for an approval":    {refusal(approveOrder(v, "staging", "")), ExitConflict},
-		"have changed since they were shown":            {refusal(approveOrder(v, "prod", "000000000000")), ExitConflict},
-		`no cluster "tset-000"; did you mean test-000?`: {refusal(skipOrder(v, []string{"prod-100", "tset-000"})), ExitNotFound},
-		"and 190 more": {refusal(expediteOrder(v, []string{""})), ExitNotFound},
-		"shop is applied, and not in a fleet rollout":        {refusal(skipOrder(idle.Fleet(t0), []string{"shop"})), ExitConflict},
-		"staging-013 is invalid, not held; nothing was done": {refusal(expediteOrder(v, []string{"prod-100", "staging-013"})), ExitConflict},
-		"source fleet holds none":                            {refusal(expediteOrder(idle.Fleet(t0), nil)), ExitConflict},
-		"first resume it with: ichor source resume fleet":    {refuseWhilePaused(paused.Fleet(t0), fleetOrder{}), ExitConflict},
+		"it is not halted; ichor fleet show fleet says": {refusal(resumeOrder(v)), report.ExitConflict},
+		"to retry test-000: ichor source resume fleet":  {refusal(resumeOrder(failed.Fleet(opstest.T0))), report.ExitConflict},
+		"no such wave; did you mean prod?":              {refusal(approveOrder(v, "prd", "")), report.ExitNotFound},
+		"no such wave; it has test, staging, prod":      {refusal(approveOrder(v, "everything", "")), report.ExitNotFound},
+		"has not read a valid file of waves":            {refusal(approveOrder(sourceview.SourceView{}.Fleet(opstest.T0), "prod", "")), report.ExitNotFound},
+		"none of its clusters waits for an approval":    {refusal(approveOrder(v, "staging", "")), report.ExitConflict},
+		"have changed since they were shown":            {refusal(approveOrder(v, "prod", "000000000000")), report.ExitConflict},
+		`no cluster "tset-000"; did you mean test-000?`: {refusal(skipOrder(v, []string{"prod-100", "tset-000"})), report.ExitNotFound},
+		"and 190 more": {refusal(expediteOrder(v, []string{""})), report.ExitNotFound},
+		"shop is applied, and not in a fleet rollout":        {refusal(skipOrder(idle.Fleet(opstest.T0), []string{"shop"})), report.ExitConflict},
+		"staging-013 is invalid, not held; nothing was done": {refusal(expediteOrder(v, []string{"prod-100", "staging-013"})), report.ExitConflict},
+		"source fleet holds none":                            {refusal(expediteOrder(idle.Fleet(opstest.T0), nil)), report.ExitConflict},
+		"first resume it with: ichor source resume fleet":    {refuseWhilePaused(paused.Fleet(opstest.T0), fleetOrder{}), report.ExitConflict},
 	} {
-		if ExitCode(tc.err) != tc.code || !strings.Contains(fmt.Sprint(tc.err), want) {
-			t.Errorf("want exit code %d and %q, got %d: %v", tc.code, want, ExitCode(tc.err), tc.err)
+		if report.ExitCode(tc.err) != tc.code || !strings.Contains(fmt.Sprint(tc.err), want) {
+			t.Errorf("want exit code %d and %q, got %d: %v", tc.code, want, report.ExitCode(tc.err), tc.err)
 		}
 	}
 	v.Requests = []gitops.FleetRequest{{Action: gitops.FleetPause}}
-	if _, err := resumeOrder(v); err != nil || refuseWhilePaused(paused.Fleet(t0), haltOrder("fleet", "", "")) != nil {
+	if _, err := resumeOrder(v); err != nil || refuseWhilePaused(paused.Fleet(opstest.T0), haltOrder("fleet", "", "")) != nil {
 		t.Errorf("a halt must be able to wait for a worker, and to be taken back then: %v", err)
 	}
 }
 
 // A halt keeps its time when a person takes it over.
 func TestAnOlderDialogEndsNoHaltOfAPerson(t *testing.T) {
-	shown, v := &SeenPause{Since: t0}, FleetView{Source: "fleet", Halt: gitops.Halt{Since: t0}}
+	shown, v := &report.SeenPause{Since: opstest.T0}, sourceview.FleetView{Source: "fleet", Halt: gitops.Halt{Since: opstest.T0}}
 	if err := checkHalt(shown, v); err != nil {
 		t.Error(err)
 	}
-	if v.Halt.By = "bob"; ExitCode(checkHalt(shown, v)) != ExitConflict {
+	if v.Halt.By = "bob"; report.ExitCode(checkHalt(shown, v)) != report.ExitConflict {
 		t.Error("it ends the halt that bob has taken over")
 	}
 }
 
 // An order names the specs that were shown, and says so if a commit was quicker.
 func TestOrdersAreForTheSpecsShown(t *testing.T) {
-	before, later := largeFleet().Fleet(t0), largeFleet()
+	before, later := opstest.LargeFleet().Fleet(opstest.T0), opstest.LargeFleet()
 	later.Status.Clusters[100].Digest = "another"
 	approve, err := approveOrder(before, "prod", phrase.Short(before.Waves[2].Digest))
 	if err != nil || approve.request.Digest != before.Waves[2].Digest || len(approve.changes) != 180 {
@@ -132,7 +93,7 @@ func TestOrdersAreForTheSpecsShown(t *testing.T) {
 		t.Fatalf("%v (-want +got):\n%s", err, diff)
 	}
 	for _, order := range []fleetOrder{approve, release, skip, haltOrder("fleet", "ann", "")} {
-		if text, err := order.effect(later.Fleet(t0)); !fault.Is(err, fault.Conflict) {
+		if text, err := order.effect(later.Fleet(opstest.T0)); !fault.Is(err, fault.Conflict) {
 			t.Errorf("%s had no effect, and says %q, %v", order.op, text, err)
 		}
 	}
@@ -147,7 +108,7 @@ func TestWavesNeedWorkersThatKnowThem(t *testing.T) {
 	}{{api.LaterTypes, "waves.yaml", ""}, {older, "waves.yaml", fault.Unavailable}, {older, "", ""}} {
 		synctest.Test(t, func(t *testing.T) {
 			worker := lateWorker{identity: installation.Identity("ichor-worker", "s3://clusters"), types: tc.types}
-			if err := New(Opened{}).TaskQueue().ServesWaves(t.Context(), worker, gitops.GitSource{Waves: tc.waves}); fault.KindOf(err) != tc.want {
+			if err := New(runs.Opened{}).TaskQueue().ServesWaves(t.Context(), worker, gitops.GitSource{Waves: tc.waves}); fault.KindOf(err) != tc.want {
 				t.Errorf("%+v: %v", tc, err)
 			}
 		})

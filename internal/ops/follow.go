@@ -13,6 +13,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -42,20 +46,20 @@ func (r Run) WorkflowID() string {
 // Started is a run that a request has started, or has found.
 type Started struct {
 	Run Run `json:"run"`
-	Warned
+	report.Warned
 }
 
 // LatestRun has the latest run under a cluster's lock; nil if Temporal has none.
 type LatestRun struct {
-	Lifecycle *Lifecycle `json:"lifecycle,omitempty"`
-	Warned
+	Lifecycle *runs.Lifecycle `json:"lifecycle,omitempty"`
+	report.Warned
 }
 
 // RunProgress is how far a run is, or the reason why it has not said that.
 type RunProgress struct {
 	Progress   *api.Progress `json:"progress,omitempty"`
 	Unanswered string        `json:"unanswered,omitempty"`
-	Warned
+	report.Warned
 }
 
 // OutcomeQuery asks how a run ends.
@@ -73,9 +77,9 @@ func (r *OutcomeQuery) subject() Subject { return r.Run.subject() }
 type RunOutcome struct {
 	Done     bool            `json:"done"`
 	Result   json.RawMessage `json:"result,omitempty"`
-	Failure  *Failure        `json:"failure,omitempty"`
+	Failure  *report.Failure `json:"failure,omitempty"`
 	Refusals []plan.Refusal  `json:"refusals,omitempty"`
-	Warned
+	report.Warned
 }
 
 // GroupProgress is a node group, or the reason why it has not answered.
@@ -83,9 +87,9 @@ type GroupProgress struct {
 	Group      *api.GroupStatus `json:"group,omitempty"`
 	Unanswered string           `json:"unanswered,omitempty"`
 	// Done says that it has nothing in progress, and Failure why it lacks its size then.
-	Done    bool     `json:"done"`
-	Failure *Failure `json:"failure,omitempty"`
-	Warned
+	Done    bool            `json:"done"`
+	Failure *report.Failure `json:"failure,omitempty"`
+	report.Warned
 }
 
 // ObstaclesQuery asks what keeps a node group, or else a run, from going on.
@@ -106,13 +110,13 @@ func (r *ObstaclesQuery) subject() Subject {
 // Obstacles are what keeps something from going on. An error instead says that waiting is useless.
 type Obstacles struct {
 	Texts []string `json:"texts,omitempty"`
-	Warned
+	report.Warned
 }
 
 // NodeWorkQuery has the work of a Cancellation.
 type NodeWorkQuery struct {
-	Cluster string     `json:"cluster"`
-	Work    []NodeWork `json:"work"`
+	Cluster string                 `json:"cluster"`
+	Work    []clusterview.NodeWork `json:"work"`
 }
 
 func (r *NodeWorkQuery) subject() Subject { return Subject{Cluster: r.Cluster} }
@@ -120,20 +124,20 @@ func (r *NodeWorkQuery) subject() Subject { return Subject{Cluster: r.Cluster} }
 // NodeWorkOutcome says what has become of each node.
 type NodeWorkOutcome struct {
 	Texts []string `json:"texts,omitempty"`
-	Warned
+	report.Warned
 }
 
 // temporalFor returns Temporal for a call that names a cluster.
 func (a follower) temporalFor(ctx context.Context, name string) (client.Client, error) {
-	if !dnsLabel.MatchString(name) {
-		return nil, badRequest{Err: fmt.Errorf("%q is not the name of a cluster", name)}
+	if !runs.DNSLabel.MatchString(name) {
+		return nil, report.BadRequest{Err: fmt.Errorf("%q is not the name of a cluster", name)}
 	}
 	return a.in.Temporal(ctx)
 }
 
 func (a follower) LatestRun(ctx context.Context, r ClusterQuery) (out LatestRun, err error) {
-	if err = ValidName(r.Cluster); err == nil {
-		_, out.Lifecycle, err = a.withRun(ctx, r.Cluster, Seen{})
+	if err = runs.ValidName(r.Cluster); err == nil {
+		_, out.Lifecycle, err = a.withRun(ctx, r.Cluster, report.Seen{})
 	}
 	return out, err
 }
@@ -144,12 +148,12 @@ func (a follower) Progress(ctx context.Context, r Run) (RunProgress, error) {
 		return RunProgress{}, err
 	}
 	if r.isBackup() { // it has no steps
-		if why := NoWorkers(ctx, t, a.queue.Name()); why != "" {
+		if why := runs.NoWorkers(ctx, t, a.queue.Name()); why != "" {
 			return RunProgress{Unanswered: why}, nil
 		}
 		return RunProgress{Progress: &api.Progress{}}, nil
 	}
-	p, err := ProgressQuery(t, r.Cluster, r.Type, r.RunID)(ctx)
+	p, err := clusterview.ProgressQuery(t, r.Cluster, r.Type, r.RunID)(ctx)
 	if err != nil {
 		return RunProgress{Unanswered: connect.Message(err).Error()}, nil
 	}
@@ -171,23 +175,23 @@ func (a follower) Outcome(ctx context.Context, q OutcomeQuery) (out RunOutcome, 
 	if r.Replacing != "" {
 		run = replacingRun{run, t, r.Cluster, r.Replacing}
 	}
-	err = RunFailure(AwaitOutcome(waiting, run, &out.Result))
-	_, failed := errors.AsType[*RunError](err)
+	err = report.RunFailure(runs.AwaitOutcome(waiting, run, &out.Result))
+	_, failed := errors.AsType[*report.RunError](err)
 	switch {
 	case err != nil && waiting.Err() != nil:
 		return RunOutcome{}, ctx.Err()
 	case err != nil && !failed:
 		return out, err
 	case failed && q.Refusals:
-		s, _ := UpgradeOf(ctx, t, r.Cluster, "") // only a run that changes a cluster answers
+		s, _ := runs.UpgradeOf(ctx, t, r.Cluster, "") // only a run that changes a cluster answers
 		out.Refusals = s.Plan.Refusals
 	}
-	out.Done, out.Failure = true, FailureOf(err)
+	out.Done, out.Failure = true, report.FailureOf(err)
 	return out, nil
 }
 
 func (a follower) GroupProgress(ctx context.Context, r GroupQuery) (GroupProgress, error) {
-	g, err := ParseGroup(r.Group)
+	g, err := runs.ParseGroup(r.Group)
 	if err != nil {
 		return GroupProgress{}, err
 	}
@@ -195,21 +199,21 @@ func (a follower) GroupProgress(ctx context.Context, r GroupQuery) (GroupProgres
 	if err != nil {
 		return GroupProgress{}, err
 	}
-	s, err := GroupOf(ctx, t, g.WorkflowID())
+	s, err := runs.GroupOf(ctx, t, g.WorkflowID())
 	switch {
-	case Ended(err):
-		return GroupProgress{Done: true, Failure: FailureOf(fault.New(fault.NotFound, "watch group "+g.String(), "it has ended"))}, nil
+	case runs.Ended(err):
+		return GroupProgress{Done: true, Failure: report.FailureOf(fault.New(fault.NotFound, "watch group "+g.String(), "it has ended"))}, nil
 	case err != nil:
 		return GroupProgress{Unanswered: connect.Message(err).Error()}, nil
 	}
-	done, err := GroupDone(g, s, time.Now())
-	return GroupProgress{Group: &s, Done: done, Failure: FailureOf(err)}, nil
+	done, err := groupview.GroupDone(g, s, time.Now())
+	return GroupProgress{Group: &s, Done: done, Failure: report.FailureOf(err)}, nil
 }
 
 func (a follower) Obstacles(ctx context.Context, r ObstaclesQuery) (out Obstacles, err error) {
 	name, id := r.Run.Cluster, r.Run.WorkflowID()
 	if r.Group != "" {
-		g, err := ParseGroup(r.Group)
+		g, err := runs.ParseGroup(r.Group)
 		if err != nil {
 			return out, err
 		}
@@ -231,9 +235,9 @@ func (a follower) NodeWorkOutcome(ctx context.Context, r NodeWorkQuery) (out Nod
 	if err != nil {
 		return out, err
 	}
-	if slices.ContainsFunc(r.Work, func(w NodeWork) bool { return w.Workflow != cluster.NodeWorkID(r.Cluster, w.Node) }) {
-		return out, badRequest{Err: fmt.Errorf("the work is not on nodes of cluster %s", r.Cluster)}
+	if slices.ContainsFunc(r.Work, func(w clusterview.NodeWork) bool { return w.Workflow != cluster.NodeWorkID(r.Cluster, w.Node) }) {
+		return out, report.BadRequest{Err: fmt.Errorf("the work is not on nodes of cluster %s", r.Cluster)}
 	}
-	out.Texts, err = awaitNodeWork(ctx, t, r.Work)
+	out.Texts, err = clusterview.AwaitNodeWork(ctx, t, r.Work)
 	return out, err
 }

@@ -13,6 +13,8 @@ import (
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/ops/runs"
 )
 
 // renewing rejects the first queries, like a run that has just ended.
@@ -33,10 +35,11 @@ func (r *renewing) QueryWorkflowWithOptions(context.Context, *client.QueryWorkfl
 func TestRunsThatEndWhileAsked(t *testing.T) {
 	again := enumspb.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW
 	var next *serviceerror.Unavailable
-	if _, err := GroupOf(t.Context(), &renewing{ends: []enumspb.WorkflowExecutionStatus{again, again}}, "x"); !errors.As(err, &next) {
+	if _, err := runs.GroupOf(t.Context(), &renewing{ends: []enumspb.WorkflowExecutionStatus{again, again}}, "x"); !errors.As(err, &next) {
 		t.Errorf("after continue-as-new the next run is to be asked: %v", err)
 	}
-	if _, err := GroupOf(t.Context(), &renewing{ends: []enumspb.WorkflowExecutionStatus{enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED}}, "x"); !Ended(err) {
+	if _, err := runs.GroupOf(t.Context(), &renewing{ends: []enumspb.WorkflowExecutionStatus{enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED}},
+		"x"); !runs.Ended(err) {
 		t.Errorf("a group that has ended is absent: %v", err)
 	}
 }

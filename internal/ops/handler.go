@@ -3,6 +3,11 @@ package ops
 import (
 	"context"
 	"strings"
+
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 )
 
 // Call is one call of a method of API.
@@ -28,8 +33,8 @@ func (c Call) Change() *Request {
 }
 
 // Warn adds warnings to the answer.
-func (c Call) Warn(warnings []Warning) {
-	if w, ok := c.Answer.(interface{ AddWarnings([]Warning) }); ok {
+func (c Call) Warn(warnings []report.Warning) {
+	if w, ok := c.Answer.(interface{ AddWarnings([]report.Warning) }); ok {
 		w.AddWarnings(warnings)
 	}
 }
@@ -66,7 +71,7 @@ func handle[R, A any, P interface {
 
 type handledReader struct{ h Handler }
 
-func (a handledReader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, error) {
+func (a handledReader) Status(ctx context.Context, r ClusterQuery) (clusterview.ClusterStatus, error) {
 	return handle(ctx, a.h, "Status", API.Status, r)
 }
 
@@ -78,7 +83,7 @@ func (a handledReader) Groups(ctx context.Context, r ClusterQuery) (GroupList, e
 	return handle(ctx, a.h, "Groups", API.Groups, r)
 }
 
-func (a handledReader) Group(ctx context.Context, r GroupQuery) (GroupView, error) {
+func (a handledReader) Group(ctx context.Context, r GroupQuery) (groupview.GroupView, error) {
 	return handle(ctx, a.h, "Group", API.Group, r)
 }
 
@@ -214,7 +219,7 @@ func (a handledSources) ListSources(ctx context.Context, r SourcesQuery) (Source
 	return handle(ctx, a.h, "ListSources", API.ListSources, r)
 }
 
-func (a handledSources) Source(ctx context.Context, r SourceQuery) (SourceView, error) {
+func (a handledSources) Source(ctx context.Context, r SourceQuery) (sourceview.SourceView, error) {
 	return handle(ctx, a.h, "Source", API.Source, r)
 }
 
@@ -230,7 +235,7 @@ func (a handledSources) ApproveDeletions(ctx context.Context, r DeletionsRequest
 	return handle(ctx, a.h, "ApproveDeletions", API.ApproveDeletions, r)
 }
 
-func (a handledSources) Fleet(ctx context.Context, r SourceQuery) (FleetView, error) {
+func (a handledSources) Fleet(ctx context.Context, r SourceQuery) (sourceview.FleetView, error) {
 	return handle(ctx, a.h, "Fleet", API.Fleet, r)
 }
 

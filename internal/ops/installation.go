@@ -8,12 +8,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // withRecord returns Temporal and the record of a cluster, which must be the one that was seen.
-func (a direct) withRecord(ctx context.Context, name string, seen Seen) (client.Client, cluster.Record, error) {
-	_, rec, err := recordOf(ctx, a.in, name)
+func (a direct) withRecord(ctx context.Context, name string, seen report.Seen) (client.Client, cluster.Record, error) {
+	_, rec, err := runs.RecordOf(ctx, a.in, name)
 	if err = cmp.Or(err, checkSeenCluster(seen, name, rec)); err != nil {
 		return nil, rec, err
 	}
@@ -22,12 +24,12 @@ func (a direct) withRecord(ctx context.Context, name string, seen Seen) (client.
 }
 
 // withRun returns Temporal and the latest run of a cluster. Both the cluster and the run must be those that were seen.
-func (a direct) withRun(ctx context.Context, name string, seen Seen) (client.Client, *Lifecycle, error) {
+func (a direct) withRun(ctx context.Context, name string, seen report.Seen) (client.Client, *runs.Lifecycle, error) {
 	t, err := a.in.Temporal(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	l, err := DescribeRun(ctx, t, name)
+	l, err := runs.DescribeRun(ctx, t, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -36,15 +38,15 @@ func (a direct) withRun(ctx context.Context, name string, seen Seen) (client.Cli
 }
 
 // checkUID refuses a request for another cluster of the same name. It needs the store only if a uid was seen.
-func (a direct) checkUID(ctx context.Context, name string, seen Seen) error {
+func (a direct) checkUID(ctx context.Context, name string, seen report.Seen) error {
 	if seen.UID == "" {
 		return nil
 	}
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return err
 	}
-	rec, err := ReadRecord(ctx, st, name)
+	rec, err := runs.ReadRecord(ctx, st, name)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
@@ -56,8 +58,8 @@ func (a direct) checkUID(ctx context.Context, name string, seen Seen) error {
 
 // meant returns the record of the cluster that a request means. It is empty if there is none, and if the store cannot be read,
 // which is a warning.
-func (a direct) meant(ctx context.Context, name string, w *Warned) cluster.Record {
-	st, err := storeOf(ctx, a.in)
+func (a direct) meant(ctx context.Context, name string, w *report.Warned) cluster.Record {
+	st, err := runs.StoreOf(ctx, a.in)
 	if err == nil {
 		var rec cluster.Record
 		if rec, _, err = st.Record(ctx, name); err == nil {
@@ -65,7 +67,7 @@ func (a direct) meant(ctx context.Context, name string, w *Warned) cluster.Recor
 		}
 	}
 	if !fault.Is(err, fault.NotFound) {
-		w.fail("the request is sent without the cluster's uid: %v", err)
+		w.Fail("the request is sent without the cluster's uid: %v", err)
 	}
 	return cluster.Record{}
 }

@@ -8,6 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -42,14 +45,14 @@ func (s *Scope) Has(name string, own map[string]string) bool {
 
 // ClusterList has the clusters of a store.
 type ClusterList struct {
-	Store    string          `json:"store"`
-	Clusters []ListedCluster `json:"clusters"`
-	Warned
+	Store    string                      `json:"store"`
+	Clusters []clusterview.ListedCluster `json:"clusters"`
+	report.Warned
 }
 
 // List filters by what the store has, and asks Temporal only about the clusters that are left.
-func (a reader) Status(ctx context.Context, r ClusterQuery) (ClusterStatus, error) {
-	return readStatus(ctx, a.queue, r.Cluster)
+func (a reader) Status(ctx context.Context, r ClusterQuery) (clusterview.ClusterStatus, error) {
+	return clusterview.ReadStatus(ctx, a.queue, r.Cluster)
 }
 
 func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err error) {
@@ -57,7 +60,7 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 	if err != nil {
 		return out, err
 	}
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return out, err
 	}
@@ -69,21 +72,21 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 	for _, r := range records {
 		recorded[r.Ref.Name] = true
 	}
-	items := rowsOf(ctx, st, slices.DeleteFunc(records, func(r store.Summary) bool {
+	items := clusterview.RowsOf(ctx, st, slices.DeleteFunc(records, func(r store.Summary) bool {
 		return !f.Within.Has(r.Ref.Name, r.Record.Labels) || r.Err == nil && !selector.Matches(labels.Set(r.Record.Labels))
 	}))
 	if f.Behind {
-		tellBehindUnknown(&out.Warned, items)
-		items = slices.DeleteFunc(items, func(i ListedCluster) bool { return len(i.Behind) == 0 && i.Problem == "" })
+		clusterview.TellBehindUnknown(&out.Warned, items)
+		items = slices.DeleteFunc(items, func(i clusterview.ListedCluster) bool { return len(i.Behind) == 0 && i.Problem == "" })
 	}
 	unrecorded := func(name string) bool {
 		return !recorded[name] && !f.Behind && selector.Empty() && f.Within.Has(name, nil)
 	}
-	items = slices.DeleteFunc(withProblems(ctx, a.queue, st, items, unrecorded, &out.Warned), func(i ListedCluster) bool {
+	items = slices.DeleteFunc(clusterview.WithProblems(ctx, a.queue, st, items, unrecorded, &out.Warned), func(i clusterview.ListedCluster) bool {
 		return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !f.All || i.Phase == "")
 	})
 	if f.Overview {
-		addBackups(ctx, a.queue, st, items)
+		clusterview.AddBackups(ctx, a.queue, st, items)
 	} else {
 		for i := range items {
 			items[i].Overview = nil
@@ -97,16 +100,16 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 func ParseSelector(text string) (labels.Selector, error) {
 	selector, err := labels.Parse(text)
 	if err != nil {
-		return nil, badRequest{Err: fmt.Errorf("--selector: %s; write it like env=prod,team!=shop", phrase.Printable(err.Error()))}
+		return nil, report.BadRequest{Err: fmt.Errorf("--selector: %s; write it like env=prod,team!=shop", phrase.Printable(err.Error()))}
 	}
 	return selector, nil
 }
 
 // Standing returns the support of a cluster's versions, as a list has it. It needs no Temporal.
 func (s *Service) Standing(ctx context.Context, name string) (outdated.Standing, error) {
-	st, rec, err := recordOf(ctx, s.queue.in, name)
+	st, rec, err := runs.RecordOf(ctx, s.queue.Installation, name)
 	if err != nil {
 		return outdated.Standing{}, err
 	}
-	return rowsOf(ctx, st, []store.Summary{{Ref: rec.Ref, Phase: rec.Phase, Record: rec}})[0].Standing, nil
+	return clusterview.RowsOf(ctx, st, []store.Summary{{Ref: rec.Ref, Phase: rec.Phase, Record: rec}})[0].Standing, nil
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 )
 
 // ListedMachine is a row of `ichor machines list`.
@@ -35,11 +37,11 @@ func (*MachinesQuery) subject() Subject { return Subject{} }
 type MachineList struct {
 	Store    string          `json:"store"`
 	Machines []ListedMachine `json:"machines"`
-	Warned
+	report.Warned
 }
 
 func (a reader) Machines(ctx context.Context, r MachinesQuery) (MachineList, error) {
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return MachineList{}, err
 	}

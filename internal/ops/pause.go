@@ -9,6 +9,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -24,14 +26,14 @@ func (a operator) Pause(ctx context.Context, r ClusterRequest) (out Reply, err e
 		return out, err
 	}
 	if decidesPause(l) {
-		if err := a.sendUpgradeRequest(ctx, api.SignalPause, NodeRequest{ClusterRequest: r}, &out); KindOf(err) != fault.NotFound {
+		if err := a.sendUpgradeRequest(ctx, api.SignalPause, NodeRequest{ClusterRequest: r}, &out); report.KindOf(err) != fault.NotFound {
 			return out, err
 		}
 		if err := checkSeenRun(r.Seen, r.Cluster, nil); err != nil {
 			return out, err
 		}
 	}
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return out, err
 	}
@@ -45,19 +47,19 @@ func (a operator) Pause(ctx context.Context, r ClusterRequest) (out Reply, err e
 // passPause tells a run of a pause that was just recorded: one that has begun meanwhile may have read the record before.
 func (a operator) passPause(ctx context.Context, t client.Client, r ClusterRequest, out *Reply) error {
 	name := r.Cluster
-	l, err := DescribeRun(ctx, t, name)
+	l, err := runs.DescribeRun(ctx, t, name)
 	if err == nil && l != nil && l.Running && l.RunsAs() == api.TypeApplyCluster {
 		awaitInherited(ctx, t, name, r.wait()) // until then it is not known to be a change
-		l, err = DescribeRun(ctx, t, name)
+		l, err = runs.DescribeRun(ctx, t, name)
 	}
 	if err != nil {
 		return err
 	}
 	text := fmt.Sprintf("paused: the next change or rotation starts paused, until: %s", remedy.EndPause(name))
 	if decidesPause(l) { // it refuses the request if it has inherited the pause
-		r.Seen = Seen{}
+		r.Seen = report.Seen{}
 		err := a.sendUpgradeRequest(ctx, api.SignalPause, NodeRequest{ClusterRequest: r}, out)
-		if KindOf(err) != fault.NotFound && KindOf(err) != fault.Conflict {
+		if report.KindOf(err) != fault.NotFound && report.KindOf(err) != fault.Conflict {
 			return err
 		}
 	} else if l != nil && l.Running && l.RunsAs() != api.TypeApplyCluster { // a change that no worker has begun inherits it
@@ -68,7 +70,7 @@ func (a operator) passPause(ctx context.Context, t client.Client, r ClusterReque
 }
 
 // decidesPause reports whether a request for a pause goes to a run: a change or a rotation takes it, and a creation refuses it.
-func decidesPause(l *Lifecycle) bool {
+func decidesPause(l *runs.Lifecycle) bool {
 	if l == nil || !l.Running {
 		return false
 	}
@@ -99,7 +101,7 @@ func recordPause(ctx context.Context, st *store.Store, name string, pause cluste
 }
 
 // endRecordedPause ends a pause that no running upgrade has. It reports whether there was one.
-func endRecordedPause(ctx context.Context, st *store.Store, name string, seen *SeenPause) (bool, error) {
+func endRecordedPause(ctx context.Context, st *store.Store, name string, seen *report.SeenPause) (bool, error) {
 	for attempt := 1; ; attempt++ {
 		rec, rev, err := st.Record(ctx, name)
 		if err != nil || !rec.Pause.Active() {
@@ -124,10 +126,10 @@ func awaitInherited(ctx context.Context, t client.Client, name string, wait time
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
-		if s, err := UpgradeOf(ctx, t, name, ""); err == nil && (s.Paused || s.Cluster.UID != "") {
+		if s, err := runs.UpgradeOf(ctx, t, name, ""); err == nil && (s.Paused || s.Cluster.UID != "") {
 			return s.Paused
 		}
-		if l, err := DescribeRun(ctx, t, name); err != nil || l == nil || !l.Running || !sleep(ctx, PollEvery) {
+		if l, err := runs.DescribeRun(ctx, t, name); err != nil || l == nil || !l.Running || !runs.Sleep(ctx, runs.PollEvery) {
 			return false
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -20,7 +22,7 @@ type Pools struct {
 
 // Pools needs no Temporal. A pool that cannot be read is a warning.
 func (s *Service) Pools(ctx context.Context) (Pools, error) {
-	st, err := storeOf(ctx, s.queue.in)
+	st, err := runs.StoreOf(ctx, s.queue.Installation)
 	if err != nil {
 		return Pools{}, err
 	}
@@ -32,17 +34,17 @@ func (s *Service) Pools(ctx context.Context) (Pools, error) {
 	if err != nil {
 		return Pools{}, err
 	}
-	var w Warned
+	var w report.Warned
 	pools := map[string]cluster.Pool{}
 	for _, rec := range store.Readable(records) {
-		if !IsLive(rec) || !rec.Spec.Cloud.HasPool() {
+		if !runs.IsLive(rec) || !rec.Spec.Cloud.HasPool() {
 			continue
 		}
 		body, err := st.GetBody(ctx, rec.Spec.Cloud.Pool.Ref, rec.Spec.Cloud.Pool.SHA256)
 		if err != nil {
-			w.fail("the pool of %s cannot be read: %v", rec.Ref.Name, err)
+			w.Fail("the pool of %s cannot be read: %v", rec.Ref.Name, err)
 		} else if pools[rec.Ref.Name], err = decode.StoredPool(body.Reveal()); err != nil {
-			w.fail("the pool of %s is not valid for this release", rec.Ref.Name) // the error may quote its patches
+			w.Fail("the pool of %s is not valid for this release", rec.Ref.Name) // the error may quote its patches
 		}
 	}
 	out := mergePools(claims, pools)

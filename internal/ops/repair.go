@@ -12,6 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/rotationplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -39,8 +41,8 @@ type Preview struct {
 	// Key is that of the backup that it would use; empty for none.
 	Key string `json:"key,omitempty"`
 	// Seen binds the request to the cluster that was described.
-	Seen Seen `json:"seen,omitzero"`
-	Warned
+	Seen report.Seen `json:"seen,omitzero"`
+	report.Warned
 }
 
 // RollbackRequest boots a node into its previous Talos. What is nil is as the cluster's spec says.
@@ -122,7 +124,7 @@ func (a direct) start(ctx context.Context, t client.Client, id string, r Run, su
 	if err := a.queue.Served(ctx, t, r.Type); err != nil {
 		return Run{}, err
 	}
-	run, err := a.queue.startFor(ctx, t, id, r.Cluster, r.Type, r.Cluster+": "+summary, "", []temporal.SearchAttributeUpdate{
+	run, err := a.queue.StartFor(ctx, t, id, r.Cluster, r.Type, r.Cluster+": "+summary, "", []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 	}, in)
 	if err != nil {
@@ -137,7 +139,7 @@ func (a lifecycler) DescribeRotation(ctx context.Context, r RotateRequest) (Prev
 	if err := r.check(); err != nil {
 		return Preview{}, err
 	}
-	_, rec, err := recordOf(ctx, a.in, r.Cluster)
+	_, rec, err := runs.RecordOf(ctx, a.in, r.Cluster)
 	if err != nil {
 		return Preview{}, err
 	}
@@ -158,5 +160,5 @@ func (a lifecycler) DescribeRotation(ctx context.Context, r RotateRequest) (Prev
 	for _, e := range rotationplan.Exposures(replaced) {
 		fmt.Fprintf(&text, "  %s: %s%s\n", e.Name, e.Allows, refusals[e.Name])
 	}
-	return Preview{Text: text.String() + "The cluster keeps running.", Seen: Seen{UID: rec.Ref.UID}}, nil
+	return Preview{Text: text.String() + "The cluster keeps running.", Seen: report.Seen{UID: rec.Ref.UID}}, nil
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -19,7 +21,7 @@ type Request struct {
 	Reason string `json:"reason,omitempty"`
 	// Timeout is how long to wait for a worker's answer; zero for the default.
 	Timeout cluster.Duration `json:"timeout,omitempty"`
-	Seen    Seen             `json:"seen,omitzero"`
+	Seen    report.Seen      `json:"seen,omitzero"`
 }
 
 // ClusterQuery names a cluster.
@@ -52,23 +54,23 @@ func (r *Request) complete(timeout time.Duration) error {
 	r.ID, r.Timeout = cmp.Or(r.ID, NewRequestID()), cmp.Or(r.Timeout, cluster.Duration(timeout))
 	switch {
 	case r.Timeout < 0:
-		return badRequest{Err: errors.New("--timeout must be positive")}
+		return report.BadRequest{Err: errors.New("--timeout must be positive")}
 	case !requestIDs.MatchString(r.ID):
-		return badRequest{Err: errors.New("--request-id must be up to 64 letters, digits, dots, dashes and underscores")}
+		return report.BadRequest{Err: errors.New("--request-id must be up to 64 letters, digits, dots, dashes and underscores")}
 	}
 	return nil
 }
 
 // Validate refuses a wrong id or timeout.
-func (r Request) Validate() error { return r.complete(RequestTimeout) }
+func (r Request) Validate() error { return r.complete(runs.RequestTimeout) }
 
 func (r Request) wait() time.Duration { return time.Duration(r.Timeout) }
 
 func (r *ClusterRequest) check() error {
-	return cmp.Or(ValidName(r.Cluster), r.complete(RequestTimeout))
+	return cmp.Or(runs.ValidName(r.Cluster), r.complete(runs.RequestTimeout))
 }
 
-var errNoNode = badRequest{Err: errors.New("the name of the node is empty")}
+var errNoNode = report.BadRequest{Err: errors.New("the name of the node is empty")}
 
 // changedMeanwhile is the error of a request for something that is not as it was seen.
 func changedMeanwhile(name, format string, args ...any) error {
@@ -76,14 +78,14 @@ func changedMeanwhile(name, format string, args ...any) error {
 		phrase.Printable(fmt.Sprintf(format, args...)), remedy.Status(name))
 }
 
-func checkSeenCluster(s Seen, name string, rec cluster.Record) error {
+func checkSeenCluster(s report.Seen, name string, rec cluster.Record) error {
 	if s.UID != "" && s.UID != rec.Ref.UID {
 		return changedMeanwhile(name, "the cluster with uid %s was deleted", s.UID)
 	}
 	return nil
 }
 
-func checkSeenRun(s Seen, name string, l *Lifecycle) error {
+func checkSeenRun(s report.Seen, name string, l *runs.Lifecycle) error {
 	if s.RunID != "" && (l == nil || !l.Running || l.RunID != s.RunID) {
 		return changedMeanwhile(name, "run %s has ended, or continued in a new run", s.RunID)
 	}
@@ -98,5 +100,5 @@ type Reply struct {
 	Cluster   string `json:"cluster"`
 	Message   string `json:"message"`
 	RequestID string `json:"requestID"`
-	Warned
+	report.Warned
 }

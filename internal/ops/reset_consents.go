@@ -11,6 +11,8 @@ import (
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 )
 
 // AllowResetRequest adds to the consent for the next reset of a machine of a pool, or revokes that.
@@ -31,7 +33,7 @@ type AllowedReset struct {
 	Cluster string               `json:"cluster"`
 	Node    string               `json:"node"`
 	Consent cluster.ResetConsent `json:"consent"`
-	Warned
+	report.Warned
 }
 
 // volumeID is the id of a user volume or a raw volume.
@@ -39,14 +41,14 @@ var volumeID = regexp.MustCompile(`^[ur]-[A-Za-z0-9-]{1,34}$`)
 
 func (r AllowResetRequest) check() error {
 	if r.Consent.IsZero() != r.Revoke {
-		return badRequest{Err: errors.New("give --lose, --retire or --same-address, as the refusal of the reset says, or only --revoke")}
+		return report.BadRequest{Err: errors.New("give --lose, --retire or --same-address, as the refusal of the reset says, or only --revoke")}
 	}
 	for _, id := range r.Consent.Lose {
 		if !volumeID.MatchString(id) {
-			return badRequest{Err: fmt.Errorf("--lose: %q is not the id of a volume; write u-NAME for a user volume, or r-NAME for a raw volume", id)}
+			return report.BadRequest{Err: fmt.Errorf("--lose: %q is not the id of a volume; write u-NAME for a user volume, or r-NAME for a raw volume", id)}
 		}
 	}
-	return ValidName(r.Cluster)
+	return runs.ValidName(r.Cluster)
 }
 
 // AllowReset does not try again after a conflict in the store: by then the machine may be another node.
@@ -58,7 +60,7 @@ func (a lifecycler) AllowReset(ctx context.Context, r AllowResetRequest) (out Al
 	if err := a.checkUID(ctx, r.Cluster, r.Seen); err != nil {
 		return out, err
 	}
-	st, rec, err := recordOf(ctx, a.in, r.Cluster)
+	st, rec, err := runs.RecordOf(ctx, a.in, r.Cluster)
 	if err != nil {
 		return out, err
 	}
@@ -88,7 +90,7 @@ func (a lifecycler) consentedLosses(ctx context.Context, rec cluster.Record, gro
 	if !catalog.Of(rec.Spec.Cloud).Resets {
 		return ""
 	}
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return ""
 	}

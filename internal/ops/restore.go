@@ -7,16 +7,19 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // restoreText says what a restore does and loses.
-func restoreText(name string, rec cluster.Record, from chosen) string {
+func restoreText(name string, rec cluster.Record, from backupfind.Chosen) string {
 	text := fmt.Sprintf("This replaces all control planes of cluster %q", name)
 	switch {
 	case !rec.Spec.HasDatabase():
-		text += fmt.Sprintf(" and restores etcd from %s. %s", from, from.lost(time.Now()))
+		text += fmt.Sprintf(" and restores etcd from %s. %s", from, from.Lost(time.Now()))
 	case from.Key == "" && rec.Spec.HasReplica():
 		text = fmt.Sprintf("This replaces the control plane of cluster %q, and the Kubernetes API is down until the new one runs. ", name) + fromReplica
 		if r := rec.Restoring; r.Key != "" {
@@ -27,7 +30,7 @@ func restoreText(name string, rec cluster.Record, from chosen) string {
 		text += ". " + objectsStay
 	default:
 		text += fmt.Sprintf(", and the objects in its database by those of %s. %s The present objects are backed up first; "+
-			"if that fails, the restore waits for your decision. The Kubernetes API is down until the new control planes run.", from, from.lost(time.Now()))
+			"if that fails, the restore waits for your decision. The Kubernetes API is down until the new control planes run.", from, from.Lost(time.Now()))
 	}
 	if catalog.Of(rec.Spec.Cloud).NoPowerControl {
 		text += " The old control planes are reset first, which wipes their etcd data and the volumes on their system disks."
@@ -57,24 +60,24 @@ func (r *RestoreRequest) subject() Subject {
 }
 
 func (a lifecycler) DescribeRestore(ctx context.Context, r RestoreRequest) (Preview, error) {
-	find := &backupFinder{in: a.in}
-	defer find.close()
-	found, err := findSnapshot(ctx, find, r.Cluster, r.Snapshot)
+	find := &backupfind.Finder{Installation: a.in}
+	defer find.Close()
+	found, err := backupfind.FindSnapshot(ctx, find, r.Cluster, r.Snapshot)
 	if err != nil {
 		return Preview{}, err
 	}
-	_, rec, err := recordOf(ctx, a.in, r.Cluster)
+	_, rec, err := runs.RecordOf(ctx, a.in, r.Cluster)
 	text := restoreText(r.Cluster, rec, found) + a.consentedLosses(ctx, rec, cluster.ControlPlaneGroup)
-	return Preview{Text: text, Key: found.Key, Seen: Seen{UID: rec.Ref.UID}}, err
+	return Preview{Text: text, Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, err
 }
 
 func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, error) {
 	if err := a.checkUID(ctx, r.Cluster, r.Seen); err != nil {
 		return Started{}, err
 	}
-	find := &backupFinder{in: a.in}
-	defer find.close()
-	found, err := findSnapshot(ctx, find, r.Cluster, r.Snapshot)
+	find := &backupfind.Finder{Installation: a.in}
+	defer find.Close()
+	found, err := backupfind.FindSnapshot(ctx, find, r.Cluster, r.Snapshot)
 	if err != nil {
 		return Started{}, err
 	}
@@ -82,7 +85,7 @@ func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, err
 }
 
 // restore starts RestoreCluster with a snapshot, or with none.
-func (a lifecycler) restore(ctx context.Context, r ClusterRequest, in api.RestoreInput, from chosen) (Started, error) {
+func (a lifecycler) restore(ctx context.Context, r ClusterRequest, in api.RestoreInput, from backupfind.Chosen) (Started, error) {
 	in.Cluster, in.Snapshot.Key, in.Snapshot.SHA256, in.Snapshot.Bytes = r.Cluster, from.Key, from.SHA256, from.Bytes
-	return a.repair(ctx, NodeRequest{ClusterRequest: r}, api.TypeRestoreCluster, "restore from "+from.origin(), in)
+	return a.repair(ctx, NodeRequest{ClusterRequest: r}, api.TypeRestoreCluster, "restore from "+from.Origin(), in)
 }

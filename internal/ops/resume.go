@@ -11,6 +11,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -37,18 +40,18 @@ type Resumed struct {
 	// Unpaused says that the recorded pause has ended.
 	Unpaused bool   `json:"unpaused,omitempty"`
 	Upgrade  string `json:"upgrade,omitempty"`
-	Warned
+	report.Warned
 }
 
 func (a operator) Resume(ctx context.Context, r ResumeRequest) (out Resumed, err error) {
-	if err := r.complete(RequestTimeout); err != nil {
+	if err := r.complete(runs.RequestTimeout); err != nil {
 		return out, err
 	}
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return out, err
 	}
-	rec, err := ReadRecord(ctx, st, r.Cluster)
+	rec, err := runs.ReadRecord(ctx, st, r.Cluster)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return out, err
 	}
@@ -67,7 +70,7 @@ func (a operator) Resume(ctx context.Context, r ResumeRequest) (out Resumed, err
 	if rec.Pause.Active() {
 		upgrading, out.Unpaused, err = endPause(ctx, send, t, st, r.ClusterRequest, l)
 	} else if r.Flag != "" && !upgrading {
-		err = badRequest{Err: fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", r.Flag)}
+		err = report.BadRequest{Err: fmt.Errorf("--%s requires CLUSTER/GROUP or a running upgrade", r.Flag)}
 	}
 	if err == nil {
 		err = a.retry(ctx, t, r.ClusterRequest, rec, upgrading, &out)
@@ -98,13 +101,13 @@ func (a operator) retry(ctx context.Context, t client.Client, r ClusterRequest, 
 
 // endPause ends the recorded pause of a cluster while no operation runs. It reports whether an upgrade has the pause instead, which then
 // takes the request. While another operation runs, the request is meant for that one, and the pause stays.
-func endPause(ctx context.Context, a requester, t client.Client, st *store.Store, r ClusterRequest, l *Lifecycle) (upgrading, ended bool, err error) {
+func endPause(ctx context.Context, a requester, t client.Client, st *store.Store, r ClusterRequest, l *runs.Lifecycle) (upgrading, ended bool, err error) {
 	name := r.Cluster
 	if l == nil || !l.Running {
 		if ended, err = endRecordedPause(ctx, st, name, r.Seen.Pause); err != nil {
 			return false, false, err
 		}
-		l, _ = DescribeRun(ctx, t, name) // one that has begun meanwhile may have read the pause
+		l, _ = runs.DescribeRun(ctx, t, name) // one that has begun meanwhile may have read the pause
 	}
 	switch {
 	case l == nil || !l.Running:
@@ -113,18 +116,18 @@ func endPause(ctx context.Context, a requester, t client.Client, st *store.Store
 			return true, false, nil
 		}
 	case !ended:
-		a.warned.tell("Changes stay paused while %s runs; afterwards run again: %s", l.Type, remedy.EndPause(name))
+		a.warned.Tell("Changes stay paused while %s runs; afterwards run again: %s", l.Type, remedy.EndPause(name))
 	}
 	return false, ended, nil
 }
 
 // tellMisplaced names the runs that no signal makes continue. It fails if the operation of the cluster is a mistaken run.
 func tellMisplaced(ctx context.Context, a requester, t client.Client, name string, rec cluster.Record) error {
-	for _, s := range a.queue.MisplacedRuns(ctx, t, idsOf(name), append([]string{cluster.LifecycleID(name)}, rec.GroupWorkflows...)...) {
-		if s.mistaken() && s.id == cluster.LifecycleID(name) {
-			return s.err(fault.Unavailable, "resume cluster "+name)
+	for _, s := range a.queue.MisplacedRuns(ctx, t, runs.IdsOf(name), append([]string{cluster.LifecycleID(name)}, rec.GroupWorkflows...)...) {
+		if s.Mistaken() && s.ID == cluster.LifecycleID(name) {
+			return s.Err(fault.Unavailable, "resume cluster "+name)
 		}
-		a.warned.tell("%s", phrase.Printable(s.Problem().String()))
+		a.warned.Tell("%s", phrase.Printable(s.Problem().String()))
 	}
 	return nil
 }
@@ -142,8 +145,8 @@ func resumeBlocked(ctx context.Context, a requester, t client.Client, name strin
 		ids = append(ids, cluster.LifecycleID(name))
 	}
 	paused = []string{}
-	for _, g := range GroupsOf(name, rec) {
-		if _, memo, err := NewGroupReader(a.queue).Memo(ctx, t, g); err == nil && memo.Paused {
+	for _, g := range runs.GroupsOf(name, rec) {
+		if _, memo, err := groupview.NewGroupReader(a.queue).Memo(ctx, t, g); err == nil && memo.Paused {
 			paused = append(paused, g.String())
 			continue
 		}
@@ -154,7 +157,7 @@ func resumeBlocked(ctx context.Context, a requester, t client.Client, name strin
 		switch {
 		case err == nil:
 			told++
-		case !Ended(err):
+		case !runs.Ended(err):
 			return told, paused, connect.CLI.Fault("resume "+id, err)
 		}
 	}
@@ -166,7 +169,7 @@ func resumeBlocked(ctx context.Context, a requester, t client.Client, name strin
 func blockingWorkflows(ctx context.Context, t client.Client, name string, rec cluster.Record) ([]string, error) {
 	var out []string
 	d, err := t.DescribeWorkflowExecution(ctx, cluster.LifecycleID(name), "")
-	if err != nil && !Ended(err) {
+	if err != nil && !runs.Ended(err) {
 		return nil, connect.CLI.Fault("look for runs of cluster "+name, err)
 	}
 	for _, child := range d.GetPendingChildren() {
@@ -176,7 +179,7 @@ func blockingWorkflows(ctx context.Context, t client.Client, name string, rec cl
 	}
 	imports := rec.Pinned.Image != "" && api.Running(d.GetWorkflowExecutionInfo().GetStatus())
 	image := "/" + rec.Pinned.Image + "-" + rec.Spec.Cloud.Zone
-	all, err := ListRunning(ctx, t, "WorkflowType IN ('"+api.TypeHoldImage+"', '"+api.TypeUpgradeNode+"')")
+	all, err := runs.ListRunning(ctx, t, "WorkflowType IN ('"+api.TypeHoldImage+"', '"+api.TypeUpgradeNode+"')")
 	for _, e := range all {
 		id := e.GetExecution().GetWorkflowId()
 		if (imports && strings.HasSuffix(id, image) || strings.HasPrefix(id, cluster.NodeWorkID(name, ""))) && !slices.Contains(out, id) {

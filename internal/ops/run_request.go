@@ -15,6 +15,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -31,12 +33,12 @@ func NewRequestID() string {
 
 // requester sends requests to workflows, and adds what it notices to an answer.
 type requester struct {
-	queue  *TaskQueue
-	warned *Warned
+	queue  *runs.TaskQueue
+	warned *report.Warned
 }
 
 // request sends a request to a group and waits for its answer.
-func (a requester) request(ctx context.Context, t client.Client, g GroupName, op string, req api.ScaleRequest, wait time.Duration,
+func (a requester) request(ctx context.Context, t client.Client, g runs.GroupName, op string, req api.ScaleRequest, wait time.Duration,
 ) (api.ScaleResult, error) {
 	var res api.ScaleResult
 	err := a.sendUpdate(ctx, t, updateRequest{
@@ -44,14 +46,14 @@ func (a requester) request(ctx context.Context, t client.Client, g GroupName, op
 		receiver: g.String(), refused: g.String(),
 		afterInterrupt: "repeat the command, which applies it only once, with: --request-id " + req.RequestID,
 		noRun: func(ctx context.Context) error {
-			if isRunning(ctx, t, g) {
+			if runs.IsRunning(ctx, t, g) {
 				return nil
 			}
-			return g.notRunning()
+			return g.NotRunning()
 		},
 	}, wait)
 	if err == nil && !res.Accepted {
-		err = &RunError{Kind: res.Kind, Message: g.String() + ": " + res.Message}
+		err = &report.RunError{Kind: res.Kind, Message: g.String() + ": " + res.Message}
 	}
 	return res, err
 }
@@ -71,11 +73,11 @@ type updateRequest struct {
 // sendUpdate sends an update until it is answered. Every attempt has the same id, so that the request
 // counts once: an attempt without an answer may have been applied.
 func (a requester) sendUpdate(ctx context.Context, t client.Client, u updateRequest, wait time.Duration) error {
-	switch s := a.queue.strandedOn(ctx, t, u.workflowID, false); {
-	case s.mistaken():
-		return s.err(fault.Unavailable, u.op+" "+u.receiver)
-	case s.misplaced():
-		a.warned.tell("%s", phrase.Printable(s.Problem().String()))
+	switch s := a.queue.StrandedOn(ctx, t, u.workflowID, false); {
+	case s.Mistaken():
+		return s.Err(fault.Unavailable, u.op+" "+u.receiver)
+	case s.Misplaced():
+		a.warned.Tell("%s", phrase.Printable(s.Problem().String()))
 	}
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -89,30 +91,32 @@ func (a requester) sendUpdate(ctx context.Context, t client.Client, u updateRequ
 		case errors.As(err, &refusal) && refusal.Type() == "":
 			// Every refusal of Ichor has a kind. This one is the SDK's, for a run that has not registered the update yet.
 		case errors.As(err, &refusal):
-			return &RunError{Kind: fault.Kind(refusal.Type()), Message: u.refused + ": " + refusal.Message(), Remedy: storedRemedy(refusal)}
-		case Ended(err):
+			return &report.RunError{Kind: fault.Kind(refusal.Type()), Message: u.refused + ": " + refusal.Message(), Remedy: report.StoredRemedy(refusal)}
+		case runs.Ended(err):
 			if why := u.noRun(waiting); why != nil {
 				return why
 			}
 		default:
 			return connect.CLI.Fault(u.op+" "+u.receiver, err)
 		}
-		if sleep(waiting, retryAfter) {
+		if runs.Sleep(waiting, runs.RetryAfter) {
 			continue
 		}
 		if ctx.Err() != nil {
-			return InterruptedError{Note: fmt.Sprintf("Stopped waiting for an answer. Request %s may still be applied;\n%s", u.id, u.afterInterrupt)}
+			return report.InterruptedError{Note: fmt.Sprintf("Stopped waiting for an answer. Request %s may still be applied;\n%s", u.id, u.afterInterrupt)}
 		}
 		if refusal != nil {
 			return fault.New(fault.Conflict, u.op+" "+u.receiver, "its run does not accept this request yet; nothing was changed; repeat the command later")
 		}
-		return unanswered{receiver: u.receiver, requestID: u.id, waited: wait, why: a.queue.noAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err)}
+		return report.Unanswered{
+			Receiver: u.receiver, RequestID: u.id, Waited: wait, Why: a.queue.NoAnswerReason(context.WithoutCancel(ctx), t, u.workflowID, err),
+		}
 	}
 }
 
 // attempt sends an update once and reads its answer.
 func attempt(ctx context.Context, t client.Client, u updateRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, runs.AttemptTimeout)
 	defer cancel()
 	h, err := t.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
 		WorkflowID: u.workflowID, RunID: u.runID, UpdateID: u.id, UpdateName: u.op, Args: []any{u.request},

@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -74,7 +76,7 @@ func TestEveryAttemptHasTheSameID(t *testing.T) {
 	}
 	f := &flaky{errs: []error{serviceerror.NewPermissionDenied("no", "")}}
 	if _, err := quietRequester().request(t.Context(), f, demoWorker, api.SignalSetTarget, api.ScaleRequest{RequestID: "r1"},
-		time.Minute); ExitCode(err) != ExitUnavailable || len(f.ids) != 1 {
+		time.Minute); report.ExitCode(err) != report.ExitUnavailable || len(f.ids) != 1 {
 		t.Errorf("not allowed: %v after %d attempts", err, len(f.ids))
 	}
 }
@@ -103,20 +105,20 @@ func TestInterruptedWhileAsking(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	_, err := quietRequester().request(ctx, mute{interrupt: interrupt}, demoWorker, api.SignalPause, api.ScaleRequest{RequestID: "r1"},
 		time.Minute)
-	if ExitCode(err) != ExitInterrupted {
-		t.Errorf("exit code %d (%v)", ExitCode(err), err)
+	if report.ExitCode(err) != report.ExitInterrupted {
+		t.Errorf("exit code %d (%v)", report.ExitCode(err), err)
 	}
-	stop, _ := errors.AsType[InterruptedError](err)
-	wantText(t, stop.Note, "Request r1 may still be applied", "--request-id r1")
+	stop, _ := errors.AsType[report.InterruptedError](err)
+	opstest.WantText(t, stop.Note, "Request r1 may still be applied", "--request-id r1")
 
 	_, err = quietRequester().request(t.Context(), mute{interrupt: func() {}}, demoWorker, api.SignalPause, api.ScaleRequest{RequestID: "r1"},
 		time.Millisecond)
-	if ExitCode(err) != ExitUnanswered {
-		t.Errorf("exit code %d (%v)", ExitCode(err), err)
+	if report.ExitCode(err) != report.ExitUnanswered {
+		t.Errorf("exit code %d (%v)", report.ExitCode(err), err)
 	}
-	wantText(t, err.Error(), "Temporal does not answer (gone)", "request r1 may still be applied")
+	opstest.WantText(t, err.Error(), "Temporal does not answer (gone)", "request r1 may still be applied")
 }
 
-func quietRequester() requester { return requester{New(Opened{}).TaskQueue(), &Warned{}} }
+func quietRequester() requester { return requester{New(runs.Opened{}).TaskQueue(), &report.Warned{}} }
 
-var demoWorker = GroupName{Cluster: "demo", Group: "worker"}
+var demoWorker = runs.GroupName{Cluster: "demo", Group: "worker"}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -27,14 +28,14 @@ func (s *Service) Latest(ctx context.Context, name string, backup bool) (Latest,
 	if backup {
 		out.Run.Type = api.TypeBackupCluster
 	}
-	t, err := s.queue.in.Temporal(ctx)
+	t, err := s.queue.Installation.Temporal(ctx)
 	if err != nil {
 		return Latest{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 	defer cancel()
 	d, err := t.DescribeWorkflowExecution(ctx, out.Run.WorkflowID(), "")
-	if Ended(err) {
+	if runs.Ended(err) {
 		return Latest{}, nil
 	}
 	if err != nil {
@@ -45,8 +46,8 @@ func (s *Service) Latest(ctx context.Context, name string, backup bool) (Latest,
 	if !backup {
 		out.Run.Type = info.GetType().GetName()
 	}
-	if p := info.GetMemo().GetFields()[memoRequest]; p != nil {
-		_ = s.queue.in.Payloads().FromPayload(p, &out.RequestID) // another tool may have set a value of another type
+	if p := info.GetMemo().GetFields()[runs.MemoRequest]; p != nil {
+		_ = s.queue.Installation.Payloads().FromPayload(p, &out.RequestID) // another tool may have set a value of another type
 	}
 	return out, nil
 }
@@ -60,7 +61,7 @@ type StartedRun struct {
 
 // StartedRuns lists the runs of some workflow types that still run, or have ended after a time.
 func (s *Service) StartedRuns(ctx context.Context, types []string, since time.Time) (out []StartedRun, err error) {
-	t, err := s.queue.in.Temporal(ctx)
+	t, err := s.queue.Installation.Temporal(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,13 +77,14 @@ func (s *Service) StartedRuns(ctx context.Context, types []string, since time.Ti
 		for _, e := range r.GetExecutions() {
 			id := e.GetExecution().GetWorkflowId()
 			run := StartedRun{
-				Cluster: ClusterOfID(id), Type: e.GetType().GetName(), WorkflowID: id, RunID: e.GetExecution().GetRunId(), Started: e.GetStartTime().AsTime(),
+				Cluster: runs.ClusterOfID(id), Type: e.GetType().GetName(), WorkflowID: id, RunID: e.GetExecution().GetRunId(),
+				Started: e.GetStartTime().AsTime(),
 			}
 			if e.GetCloseTime() != nil {
 				run.Ended = e.GetCloseTime().AsTime()
 			}
 			scheduled := strings.HasPrefix(id, cluster.SnapshotID(run.Cluster)+"-")
-			if ValidName(run.Cluster) == nil && e.GetParentExecution() == nil && !scheduled {
+			if runs.ValidName(run.Cluster) == nil && e.GetParentExecution() == nil && !scheduled {
 				out = append(out, run)
 			}
 		}
@@ -94,7 +96,7 @@ func (s *Service) StartedRuns(ctx context.Context, types []string, since time.Ti
 
 // Starter returns the name that the starter of a run has given Temporal, and whether the run only continues an earlier one.
 func (s *Service) Starter(ctx context.Context, run StartedRun) (identity string, continued bool, err error) {
-	t, err := s.queue.in.Temporal(ctx)
+	t, err := s.queue.Installation.Temporal(ctx)
 	if err != nil {
 		return "", false, err
 	}
@@ -103,7 +105,7 @@ func (s *Service) Starter(ctx context.Context, run StartedRun) (identity string,
 		return "", false, nil
 	}
 	e, err := events.Next()
-	if err != nil && !Ended(err) {
+	if err != nil && !runs.Ended(err) {
 		return "", false, connect.CLI.Fault("read the start of "+run.WorkflowID, err)
 	}
 	start := e.GetWorkflowExecutionStartedEventAttributes()

@@ -14,6 +14,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -47,7 +49,7 @@ func (r *ScaleRequest) subject() Subject {
 // GroupReply is the answer of a node group.
 type GroupReply struct {
 	api.ScaleResult
-	Warned
+	report.Warned
 }
 
 // Operation is the name of the request at the group; empty unless it asks for exactly one thing.
@@ -77,7 +79,7 @@ func (a operator) Scale(ctx context.Context, r ScaleRequest) (GroupReply, error)
 		}
 		return a.askGroup(ctx, r.GroupRequest, r.Operation(), req)
 	}
-	return GroupReply{}, badRequest{Err: errors.New(wrong)}
+	return GroupReply{}, report.BadRequest{Err: errors.New(wrong)}
 }
 
 func (a operator) PauseGroup(ctx context.Context, r GroupRequest) (GroupReply, error) {
@@ -90,8 +92,8 @@ func (a operator) ResumeGroup(ctx context.Context, r GroupRequest) (GroupReply, 
 
 // askGroup completes a request, sends it to a group and waits for the answer.
 func (a operator) askGroup(ctx context.Context, r GroupRequest, op string, req api.ScaleRequest) (out GroupReply, err error) {
-	g, err := ParseGroup(r.Group)
-	if err = cmp.Or(err, r.complete(RequestTimeout)); err != nil {
+	g, err := runs.ParseGroup(r.Group)
+	if err = cmp.Or(err, r.complete(runs.RequestTimeout)); err != nil {
 		return out, err
 	}
 	if err := a.checkUID(ctx, g.Cluster, r.Seen); err != nil {
@@ -117,14 +119,14 @@ func (a operator) askGroup(ctx context.Context, r GroupRequest, op string, req a
 
 // checkGroup refuses a request if the group's target or pause is not the one that was seen. A repetition passes, since it gets the first answer.
 // The group does not check this again, so a change in the moment between the query and the request is not noticed.
-func checkGroup(ctx context.Context, t client.Client, g GroupName, r Request) error {
+func checkGroup(ctx context.Context, t client.Client, g runs.GroupName, r Request) error {
 	if r.Seen.Target == nil && r.Seen.Pause == nil {
 		return nil
 	}
-	s, err := GroupOf(ctx, t, g.WorkflowID())
+	s, err := runs.GroupOf(ctx, t, g.WorkflowID())
 	switch {
-	case Ended(err):
-		return g.notRunning()
+	case runs.Ended(err):
+		return g.NotRunning()
 	case err != nil:
 		return connect.CLI.Fault("ask group "+g.String(), err)
 	}
@@ -149,9 +151,9 @@ func groupOwner(rec cluster.Record, nodes []string) (cluster.Ref, error) {
 	}
 	for _, node := range nodes {
 		if n := rec.Nodes[path.Base(node)]; n.Reused { // its provider ID ends with its name
-			return rec.Ref, cmp.Or[error](RefuseReleased(rec), fault.New(fault.Conflict, "delete "+node,
+			return rec.Ref, cmp.Or[error](runs.RefuseReleased(rec), fault.New(fault.Conflict, "delete "+node,
 				"an earlier node had this name, too; nothing was deleted. To delete the latest one, pass its machine id: --delete %s", n.MachineID))
 		}
 	}
-	return rec.Ref, RefuseReleased(rec)
+	return rec.Ref, runs.RefuseReleased(rec)
 }

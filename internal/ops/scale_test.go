@@ -7,6 +7,9 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -19,7 +22,7 @@ type groupOfTwo struct {
 func (*groupOfTwo) HasValue() bool { return true }
 
 func (*groupOfTwo) Get(v any) error {
-	*v.(*api.GroupStatus) = workerGroup("demo", "worker", 2)
+	*v.(*api.GroupStatus) = opstest.WorkerGroup("demo", "worker", 2)
 	return nil
 }
 
@@ -35,9 +38,9 @@ func (g *groupOfTwo) UpdateWorkflow(_ context.Context, o client.UpdateWorkflowOp
 // The autoscaler may grow the group beyond the new size before the request arrives.
 func TestASizeThatWasNoSmallerDeletesNoVolumes(t *testing.T) {
 	group := &groupOfTwo{}
-	via := New(Opened{Client: group, Records: demoStore(t)}).As(Caller{Name: "eve"})
+	via := New(runs.Opened{Client: group, Records: opstest.DemoStore(t)}).As(Caller{Name: "eve"})
 	for to, deletes := range map[int]bool{1: true, 2: false, 3: false} {
-		r := GroupRequest{Group: "demo/worker", Request: Request{Seen: Seen{Target: new(2)}}}
+		r := GroupRequest{Group: "demo/worker", Request: Request{Seen: report.Seen{Target: new(2)}}}
 		_, err := via.Scale(t.Context(), ScaleRequest{GroupRequest: r, To: &to})
 		got := group.got.Drain.Settings().Over(cluster.DrainSettings{DeleteLocalVolumes: true, Force: true})
 		if err != nil || got.DeleteLocalVolumes != deletes || !got.Force {

@@ -9,19 +9,22 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // checkSeenPause refuses to end another pause of a cluster or of its group. present is nil if there is none.
-func checkSeenPause(p *SeenPause, name string, present *api.PauseStatus) error {
+func checkSeenPause(p *report.SeenPause, name string, present *api.PauseStatus) error {
 	if p == nil || present == nil || present.Since.Equal(p.Since) {
 		return nil
 	}
 	return changedMeanwhile(name, "it was paused meanwhile%s", present)
 }
 
-func checkPauseOfRecord(p *SeenPause, name string, rec cluster.Record) error {
+func checkPauseOfRecord(p *report.SeenPause, name string, rec cluster.Record) error {
 	if !rec.Pause.Active() {
 		return nil
 	}
@@ -29,11 +32,11 @@ func checkPauseOfRecord(p *SeenPause, name string, rec cluster.Record) error {
 }
 
 // checkPauseOfCluster asks a running upgrade, which the record follows a moment later.
-func checkPauseOfCluster(ctx context.Context, p *SeenPause, t client.Client, name string, rec cluster.Record, upgrading bool) error {
+func checkPauseOfCluster(ctx context.Context, p *report.SeenPause, t client.Client, name string, rec cluster.Record, upgrading bool) error {
 	if p == nil || !upgrading {
 		return checkPauseOfRecord(p, name, rec)
 	}
-	s, err := UpgradeOf(ctx, t, name, "")
+	s, err := runs.UpgradeOf(ctx, t, name, "")
 	switch {
 	case err != nil:
 		return err
@@ -46,7 +49,7 @@ func checkPauseOfCluster(ctx context.Context, p *SeenPause, t client.Client, nam
 }
 
 // checkHalt refuses to end a later halt, also one that no worker has read.
-func checkHalt(p *SeenPause, v FleetView) error {
+func checkHalt(p *report.SeenPause, v sourceview.FleetView) error {
 	if p == nil {
 		return nil
 	}
@@ -59,15 +62,15 @@ func checkHalt(p *SeenPause, v FleetView) error {
 	return nil
 }
 
-func checkSchedule(ctx context.Context, p *SeenPause, t client.Client, source string) error {
+func checkSchedule(ctx context.Context, p *report.SeenPause, t client.Client, source string) error {
 	if p == nil {
 		return nil
 	}
-	s := ReadSchedule(ctx, t, source)
+	s := sourceview.ReadSchedule(ctx, t, source)
 	switch {
 	case s.Unknown != "":
 		return fault.New(fault.Unavailable, "resume source "+source, "%s", s.Unknown)
-	case s.Paused && s.seenPause().Digest != p.Digest:
+	case s.Paused && s.SeenPause().Digest != p.Digest:
 		return pausedMeanwhile(source, "source "+source)
 	}
 	return nil

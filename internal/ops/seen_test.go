@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"testing"
@@ -19,8 +18,11 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -51,27 +53,10 @@ func (l *latestRun) CancelWorkflow(_ context.Context, _, runID string) error {
 	return nil
 }
 
-// demoStore returns a store with the ready cluster demo of team shop, whose uid is u2.
-func demoStore(t *testing.T) *store.Store {
-	t.Helper()
-	st, err := store.Create(t.Context(), store.Options{URL: "file://" + filepath.Join(t.TempDir(), "store")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = st.Close() }) // nothing is buffered
-	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "u2"}, Phase: cluster.PhaseReady, Labels: map[string]string{"team": "shop"}}
-	rec.Pause = cluster.Pause{Since: t0, By: "eve"}
-	_, rev, _ := st.Record(t.Context(), "demo") // there is none yet
-	if _, err := st.PutRecord(t.Context(), rec, rev); err != nil {
-		t.Fatal(err)
-	}
-	return st
-}
-
 func TestRequestsAreOnlyForWhatWasSeen(t *testing.T) {
 	temporal := &latestRun{runID: "second"}
-	via := New(Opened{Client: temporal, Records: demoStore(t)}).As(Caller{Name: "eve"})
-	for _, seen := range []Seen{{RunID: "first"}, {UID: "u1"}, {UID: "u1", RunID: "second"}} {
+	via := New(runs.Opened{Client: temporal, Records: opstest.DemoStore(t)}).As(Caller{Name: "eve"})
+	for _, seen := range []report.Seen{{RunID: "first"}, {UID: "u1"}, {UID: "u1", RunID: "second"}} {
 		r := ClusterRequest{Cluster: "demo", Request: Request{Seen: seen}}
 		_, cancel := via.Cancel(t.Context(), r)
 		_, pause := via.Pause(t.Context(), r)
@@ -84,17 +69,17 @@ func TestRequestsAreOnlyForWhatWasSeen(t *testing.T) {
 			}
 		}
 	}
-	_, err := via.Cancel(t.Context(), ClusterRequest{Cluster: "demo", Request: Request{Seen: Seen{UID: "u2", RunID: "second"}}})
+	_, err := via.Cancel(t.Context(), ClusterRequest{Cluster: "demo", Request: Request{Seen: report.Seen{UID: "u2", RunID: "second"}}})
 	if err != nil || !slices.Equal(temporal.canceled, []string{"second"}) {
 		t.Errorf("canceled %q: %v", temporal.canceled, err)
 	}
 }
 
 func TestRecordsAreReadWithoutTemporal(t *testing.T) {
-	via := New(Opened{Records: demoStore(t)}).As(Caller{})
+	via := New(runs.Opened{Records: opstest.DemoStore(t)}).As(Caller{})
 	s, err := via.Status(t.Context(), ClusterQuery{Cluster: "demo"})
-	want := []Action{{Kind: ActionResume, Cluster: "demo", Seen: Seen{UID: "u2", Pause: &SeenPause{Since: t0.UTC()}}}}
-	if err != nil || s.Health != StateUnknown || !s.WaitsForPerson || !reflect.DeepEqual(s.Problems[0].Actions, want) {
+	want := []report.Action{{Kind: report.ActionResume, Cluster: "demo", Seen: report.Seen{UID: "u2", Pause: &report.SeenPause{Since: opstest.T0.UTC()}}}}
+	if err != nil || s.Health != report.StateUnknown || !s.WaitsForPerson || !reflect.DeepEqual(s.Problems[0].Actions, want) {
 		t.Errorf("%+v, %v", s, err)
 	}
 	for team, n := range map[string]int{"shop": 1, "bank": 0} {
@@ -108,35 +93,35 @@ func TestRecordsAreReadWithoutTemporal(t *testing.T) {
 func TestFailuresSurviveJSON(t *testing.T) {
 	for _, err := range []error{
 		errNoNode, changedMeanwhile("demo", "it is gone"),
-		unanswered{requestID: "r1"},
-		InterruptedError{},
+		report.Unanswered{RequestID: "r1"},
+		report.InterruptedError{},
 		errors.New("plain"),
-		FailRun(fault.Invalid, "see: %s", remedy.Doctor()), &RunError{Canceled: true, Message: "stopped"}, serviceerror.NewUnavailable("gone"),
+		report.FailRun(fault.Invalid, "see: %s", remedy.Doctor()), &report.RunError{Canceled: true, Message: "stopped"}, serviceerror.NewUnavailable("gone"),
 	} {
-		var got Failure
-		body, jsonErr := json.Marshal(FailureOf(err))
-		if jsonErr != nil || json.Unmarshal(body, &got) != nil || !reflect.DeepEqual(FailureOf(&got), FailureOf(err)) {
-			t.Errorf("%v has become %+v", err, FailureOf(&got))
+		var got report.Failure
+		body, jsonErr := json.Marshal(report.FailureOf(err))
+		if jsonErr != nil || json.Unmarshal(body, &got) != nil || !reflect.DeepEqual(report.FailureOf(&got), report.FailureOf(err)) {
+			t.Errorf("%v has become %+v", err, report.FailureOf(&got))
 		}
 	}
 }
 
 func TestResumesEndOnlyThePauseThatWasSeen(t *testing.T) {
-	st := demoStore(t)
-	for _, seen := range []SeenPause{{}, {Since: t0.Add(-1)}} {
+	st := opstest.DemoStore(t)
+	for _, seen := range []report.SeenPause{{}, {Since: opstest.T0.Add(-1)}} {
 		if ended, err := endRecordedPause(t.Context(), st, "demo", &seen); ended || !fault.Is(err, fault.Conflict) {
 			t.Errorf("a resume for %+v: %v, %v", seen, ended, err)
 		}
 	}
-	if ended, err := endRecordedPause(t.Context(), st, "demo", &SeenPause{Since: t0}); !ended || err != nil {
+	if ended, err := endRecordedPause(t.Context(), st, "demo", &report.SeenPause{Since: opstest.T0}); !ended || err != nil {
 		t.Errorf("the pause that was seen stays: %v", err)
 	}
-	shown := gitops.Halt{Since: t0}
-	r := FleetRequest{Action: gitops.FleetResume, Request: Request{Seen: haltProblem("fleet", gitops.Fleet{Halt: shown}).Actions[0].Seen}}
-	for i, v := range []FleetView{
+	shown := gitops.Halt{Since: opstest.T0}
+	r := FleetRequest{Action: gitops.FleetResume, Request: Request{Seen: sourceview.HaltProblem("fleet", gitops.Fleet{Halt: shown}).Actions[0].Seen}}
+	for i, v := range []sourceview.FleetView{
 		{Halt: shown},
-		{Halt: gitops.Halt{Since: t0.Add(1)}},
-		{Halt: gitops.Halt{Since: t0, By: "bob"}},
+		{Halt: gitops.Halt{Since: opstest.T0.Add(1)}},
+		{Halt: gitops.Halt{Since: opstest.T0, By: "bob"}},
 		{Halt: shown, Requests: []gitops.FleetRequest{{Action: gitops.FleetPause}}},
 	} {
 		if _, err := orderOf(v, r, "eve"); fault.Is(err, fault.Conflict) != (i > 0) {
@@ -146,12 +131,12 @@ func TestResumesEndOnlyThePauseThatWasSeen(t *testing.T) {
 }
 
 func TestCancelOfNodeWorkSparesALaterOperation(t *testing.T) {
-	ended := &Lifecycle{RunID: "a"}
-	seen := forCluster([]Problem{{Actions: actions(ActionCancel)}}, cluster.Ref{Name: "demo"}, ended)[0].Actions[0].Seen
+	ended := &runs.Lifecycle{RunID: "a"}
+	seen := runs.ForCluster([]report.Problem{{Actions: report.Actions(report.ActionCancel)}}, cluster.Ref{Name: "demo"}, ended)[0].Actions[0].Seen
 	if err := checkSeenRun(seen, "demo", ended); err != nil {
 		t.Errorf("while nothing runs: %v", err)
 	}
-	if err := checkSeenRun(seen, "demo", &Lifecycle{RunID: "b", Running: true}); !fault.Is(err, fault.Conflict) {
+	if err := checkSeenRun(seen, "demo", &runs.Lifecycle{RunID: "b", Running: true}); !fault.Is(err, fault.Conflict) {
 		t.Errorf("after an operation has begun: %v, want a conflict", err)
 	}
 }

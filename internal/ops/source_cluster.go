@@ -13,6 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -35,7 +38,7 @@ func (r *SourceRequest) subject() Subject {
 type SourceReply struct {
 	Message string `json:"message"`
 	Source  string `json:"source"`
-	Warned
+	report.Warned
 }
 
 func (r *SourceReply) say(source, format string, args ...any) {
@@ -44,7 +47,7 @@ func (r *SourceReply) say(source, format string, args ...any) {
 
 // withSource returns a source that exists, its store and Temporal.
 func (a sources) withSource(ctx context.Context, name string) (t client.Client, st *store.Store, src gitops.GitSource, err error) {
-	if st, err = storeOf(ctx, a.in); err != nil {
+	if st, err = runs.StoreOf(ctx, a.in); err != nil {
 		return nil, nil, src, err
 	}
 	if src, err = NamedSource(ctx, st, name); err != nil {
@@ -77,7 +80,7 @@ func (a sources) PauseSource(ctx context.Context, r SourceRequest) (out SourceRe
 func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceReply, err error) {
 	switch {
 	case r.Commit != "" && r.Cluster != "":
-		return out, badRequest{Err: errors.New("--commit is for the whole source; give it without --cluster")}
+		return out, report.BadRequest{Err: errors.New("--commit is for the whole source; give it without --cluster")}
 	case r.Commit != "" && !commitID.MatchString(r.Commit):
 		return out, errCommitID
 	}
@@ -93,7 +96,7 @@ func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceR
 		return out, err
 	}
 	err = t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Unpause(ctx, client.ScheduleUnpauseOptions{Note: "resumed by " + a.by})
-	if err != nil && !Ended(err) {
+	if err != nil && !runs.Ended(err) {
 		return out, connect.CLI.Fault("resume source "+name, err)
 	}
 	if err := a.request(ctx, t, st, src, gitops.SourceRequest{Retry: true, Commit: r.Commit}); err != nil {
@@ -119,7 +122,7 @@ func (a sources) resumeCluster(ctx context.Context, t client.Client, st *store.S
 		return out, err
 	}
 	out.say(source, "Cluster %s syncs from source %s; check it with: %s", name, source, remedy.ShowSource(source))
-	if ReadSchedule(ctx, t, source).Paused {
+	if sourceview.ReadSchedule(ctx, t, source).Paused {
 		out.say(source, "Cluster %s is resumed, but all of source %s is paused; resume it with: %s", name, source, remedy.ResumeSource(source))
 	}
 	return out, nil
@@ -127,7 +130,7 @@ func (a sources) resumeCluster(ctx context.Context, t client.Client, st *store.S
 
 // setPaused stores whether a cluster of a source is paused. Errors: NotFound for a name that the source does not know.
 func setPaused(ctx context.Context, st *store.Store, src gitops.GitSource, name string, paused bool) error {
-	if err := ValidName(name); err != nil {
+	if err := runs.ValidName(name); err != nil {
 		return err
 	}
 	status, err := st.Sources().Status(ctx, src)
@@ -147,13 +150,13 @@ func setPaused(ctx context.Context, st *store.Store, src gitops.GitSource, name 
 }
 
 // tellHeld names the clusters that do not go on with their source, as far as they can be read.
-func tellHeld(ctx context.Context, st *store.Store, source string, w *Warned) {
+func tellHeld(ctx context.Context, st *store.Store, source string, w *report.Warned) {
 	v, err := viewSource(ctx, st, source)
 	if err != nil {
 		return
 	}
 	if v.Status.Fleet.Halt.Active() {
-		w.tell("%s", phrase.Printable(phrase.Sentence(haltProblem(source, v.Status.Fleet).String())))
+		w.Tell("%s", phrase.Printable(phrase.Sentence(sourceview.HaltProblem(source, v.Status.Fleet).String())))
 	}
 	for _, c := range v.Status.Clusters {
 		state := string(c.State)
@@ -162,7 +165,7 @@ func tellHeld(ctx context.Context, st *store.Store, source string, w *Warned) {
 		} else if c.State != gitops.FollowStopped {
 			continue
 		}
-		w.tell("%s stays %s; resume it with: %s", c.Name, state, remedy.ResumeSourceCluster(source, c.Name))
+		w.Tell("%s stays %s; resume it with: %s", c.Name, state, remedy.ResumeSourceCluster(source, c.Name))
 	}
 }
 

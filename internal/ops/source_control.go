@@ -9,6 +9,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -17,7 +20,7 @@ import (
 // commitID is a commit's id, or enough of its first digits to identify it.
 var commitID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
-var errCommitID = badRequest{Err: errors.New("--commit must be the id of a commit, or at least its first seven digits")}
+var errCommitID = report.BadRequest{Err: errors.New("--commit must be the id of a commit, or at least its first seven digits")}
 
 // DeletionsRequest approves what the file of a cluster deletes. An upgrade that runs gets no approval.
 type DeletionsRequest struct {
@@ -41,9 +44,9 @@ func (a sources) ApproveDeletions(ctx context.Context, r DeletionsRequest) (out 
 	if err != nil {
 		return out, err
 	}
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil && r.IfAny {
-		out.tell("Cannot check whether a Git source is waiting for approval: %s", phrase.Printable(err.Error()))
+		out.Tell("Cannot check whether a Git source is waiting for approval: %s", phrase.Printable(err.Error()))
 		return out, nil
 	}
 	if err != nil {
@@ -63,7 +66,7 @@ func (a sources) ApproveDeletions(ctx context.Context, r DeletionsRequest) (out 
 }
 
 // checkDeletions fails unless a source waits for the deletions that were seen.
-func (r DeletionsRequest) checkDeletions(v SourceView, c *gitops.FollowedCluster) error {
+func (r DeletionsRequest) checkDeletions(v sourceview.SourceView, c *gitops.FollowedCluster) error {
 	op, commit := "approve cluster "+r.Cluster, r.Seen.Commit
 	switch {
 	case c == nil && r.Seen.Digest != "":
@@ -79,10 +82,10 @@ func (r DeletionsRequest) checkDeletions(v SourceView, c *gitops.FollowedCluster
 }
 
 // awaitingApproval returns the source that waits for the approval of a cluster's deletions, and its entry for the cluster; nil if none does.
-func awaitingApproval(ctx context.Context, st *store.Store, name string) (SourceView, *gitops.FollowedCluster, error) {
+func awaitingApproval(ctx context.Context, st *store.Store, name string) (sourceview.SourceView, *gitops.FollowedCluster, error) {
 	names, err := st.Sources().Names(ctx)
 	if err != nil {
-		return SourceView{}, nil, err
+		return sourceview.SourceView{}, nil, err
 	}
 	for _, source := range names {
 		v, err := viewSource(ctx, st, source)
@@ -95,5 +98,5 @@ func awaitingApproval(ctx context.Context, st *store.Store, name string) (Source
 			}
 		}
 	}
-	return SourceView{}, nil, nil
+	return sourceview.SourceView{}, nil, nil
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
@@ -18,36 +20,36 @@ const (
 )
 
 // tellOwner adds the ownerNotice to an answer. It is silent if the store cannot be read, which calls that need it report.
-func (a direct) tellOwner(ctx context.Context, name, effect string, w *Warned) (*store.Store, *Owner) {
+func (a direct) tellOwner(ctx context.Context, name, effect string, w *report.Warned) (*store.Store, *sourceview.Owner) {
 	st, err := a.in.Store(ctx)
 	if err != nil {
 		return nil, nil
 	}
-	o := knownOwner(ctx, st, name)
+	o := sourceview.KnownOwner(ctx, st, name)
 	if o != nil {
-		w.tell("%s", o.notice(name, effect))
+		w.Tell("%s", o.Notice(name, effect))
 	}
 	return st, o
 }
 
 // tellCancel is tellOwner after a cancellation, of which it tells a Git source, too.
-func (a direct) tellCancel(ctx context.Context, name string, w *Warned) {
+func (a direct) tellCancel(ctx context.Context, name string, w *report.Warned) {
 	st, o := a.tellOwner(ctx, name, afterCancel, w)
 	if o == nil {
 		return
 	}
-	if _, object := o.Object(); object || o.run == "" {
+	if _, object := o.Object(); object || o.OpenRun == "" {
 		return
 	}
 	if err := requestCancel(ctx, st, name, *o); err != nil {
-		w.tell("The source could not be notified, and will use the run's result instead: %s", phrase.Printable(err.Error()))
+		w.Tell("The source could not be notified, and will use the run's result instead: %s", phrase.Printable(err.Error()))
 	}
 }
 
 // requestCancel tells a Git source that its run was cancelled, and withdraws earlier requests to resume the cluster: a paused
 // source has not read them yet.
-func requestCancel(ctx context.Context, st *store.Store, name string, o Owner) error {
-	requests, err := st.Sources().Requests(ctx, o.source)
+func requestCancel(ctx context.Context, st *store.Store, name string, o sourceview.Owner) error {
+	requests, err := st.Sources().Requests(ctx, o.GitSource)
 	if err != nil {
 		return err
 	}
@@ -59,10 +61,10 @@ func requestCancel(ctx context.Context, st *store.Store, name string, o Owner) e
 			return err
 		}
 	}
-	return st.Sources().AddRequest(ctx, o.source, gitops.SourceRequest{Cancelled: o.run})
+	return st.Sources().AddRequest(ctx, o.GitSource, gitops.SourceRequest{Cancelled: o.OpenRun})
 }
 
 // OwnerNotice says that a source follows a cluster, and what that means; empty if none is known to.
 func OwnerNotice(ctx context.Context, st *store.Store, name, effect string) string {
-	return knownOwner(ctx, st, name).notice(name, effect)
+	return sourceview.KnownOwner(ctx, st, name).Notice(name, effect)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -35,7 +36,7 @@ const readTimeout = 24 * time.Hour
 
 // EnsureSchedule makes sure that a source has a schedule, and starts a run now. The time between two runs
 // of an existing schedule changes only if every is not zero. A paused schedule stays paused.
-func EnsureSchedule(ctx context.Context, q *TaskQueue, t client.Client, name string, every time.Duration) error {
+func EnsureSchedule(ctx context.Context, q *runs.TaskQueue, t client.Client, name string, every time.Duration) error {
 	id, op := cluster.GitSourceID(name), "schedule source "+name
 	times := client.ScheduleSpec{Intervals: []client.ScheduleIntervalSpec{{Every: cmp.Or(every, FollowEvery)}}}
 	action := &client.ScheduleWorkflowAction{

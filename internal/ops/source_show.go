@@ -9,14 +9,18 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // NamedSource reads a source. NotFound names the sources that exist.
 func NamedSource(ctx context.Context, st *store.Store, name string) (gitops.GitSource, error) {
-	if !dnsLabel.MatchString(name) {
-		return gitops.GitSource{}, badRequest{Err: fmt.Errorf("%q is not the name of a source", name)}
+	if !runs.DNSLabel.MatchString(name) {
+		return gitops.GitSource{}, report.BadRequest{Err: fmt.Errorf("%q is not the name of a source", name)}
 	}
 	src, err := st.Sources().Get(ctx, name)
 	if fault.Is(err, fault.NotFound) {
@@ -39,12 +43,12 @@ func (r *SourceQuery) subject() Subject { return Subject{Source: r.Source} }
 
 // SourceList has sources by name.
 type SourceList struct {
-	Sources []SourceView `json:"sources"`
-	Warned
+	Sources []sourceview.SourceView `json:"sources"`
+	report.Warned
 }
 
 func (a sources) ListSources(ctx context.Context, _ SourcesQuery) (SourceList, error) {
-	st, err := storeOf(ctx, a.in)
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
 		return SourceList{}, err
 	}
@@ -52,7 +56,7 @@ func (a sources) ListSources(ctx context.Context, _ SourcesQuery) (SourceList, e
 	if err != nil {
 		return SourceList{}, err
 	}
-	views := []SourceView{}
+	views := []sourceview.SourceView{}
 	for _, name := range names {
 		v, err := viewSource(ctx, st, name)
 		if fault.Is(err, fault.NotFound) {
@@ -65,32 +69,32 @@ func (a sources) ListSources(ctx context.Context, _ SourcesQuery) (SourceList, e
 	}
 	a.addSchedules(ctx, views)
 	for i := range views {
-		views[i].addActions(time.Now())
+		views[i].AddActions(time.Now())
 	}
 	return SourceList{Sources: views}, nil
 }
 
-func (a sources) Source(ctx context.Context, r SourceQuery) (SourceView, error) {
-	st, err := storeOf(ctx, a.in)
+func (a sources) Source(ctx context.Context, r SourceQuery) (sourceview.SourceView, error) {
+	st, err := runs.StoreOf(ctx, a.in)
 	if err != nil {
-		return SourceView{}, err
+		return sourceview.SourceView{}, err
 	}
 	if _, err := NamedSource(ctx, st, r.Source); err != nil {
-		return SourceView{}, err
+		return sourceview.SourceView{}, err
 	}
 	v, err := viewSource(ctx, st, r.Source)
 	if err != nil {
 		return v, err
 	}
-	v.readHolds(ctx, st)
+	v.ReadHolds(ctx, st)
 	a.addWaits(ctx, &v)
-	views := []SourceView{v}
+	views := []sourceview.SourceView{v}
 	a.addSchedules(ctx, views)
-	views[0].addActions(time.Now())
+	views[0].AddActions(time.Now())
 	return views[0], nil
 }
 
-func viewSource(ctx context.Context, st *store.Store, name string) (v SourceView, err error) {
+func viewSource(ctx context.Context, st *store.Store, name string) (v sourceview.SourceView, err error) {
 	if v.Source, err = st.Sources().Get(ctx, name); err == nil {
 		v.Status, err = st.Sources().Status(ctx, v.Source)
 	}
@@ -98,7 +102,7 @@ func viewSource(ctx context.Context, st *store.Store, name string) (v SourceView
 }
 
 // addWaits asks the running changes what they wait for, as far as Temporal and a worker answer. It leaves a soak to the holds.
-func (a sources) addWaits(ctx context.Context, v *SourceView) {
+func (a sources) addWaits(ctx context.Context, v *sourceview.SourceView) {
 	running := slices.DeleteFunc(slices.Clone(v.Status.Clusters), func(c gitops.FollowedCluster) bool { return c.State != gitops.FollowApplying })
 	if len(running) == 0 {
 		return
@@ -109,19 +113,19 @@ func (a sources) addWaits(ctx context.Context, v *SourceView) {
 	}
 	v.Waits = map[string]string{}
 	for _, c := range running {
-		s, err := UpgradeOf(ctx, t, c.Name, "")
+		s, err := runs.UpgradeOf(ctx, t, c.Name, "")
 		if fault.Is(err, fault.Unavailable) {
 			return
 		}
 		soak := v.Holds[c.Name].Soak
-		if why := WaitReasons(s); len(why) > 0 && (soak == nil || !soak.Until().Equal(s.Until)) {
+		if why := clusterview.WaitReasons(s); len(why) > 0 && (soak == nil || !soak.Until().Equal(s.Until)) {
 			v.Waits[c.Name] = strings.Join(why, "; ")
 		}
 	}
 }
 
 // addSchedules reads the schedules, as far as Temporal answers.
-func (a sources) addSchedules(ctx context.Context, views []SourceView) {
+func (a sources) addSchedules(ctx context.Context, views []sourceview.SourceView) {
 	if len(views) == 0 {
 		return
 	}
@@ -131,6 +135,6 @@ func (a sources) addSchedules(ctx context.Context, views []SourceView) {
 			views[i].Schedule.Unknown = err.Error()
 			continue
 		}
-		views[i].Schedule = ReadSchedule(ctx, t, views[i].Source.Name)
+		views[i].Schedule = sourceview.ReadSchedule(ctx, t, views[i].Source.Name)
 	}
 }

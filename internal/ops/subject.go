@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
@@ -25,7 +26,7 @@ func ofCluster(r *ClusterRequest, parts ...string) Subject {
 }
 
 func ofGroup(name string, r *Request, parts ...string) Subject {
-	g, err := ParseGroup(name)
+	g, err := runs.ParseGroup(name)
 	return Subject{Cluster: g.Cluster, Request: r, Detail: Details(Part("group", g.Group), Details(parts...)), Invalid: err}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -88,7 +89,7 @@ func (f *fadingTemporal) DescribeTaskQueue(ctx context.Context, q string, k enum
 func TestSilentTemporalChoosesNoWorkflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fading := &fadingTemporal{lateWorker: lateWorker{identity: installation.Identity("ichor-worker", "s3://clusters"), types: api.LaterTypes}}
-		if lack, err := New(Opened{}).TaskQueue().WorkersLack(t.Context(), fading, api.TypeApplyCluster); lack || !fault.Is(err, fault.Unavailable) {
+		if lack, err := New(runs.Opened{}).TaskQueue().WorkersLack(t.Context(), fading, api.TypeApplyCluster); lack || !fault.Is(err, fault.Unavailable) {
 			t.Errorf("lack %v, error %v", lack, err)
 		}
 	})
@@ -107,7 +108,7 @@ func TestSilenceChoosesNoWorkflow(t *testing.T) {
 		lack   bool
 		want   fault.Kind
 	}{
-		"busy":          {worker: lateWorker{identity: later, delay: 3 * workerAnswerTimeout, types: api.LaterTypes}},
+		"busy":          {worker: lateWorker{identity: later, delay: 3 * runs.WorkerAnswerTimeout, types: api.LaterTypes}},
 		"silent":        {worker: lateWorker{identity: later, delay: time.Hour}, want: fault.Unavailable},
 		"older":         {worker: lateWorker{identity: later}, lack: true},
 		"not listed":    {worker: lateWorker{unlisted: serviceerror.NewUnavailable("away")}, want: fault.Unavailable},
@@ -118,7 +119,7 @@ func TestSilenceChoosesNoWorkflow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				lack, err := New(Opened{}).TaskQueue().WorkersLack(t.Context(), tc.worker, api.TypeApplyCluster)
+				lack, err := New(runs.Opened{}).TaskQueue().WorkersLack(t.Context(), tc.worker, api.TypeApplyCluster)
 				if lack != tc.lack || fault.KindOf(err) != tc.want {
 					t.Errorf("lack %v, error %v", lack, err)
 				}

@@ -10,6 +10,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -55,15 +58,15 @@ func (a operator) sendUpgradeRequest(ctx context.Context, op string, r NodeReque
 }
 
 // refuseUnlessUpgrading fails unless the latest run takes a request.
-func (a operator) refuseUnlessUpgrading(ctx context.Context, t client.Client, op string, r ClusterRequest, l *Lifecycle) error {
+func (a operator) refuseUnlessUpgrading(ctx context.Context, t client.Client, op string, r ClusterRequest, l *runs.Lifecycle) error {
 	name, runs := r.Cluster, l != nil && l.Running
 	switch s := a.queue.StrandedRun(ctx, t, cluster.LifecycleID(name)); {
 	case !runs && r.Seen.Asks != "":
 		return changedMeanwhile(name, "the upgrade has ended")
 	case !runs:
 		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade is running")
-	case s.mistaken():
-		return s.err(fault.Unavailable, op+" cluster "+name)
+	case s.Mistaken():
+		return s.Err(fault.Unavailable, op+" cluster "+name)
 	case l.RunsAs() != api.TypeRollingUpgrade && (l.Type != api.TypeRotateSecrets || op != api.SignalPause):
 		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: %s", l.Type,
 			l.RunID, remedy.Watch(name))
@@ -76,7 +79,7 @@ func askedStep(ctx context.Context, t client.Client, name, runID string, wait ti
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
-		s, err := UpgradeOf(waiting, t, name, runID)
+		s, err := runs.UpgradeOf(waiting, t, name, runID)
 		if fault.Is(err, fault.Unauthorized) {
 			return nil, err
 		}
@@ -86,12 +89,12 @@ func askedStep(ctx context.Context, t client.Client, name, runID string, wait ti
 		select {
 		case <-waiting.Done():
 			if ctx.Err() != nil {
-				return nil, InterruptedError{}
+				return nil, report.InterruptedError{}
 			}
 			return nil, fault.New(fault.Unavailable, "approve cluster "+name,
 				"could not read within %s which step is waiting, so nothing was approved; check the workers with: %s; then run the command again",
 				wait, remedy.Doctor())
-		case <-time.After(PollEvery):
+		case <-time.After(runs.PollEvery):
 		}
 	}
 }
@@ -106,7 +109,7 @@ func requestUpgrade(
 		workflowID: cluster.LifecycleID(name), runID: runID, op: op, id: req.RequestID, request: req, answer: &answer,
 		receiver: "cluster " + name, refused: name + ": " + op, afterInterrupt: "check with: " + string(remedy.Status(name)),
 		noRun: func(ctx context.Context) error {
-			l, err := DescribeRun(ctx, t, name)
+			l, err := runs.DescribeRun(ctx, t, name)
 			if err == nil && (l == nil || !l.Running) {
 				return fault.New(fault.NotFound, op+" cluster "+name, "the upgrade has ended")
 			}
@@ -143,8 +146,8 @@ type Cancellation struct {
 	// Terminated says that the operation had not begun, and is gone.
 	Terminated string `json:"terminated,omitempty"`
 	// NodeWork had outlived its operation, and stops too.
-	NodeWork []NodeWork `json:"nodeWork,omitempty"`
-	Warned
+	NodeWork []clusterview.NodeWork `json:"nodeWork,omitempty"`
+	report.Warned
 }
 
 func (a operator) Cancel(ctx context.Context, r ClusterRequest) (out Cancellation, err error) {
@@ -156,7 +159,7 @@ func (a operator) Cancel(ctx context.Context, r ClusterRequest) (out Cancellatio
 	if err != nil {
 		return out, err
 	}
-	work, unlisted := cancelNodeWork(ctx, t, name, l, &out.Warned)
+	work, unlisted := clusterview.CancelNodeWork(ctx, t, name, l, &out.Warned)
 	out.NodeWork = work
 	switch runs := l != nil && l.Running; {
 	case !runs && unlisted == nil && len(work) == 0:
@@ -164,20 +167,20 @@ func (a operator) Cancel(ctx context.Context, r ClusterRequest) (out Cancellatio
 	case !runs:
 		return out, unlisted
 	case unlisted != nil:
-		out.fail("%v", unlisted)
+		out.Fail("%v", unlisted)
 	}
 	// Unless one was seen, without a run id, since an upgrade may have continued in a new run.
 	if err := t.CancelWorkflow(ctx, cluster.LifecycleID(name), r.Seen.RunID); err != nil {
-		if Ended(err) {
+		if runs.Ended(err) {
 			return out, cmp.Or[error](checkSeenRun(r.Seen, name, nil), fault.New(fault.NotFound, "cancel cluster "+name, "the run has just ended"))
 		}
 		return out, connect.CLI.Fault("cancel "+l.Type, err)
 	}
 	a.tellCancel(ctx, name, &out.Warned)
-	if out.Terminated, err = a.queue.endUnbegun(ctx, t, name, l.RunID); err != nil || out.Terminated != "" {
+	if out.Terminated, err = a.queue.EndUnbegun(ctx, t, name, l.RunID); err != nil || out.Terminated != "" {
 		return out, err
 	}
-	out.tell("Canceling %s (run %s): %s.", l.Type, l.RunID, CancelEffects[l.RunsAs()])
+	out.Tell("Canceling %s (run %s): %s.", l.Type, l.RunID, CancelEffects[l.RunsAs()])
 	out.Run = &Run{Cluster: name, Type: l.Type, RunID: l.RunID}
 	return out, nil
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-
 	commonpb "go.temporal.io/api/common/v1"
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
@@ -19,6 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -75,45 +76,45 @@ func TestRequestsToUpgradesAreRepeatedUntilAnswered(t *testing.T) {
 			[]error{serviceerror.NewUnavailable("refused"), serviceerror.NewWorkflowNotReady("busy")},
 			api.SignalPause, "", running,
 			[]string{once, once, once},
-			ExitOK, "",
+			report.ExitOK, "",
 		},
-		{"between two runs", []error{gone}, api.SignalPause, "", running, []string{once, once}, ExitOK, ""},
+		{"between two runs", []error{gone}, api.SignalPause, "", running, []string{once, once}, report.ExitOK, ""},
 		{
 			"ended by a new run after it was accepted",
 			[]error{temporal.NewApplicationError("closed", updateRunClosed)},
 			api.SignalPause, "", running,
 			[]string{once, once},
-			ExitOK, "",
+			report.ExitOK, "",
 		},
-		{"over", []error{gone}, api.SignalPause, "", completed, []string{once}, ExitNotFound, "the upgrade has ended"},
+		{"over", []error{gone}, api.SignalPause, "", completed, []string{once}, report.ExitNotFound, "the upgrade has ended"},
 		{
 			"an approval is for what was asked",
 			[]error{gone},
 			api.SignalApprove, "earlier", running,
 			[]string{"approve r1 cluster/demo/lifecycle earlier"},
-			ExitConflict, "continued in a new run",
+			report.ExitConflict, "continued in a new run",
 		},
 		{
 			"refused",
 			[]error{temporal.NewApplicationError("nothing waits", string(fault.Conflict))},
 			api.SignalPause, "", running,
 			[]string{once},
-			ExitConflict,
+			report.ExitConflict,
 			"demo: pause: nothing waits (Conflict)",
 		},
-		{"not allowed", []error{serviceerror.NewPermissionDenied("no", "")}, api.SignalPause, "", running, []string{once}, ExitUnavailable, "no"},
+		{"not allowed", []error{serviceerror.NewPermissionDenied("no", "")}, api.SignalPause, "", running, []string{once}, report.ExitUnavailable, "no"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := &flakyUpgrade{errs: tc.errs, run: "now", status: tc.status}
 			res, err := requestUpgrade(t.Context(), quietRequester(), f, "demo", tc.run, tc.op, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
-			if ExitCode(err) != tc.code {
-				t.Fatalf("exit code %d, want %d (%v)", ExitCode(err), tc.code, err)
+			if report.ExitCode(err) != tc.code {
+				t.Fatalf("exit code %d, want %d (%v)", report.ExitCode(err), tc.code, err)
 			}
 			if err == nil && res.Message != "done" {
 				t.Errorf("answer %+v", res)
 			}
 			if err != nil {
-				wantText(t, err.Error(), tc.says)
+				opstest.WantText(t, err.Error(), tc.says)
 			}
 			if diff := cmp.Diff(tc.want, f.sent); diff != "" {
 				t.Errorf("sent (-want +got):\n%s", diff)
@@ -125,16 +126,16 @@ func TestRequestsToUpgradesAreRepeatedUntilAnswered(t *testing.T) {
 func TestNoAnswerFromAnUpgrade(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	_, err := requestUpgrade(ctx, quietRequester(), mute{interrupt: interrupt}, "demo", "", api.SignalPause, api.UpgradeRequest{RequestID: "r1"}, time.Minute)
-	if ExitCode(err) != ExitInterrupted {
-		t.Errorf("exit code %d (%v)", ExitCode(err), err)
+	if report.ExitCode(err) != report.ExitInterrupted {
+		t.Errorf("exit code %d (%v)", report.ExitCode(err), err)
 	}
-	stop, _ := errors.AsType[InterruptedError](err)
-	wantText(t, stop.Note, "Request r1 may still be applied", "ichor status demo")
+	stop, _ := errors.AsType[report.InterruptedError](err)
+	opstest.WantText(t, stop.Note, "Request r1 may still be applied", "ichor status demo")
 
 	_, err = requestUpgrade(t.Context(), quietRequester(), mute{interrupt: func() {}}, "demo", "", api.SignalPause, api.UpgradeRequest{RequestID: "r1"},
 		time.Millisecond)
-	if ExitCode(err) != ExitUnanswered {
-		t.Errorf("exit code %d (%v)", ExitCode(err), err)
+	if report.ExitCode(err) != report.ExitUnanswered {
+		t.Errorf("exit code %d (%v)", report.ExitCode(err), err)
 	}
-	wantText(t, err.Error(), "cluster demo: no answer within 1ms", "Temporal does not answer (gone)", "--request-id r1")
+	opstest.WantText(t, err.Error(), "cluster demo: no answer within 1ms", "Temporal does not answer (gone)", "--request-id r1")
 }

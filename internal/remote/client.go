@@ -21,7 +21,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 // MaxAnswer is the size of the largest answer that a client reads, in bytes.
@@ -160,7 +160,7 @@ func refused(resp *http.Response, text []byte) *failed {
 		to, _ := url.Parse(resp.Header.Get("Location")) // nil after an error
 		to = cmp.Or(to, &url.URL{})
 		f.cause, f.final = fmt.Errorf("it redirects to %.200q, and Ichor follows no redirect; check the URL and any proxy", to.Host+to.Path), true
-	case json.Unmarshal(text, &r) == nil && r.Error != nil && r.Error.Message != "" && r.Error.ExitCode > 0 && r.Error.ExitCode <= ops.ExitUnanswered:
+	case json.Unmarshal(text, &r) == nil && r.Error != nil && r.Error.Message != "" && r.Error.ExitCode > 0 && r.Error.ExitCode <= report.ExitUnanswered:
 		f.refusal = &r
 	default:
 		f.cause = fmt.Errorf("the answer HTTP %d is not that of an Ichor server; check the URL and any proxy", f.status)

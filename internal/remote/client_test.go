@@ -22,6 +22,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 )
@@ -64,8 +65,8 @@ func scripted(t *testing.T, steps ...step) (*script, ops.API) {
 	return s, clientOf(t, remote.Config{URL: "https://ichor.invalid", Token: "token", Transport: s}).API()
 }
 
-func refusal(status int, err error, warnings ...ops.Warning) step {
-	body, _ := json.Marshal(remote.Refusal{Error: ops.FailureOf(err), Warnings: warnings})
+func refusal(status int, err error, warnings ...report.Warning) step {
+	body, _ := json.Marshal(remote.Refusal{Error: report.FailureOf(err), Warnings: warnings})
 	return step{status: status, body: string(body)}
 }
 
@@ -87,26 +88,26 @@ func TestChangesAreRepeatedWithOneID(t *testing.T) {
 		// attempts is zero for as many as fit into the time.
 		attempts int
 	}{
-		"lost answers":                 {[]step{lost, down, proxy, stopping, busy, fine}, ops.ExitOK, 6},
-		"never sent":                   {[]step{down}, ops.ExitUnavailable, 1},
-		"refused":                      {[]step{stopping}, ops.ExitUnavailable, 1},
-		"rate limit":                   {[]step{busy, fine}, ops.ExitOK, 2},
-		"lost, and then down":          {[]step{lost, down}, ops.ExitUnanswered, 0},
-		"lost, and then signed out":    {[]step{lost, expired}, ops.ExitUnanswered, 2},
-		"lost, and then its answer":    {[]step{lost, locked}, ops.ExitConflict, 2},
-		"a proxy's page":               {[]step{{status: http.StatusOK, body: "<html>"}}, ops.ExitUnanswered, 1},
-		"a proxy's refusal":            {[]step{{status: http.StatusForbidden}}, ops.ExitUnavailable, 1},
-		"an error that claims success": {[]step{{status: http.StatusBadRequest, body: `{"error":{"error":"x","exitCode":0}}`}}, ops.ExitUnavailable, 1},
+		"lost answers":                 {[]step{lost, down, proxy, stopping, busy, fine}, report.ExitOK, 6},
+		"never sent":                   {[]step{down}, report.ExitUnavailable, 1},
+		"refused":                      {[]step{stopping}, report.ExitUnavailable, 1},
+		"rate limit":                   {[]step{busy, fine}, report.ExitOK, 2},
+		"lost, and then down":          {[]step{lost, down}, report.ExitUnanswered, 0},
+		"lost, and then signed out":    {[]step{lost, expired}, report.ExitUnanswered, 2},
+		"lost, and then its answer":    {[]step{lost, locked}, report.ExitConflict, 2},
+		"a proxy's page":               {[]step{{status: http.StatusOK, body: "<html>"}}, report.ExitUnanswered, 1},
+		"a proxy's refusal":            {[]step{{status: http.StatusForbidden}}, report.ExitUnavailable, 1},
+		"an error that claims success": {[]step{{status: http.StatusBadRequest, body: `{"error":{"error":"x","exitCode":0}}`}}, report.ExitUnavailable, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, api := scripted(t, tc.steps...)
 			_, err := api.Rotate(t.Context(), ops.RotateRequest{})
 			oneID := len(slices.Compact(slices.Clone(s.ids))) == 1 && s.ids[0] != ""
-			if ops.ExitCode(err) != tc.code || tc.attempts != 0 && len(s.ids) != tc.attempts || !oneID {
-				t.Errorf("%s: exit code %d (%v) after the attempts %q", name, ops.ExitCode(err), err, s.ids)
+			if report.ExitCode(err) != tc.code || tc.attempts != 0 && len(s.ids) != tc.attempts || !oneID {
+				t.Errorf("%s: exit code %d (%v) after the attempts %q", name, report.ExitCode(err), err, s.ids)
 			}
-			if tc.code == ops.ExitUnanswered && ops.FailureOf(err).RequestID != s.ids[0] {
-				t.Errorf("%s: %+v lacks the request id", name, ops.FailureOf(err))
+			if tc.code == report.ExitUnanswered && report.FailureOf(err).RequestID != s.ids[0] {
+				t.Errorf("%s: %+v lacks the request id", name, report.FailureOf(err))
 			}
 		})
 	}
@@ -141,7 +142,7 @@ func TestAnInterruptedChangeNamesItsRequest(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := api.Scale(ctx, ops.ScaleRequest{GroupRequest: ops.GroupRequest{Request: ops.Request{ID: "mine"}, Group: "demo/worker"}})
-		stop, _ := errors.AsType[ops.InterruptedError](err)
+		stop, _ := errors.AsType[report.InterruptedError](err)
 		if !strings.Contains(stop.Note, "mine") || !strings.Contains(stop.Note, string(remedy.Audit("demo"))) {
 			t.Errorf("%#v", err)
 		}
@@ -149,12 +150,12 @@ func TestAnInterruptedChangeNamesItsRequest(t *testing.T) {
 }
 
 func TestEveryMethodKeepsErrorsAndWarnings(t *testing.T) {
-	want, warning := ops.FailRun(fault.Unsafe, "it is paused; run: %s", remedy.Resume("demo")), ops.Warning{Text: "mind this", Failed: true}
+	want, warning := report.FailRun(fault.Unsafe, "it is paused; run: %s", remedy.Resume("demo")), report.Warning{Text: "mind this", Failed: true}
 	s, api := scripted(t, refusal(http.StatusConflict, want, warning))
 	for m, call := range reflect.ValueOf(api).Methods() {
 		out := call.Call([]reflect.Value{reflect.ValueOf(t.Context()), reflect.Zero(call.Type().In(1))})
 		err, _ := out[1].Interface().(error)
-		if diff := cmp.Diff(ops.FailureOf(want), ops.FailureOf(err)) + cmp.Diff([]ops.Warning{warning}, out[0].FieldByName("Notices").Interface()) +
+		if diff := cmp.Diff(report.FailureOf(want), report.FailureOf(err)) + cmp.Diff([]report.Warning{warning}, out[0].FieldByName("Notices").Interface()) +
 			cmp.Diff(remote.PathOf(m.Name), s.paths[len(s.paths)-1]); diff != "" {
 			t.Errorf("%s: %s", m.Name, diff)
 		}

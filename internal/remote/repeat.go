@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -40,7 +40,7 @@ type call struct {
 
 // do makes a call until it is answered. Errors: the server's; Unavailable if there is no answer, unless a change may have arrived, which has
 // the exit code for that.
-func (c *Client) do(ctx context.Context, call call) ([]ops.Warning, error) {
+func (c *Client) do(ctx context.Context, call call) ([]report.Warning, error) {
 	body, err := json.Marshal(call.request)
 	switch {
 	case err != nil:
@@ -107,24 +107,24 @@ func (f *failed) text() string {
 }
 
 // giveUp returns the error of a call whose last attempt was f.
-func (c *Client) giveUp(ctx context.Context, call call, body []byte, f *failed, open bool) ([]ops.Warning, error) {
+func (c *Client) giveUp(ctx context.Context, call call, body []byte, f *failed, open bool) ([]report.Warning, error) {
 	var about struct{ Cluster, Group string }
 	_ = json.Unmarshal(body, &about) // without them the remedy shows the whole trail
 	name, _, _ := strings.Cut(about.Cluster+about.Group, "/")
 	look := remedy.Audit(name)
 	switch {
 	case ctx.Err() != nil && open:
-		return nil, ops.InterruptedError{
+		return nil, report.InterruptedError{
 			Note: fmt.Sprintf("Stopped waiting for an answer. Request %s may still be applied;\nsee whether it has arrived: %s", call.requestID, look),
 		}
 	case ctx.Err() != nil:
-		return nil, ops.InterruptedError{}
+		return nil, report.InterruptedError{}
 	// That the server does not take a repetition says nothing about the attempt that was lost.
-	case f.refusal != nil && (!open || f.refusal.Error.ExitCode != ops.ExitUnavailable):
+	case f.refusal != nil && (!open || f.refusal.Error.ExitCode != report.ExitUnavailable):
 		return f.refusal.Warnings, f.refusal.Error
 	case open:
-		return nil, &ops.Failure{
-			ExitCode: ops.ExitUnanswered, Kind: fault.Ambiguous, RequestID: call.requestID, Remedy: look,
+		return nil, &report.Failure{
+			ExitCode: report.ExitUnanswered, Kind: fault.Ambiguous, RequestID: call.requestID, Remedy: look,
 			Message: fmt.Sprintf("server %s: no answer: %s; request %s may still be applied; see whether it has arrived: %s",
 				c.c.URL, f.text(), call.requestID, look),
 		}

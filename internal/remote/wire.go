@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 // Prefix begins the paths of all calls.
@@ -61,8 +61,8 @@ func PathOf(method string) string {
 
 // Refusal is the body of every answer but 200. The status 401 means that there is no sign-in, and 429 has a header Retry-After.
 type Refusal struct {
-	Error    *ops.Failure  `json:"error"`
-	Warnings []ops.Warning `json:"warnings,omitempty"`
+	Error    *report.Failure  `json:"error"`
+	Warnings []report.Warning `json:"warnings,omitempty"`
 }
 
 // LoginRequest has the code from TerminalPage, and the secret of its challenge.

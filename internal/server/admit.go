@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
@@ -44,16 +45,16 @@ func statusOf(err error) int {
 	if e, ok := errors.AsType[statusError](err); ok {
 		return e.status
 	}
-	if ops.KindOf(err) == fault.Unauthorized {
+	if report.KindOf(err) == fault.Unauthorized {
 		return http.StatusForbidden
 	}
-	if kind := ops.KindOf(err); kind == fault.Ambiguous || kind == fault.NotYet {
+	if kind := report.KindOf(err); kind == fault.Ambiguous || kind == fault.NotYet {
 		return http.StatusConflict
 	}
 	return cmp.Or(map[int]int{
-		ops.ExitUsage: http.StatusBadRequest, ops.ExitInvalid: http.StatusBadRequest, ops.ExitConflict: http.StatusConflict,
-		ops.ExitNotFound: http.StatusNotFound, ops.ExitUnavailable: http.StatusServiceUnavailable, ops.ExitUnanswered: http.StatusGatewayTimeout,
-	}[ops.ExitCode(err)], http.StatusInternalServerError)
+		report.ExitUsage: http.StatusBadRequest, report.ExitInvalid: http.StatusBadRequest, report.ExitConflict: http.StatusConflict,
+		report.ExitNotFound: http.StatusNotFound, report.ExitUnavailable: http.StatusServiceUnavailable, report.ExitUnanswered: http.StatusGatewayTimeout,
+	}[report.ExitCode(err)], http.StatusInternalServerError)
 }
 
 func isCall(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, remote.Prefix) }

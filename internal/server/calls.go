@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
@@ -47,17 +48,17 @@ func writeJSON(w http.ResponseWriter, status int, value any) error {
 	return nil
 }
 
-func refuse(w http.ResponseWriter, err error, warnings []ops.Warning) {
+func refuse(w http.ResponseWriter, err error, warnings []report.Warning) {
 	if statusOf(err) == http.StatusTooManyRequests {
 		w.Header().Set("Retry-After", "1")
 	}
-	_ = writeJSON(w, statusOf(err), remote.Refusal{Error: ops.FailureOf(err), Warnings: warnings}) // it has only texts and numbers
+	_ = writeJSON(w, statusOf(err), remote.Refusal{Error: report.FailureOf(err), Warnings: warnings}) // it has only texts and numbers
 }
 
 // warned is a pointer to an answer.
 type warned[A any] interface {
 	*A
-	TakeWarnings() []ops.Warning
+	TakeWarnings() []report.Warning
 }
 
 // asJSON serves a method of the guarded API.

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -50,8 +51,8 @@ func (a attempt) key() string {
 // reply is what an attempt has answered.
 type reply struct {
 	// Answer is a pointer.
-	Answer  any          `json:"answer"`
-	Failure *ops.Failure `json:"failure,omitempty"`
+	Answer  any             `json:"answer"`
+	Failure *report.Failure `json:"failure,omitempty"`
 }
 
 // change writes the entry, sends a request unless that was done before, and writes the outcome. It goes on if the sender leaves: a browser
@@ -86,7 +87,7 @@ func (g *guard) change(ctx context.Context, a attempt, c ops.Call) error {
 		err = c.Send(ctx, g.direct)
 	}
 	err = g.tellFirstApprover(ctx, a, before, err)
-	g.finish(ctx, a, runOf(c.Answer, before), reply{c.Answer, ops.FailureOf(err)}, err)
+	g.finish(ctx, a, runOf(c.Answer, before), reply{c.Answer, report.FailureOf(err)}, err)
 	return err
 }
 
@@ -190,8 +191,8 @@ func (g *guard) repeat(ctx context.Context, a attempt, now ops.Latest, answer an
 	if e.Source != "" {
 		look = remedy.ShowSource(e.Source)
 	}
-	return false, &ops.Failure{
-		Kind: fault.Ambiguous, ExitCode: ops.ExitUnanswered, RequestID: e.RequestID, Remedy: look,
+	return false, &report.Failure{
+		Kind: fault.Ambiguous, ExitCode: report.ExitUnanswered, RequestID: e.RequestID, Remedy: look,
 		Message: fmt.Sprintf("request %s may have been applied at %s, so it was not sent again; before you make a new one, see: %s",
 			e.RequestID, e.Time.Format(time.RFC3339), look),
 	}
@@ -200,11 +201,11 @@ func (g *guard) repeat(ctx context.Context, a attempt, now ops.Latest, answer an
 // finish writes the outcome. The action has happened, so a failure to write is only logged.
 func (g *guard) finish(ctx context.Context, a attempt, run audit.Run, r any, failure error) {
 	kind := fault.Ambiguous // a call that has failed on its way may have arrived
-	switch code := ops.ExitCode(failure); code {
-	case ops.ExitUsage, ops.ExitInvalid, ops.ExitConflict, ops.ExitNotFound:
-		kind = cmp.Or(ops.KindOf(failure), fault.Invalid)
-	case ops.ExitFailed:
-		if f := ops.FailureOf(failure); f.Run != nil && f.Kind != "" && f.Kind != fault.Internal {
+	switch code := report.ExitCode(failure); code {
+	case report.ExitUsage, report.ExitInvalid, report.ExitConflict, report.ExitNotFound:
+		kind = cmp.Or(report.KindOf(failure), fault.Invalid)
+	case report.ExitFailed:
+		if f := report.FailureOf(failure); f.Run != nil && f.Kind != "" && f.Kind != fault.Internal {
 			kind = f.Kind
 		}
 	}
@@ -250,7 +251,7 @@ func runOf(answer any, before ops.Latest) audit.Run {
 
 // tellFirstApprover adds to the failure of an approval who has been quicker.
 func (g *guard) tellFirstApprover(ctx context.Context, a attempt, before ops.Latest, failure error) error {
-	own, kind := a.entry, ops.KindOf(failure)
+	own, kind := a.entry, report.KindOf(failure)
 	if own.Action != access.Approve && own.Action != access.ApproveDeletion || kind != fault.Conflict && kind != fault.NotFound {
 		return failure
 	}
@@ -268,7 +269,7 @@ func (g *guard) tellFirstApprover(ctx context.Context, a attempt, before ops.Lat
 			text = fmt.Sprintf("; the last approval was that of %s, at %s", e.Actor.User, at)
 		}
 	}
-	f := ops.FailureOf(failure)
+	f := report.FailureOf(failure)
 	if f.Message += text; f.Run != nil {
 		f.Run.Message += text
 	}

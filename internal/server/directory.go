@@ -10,7 +10,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -33,7 +34,7 @@ type listed struct {
 }
 
 type listedSource struct {
-	view ops.SourceView
+	view sourceview.SourceView
 	// affects are the clusters that it may change or create. A file for another's cluster gives that cluster's people no say in the source.
 	affects []string
 }
@@ -96,9 +97,9 @@ func readStore(ctx context.Context, st *store.Store) (directory, error) {
 	if err != nil {
 		return directory{}, err
 	}
-	var views []ops.SourceView
+	var views []sourceview.SourceView
 	for _, name := range names {
-		var v ops.SourceView
+		var v sourceview.SourceView
 		if v.Source, err = st.Sources().Get(ctx, name); err == nil {
 			v.Status, err = st.Sources().Status(ctx, v.Source)
 		}
@@ -113,7 +114,7 @@ func readStore(ctx context.Context, st *store.Store) (directory, error) {
 
 // directoryOf takes the labels of a cluster from its record, and those of a free name from its files. It fails if the store has not
 // answered for a record: without its labels, the cluster would vanish for its people.
-func directoryOf(summaries []store.Summary, views []ops.SourceView) (directory, error) {
+func directoryOf(summaries []store.Summary, views []sourceview.SourceView) (directory, error) {
 	d := directory{clusters: map[string]listed{}, records: map[string]cluster.Record{}, sources: map[string]listedSource{}}
 	files := planned{}
 	for _, s := range summaries {
@@ -132,7 +133,7 @@ func directoryOf(summaries []store.Summary, views []ops.SourceView) (directory, 
 			if !recorded || rec.Phase == cluster.PhaseDeleted {
 				files.add(c, rec)
 			}
-			if !ops.IsLive(rec) || v.Source.MayChange(rec, c) {
+			if !runs.IsLive(rec) || v.Source.MayChange(rec, c) {
 				src.affects = append(src.affects, c.Name)
 			}
 			if c.State == gitops.FollowApproval {

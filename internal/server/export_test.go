@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/signin"
 )
 
 // Refusal returns what a page says to a person about a button.
-func (s *Server) Refusal(ctx context.Context, p access.Person, a ops.Action, shrinks bool) string {
+func (s *Server) Refusal(ctx context.Context, p access.Person, a report.Action, shrinks bool) string {
 	if refusal := s.visitorOf(signin.Session{Person: p}).refusals(ctx); refusal != nil {
 		return refusal(a, shrinks)
 	}

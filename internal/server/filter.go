@@ -9,6 +9,10 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 )
 
 // filter takes out of answers what one person may not see. Pages get one from guard.filter, and pass what their shared loop has read to show.
@@ -81,11 +85,11 @@ func show[A any](f filter, answer A) A {
 func (f filter) apply(answer any) {
 	switch a := answer.(type) {
 	case *ops.ClusterList:
-		a.Clusters = without(a.Clusters, func(c ops.ListedCluster) bool { // the list or the directory may be the newer one
+		a.Clusters = without(a.Clusters, func(c clusterview.ListedCluster) bool { // the list or the directory may be the newer one
 			return f.hidden[c.Name] || !f.rights.Sees(access.Cluster{Name: c.Name, Labels: c.Labels})
 		})
 	case *ops.GroupList:
-		a.Groups = without(a.Groups, func(g ops.GroupView) bool {
+		a.Groups = without(a.Groups, func(g groupview.GroupView) bool {
 			name, _, _ := strings.Cut(g.Name, "/")
 			return f.hides(name)
 		})
@@ -98,13 +102,13 @@ func (f filter) apply(answer any) {
 			a.Former = nil
 		}
 	case *ops.SourceList:
-		a.Sources = without(a.Sources, func(v ops.SourceView) bool { return !f.seesSource(v.Source.Name) })
+		a.Sources = without(a.Sources, func(v sourceview.SourceView) bool { return !f.seesSource(v.Source.Name) })
 		for i, v := range a.Sources {
 			a.Sources[i] = f.source(v)
 		}
-	case *ops.SourceView:
+	case *sourceview.SourceView:
 		*a = f.source(*a)
-	case *ops.FleetView:
+	case *sourceview.FleetView:
 		*a = f.fleet(*a)
 	}
 	v := reflect.ValueOf(answer).Elem()
@@ -122,7 +126,7 @@ func byVisible[V any](f filter, all map[string]V) map[string]V {
 	return out
 }
 
-func (f filter) source(v ops.SourceView) ops.SourceView {
+func (f filter) source(v sourceview.SourceView) sourceview.SourceView {
 	src, status := &v.Source, &v.Status
 	if !f.rights.MayOnAll(access.Delete) { // the URL of a gate may have a token
 		status.Fleet.Waves.Gates = nil
@@ -146,12 +150,12 @@ func (f filter) source(v ops.SourceView) ops.SourceView {
 	return v
 }
 
-func (f filter) fleet(v ops.FleetView) ops.FleetView {
+func (f filter) fleet(v sourceview.FleetView) sourceview.FleetView {
 	if f.all {
 		return v
 	}
 	v.Canary, v.Halt = f.name(v.Canary), f.halt(v.Halt)
-	v.Clusters = without(v.Clusters, func(c ops.FleetCluster) bool { return f.hides(c.Name) })
+	v.Clusters = without(v.Clusters, func(c sourceview.FleetCluster) bool { return f.hides(c.Name) })
 	v.Requests = without(v.Requests, func(r gitops.FleetRequest) bool { return len(r.Clusters) > 0 && len(byVisible(f, r.Clusters)) == 0 })
 	for i, r := range v.Requests {
 		v.Requests[i].Clusters = byVisible(f, r.Clusters)
@@ -169,8 +173,8 @@ func (f filter) fleet(v ops.FleetView) ops.FleetView {
 	return v
 }
 
-func (f filter) actions(all []ops.Action) []ops.Action {
-	return without(all, func(a ops.Action) bool { return a.Cluster != "" && f.hides(a.Cluster) })
+func (f filter) actions(all []report.Action) []report.Action {
+	return without(all, func(a report.Action) bool { return a.Cluster != "" && f.hides(a.Cluster) })
 }
 
 func (f filter) name(name string) string {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 // hiddenName takes the place of a hidden cluster's name in a text.
@@ -70,7 +70,7 @@ func scrub[A any](f filter, value A) A {
 		}
 		return s
 	}, func(item reflect.Value) bool {
-		w, is := reflect.TypeAssert[ops.Warning](item)
+		w, is := reflect.TypeAssert[report.Warning](item)
 		return is && f.text(w.Text) != w.Text
 	}))
 	return out
@@ -81,7 +81,7 @@ func (f filter) failure(err error) error {
 	if _, own := errors.AsType[statusError](err); own || err == nil || len(f.hidden) == 0 {
 		return err
 	}
-	return scrub(f, ops.FailureOf(err))
+	return scrub(f, report.FailureOf(err))
 }
 
 // rewrite returns a deep copy of the parts of a value that JSON has, with other strings, and without some items of its lists.

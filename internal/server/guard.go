@@ -12,6 +12,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/remote"
@@ -66,11 +69,11 @@ func (g *guard) handle(ctx context.Context, c ops.Call) error {
 	} else {
 		err = g.change(ctx, a, c)
 	}
-	if _, stopped := errors.AsType[ops.InterruptedError](err); stopped || errors.Is(err, context.Canceled) {
+	if _, stopped := errors.AsType[report.InterruptedError](err); stopped || errors.Is(err, context.Canceled) {
 		err = fault.New(fault.Unavailable, "", "the server has stopped waiting for the answer; what was sent may still be applied")
 		if rt.records != "" && sub.Request != nil {
-			err = &ops.Failure{
-				Kind: fault.Ambiguous, ExitCode: ops.ExitUnanswered, RequestID: sub.Request.ID,
+			err = &report.Failure{
+				Kind: fault.Ambiguous, ExitCode: report.ExitUnanswered, RequestID: sub.Request.ID,
 				Message: "the server has stopped waiting for the answer; request " + sub.Request.ID + " may still be applied",
 			}
 		}
@@ -128,7 +131,7 @@ func (g *guard) check(ctx context.Context, rt route, sub *subject) (on target, e
 // checkCluster reads the present labels of a cluster. Without a readable record it has none, so only grants by name or for all clusters
 // select it, and all others get the answer for a cluster that they may not see.
 func (g *guard) checkCluster(ctx context.Context, needs access.Action, name string) (target, error) {
-	if err := ops.ValidName(name); err != nil {
+	if err := runs.ValidName(name); err != nil {
 		return target{}, err
 	}
 	rec, err := g.record(ctx, name)
@@ -184,7 +187,7 @@ func (g *guard) bind(f filter, rt route, c ops.Call, on target) error {
 		if anyCluster { // the backup may be that of an earlier cluster
 			return nil
 		}
-		if uid, _ := ops.UIDOfBackup(r.Cluster, r.Backup); uid != "" && uid != on.uid { // ops reports a wrong key
+		if uid, _ := backupfind.UIDOfBackup(r.Cluster, r.Backup); uid != "" && uid != on.uid { // ops reports a wrong key
 			return fault.New(fault.Unauthorized, "", "the backup is not of this cluster; %s", remedy.AskForGrant(string(access.Admin), ""))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 )
 
 // fleetActions has what a request for waves needs, and what the trail calls it.
@@ -59,7 +60,7 @@ func (g *guard) checkSource(ctx context.Context, needs access.Action, sub *subje
 
 // bindFleet returns the clusters of a wave to approve, or those that are held, and binds the request to their specs. Other requests
 // affect the whole source.
-func bindFleet(r *ops.FleetRequest, v ops.SourceView) []string {
+func bindFleet(r *ops.FleetRequest, v sourceview.SourceView) []string {
 	f := v.Fleet(time.Now())
 	switch r.Action {
 	case gitops.FleetApprove:
@@ -68,7 +69,7 @@ func bindFleet(r *ops.FleetRequest, v ops.SourceView) []string {
 				r.Seen.Digest = w.Digest
 			}
 		}
-		return f.Names(func(c ops.FleetCluster) bool { return c.Wave == r.Wave })
+		return f.Names(func(c sourceview.FleetCluster) bool { return c.Wave == r.Wave })
 	case gitops.FleetExpedite:
 		held := map[string]string{}
 		for _, c := range f.Clusters {
@@ -79,7 +80,9 @@ func bindFleet(r *ops.FleetRequest, v ops.SourceView) []string {
 		if len(r.Seen.Digests) == 0 {
 			r.Seen.Digests = held
 		}
-		return f.Names(func(c ops.FleetCluster) bool { return c.Stage == gitops.FleetHeld || r.Seen.Digests[c.Name] != "" })
+		return f.Names(func(c sourceview.FleetCluster) bool {
+			return c.Stage == gitops.FleetHeld || r.Seen.Digests[c.Name] != ""
+		})
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/backupfind"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/signin"
 	"github.com/ichor-project/ichor/testsuite/people"
@@ -73,7 +74,7 @@ func TestRequestsStayWithTheCheckedCluster(t *testing.T) {
 		admin := w.member("admin")
 		admin.Wants(http.StatusConflict, "delete", `{"cluster": "shop", "wasGone": true, "stopped": true, "seen": {"uid": "other"}}`, "nothing was done")
 		key := fmt.Sprintf("backups/shop/%s/etcd/20000101T000000Z", uidOf("earlier"))
-		if uid, err := ops.UIDOfBackup("shop", key); uid != uidOf("earlier") {
+		if uid, err := backupfind.UIDOfBackup("shop", key); uid != uidOf("earlier") {
 			w.t.Fatalf("%s is not the key of a backup: %v", key, err)
 		}
 		admin.Wants(http.StatusForbidden, "recover", `{"cluster": "shop", "backup": "`+key+`"}`, "not of this cluster")

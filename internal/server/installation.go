@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/connect"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // installation knows whether Temporal answers, so that requests need not wait to find out.
 type installation struct {
-	ops.Installation
+	runs.Installation
 	store *store.Store
 	last  atomic.Pointer[probed]
 }

@@ -17,7 +17,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"google.golang.org/grpc"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/testsuite/people"
 )
@@ -86,8 +86,8 @@ func TestShutdownLeavesAChangeUnanswered(t *testing.T) {
 		body, err := io.ReadAll(answer.Body)
 		w.must(err)
 		w.must(answer.Body.Close())
-		var got struct{ Error ops.Failure }
-		if w.must(json.Unmarshal(body, &got)); got.Error.ExitCode != ops.ExitUnanswered || got.Error.RequestID != "cut" {
+		var got struct{ Error report.Failure }
+		if w.must(json.Unmarshal(body, &got)); got.Error.ExitCode != report.ExitUnanswered || got.Error.RequestID != "cut" {
 			w.t.Errorf("the answer is %s", body)
 		}
 		w.must(<-served)

@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	ui "github.com/ichor-project/ichor/internal/server/pages"
 )
@@ -28,7 +29,7 @@ const answerWithin = 20 * time.Second
 
 // pressed is the form of a button.
 type pressed struct {
-	ops.Action
+	report.Action
 	request ops.Request
 	typed   url.Values
 	api     ops.API
@@ -36,25 +37,25 @@ type pressed struct {
 
 // button is what a form does. bound reports whether it names what its page has shown, without which ops would act on what holds now.
 type button struct {
-	bound func(ops.Seen) bool
-	send  func(pressed, context.Context) (string, ops.Warned, error)
+	bound func(report.Seen) bool
+	send  func(pressed, context.Context) (string, report.Warned, error)
 }
 
-var buttons = map[ops.ActionKind]button{
-	ui.ActionPause:             {nil, pressed.pause},
-	ops.ActionResume:           {nil, pressed.resume},
-	ops.ActionCancel:           {nil, pressed.cancel},
-	ops.ActionApprove:          {func(s ops.Seen) bool { return s.Asks != "" && s.RunID != "" }, pressed.approve},
-	ops.ActionSkipNode:         {nil, pressed.skipNode},
-	ops.ActionBackup:           {nil, pressed.backUp},
-	ui.ActionScale:             {func(s ops.Seen) bool { return s.Target != nil }, pressed.scale},
-	ops.ActionResumeGroup:      {nil, pressed.resumeGroup},
-	ops.ActionApproveDeletions: {func(s ops.Seen) bool { return s.Digest != "" }, pressed.approveDeletions},
-	ops.ActionResumeSource:     {nil, pressed.resumeSource},
-	ui.ActionFleetPause:        {nil, pressed.steerFleet},
-	ops.ActionFleetResume:      {nil, pressed.steerFleet},
-	ops.ActionFleetApprove:     {func(s ops.Seen) bool { return s.Digest != "" }, pressed.steerFleet},
-	ops.ActionFleetSkip:        {func(s ops.Seen) bool { return len(s.Digests) > 0 }, pressed.steerFleet},
+var buttons = map[report.ActionKind]button{
+	ui.ActionPause:                {nil, pressed.pause},
+	report.ActionResume:           {nil, pressed.resume},
+	report.ActionCancel:           {nil, pressed.cancel},
+	report.ActionApprove:          {func(s report.Seen) bool { return s.Asks != "" && s.RunID != "" }, pressed.approve},
+	report.ActionSkipNode:         {nil, pressed.skipNode},
+	report.ActionBackup:           {nil, pressed.backUp},
+	ui.ActionScale:                {func(s report.Seen) bool { return s.Target != nil }, pressed.scale},
+	report.ActionResumeGroup:      {nil, pressed.resumeGroup},
+	report.ActionApproveDeletions: {func(s report.Seen) bool { return s.Digest != "" }, pressed.approveDeletions},
+	report.ActionResumeSource:     {nil, pressed.resumeSource},
+	ui.ActionFleetPause:           {nil, pressed.steerFleet},
+	report.ActionFleetResume:      {nil, pressed.steerFleet},
+	report.ActionFleetApprove:     {func(s report.Seen) bool { return s.Digest != "" }, pressed.steerFleet},
+	report.ActionFleetSkip:        {func(s report.Seen) bool { return len(s.Digests) > 0 }, pressed.steerFleet},
 }
 
 // outcome is that of a form, for the page that shows it.
@@ -67,7 +68,7 @@ type (
 )
 
 // act sends the request of a button, and answers with the page that had it.
-func (p *pages) act(kind ops.ActionKind) handler {
+func (p *pages) act(kind report.ActionKind) handler {
 	return func(w http.ResponseWriter, r *http.Request, v *visitor) error {
 		b, err := readButton(r, kind)
 		if err != nil {
@@ -81,13 +82,13 @@ func (p *pages) act(kind ops.ActionKind) handler {
 		}
 		if err != nil {
 			o.Text, o.Failed, o.status = err.Error(), true, statusOf(err)
-			if run, refused := errors.AsType[*ops.RunError](err); refused { // without its kind, which is for scripts
+			if run, refused := errors.AsType[*report.RunError](err); refused { // without its kind, which is for scripts
 				o.Text = strings.TrimPrefix(run.Message, b.Cluster+": ")
 			}
-			o.Open = ops.ExitCode(err) == ops.ExitUnanswered || ops.KindOf(err) == fault.Ambiguous
-		} else if kind == ops.ActionFleetApprove {
+			o.Open = report.ExitCode(err) == report.ExitUnanswered || report.KindOf(err) == fault.Ambiguous
+		} else if kind == report.ActionFleetApprove {
 			back = ui.SourcePath(b.Source)
-		} else if kind == ops.ActionApproveDeletions { // its form stays until the source has read the approval
+		} else if kind == report.ActionApproveDeletions { // its form stays until the source has read the approval
 			back = ui.ClusterPath(b.Cluster)
 		}
 		if mayHaveSent(r.Context(), v, b.Action, o.status) {
@@ -105,7 +106,7 @@ func (p *pages) act(kind ops.ActionKind) handler {
 }
 
 // mayHaveSent is false for a request that has ended before the limit of changes, so that nobody can cause reads beyond that.
-func mayHaveSent(ctx context.Context, v *visitor, a ops.Action, status int) bool {
+func mayHaveSent(ctx context.Context, v *visitor, a report.Action, status int) bool {
 	if status == http.StatusNotFound && a.Source == "" { // either the cluster is hidden, or its operation has ended
 		_, err := v.guard.checkCluster(ctx, access.View, a.Cluster)
 		return err == nil
@@ -123,10 +124,10 @@ func pagePath(back string) string {
 }
 
 // readButton makes the request id of the page's id and all fields: a double click counts once, and another button or size is another request.
-func readButton(r *http.Request, kind ops.ActionKind) (b pressed, err error) {
+func readButton(r *http.Request, kind report.ActionKind) (b pressed, err error) {
 	err = r.ParseForm()
 	f := r.PostForm
-	b = pressed{typed: f, Action: ops.Action{
+	b = pressed{typed: f, Action: report.Action{
 		Kind: kind, Cluster: f.Get("cluster"), Group: f.Get("group"), Node: f.Get("node"), Source: f.Get("source"), Wave: f.Get("wave"),
 	}}
 	err = cmp.Or(err, json.Unmarshal([]byte(f.Get("seen")), &b.Seen))
@@ -148,12 +149,12 @@ func (b pressed) forGroup() ops.GroupRequest {
 	return ops.GroupRequest{Request: b.request, Group: b.Cluster + "/" + b.Group}
 }
 
-func (b pressed) pause(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) pause(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.Pause(ctx, b.forCluster())
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
-func (b pressed) resume(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) resume(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.Resume(ctx, ops.ResumeRequest{ClusterRequest: b.forCluster()})
 	text := "Cluster " + b.Cluster + ": " + cmp.Or(r.Upgrade, "resumed")
 	if len(r.Paused) > 0 {
@@ -162,54 +163,54 @@ func (b pressed) resume(ctx context.Context) (string, ops.Warned, error) {
 	return text, r.Warned, err
 }
 
-func (b pressed) cancel(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) cancel(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.Cancel(ctx, b.forCluster())
 	return cmp.Or(r.Terminated, "The cancellation is requested."), r.Warned, err
 }
 
-func (b pressed) approve(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) approve(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.Approve(ctx, ops.NodeRequest{ClusterRequest: b.forCluster()})
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
-func (b pressed) skipNode(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) skipNode(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.SkipNode(ctx, ops.NodeRequest{ClusterRequest: b.forCluster(), Node: b.Node})
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
-func (b pressed) backUp(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) backUp(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.Backup(ctx, b.forCluster())
 	return "A backup of " + b.Cluster + " has started.", r.Warned, err
 }
 
-func (b pressed) scale(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) scale(ctx context.Context) (string, report.Warned, error) {
 	to, err := strconv.Atoi(strings.TrimSpace(b.typed.Get("to")))
 	if err != nil || to < 0 {
-		return "", ops.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "the size must be a whole number from 0")
+		return "", report.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "the size must be a whole number from 0")
 	}
 	r, err := b.api.Scale(ctx, ops.ScaleRequest{GroupRequest: b.forGroup(), To: &to})
 	return fmt.Sprintf("The size of group %s is set to %d.", b.Group, r.Target), r.Warned, err
 }
 
-func (b pressed) resumeGroup(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) resumeGroup(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.ResumeGroup(ctx, b.forGroup())
 	return "Group " + b.Group + " is resumed.", r.Warned, err
 }
 
-func (b pressed) approveDeletions(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) approveDeletions(ctx context.Context) (string, report.Warned, error) {
 	if strings.TrimSpace(b.typed.Get("confirm")) != b.Cluster {
-		return "", ops.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "nothing was approved; type the name of the cluster to confirm")
+		return "", report.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "nothing was approved; type the name of the cluster to confirm")
 	}
 	r, err := b.api.ApproveDeletions(ctx, ops.DeletionsRequest{ClusterRequest: b.forCluster()})
 	return r.Message, r.Warned, err
 }
 
-func (b pressed) resumeSource(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) resumeSource(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.ResumeSource(ctx, ops.SourceRequest{Request: b.request, Source: b.Source, Cluster: b.Cluster})
 	return r.Message, r.Warned, err
 }
 
-func (b pressed) steerFleet(ctx context.Context) (string, ops.Warned, error) {
+func (b pressed) steerFleet(ctx context.Context) (string, report.Warned, error) {
 	r, err := b.api.SendFleetRequest(ctx, ops.FleetRequest{
 		Request: b.request, Source: b.Source, Action: gitops.FleetAction(strings.TrimPrefix(string(b.Kind), "fleet-")), Wave: b.Wave,
 		Clusters: phrase.NonEmpty(b.Cluster),

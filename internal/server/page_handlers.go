@@ -13,6 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	ui "github.com/ichor-project/ichor/internal/server/pages"
 )
 
@@ -88,7 +91,7 @@ func (v *visit) fleet(ctx context.Context) (ui.Page, error) {
 		v.frame.Unread = "its sources: " + v.filter.text(cmp.Or[error](sources.err, errStillRead).Error())
 	}
 	// The directory may have newer labels than the list.
-	list.value.Clusters = without(list.value.Clusters, func(c ops.ListedCluster) bool { return v.filter.hides(c.Name) })
+	list.value.Clusters = without(list.value.Clusters, func(c clusterview.ListedCluster) bool { return v.filter.hides(c.Name) })
 	q := v.r.URL.Query()
 	return ui.Fleet{
 		Frame: v.frame, Clusters: show(v.filter, list.value).Clusters, Sources: v.followed(sources.value),
@@ -114,10 +117,10 @@ func (v *visit) followed(list ops.SourceList) (out []ui.Followed) {
 }
 
 // status is that of the page's cluster. One that was read earlier may be of another cluster of that name, so its own labels count, too.
-func (v *visit) status(ctx context.Context) (sample[ops.ClusterStatus], error) {
+func (v *visit) status(ctx context.Context) (sample[clusterview.ClusterStatus], error) {
 	name := v.r.PathValue("cluster")
 	s := v.loop.statusOf(ctx, name)
-	if ops.KindOf(s.err) == fault.NotFound || !s.at.IsZero() && !v.Rights.Sees(access.Cluster{Name: name, Labels: s.value.Labels}) {
+	if report.KindOf(s.err) == fault.NotFound || !s.at.IsZero() && !v.Rights.Sees(access.Cluster{Name: name, Labels: s.value.Labels}) {
 		return s, access.NoCluster(name)
 	}
 	return s, nil
@@ -150,7 +153,7 @@ func (v *visit) change(ctx context.Context) (ui.Page, error) {
 	}
 	name := s.value.Cluster.Name
 	c := v.loop.changeOf(ctx, name, v.Rights.May(access.PlanConfigs, access.Cluster{Name: name, Labels: s.value.Labels}))
-	if ops.KindOf(c.err) == fault.Conflict && c.at.IsZero() { // the source is reading a commit
+	if report.KindOf(c.err) == fault.Conflict && c.at.IsZero() { // the source is reading a commit
 		return nil, nil
 	}
 	if !has(v, c) || c.value.Cluster != s.value.Cluster {
@@ -172,7 +175,7 @@ func (v *visit) source(ctx context.Context) (ui.Page, error) {
 	if !has(v, s) {
 		return nil, s.err
 	}
-	s.value.Sources = without(s.value.Sources, func(one ops.SourceView) bool { return one.Source.Name != v.r.PathValue("source") })
+	s.value.Sources = without(s.value.Sources, func(one sourceview.SourceView) bool { return one.Source.Name != v.r.PathValue("source") })
 	found := v.followed(s.value)
 	if len(found) == 0 {
 		return nil, fault.New(fault.NotFound, "", "there is no such source, or you have no role on its clusters")
@@ -186,13 +189,13 @@ func (v *visit) wave(ctx context.Context) (ui.Page, error) {
 	if all.at.IsZero() {
 		return nil, all.err
 	}
-	if !slices.ContainsFunc(all.value.Sources, func(s ops.SourceView) bool {
+	if !slices.ContainsFunc(all.value.Sources, func(s sourceview.SourceView) bool {
 		return s.Source.Name == source && slices.ContainsFunc(s.Status.Fleet.Waves.Waves, func(w gitops.Wave) bool { return w.Name == wave })
 	}) {
 		return nil, fault.New(fault.NotFound, "", "there is no such wave")
 	}
 	s := v.loop.waveOf(ctx, source, wave)
-	if ops.KindOf(s.err) == fault.Conflict {
+	if report.KindOf(s.err) == fault.Conflict {
 		return ui.Message{
 			Frame: v.frame, Title: "Nothing to approve now", Text: v.filter.text(s.err.Error()),
 			Link: ui.SourcePath(source), Label: "See the waves", Live: true,

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 // lacking is the role that a button needs, and where.
@@ -19,7 +20,7 @@ type lacking string
 func (l lacking) Error() string { return "Needs the role " + string(l) + "." }
 
 // refusals returns a page's Frame.Refusal. It presses each button before a guard that only decides, as it does again when a form arrives.
-func (v *visitor) refusals(ctx context.Context) func(ops.Action, bool) string {
+func (v *visitor) refusals(ctx context.Context) func(report.Action, bool) string {
 	if v.Rights.MayOnAll(access.Delete) {
 		return nil
 	}
@@ -29,7 +30,7 @@ func (v *visitor) refusals(ctx context.Context) func(ops.Action, bool) string {
 		g.shown = &d
 		return g.api(), err
 	})
-	return func(a ops.Action, shrinks bool) string {
+	return func(a report.Action, shrinks bool) string {
 		api, err := asked()
 		if err != nil {
 			return "Off while the server cannot read its store."

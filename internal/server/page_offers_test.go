@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/testsuite/people"
 )
 
@@ -33,7 +33,9 @@ func TestPagesOfferWhatTheGuardAllows(t *testing.T) {
 				}
 				time.Sleep(time.Second) // for the limits of rates
 				f, err := url.ParseQuery(strings.ReplaceAll(e.body, "NAME", "shop"))
-				a := ops.Action{Kind: ops.ActionKind(kind), Cluster: f.Get("cluster"), Group: f.Get("group"), Source: f.Get("source"), Wave: f.Get("wave")}
+				a := report.Action{
+					Kind: report.ActionKind(kind), Cluster: f.Get("cluster"), Group: f.Get("group"), Source: f.Get("source"), Wave: f.Get("wave"),
+				}
 				w.must(cmp.Or(err, json.Unmarshal([]byte(f.Get("seen")), &a.Seen)))
 				entries := w.objects("audit/")
 				off := w.Refusal(w.t.Context(), access.Person{Issuer: people.Issuer, Subject: name, Groups: []string{name}}, a, f.Get("to") == "0")

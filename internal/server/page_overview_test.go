@@ -17,7 +17,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/server"
 	"github.com/ichor-project/ichor/testsuite/people"
@@ -64,7 +64,7 @@ func BenchmarkOverview(b *testing.B) {
 	holder, err := access.Open(file, slog.New(slog.DiscardHandler))
 	must(err)
 	s, err := server.New(server.Config{
-		URL: people.URL, Issuer: people.Issuer, ClientID: people.ClientID, Access: holder, Installation: ops.Opened{Client: deserted{}}, Store: st,
+		URL: people.URL, Issuer: people.Issuer, ClientID: people.ClientID, Access: holder, Installation: runs.Opened{Client: deserted{}}, Store: st,
 	})
 	must(err)
 	viewer := people.SignIn(b, s, st, "olga", "ops")

@@ -10,6 +10,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 )
 
@@ -30,7 +32,7 @@ const entriesShown = 8
 type loop struct {
 	s        *Server
 	list     shared[ops.ClusterList]
-	status   shared[ops.ClusterStatus]
+	status   shared[clusterview.ClusterStatus]
 	standing shared[outdated.Standing]
 	backups  shared[ops.BackupList]
 	drift    shared[ops.LastDrift]
@@ -91,20 +93,20 @@ func (l *loop) clusters(ctx context.Context) sample[ops.ClusterList] {
 	return list
 }
 
-func (l *loop) statusOf(ctx context.Context, name string) sample[ops.ClusterStatus] {
+func (l *loop) statusOf(ctx context.Context, name string) sample[clusterview.ClusterStatus] {
 	if s := l.status.peek(l.key(name)).value; len(s.Doing) > 0 || s.Lifecycle != nil && s.Lifecycle.Running {
 		return l.statusEvery(ctx, name, fastEvery)
 	}
 	return l.statusEvery(ctx, name, idleEvery)
 }
 
-func (l *loop) statusEvery(ctx context.Context, name string, every time.Duration) sample[ops.ClusterStatus] {
-	return l.status.get(ctx, l.s, query[ops.ClusterStatus]{l.key(name), every, func(ctx context.Context) (ops.ClusterStatus, error) {
+func (l *loop) statusEvery(ctx context.Context, name string, every time.Duration) sample[clusterview.ClusterStatus] {
+	return l.status.get(ctx, l.s, query[clusterview.ClusterStatus]{l.key(name), every, func(ctx context.Context) (clusterview.ClusterStatus, error) {
 		return l.api().Status(ctx, ops.ClusterQuery{Cluster: name})
 	}})
 }
 
-func (l *loop) standingOf(ctx context.Context, s ops.ClusterStatus) sample[outdated.Standing] {
+func (l *loop) standingOf(ctx context.Context, s clusterview.ClusterStatus) sample[outdated.Standing] {
 	key := s.Cluster.UID + s.Talos + s.Kubernetes // a new version never shows with the support of the one before
 	return l.standing.get(ctx, l.s, query[outdated.Standing]{key, slowEvery, func(ctx context.Context) (outdated.Standing, error) {
 		return l.s.service.Standing(ctx, s.Cluster.Name)
@@ -112,7 +114,7 @@ func (l *loop) standingOf(ctx context.Context, s ops.ClusterStatus) sample[outda
 }
 
 // backupsOf goes by the uid, as driftOf does, so that a later cluster of the same name gets nothing of an earlier one.
-func (l *loop) backupsOf(ctx context.Context, s ops.ClusterStatus) sample[ops.BackupList] {
+func (l *loop) backupsOf(ctx context.Context, s clusterview.ClusterStatus) sample[ops.BackupList] {
 	key := s.Cluster.UID + s.Backup.LastAt().String() // a new backup shows at once
 	return l.backups.get(ctx, l.s, query[ops.BackupList]{key, slowEvery, func(ctx context.Context) (ops.BackupList, error) {
 		return l.api().Backups(ctx, ops.BackupsQuery{Cluster: s.Cluster.Name})
@@ -165,7 +167,7 @@ func (l *loop) allMachines(ctx context.Context) sample[ops.Pools] {
 }
 
 // acted reads again what a request may have changed, or has shown to be out of date.
-func (l *loop) acted(ctx context.Context, a ops.Action) {
+func (l *loop) acted(ctx context.Context, a report.Action) {
 	l.sources.expire(l.key(""))
 	l.wave.expire(a.Source + "/" + a.Wave)
 	if a.Cluster == "" {

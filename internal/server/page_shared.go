@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 // keepUnused is how long a value stays after the last page has asked for it.
@@ -96,7 +96,7 @@ func (c *shared[T]) read(server *Server, s *slot[T], q query[T]) {
 	switch s.last.err = err; {
 	case err == nil:
 		s.last.value, s.last.at = value, s.began
-	case ops.KindOf(err) == fault.NotFound:
+	case report.KindOf(err) == fault.NotFound:
 		s.last = sample[T]{err: err}
 	}
 	close(s.done)

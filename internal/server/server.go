@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/signin"
@@ -37,7 +38,7 @@ type Config struct {
 	TemporalUI, Namespace string
 
 	// Installation gives Temporal, which may be away. Its store is not used.
-	Installation ops.Installation
+	Installation runs.Installation
 	Store        *store.Store
 	Log          *slog.Logger
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/access"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/server"
 	"github.com/ichor-project/ichor/testsuite/people"
@@ -57,7 +57,7 @@ func withTemporal(t *testing.T, temporal client.Client, test func(w *world)) {
 		w.must(err)
 		w.Server, err = server.New(server.Config{
 			URL: people.URL, Issuer: people.Issuer, ClientID: people.ClientID, Access: holder, BehindProxy: true, Store: w.store,
-			Installation: ops.Opened{Client: temporal},
+			Installation: runs.Opened{Client: temporal},
 		})
 		w.must(err)
 		ctx, stop := context.WithCancel(t.Context())

@@ -26,6 +26,7 @@ import (
 	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/testsuite/canary"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -352,7 +353,7 @@ func TestServerWithWaves(t *testing.T) {
 		f.worker.Kill()
 		m.olga.Wants(http.StatusGatewayTimeout, "send-fleet-request", halt, "stays stored")
 		m.olga.Wants(http.StatusConflict, "send-fleet-request", halt, "was not sent again")
-		if v := people.Read[ops.FleetView](m.olga, "fleet", `{"source": "fleet"}`); v.Halt.Active() || len(v.Requests) != 1 {
+		if v := people.Read[sourceview.FleetView](m.olga, "fleet", `{"source": "fleet"}`); v.Halt.Active() || len(v.Requests) != 1 {
 			f.t.Fatalf("after the repetitions the halt is %+v, and the requests are %+v", v.Halt, v.Requests)
 		}
 		f.startWorker()
@@ -360,7 +361,7 @@ func TestServerWithWaves(t *testing.T) {
 		m.root.Wants(http.StatusOK, "send-fleet-request", `{"source": "fleet", "action": "resume"}`)
 
 		approval := func() string {
-			digest := people.Read[ops.FleetView](m.olga, "fleet", `{"source": "fleet"}`).Waves[0].Digest
+			digest := people.Read[sourceview.FleetView](m.olga, "fleet", `{"source": "fleet"}`).Waves[0].Digest
 			return `{"source": "fleet", "action": "approve", "wave": "first", "seen": {"digest": "` + digest + `"}}`
 		}
 		shown := approval()
@@ -387,7 +388,7 @@ func TestServerApprovesDeletions(t *testing.T) {
 		m := newTeam(f.life, "labels: {env: test}")
 		shown := func() string {
 			f.await("it waits", func() bool { return f.followed("store").State == gitops.FollowApproval })
-			seen := people.Read[ops.SourceView](m.root, "source", `{"source": "fleet"}`).Actions[0].Seen
+			seen := people.Read[sourceview.SourceView](m.root, "source", `{"source": "fleet"}`).Actions[0].Seen
 			return fmt.Sprintf(`{"cluster": "store", "seen": {"commit": %q, "digest": %q}}`, seen.Commit, seen.Digest)
 		}
 		f.push("The addon goes.", func(m *member) { m.addon = 0 })

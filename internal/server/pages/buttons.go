@@ -7,24 +7,24 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
 // The buttons that answer no problem.
 const (
-	ActionPause      ops.ActionKind = "pause"
-	ActionScale      ops.ActionKind = "scale"
-	ActionFleetPause ops.ActionKind = "fleet-pause"
+	ActionPause      report.ActionKind = "pause"
+	ActionScale      report.ActionKind = "scale"
+	ActionFleetPause report.ActionKind = "fleet-pause"
 )
 
-// ActionPath is where the form of a button goes. Its fields are id, back, cluster, group, node, source, wave, seen (ops.Seen as JSON), and
+// ActionPath is where the form of a button goes. Its fields are id, back, cluster, group, node, source, wave, seen (report.Seen as JSON), and
 // what the person types: reason, to and confirm.
-func ActionPath(kind ops.ActionKind) string { return "/actions/" + string(kind) }
+func ActionPath(kind report.ActionKind) string { return "/actions/" + string(kind) }
 
 // form is a request as a page has shown it.
 type form struct {
-	ops.Action
+	report.Action
 	// ID is the kind with the names, such as approve-prod or scale-prod-workers.
 	ID, Path, SeenJSON string
 	RequestID, Back    string
@@ -50,7 +50,7 @@ type dialog struct {
 
 // button opens a dialog, or leads to a page.
 type button struct {
-	Kind                    ops.ActionKind
+	Kind                    report.ActionKind
 	Label, Opens, Link, Off string
 	Primary                 bool
 }
@@ -64,48 +64,48 @@ type buttons struct {
 type words struct{ label, title, text, submit string }
 
 // wordsOf returns nothing for an action that only the command line has.
-func wordsOf(a ops.Action) words {
+func wordsOf(a report.Action) words {
 	group := a.Cluster + "/" + a.Group
-	return map[ops.ActionKind]words{
+	return map[report.ActionKind]words{
 		ActionPause: {
 			"Pause changes", "Pause changes of " + a.Cluster, "Nodes in progress are finished. No change starts on another node until you resume.", "Pause now",
 		},
-		ops.ActionResume: {"Resume", "Resume " + a.Cluster, "This ends a pause, and retries what is blocked.", "Resume now"},
-		ops.ActionCancel: {
+		report.ActionResume: {"Resume", "Resume " + a.Cluster, "This ends a pause, and retries what is blocked.", "Resume now"},
+		report.ActionCancel: {
 			"Cancel operation", "Cancel the operation on " + a.Cluster,
 			"It stops at its next safe point. A canceled creation deletes the cluster, unless its spec has onFailure: keep.", "Cancel operation",
 		},
-		ops.ActionApprove: {
+		report.ActionApprove: {
 			"Approve", "Approve the next step on " + a.Cluster, "This approves " + a.Seen.Asks + ", and no later step.", "Approve step",
 		},
-		ops.ActionSkipNode: {"Skip node", "Skip " + a.Node, "The upgrade goes on without this node, which keeps what it has now.", "Skip this node"},
-		ops.ActionBackup:   {"Back up", "Back up " + a.Cluster, "This stores a snapshot of the cluster's datastore. No node is changed.", "Start backup"},
-		ActionScale:        {"Scale", "Scale " + group, "A smaller size drains and deletes machines. An autoscaler may change the size again.", "Set size"},
-		ops.ActionResumeGroup: {
+		report.ActionSkipNode: {"Skip node", "Skip " + a.Node, "The upgrade goes on without this node, which keeps what it has now.", "Skip this node"},
+		report.ActionBackup:   {"Back up", "Back up " + a.Cluster, "This stores a snapshot of the cluster's datastore. No node is changed.", "Start backup"},
+		ActionScale:           {"Scale", "Scale " + group, "A smaller size drains and deletes machines. An autoscaler may change the size again.", "Set size"},
+		report.ActionResumeGroup: {
 			"Resume group", "Resume " + group, "The group creates and deletes machines again, and retries what is blocked.", "Resume this group",
 		},
-		ops.ActionResumeSource: {
+		report.ActionResumeSource: {
 			"Resume sync", "Resume the sync of " + cmp.Or(a.Cluster, "source "+a.Source), "The source applies its latest commit, and retries what has failed.",
 			"Sync now",
 		},
 		ActionFleetPause: {
 			"Halt rollout", "Halt source " + a.Source, "No change starts, and running upgrades pause after their current nodes.", "Halt now",
 		},
-		ops.ActionFleetResume: {"Resume rollout", "End the halt of source " + a.Source, "Its waves go on, and paused upgrades continue.", "End the halt"},
-		ops.ActionFleetSkip: {
+		report.ActionFleetResume: {"Resume rollout", "End the halt of source " + a.Source, "Its waves go on, and paused upgrades continue.", "End the halt"},
+		report.ActionFleetSkip: {
 			"Skip " + a.Cluster, "Skip " + a.Cluster + " in this rollout", "Its wave goes on without this cluster.", "Skip this cluster",
 		},
-		ops.ActionApproveDeletions: {label: "Review deletions", submit: "Approve deletions"},
-		ops.ActionFleetApprove:     {label: "Review wave", submit: "Approve wave"},
+		report.ActionApproveDeletions: {label: "Review deletions", submit: "Approve deletions"},
+		report.ActionFleetApprove:     {label: "Review wave", submit: "Approve wave"},
 	}[a.Kind]
 }
 
-func (v *view) form(a ops.Action) form {
+func (v *view) form(a report.Action) form {
 	seen, _ := json.Marshal(a.Seen) // it has only strings and numbers
 	f := form{
 		Action: a, ID: strings.Join(phrase.NonEmpty(string(a.Kind), cmp.Or(a.Cluster, a.Source), a.Group, a.Node, a.Wave), "-"), Path: ActionPath(a.Kind),
-		SeenJSON: string(seen), RequestID: v.RequestID, Back: v.URL, Submit: wordsOf(a).submit, Reason: a.Kind != ops.ActionBackup,
-		Danger: a.Kind == ops.ActionCancel || a.Kind == ops.ActionApproveDeletions,
+		SeenJSON: string(seen), RequestID: v.RequestID, Back: v.URL, Submit: wordsOf(a).submit, Reason: a.Kind != report.ActionBackup,
+		Danger: a.Kind == report.ActionCancel || a.Kind == report.ActionApproveDeletions,
 	}
 	f.Off = v.refusal(a, false)
 	if v.Away != "" {
@@ -114,7 +114,7 @@ func (v *view) form(a ops.Action) form {
 	return f
 }
 
-func (v *view) refusal(a ops.Action, shrinks bool) string {
+func (v *view) refusal(a report.Action, shrinks bool) string {
 	if v.Refusal == nil {
 		return ""
 	}
@@ -122,20 +122,20 @@ func (v *view) refusal(a ops.Action, shrinks bool) string {
 }
 
 // buttons returns those for some actions, and adds their dialogs to the page.
-func (v *view) buttons(actions ...ops.Action) (out buttons) {
+func (v *view) buttons(actions ...report.Action) (out buttons) {
 	for _, a := range actions {
 		w := wordsOf(a)
-		if l := v.running[a.Cluster]; a.Kind == ops.ActionCancel && l != nil && l.Running {
+		if l := v.running[a.Cluster]; a.Kind == report.ActionCancel && l != nil && l.Running {
 			w.label = "Cancel " + strings.ToLower(operationName(*l))
 			w.title = w.label + " on " + a.Cluster
 		}
-		b := button{Kind: a.Kind, Label: w.label, Primary: len(out.All) == 0 && ops.Problem{Actions: []ops.Action{a}}.WaitsForPerson()}
+		b := button{Kind: a.Kind, Label: w.label, Primary: len(out.All) == 0 && report.Problem{Actions: []report.Action{a}}.WaitsForPerson()}
 		switch {
 		case w.label == "":
 			continue
-		case a.Kind == ops.ActionApproveDeletions:
+		case a.Kind == report.ActionApproveDeletions:
 			b.Link = ChangePath(a.Cluster)
-		case a.Kind == ops.ActionFleetApprove:
+		case a.Kind == report.ActionFleetApprove:
 			b.Link = WavePath(a.Source, a.Wave)
 		default:
 			f := v.form(a)
@@ -160,7 +160,7 @@ func (v *view) addDialog(d dialog) {
 }
 
 // scaleButton is bound to the size that the page shows.
-func (v *view) scaleButton(a ops.Action, r sizeRange) buttons {
+func (v *view) scaleButton(a report.Action, r sizeRange) buttons {
 	a.Kind, a.Seen.Target = ActionScale, &r.Now
 	before := len(v.Dialogs)
 	out := v.buttons(a)
@@ -182,7 +182,7 @@ type problem struct {
 	Buttons       buttons
 }
 
-func (v *view) problem(p ops.Problem) problem {
+func (v *view) problem(p report.Problem) problem {
 	out := problem{Badge: badge{toneBad, "Problem"}, What: p.What, Do: string(p.Do), Buttons: v.buttons(p.Actions...)}
 	if p.WaitsForPerson() {
 		out.Badge = badge{toneWait, "Waits for a person"}
@@ -190,7 +190,7 @@ func (v *view) problem(p ops.Problem) problem {
 	return out
 }
 
-func (v *view) problems(all []ops.Problem) (out []problem) {
+func (v *view) problems(all []report.Problem) (out []problem) {
 	for _, p := range all {
 		out = append(out, v.problem(p))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
 )
@@ -86,7 +87,7 @@ func (p Change) view() *view {
 	c := p.Change
 	v := &view{Frame: p.Frame, template: "change", Title: "Change of " + c.Cluster.Name, Section: "fleet", Live: true}
 	b := changeView{Change: c, Badge: v.followed(c.State, false), Rows: changeRows(c.Changes), Run: v.RunURL(cluster.LifecycleID(c.Cluster.Name), "")}
-	if i := slices.IndexFunc(c.Actions, func(a ops.Action) bool { return a.Kind == ops.ActionApproveDeletions }); i >= 0 {
+	if i := slices.IndexFunc(c.Actions, func(a report.Action) bool { return a.Kind == report.ActionApproveDeletions }); i >= 0 {
 		f := v.form(c.Actions[i])
 		f.Confirm = c.Cluster.Name
 		b.Approve, b.Question = &f, digest(f.SeenJSON)
@@ -99,7 +100,7 @@ func (p Change) view() *view {
 
 func (p Wave) view() *view {
 	v := &view{Frame: p.Frame, template: "wave", Title: "Wave " + p.Wave, Section: "sources", Live: true}
-	b := waveView{Wave: p, Approve: v.form(ops.Action{Kind: ops.ActionFleetApprove, Source: p.Source, Wave: p.Wave, Seen: p.Preview.Seen})}
+	b := waveView{Wave: p, Approve: v.form(report.Action{Kind: report.ActionFleetApprove, Source: p.Source, Wave: p.Wave, Seen: p.Preview.Seen})}
 	b.Question = digest(b.Approve.SeenJSON)
 	for _, g := range p.Preview.Changes {
 		b.Groups = append(b.Groups, equalView{g, changeRows(g.Changes)})

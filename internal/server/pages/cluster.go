@@ -8,7 +8,9 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -18,7 +20,7 @@ import (
 // Cluster is the page of one cluster.
 type Cluster struct {
 	Frame
-	Status   ops.ClusterStatus
+	Status   clusterview.ClusterStatus
 	Standing outdated.Standing
 	// Backups are the oldest first, and Trail the newest first. Drift is nil if no source compares the cluster.
 	Backups []cluster.StoredBackup
@@ -49,11 +51,11 @@ type clusterView struct {
 }
 
 type operationView struct {
-	ops.Lifecycle
+	runs.Lifecycle
 	Name, Run string
 	State     badge
 	Steps     []stepRow
-	Work      []ops.Work
+	Work      []clusterview.Work
 }
 
 type stepRow struct {
@@ -68,7 +70,7 @@ type backupRow struct {
 }
 
 type addonRow struct {
-	ops.Addon
+	clusterview.Addon
 	Badge badge
 }
 
@@ -77,7 +79,7 @@ const backupsShown = 5
 func (p Cluster) view() *view {
 	s, name := p.Status, p.Status.Cluster.Name
 	v := &view{Frame: p.Frame, template: "cluster", Title: name, Section: "fleet", Live: true}
-	v.running = map[string]*ops.Lifecycle{name: s.Lifecycle}
+	v.running = map[string]*runs.Lifecycle{name: s.Lifecycle}
 	b := clusterView{
 		Cluster: p, Health: v.health(s.Phase, s.Health, s.Problems, s.WaitsForPerson), Tags: labelsOf(s.Labels),
 		TalosNote: support(p.Standing.TalosSupport, ""), KubernetesNote: support(p.Standing.KubernetesSupport, p.Standing.KubernetesSupportEnds),
@@ -92,7 +94,7 @@ func (p Cluster) view() *view {
 	if o := s.Owner; o != nil {
 		b.Sync = v.followed(o.State, o.Paused)
 		if len(o.Actions) > 0 {
-			b.Problems = slices.Insert(b.Problems, 0, v.problem(ops.Problem{What: syncProblem(o.State, o.Paused), Actions: o.Actions}))
+			b.Problems = slices.Insert(b.Problems, 0, v.problem(report.Problem{What: syncProblem(o.State, o.Paused), Actions: o.Actions}))
 		}
 	}
 	for _, stored := range slices.Backward(p.Backups[max(0, len(p.Backups)-backupsShown):]) {
@@ -112,23 +114,23 @@ func (p Cluster) view() *view {
 }
 
 // toolbar has the actions that need no problem.
-func toolbar(s ops.ClusterStatus) (out []ops.Action) {
-	idle := ops.Seen{UID: s.Cluster.UID}
+func toolbar(s clusterview.ClusterStatus) (out []report.Action) {
+	idle := report.Seen{UID: s.Cluster.UID}
 	run, runs := idle, s.Lifecycle != nil && s.Lifecycle.Running
 	if runs {
 		run.RunID = s.Lifecycle.RunID
 	}
-	add := func(kind ops.ActionKind, seen ops.Seen) {
-		out = append(out, ops.Action{Kind: kind, Cluster: s.Cluster.Name, Seen: seen})
+	add := func(kind report.ActionKind, seen report.Seen) {
+		out = append(out, report.Action{Kind: kind, Cluster: s.Cluster.Name, Seen: seen})
 	}
 	if s.Phase == cluster.PhaseReady {
 		if s.Upgrade == nil && s.Pause == nil || s.Upgrade != nil && !s.Upgrade.Paused { // the record follows an upgrade a moment later
 			add(ActionPause, run)
 		}
-		add(ops.ActionBackup, idle)
+		add(report.ActionBackup, idle)
 	}
 	if runs {
-		add(ops.ActionCancel, run)
+		add(report.ActionCancel, run)
 	}
 	return out
 }
@@ -138,7 +140,7 @@ var stepTones = map[api.StepState]badge{
 	api.StepFailed: {toneBad, "failed"}, api.StepSkipped: {toneIdle, "skipped"}, api.StepPaused: {toneWait, "paused"},
 }
 
-func (v *view) operation(s ops.ClusterStatus) *operationView {
+func (v *view) operation(s clusterview.ClusterStatus) *operationView {
 	l := s.Lifecycle
 	if l == nil {
 		return nil
@@ -150,7 +152,7 @@ func (v *view) operation(s ops.ClusterStatus) *operationView {
 		o.State = badge{toneWait, "Waiting"}
 	case l.Running:
 		o.State = badge{toneBusy, "Running"}
-	case l.Status == ops.RunCompleted:
+	case l.Status == runs.RunCompleted:
 		o.State = badge{toneDone, "Completed"}
 	default:
 		o.State = v.badge(toneBad, l.Status)
@@ -165,7 +167,7 @@ func (v *view) operation(s ops.ClusterStatus) *operationView {
 		}
 		o.Steps = append(o.Steps, row)
 	}
-	o.Work = slices.DeleteFunc(slices.Clone(s.Doing), func(w ops.Work) bool {
+	o.Work = slices.DeleteFunc(slices.Clone(s.Doing), func(w clusterview.Work) bool {
 		return w.Node == "" && w.Group == "" && slices.ContainsFunc(o.Steps, func(r stepRow) bool { return r.Name == w.What })
 	})
 	return o

@@ -8,6 +8,11 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
@@ -32,16 +37,19 @@ func backup(minutes int) cluster.StoredBackup {
 	return cluster.StoredBackup{Name: "backup", At: ago(minutes), Bytes: 41<<20 - int64(minutes)<<10, Proof: &cluster.BackupProof{}}
 }
 
-func healthyStatus(name string) ops.ClusterStatus {
-	s := ops.ClusterStatus{
-		Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Health: ops.StateOK, Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"},
+func healthyStatus(name string) clusterview.ClusterStatus {
+	s := clusterview.ClusterStatus{
+		Cluster: cluster.Ref{Name: name, UID: "u1"}, Phase: cluster.PhaseReady, Health: report.StateOK,
+		Cloud: cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"},
 		Talos: "v1.13.2", Kubernetes: "v1.34.3", Endpoint: "https://203.0.113.10:6443", Created: ago(200000),
 		Labels:    map[string]string{"env": "prod", "team": "shop"},
-		Owner:     &ops.Owner{File: "clusters/" + name + ".yaml", State: gitops.FollowApplied},
-		Backup:    &ops.BackupState{Last: new(backup(42)), Every: "1h0m0s"},
-		Lifecycle: &ops.Lifecycle{Type: api.TypeApplyCluster, RunID: "run1", Status: ops.RunCompleted, Started: ago(4000)},
+		Owner:     &sourceview.Owner{File: "clusters/" + name + ".yaml", State: gitops.FollowApplied},
+		Backup:    &clusterview.BackupState{Last: new(backup(42)), Every: "1h0m0s"},
+		Lifecycle: &runs.Lifecycle{Type: api.TypeApplyCluster, RunID: "run1", Status: runs.RunCompleted, Started: ago(4000)},
 		Progress:  &api.Progress{Steps: []api.StepStatus{{Name: "plan", State: api.StepDone}, {Name: "addons", State: api.StepDone}}},
-		Addons:    []ops.Addon{{Name: "cilium", Chart: "cilium 1.18.4", Namespace: "kube-system"}, {Name: "cert-manager", Chart: "cert-manager v1.19.1"}},
+		Addons: []clusterview.Addon{
+			{Name: "cilium", Chart: "cilium 1.18.4", Namespace: "kube-system"}, {Name: "cert-manager", Chart: "cert-manager v1.19.1"},
+		},
 	}
 	for _, g := range []api.GroupStatus{
 		{GroupFacts: api.GroupFacts{Group: "web", Flavor: "flex-16-4", Min: 2, Max: 10}, Target: 5},
@@ -59,10 +67,10 @@ func healthyStatus(name string) ops.ClusterStatus {
 	return s
 }
 
-func upgradingStatus(name string) ops.ClusterStatus {
+func upgradingStatus(name string) clusterview.ClusterStatus {
 	s := healthyStatus(name)
 	s.Owner.State = gitops.FollowApplying
-	s.Lifecycle = &ops.Lifecycle{
+	s.Lifecycle = &runs.Lifecycle{
 		Type: api.TypeRollingUpgrade, RunID: "run2", Running: true, Started: ago(24), Origin: &api.SpecOrigin{Commit: commit.ID, Author: commit.Author},
 	}
 	s.Progress.Steps = []api.StepStatus{
@@ -77,42 +85,44 @@ func upgradingStatus(name string) ops.ClusterStatus {
 		s.Upgrade.Nodes = append(s.Upgrade.Nodes, api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Name: s.Nodes[i].Name, State: state}})
 	}
 	s.Upgrade.Nodes[2].Note = "draining"
-	s.Doing = []ops.Work{{Node: s.Nodes[2].Name, What: "drain", Since: ago(2), Waits: "3 pods left; the budget shop/checkout allows no eviction yet"}}
+	s.Doing = []clusterview.Work{{Node: s.Nodes[2].Name, What: "drain", Since: ago(2), Waits: "3 pods left; the budget shop/checkout allows no eviction yet"}}
 	return s
 }
 
-func askingStatus(name string) ops.ClusterStatus {
+func askingStatus(name string) clusterview.ClusterStatus {
 	s := upgradingStatus(name)
-	s.Upgrade.Asks, s.Health, s.WaitsForPerson = "Kubernetes v1.34.3", ops.StateProblem, true
-	s.Problems = []ops.Problem{{
+	s.Upgrade.Asks, s.Health, s.WaitsForPerson = "Kubernetes v1.34.3", report.StateProblem, true
+	s.Problems = []report.Problem{{
 		What: "upgrade: waits for approval of Kubernetes v1.34.3", Do: "approve it with: " + remedy.Approve(name),
-		Actions: []ops.Action{{Kind: ops.ActionApprove, Cluster: name, Seen: ops.Seen{UID: "u1", RunID: "run2", Asks: s.Upgrade.Asks}}},
+		Actions: []report.Action{{Kind: report.ActionApprove, Cluster: name, Seen: report.Seen{UID: "u1", RunID: "run2", Asks: s.Upgrade.Asks}}},
 	}}
 	return s
 }
 
-func brokenStatus(name string) ops.ClusterStatus {
+func brokenStatus(name string) clusterview.ClusterStatus {
 	s := upgradingStatus(name)
 	node, lost := s.Nodes[2].Name, &s.Nodes[12]
-	s.Health, s.Upgrade.Blocked, s.Upgrade.Nodes[2].Blocked = ops.StateProblem, "the drain has timed out", true
-	lost.Phase, lost.Note = ops.PhaseNotReady, "the machine is stopped"
+	s.Health, s.Upgrade.Blocked, s.Upgrade.Nodes[2].Blocked = report.StateProblem, "the drain has timed out", true
+	lost.Phase, lost.Note = groupview.PhaseNotReady, "the machine is stopped"
 	s.Nodes[20].Phase, s.Addons[1].Failure = api.MemberBooting, "timed out waiting for deployment cert-manager-webhook"
-	s.Problems = []ops.Problem{
+	s.Problems = []report.Problem{
 		{What: lost.Name + ": not ready since 2026-12-14 10:12:00; the machine is stopped", Do: "replace it: " + remedy.Replace(name, lost.Name)},
 		{
 			What: "Blocked: the drain of " + node + " has timed out",
 			Do:   "retry: " + remedy.Resume(name) + "; skip the node: " + remedy.SkipNode(name, node) + "; stop the upgrade: " + remedy.Cancel(name),
-			Actions: []ops.Action{
-				{Kind: ops.ActionResume, Cluster: name}, {Kind: ops.ActionSkipNode, Cluster: name, Node: node}, {Kind: ops.ActionCancel, Cluster: name},
+			Actions: []report.Action{
+				{Kind: report.ActionResume, Cluster: name},
+				{Kind: report.ActionSkipNode, Cluster: name, Node: node},
+				{Kind: report.ActionCancel, Cluster: name},
 			},
 		},
 	}
 	return s
 }
 
-func row(s ops.ClusterStatus, env string) ops.ListedCluster {
+func row(s clusterview.ClusterStatus, env string) clusterview.ListedCluster {
 	s.Labels["env"] = env
-	return ops.ListedCluster{Standing: outdated.Standing{TalosSupport: outdated.Supported, KubernetesSupport: outdated.Supported}}.With(s)
+	return clusterview.ListedCluster{Standing: outdated.Standing{TalosSupport: outdated.Supported, KubernetesSupport: outdated.Supported}}.With(s)
 }
 
 func entries() []audit.Entry {
@@ -129,7 +139,7 @@ func entries() []audit.Entry {
 	}
 }
 
-func clusterPage(s ops.ClusterStatus) Cluster {
+func clusterPage(s clusterview.ClusterStatus) Cluster {
 	return Cluster{
 		Frame: frame(), Status: s, Backups: []cluster.StoredBackup{backup(162), backup(102), backup(42)}, Drift: &gitops.FollowedDrift{Read: ago(7)},
 		Trail: entries(), Server: "https://ichor.example.com",
@@ -137,16 +147,16 @@ func clusterPage(s ops.ClusterStatus) Cluster {
 }
 
 func followed(troubled bool) Followed {
-	v := ops.SourceView{
+	v := sourceview.SourceView{
 		Source:   gitops.GitSource{Name: "main", Repository: "https://git.example.com/platform/clusters.git", Branch: "main", Folder: "clusters"},
 		Status:   gitops.SourceStatus{Commit: commit, Fleet: gitops.Fleet{Since: ago(95)}},
-		Schedule: ops.Schedule{Checked: now.Add(-20 * time.Second), Every: cluster.Duration(time.Minute)},
+		Schedule: sourceview.Schedule{Checked: now.Add(-20 * time.Second), Every: cluster.Duration(time.Minute)},
 	}
-	f := &ops.FleetView{Source: "main", Since: ago(95), Canary: "dev", Waves: []gitops.WaveSummary{
+	f := &sourceview.FleetView{Source: "main", Since: ago(95), Canary: "dev", Waves: []gitops.WaveSummary{
 		{Name: "canary", State: gitops.WaveDone, MaxParallel: 1},
 		{Name: "staging", State: gitops.WaveChanging, MaxParallel: 2},
 		{Name: "production", State: gitops.WaveWaiting, MaxParallel: 2},
-	}, Clusters: []ops.FleetCluster{
+	}, Clusters: []sourceview.FleetCluster{
 		{Name: "dev", Wave: "canary", Stage: gitops.FleetDone, State: gitops.FollowApplied},
 		{Name: "search-stage", Wave: "staging", Stage: gitops.FleetSoaking, State: gitops.FollowApplied, SoakLeft: cluster.Duration(12 * time.Minute)},
 		{Name: "shop-stage", Wave: "staging", Stage: gitops.FleetChanging, State: gitops.FollowApplying},
@@ -156,9 +166,9 @@ func followed(troubled bool) Followed {
 	if troubled {
 		f.Waves[2].State, f.Clusters[4].State, v.Actions = gitops.WaveApproval, gitops.FollowApproval, deletion().Actions
 		f.Clusters[1].Check, f.Clusters[1].Detail = gitops.CheckSilent, "the gate error-rate does not answer"
-		f.Problems = []ops.Problem{{
+		f.Problems = []report.Problem{{
 			What: "wave production waits for an approval", Do: "approve these specs with: " + remedy.FleetApproveDigest("main", "production", "9f2c41d07b3e"),
-			Actions: []ops.Action{{Kind: ops.ActionFleetApprove, Source: "main", Wave: "production"}},
+			Actions: []report.Action{{Kind: report.ActionFleetApprove, Source: "main", Wave: "production"}},
 		}}
 	}
 	for _, c := range f.Clusters {
@@ -173,7 +183,7 @@ func deletion() ops.Change {
 	return ops.Change{
 		Cluster: cluster.Ref{Name: "shop-us"}, Source: "main", File: "clusters/shop-us.yaml", Commit: commit, State: gitops.FollowApproval,
 		Digest: "9f2c41d07b3e55aa", Removes: []string{"node group batch"},
-		Actions: []ops.Action{{Kind: ops.ActionApproveDeletions, Source: "main", Cluster: "shop-us", Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"}}},
+		Actions: []report.Action{{Kind: report.ActionApproveDeletions, Source: "main", Cluster: "shop-us", Seen: report.Seen{Digest: "9f2c41d07b3e55aa"}}},
 		Effects: ops.Effects{Configs: []string{"Machine config of node group web: replaces machines"}, Changes: []plan.FieldChange{
 			{SettingChange: plan.SettingChange{Field: "spec.talos.version", From: "v1.13.0", To: "v1.13.2"}, Effect: plan.EffectReboot, Machines: new(8)},
 			{SettingChange: plan.SettingChange{Field: "spec.talos.patches[0]", From: "41d07b3e9f2c", To: "07a9d2f64be8"}, Effect: plan.EffectConfig},
@@ -187,33 +197,33 @@ func deletion() ops.Change {
 func examples() map[string]Page {
 	away, viewer, refused := frame(), frame(), frame()
 	away.Away = "reach Temporal: connection refused"
-	viewer.Refusal = func(ops.Action, bool) string { return "Needs the role operator." }
+	viewer.Refusal = func(report.Action, bool) string { return "Needs the role operator." }
 	refused.Result = &Result{Failed: true, Text: "the commit waiting for approval is 4be81c0, which deletes node group batch; nothing was approved"}
-	calm := []ops.ListedCluster{
+	calm := []clusterview.ListedCluster{
 		row(healthyStatus("dev"), "dev"), row(healthyStatus("search-stage"), "staging"), row(healthyStatus("shop-eu"), "prod"),
 		row(upgradingStatus("shop-stage"), "staging"), row(healthyStatus("shop-us"), "prod"),
 	}
 	calm[4].KubernetesSupport, calm[4].KubernetesSupportEnds = outdated.SupportEnding, "2027-02-28"
-	silent := ops.ListedCluster{
-		Ref: cluster.Ref{Name: "edge"}, Phase: cluster.PhaseReady, Health: ops.StateUnknown, Talos: "v1.10.4", Kubernetes: "v1.31.9",
+	silent := clusterview.ListedCluster{
+		Ref: cluster.Ref{Name: "edge"}, Phase: cluster.PhaseReady, Health: report.StateUnknown, Talos: "v1.10.4", Kubernetes: "v1.31.9",
 		Unknown: []string{"group web: no worker has answered"}, Standing: outdated.Standing{TalosSupport: outdated.SupportEnded},
 	}
 	recorded := clusterPage(healthyStatus("shop-eu"))
-	recorded.Frame, recorded.Status.Health = away, ops.StateUnknown
+	recorded.Frame, recorded.Status.Health = away, report.StateUnknown
 	recorded.Status.Groups, recorded.Status.Nodes, recorded.Status.Lifecycle = nil, nil, nil
 	watched, broken := clusterPage(askingStatus("shop-eu")), clusterPage(brokenStatus("shop-eu"))
 	watched.Frame, broken.Drift.Found = viewer, []string{"node shop-eu-web-1: the machine config differs in machine.sysctls"}
 	return map[string]Page{
 		"fleet": Fleet{Frame: frame(), Clusters: calm, Sources: []Followed{followed(false)}},
-		"fleet-broken": Fleet{Frame: frame(), Sources: []Followed{followed(true)}, Clusters: append([]ops.ListedCluster{
+		"fleet-broken": Fleet{Frame: frame(), Sources: []Followed{followed(true)}, Clusters: append([]clusterview.ListedCluster{
 			row(askingStatus("billing"), "prod"), row(brokenStatus("search"), "prod"), silent,
 		}, calm...)},
-		"fleet-away": Fleet{Frame: away, Clusters: []ops.ListedCluster{silent, calm[0]}}, "fleet-empty": Fleet{Frame: frame()},
+		"fleet-away": Fleet{Frame: away, Clusters: []clusterview.ListedCluster{silent, calm[0]}}, "fleet-empty": Fleet{Frame: frame()},
 		"cluster": clusterPage(healthyStatus("shop-eu")), "cluster-upgrading": clusterPage(upgradingStatus("shop-eu")),
 		"cluster-broken": broken, "cluster-away": recorded, "cluster-viewer": watched,
 		"change": Change{frame(), deletion()}, "change-refused": Change{refused, deletion()},
 		"wave": Wave{Frame: frame(), Source: "main", Wave: "production", Commit: commit, Preview: ops.FleetPreview{
-			Clusters: []string{"shop-eu", "shop-us"}, Seen: ops.Seen{Digest: "9f2c41d07b3e55aa"},
+			Clusters: []string{"shop-eu", "shop-us"}, Seen: report.Seen{Digest: "9f2c41d07b3e55aa"},
 			Changes: []ops.EqualChanges{{Clusters: []string{"shop-eu", "shop-us"}, Effects: ops.Effects{Changes: deletion().Changes[:3]}}},
 		}},
 		"sources": Sources{frame(), []Followed{followed(true)}}, "source": Source{frame(), followed(false)}, "source-broken": Source{frame(), followed(true)},

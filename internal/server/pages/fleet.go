@@ -11,6 +11,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -19,7 +22,7 @@ import (
 // Fleet is the first page: what waits for a person, and all clusters.
 type Fleet struct {
 	Frame
-	Clusters []ops.ListedCluster
+	Clusters []clusterview.ListedCluster
 	Sources  []Followed
 	// Name is a part of the names to show, Selector one of labels, and Show the key of a tile.
 	Name, Selector, Show string
@@ -43,8 +46,8 @@ type tile struct {
 }
 
 type clusterRow struct {
-	ops.ListedCluster
-	ops.Overview
+	clusterview.ListedCluster
+	clusterview.Overview
 	Health                          badge
 	Note                            string
 	Tags                            []label
@@ -135,7 +138,7 @@ func (p Fleet) waiting(v *view) (out []problem) {
 			}
 		}
 	}
-	v.running = map[string]*ops.Lifecycle{}
+	v.running = map[string]*runs.Lifecycle{}
 	for _, c := range p.Clusters {
 		if c.Overview != nil {
 			v.running[c.Name] = c.Overview.Running
@@ -151,7 +154,7 @@ func (p Fleet) waiting(v *view) (out []problem) {
 	return out
 }
 
-func (v *view) clusterRow(c ops.ListedCluster) clusterRow {
+func (v *view) clusterRow(c clusterview.ListedCluster) clusterRow {
 	r := clusterRow{ListedCluster: c, Tags: labelsOf(c.Labels), Health: v.health(c.Phase, c.Health, c.Problems, c.WaitsForPerson), NoBackups: "Unknown"}
 	if c.Overview != nil {
 		r.Overview = *c.Overview
@@ -178,9 +181,9 @@ func (v *view) clusterRow(c ops.ListedCluster) clusterRow {
 }
 
 // health is the one word for a cluster. It is Healthy only if ops says so of a ready cluster.
-func (f Frame) health(phase cluster.Phase, health string, problems []ops.Problem, waits bool) badge {
+func (f Frame) health(phase cluster.Phase, health string, problems []report.Problem, waits bool) badge {
 	switch {
-	case slices.ContainsFunc(problems, func(p ops.Problem) bool { return !p.WaitsForPerson() }):
+	case slices.ContainsFunc(problems, func(p report.Problem) bool { return !p.WaitsForPerson() }):
 		return badge{toneBad, "Problem"}
 	case waits || len(problems) > 0:
 		return badge{toneWait, "Waiting"}
@@ -190,7 +193,7 @@ func (f Frame) health(phase cluster.Phase, health string, problems []ops.Problem
 		return f.badge(toneIdle, string(phase))
 	case phase == cluster.PhaseReleased:
 		return f.badge(toneIdle, "unmanaged")
-	case health != ops.StateOK || !f.Current():
+	case health != report.StateOK || !f.Current():
 		return badge{toneUnknown, "Unknown"}
 	case phase != cluster.PhaseReady:
 		return f.badge(toneBusy, string(phase))
@@ -213,7 +216,7 @@ func support(s outdated.Support, ends string) badge {
 	return badge{}
 }
 
-func operationName(l ops.Lifecycle) string {
+func operationName(l runs.Lifecycle) string {
 	kind := l.RunsAs()
 	if kind == api.TypeRollingUpgrade {
 		kind = l.Type // every apply that has succeeded runs as an upgrade, also one that has created the cluster

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 // Machines is the page of the machines of pools.
@@ -16,7 +17,7 @@ type Machines struct {
 type machinesView struct {
 	Tiles  []tile
 	Pools  []poolView
-	Unread []ops.Warning
+	Unread []report.Warning
 }
 
 // poolView has the machines that the same clusters can take.

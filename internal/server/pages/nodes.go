@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -30,17 +32,17 @@ type nodeView struct {
 const mostCards = 18
 
 var phaseTones = map[api.MemberPhase]tone{
-	api.MemberReady: toneOK, api.MemberWanted: toneIdle, api.MemberGone: toneIdle, api.MemberFailed: toneBad, ops.StateUnknown: toneUnknown, "": toneUnknown,
-	ops.PhaseKept: toneIdle, ops.PhaseNotReady: toneBad,
+	api.MemberReady: toneOK, api.MemberWanted: toneIdle, api.MemberGone: toneIdle, api.MemberFailed: toneBad, report.StateUnknown: toneUnknown, "": toneUnknown,
+	groupview.PhaseKept: toneIdle, groupview.PhaseNotReady: toneBad,
 	api.MemberCreating: toneBusy, api.MemberBooting: toneBusy, api.MemberJoined: toneBusy, api.MemberDraining: toneBusy, api.MemberDeleting: toneBusy,
 }
 
 // groups returns the node groups, the control planes first.
-func (v *view) groups(s ops.ClusterStatus) (out []groupView) {
+func (v *view) groups(s clusterview.ClusterStatus) (out []groupView) {
 	for _, g := range s.Groups {
 		one := groupView{Name: g.Group, Status: &g, Run: v.RunURL(cluster.GroupID(s.Cluster.Name, g.Group), "")}
 		if one.Scales = g.Role != cluster.RoleControlPlane && !g.Ending; one.Scales {
-			scale := ops.Action{Cluster: s.Cluster.Name, Group: g.Group, Seen: ops.Seen{UID: s.Cluster.UID}}
+			scale := report.Action{Cluster: s.Cluster.Name, Group: g.Group, Seen: report.Seen{UID: s.Cluster.UID}}
 			one.Buttons = v.scaleButton(scale, sizeRange{Min: g.Min, Max: g.Max, Now: g.Target})
 		}
 		out = append(out, one)
@@ -58,7 +60,7 @@ func (v *view) groups(s ops.ClusterStatus) (out []groupView) {
 		}
 		if out[i].Nodes = append(out[i].Nodes, v.node(m, rolled[m.Name])); m.Phase == api.MemberReady {
 			out[i].Ready++
-		} else if m.Phase == ops.StateUnknown {
+		} else if m.Phase == report.StateUnknown {
 			out[i].Unknown++
 		}
 	}

@@ -16,7 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -44,7 +45,7 @@ type Frame struct {
 	// Result is that of the form which has led to the page.
 	Result *Result
 	// Refusal says why the person may not use a button; empty if they may. shrinks asks about a smaller size. Nil refuses nothing.
-	Refusal func(a ops.Action, shrinks bool) string
+	Refusal func(a report.Action, shrinks bool) string
 }
 
 // Result is what became of a request.
@@ -69,7 +70,7 @@ type view struct {
 	Dialogs []dialog
 	opens   map[string]bool
 	// running has the operations that buttons may cancel, by cluster.
-	running map[string]*ops.Lifecycle
+	running map[string]*runs.Lifecycle
 }
 
 // Render returns the HTML of a page.

@@ -14,7 +14,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 var folder = flag.String("examples", "", "folder that gets the HTML of the examples, for work on the style sheet")
@@ -161,17 +162,17 @@ func TestOldDataIsNeverGreen(t *testing.T) {
 }
 
 func TestUnknownIsNeverGreen(t *testing.T) {
-	for _, health := range []string{"", ops.StateUnknown, ops.StateProblem, "of a later release"} {
+	for _, health := range []string{"", report.StateUnknown, report.StateProblem, "of a later release"} {
 		s := healthyStatus("shop")
 		s.Health, s.Owner.State = health, "of a later release"
 		for i := range s.Nodes {
-			s.Nodes[i].Phase = ops.StateUnknown
+			s.Nodes[i].Phase = report.StateUnknown
 		}
 		source := followed(false)
 		source.Fleet, source.View.Status = nil, gitops.SourceStatus{Commit: commit}
 		source.View.Schedule.Checked = ago(60)
 		for _, p := range []Page{
-			Fleet{Frame: frame(), Clusters: []ops.ListedCluster{row(s, "prod")}},
+			Fleet{Frame: frame(), Clusters: []clusterview.ListedCluster{row(s, "prod")}},
 			Cluster{Frame: frame(), Status: s},
 			Cluster{Frame: frame(), Status: s, Drift: &gitops.FollowedDrift{Read: ago(1), Unknown: []string{"nodes"}}},
 			Cluster{Frame: frame(), Status: s, Drift: &gitops.FollowedDrift{Read: ago(1000)}},
@@ -190,7 +191,7 @@ func TestWhatPagesSayInOrder(t *testing.T) {
 	filtered.Name, filtered.Selector = " SHOP", "env=prod"
 	all["filtered"] = filtered
 	grows := all["cluster-viewer"].(Cluster)
-	grows.Refusal = func(_ ops.Action, shrinks bool) string {
+	grows.Refusal = func(_ report.Action, shrinks bool) string {
 		return map[bool]string{true: "Needs the role admin."}[shrinks]
 	}
 	all["grows"] = grows

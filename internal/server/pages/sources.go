@@ -10,13 +10,14 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 )
 
 // Followed is a source with its waves; Fleet is nil if it has none.
 type Followed struct {
-	View  ops.SourceView
-	Fleet *ops.FleetView
+	View  sourceview.SourceView
+	Fleet *sourceview.FleetView
 }
 
 // Sources is the list of sources.
@@ -101,12 +102,12 @@ func syncProblem(state gitops.FollowState, paused bool) string {
 // problems are those of the source, of its waves and of its clusters.
 func (s Followed) problems(v *view) (out []problem) {
 	name := s.View.Source.Name
-	add := func(subject, link string, p ops.Problem) {
+	add := func(subject, link string, p report.Problem) {
 		one := v.problem(p)
 		one.Subject, one.Link = subject, link
 		out = append(out, one)
 	}
-	resume := slices.DeleteFunc(slices.Clone(s.View.Actions), func(a ops.Action) bool { return a.Kind != ops.ActionResumeSource || a.Cluster != "" })
+	resume := slices.DeleteFunc(slices.Clone(s.View.Actions), func(a report.Action) bool { return a.Kind != report.ActionResumeSource || a.Cluster != "" })
 	if s.Fleet != nil {
 		for _, p := range s.Fleet.Problems {
 			if len(p.Actions) == 0 {
@@ -115,18 +116,18 @@ func (s Followed) problems(v *view) (out []problem) {
 			add("Source "+name, SourcePath(name), p)
 		}
 	} else if why := s.View.Trouble(); why != "" {
-		add("Source "+name, SourcePath(name), ops.Problem{What: why, Actions: resume})
+		add("Source "+name, SourcePath(name), report.Problem{What: why, Actions: resume})
 	}
 	for _, c := range s.View.Status.Clusters {
-		own := slices.DeleteFunc(slices.Clone(s.View.Actions), func(a ops.Action) bool { return a.Cluster != c.Name || a.Kind == ops.ActionFleetSkip })
+		own := slices.DeleteFunc(slices.Clone(s.View.Actions), func(a report.Action) bool { return a.Cluster != c.Name || a.Kind == report.ActionFleetSkip })
 		if len(own) == 0 {
 			continue
 		}
 		what := syncProblem(c.State, s.View.Source.Pauses(c.Name))
-		if own[0].Kind == ops.ActionApproveDeletions {
+		if own[0].Kind == report.ActionApproveDeletions {
 			what = "commit " + gitops.GitCommit{ID: c.Commit}.Short() + " deletes " + strings.Join(c.Removes, ", ") + ", and waits for an approval"
 		}
-		add(c.Name, ClusterPath(c.Name), ops.Problem{What: what, Actions: own})
+		add(c.Name, ClusterPath(c.Name), report.Problem{What: what, Actions: own})
 	}
 	return out
 }
@@ -167,7 +168,7 @@ func (s Followed) summary(v *view) sourceView {
 }
 
 // overdue reports whether a source has missed several syncs, as when no worker runs.
-func overdue(s ops.Schedule, v *view) bool {
+func overdue(s sourceview.Schedule, v *view) bool {
 	return s.Checked.IsZero() || v.Now.Sub(s.Checked) > 3*time.Duration(s.Every)+OldAfter
 }
 
@@ -195,7 +196,7 @@ func (p Source) view() *view {
 	}
 	if f := s.Fleet; f != nil {
 		if !f.Halt.Active() {
-			b.Buttons = v.buttons(ops.Action{Kind: ActionFleetPause, Source: name})
+			b.Buttons = v.buttons(report.Action{Kind: ActionFleetPause, Source: name})
 		}
 		for _, w := range f.Waves {
 			b.Lanes = append(b.Lanes, v.lane(w, f.Clusters))
@@ -205,10 +206,10 @@ func (p Source) view() *view {
 	return v
 }
 
-func (v *view) lane(w gitops.WaveSummary, clusters []ops.FleetCluster) lane {
+func (v *view) lane(w gitops.WaveSummary, clusters []sourceview.FleetCluster) lane {
 	l := lane{WaveSummary: w, Badge: v.badge(waveBadges[w.State].Tone, cmp.Or(waveBadges[w.State].Text, string(w.State)))}
 	if w.SoakLeft > 0 {
-		l.Soak = ops.SoakLeftText(w.SoakLeft)
+		l.Soak = sourceview.SoakLeftText(w.SoakLeft)
 	}
 	for _, c := range clusters {
 		if c.Wave != w.Name {
@@ -221,7 +222,7 @@ func (v *view) lane(w gitops.WaveSummary, clusters []ops.FleetCluster) lane {
 				one.Badge.Tone = toneWarn
 			}
 		case c.Stage == gitops.FleetSoaking:
-			one.Note = ops.SoakLeftText(c.SoakLeft)
+			one.Note = sourceview.SoakLeftText(c.SoakLeft)
 		}
 		if l.Clusters = append(l.Clusters, one); c.Stage == gitops.FleetDone {
 			l.Done++

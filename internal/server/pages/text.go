@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -53,7 +53,7 @@ func span(d time.Duration) string {
 // every shortens an interval such as 6h0m0s.
 func every(interval string) string {
 	if d, err := time.ParseDuration(interval); err == nil {
-		return ops.Roughly(cluster.Duration(d))
+		return sourceview.Roughly(cluster.Duration(d))
 	}
 	return interval
 }

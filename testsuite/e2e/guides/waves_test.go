@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
 )
@@ -57,11 +57,11 @@ func TestWaves(t *testing.T) {
 	r.Local = [][2]string{{"https://git.example.com/fleet.git", git.URL}}
 	r.After = map[string]func(){
 		"ichor source add fleet --waves waves.yaml": func() {
-			s.Until("the source has read the waves", func() bool { return len(shown[ops.FleetView](s, "fleet").Waves) > 0 })
+			s.Until("the source has read the waves", func() bool { return len(shown[sourceview.FleetView](s, "fleet").Waves) > 0 })
 		},
 		`git commit -qam "Upgrade Talos" && git push -q`: func() {
 			s.Until("the canary soaks", func() bool {
-				return slices.ContainsFunc(shown[ops.FleetView](s, "fleet").Clusters, func(c ops.FleetCluster) bool {
+				return slices.ContainsFunc(shown[sourceview.FleetView](s, "fleet").Clusters, func(c sourceview.FleetCluster) bool {
 					return c.Stage == gitops.FleetSoaking && c.Check == gitops.CheckHolds
 				})
 			})
