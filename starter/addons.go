@@ -2,7 +2,6 @@ package starter
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,13 +12,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
-	"github.com/ichor-project/ichor/internal/preview"
-	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 func newAddons(a *app) *cobra.Command {
@@ -115,57 +108,4 @@ JSON: a list of name, chart and manifest.`,
 		return nil
 	}
 	return c
-}
-
-// loginVariable begins the names of the variables that are sent to chart repositories.
-const loginVariable = "CHARTS_LOGIN"
-
-// chartLogins resolves the logins of charts. A spec names both the secret and the server that gets it, and people read specs of
-// others. So the person who types the command decides what may be sent, by the name of the variable.
-type chartLogins struct{ secrets.Resolver }
-
-func (l chartLogins) Resolve(ctx context.Context, ref secrets.Ref) (secrets.Value, error) {
-	if ref.Scheme() != "env" || !strings.HasPrefix(ref.Path(), loginVariable) {
-		return secrets.Value{}, fault.New(fault.Unsafe, "read a login", "a chart login must be an environment variable whose name starts with "+
-			loginVariable)
-	}
-	return l.Resolver.Resolve(ctx, ref)
-}
-
-// addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their charts in the store.
-func (a storeAccess) addonsFor(ctx context.Context, st *store.Store, rec cluster.Record, kubernetes string) ([]cluster.Addon, error) {
-	l, err := a.specReader(nil).ForKubernetes(ctx, rec, kubernetes)
-	if err != nil {
-		return nil, fault.New(fault.Invalid, "check the addons for Kubernetes "+kubernetes,
-			"%v; change them in the spec, and apply it with the new version", err)
-	}
-	published, err := publish(ctx, st, l)
-	return published.Spec.Addons, err
-}
-
-// consentAddons names the addons that the spec of -f lacks, after a person has confirmed their removal.
-func (u *changeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]string, error) {
-	if l == nil || u.plan {
-		return nil, nil
-	}
-	gone := preview.RemovalsOf(rec, l.Cluster.Spec, nil).Names(preview.Addon)
-	for _, name := range gone {
-		if u.yes {
-			break
-		}
-		text := fmt.Sprintf("The spec no longer has the addon %q of cluster %q: its Helm release will be uninstalled.", name, rec.Ref.Name)
-		if err := a.confirmed("remove addon "+name, text, name); err != nil {
-			return nil, err
-		}
-	}
-	return gone, nil
-}
-
-// addonsError is the error of a run in which addons have failed; nil if none has.
-func addonsError(name string, failed []string) error {
-	if len(failed) == 0 {
-		return nil
-	}
-	return &report.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", phrase.Count(len(failed), "addon"), name,
-		phrase.SomeNames(failed), remedy.ContinueApply(remedy.File))}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/charts"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -43,7 +44,7 @@ func (s *temporalServer) sendsAddons(t *testing.T) {
 	if err := st.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s.ichor(t, "upgrade", "equipped", "--kubernetes", "1.36.9", "--detach").wants(t, exitOK, "Started cluster/equipped/lifecycle")
+	s.ichor(t, "upgrade", "equipped", "--kubernetes", "1.36.9", "--detach").wants(t, report.ExitOK, "Started cluster/equipped/lifecycle")
 	v, err := s.client.QueryWorkflow(t.Context(), cluster.LifecycleID("equipped"), "", queryInput)
 	if err != nil {
 		t.Fatal(err)

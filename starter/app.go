@@ -13,19 +13,19 @@ type app struct {
 	*terminal
 	// cfg is complete once the flags are parsed, so the parts point to it.
 	cfg      config
-	systems  Systems
+	systems  outside
 	temporal *connection
 	queue    *runs.TaskQueue
 	runs     *runControl
 	store    storeAccess
 }
 
-func newApp(s Systems, in io.Reader, out, errOut io.Writer) *app {
+func newApp(s outside, in io.Reader, out, errOut io.Writer) *app {
 	a := &app{systems: s}
 	a.terminal = &terminal{in: in, getenv: os.Getenv, format: &a.cfg.Output}
 	a.out, a.err = cleanWriter{out, a.isJSON}, cleanWriter{errOut, a.isJSON}
 	a.temporal = &connection{cfg: &a.cfg, ui: a.terminal, dialOptions: s.Temporal}
-	a.store = storeAccess{cfg: &a.cfg, ui: a.terminal, temporal: a.temporal, trail: &directTrail{}}
+	a.store = storeAccess{cfg: &a.cfg, ui: a.terminal, conn: a.temporal, trail: &directTrail{}}
 	own := &installed{storeAccess: a.store, systems: s}
 	a.store.trail.in = own
 	service := ops.New(own)

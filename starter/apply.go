@@ -74,7 +74,7 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 func (u *changeFlags) applyFile(ctx context.Context, a *app, file, planFile string, prune bool, fingerprints []string) error {
 	l, err := a.loadSpec(ctx, file)
 	if err == nil {
-		err = a.store.trustFor(ctx, l, fingerprints)
+		err = trustFor(ctx, a.store, l, fingerprints)
 	}
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func (u *changeFlags) applyFile(ctx context.Context, a *app, file, planFile stri
 	}
 	a.store.tellOwner(ctx, in.Cluster, ops.AfterChange)
 	if rec.Phase != cluster.PhaseReady {
-		if err := a.refuseChange(ctx, st, &l); err != nil {
+		if err := refuseChange(ctx, a, st, &l); err != nil {
 			return err
 		}
 	}
@@ -119,10 +119,10 @@ func (u *changeFlags) applyFile(ctx context.Context, a *app, file, planFile stri
 	if done, err := u.applyLabels(ctx, a, t, st, rec, l, reviewed, prune); done || err != nil {
 		return err
 	}
-	if _, err := a.runs.checkIdle(ctx, t, in.Cluster); err != nil {
+	if _, err := checkIdle(ctx, a.runs, t, in.Cluster); err != nil {
 		return err
 	}
-	p, err := a.agree(ctx, t, l, reviewed, u.yes, in.Prune)
+	p, err := agree(ctx, a, t, l, reviewed, u.yes, in.Prune)
 	if err == nil && p.Supersedes != "" {
 		rec, p, err = u.takeOver(ctx, a, t, st, rec, l, p, in.Prune, planFile != "")
 	}
@@ -151,7 +151,7 @@ func (u *changeFlags) apply(ctx context.Context, a *app, t client.Client, st *st
 func (u *changeFlags) applyByOlder(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded, in api.UpgradeInput) error {
 	switch {
 	case rec.Phase != cluster.PhaseReady:
-		return a.create(ctx, t, st, *l, u.detach)
+		return createCluster(ctx, a, t, st, *l, u.detach)
 	case u.reapply:
 		return &report.RunError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
 	}
@@ -166,14 +166,14 @@ func (u *changeFlags) takeOver(
 	if _, err := u.consent(a, rec, &l); err != nil {
 		return rec, confirmed, err
 	}
-	if err := a.runs.supersede(ctx, t, confirmed); err != nil {
+	if err := supersede(ctx, a.runs, t, confirmed); err != nil {
 		return rec, confirmed, err
 	}
 	rec, _, err := st.Record(ctx, confirmed.Cluster)
 	if err != nil {
 		return rec, confirmed, err
 	}
-	p, err := a.planToApply(ctx, t, l)
+	p, err := planToApply(ctx, a, t, l)
 	switch {
 	case err != nil:
 	case p.Running != nil:
@@ -184,7 +184,7 @@ func (u *changeFlags) takeOver(
 		err = fault.New(fault.Conflict, "apply the plan for cluster "+p.Cluster, stalePlan)
 	default:
 		fmt.Fprintln(a.err, "The earlier run has ended, and the plan has changed.")
-		err = a.confirmPlan(p, u.yes, prune)
+		err = confirmPlan(a.terminal, p, u.yes, prune)
 	}
 	if err != nil {
 		err = fmt.Errorf("run %s has ended, and the spec is not applied: %w", confirmed.Supersedes, err)
@@ -193,8 +193,8 @@ func (u *changeFlags) takeOver(
 }
 
 // planToApply returns what a spec creates, changes and puts right. It fails if that is not known, or if a run is in the way.
-func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planAnswer, error) {
-	p, err := a.planSpec(ctx, l, planTemporal{connected: t})
+func planToApply(ctx context.Context, a *app, t client.Client, l loaded) (planAnswer, error) {
+	p, err := planSpec(ctx, a, l, planTemporal{connected: t})
 	switch {
 	case err != nil:
 		return p, err
@@ -212,26 +212,21 @@ func (a *app) planToApply(ctx context.Context, t client.Client, l loaded) (planA
 	return p, err
 }
 
-// changesReadyCluster reports whether the cluster is ready, and the plan is not refused.
-func (p planAnswer) changesReadyCluster() bool {
-	return p.Exists == cluster.PhaseReady && p.refusal() == nil
-}
-
 // agree shows what a spec creates or changes, and asks whether to do it. It returns an error if that is
 // not possible or not wanted, or if it is not the reviewed plan. Without a digest there is no such plan.
-func (a *app) agree(ctx context.Context, t client.Client, l loaded, reviewed planAnswer, yes, prune bool) (planAnswer, error) {
-	p, err := a.planToApply(ctx, t, l)
+func agree(ctx context.Context, a *app, t client.Client, l loaded, reviewed planAnswer, yes, prune bool) (planAnswer, error) {
+	p, err := planToApply(ctx, a, t, l)
 	if err == nil && reviewed.PlanDigest != "" {
 		err = p.refuseStale(reviewed)
 	}
 	if err != nil {
 		return p, err
 	}
-	return p, a.confirmPlan(p, yes, prune)
+	return p, confirmPlan(a.terminal, p, yes, prune)
 }
 
 // confirmPlan shows a plan, and asks if it has effects.
-func (ui *terminal) confirmPlan(p planAnswer, yes, prune bool) (err error) {
+func confirmPlan(ui *terminal, p planAnswer, yes, prune bool) (err error) {
 	if ui.isJSON() {
 		err = json.NewEncoder(ui.out).Encode(map[string]any{"event": "plan", "plan": p})
 	} else {

@@ -52,33 +52,34 @@ func (u *changeFlags) applyCluster(
 	if u.detach {
 		return a.started(name, run.GetRunID())
 	}
-	err = a.followApply(ctx, a.runs.over(t), name, run.GetRunID())
+	err = followApply(ctx, a, a.runs.over(t), name, run.GetRunID())
 	if err == nil && !a.isJSON() {
 		printChangedConfigs(a.out, u.configs)
 	}
-	if kindOf(err) == fault.Invalid { // documents may be missing where the workers look
+	if report.KindOf(err) == fault.Invalid { // documents may be missing where the workers look
 		err = a.store.withWorkerStore(ctx, t, st.Location(), err)
 	}
 	return err
 }
 
 // followApply shows a run of ApplyCluster until it ends.
-func (a *app) followApply(ctx context.Context, via ops.Follower, name, runID string) error {
+func followApply(ctx context.Context, a *app, via ops.Follower, name, runID string) error {
 	var r api.ApplyResult
 	if err := a.runs.followChange(ctx, via, ops.Run{Cluster: name, Type: api.TypeApplyCluster, RunID: runID}, &r); err != nil {
 		return err
 	}
-	return cmp.Or(a.printApplied(name, r), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons), unmetError(name, r),
+	return cmp.Or(printApplied(a, name, r), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons), unmetError(name, r),
 		terminatingError(r.UpgradeResult))
 }
 
 // printApplied prints the result of ApplyCluster, and what its comparison has found.
-func (a *app) printApplied(name string, r api.ApplyResult) (err error) {
+func printApplied(a *app, name string, r api.ApplyResult) (err error) {
 	switch {
 	case a.isJSON():
 		return a.printResult(r)
 	case r.Created:
-		err = a.provisioned(name, api.ProvisionResult{Cluster: r.Cluster, Endpoint: r.Endpoint, Nodes: r.Machines, Message: r.Message}, r.Warnings)
+		err = printProvisioned(a.terminal, name, api.ProvisionResult{Cluster: r.Cluster, Endpoint: r.Endpoint, Nodes: r.Machines, Message: r.Message},
+			r.Warnings)
 	default:
 		err = printUpgraded(a, r.UpgradeResult)
 	}
@@ -107,4 +108,13 @@ func originText(o api.SpecOrigin) string {
 		text += ", source " + o.Source
 	}
 	return strings.Trim(text, " ,")
+}
+
+// addonsError is the error of a run in which addons have failed; nil if none has.
+func addonsError(name string, failed []string) error {
+	if len(failed) == 0 {
+		return nil
+	}
+	return &report.RunError{Message: fmt.Sprintf("%s of cluster %q failed: %s; fix the cause, then run: %s", phrase.Count(len(failed), "addon"), name,
+		phrase.SomeNames(failed), remedy.ContinueApply(remedy.File))}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -119,48 +120,50 @@ func TestApplyCluster(t *testing.T) {
 			t.Errorf("it gets %+v", in)
 		}
 		s.hidesBodies(t, "demo")
-		s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitConflict, "ApplyCluster, running since", "holds the lock")
+		s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitConflict, "ApplyCluster, running since", "holds the lock")
 		w := s.ichor(t, "watch", "demo")
 		w.says(t, "stage 1: doing")
 		s.rolls(t, "demo", rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutPending))
 		w.says(t, "node demo-a-aaaa1: running")
-		s.ichor(t, "pause", "demo", "--reason", "lunch").wants(t, exitOK, "demo: pause it is")
-		s.ichor(t, "status", "demo").wants(t, exitOK, "unknown (recorded as ready), upgrading", "ApplyCluster, running", "✘ upgrade: paused", "stage 1 of 2")
+		s.ichor(t, "pause", "demo", "--reason", "lunch").wants(t, report.ExitOK, "demo: pause it is")
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "unknown (recorded as ready), upgrading", "ApplyCluster, running", "✘ upgrade: paused",
+			"stage 1 of 2")
 
 		// Plans and drift need no lock.
-		s.ichor(t, "upgrade", "demo", "--plan").wants(t, exitOK, "Nothing was changed.")
-		s.ichor(t, "status", "demo", "--drift", "-o", "json").wants(t, exitOK, `"type": "ApplyCluster"`)
-		s.ichor(t, "status", "demo", "--drift").wants(t, exitOK, "ApplyCluster has been running since")
+		s.ichor(t, "upgrade", "demo", "--plan").wants(t, report.ExitOK, "Nothing was changed.")
+		s.ichor(t, "status", "demo", "--drift", "-o", "json").wants(t, report.ExitOK, `"type": "ApplyCluster"`)
+		s.ichor(t, "status", "demo", "--drift").wants(t, report.ExitOK, "ApplyCluster has been running since")
 		s.showsAllDrift(t)
 
-		s.ichor(t, "resume", "demo", "--reason", "back").wants(t, exitOK, "The upgrade: resume it is")
+		s.ichor(t, "resume", "demo", "--reason", "back").wants(t, report.ExitOK, "The upgrade: resume it is")
 		s.signal(t, "demo", "")
 		for _, c := range []*command{c, w} {
-			c.wants(t, exitOK, "3 nodes were upgraded", "runs:    Talos v1.14.1")
+			c.wants(t, report.ExitOK, "3 nodes were upgraded", "runs:    Talos v1.14.1")
 		}
-		s.ichor(t, "status", "demo").wants(t, exitOK, "Last upgrade", "3 nodes were upgraded")
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "Last upgrade", "3 nodes were upgraded")
 	})
 
 	t.Run("a failed change says how to go on", func(t *testing.T) {
 		c := s.ichor(t, "apply", "-f", file, "--yes", "-o", "json")
 		c.says(t, "stage 1")
 		s.signal(t, "demo", string(fault.Unsafe))
-		c.wants(t, exitConflict, `"kind":"Unsafe"`)
-		s.ichor(t, "status", "demo").wants(t, exitOK, "✘ ApplyCluster has failed: it went wrong", "→ fix the cause and run again: ichor apply -f FILE")
-		s.ichor(t, "upgrade", "refused", "--plan").wants(t, exitConflict, "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed")
+		c.wants(t, report.ExitConflict, `"kind":"Unsafe"`)
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "✘ ApplyCluster has failed: it went wrong", "→ fix the cause and run again: ichor apply -f FILE")
+		s.ichor(t, "upgrade", "refused", "--plan").wants(t, report.ExitConflict, "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed")
 	})
 
 	t.Run("a new cluster is controlled like a creation", func(t *testing.T) {
 		file := specNamed(t, "fresh")
 		c := s.ichor(t, "apply", "-f", file, "--yes")
 		c.says(t, "node a machine: booting")
-		s.ichor(t, "pause", "fresh").wants(t, exitConflict, "ApplyCluster runs (run ", "only upgrades accept this request")
-		s.ichor(t, "cancel", "fresh").wants(t, exitOK, "Canceling ApplyCluster", "rolls back or keeps its resources", "all created resources were removed")
-		c.wants(t, exitFailed, "all created resources were removed")
+		s.ichor(t, "pause", "fresh").wants(t, report.ExitConflict, "ApplyCluster runs (run ", "only upgrades accept this request")
+		s.ichor(t, "cancel", "fresh").wants(t, report.ExitOK, "Canceling ApplyCluster", "rolls back or keeps its resources",
+			"all created resources were removed")
+		c.wants(t, report.ExitFailed, "all created resources were removed")
 		c = s.ichor(t, "apply", "-f", file, "--yes")
 		c.says(t, "first step: doing")
 		s.signal(t, "fresh", "")
-		c.wants(t, exitOK, `Cluster "fresh" is ready: 3 nodes`, "ichor kubeconfig fresh")
+		c.wants(t, report.ExitOK, `Cluster "fresh" is ready: 3 nodes`, "ichor kubeconfig fresh")
 	})
 
 	t.Run("the command of the reference works as it is", func(t *testing.T) { s.startsApply(t, file) })
@@ -174,7 +177,7 @@ func (s *temporalServer) startsApply(t *testing.T, file string) {
 	line, _, _ = strings.Cut(line, "\n```")
 	dir := t.TempDir()
 	c := s.ichor(t, "spec", "publish", "-f", file)
-	c.wants(t, exitOK)
+	c.wants(t, report.ExitOK)
 	var in map[string]any
 	if err := json.Unmarshal([]byte(c.out.String()), &in); err != nil {
 		t.Fatal(err)
@@ -199,7 +202,7 @@ func (s *temporalServer) startsApply(t *testing.T, file string) {
 	if got := s.applied(t, "demo"); got.Metadata.Name != "demo" || got.Origin == nil || len(got.Spec.NodeGroups) == 0 {
 		t.Errorf("it arrived as %+v", got)
 	}
-	s.ichor(t, "status", "demo").wants(t, exitOK, "demo.yaml of https://git.example/clusters at 0123456789ab by Ada <ada@example.com>")
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "demo.yaml of https://git.example/clusters at 0123456789ab by Ada <ada@example.com>")
 	if err := s.client.TerminateWorkflow(t.Context(), cluster.LifecycleID("demo"), "", "tested"); err != nil {
 		t.Error(err)
 	}
@@ -266,7 +269,7 @@ func TestInterruptedPlansEnd(t *testing.T) {
 		t.Fatal("no plan begins")
 	}
 	c.stop()
-	c.wants(t, exitInterrupted, "Stopped; nothing was changed.")
+	c.wants(t, report.ExitInterrupted, "Stopped; nothing was changed.")
 	select {
 	case <-ended:
 	case <-time.After(hang):

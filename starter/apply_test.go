@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/testsuite/devcloud/tcpproxy"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -56,7 +57,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 
 	t.Run("an existing cluster changes", func(t *testing.T) {
 		edit(t, file, "max: 6", "max: 8")
-		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "max: 6 -> 8", `This changes cluster "demo".`, "confirm with --yes")
+		s.ichor(t, "apply", "-f", file).wants(t, report.ExitUsage, "max: 6 -> 8", `This changes cluster "demo".`, "confirm with --yes")
 		if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
 			t.Fatalf("without consent there is a run: %+v, %v", l, err)
 		}
@@ -65,14 +66,14 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		if in := s.upgradeInput(t); in.Spec == nil || in.Spec.NodeGroups[0].Max != 8 || in.Strategy.MaxUnavailable != "2" || in.Shrink {
 			t.Errorf("the upgrade gets %+v", in)
 		}
-		s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitConflict, "RollingUpgrade, running since", "holds the lock")
+		s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitConflict, "RollingUpgrade, running since", "holds the lock")
 		s.signal(t, "demo", "")
-		c.wants(t, exitOK, "3 nodes were upgraded")
+		c.wants(t, report.ExitOK, "3 nodes were upgraded")
 	})
 
 	t.Run("refused fields change nothing", func(t *testing.T) {
 		edit(t, file, "cidr: 10.200.0.0/24", "cidr: 10.201.0.0/24")
-		s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitInvalid, "refused: ", "1 refused field; nothing was changed")
+		s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitInvalid, "refused: ", "1 refused field; nothing was changed")
 		edit(t, file, "cidr: 10.201.0.0/24", "cidr: 10.200.0.0/24", "max: 8", "max: 6")
 	})
 
@@ -80,7 +81,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		c := s.ichor(t, "apply", "-f", file)
 		c.says(t, "stage 1: doing")
 		s.signal(t, "demo", string(fault.Unsafe))
-		c.wants(t, exitConflict, "it went wrong (Unsafe)")
+		c.wants(t, report.ExitConflict, "it went wrong (Unsafe)")
 	})
 
 	t.Run("fields that only a creation uses need no consent", func(t *testing.T) {
@@ -88,7 +89,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		c := s.ichor(t, "apply", "-f", file)
 		c.says(t, "stage 1: doing")
 		s.signal(t, "demo", "")
-		c.wants(t, exitOK, "none: it is the size at creation")
+		c.wants(t, report.ExitOK, "none: it is the size at creation")
 		if out := c.out.String(); strings.Contains(out, "spec.onFailure") {
 			t.Errorf("the plan shows what has no effect: %s", out)
 		}
@@ -99,12 +100,12 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		edit(t, file, "max: 6", "max: 7")
 		reviewed := filepath.Join(t.TempDir(), "plan.json")
 		c := s.ichor(t, "plan", "-f", file, "-o", "json")
-		c.wants(t, exitOK)
+		c.wants(t, report.ExitOK)
 		if err := os.WriteFile(reviewed, []byte(c.out.String()), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		edit(t, file, "max: 7", "max: 8")
-		s.ichor(t, "apply", "-f", file, "--plan", reviewed).wants(t, exitConflict, "the reviewed plan is stale",
+		s.ichor(t, "apply", "-f", file, "--plan", reviewed).wants(t, report.ExitConflict, "the reviewed plan is stale",
 			"only reviewed: spec.nodeGroups[general].max: 6 -> 7", "not reviewed: spec.nodeGroups[general].max: 6 -> 8")
 		edit(t, file, "max: 8", "max: 7")
 		c = s.ichor(t, "apply", "-f", file, "--plan", reviewed)
@@ -113,8 +114,8 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 			t.Errorf("the upgrade gets %+v", in)
 		}
 		s.signal(t, "demo", "")
-		c.wants(t, exitOK)
-		s.ichor(t, "apply", "-f", file, "--plan", file).wants(t, exitUsage, "is not the output of ichor plan -o json")
+		c.wants(t, report.ExitOK)
+		s.ichor(t, "apply", "-f", file, "--plan", file).wants(t, report.ExitUsage, "is not the output of ichor plan -o json")
 		edit(t, file, "max: 7", "max: 6")
 	})
 
@@ -126,7 +127,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		}, api.TypeProvisionCluster, api.ProvisionInput{}); err != nil {
 			t.Fatal(err)
 		}
-		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "spec.nodeGroups[general].max is 6\n", "drains and deletes 2 machines: the group has 8",
+		s.ichor(t, "apply", "-f", file).wants(t, report.ExitUsage, "spec.nodeGroups[general].max is 6\n", "drains and deletes 2 machines: the group has 8",
 			`This changes cluster "demo".`, "confirm with --yes")
 		c := s.ichor(t, "apply", "-f", file, "--yes")
 		c.says(t, "stage 1: doing")
@@ -134,13 +135,13 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 			t.Errorf("the upgrade gets %+v", in)
 		}
 		s.signal(t, "demo", "")
-		c.wants(t, exitOK)
+		c.wants(t, report.ExitOK)
 	})
 
 	t.Run("objects of former manifests are deleted on request", func(t *testing.T) {
 		ccm := filepath.Join(filepath.Dir(file), "ccm.yaml")
 		edit(t, ccm, "name: ccm", "name: other")
-		s.ichor(t, "apply", "-f", file, "--prune").wants(t, exitUsage, "which ichor apply --prune deletes", "  ConfigMap ccm\n", "confirm with --yes")
+		s.ichor(t, "apply", "-f", file, "--prune").wants(t, report.ExitUsage, "which ichor apply --prune deletes", "  ConfigMap ccm\n", "confirm with --yes")
 		for flag, want := range map[string]bool{"--prune": true, "--prune=false": false} {
 			c := s.ichor(t, "apply", "-f", file, "--yes", flag)
 			c.says(t, "stage 1: doing")
@@ -148,16 +149,16 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 				t.Errorf("with %s the upgrade gets %+v", flag, in)
 			}
 			s.signal(t, "demo", "")
-			c.wants(t, exitOK)
+			c.wants(t, report.ExitOK)
 		}
 		edit(t, ccm, "name: other", "name: ccm")
 	})
 
 	t.Run("a new cluster is created", func(t *testing.T) {
 		file := specNamed(t, "fresh")
-		s.ichor(t, "apply", "-f", file).wants(t, exitUsage, "control plane", `This creates cluster "fresh".`, "confirm with --yes")
+		s.ichor(t, "apply", "-f", file).wants(t, report.ExitUsage, "control plane", `This creates cluster "fresh".`, "confirm with --yes")
 		c := s.ichor(t, "apply", "-f", file, "--yes", "--detach", "-o", "json")
-		c.wants(t, exitOK, `{"event":"plan","plan":{"cluster":"fresh"`, `"workflowID": "cluster/fresh/lifecycle"`)
+		c.wants(t, report.ExitOK, `{"event":"plan","plan":{"cluster":"fresh"`, `"workflowID": "cluster/fresh/lifecycle"`)
 		if err := s.client.SignalWorkflow(t.Context(), cluster.LifecycleID("fresh"), "", api.SignalResume, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -171,7 +172,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 	t.Run("a cluster that is half deleted is refused", func(t *testing.T) {
 		changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleting })
 		edit(t, file, "max: 6", "max: 7")
-		s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitConflict, "its deletion has not finished")
+		s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitConflict, "its deletion has not finished")
 	})
 }
 
@@ -185,9 +186,9 @@ func TestApplyContinuesACreationAtTheQuota(t *testing.T) {
 		return api.CheckAccountResult{Lacks: []cloud.AccountProblem{{Field: "spec.controlPlane.flavor", Problem: "the quota is used up"}}}, nil
 	})
 	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleted })
-	s.oneConnection(t).ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitInvalid, "the quota is used up")
+	s.oneConnection(t).ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, report.ExitInvalid, "the quota is used up")
 	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseCreating })
-	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitOK, "the quota is used up", "Started cluster/demo/lifecycle")
+	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, report.ExitOK, "the quota is used up", "Started cluster/demo/lifecycle")
 }
 
 // TestApplyNeedsTheSizesOfGroups has a group whose size cannot be read, so that a lower max may or may not delete machines.
@@ -204,9 +205,9 @@ func TestApplyNeedsTheSizesOfGroups(t *testing.T) {
 	}, api.TypeProvisionCluster, api.ProvisionInput{}); err != nil {
 		t.Fatal(err)
 	}
-	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "The numbers of machines are not known: read the size of group demo/general")
+	s.ichor(t, "plan", "-f", file).wants(t, report.ExitOK, "The numbers of machines are not known: read the size of group demo/general")
 	edit(t, file, "max: 6", "max: 5")
-	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, exitUnavailable, "read the size of group demo/general", "nothing was changed")
+	s.ichor(t, "apply", "-f", file, "--yes", "--detach").wants(t, report.ExitUnavailable, "read the size of group demo/general", "nothing was changed")
 	if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
 		t.Errorf("there is a run: %+v, %v", l, err)
 	}

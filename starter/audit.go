@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
@@ -52,13 +53,13 @@ entries that could not be read).`,
 		q.Until, errUntil = parseTime("--until", *until, now)
 		switch {
 		case errSince != nil || errUntil != nil:
-			return usageError{cmp.Or(errSince, errUntil)}
+			return usageError{Err: cmp.Or(errSince, errUntil)}
 		case !q.Until.IsZero() && !q.Since.Before(q.Until):
-			return usageError{errors.New("--since must be before --until")}
+			return usageError{Err: errors.New("--since must be before --until")}
 		case q.Limit < 1 || q.Limit > mostEntries:
-			return usageError{fmt.Errorf("--limit must be from 1 to %d", mostEntries)}
+			return usageError{Err: fmt.Errorf("--limit must be from 1 to %d", mostEntries)}
 		}
-		if err := validName(q.Cluster); err != nil && cmd.Flags().Changed("cluster") {
+		if err := runs.ValidName(q.Cluster); err != nil && cmd.Flags().Changed("cluster") {
 			return err
 		}
 		return showTrail(cmd.Context(), a, q)
@@ -91,9 +92,6 @@ type listedTrail struct {
 	More    bool          `json:"more,omitempty"`
 	Damaged int           `json:"damaged,omitempty"`
 }
-
-// trailReader returns a page of the trail.
-type trailReader func(context.Context, audit.Query) (audit.Page, error)
 
 // readTrail reads pages until it has q.Limit entries, and knows whether there are more.
 func readTrail(ctx context.Context, read trailReader, q audit.Query) (listedTrail, error) {

@@ -34,11 +34,11 @@ Ichor workers also back up every cluster hourly, unless spec.backup says otherwi
 A manual backup is kept as long as the cluster exists, and then for spec.backup.afterDelete.`,
 		Example: `  ichor backup demo`,
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.backUp(cmd.Context(), args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return backUp(cmd.Context(), a, args[0]) },
 	}
 }
 
-func (a *app) backUp(ctx context.Context, name string) error {
+func backUp(ctx context.Context, a *app, name string) error {
 	via := a.runs.operations()
 	started, err := invoke(ctx, a.terminal, via.Backup, ops.ClusterRequest{Cluster: name})
 	if err != nil {
@@ -71,7 +71,7 @@ The text output also names the latest snapshot taken by an upgrade.`,
 		Args:    cobra.ExactArgs(1),
 	}
 	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost")
-	c.RunE = func(cmd *cobra.Command, args []string) error { return a.listBackups(cmd.Context(), args[0], *from) }
+	c.RunE = func(cmd *cobra.Command, args []string) error { return listBackups(cmd.Context(), a, args[0], *from) }
 	return c
 }
 
@@ -89,7 +89,7 @@ func listedBackups(here []cluster.StoredBackup, moved []backupfind.FormerStore) 
 	return all
 }
 
-func (a *app) listBackups(ctx context.Context, name, from string) error {
+func listBackups(ctx context.Context, a *app, name, from string) error {
 	l, err := invoke(ctx, a.terminal, a.runs.operations().Backups, ops.BackupsQuery{Cluster: name, From: from})
 	switch {
 	case err != nil:

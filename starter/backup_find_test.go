@@ -10,7 +10,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // Until a new store has a backup, a restore uses the newest one in a former store, and not the older snapshot of an upgrade. If the
@@ -50,8 +52,8 @@ func TestRestoreFromFormerStores(t *testing.T) {
 	if _, err := own.Streams().Ensure(t.Context(), upgrade, write); err != nil {
 		t.Fatal(err)
 	}
-	listed, _ := ichor(t, exitOK, "backups", "demo")
-	wantText(t, listed, "has no backups", upgrade, "ichor restore demo --snapshot latest")
+	listed, _ := ichor(t, report.ExitOK, "backups", "demo")
+	opstest.WantText(t, listed, "has no backups", upgrade, "ichor restore demo --snapshot latest")
 	backup := func(st *store.Store, name string) string { // later than the snapshot of the upgrade
 		t.Helper()
 		b, err := st.Backups().Ensure(t.Context(), rec.Ref, name, write)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -51,9 +53,9 @@ func TestAdviceKeepsTheStrategyFlags(t *testing.T) {
 	file := specWithManifest(t, manifestText)
 	recorded(t, file)
 	edit(t, file, "max: 6", "max: 8")
-	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline", "--single-control-plane", "--canary=false", "--max-unavailable", "20%",
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", file, "--offline", "--single-control-plane", "--canary=false", "--max-unavailable", "20%",
 		"--window", "sat 22:00 6h", "--window", "02:00 1h")
-	wantText(t, out, "`ichor apply -f "+file+" --canary=false --max-unavailable 20% --single-control-plane --window 'sat 22:00 6h' --window '02:00 1h'`")
+	opstest.WantText(t, out, "`ichor apply -f "+file+" --canary=false --max-unavailable 20% --single-control-plane --window 'sat 22:00 6h' --window '02:00 1h'`")
 	if strings.Contains(out, "on failure") {
 		t.Errorf("a change is never rolled back:\n%s", out)
 	}
@@ -64,12 +66,12 @@ func TestAdviceForAnOutdatedSpec(t *testing.T) {
 	file := specWithManifest(t, manifestText)
 	recorded(t, file)
 	changeRecord(t, func(rec *cluster.Record) { rec.Spec.Talos.Version = "v1.14.1" })
-	out, _ := ichor(t, exitInvalid, "plan", "-f", file, "--offline")
-	if wantText(t, out, "set spec.talos.version to v1.14.1", "Apply would refuse"); strings.Contains(out, "changes it") {
+	out, _ := ichor(t, report.ExitInvalid, "plan", "-f", file, "--offline")
+	if opstest.WantText(t, out, "set spec.talos.version to v1.14.1", "Apply would refuse"); strings.Contains(out, "changes it") {
 		t.Errorf("advises a command that is refused:\n%s", out)
 	}
 	edit(t, file, "v1.13.5", "v1.14.1")
-	ichor(t, exitOK, "plan", "-f", file, "--offline")
+	ichor(t, report.ExitOK, "plan", "-f", file, "--offline")
 }
 
 func TestUpgradeNamesTheFieldsThatItOutdates(t *testing.T) {

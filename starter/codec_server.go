@@ -33,9 +33,9 @@ and one of those two flags.`,
 	token := c.Flags().String("token", "", "reference to the bearer token that callers must send")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		r := resolve.New(resolve.Options{})
-		refs := a.cfg.codecKeys()
+		refs := a.cfg.codecRefs()
 		if len(refs) == 0 {
-			return usageError{errors.New("codec-server needs --codec-keys")}
+			return usageError{Err: errors.New("codec-server needs --codec-keys")}
 		}
 		keys, err := codec.LoadKeys(cmd.Context(), r, refs)
 		if err != nil {

@@ -1,7 +1,6 @@
 package starter
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/compare"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops/report"
@@ -36,13 +34,13 @@ JSON: a, b, compared, differences (class, nodes, field, a, b, because, why), sta
 notCompared, and the counts cloud, file and unexplained.`,
 		Args: cobra.ExactArgs(2),
 	}
-	c.RunE = func(cmd *cobra.Command, args []string) error { return a.compare(cmd.Context(), args[0], args[1]) }
+	c.RunE = func(cmd *cobra.Command, args []string) error { return compareSpecs(cmd.Context(), a, args[0], args[1]) }
 	return c
 }
 
-func (a *app) compare(ctx context.Context, files ...string) error {
+func compareSpecs(ctx context.Context, a *app, files ...string) error {
 	if files[0] == "-" && files[1] == "-" {
-		return usageError{errors.New("only one of the two can be standard input")}
+		return usageError{Err: errors.New("only one of the two can be standard input")}
 	}
 	var sides []compare.File
 	var bad badFiles
@@ -90,48 +88,6 @@ func verdict(r compare.Result) error {
 		return &report.RunError{Message: fmt.Sprintf("%s and %s specify different clusters: %s", r.A.File, r.B.File, phrase.Count(n, "difference"))}
 	}
 	return nil
-}
-
-// badFile is a file and what is wrong with it: cluster.Problems, or why it cannot be
-// read.
-type badFile struct {
-	file string
-	err  error
-	// affects has the clusters that have each problem of a base.
-	affects map[cluster.Problem][]string
-}
-
-// badFiles is everything that is wrong with several files.
-type badFiles []badFile
-
-func (b badFiles) Error() string {
-	lines := make([]string, len(b))
-	for i, f := range b {
-		lines[i] = f.file + ": " + f.err.Error()
-	}
-	return strings.Join(lines, "\n")
-}
-
-// Unwrap lets the exit code be that of the first.
-func (b badFiles) Unwrap() error { return b[0].err }
-
-// located are the problems of all files for machines.
-func (b badFiles) located() []map[string]any {
-	var out []map[string]any
-	for _, f := range b {
-		var problems cluster.Problems
-		if !errors.As(f.err, &problems) {
-			problems = cluster.Problems{{Reason: f.err.Error()}}
-		}
-		for _, p := range problems {
-			entry := map[string]any{"file": cmp.Or(p.File, f.file), "field": p.Field, "reason": p.Reason, "line": p.Line}
-			if clusters := f.affects[p]; len(clusters) > 0 {
-				entry["clusters"] = clusters
-			}
-			out = append(out, entry)
-		}
-	}
-	return out
 }
 
 func printComparison(out io.Writer, r compare.Result) {

@@ -104,7 +104,7 @@ func (c *config) addFlags(flags *pflag.FlagSet) func(getenv func(string) string)
 			*s.value = cluster.Trim(*s.value) // from a copied line or a file's end
 		}
 		if err := errors.Join(append(problems, c.validate()...)...); err != nil {
-			return usageError{fmt.Errorf("configuration: %s", strings.ReplaceAll(err.Error(), "\n", "; "))}
+			return usageError{Err: fmt.Errorf("configuration: %s", strings.ReplaceAll(err.Error(), "\n", "; "))}
 		}
 		return c.findLocal()
 	}
@@ -118,7 +118,7 @@ func (c *config) validate() []error {
 	if c.TaskQueue == "" {
 		problems = append(problems, errors.New("task-queue: is empty"))
 	}
-	for i, ref := range c.codecKeys() {
+	for i, ref := range c.codecRefs() {
 		if err := ref.Validate(); err != nil {
 			problems = append(problems, fmt.Errorf("codec-keys: number %d %w", i+1, err))
 		}
@@ -126,7 +126,7 @@ func (c *config) validate() []error {
 	return problems
 }
 
-func (c *config) codecKeys() []secrets.Ref {
+func (c *config) codecRefs() []secrets.Ref {
 	var out []secrets.Ref
 	for ref := range strings.SplitSeq(c.CodecKeys, ",") {
 		if ref = strings.TrimSpace(ref); ref != "" {

@@ -43,7 +43,7 @@ func (conn *connection) dial(ctx context.Context) (client.Client, error) {
 	}
 	opts, err := envconfig.LoadClientOptions(envconfig.LoadClientOptionsRequest{ConfigFileProfile: conn.cfg.Profile})
 	if err != nil {
-		return nil, usageError{fmt.Errorf("the settings of Temporal: %w", err)}
+		return nil, usageError{Err: fmt.Errorf("the settings of Temporal: %w", err)}
 	}
 	if conn.cfg.Address != "" {
 		opts.HostPort = conn.cfg.Address
@@ -65,7 +65,7 @@ func (conn *connection) dial(ctx context.Context) (client.Client, error) {
 	opts.ConnectionOptions.GrpcCompression = &client.GrpcCompressionNone{}
 	opts.ConnectionOptions.DialOptions = append(opts.ConnectionOptions.DialOptions, conn.dialOptions...)
 	opts.Logger = log.NewStructuredLogger(slog.New(slog.DiscardHandler))
-	keys, err := codec.LoadKeys(ctx, resolve.New(resolve.Options{}), conn.cfg.codecKeys())
+	keys, err := codec.LoadKeys(ctx, resolve.New(resolve.Options{}), conn.cfg.codecRefs())
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ The link works once, within a day. A server for a team needs no link: open its U
 	c.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		url := strings.TrimSuffix(*given, "/")
 		if url == "" {
-			if url, err = a.cfg.findConsole(cmd.Context()); err != nil {
+			if url, err = findConsole(cmd.Context(), &a.cfg); err != nil {
 				return err
 			}
 		}
@@ -50,7 +50,7 @@ The link works once, within a day. A server for a team needs no link: open its U
 const defaultConsole = "http://" + defaultListen
 
 // findConsole returns the URL of the console of ichor up or, if the settings select another installation, the default one.
-func (c *config) findConsole(ctx context.Context) (string, error) {
+func findConsole(ctx context.Context, c *config) (string, error) {
 	if c.local == nil {
 		return defaultConsole, nil
 	}

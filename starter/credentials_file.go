@@ -36,12 +36,12 @@ func (f credentialsFile) add(v secrets.Value, notes io.Writer) error {
 	}
 	folder, err := lockFolder(filepath.Dir(name))
 	if err != nil {
-		return usageError{fmt.Errorf("--write: %w", err)}
+		return usageError{Err: fmt.Errorf("--write: %w", err)}
 	}
 	defer func() { _ = folder.Close() }() // nothing is buffered
 	had, err := readCredentialsFile(name)
 	if err != nil {
-		return usageError{fmt.Errorf("--write: %w", err)}
+		return usageError{Err: fmt.Errorf("--write: %w", err)}
 	}
 	if len(bytes.TrimSpace(had)) == 0 {
 		return writePrivate(name, v)

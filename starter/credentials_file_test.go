@@ -17,7 +17,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/credentials"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // usersFile is one that exists before a command.
@@ -47,7 +49,7 @@ func TestKubeconfigIsMerged(t *testing.T) {
 	} {
 		file := usersFile(t, otherKubeconfig(tc.context, tc.cluster, tc.user))
 		before := clientcmd.GetConfigFromFileOrDie(file)
-		if _, note := ichor(t, exitOK, "kubeconfig", "demo", "--write", file); strings.Contains(note, tc.want) != (tc.want != "admin@demo") {
+		if _, note := ichor(t, report.ExitOK, "kubeconfig", "demo", "--write", file); strings.Contains(note, tc.want) != (tc.want != "admin@demo") {
 			t.Errorf("%+v: it prints %q", tc, note)
 		}
 		first := clientcmd.GetConfigFromFileOrDie(file)
@@ -56,7 +58,7 @@ func TestKubeconfigIsMerged(t *testing.T) {
 		if err := clientcmd.WriteToFile(*first, file); err != nil {
 			t.Fatal(err)
 		}
-		ichor(t, exitOK, "kubeconfig", "demo", "--write", file, "--force")
+		ichor(t, report.ExitOK, "kubeconfig", "demo", "--write", file, "--force")
 
 		after := clientcmd.GetConfigFromFileOrDie(file)
 		own := after.Contexts[after.CurrentContext]
@@ -82,8 +84,8 @@ func TestTalosconfigIsMerged(t *testing.T) {
 		if err := os.Symlink(file, link); err != nil {
 			t.Fatal(err)
 		}
-		ichor(t, exitOK, "talosconfig", "demo", "--write", link)
-		ichor(t, exitOK, "talosconfig", "demo", "--write", link, "--ttl", "1h")
+		ichor(t, report.ExitOK, "talosconfig", "demo", "--write", link)
+		ichor(t, report.ExitOK, "talosconfig", "demo", "--write", link, "--ttl", "1h")
 		got, err := clientconfig.Open(file)
 		if err != nil {
 			t.Fatal(err)
@@ -98,16 +100,16 @@ func TestLongLivedCredentialsStay(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
 	for _, kind := range []string{"kubeconfig", "talosconfig"} {
 		file := usersFile(t, "")
-		ichor(t, exitOK, kind, "demo", "--write", file, "--ttl", "8760h")
-		_, note := ichor(t, exitOK, kind, "demo", "--write", file)
-		wantText(t, note, "demo-1")
+		ichor(t, report.ExitOK, kind, "demo", "--write", file, "--ttl", "8760h")
+		_, note := ichor(t, report.ExitOK, kind, "demo", "--write", file)
+		opstest.WantText(t, note, "demo-1")
 	}
 }
 
 func TestRenamedContextStaysWithItsCluster(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
 	file := usersFile(t, "")
-	ichor(t, exitOK, "kubeconfig", "demo", "--write", file)
+	ichor(t, report.ExitOK, "kubeconfig", "demo", "--write", file)
 	other := clientcmd.GetConfigFromFileOrDie(file) // as from another installation
 	other.Clusters["demo"].Server, other.Clusters["demo"].CertificateAuthorityData = "https://127.0.0.1:1", []byte("other")
 	other.Contexts["staging"] = other.Contexts["admin@demo"]
@@ -115,7 +117,7 @@ func TestRenamedContextStaysWithItsCluster(t *testing.T) {
 	if err := clientcmd.WriteToFile(*other, file); err != nil {
 		t.Fatal(err)
 	}
-	ichor(t, exitOK, "kubeconfig", "demo", "--write", file)
+	ichor(t, report.ExitOK, "kubeconfig", "demo", "--write", file)
 	got := clientcmd.GetConfigFromFileOrDie(file)
 	if !cmp.Equal(got.Clusters["demo"], other.Clusters["demo"]) || !cmp.Equal(got.AuthInfos["admin@demo"], other.AuthInfos["admin@demo"]) {
 		t.Errorf("the context staging leads to %s", got.Clusters["demo"].Server)
@@ -129,21 +131,21 @@ func TestCredentialsReplaceOtherFilesOnlyByForce(t *testing.T) {
 		own, other := configs[0], configs[1]
 		for _, text := range []string{"only-copy", "# only-copy", "password: only-copy", other, own + "---\n" + own, own + own, own + "note: a\n", own + "["} {
 			file := usersFile(t, text)
-			_, refusal := ichor(t, exitConflict, kind, "demo", "--write", file)
+			_, refusal := ichor(t, report.ExitConflict, kind, "demo", "--write", file)
 			if now, _ := os.ReadFile(file); string(now) != text || !strings.Contains(refusal, "--force") || strings.Contains(refusal, "only-copy") {
 				t.Errorf("%s into %q: %s", kind, text, refusal)
 			}
-			ichor(t, exitOK, kind, "demo", "--write", file, "--force")
-			ichor(t, exitOK, kind, "demo", "--write", file)
+			ichor(t, report.ExitOK, kind, "demo", "--write", file, "--force")
+			ichor(t, report.ExitOK, kind, "demo", "--write", file)
 		}
 		file := usersFile(t, own+"Contexts: a\n")
-		_, refusal := ichor(t, exitConflict, kind, "demo", "--write", file)
-		ichor(t, exitOK, kind, "demo", "--write", file, "--force")
+		_, refusal := ichor(t, report.ExitConflict, kind, "demo", "--write", file)
+		ichor(t, report.ExitOK, kind, "demo", "--write", file, "--force")
 		if now, _ := os.ReadFile(file); !strings.Contains(string(now), "only-copy") || !strings.Contains(refusal, "Contexts") {
 			t.Errorf("the %s has lost a context for an unknown field, or that is not named: %s", kind, refusal)
 		}
-		ichor(t, exitOK, kind, "demo", "--write", filepath.Join(t.TempDir(), "new", "config"))
-		ichor(t, exitUsage, kind, "demo", "--write", t.TempDir(), "--force")
+		ichor(t, report.ExitOK, kind, "demo", "--write", filepath.Join(t.TempDir(), "new", "config"))
+		ichor(t, report.ExitUsage, kind, "demo", "--write", t.TempDir(), "--force")
 	}
 }
 

@@ -51,7 +51,7 @@ frees its name. Its machines and backups stay.`,
 	c.MarkFlagsMutuallyExclusive("forget", "delete-volumes")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
-		if err := validName(name); err != nil {
+		if err := runs.ValidName(name); err != nil {
 			return err
 		}
 		if *forget {
@@ -69,11 +69,11 @@ frees its name. Its machines and backups stay.`,
 			printMade(a.err, meant, *volumes, time.Now())
 		}
 		if !*yes && (!meant.Importing() || *imported) {
-			if err := a.confirm(name, meant.Spec, *volumes, p.Losses); err != nil {
+			if err := confirmDeletion(a.terminal, name, meant.Spec, *volumes, p.Losses); err != nil {
 				return err
 			}
 		}
-		run, undone, err := a.runs.deletion(ctx, r)
+		run, undone, err := followDeletion(ctx, a.runs, r)
 		if err != nil {
 			return err
 		}
@@ -98,10 +98,10 @@ frees its name. Its machines and backups stay.`,
 	return c
 }
 
-// deletion returns the run that deletes the cluster: a running one, or a new one after the
+// followDeletion returns the run that deletes the cluster: a running one, or a new one after the
 // operation with the lock has stopped. It reports whether that was a creation, which may have
 // removed all resources already.
-func (rc *runControl) deletion(ctx context.Context, r ops.DeleteRequest) (run ops.Run, undone bool, err error) {
+func followDeletion(ctx context.Context, rc *runControl, r ops.DeleteRequest) (run ops.Run, undone bool, err error) {
 	via := rc.operations()
 	first, err := invoke(ctx, rc.ui, via.Delete, r)
 	if err != nil || !first.Stopping {
@@ -119,8 +119,8 @@ func (rc *runControl) deletion(ctx context.Context, r ops.DeleteRequest) (run op
 	return second.Run, first.Creation, err
 }
 
-// confirm asks before a cluster is deleted.
-func (ui *terminal) confirm(name string, spec cluster.Spec, volumes bool, losses string) error {
+// confirmDeletion asks before a cluster is deleted.
+func confirmDeletion(ui *terminal, name string, spec cluster.Spec, volumes bool, losses string) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
 	switch {
 	case catalog.Of(spec.Cloud).Resets:

@@ -32,7 +32,7 @@ that it interrupts. The next ichor up resumes them and re-enables any systemd se
 			if err != nil {
 				return err
 			}
-			running, unknown := a.localOperations(cmd.Context())
+			running, unknown := localOperations(cmd.Context(), a)
 			wasRunning, err := f.Down(cmd.Context())
 			if wasRunning && unknown != nil {
 				fmt.Fprintf(a.err, "ichor: cannot check for running operations: %v\n", unknown)
@@ -66,7 +66,7 @@ type runningOperation struct {
 }
 
 // localOperations returns the running operations of the local installation; none if the settings name another Temporal.
-func (a *app) localOperations(ctx context.Context) ([]runningOperation, error) {
+func localOperations(ctx context.Context, a *app) ([]runningOperation, error) {
 	if a.cfg.local == nil {
 		return nil, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -34,11 +35,11 @@ func fakeDrift(_ workflow.Context, in api.CheckDriftInput) (api.DriftReport, err
 // showsAllDrift shows differences that are not those of nodes, and what is not known.
 func (s *temporalServer) showsAllDrift(t *testing.T) {
 	t.Helper()
-	s.ichor(t, "status", "refused", "--drift").wants(t, exitFailed,
+	s.ichor(t, "status", "refused", "--drift").wants(t, report.ExitFailed,
 		"listener refused-api  does not admit 192.0.2.0/24 to the Kubernetes API  ichor apply -f FILE",
 		"Unknown:\n  the objects in Kubernetes: no answer", `cluster "refused" has drifted: 1 difference, 1 unknown`)
 	c := s.ichor(t, "status", "refused", "--drift", "-o", "json")
-	c.wants(t, exitFailed)
+	c.wants(t, report.ExitFailed)
 	var d ops.Drift
 	if err := json.Unmarshal([]byte(c.out.String()), &d); err != nil || d.Drifted != 0 || len(d.Nodes) != 3 || len(d.Differences) != 1 ||
 		!d.Differences[0].Correctable || !cmp.Equal(d.Unknown, []string{"the objects in Kubernetes: no answer"}) || d.NodesOnly {

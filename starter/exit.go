@@ -1,32 +1,22 @@
 package starter
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 )
 
-// The exit codes, under short names.
-const (
-	exitOK          = report.ExitOK
-	exitFailed      = report.ExitFailed
-	exitUsage       = report.ExitUsage
-	exitInvalid     = report.ExitInvalid
-	exitConflict    = report.ExitConflict
-	exitNotFound    = report.ExitNotFound
-	exitUnavailable = report.ExitUnavailable
-	exitUnanswered  = report.ExitUnanswered
-	exitInterrupted = report.ExitInterrupted
-)
-
 // usageError is a mistake on the command line or in the configuration.
-type usageError struct{ error }
+type usageError struct{ Err error }
 
-func (e usageError) Unwrap() error { return e.error }
+func (e usageError) Error() string { return e.Err.Error() }
+func (e usageError) Unwrap() error { return e.Err }
 
 // report prints the one message of an error and returns the exit code.
 func (ui *terminal) report(err error) int {
@@ -34,7 +24,7 @@ func (ui *terminal) report(err error) int {
 	if stop, ok := errors.AsType[report.InterruptedError](err); ok && stop.Note != "" {
 		fmt.Fprintf(ui.err, "\n%s\n", stop.Note)
 	}
-	if code == exitOK || code == exitInterrupted {
+	if code == report.ExitOK || code == report.ExitInterrupted {
 		return code
 	}
 	var problems cluster.Problems
@@ -78,7 +68,7 @@ func (ui *terminal) report(err error) int {
 		return code
 	}
 	fmt.Fprintf(ui.err, "ichor: %s\n", ui.withOwnFile(err.Error()))
-	if code == exitUsage {
+	if code == report.ExitUsage {
 		fmt.Fprintln(ui.err, "Run ichor --help, or ichor COMMAND --help.")
 	}
 	return code
@@ -87,11 +77,63 @@ func (ui *terminal) report(err error) int {
 // exitCode maps an error to the code that scripts see.
 func exitCode(err error) int {
 	code := report.ExitCode(err)
-	if _, usage := errors.AsType[usageError](err); usage && code != exitInterrupted {
-		return exitUsage
+	if _, usage := errors.AsType[usageError](err); usage && code != report.ExitInterrupted {
+		return report.ExitUsage
 	}
-	if folder, ok := errors.AsType[folderRefused](err); ok && code != exitInterrupted {
+	if folder, ok := errors.AsType[folderRefused](err); ok && code != report.ExitInterrupted {
 		return folder.code
 	}
 	return code
+}
+
+// badFile is a file and what is wrong with it: cluster.Problems, or why it cannot be
+// read.
+type badFile struct {
+	file string
+	err  error
+	// affects has the clusters that have each problem of a base.
+	affects map[cluster.Problem][]string
+}
+
+// badFiles is everything that is wrong with several files.
+type badFiles []badFile
+
+func (b badFiles) Error() string {
+	lines := make([]string, len(b))
+	for i, f := range b {
+		lines[i] = f.file + ": " + f.err.Error()
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Unwrap lets the exit code be that of the first.
+func (b badFiles) Unwrap() error { return b[0].err }
+
+// located are the problems of all files for machines.
+func (b badFiles) located() []map[string]any {
+	var out []map[string]any
+	for _, f := range b {
+		var problems cluster.Problems
+		if !errors.As(f.err, &problems) {
+			problems = cluster.Problems{{Reason: f.err.Error()}}
+		}
+		for _, p := range problems {
+			entry := map[string]any{"file": cmp.Or(p.File, f.file), "field": p.Field, "reason": p.Reason, "line": p.Line}
+			if clusters := f.affects[p]; len(clusters) > 0 {
+				entry["clusters"] = clusters
+			}
+			out = append(out, entry)
+		}
+	}
+	return out
+}
+
+// folderRefused ends the plan of a folder with the exit code of one of its clusters.
+type folderRefused struct {
+	clusters []string
+	code     int
+}
+
+func (e folderRefused) Error() string {
+	return fmt.Sprintf("%s cannot be applied: %s; nothing was changed", phrase.Count(len(e.clusters), "spec"), phrase.SomeNames(e.clusters))
 }

@@ -30,7 +30,7 @@ func TestErrorsHaveTheirRemedy(t *testing.T) {
 		"of another program": {stored(1, 2), "", nil},
 	} {
 		ui := terminal{specFile: tc.file, strategyWords: []string{"--canary"}}
-		got := ui.errorDocument(tc.err, exitFailed)
+		got := ui.errorDocument(tc.err, report.ExitFailed)
 		if want, advises := tc.want.(string); got["remedy"] != tc.want || advises && !strings.Contains(got["error"].(string), want) {
 			t.Errorf("%s: %q, want the remedy %q", name, got, tc.want)
 		}

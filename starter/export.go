@@ -68,9 +68,9 @@ the last event, and release has the result of the workflow ReleaseCluster.`,
 		case o.out == "" && o.unmanage:
 			return releaseCluster(cmd.Context(), a, args[0], nil, o)
 		case o.out == "":
-			return usageError{errors.New("--out is required: the folder to write")}
+			return usageError{Err: errors.New("--out is required: the folder to write")}
 		case o.ttl <= 0:
-			return usageError{errors.New("--ttl must be positive")}
+			return usageError{Err: errors.New("--ttl must be positive")}
 		}
 		folder := &exportFolder{path: o.out}
 		if err := folder.checkEmpty(); err != nil {

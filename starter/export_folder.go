@@ -28,7 +28,7 @@ type exportFolder struct {
 func (f *exportFolder) checkEmpty(except ...string) error {
 	entries, err := os.ReadDir(f.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return usageError{fmt.Errorf("--out: %w", err)}
+		return usageError{Err: fmt.Errorf("--out: %w", err)}
 	}
 	for _, e := range entries {
 		if !slices.Contains(f.own, e.Name()) && !slices.Contains(except, e.Name()) {
@@ -41,12 +41,12 @@ func (f *exportFolder) checkEmpty(except ...string) error {
 // write makes some files, by their paths with slashes, the content of the folder. After a failure the folder is empty.
 func (f *exportFolder) write(files map[string]secrets.Value) error {
 	if err := os.MkdirAll(f.path, 0o700); err != nil {
-		return usageError{fmt.Errorf("--out: %w", err)}
+		return usageError{Err: fmt.Errorf("--out: %w", err)}
 	}
 	marker := filepath.Join(f.path, incompleteFile)
 	lock, err := os.OpenFile(marker, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) // of two exports at once, one fails here
 	if err != nil {
-		return usageError{fmt.Errorf("--out: %w", err)}
+		return usageError{Err: fmt.Errorf("--out: %w", err)}
 	}
 	if err := errors.Join(lock.Close(), f.checkEmpty(incompleteFile)); err != nil {
 		return errors.Join(err, os.Remove(marker))
@@ -65,7 +65,7 @@ func (f *exportFolder) write(files map[string]secrets.Value) error {
 func (f *exportFolder) put(files map[string]secrets.Value) error {
 	// talosctl writes files that all can read, so only the folder protects them.
 	if err := os.Chmod(f.path, 0o700); err != nil { //nolint:gosec // a folder needs x
-		return usageError{fmt.Errorf("--out: %w", err)}
+		return usageError{Err: fmt.Errorf("--out: %w", err)}
 	}
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(files))) { // the page is the last
 		if !filepath.IsLocal(name) {

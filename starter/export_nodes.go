@@ -50,7 +50,7 @@ const (
 type clusterExport struct {
 	st  *store.Store
 	rec cluster.Record
-	via Systems
+	via outside
 	// bundle is set by files. read has other objects of the store by their keys.
 	bundle secrets.Value
 	read   map[string]secrets.Value
@@ -192,7 +192,7 @@ func (e *clusterExport) runningConfigs(ctx context.Context) ([]secrets.Value, []
 			defer func() { <-free }()
 			ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
 			defer cancel()
-			if configs[i], errs[i] = e.via.nodeConfig(ctx, e.bundle, n.Address); errs[i] == nil {
+			if configs[i], errs[i] = e.via.readConfig(ctx, e.bundle, n.Address); errs[i] == nil {
 				configs[i], _, errs[i] = machineconfig.Texts(configs[i]) // user data may be compressed
 			}
 			host, _, _ := strings.Cut(derive.ConfiguredHostname(configs[i]), ".")

@@ -34,7 +34,7 @@ func (e *clusterExport) runningInstaller(ctx context.Context, n exportedNode) st
 	if !catalog.Of(e.rec.Spec.Cloud).Installs {
 		return ""
 	}
-	h, err := e.via.hardware(ctx, e.bundle, n.Address)
+	h, err := e.via.readHardware(ctx, e.bundle, n.Address)
 	if err != nil || h.Maintenance {
 		return ""
 	}

@@ -127,7 +127,7 @@ In a terminal, approve asks for confirmation. To approve what you reviewed earli
 	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "skip confirmation")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("digest") && !waveDigest.MatchString(*digest) {
-			return usageError{errors.New("--digest must be the digest of a wave, or at least its first twelve digits")}
+			return usageError{Err: errors.New("--digest must be the digest of a wave, or at least its first twelve digits")}
 		}
 		flags.yes = flags.yes || *digest != "" || !a.isInteractive()
 		r := ops.FleetRequest{Source: args[0], Action: gitops.FleetApprove, Wave: args[1]}
@@ -172,7 +172,7 @@ replaces nodes, run ichor plan.`,
 	c.Flags().BoolVarP(&flags.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *all == (len(args) > 1) {
-			return usageError{errors.New("name the clusters to expedite, or give --all; one of the two")}
+			return usageError{Err: errors.New("name the clusters to expedite, or give --all; one of the two")}
 		}
 		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: gitops.FleetExpedite, Clusters: args[1:], All: *all})
 	}
@@ -189,7 +189,7 @@ func newFleetRelease(a *app) *cobra.Command {
 // control prints the changes that a request allows, has it confirmed, and sends it for exactly these.
 func (f *fleetFlags) control(ctx context.Context, a *app, r ops.FleetRequest) error {
 	if f.timeout <= 0 {
-		return usageError{errors.New("--timeout must be positive")}
+		return usageError{Err: errors.New("--timeout must be positive")}
 	}
 	r.Timeout, r.Detach = cluster.Duration(f.timeout), f.detach
 	via := a.runs.operations()

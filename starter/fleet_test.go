@@ -12,9 +12,11 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/ops/sourceview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // largeFleet has 200 clusters. The first wave is done, the second is under way, and the third waits.
@@ -22,7 +24,7 @@ func largeFleet() sourceview.SourceView {
 	soak := func(d time.Duration) *cluster.Duration { return new(cluster.Duration(d)) }
 	v := sourceview.SourceView{Source: gitops.GitSource{Name: "fleet", UID: "u", Waves: "waves.yaml"}}
 	v.Status.Commit = gitops.GitCommit{ID: "0123456789abcdef", Subject: "Upgrade Talos"}
-	v.Status.Fleet = gitops.Fleet{File: "waves.yaml", Since: t0.Add(-3 * time.Hour), Waves: gitops.Waves{Waves: []gitops.Wave{
+	v.Status.Fleet = gitops.Fleet{File: "waves.yaml", Since: opstest.T0.Add(-3 * time.Hour), Waves: gitops.Waves{Waves: []gitops.Wave{
 		{Name: "test", Labels: map[string]string{"env": "test"}, Soak: soak(time.Hour), MaxParallel: "1"},
 		{Name: "staging", Labels: map[string]string{"env": "staging"}, Soak: soak(24 * time.Hour), MaxParallel: "2"},
 		{Name: "prod", Soak: soak(30 * time.Minute), MaxParallel: "10%", Approve: true},
@@ -37,7 +39,9 @@ func largeFleet() sourceview.SourceView {
 			})
 		}
 	}
-	holds, fails := gitops.TurnCheck{At: t0, Result: gitops.CheckHolds}, gitops.TurnCheck{At: t0, Result: gitops.CheckFails, Detail: "gate errors: 0.2"}
+	holds, fails := gitops.TurnCheck{At: opstest.T0, Result: gitops.CheckHolds}, gitops.TurnCheck{
+		At: opstest.T0, Result: gitops.CheckFails, Detail: "gate errors: 0.2",
+	}
 	add("test", 2, gitops.FollowApplied, "1 node was upgraded", gitops.Turn{Soaked: *soak(time.Hour), Check: holds})
 	add("staging", 2, gitops.FollowApplied, "", gitops.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
 	add("staging", 1, gitops.FollowApplied, "", gitops.Turn{Check: fails})
@@ -54,7 +58,7 @@ func largeFleet() sourceview.SourceView {
 }
 
 func halted(v sourceview.SourceView, by string, clusters ...string) sourceview.SourceView {
-	v.Status.Fleet.Halt = gitops.Halt{Since: t0, Reason: "errors", By: by, Clusters: clusters}
+	v.Status.Fleet.Halt = gitops.Halt{Since: opstest.T0, Reason: "errors", By: by, Clusters: clusters}
 	return v
 }
 
@@ -70,15 +74,15 @@ func stagingDone(v sourceview.SourceView) sourceview.SourceView {
 func fleetText(t *testing.T, v sourceview.SourceView, all bool) string {
 	t.Helper()
 	var out strings.Builder
-	if err := printFleet(&out, v.Fleet(t0), all); err != nil {
+	if err := printFleet(&out, v.Fleet(opstest.T0), all); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
 }
 
 func TestALargeFleetFitsOnAScreen(t *testing.T) {
-	utc(t)
-	golden(t, "fleet.golden", fleetText(t, largeFleet(), false))
+	opstest.UTC(t)
+	opstest.Golden(t, "fleet.golden", fleetText(t, largeFleet(), false))
 	all := fleetText(t, largeFleet(), true)
 	for _, c := range largeFleet().Status.Clusters {
 		if !strings.Contains(all, "  "+c.Name) {
@@ -89,7 +93,7 @@ func TestALargeFleetFitsOnAScreen(t *testing.T) {
 	if err := printSource(&source, largeFleet()); err != nil {
 		t.Fatal(err)
 	}
-	wantText(t, source.String(), "waves:    waves.yaml", "see: ichor fleet show fleet", "prod-199     prod     held",
+	opstest.WantText(t, source.String(), "waves:    waves.yaml", "see: ichor fleet show fleet", "prod-199     prod     held",
 		"and 170 more: an earlier wave has not soaked")
 }
 
@@ -109,7 +113,7 @@ func TestWhatAFleetNeeds(t *testing.T) {
 		"mending":        {mending, []string{"has changed test-000, whose soak ends the halt"}},
 		"approval":       {stagingDone(largeFleet()), []string{"wave prod waits for an approval", "ichor fleet approve fleet prod --digest "}},
 	} {
-		t.Run(name, func(t *testing.T) { wantText(t, fleetText(t, tc.v, false), tc.want...) })
+		t.Run(name, func(t *testing.T) { opstest.WantText(t, fleetText(t, tc.v, false), tc.want...) })
 	}
 }
 
@@ -138,7 +142,8 @@ func TestEqualChangesAreShownOnce(t *testing.T) {
 	if printEqualChanges(&out, groups); err != nil || len(groups) != 3 {
 		t.Fatalf("%v:\n%s", err, out.String())
 	}
-	wantText(t, out.String(), "2 clusters: shop-0, shop-2\n  spec.talos.version: v1.13.5 -> v1.13.9\n    drains and reboots nodes", "1 cluster: shop-3\n  new:")
+	opstest.WantText(t, out.String(), "2 clusters: shop-0, shop-2\n  spec.talos.version: v1.13.5 -> v1.13.9\n    drains and reboots nodes",
+		"1 cluster: shop-3\n  new:")
 	clusters[1].Digest = "older"
 	if _, err := ops.ChangesOf(t.Context(), ops.New(runs.Opened{}).TaskQueue(), st, src, clusters); !fault.Is(err, fault.Conflict) {
 		t.Errorf("the changes of another spec are shown: %v", err)
@@ -161,7 +166,7 @@ func TestMistypedFleetCommands(t *testing.T) {
 		add + "../waves.yaml":                 "--waves must be the path of a YAML or JSON file from the root of the repository",
 		add + "waves/":                        "--waves must be the path",
 	} {
-		_, errOut := ichor(t, exitUsage, strings.Fields(call)...)
-		wantText(t, errOut, want)
+		_, errOut := ichor(t, report.ExitUsage, strings.Fields(call)...)
+		opstest.WantText(t, errOut, want)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // followGroup shows a group until every member is ready, or until the others have failed or are
 // paused, which is an error. When ctx ends first, the group continues.
-func (rc *runControl) followGroup(ctx context.Context, g runs.GroupName, what string, begun time.Time) (api.GroupStatus, error) {
+func followGroup(ctx context.Context, rc *runControl, g runs.GroupName, what string, begun time.Time) (api.GroupStatus, error) {
 	via, query := rc.operations(), ops.GroupQuery{Group: g.String()}
 	v := rc.ui.newView(g.String(), what)
 	var s api.GroupStatus
@@ -34,9 +34,9 @@ func (rc *runControl) followGroup(ctx context.Context, g runs.GroupName, what st
 		}
 		s = *now.Group
 		p := seen.progress(s, what, begun)
-		return answer{&p, now.Failure.Err(), now.Done}
-	}, nil, v, hindered{via, ops.ObstaclesQuery{Group: g.String()}})
-	v.end()
+		return answer{progress: &p, err: now.Failure.Err(), last: now.Done}
+	}, nil, v, hindered{via: via, query: ops.ObstaclesQuery{Group: g.String()}})
+	v.End()
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(rc.ui.err, "\nStopped watching; the group continues.\n  watch it again:  %s\n", remedy.Watch(g.String()))
 		return api.GroupStatus{}, report.InterruptedError{}

@@ -21,7 +21,7 @@ their last saved state, marked "not current". A group whose workflow has ended i
 			ctx, only := cmd.Context(), ""
 			if len(args) == 1 {
 				if only = args[0]; only == "" {
-					return usageError{errors.New(`"" is not the name of a cluster`)}
+					return usageError{Err: errors.New(`"" is not the name of a cluster`)}
 				}
 			}
 			listed, err := invoke(ctx, a.terminal, a.runs.operations().Groups, ops.ClusterQuery{Cluster: only})

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/internal/ops/report"
 )
 
 var (
@@ -39,7 +41,7 @@ func TestPatchesOfTheGuide(t *testing.T) {
 					t.Fatal(err)
 				}
 				edit(t, file, "version: v1.13.5", "version: "+versions[0]+"\n    patches:\n      - file: "+block[1], "v1.36.3", versions[1])
-				ichor(t, exitOK, "validate", "-f", file)
+				ichor(t, report.ExitOK, "validate", "-f", file)
 			})
 		}
 	}

@@ -57,19 +57,3 @@ func groupCommandsInHelp(root *cobra.Command) {
 		return err
 	})
 }
-
-// newerName is the annotation of a hidden command or flag that names its successor.
-const newerName = "newerName"
-
-// olderCommand hides a command that keeps working.
-func olderCommand(c *cobra.Command, successor string) *cobra.Command {
-	c.Hidden, c.Annotations = true, map[string]string{newerName: successor}
-	return c
-}
-
-// olderFlag adds a hidden name for a flag.
-func olderFlag(c *cobra.Command, name, successor string) {
-	f := *c.Flags().Lookup(successor)
-	f.Name, f.Shorthand, f.Hidden, f.Annotations = name, "", true, map[string][]string{newerName: {successor}}
-	c.Flags().AddFlag(&f)
-}

@@ -11,6 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 func commandTree() *cobra.Command {
@@ -20,7 +23,7 @@ func commandTree() *cobra.Command {
 }
 
 func TestHelpGroupsEveryCommand(t *testing.T) {
-	help, _ := ichor(t, exitOK, "--help")
+	help, _ := ichor(t, report.ExitOK, "--help")
 	for _, c := range commandTree().Commands() {
 		want := 1
 		if c.Hidden {
@@ -30,7 +33,7 @@ func TestHelpGroupsEveryCommand(t *testing.T) {
 			t.Errorf("ichor --help lists %s %d times, want %d; see commandGroups", c.Name(), got, want)
 		}
 	}
-	wantText(t, help, "\nGet started:\n", "--store ")
+	opstest.WantText(t, help, "\nGet started:\n", "--store ")
 }
 
 func TestOlderFlagsKeepWorking(t *testing.T) {
@@ -45,7 +48,7 @@ func TestOlderFlagsKeepWorking(t *testing.T) {
 		if set, _ := c.Flags().GetBool(tc.newer); err != nil || !set {
 			t.Errorf("%s --%s does not set --%s: %v", tc.command, tc.older, tc.newer, err)
 		}
-		if help, _ := ichor(t, exitOK, tc.command, "--help"); strings.Contains(help, "--"+tc.older+" ") || !strings.Contains(help, "--"+tc.newer+" ") {
+		if help, _ := ichor(t, report.ExitOK, tc.command, "--help"); strings.Contains(help, "--"+tc.older+" ") || !strings.Contains(help, "--"+tc.newer+" ") {
 			t.Errorf("the help of %s should have only --%s:\n%s", tc.command, tc.newer, help)
 		}
 	}
@@ -53,7 +56,7 @@ func TestOlderFlagsKeepWorking(t *testing.T) {
 
 // TestFleetReleaseIsHidden leaves it to testsuite/lives to use both names on a source.
 func TestFleetReleaseIsHidden(t *testing.T) {
-	help, _ := ichor(t, exitOK, "fleet", "--help")
+	help, _ := ichor(t, report.ExitOK, "fleet", "--help")
 	if strings.Contains(help, "release") || !strings.Contains(help, "\n  expedite ") {
 		t.Errorf("the help of fleet should have only expedite:\n%s", help)
 	}
@@ -75,7 +78,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		t.Fatalf("%s lacks the line %q", referencePage, generatedBelow)
 	}
 	want := head + generatedBelow + referenceOf(commandTree())
-	if *update {
+	if *opstest.Update {
 		if err := os.WriteFile(referencePage, []byte(want), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -68,11 +68,11 @@ settings, sha256) and warnings. The second step ends with the result of ImportCl
 		i.talosconfig = cmp.Or(o.talosconfig, a.getenv("TALOSCONFIG"))
 		switch describes := len(args) == 1; {
 		case describes == (*file != ""):
-			return usageError{errors.New("give NAME and --out to describe a cluster, or -f FILE to import the described one")}
+			return usageError{Err: errors.New("give NAME and --out to describe a cluster, or -f FILE to import the described one")}
 		case describes && (o.folder == "" || o.detach):
-			return usageError{errors.New("NAME needs --out, the folder to write, and takes no --detach")}
+			return usageError{Err: errors.New("NAME needs --out, the folder to write, and takes no --detach")}
 		case !describes && o.folder+o.endpoint != "":
-			return usageError{errors.New("--out and --endpoint are for the first step; -f takes the endpoint from the spec")}
+			return usageError{Err: errors.New("--out and --endpoint are for the first step; -f takes the endpoint from the spec")}
 		case describes:
 			return i.describe(cmd.Context(), args[0])
 		}
@@ -86,7 +86,7 @@ type importSteps struct {
 	*terminal
 	importOptions
 	cfg      *config
-	systems  Systems
+	systems  outside
 	temporal *connection
 	queue    *runs.TaskQueue
 	runs     *runControl
@@ -97,21 +97,21 @@ type importSteps struct {
 func (i importSteps) request() (importer.Request, error) {
 	out := importer.Request{Context: i.context, Endpoint: i.endpoint}
 	if i.talosconfig == "" {
-		return out, usageError{errors.New("--talosconfig is required: the file with the credentials of the cluster")}
+		return out, usageError{Err: errors.New("--talosconfig is required: the file with the credentials of the cluster")}
 	}
 	body, err := os.ReadFile(i.talosconfig)
 	if err != nil {
-		return out, usageError{fmt.Errorf("--talosconfig: %w", err)}
+		return out, usageError{Err: fmt.Errorf("--talosconfig: %w", err)}
 	}
 	out.Talosconfig = secrets.NewValue(body)
 	if len(i.nodes) > 0 {
 		if out.Addresses, err = machineAddresses(i.nodes...); err != nil {
-			return out, usageError{fmt.Errorf("--nodes: %w", err)}
+			return out, usageError{Err: fmt.Errorf("--nodes: %w", err)}
 		}
 	}
 	for _, p := range (cluster.Cluster{Spec: cluster.Spec{Endpoint: cluster.Endpoint{Address: i.endpoint}}}).Validate() {
 		if p.Field == "spec.endpoint.address" {
-			return out, usageError{fmt.Errorf("--endpoint %s", p.Reason)}
+			return out, usageError{Err: fmt.Errorf("--endpoint %s", p.Reason)}
 		}
 	}
 	return out, nil
@@ -151,11 +151,11 @@ type describedNode struct {
 func (i importSteps) describe(ctx context.Context, name string) error {
 	folder := &exportFolder{path: i.folder}
 	req, err := i.request()
-	if err = cmp.Or(validName(name), err); err != nil {
+	if err = cmp.Or(runs.ValidName(name), err); err != nil {
 		return err
 	}
 	if entries, _ := os.ReadDir(i.folder); len(entries) > 0 { // other errors show when it is written
-		return usageError{errors.New("--out: the folder is not empty; give a new or empty one")}
+		return usageError{Err: errors.New("--out: the folder is not empty; give a new or empty one")}
 	}
 	c, err := i.read(ctx, req)
 	if err != nil {
@@ -163,7 +163,7 @@ func (i importSteps) describe(ctx context.Context, name string) error {
 	}
 	d, err := importer.Describe(name, c)
 	if err != nil {
-		return &report.RunError{Kind: kindOf(err), Message: err.Error()}
+		return &report.RunError{Kind: report.KindOf(err), Message: err.Error()}
 	}
 	files := map[string]secrets.Value{}
 	for path, body := range d.Files {

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/importer"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
@@ -63,7 +64,7 @@ func (i importSteps) record(ctx context.Context, file string) error {
 	}
 	var result api.ImportResult
 	if err := i.runs.follow(ctx, t, name, api.TypeImportCluster, run, &result); err != nil {
-		if kindOf(err) == fault.Invalid { // the workers may have another store
+		if report.KindOf(err) == fault.Invalid { // the workers may have another store
 			err = i.store.withWorkerStore(ctx, t, st.Location(), err)
 		}
 		return err
@@ -80,7 +81,7 @@ func (i importSteps) prove(ctx context.Context, file string) (c importer.Cluster
 	}
 	w := importer.Written{Files: filesOf(file)}
 	if w.Spec, err = i.readSpec(file); err != nil {
-		return c, proven, usageError{err}
+		return c, proven, usageError{Err: err}
 	}
 	if req, err = w.Complete(req); err != nil {
 		return c, proven, err

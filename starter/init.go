@@ -57,7 +57,7 @@ with data is overwritten only if you allow that when asked, or with --erase.`,
 		defer w.close()
 		yes, _ := cmd.Flags().GetBool("yes") // the flag exists
 		s := newSetup(args[0], newInterview(cmd.Flags(), a.in, a.err, a.isInteractive() && !yes), w.ask, a.getenv)
-		a.specFile, s.hardware = s.file, a.systems.hardware
+		a.specFile, s.hardware = s.file, a.systems.readHardware
 		if err := s.checkName(); err != nil {
 			return err
 		}

@@ -66,7 +66,7 @@ func (s *setup) ownAddress(ctx context.Context) (string, error) {
 	text, _ := s.given("ip-service")
 	service, err := url.Parse(text)
 	if err != nil || service.Host == "" || service.Scheme != "https" && (service.Scheme != "http" || !isThisMachine(service.Hostname())) {
-		return "", usageError{errors.New("--ip-service must be an https URL, since its answer gets access to the cluster")}
+		return "", usageError{Err: errors.New("--ip-service must be an https URL, since its answer gets access to the cluster")}
 	}
 	if !s.interactive {
 		fmt.Fprintf(s.out, "Requesting this machine's public address from %s, for adminCIDRs.\n", service.Host)
@@ -83,7 +83,7 @@ func (s *setup) ownAddress(ctx context.Context) (string, error) {
 		fmt.Fprintf(s.out, "  ✘ %s returned no address: %s\n", service.Host, phrase.Printable(err.Error()))
 		return "", nil
 	}
-	return "", usageError{fmt.Errorf("%s returned no address (%w); give it with --admin-cidrs, or another service with --ip-service", service.Host, err)}
+	return "", usageError{Err: fmt.Errorf("%s returned no address (%w); give it with --admin-cidrs, or another service with --ip-service", service.Host, err)}
 }
 
 // seenAddresses returns the ranges from which nodes will see this machine. The worker's first connection to a node is direct, while the

@@ -46,7 +46,7 @@ func (s *setup) askDatastore(ctx context.Context) error {
 	case s.spec.RunsKine():
 		return s.askKine(ctx)
 	case given >= 0:
-		return usageError{fmt.Errorf("--%s is not used with the datastore etcd", kineFlags[given])}
+		return usageError{Err: fmt.Errorf("--%s is not used with the datastore etcd", kineFlags[given])}
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -30,10 +32,10 @@ func TestInitAsksForTheDatabaseOfKine(t *testing.T) {
 	if result.print(&r.screen); err != nil || !result.Refused || strings.Contains(r.screen.String()+fmt.Sprint(r.asked, r.answers), "canary") {
 		t.Fatalf("%v: the database is not checked, or its URL is repeated:\n%s", err, &r.screen)
 	}
-	wantText(t, r.screen.String(), "datastore [etcd]", "✘ must be etcd, kine", "✘ enter a reference", "✘ is not a reference", "✘ has a URL in place",
+	opstest.WantText(t, r.screen.String(), "datastore [etcd]", "✘ must be etcd, kine", "✘ enter a reference", "✘ is not a reference", "✘ has a URL in place",
 		"✘ must have an absolute path", "with a tag or digest", "spec.kine.url: the variable is not set")
 	text := writtenSpec(t)
-	wantText(t, text, "  datastore: kine #", `    url: "env:KINE_URL" #`, `    ca: "file:/ca.pem"`, `    image: "ichor-kine:v1"`)
+	opstest.WantText(t, text, "  datastore: kine #", `    url: "env:KINE_URL" #`, `    ca: "file:/ca.pem"`, `    image: "ichor-kine:v1"`)
 
 	var again initTrial
 	if _, err := again.try(t, nil, strings.Join(r.answers, " ")); err != nil || writtenSpec(t) != text {
@@ -60,17 +62,17 @@ func TestInitOffersKineOnEveryProvider(t *testing.T) {
 	if _, err := r.try(t, nil, "--cloud aws --region eu-west-1"+withKine); err != nil || strings.Contains(writtenSpec(t), " ca:") {
 		t.Fatalf("it fails, or names a CA: %v", err)
 	}
-	wantText(t, writtenSpec(t), "datastore: kine")
+	opstest.WantText(t, writtenSpec(t), "datastore: kine")
 
 	p := tryPool(t, newRack(1), nil, "--cloud machines --machines 192.168.1.11"+withKine)
 	spec, _ := p.files(t)
-	wantText(t, spec+fmt.Sprint(p.result.Warnings), "datastore: kine", "the database was not checked", "ichor doctor -f shop.yaml")
+	opstest.WantText(t, spec+fmt.Sprint(p.result.Warnings), "datastore: kine", "the database was not checked", "ichor doctor -f shop.yaml")
 }
 
 func TestInitGivesSQLiteOneControlPlane(t *testing.T) {
 	p := tryPool(t, newRack(3), nil, "--cloud machines --machines 192.168.1.11,192.168.1.12,192.168.1.13 --vip 192.168.1.10 --datastore sqlite"+withKine)
 	spec, _ := p.files(t)
-	wantText(t, spec+fmt.Sprint(p.result.Warnings), "datastore: sqlite", "replicas: 1", "the bucket was not checked")
+	opstest.WantText(t, spec+fmt.Sprint(p.result.Warnings), "datastore: sqlite", "replicas: 1", "the bucket was not checked")
 }
 
 func TestInitRefusesBadFlagsOfKine(t *testing.T) {
@@ -84,7 +86,7 @@ func TestInitRefusesBadFlagsOfKine(t *testing.T) {
 		withKine + " --kine-ca " + typedURL:     "--kine-ca: is not a reference",
 	} {
 		var r initTrial
-		if _, err := r.try(t, nil, "--cloud cloudscale "+flags); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) ||
+		if _, err := r.try(t, nil, "--cloud cloudscale "+flags); exitCode(err) != report.ExitUsage || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "canary") {
 			t.Errorf("%s: got %v, want a usage error with %q", flags, err, want)
 		}
@@ -93,7 +95,7 @@ func TestInitRefusesBadFlagsOfKine(t *testing.T) {
 }
 
 func TestTheExampleWithRDSIsValid(t *testing.T) {
-	if out, _ := ichor(t, exitOK, "validate", "-f", "../examples/aws/rds.yaml"); strings.Contains(out, "Warning") {
+	if out, _ := ichor(t, report.ExitOK, "validate", "-f", "../examples/aws/rds.yaml"); strings.Contains(out, "Warning") {
 		t.Error(out)
 	}
 }

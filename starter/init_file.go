@@ -7,20 +7,18 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
 )
 
 // checkName refuses, before the first question, a name that is not valid or whose file exists.
 func (s *setup) checkName() error {
-	if err := validName(s.name); err != nil {
+	if err := runs.ValidName(s.name); err != nil {
 		return err
 	}
 	if _, err := os.Lstat(s.file); err == nil {
@@ -135,19 +133,6 @@ func yamlField(key, value string) string {
 		return ""
 	}
 	return ", " + key + ": " + yamlScalar(value)
-}
-
-// plainYAML matches words and IPv4 ranges, which YAML reads as text without quotes, except for yamlKeywords.
-var (
-	plainYAML    = regexp.MustCompile(`^([a-z][-a-z0-9./]*|[0-9.]+/[0-9]+)$`)
-	yamlKeywords = []string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}
-)
-
-func yamlScalar(text string) string {
-	if plainYAML.MatchString(text) && !slices.Contains(yamlKeywords, text) {
-		return text
-	}
-	return strconv.Quote(text)
 }
 
 func yamlList(values []string) string {

@@ -76,10 +76,10 @@ func (v *interview) ask(ctx context.Context, q initQuestion) error {
 			answer = q.fallback
 		}
 		if answer == "" {
-			return usageError{fmt.Errorf("--%s needs a value%s", q.flag, strings.TrimSuffix(": "+q.hint, ": "))}
+			return usageError{Err: fmt.Errorf("--%s needs a value%s", q.flag, strings.TrimSuffix(": "+q.hint, ": "))}
 		}
 		if err := v.take(q, answer); err != nil {
-			return usageError{fmt.Errorf("--%s: %w", q.flag, err)}
+			return usageError{Err: fmt.Errorf("--%s: %w", q.flag, err)}
 		}
 		return nil
 	}
@@ -156,7 +156,7 @@ func (v *interview) prompt(ctx context.Context, label, fallback string) (string,
 	case r := <-done:
 		if r.err != nil {
 			fmt.Fprintln(v.out)
-			return "", usageError{inputEnded{midLine: r.line != ""}}
+			return "", usageError{Err: inputEnded{midLine: r.line != ""}}
 		}
 		return cluster.Trim(r.line), nil
 	}
@@ -175,6 +175,3 @@ func (q initQuestion) byNumbers(answer string) string {
 	}
 	return strings.Join(words, ",")
 }
-
-// answerWords splits a list at commas and white space.
-func answerWords(answer string) []string { return strings.Fields(strings.ReplaceAll(answer, ",", " ")) }

@@ -34,7 +34,7 @@ var (
 // refuseFlags returns an error for a flag that the chosen provider would ignore.
 func (s *setup) refuseFlags(flags []string) error {
 	if i := slices.IndexFunc(flags, s.flags.Changed); i >= 0 {
-		return usageError{fmt.Errorf("--%s is not used with --cloud %s", flags[i], s.cloud.Name)}
+		return usageError{Err: fmt.Errorf("--%s is not used with --cloud %s", flags[i], s.cloud.Name)}
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (p *poolSetup) askNetwork(ctx context.Context) error {
 func (p *poolSetup) askEndpoint(ctx context.Context) error {
 	hasVIP := p.flags.Changed("vip")
 	if hasVIP && p.flags.Changed("endpoint") {
-		return usageError{errors.New("give either --vip or --endpoint")}
+		return usageError{Err: errors.New("give either --vip or --endpoint")}
 	}
 	if p.flags.Changed("endpoint") || len(p.machines) == 1 && !hasVIP {
 		return p.ask(ctx, initQuestion{

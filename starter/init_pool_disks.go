@@ -35,7 +35,7 @@ func (p *poolSetup) disksOfFlag(flag string) (map[string]string, error) {
 	for _, pair := range pairs {
 		address, id, _ := strings.Cut(pair, "=")
 		if id == "" || out[address] != "" || !slices.ContainsFunc(p.machines, func(m inspected) bool { return m.Address == address }) {
-			return nil, usageError{fmt.Errorf("--%s: write ADDRESS=DISK, once for an address of --machines, not %q", flag, pair)}
+			return nil, usageError{Err: fmt.Errorf("--%s: write ADDRESS=DISK, once for an address of --machines, not %q", flag, pair)}
 		}
 		out[address] = id
 	}
@@ -59,13 +59,13 @@ func (p *poolSetup) askDisk(ctx context.Context, m *inspected, given string) err
 	switch {
 	case given != "":
 		if err := choose(given); err != nil {
-			return usageError{errors.New(phrase.Printable(err.Error()))}
+			return usageError{Err: errors.New(phrase.Printable(err.Error()))}
 		}
 		return nil
 	case m.entry.Disk != "" || len(candidates) < 2 || slices.ContainsFunc(h.Disks, func(d cluster.Disk) bool { return d.System }):
 		return nil
 	case !p.interactive:
-		return usageError{fmt.Errorf("%s has the disks %s; choose the one for Talos with --disk %[1]s=DISK",
+		return usageError{Err: fmt.Errorf("%s has the disks %s; choose the one for Talos with --disk %[1]s=DISK",
 			m.Address, phrase.Printable(poolplan.DescribeDisks(h, candidates)))}
 	}
 	q := initQuestion{flag: "disk", title: fmt.Sprintf("Disk for Talos on %s (%s)", m.entry.Name, m.Address)}
@@ -87,7 +87,7 @@ func (p *poolSetup) askErase(ctx context.Context, m *inspected, given string) er
 	d, _ := poolplan.SystemDisk(m.entry, h, "") // the review reports what else is wrong with it
 	switch {
 	case given != "" && !slices.Contains(d.IDs(), given):
-		return usageError{fmt.Errorf("--erase: %q is not the disk for Talos on %s", given, m.Address)}
+		return usageError{Err: fmt.Errorf("--erase: %q is not the disk for Talos on %s", given, m.Address)}
 	case !hasData(d) || h.DiskID(d) == "" || given == "" && !p.interactive:
 		return nil
 	case given == "":

@@ -13,7 +13,7 @@ import (
 func (p *poolSetup) fixAddresses(ctx context.Context) error {
 	switch fixed := p.flags.Changed("gateway"); {
 	case fixed != p.flags.Changed("nameservers"):
-		return usageError{errors.New("fixed addresses need both --gateway and --nameservers, since the machines no longer get them from DHCP")}
+		return usageError{Err: errors.New("fixed addresses need both --gateway and --nameservers, since the machines no longer get them from DHCP")}
 	case !fixed:
 		return nil
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 const threeMachines = "--cloud machines --machines 192.168.1.11,192.168.1.12,192.168.1.13 "
@@ -110,7 +112,7 @@ func TestInitFixesAddresses(t *testing.T) {
 }
 
 func TestExampleWithFixedAddresses(t *testing.T) {
-	if out, errOut := ichor(t, exitOK, "validate", "-f", "../examples/machines/home.yaml"); strings.Contains(out+errOut, "Warning") {
+	if out, errOut := ichor(t, report.ExitOK, "validate", "-f", "../examples/machines/home.yaml"); strings.Contains(out+errOut, "Warning") {
 		t.Error(out, errOut)
 	}
 }
@@ -127,7 +129,7 @@ func TestInitErasesOnlyWhenTold(t *testing.T) {
 	}
 	p := tryPool(t, r, strings.NewReader(strings.Join(answers, "\n")+"\n"), "--cloud machines")
 	spec, pool := p.files(t)
-	wantText(t, p.screen.String(), "never scans", "1 of 2 machines", "more than the 3 machines", "names no single disk",
+	opstest.WantText(t, p.screen.String(), "never scans", "1 of 2 machines", "more than the 3 machines", "names no single disk",
 		"✘ enter an unused address in 192.168.1.0/24", "is an address of node-000012")
 	var disks []string
 	for _, e := range entriesIn(t, pool) {
@@ -137,7 +139,7 @@ func TestInitErasesOnlyWhenTold(t *testing.T) {
 		t.Error(diff)
 	}
 	p.result.print(&p.screen)
-	wantText(t, p.screen.String(), "Wrote shop.yaml and pool.yaml.", "node-000013: its disk", "cannot be created yet")
+	opstest.WantText(t, p.screen.String(), "Wrote shop.yaml and pool.yaml.", "node-000013: its disk", "cannot be created yet")
 
 	if again, samePool := tryPool(t, r, nil, "", p.answers...).files(t); again != spec || samePool != pool {
 		t.Errorf("the flags %q give other files:\n%s%s", p.answers, again, samePool)
@@ -171,13 +173,13 @@ func TestInitRefusesBadFlagsForAPool(t *testing.T) {
 		good + "--disk 192.168.1.11=serial:A --erase 192.168.1.11=path:/ata2": "is not the disk for Talos",
 	} {
 		t.Run(flags, func(t *testing.T) {
-			if p := tryPool(t, r, nil, flags); exitCode(p.err) != exitUsage || !strings.Contains(p.err.Error(), want) {
+			if p := tryPool(t, r, nil, flags); exitCode(p.err) != report.ExitUsage || !strings.Contains(p.err.Error(), want) {
 				t.Errorf("got %v, want a usage error with %q", p.err, want)
 			}
 			wantFolder(t)
 		})
 	}
-	if p := tryPool(t, r, nil, good+"--machines 192.168.1.9"); exitCode(p.err) != exitUnavailable {
+	if p := tryPool(t, r, nil, good+"--machines 192.168.1.9"); exitCode(p.err) != report.ExitUnavailable {
 		t.Errorf("a machine that does not answer: %v", p.err)
 	}
 }
@@ -185,7 +187,7 @@ func TestInitRefusesBadFlagsForAPool(t *testing.T) {
 func TestInitKeepsFilesThatAppearMeanwhile(t *testing.T) {
 	for _, file := range []string{"pool.yaml", "shop.yaml"} {
 		input := io.MultiReader(readThen(func() { _ = os.WriteFile(file, nil, 0o600) }), strings.NewReader(strings.Repeat("\n", 7)))
-		if p := tryPool(t, newRack(1), input, "--cloud machines --machines 192.168.1.11"); exitCode(p.err) != exitConflict {
+		if p := tryPool(t, newRack(1), input, "--cloud machines --machines 192.168.1.11"); exitCode(p.err) != report.ExitConflict {
 			t.Errorf("%s: %v", file, p.err)
 		}
 		wantFolder(t, file)

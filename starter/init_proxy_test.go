@@ -7,6 +7,8 @@ import (
 	"net/http/httputil"
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // Behind a proxy, nodes see two addresses: the worker's first connection is direct, and its API clients use the proxy.
@@ -35,12 +37,12 @@ func TestInitBehindAProxy(t *testing.T) {
 			}
 			_, err := r.try(t, nil, "--cloud cloudscale")
 			said := fmt.Sprint(r.screen.String(), err)
-			wantText(t, said, tc.says)
+			opstest.WantText(t, said, tc.says)
 			if strings.Contains(said, "canary") || (err == nil) != (tc.ranges != "") {
 				t.Fatal(said)
 			}
 			if err == nil {
-				wantText(t, writtenSpec(t), "adminCIDRs: "+tc.ranges)
+				opstest.WantText(t, writtenSpec(t), "adminCIDRs: "+tc.ranges)
 			}
 		})
 	}

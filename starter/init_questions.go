@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -128,9 +129,9 @@ func (s *setup) askRegion(ctx context.Context) error {
 	_, hasRegion := s.given("region")
 	switch why := k.RefuseZone(zone); {
 	case hasZone && why != "":
-		return usageError{errors.New("--zone: " + why)}
+		return usageError{Err: errors.New("--zone: " + why)}
 	case !k.Regional && hasRegion:
-		return usageError{fmt.Errorf("--region is not used on %s; give --zone", k.Name)}
+		return usageError{Err: fmt.Errorf("--region is not used on %s; give --zone", k.Name)}
 	case !k.Regional || hasZone && !hasRegion:
 		s.spec.Cloud.Zone = cmp.Or(zone, k.Zone)
 		return nil
@@ -160,7 +161,7 @@ func (s *setup) readOffer(ctx context.Context) error {
 	}
 	answer, err := s.worker(ctx, api.CheckAccountInput{Name: s.name, Spec: cluster.Spec{Cloud: s.spec.Cloud}, Offer: true})
 	switch {
-	case kindOf(err) == fault.Unauthorized:
+	case report.KindOf(err) == fault.Unauthorized:
 		return fmt.Errorf("%w\n%s", err, phrase.Sentence(string(credentialsRemedy(s.spec.Cloud.Credentials))))
 	case err != nil:
 		return err

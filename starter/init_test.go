@@ -26,6 +26,7 @@ import (
 	"github.com/ichor-project/ichor/internal/preset"
 	"github.com/ichor-project/ichor/internal/specfile"
 	"github.com/ichor-project/ichor/internal/talos/talosversion"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -236,14 +237,14 @@ func TestInitAsksAgainAfterBadAnswers(t *testing.T) {
 			t.Fatalf("%q was not refused with %q:\n%s", d[0], d[1], screen)
 		}
 	}
-	wantText(t, screen, "1  t3.medium       2 vCPUs, 4 GiB, amd64    73 USD a month", "2  c7i-flex.large", "5  c6i.large",
+	opstest.WantText(t, screen, "1  t3.medium       2 vCPUs, 4 GiB, amd64    73 USD a month", "2  c7i-flex.large", "5  c6i.large",
 		"1  v1.14.1\n   2  v1.13.5\ntalos [v1.14.1]",
 		"admin-cidrs [198.51.100.7/32]")
 	if all := screen + fmt.Sprint(r.asked); strings.Contains(all, "canary-secret") || strings.Contains(screen, "  t3.nano ") {
 		t.Errorf("a secret or an unsuitable flavor is shown: %s", all)
 	}
 	text := writtenSpec(t)
-	wantText(t, text, `zone: eu-west-1b, credentials: "chain:prod"`, "version: v1.13.5, extensions: [siderolabs/ecr-credential-provider]", "v1.35.2",
+	opstest.WantText(t, text, `zone: eu-west-1b, credentials: "chain:prod"`, "version: v1.13.5, extensions: [siderolabs/ecr-credential-provider]", "v1.35.2",
 		`[192.0.2.1/32, "2001:db8::/64"]`, "replicas: 3", "zones: [eu-west-1b, eu-west-1a, eu-west-1c]", "flavor: m6i.large", "min: 2")
 	if result.MonthlyPrice != 5*73 || result.Currency != "USD" {
 		t.Errorf("price: %+v", result)
@@ -282,7 +283,7 @@ func TestInitRefusesBadFlags(t *testing.T) {
 	} {
 		t.Run(flags, func(t *testing.T) {
 			var r initTrial
-			if _, err := r.try(t, nil, flags); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+			if _, err := r.try(t, nil, flags); exitCode(err) != report.ExitUsage || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want a usage error with %q", err, want)
 			}
 			wantFolder(t)
@@ -302,7 +303,7 @@ func TestInitNeverGuessesTheAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := initTrial{address: service}
 			_, err := r.try(t, nil, "--cloud cloudscale")
-			if exitCode(err) != exitUsage || !strings.Contains(err.Error(), "give it with --admin-cidrs") || r.lookups.Load() != 1 {
+			if exitCode(err) != report.ExitUsage || !strings.Contains(err.Error(), "give it with --admin-cidrs") || r.lookups.Load() != 1 {
 				t.Errorf("%d requests: %v", r.lookups.Load(), err)
 			}
 			wantFolder(t)
@@ -313,8 +314,8 @@ func TestInitNeverGuessesTheAddress(t *testing.T) {
 		if _, err := r.try(t, strings.NewReader(strings.Repeat("\n", 8)+first+"\n\n192.0.2.1\n\n"), "--cloud cloudscale"); err != nil {
 			t.Fatal(err)
 		}
-		wantText(t, r.screen.String(), "✘ enter an address or a range")
-		wantText(t, writtenSpec(t), "[192.0.2.1/32]")
+		opstest.WantText(t, r.screen.String(), "✘ enter an address or a range")
+		opstest.WantText(t, writtenSpec(t), "[192.0.2.1/32]")
 		if r.lookups.Load() != lookups {
 			t.Errorf("after %q: %d requests", first, r.lookups.Load())
 		}
@@ -333,7 +334,7 @@ func TestInitEndsAtEachQuestionWithoutAFile(t *testing.T) {
 	const all = "2\n\n\n\n\n\n\n\n\n\n\n\n"
 	for n := 1; n < len(all); n++ {
 		var r initTrial
-		if _, err := r.try(t, strings.NewReader(all[:n]), ""); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "the input ended") {
+		if _, err := r.try(t, strings.NewReader(all[:n]), ""); exitCode(err) != report.ExitUsage || !strings.Contains(err.Error(), "the input ended") {
 			t.Errorf("end of input after %d bytes: %v", n, err)
 		}
 		wantFolder(t)
@@ -341,7 +342,7 @@ func TestInitEndsAtEachQuestionWithoutAFile(t *testing.T) {
 		ctx, ctrlC := context.WithCancel(t.Context())
 		var stopped initTrial
 		stopped.prepare(t, "shop", io.MultiReader(strings.NewReader(all[:n]), readThen(func() { ctrlC(); <-t.Context().Done() })), "")
-		if _, err := stopped.run(ctx, specfile.Reader{}); exitCode(err) != exitInterrupted {
+		if _, err := stopped.run(ctx, specfile.Reader{}); exitCode(err) != report.ExitInterrupted {
 			t.Errorf("Ctrl-C after %d bytes: %v", n, err)
 		}
 		wantFolder(t)
@@ -354,10 +355,10 @@ func TestInitEndsAtEachQuestionWithoutAFile(t *testing.T) {
 		return ctx.Err()
 	}}
 	r.prepare(t, "shop", strings.NewReader(all), "")
-	if _, err := r.run(ctx, specfile.Reader{}); exitCode(err) != exitInterrupted {
+	if _, err := r.run(ctx, specfile.Reader{}); exitCode(err) != report.ExitInterrupted {
 		t.Errorf("Ctrl-C during the last check: %v", err)
 	}
-	wantText(t, r.screen.String(), "ichor init shop --cloud cloudscale ")
+	opstest.WantText(t, r.screen.String(), "ichor init shop --cloud cloudscale ")
 	wantFolder(t)
 }
 
@@ -374,7 +375,7 @@ func TestInitNeedsAnOffer(t *testing.T) {
 		},
 	} {
 		r := initTrial{edit: func(_ api.CheckAccountInput, out *api.CheckAccountResult) error { return edit(out) }}
-		if _, err := r.try(t, nil, "--cloud aws --region eu-west-1"); exitCode(err) != exitUnavailable || !strings.Contains(err.Error(), want) {
+		if _, err := r.try(t, nil, "--cloud aws --region eu-west-1"); exitCode(err) != report.ExitUnavailable || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 		wantFolder(t)
@@ -399,7 +400,7 @@ func TestInitWarnsOfWhatApplyWouldLack(t *testing.T) {
 	}
 	result.print(&r.screen)
 	screen := r.screen.String()
-	wantText(t, screen, "Prices are unavailable: access denied", "a cluster with this name exists",
+	opstest.WantText(t, screen, "Prices are unavailable: access denied", "a cluster with this name exists",
 		"ICHOR_AWS_INSTANCE_PROFILE=NAME ichor up --env ICHOR_AWS_INSTANCE_PROFILE",
 		"spec.controlPlane: 5 vCPUs are left; request more", "ichor plan -f shop.yaml")
 	if text := writtenSpec(t); strings.Contains(screen, "a month") || strings.Contains(text, "zones:") {
@@ -461,7 +462,7 @@ func TestInitAddsTheAddonsThatOthersNeed(t *testing.T) {
 
 func TestInitWritesNoInvalidSpec(t *testing.T) {
 	var r initTrial
-	if _, err := r.try(t, nil, "--cloud cloudscale --nodes 200"); exitCode(err) != exitInvalid || !strings.Contains(err.Error(), "is too small") {
+	if _, err := r.try(t, nil, "--cloud cloudscale --nodes 200"); exitCode(err) != report.ExitInvalid || !strings.Contains(err.Error(), "is too small") {
 		t.Errorf("more nodes than the default network has addresses: %v", err)
 	}
 	wantFolder(t)
@@ -501,10 +502,18 @@ func TestInitReplacesNoFile(t *testing.T) {
 	if err := writeNewFile("link.yaml", nil); !fault.Is(err, fault.Conflict) {
 		t.Errorf("a dangling link: %v", err)
 	}
-	_, stderr := ichor(t, exitConflict, "init", "shop")
-	wantText(t, stderr, "shop.yaml: the file exists")
-	ichor(t, exitUsage, "init", "../shop")
 	wantFolder(t, "link.yaml", "shop.yaml")
+}
+
+func TestInitRefusesANameWithAFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("shop.yaml", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, stderr := ichor(t, report.ExitConflict, "init", "shop")
+	opstest.WantText(t, stderr, "shop.yaml: the file exists")
+	ichor(t, report.ExitUsage, "init", "../shop")
+	wantFolder(t, "shop.yaml")
 }
 
 func TestInitRemovesWhatKilledRunsHaveLeft(t *testing.T) {
@@ -526,8 +535,8 @@ func TestInitSaysHowToGetAWorker(t *testing.T) {
 	s := startServer(t)
 	t.Chdir(t.TempDir())
 	args := []string{"init", "shop", "--cloud", "cloudscale", "--admin-cidrs", "192.0.2.1"}
-	s.ichor(t, args...).wants(t, exitUnavailable, "no worker is running", "ichor-worker --task-queue ichor")
-	_, stderr := ichor(t, exitUnavailable, append(args, "--address", proc.Refusing(t))...)
-	wantText(t, stderr, "reach Temporal at")
+	s.ichor(t, args...).wants(t, report.ExitUnavailable, "no worker is running", "ichor-worker --task-queue ichor")
+	_, stderr := ichor(t, report.ExitUnavailable, append(args, "--address", proc.Refusing(t))...)
+	opstest.WantText(t, stderr, "reach Temporal at")
 	wantFolder(t)
 }

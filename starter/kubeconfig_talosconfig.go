@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,14 +73,14 @@ not from Ichor, or that are valid for more than a day longer.`,
 	c.Flags().BoolVar(&file.force, "force", false, "with --write, drop unknown fields of the file, or replace a file of another kind")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *ttl <= 0 {
-			return usageError{errors.New("--ttl must be positive")}
+			return usageError{Err: errors.New("--ttl must be positive")}
 		}
 		var v secrets.Value
 		var err error
 		if a.cfg.route.server != nil {
 			v, err = personalConfig(cmd.Context(), a, authority, args[0])
 		} else {
-			v, err = a.store.mint(cmd.Context(), args[0], *ttl, func(rec cluster.Record, admin pki.Access) (v secrets.Value, err error) {
+			v, err = mintAccess(cmd.Context(), a.store, args[0], *ttl, func(rec cluster.Record, admin pki.Access) (v secrets.Value, err error) {
 				if r := rec.Rotation; r != nil && r.Secret == authority && rotationplan.SecretsOf(rotationplan.ClientPhase(*r))[0] == rotationplan.OldSecret {
 					warnOfRotation(a.err, authority)
 				}
@@ -110,7 +108,9 @@ func warnOfRotation(w io.Writer, authority cluster.SecretName) {
 	fmt.Fprintf(w, "The %s is being rotated. These credentials will stop working; create new ones after the rotation.\n", authority)
 }
 
-func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, mint func(cluster.Record, pki.Access) (secrets.Value, error)) (secrets.Value,
+func mintAccess(
+	ctx context.Context, a storeAccess, name string, ttl time.Duration, mint func(cluster.Record, pki.Access) (secrets.Value, error),
+) (secrets.Value,
 	error,
 ) {
 	st, rec, err := a.openAnyRecord(ctx, name)
@@ -127,24 +127,4 @@ func (a storeAccess) mint(ctx context.Context, name string, ttl time.Duration, m
 		return secrets.Value{}, err
 	}
 	return mint(rec, pki.Access{Bundle: bundle, Cluster: name, TTL: ttl, Now: time.Now()})
-}
-
-// writePrivate writes a file that only its owner can read. It writes another file first and renames it, so
-// that the file is never incomplete.
-func writePrivate(name string, v secrets.Value) error {
-	f, err := os.CreateTemp(filepath.Dir(name), ".ichor-*") // mode 0600
-	if err != nil {
-		return usageError{err}
-	}
-	_, err = f.Write(v.Reveal())
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", name, err), os.Remove(f.Name()))
-	}
-	return nil
 }

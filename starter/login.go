@@ -47,13 +47,13 @@ JSON: url, user, person, expires, granted (false without any role) and version (
 		earlier, unusable := a.cfg.loginFiles().read()
 		switch {
 		case *status && len(args) > 0:
-			return usageError{errors.New("--status takes no URL")}
+			return usageError{Err: errors.New("--status takes no URL")}
 		case *status && unusable != nil:
 			return unusable
 		case *status:
 			return showLogin(cmd.Context(), a, earlier)
 		case earlier == nil && len(args) == 0:
-			return usageError{fmt.Errorf("which server? %s URL", cmd.CommandPath())}
+			return usageError{Err: fmt.Errorf("which server? %s URL", cmd.CommandPath())}
 		case earlier == nil:
 			earlier = &savedLogin{}
 		}
@@ -66,7 +66,7 @@ JSON: url, user, person, expires, granted (false without any role) and version (
 		if next.CA = onlyIf(next.URL == earlier.URL && !cmd.Flags().Changed("ca"), earlier.CA); *ca != "" {
 			text, err := os.ReadFile(*ca)
 			if err != nil {
-				return usageError{fmt.Errorf("--ca: %w", err)}
+				return usageError{Err: fmt.Errorf("--ca: %w", err)}
 			}
 			next.CA = string(text) + "\n" // an empty file must not select the system's CAs
 		}
@@ -119,7 +119,7 @@ func readCode(ctx context.Context, in io.Reader) (string, error) {
 		return "", report.InterruptedError{}
 	case code := <-lines:
 		if code == "" {
-			return "", usageError{errors.New("no code was entered, so you are not signed in; standard input must stay open until you paste it")}
+			return "", usageError{Err: errors.New("no code was entered, so you are not signed in; standard input must stay open until you paste it")}
 		}
 		return code, nil
 	}

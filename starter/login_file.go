@@ -75,10 +75,10 @@ func (f loginFiles) read() (*savedLogin, error) {
 // prepare makes the folder, so that a sign-in does not fail after its code is used.
 func (f loginFiles) prepare() error {
 	if f == "" {
-		return usageError{errors.New("there is no folder for the sign-in; set HOME, or name a file with --config")}
+		return usageError{Err: errors.New("there is no folder for the sign-in; set HOME, or name a file with --config")}
 	}
 	if err := os.MkdirAll(filepath.Dir(f.token()), 0o700); err != nil {
-		return usageError{err}
+		return usageError{Err: err}
 	}
 	return nil
 }
@@ -98,4 +98,24 @@ func (f loginFiles) remove() error {
 		err = nil
 	}
 	return errors.Join(err, f.cache().Clear())
+}
+
+// writePrivate writes a file that only its owner can read. It writes another file first and renames it, so
+// that the file is never incomplete.
+func writePrivate(name string, v secrets.Value) error {
+	f, err := os.CreateTemp(filepath.Dir(name), ".ichor-*") // mode 0600
+	if err != nil {
+		return usageError{Err: err}
+	}
+	_, err = f.Write(v.Reveal())
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", name, err), os.Remove(f.Name()))
+	}
+	return nil
 }

@@ -40,7 +40,7 @@ JSON: ended (the number of sign-ins).`,
 		case !cmd.Flags().Changed("user"):
 			return logOut(cmd.Context(), a)
 		case *user == "":
-			return usageError{errors.New("--user is empty")}
+			return usageError{Err: errors.New("--user is empty")}
 		}
 		if err := useLogin(a, cmd); err != nil {
 			return err

@@ -31,13 +31,13 @@ func poolFileFlag(c *cobra.Command) *string {
 }
 
 // loadPool reads the file of a pool, or the pool that a spec names.
-func (a *app) loadPool(ctx context.Context, file string) (cluster.Pool, error) {
+func loadPool(ctx context.Context, a *app, file string) (cluster.Pool, error) {
 	if a.specFile = file; file == "" {
-		return cluster.Pool{}, usageError{errors.New("which pool? give its file, or a cluster spec that names it, with -f FILE")}
+		return cluster.Pool{}, usageError{Err: errors.New("which pool? give its file, or a cluster spec that names it, with -f FILE")}
 	}
 	data, err := a.readSpec(file)
 	if err != nil {
-		return cluster.Pool{}, usageError{err}
+		return cluster.Pool{}, usageError{Err: err}
 	}
 	if c, _, _ := decode.Cluster(data); c.Kind != cluster.Kind && c.Kind != cluster.BaseKind { // only the kind matters here
 		return decode.Pool(data)
@@ -48,15 +48,15 @@ func (a *app) loadPool(ctx context.Context, file string) (cluster.Pool, error) {
 	if err != nil {
 		return cluster.Pool{}, err
 	}
-	return a.store.poolOf(ctx, l)
+	return poolOf(ctx, a.store, l)
 }
 
 // poolOf returns the pool of a valid spec.
-func (a storeAccess) poolOf(ctx context.Context, l loaded) (pool cluster.Pool, err error) {
+func poolOf(ctx context.Context, a storeAccess, l loaded) (pool cluster.Pool, err error) {
 	c, body := l.Cluster.Spec.Cloud, l.Documents[cluster.PoolField]
 	switch {
 	case !c.HasPool():
-		err = usageError{fmt.Errorf("%s has no pool: its provider is %s", a.ui.specName(), c.Provider)}
+		err = usageError{Err: fmt.Errorf("%s has no pool: its provider is %s", a.ui.specName(), c.Provider)}
 	case body == nil && c.Pool.Ref != "":
 		body, err = a.specReader(nil).Stored(ctx, c.Pool)
 	case body == nil:

@@ -90,7 +90,7 @@ func claimNamed(ctx context.Context, st *store.Store, op, word string) (cluster.
 	for i, c := range found {
 		choices[i] = fmt.Sprintf("%s (%s)", c.MAC, c.State)
 	}
-	return cluster.Claim{}, usageError{fmt.Errorf("%d machines are named %s; give the MAC address instead: %s",
+	return cluster.Claim{}, usageError{Err: fmt.Errorf("%d machines are named %s; give the MAC address instead: %s",
 		len(found), word, strings.Join(choices, " or "))}
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
 )
 
 func newMachinesInspect(a *app) *cobra.Command {
@@ -38,9 +37,9 @@ JSON: a list of address and hardware.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			addresses, err := machineAddresses(args...)
 			if err != nil {
-				return usageError{err}
+				return usageError{Err: err}
 			}
-			found, unread := inspectAll(cmd.Context(), a.systems.hardware, addresses)
+			found, unread := inspectAll(cmd.Context(), a.systems.readHardware, addresses)
 			switch {
 			case cmd.Context().Err() != nil:
 				return report.InterruptedError{}
@@ -56,13 +55,6 @@ JSON: a list of address and hardware.`,
 
 // hardwareReader is Systems.Hardware.
 type hardwareReader func(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error)
-
-func (s Systems) hardware(ctx context.Context, bundle secrets.Value, address string) (cluster.Hardware, error) {
-	if s.Hardware != nil {
-		return s.Hardware(ctx, bundle, address)
-	}
-	return talos.Machines{}.Hardware(ctx, bundle, address)
-}
 
 // addressRange matches the ways to write a range of addresses.
 var addressRange = regexp.MustCompile(`^[0-9]+\.[0-9.]*[-/*{\[]|:.*/`)

@@ -18,8 +18,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // rack has simulated machines by their addresses.
@@ -64,7 +66,7 @@ func (r rack) read(_ context.Context, _ secrets.Value, address string) (cluster.
 	}
 }
 
-func (r rack) ichor(t *testing.T, code int, args ...string) (stdout, stderr string) {
+func ichorOn(t *testing.T, r rack, code int, args ...string) (stdout, stderr string) {
 	t.Helper()
 	var out, errOut strings.Builder
 	if got := (Systems{Hardware: r.read}).Run(t.Context(), args, strings.NewReader(""), &out, &errOut); got != code {
@@ -91,7 +93,7 @@ func TestInspectPrintsAPool(t *testing.T) {
 	r["192.168.1.14"].Maintenance = false
 	r["192.168.1.15"].Links = nil
 	r["192.168.1.16"].Links = r["192.168.1.11"].Links
-	out, stderr := r.ichor(t, exitUnavailable, "machines", "inspect", "192.168.1.9", "192.168.1.11,192.168.1.12", "192.168.1.11", "192.168.1.13",
+	out, stderr := ichorOn(t, r, report.ExitUnavailable, "machines", "inspect", "192.168.1.9", "192.168.1.11,192.168.1.12", "192.168.1.11", "192.168.1.13",
 		"192.168.1.14", "192.168.1.15", "192.168.1.16")
 	want := []cluster.PoolMachine{
 		{
@@ -104,12 +106,12 @@ func TestInspectPrintsAPool(t *testing.T) {
 	if diff := cmp.Diff(want, entriesIn(t, out)); diff != "" {
 		t.Error(diff)
 	}
-	wantText(t, out, "# Talos v1.13.5, fingerprint "+fingerprintOf("192.168.1.11"), `# disk "serial:B 2" (/dev/sdb, 500 GB, with xfs)`,
+	opstest.WantText(t, out, "# Talos v1.13.5, fingerprint "+fingerprintOf("192.168.1.11"), `# disk "serial:B 2" (/dev/sdb, 500 GB, with xfs)`,
 		"# Not usable yet: Talos could be installed on", "is not blank")
-	wantText(t, stderr, "4 of 7 machines", "192.168.1.9: read 192.168.1.9: no answer\n", "192.168.1.14: it has a machine config",
+	opstest.WantText(t, stderr, "4 of 7 machines", "192.168.1.9: read 192.168.1.9: no answer\n", "192.168.1.14: it has a machine config",
 		"192.168.1.15: it reports no permanent MAC", "192.168.1.16: it has the MAC address 02:00:00:00:00:11, as 192.168.1.11 has")
 
-	out, _ = r.ichor(t, exitOK, "machines", "inspect", "192.168.1.11", "-o", "json")
+	out, _ = ichorOn(t, r, report.ExitOK, "machines", "inspect", "192.168.1.11", "-o", "json")
 	var found []inspected
 	if err := json.Unmarshal([]byte(out), &found); err != nil || len(found) != 1 || found[0].Address != "192.168.1.11" || len(found[0].Hardware.Disks) != 3 {
 		t.Errorf("%v\n%s", err, out)
@@ -121,8 +123,8 @@ func TestInspectTakesOnlySingleAddresses(t *testing.T) {
 		"192.168.1.0/24": "never scans", "192.168.1.11-13": "never scans", "192.168.1.*": "never scans", "fd00::/64": "never scans",
 		"node-1": "not the IP address", "0.0.0.0": "not the IP address", "224.0.0.1": "not the IP address", ",": "at least one",
 	} {
-		out, stderr := newRack(1).ichor(t, exitUsage, "machines", "inspect", word)
-		if wantText(t, stderr, want); out != "" {
+		out, stderr := ichorOn(t, newRack(1), report.ExitUsage, "machines", "inspect", word)
+		if opstest.WantText(t, stderr, want); out != "" {
 			t.Errorf("%s: %s", word, out)
 		}
 	}
@@ -139,7 +141,7 @@ func TestInspectWaitsForAllMachinesAtOnce(t *testing.T) {
 			}
 			return r.read(ctx, bundle, address)
 		}, []string{"192.168.1.9", "192.168.1.11", "192.168.1.12"})
-		if len(found) != 2 || exitCode(err) != exitUnavailable || time.Since(began) != inspectTimeout {
+		if len(found) != 2 || exitCode(err) != report.ExitUnavailable || time.Since(began) != inspectTimeout {
 			t.Errorf("%d machines after %s: %v", len(found), time.Since(began), err)
 		}
 	})

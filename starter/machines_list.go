@@ -30,7 +30,7 @@ JSON: a list of name, mac, address, state, cluster, group, since and note.`,
 		ctx := cmd.Context()
 		var pool cluster.Pool
 		if *file != "" {
-			if pool, err = a.loadPool(ctx, *file); err != nil {
+			if pool, err = loadPool(ctx, a, *file); err != nil {
 				return err
 			}
 		}

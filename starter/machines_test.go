@@ -12,7 +12,9 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // poolWithStore writes shop.yaml and a pool of three machines into a new current folder. The store has the cluster demo, and no Temporal answers.
@@ -20,7 +22,7 @@ func poolWithStore(t *testing.T) *store.Store {
 	t.Helper()
 	recorded(t, specNamed(t, "demo"))
 	t.Chdir(t.TempDir())
-	newRack(3).ichor(t, exitOK, strings.Fields("init shop "+threeMachines+"--control-planes 1 --vip 192.168.1.10 --admin-cidrs 192.168.1.0/24")...)
+	ichorOn(t, newRack(3), report.ExitOK, strings.Fields("init shop "+threeMachines+"--control-planes 1 --vip 192.168.1.10 --admin-cidrs 192.168.1.0/24")...)
 	st, err := store.Open(t.Context(), store.Options{URL: os.Getenv("ICHOR_STORE")})
 	if err != nil {
 		t.Fatal(err)
@@ -60,12 +62,12 @@ var demoRef = cluster.Ref{Name: "demo", UID: "0123456789ab"}
 
 func TestMachinesList(t *testing.T) {
 	st := poolWithStore(t)
-	out, _ := ichor(t, exitOK, "machines", "list")
-	wantText(t, out, "No machines in the store")
+	out, _ := ichor(t, report.ExitOK, "machines", "list")
+	opstest.WantText(t, out, "No machines in the store")
 	dirty := putClaim(t, st, "12", cluster.ClaimDirty, demoRef)
 	putClaim(t, st, "13", cluster.ClaimFree, cluster.Ref{})
-	out, _ = ichor(t, exitOK, "machines", "list")
-	if wantText(t, out, "node-000012  192.168.1.99", "dirty  demo/general", "it does not answer"); strings.Count(out, "\n") != 3 {
+	out, _ = ichor(t, report.ExitOK, "machines", "list")
+	if opstest.WantText(t, out, "node-000012  192.168.1.99", "dirty  demo/general", "it does not answer"); strings.Count(out, "\n") != 3 {
 		t.Errorf("want two machines:\n%s", out)
 	}
 	want := []ops.ListedMachine{
@@ -73,12 +75,12 @@ func TestMachinesList(t *testing.T) {
 		{Name: "node-000012", MAC: dirty.MAC, Address: "192.168.1.99", State: "dirty", Cluster: "demo", Group: "general", Since: dirty.Since, Note: dirty.Note},
 		{Name: "node-000013", MAC: "02:00:00:00:00:13", Address: "192.168.1.13", State: "free", Since: dirty.Since},
 	}
-	published, _ := ichor(t, exitOK, "spec", "publish", "-f", "shop.yaml")
+	published, _ := ichor(t, report.ExitOK, "spec", "publish", "-f", "shop.yaml")
 	if err := os.WriteFile("published.json", []byte(published), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range []string{"pool.yaml", "shop.yaml", "published.json"} {
-		out, _ = ichor(t, exitOK, "machines", "list", "-f", file, "-o", "json")
+		out, _ = ichor(t, report.ExitOK, "machines", "list", "-f", file, "-o", "json")
 		var got []ops.ListedMachine
 		if err := json.Unmarshal([]byte(out), &got); err != nil || !cmp.Equal(want, got) {
 			t.Errorf("%s: %v\n%s", file, err, cmp.Diff(want, got))
@@ -92,14 +94,14 @@ func TestMachinesTrust(t *testing.T) {
 	for pair, want := range map[string]string{
 		"other=" + sum: `no machine "other"`, "node-000012": "44 characters", "node-000012=" + sum[4:]: "44 characters", "node-000011=" + sum: "given twice",
 	} {
-		_, stderr := ichor(t, exitUsage, "machines", "trust", "node-000011="+sum, pair, "-f", "pool.yaml")
-		wantText(t, stderr, want)
+		_, stderr := ichor(t, report.ExitUsage, "machines", "trust", "node-000011="+sum, pair, "-f", "pool.yaml")
+		opstest.WantText(t, stderr, want)
 	}
 	if got := storedClaims(t, st); len(got) != 1 {
 		t.Errorf("a refused command has stored something: %v", got)
 	}
-	ichor(t, exitOK, "machines", "trust", "node-000011="+sum, "node-000012="+sum, "-f", "pool.yaml")
-	ichor(t, exitUnavailable, "apply", "-f", "shop.yaml", "--fingerprint", "node-000013="+sum)
+	ichor(t, report.ExitOK, "machines", "trust", "node-000011="+sum, "node-000012="+sum, "-f", "pool.yaml")
+	ichor(t, report.ExitUnavailable, "apply", "-f", "shop.yaml", "--fingerprint", "node-000013="+sum)
 	got := storedClaims(t, st)
 	member.Revision, member.Trusted, member.TrustedAt = 2, sum, got[member.Name].TrustedAt
 	if diff := cmp.Diff(member, got[member.Name]); diff != "" || member.TrustedAt.IsZero() {
@@ -133,23 +135,23 @@ func TestMachinesForget(t *testing.T) {
 	forget := func(code int, want string, args ...string) {
 		t.Helper()
 		out, stderr := ichor(t, code, append([]string{"machines", "forget"}, args...)...)
-		wantText(t, out+stderr, want)
+		opstest.WantText(t, out+stderr, want)
 	}
-	forget(exitNotFound, "no such machine", "node-000011")
+	forget(report.ExitNotFound, "no such machine", "node-000011")
 	for number, state := range map[string]cluster.ClaimState{"21": cluster.ClaimTaken, "22": cluster.ClaimMember, "23": cluster.ClaimReleasing} {
-		forget(exitConflict, `cluster "demo" has it`, putClaim(t, st, number, state, demoRef).Name, "--yes")
+		forget(report.ExitConflict, `cluster "demo" has it`, putClaim(t, st, number, state, demoRef).Name, "--yes")
 	}
-	forget(exitConflict, `cluster "unknown" has it`, putClaim(t, st, "24", cluster.ClaimMember, cluster.Ref{Name: "unknown", UID: "1"}).Name, "--yes")
-	forget(exitOK, "is free", putClaim(t, st, "25", cluster.ClaimMember, cluster.Ref{Name: "demo", UID: "ba9876543210"}).Name, "--yes")
+	forget(report.ExitConflict, `cluster "unknown" has it`, putClaim(t, st, "24", cluster.ClaimMember, cluster.Ref{Name: "unknown", UID: "1"}).Name, "--yes")
+	forget(report.ExitOK, "is free", putClaim(t, st, "25", cluster.ClaimMember, cluster.Ref{Name: "demo", UID: "ba9876543210"}).Name, "--yes")
 
 	dirty := putClaim(t, st, "11", cluster.ClaimDirty, demoRef)
-	forget(exitUsage, `keeps the secrets of cluster "demo"`, dirty.Name)
-	forget(exitOK, "wipe its system disk", dirty.Name, "--yes")
+	forget(report.ExitUsage, `keeps the secrets of cluster "demo"`, dirty.Name)
+	forget(report.ExitOK, "wipe its system disk", dirty.Name, "--yes")
 	c := storedClaims(t, st)[dirty.Name]
 	if !c.Free() || c.Use.MachineID != "" || c.Use.Cluster != (cluster.Ref{}) || c.LastCluster != "demo" || c.Erased != dirty.Erased {
 		t.Errorf("the dirty machine: %+v", c)
 	}
-	forget(exitOK, "once more", dirty.Name)
+	forget(report.ExitOK, "once more", dirty.Name)
 	if c = storedClaims(t, st)[dirty.Name]; c.Erased+c.Trusted != "" || c.LastCluster != "demo" {
 		t.Errorf("the free machine: %+v", c)
 	}
@@ -163,8 +165,8 @@ func TestMachinesForget(t *testing.T) {
 	if _, err := st.Claims().Put(t.Context(), dirty); err != nil {
 		t.Fatal(err)
 	}
-	forget(exitUsage, "02:00:00:00:00:11 (free) or 02:00:00:00:00:ab (dirty)", dirty.Name, "--yes")
-	forget(exitOK, "is free", "02-00-00-00-00-AB", "--yes")
+	forget(report.ExitUsage, "02:00:00:00:00:11 (free) or 02:00:00:00:00:ab (dirty)", dirty.Name, "--yes")
+	forget(report.ExitOK, "is free", "02-00-00-00-00-AB", "--yes")
 
 	rec, revision, err := st.Record(t.Context(), "demo")
 	if rec.Phase = cluster.PhaseDeleted; err == nil {
@@ -173,17 +175,17 @@ func TestMachinesForget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forget(exitOK, "is free", "node-000022", "--yes")
+	forget(report.ExitOK, "is free", "node-000022", "--yes")
 }
 
 func TestCommandsSpeakOfAPool(t *testing.T) {
 	st := poolWithStore(t)
-	plan, _ := ichor(t, exitOK, "plan", "-f", "shop.yaml", "--offline")
-	wantText(t, plan, "Cluster shop on your own machines", "192.168.1.10", "worker from the pool", "The machines were not checked")
+	plan, _ := ichor(t, report.ExitOK, "plan", "-f", "shop.yaml", "--offline")
+	opstest.WantText(t, plan, "Cluster shop on your own machines", "192.168.1.10", "worker from the pool", "The machines were not checked")
 	putRecord(t, st, "shop.yaml")
-	status, _ := ichor(t, exitOK, "status", "shop")
-	_, question := ichor(t, exitUsage, "delete", "shop")
-	wantText(t, question, "machines are reset", "data disks are kept")
+	status, _ := ichor(t, report.ExitOK, "status", "shop")
+	_, question := ichor(t, report.ExitUsage, "delete", "shop")
+	opstest.WantText(t, question, "machines are reset", "data disks are kept")
 	for _, word := range []string{"zone default", "GiB", "load balancer", "account"} {
 		if all := plan + status + question; strings.Contains(all, word) {
 			t.Errorf("%q is about clouds:\n%s", word, all)

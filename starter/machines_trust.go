@@ -35,11 +35,11 @@ JSON: a list of name, mac, fingerprint and until.`,
 	file := poolFileFlag(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
-		pool, err := a.loadPool(ctx, *file)
+		pool, err := loadPool(ctx, a, *file)
 		if err != nil {
 			return err
 		}
-		trusted, err := a.store.trust(ctx, pool, args)
+		trusted, err := trustMachines(ctx, a.store, pool, args)
 		if err != nil {
 			return err
 		}
@@ -82,12 +82,12 @@ func parseFingerprints(pool cluster.Pool, pairs []string, now time.Time) ([]trus
 	return out, nil
 }
 
-// trust stores fingerprints, and none if a pair is not valid. It is safe to repeat.
-func (a storeAccess) trust(ctx context.Context, pool cluster.Pool, pairs []string) ([]trustedMachine, error) {
+// trustMachines stores fingerprints, and none if a pair is not valid. It is safe to repeat.
+func trustMachines(ctx context.Context, a storeAccess, pool cluster.Pool, pairs []string) ([]trustedMachine, error) {
 	now := time.Now().UTC()
 	trusted, err := parseFingerprints(pool, pairs, now)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, usageError{Err: err}
 	}
 	st, err := a.openStoreToWrite(ctx)
 	if err != nil {
@@ -115,13 +115,13 @@ func storeFingerprints(ctx context.Context, claims *store.Claims, pool cluster.P
 }
 
 // trustFor stores the fingerprints of ichor apply, if there are any.
-func (a storeAccess) trustFor(ctx context.Context, l loaded, pairs []string) error {
+func trustFor(ctx context.Context, a storeAccess, l loaded, pairs []string) error {
 	if len(pairs) == 0 {
 		return nil
 	}
-	pool, err := a.poolOf(ctx, l)
+	pool, err := poolOf(ctx, a, l)
 	if err == nil {
-		_, err = a.trust(ctx, pool, pairs)
+		_, err = trustMachines(ctx, a, pool, pairs)
 	}
 	if err != nil {
 		return fmt.Errorf("--fingerprint: %w", err)

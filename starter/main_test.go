@@ -52,7 +52,7 @@ func exits(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 // quietApp returns an app without settings that prints nothing.
-func quietApp() *app { return newApp(Systems{}, nil, io.Discard, io.Discard) }
+func quietApp() *app { return newApp(outside{}, nil, io.Discard, io.Discard) }
 
 // appWithStore returns a quietApp with the store of the test.
 func appWithStore() *app {

@@ -28,13 +28,13 @@ the Ichor workers' --notify setting. Test alerts are resolved immediately.
 Exit codes: 1 if a receiver rejects the notification, 5 if there are no receivers.`,
 		Example: `  ichor notify demo`,
 		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.testReceivers(cmd.Context(), args[0]) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return testReceivers(cmd.Context(), a, args[0]) },
 	}
 }
 
 // testReceivers sends test messages. A receiver that does not accept one is an error.
-func (a *app) testReceivers(ctx context.Context, name string) error {
-	if err := validName(name); err != nil {
+func testReceivers(ctx context.Context, a *app, name string) error {
+	if err := runs.ValidName(name); err != nil {
 		return err
 	}
 	t, _, err := a.store.dialRecord(ctx, name)

@@ -76,7 +76,7 @@ func invoke[R, A any, P interface {
 // installed is the Installation of a command. It connects to Temporal and opens the store when they are first needed.
 type installed struct {
 	storeAccess
-	systems Systems
+	systems outside
 
 	mu     sync.Mutex
 	client client.Client
@@ -87,7 +87,7 @@ func (in *installed) Temporal(ctx context.Context) (t client.Client, err error) 
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.client == nil {
-		in.client, err = in.temporal.dial(ctx)
+		in.client, err = in.conn.dial(ctx)
 	}
 	return in.client, err
 }
@@ -120,7 +120,7 @@ func (in *installed) Explain(ctx context.Context, err error) error {
 	return in.withWorkerStore(ctx, nil, store.Location(in.options()), err)
 }
 
-func (in *installed) Payloads() converter.DataConverter      { return in.temporal.payloads }
+func (in *installed) Payloads() converter.DataConverter      { return in.conn.payloads }
 func (in *installed) TaskQueue() string                      { return in.cfg.TaskQueue }
 func (in *installed) TemporalCLI() remedy.Temporal           { return in.cfg.temporalCLI() }
 func (in *installed) StartWorker(queue string) remedy.Remedy { return in.cfg.startWorker("", queue) }
@@ -134,7 +134,7 @@ func (in *installed) Compare(ctx context.Context, rec cluster.Record, want clust
 	if err != nil {
 		return preview.Documents{}, err
 	}
-	return compare.Stored{Store: st, Record: rec, Addresses: addresses, NodeConfig: in.systems.nodeConfig}.Compare(ctx, want)
+	return compare.Stored{Store: st, Record: rec, Addresses: addresses, NodeConfig: in.systems.readConfig}.Compare(ctx, want)
 }
 
 // connected is an Installation with a connection that a command has made.
@@ -144,3 +144,6 @@ type connected struct {
 }
 
 func (c connected) Temporal(context.Context) (client.Client, error) { return c.client, nil }
+
+// trailReader returns a page of the trail.
+type trailReader func(context.Context, audit.Query) (audit.Page, error)

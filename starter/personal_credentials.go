@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/credentials"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remote"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -20,7 +21,7 @@ import (
 
 // personalConfig makes a kubeconfig or a talosconfig through the server.
 func personalConfig(ctx context.Context, a *app, authority cluster.SecretName, name string) (secrets.Value, error) {
-	if err := validName(name); err != nil {
+	if err := runs.ValidName(name); err != nil {
 		return secrets.Value{}, err
 	}
 	if authority == cluster.TalosCA {
@@ -44,7 +45,7 @@ func personalTalosconfig(ctx context.Context, a *app, name string) (secrets.Valu
 // personalKubeconfig gets the first certificate at once, so that a refusal comes now and not from kubectl.
 func personalKubeconfig(ctx context.Context, a *app, name string) (secrets.Value, error) {
 	r := &a.cfg.route
-	c, err := a.cfg.loginFiles().cache().Renew(ctx, r.cacheID(name), r.server.Issuer(remote.KubernetesCredentialsPath, cluster.Ref{Name: name}))
+	c, err := a.cfg.loginFiles().cache().Renew(ctx, cacheID(r, name), r.server.Issuer(remote.KubernetesCredentialsPath, cluster.Ref{Name: name}))
 	if err != nil {
 		return secrets.Value{}, err
 	}
@@ -79,7 +80,7 @@ func ownProgram() string {
 	return own
 }
 
-func (r *route) cacheID(name string) string {
+func cacheID(r *route, name string) string {
 	return fmt.Sprintf("%q %q %q", r.login.URL, r.login.User, name)
 }
 
@@ -97,7 +98,7 @@ func newCredential(a *app) *cobra.Command {
 		saved, err := a.cfg.loginFiles().read()
 		switch {
 		case *url == "" || *uid == "":
-			return usageError{errors.New("--server and --uid are required")}
+			return usageError{Err: errors.New("--server and --uid are required")}
 		case err != nil:
 			return err
 		case saved == nil || saved.URL != *url:
@@ -108,9 +109,9 @@ func newCredential(a *app) *cobra.Command {
 		}
 		r, cache, ref := &a.cfg.route, a.cfg.loginFiles().cache(), cluster.Ref{Name: args[0], UID: *uid}
 		issue := r.server.Issuer(remote.KubernetesCredentialsPath, ref)
-		got, err := cache.Get(cmd.Context(), r.cacheID(ref.Name), issue)
+		got, err := cache.Get(cmd.Context(), cacheID(r, ref.Name), issue)
 		if err == nil && got.Cluster != ref { // that of another cluster with the name
-			got, err = cache.Renew(cmd.Context(), r.cacheID(ref.Name), issue)
+			got, err = cache.Renew(cmd.Context(), cacheID(r, ref.Name), issue)
 		}
 		if err != nil {
 			return err

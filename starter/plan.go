@@ -3,15 +3,10 @@ package starter
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
-	"net/netip"
-	"slices"
-	"strconv"
-	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,15 +22,6 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
-
-// planned is one thing that provisioning would create.
-type planned struct {
-	Kind   string `json:"kind"`
-	Name   string `json:"name"`
-	Count  int    `json:"count"`
-	Zone   string `json:"zone,omitempty"`
-	Detail string `json:"detail,omitempty"`
-}
 
 // planAnswer is what `ichor plan` prints.
 type planAnswer struct {
@@ -149,7 +135,7 @@ planDigest.`,
 			return err
 		}
 		a.specFile, a.isStrategy = *file, false
-		answer, err := a.planSpec(ctx, l, via)
+		answer, err := planSpec(ctx, a, l, via)
 		if err != nil {
 			return err
 		}
@@ -176,7 +162,7 @@ func printPlanAnswer(a *app, answer planAnswer) error {
 }
 
 // planSpec returns what a spec would create or change.
-func (a *app) planSpec(ctx context.Context, l loaded, via planTemporal) (planAnswer, error) {
+func planSpec(ctx context.Context, a *app, l loaded, via planTemporal) (planAnswer, error) {
 	p := planAnswer{Cluster: l.Cluster.Metadata.Name}
 	rec, recorded, err := a.store.recorded(ctx, p.Cluster)
 	if err == nil {
@@ -257,91 +243,6 @@ func (p *planAnswer) decide(c cluster.Cluster, rec cluster.Record, recorded bool
 // holds reports whether a record has the whole spec of a cluster.
 func holds(rec cluster.Record, c cluster.Cluster, digest string) bool {
 	return rec.SpecDigest == digest && plan.SameSpec(rec.Spec, c.Spec)
-}
-
-// createdBy lists the resources of a new cluster.
-func createdBy(c cluster.Cluster) []planned {
-	c = c.Normalise()
-	if c.Spec.Cloud.HasPool() {
-		return append(takenBy(c.Spec), objectsOf(c.Spec)...)
-	}
-	s, name := c.Spec, c.Metadata.Name
-	var out []planned
-	image := s.Talos.Version + " with schematic " + s.Talos.Schematic
-	if s.Talos.Schematic == "" {
-		image = s.Talos.Version + " with " + strings.Join(s.Talos.Extensions, ", ")
-		if len(s.Talos.Extensions) == 0 {
-			image = s.Talos.Version + " without extensions"
-		}
-	}
-	out = append(out,
-		planned{Kind: "image", Name: "Talos " + s.Talos.Version, Count: 1, Zone: s.Cloud.Zone, Detail: image + "; shared by all clusters that use it"})
-	if s.Network.Existing == nil {
-		out = append(out, planned{Kind: "network", Name: name, Count: 1, Zone: s.Cloud.Zone, Detail: "private subnet " + s.Network.CIDR})
-	} else {
-		detail := "exists; used and never deleted"
-		if s.Network.PrivateNodes {
-			detail += "; machines have no public address"
-		}
-		out = append(out, planned{Kind: "network", Name: s.Network.Existing.Network, Count: 0, Zone: s.Cloud.Zone, Detail: detail})
-	}
-	limits, _ := catalog.Named(s.Cloud.Provider) // nothing for a cloud that is not known
-	if s.Endpoint.LoadBalancer != nil {
-		who := strings.Join(s.Network.AdminCIDRs, ", ")
-		if limits.OpenEndpoint {
-			who = "any address: adminCIDRs do not restrict the load balancers of this cloud"
-		}
-		if s.Endpoint.LoadBalancer.Private {
-			who += "; it has no public address"
-		}
-		out = append(out, planned{Kind: "load balancer", Name: name + "-api", Count: 1, Zone: s.Cloud.Zone, Detail: "Kubernetes API, port 6443, for " + who})
-	} else {
-		moves := ""
-		if _, err := netip.ParseAddr(s.Endpoint.Address); err == nil {
-			moves = "; it can never change, while a host name could point to another load balancer later"
-		}
-		out = append(out,
-			planned{Kind: "endpoint", Name: s.Endpoint.Address, Count: 0, Detail: "set in the spec; must forward port 6443 to the control planes" + moves})
-	}
-	limit := limits.SpreadLimit
-	machines := func(kind, group, zone, flavor string, disk, count int, spread *bool, extra string) {
-		names := name + "-" + group + "-*"
-		if shards := (count + max(limit, 1) - 1) / max(limit, 1); limit > 0 && spread != nil && *spread && shards > 0 {
-			out = append(out, planned{
-				Kind: "placement group", Name: names, Count: shards, Zone: zone,
-				Detail: fmt.Sprintf("keeps up to %d machines on different hosts", limit),
-			})
-		}
-		out = append(out, planned{Kind: kind, Name: names, Count: count, Zone: zone, Detail: fmt.Sprintf("%s, %d GiB%s", flavor, disk, extra)})
-	}
-	machines("control plane", cluster.ControlPlaneGroup, s.ControlPlane.Zone, s.ControlPlane.Flavor, s.ControlPlane.DiskGiB, s.ControlPlane.Replicas,
-		s.ControlPlane.AntiAffinity, "")
-	for _, g := range s.NodeGroups {
-		machines("worker", g.Name, g.Zone, g.Flavor, g.DiskGiB, g.InitialCount(), g.AntiAffinity, scales(g))
-	}
-	return append(out, objectsOf(s)...)
-}
-
-// objectsOf lists what a new cluster gets in Kubernetes.
-func objectsOf(s cluster.Spec) (out []planned) {
-	for _, k := range s.Secrets {
-		out = append(out, planned{Kind: "secret", Name: k.Namespace + "/" + k.Name, Count: 1, Detail: "key " + k.Key + " from " + k.From})
-	}
-	for _, m := range s.Manifests {
-		out = append(out, planned{Kind: "manifest", Name: m.Name, Count: 1, Detail: "applied once the Kubernetes API is available"})
-	}
-	for _, a := range s.Addons {
-		out = append(out, planned{Kind: "addon", Name: a.Name, Count: 1, Detail: "chart " + a.Chart.String() + ", in namespace " + a.Namespace})
-	}
-	return out
-}
-
-func scales(g cluster.NodeGroup) string {
-	how := fmt.Sprintf(", scales %d to %d", g.Min, g.Max)
-	if g.Spot {
-		how += ", spot instances"
-	}
-	return how
 }
 
 func (p planAnswer) print(out io.Writer) error {
@@ -431,57 +332,14 @@ func (p planAnswer) printUnknown(out io.Writer) {
 	p.printRunning(out)
 }
 
-// differences names the fields in which two specs differ, sorted.
-func differences(a, b cluster.Spec) []string {
-	fa, fb := flatten(a), flatten(b)
-	keys := map[string]bool{}
-	for k := range fa {
-		keys[k] = true
+// printRunning says which operation runs. The plan is of the record as it is, which that operation may change.
+func (p planAnswer) printRunning(out io.Writer) {
+	if p.Running == nil {
+		return
 	}
-	for k := range fb {
-		keys[k] = true
+	next := "Other changes must wait for it, and the plan may differ afterwards."
+	if p.Supersedes != "" {
+		next = "It has another spec and is blocked or waiting: apply cancels it (run " + p.Supersedes + ") and then starts."
 	}
-	var out []string
-	for _, k := range slices.Sorted(maps.Keys(keys)) {
-		switch before, after := fa[k], fb[k]; {
-		case before == after:
-		case before == "":
-			out = append(out, k+" is new: "+after)
-		case after == "":
-			out = append(out, k+" is removed, was "+before)
-		default:
-			out = append(out, k+" is "+after+", was "+before)
-		}
-	}
-	return out
-}
-
-// flatten turns a normalised spec into field paths and values.
-func flatten(s cluster.Spec) map[string]string {
-	out := map[string]string{}
-	b, err := json.Marshal(cluster.Cluster{Spec: s}.Normalise().Spec)
-	if err != nil {
-		return out // strings and numbers always encode
-	}
-	var tree any
-	if json.Unmarshal(b, &tree) != nil {
-		return out
-	}
-	var walk func(path string, v any)
-	walk = func(path string, v any) {
-		switch n := v.(type) {
-		case map[string]any:
-			for k, inner := range n {
-				walk(path+"."+k, inner)
-			}
-		case []any:
-			for i, inner := range n {
-				walk(path+"["+strconv.Itoa(i)+"]", inner)
-			}
-		default:
-			out[path] = fmt.Sprint(n)
-		}
-	}
-	walk("spec", tree)
-	return out
+	fmt.Fprintf(out, "\n%s has been running since %s. %s\n", p.Running.Type, p.Running.Started.Local().Format(time.DateTime), next)
 }

@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // An addon may become a manifest of the spec. Only what neither has is deleted.
@@ -19,8 +21,8 @@ func TestPlanOfAnAddonThatBecomesAManifest(t *testing.T) {
 		rec.FormerAddons = []cluster.FormerAddon{{Manifest: cluster.Manifest{Name: "addon/shop", Source: rec.Spec.Manifests[0].Source}}}
 		rec.Spec.Manifests = nil
 	})
-	out, _ := ichor(t, exitOK, "plan", "-f", specWithManifest(t, moved), "--offline")
-	wantText(t, out, "Objects of addons (shop rendered without the cluster, so generated values may differ):\n  ConfigMap gone: deleted\n\n")
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", specWithManifest(t, moved), "--offline")
+	opstest.WantText(t, out, "Objects of addons (shop rendered without the cluster, so generated values may differ):\n  ConfigMap gone: deleted\n\n")
 }
 
 // Who adds a driver for volumes learns from the plan which rights it needs, not from volumes that are never made.

@@ -25,7 +25,7 @@ import (
 // compare adds to a plan what the wanted spec changes in a ready cluster. It only reads, and takes no lock.
 func (p *planAnswer) compare(ctx context.Context, a *app, st *store.Store, rec cluster.Record, l loaded, via planTemporal) (err error) {
 	seen := p.askTemporal(ctx, a, rec, via)
-	if seen.Documents, err = a.existing(st, rec, l, seen).Compare(ctx, p.wanted.Spec); err != nil {
+	if seen.Documents, err = storedCluster(a, st, rec, l, seen).Compare(ctx, p.wanted.Spec); err != nil {
 		return err
 	}
 	p.Preview = preview.Of(rec, l.Wanted(), seen)
@@ -40,8 +40,8 @@ func (p *planAnswer) compare(ctx context.Context, a *app, st *store.Store, rec c
 	return nil
 }
 
-func (a *app) existing(st *store.Store, rec cluster.Record, l loaded, seen preview.Observed) compare.Stored {
-	return compare.Stored{Store: st, Record: rec, Unpublished: l.Documents, Addresses: seen.Addresses, NodeConfig: a.systems.nodeConfig}
+func storedCluster(a *app, st *store.Store, rec cluster.Record, l loaded, seen preview.Observed) compare.Stored {
+	return compare.Stored{Store: st, Record: rec, Unpublished: l.Documents, Addresses: seen.Addresses, NodeConfig: a.systems.readConfig}
 }
 
 // askTemporal reads the groups of a cluster, and finds the operation that runs.
@@ -57,7 +57,7 @@ func (p *planAnswer) askTemporal(ctx context.Context, a *app, rec cluster.Record
 	}
 	if l, err := runs.DescribeRun(ctx, t, rec.Ref.Name); err == nil && l != nil && l.Running {
 		p.Running = l
-		if a.temporal.isSupersededBy(ctx, t, l, p.wanted) {
+		if isSupersededBy(ctx, a.temporal, t, l, p.wanted) {
 			p.Supersedes = l.RunID
 		}
 	}
@@ -108,7 +108,7 @@ func readPlan(file string) (planAnswer, error) {
 		err = errors.New("it has no planDigest")
 	}
 	if err != nil {
-		return p, usageError{fmt.Errorf("%s is not the output of ichor plan -o json: %w", file, err)}
+		return p, usageError{Err: fmt.Errorf("%s is not the output of ichor plan -o json: %w", file, err)}
 	}
 	return p, nil
 }
@@ -158,4 +158,9 @@ func changeText(c plan.SettingChange) string {
 		return c.String()
 	}
 	return c.Field + ": " + c.From + " -> " + c.To
+}
+
+// changesReadyCluster reports whether the cluster is ready, and the plan is not refused.
+func (p planAnswer) changesReadyCluster() bool {
+	return p.Exists == cluster.PhaseReady && p.refusal() == nil
 }

@@ -9,7 +9,9 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -18,12 +20,12 @@ func TestPlanOfAReadyCluster(t *testing.T) {
 	file := specWithManifest(t, manifestText)
 	recorded(t, file)
 	edit(t, file, "max: 6", "max: 8\n      labels: {example.com/a: b}", "replicas: 3", "replicas: 5", "cidr: 10.200.0.0/24", "cidr: 10.201.0.0/24")
-	out, errOut := ichor(t, exitInvalid, "plan", "-f", file, "--offline")
-	wantText(t, errOut, `cluster "demo" cannot be changed in this way: 1 refused field`)
-	wantText(t, out, "Changes:", "spec.controlPlane.replicas: 3 -> 5", "creates 2 machines",
+	out, errOut := ichor(t, report.ExitInvalid, "plan", "-f", file, "--offline")
+	opstest.WantText(t, errOut, `cluster "demo" cannot be changed in this way: 1 refused field`)
+	opstest.WantText(t, out, "Changes:", "spec.controlPlane.replicas: 3 -> 5", "creates 2 machines",
 		"refused: the network is set when the cluster is created",
 		"spec.nodeGroups[general].labels is new: example.com/a=b", "changes nodes", "The numbers of machines are not known: --offline")
-	out, _ = ichor(t, exitInvalid, "plan", "-f", file, "--offline", "-o", "json")
+	out, _ = ichor(t, report.ExitInvalid, "plan", "-f", file, "--offline", "-o", "json")
 	var p planAnswer
 	if err := json.Unmarshal([]byte(out), &p); err != nil || len(p.Changes) != 4 || len(p.Differences) != 4 || len(p.Unchangeable) != 1 {
 		t.Errorf("%+v, %v", p, err)
@@ -35,10 +37,10 @@ func TestSizeAtCreation(t *testing.T) {
 	file := specWithManifest(t, manifestText)
 	recorded(t, file)
 	edit(t, file, "max: 6", "max: 6\n      count: 2")
-	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline")
-	wantText(t, out, "spec.nodeGroups[general].count: 1 -> 2", "none: it is the size at creation; scale the group instead")
-	_, errOut := ichor(t, exitUnavailable, "upgrade", "demo", "-f", file)
-	wantText(t, errOut, "spec.nodeGroups[general].count has no effect: it is the size at creation", "reach Temporal")
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", file, "--offline")
+	opstest.WantText(t, out, "spec.nodeGroups[general].count: 1 -> 2", "none: it is the size at creation; scale the group instead")
+	_, errOut := ichor(t, report.ExitUnavailable, "upgrade", "demo", "-f", file)
+	opstest.WantText(t, errOut, "spec.nodeGroups[general].count has no effect: it is the size at creation", "reach Temporal")
 }
 
 // TestPlanDuringAnOperation: a plan reads what the groups have saved. It takes no lock and needs no worker.
@@ -52,20 +54,20 @@ func TestPlanDuringAnOperation(t *testing.T) {
 	s.searchAttributes(t)
 	stopWorker := s.groupWorker(t)
 	for group, size := range map[string]int{cluster.ControlPlaneGroup: 3, "general": 2} {
-		status := workerGroup("demo", group, size)
+		status := opstest.WorkerGroup("demo", group, size)
 		if group == "general" {
 			status.Members[0].MadeOf = "flex-4-1, 50 GiB"
 		}
 		s.group(t, status)
-		until(t, "the group has saved its state", func() bool { return s.ichor(t, "group", "demo/"+group).wait(t) == exitOK })
+		until(t, "the group has saved its state", func() bool { return s.ichor(t, "group", "demo/"+group).wait(t) == report.ExitOK })
 	}
 	until(t, "the plan counts the machines that an earlier change has left", func() bool {
 		c := s.ichor(t, "plan", "-f", file)
 		const want = ": flex-4-1, 50 GiB -> flex-8-4, 50 GiB\n    replaces 1 machine: an earlier change was stopped"
-		return c.wait(t) == exitOK && strings.Contains(c.out.String(), want)
+		return c.wait(t) == report.ExitOK && strings.Contains(c.out.String(), want)
 	})
 	edit(t, file, "name: general", "name: other")
-	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "drains and deletes 2 machines: demo-general-aaaa0, demo-general-aaaa1",
+	s.ichor(t, "plan", "-f", file).wants(t, report.ExitOK, "drains and deletes 2 machines: demo-general-aaaa0, demo-general-aaaa1",
 		"start with 1 machine, but the removed ones have 2, so their pods may not fit")
 	edit(t, file, "name: other", "name: general")
 	if _, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID("demo"), TaskQueue: api.TaskQueue},
@@ -75,10 +77,11 @@ func TestPlanDuringAnOperation(t *testing.T) {
 	stopWorker()
 
 	edit(t, file, "version: v1.13.5", "version: v1.14.1", "max: 6", "max: 1")
-	s.ichor(t, "plan", "-f", file).wants(t, exitOK, "drains and reboots 5 nodes", "drains and deletes 1 machine: the group has 2; ichor upgrade keeps them",
+	s.ichor(t, "plan", "-f", file).wants(t, report.ExitOK, "drains and reboots 5 nodes",
+		"drains and deletes 1 machine: the group has 2; ichor upgrade keeps them",
 		"RollingUpgrade has been running since")
 	c := s.ichor(t, "plan", "-f", file, "-o", "json")
-	c.wants(t, exitOK)
+	c.wants(t, report.ExitOK)
 	var p planAnswer
 	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || len(p.Changes) != 2 || p.Running == nil || p.Changes[0].Effect != plan.EffectReboot {
 		t.Errorf("%+v, %v", p, err)
@@ -94,7 +97,7 @@ func TestPlanWithASilentTemporal(t *testing.T) {
 	defer func() { _ = l.Close() }() // it has accepted nothing
 	recorded(t, specNamed(t, "demo"))
 	s := &temporalServer{addr: l.Addr().String()}
-	if out, _ := ichor(t, exitOK, "plan", "-f", specNamed(t, "other"), "--address", s.addr); !s.wasLate(out) {
+	if out, _ := ichor(t, report.ExitOK, "plan", "-f", specNamed(t, "other"), "--address", s.addr); !s.wasLate(out) {
 		t.Error(out)
 	}
 }

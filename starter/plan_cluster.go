@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -15,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -72,4 +74,34 @@ func answerOf[T any](ctx context.Context, t client.Client, id, runID, query stri
 		return out, connect.CLI.Fault("ask for "+query, err)
 	}
 	return out, v.Get(&out)
+}
+
+// upgradeSummary is the title of an upgrade in the Temporal UI.
+func upgradeSummary(in api.UpgradeInput) string {
+	var to []string
+	if in.Spec != nil {
+		to = append(to, "the given spec")
+	}
+	if in.TalosVersion != "" {
+		to = append(to, "Talos "+in.TalosVersion)
+	}
+	switch {
+	case in.Schematic != "":
+		to = append(to, "schematic "+phrase.Short(in.Schematic))
+	case in.Extensions != nil && len(in.Extensions) == 0:
+		to = append(to, "no extensions")
+	case len(in.Extensions) > 0:
+		to = append(to, "extensions "+strings.Join(in.Extensions, ", "))
+	}
+	if in.KubernetesVersion != "" {
+		to = append(to, "Kubernetes "+in.KubernetesVersion)
+	}
+	verb := "upgrade"
+	if in.PlanOnly {
+		verb = "plan an upgrade"
+	}
+	if len(to) == 0 {
+		return verb + " to the recorded versions"
+	}
+	return verb + " to " + strings.Join(to, ", ")
 }

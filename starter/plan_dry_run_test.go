@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -18,8 +19,8 @@ func TestPlanTakesTheDryRun(t *testing.T) {
 	}
 	refused, doubt := plan.Refusal{Field: "addon a", Reason: "it would fail: why"}, plan.Refusal{Field: "manifest b", Reason: "it may fail: why"}
 	for want, found := range map[int]wire.DiffUpgradeManifestsResult{
-		exitOK:       {Doubts: []plan.Refusal{refused, doubt}},
-		exitConflict: {Refused: []plan.Refusal{refused}, Doubts: []plan.Refusal{doubt}, Failing: []wire.AddonProblem{wire.FailedAddon("a", "why")}},
+		report.ExitOK:       {Doubts: []plan.Refusal{refused, doubt}},
+		report.ExitConflict: {Refused: []plan.Refusal{refused}, Doubts: []plan.Refusal{doubt}, Failing: []wire.AddonProblem{wire.FailedAddon("a", "why")}},
 	} {
 		p := planAnswer{Objects: []cluster.ObjectChange{object("new", "created"), object("same", "created"), object("other", "created")}}
 		found.Same, found.Changes = []string{"ConfigMap default/same"}, []cluster.ObjectChange{object("new", "created"), object("other", "changed", "data.a")}

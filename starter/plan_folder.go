@@ -10,7 +10,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/specfile"
 )
@@ -33,14 +32,14 @@ type filePlan struct {
 // planFolder plans all clusters of a folder, some at the same time. One that cannot be planned does not end the others.
 func planFolder(ctx context.Context, a *app, folder string, flags *strategyFlags, via planTemporal) error {
 	if flags.strategyFile == "-" {
-		return usageError{errors.New("--strategy: standard input can be read for one cluster only; give a file")}
+		return usageError{Err: errors.New("--strategy: standard input can be read for one cluster only; give a file")}
 	}
 	f, err := readFolder(ctx, a, folder, false)
 	if err != nil {
 		return err
 	}
 	if len(f.specs) == 0 {
-		return usageError{fmt.Errorf("%s has no file with kind: %s; give the folder of the clusters", folder, cluster.Kind)}
+		return usageError{Err: fmt.Errorf("%s has no file with kind: %s; give the folder of the clusters", folder, cluster.Kind)}
 	}
 	t, done, err := via.reach(ctx, a)
 	if via.connected, via.unreached = t, err; err == nil {
@@ -88,7 +87,7 @@ func planFile(ctx context.Context, of *app, s folderSpec, flags *strategyFlags, 
 		err = fmt.Errorf("the strategy is not valid for this cluster: %w", problems)
 	}
 	if err == nil {
-		p.planAnswer, err = a.planSpec(ctx, s.loaded, via)
+		p.planAnswer, err = planSpec(ctx, a, s.loaded, via)
 	}
 	if err == nil && p.Exists == cluster.PhaseReady && p.refusal() == nil {
 		err = p.askWorker(ctx, a, s.loaded, strategy, via)
@@ -114,16 +113,6 @@ func printNotes(out io.Writer, plans []filePlan) {
 			}
 		}
 	}
-}
-
-// folderRefused ends the plan of a folder with the exit code of one of its clusters.
-type folderRefused struct {
-	clusters []string
-	code     int
-}
-
-func (e folderRefused) Error() string {
-	return fmt.Sprintf("%s cannot be applied: %s; nothing was changed", phrase.Count(len(e.clusters), "spec"), phrase.SomeNames(e.clusters))
 }
 
 // refusal returns the error of the clusters whose specs apply would refuse, or that could not be planned; nil if there are none.

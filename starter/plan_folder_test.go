@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/preview"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 func TestEqualChangesAreGrouped(t *testing.T) {
@@ -43,9 +44,9 @@ func TestEqualChangesAreGrouped(t *testing.T) {
 		p.Cluster, p.Exists = fmt.Sprint("c", i), cluster.PhaseReady
 		plans = append(plans, filePlan{planAnswer: p})
 	}
-	plans[7].err, plans[7].ExitCode = &report.RunError{Kind: fault.Unsafe}, exitConflict
+	plans[7].err, plans[7].ExitCode = &report.RunError{Kind: fault.Unsafe}, report.ExitConflict
 	plans = append(plans, filePlan{
-		planAnswer: planAnswer{Cluster: "c8"}, failed: true, err: &report.RunError{}, Error: "the store is away", ExitCode: exitUnavailable,
+		planAnswer: planAnswer{Cluster: "c8"}, failed: true, err: &report.RunError{}, Error: "the store is away", ExitCode: report.ExitUnavailable,
 	})
 	all := groupPlans(plans)
 	var groups []string
@@ -63,12 +64,12 @@ func TestEqualChangesAreGrouped(t *testing.T) {
 	if err, mdErr := all.print(&text), all.printMarkdown(&markdown); err != nil || mdErr != nil {
 		t.Fatal(err, mdErr)
 	}
-	wantText(t, text.String(), "9 clusters: 0 to create, 6 to change, 1 unchanged, 2 refused", "drains and reboots 7 nodes",
+	opstest.WantText(t, text.String(), "9 clusters: 0 to create, 6 to change, 1 unchanged, 2 refused", "drains and reboots 7 nodes",
 		"  a node is not ready\n    affects c7\n", "  the store is away\n    affects c8\n", "differs")
 	first, others, _ := strings.Cut(markdown.String(), "Other clusters")
-	wantText(t, first, "**Refused**", "c7", "**Deleted, replaced or rebooted**", "c0, c1")
-	wantText(t, others, "c3, c4", "c6")
-	if code := exitCode(all.refusal()); code != exitConflict || *plans[0].Changes[0].Machines != 3 {
+	opstest.WantText(t, first, "**Refused**", "c7", "**Deleted, replaced or rebooted**", "c0, c1")
+	opstest.WantText(t, others, "c3, c4", "c6")
+	if code := exitCode(all.refusal()); code != report.ExitConflict || *plans[0].Changes[0].Machines != 3 {
 		t.Errorf("the exit code is %d, and the first plan has %d machines", code, *plans[0].Changes[0].Machines)
 	}
 }
@@ -80,6 +81,6 @@ func TestFolderWithTooManyClusters(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, errOut := ichor(t, exitUsage, "validate", "-f", folder)
-	wantText(t, errOut, "has more than 1000 clusters")
+	_, errOut := ichor(t, report.ExitUsage, "validate", "-f", folder)
+	opstest.WantText(t, errOut, "has more than 1000 clusters")
 }

@@ -9,9 +9,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/preview"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // planWith returns a plan with all parts, which has a text wherever users can put one.
@@ -65,7 +67,7 @@ func markdownOf(t *testing.T, p planAnswer) string {
 }
 
 func TestPlanAsMarkdown(t *testing.T) {
-	golden(t, "plan-markdown.golden", markdownOf(t, planWith("example")))
+	opstest.Golden(t, "plan-markdown.golden", markdownOf(t, planWith("example")))
 }
 
 func TestMarkdownKeepsTextInCodeBlocks(t *testing.T) {
@@ -102,7 +104,7 @@ func TestMarkdownShortensTheLongestParts(t *testing.T) {
 	p := planWith("example")
 	p.Removed = slices.Repeat([]string{"ConfigMap größe"}, 10000)
 	p.Configs[0].Changes[0].To = strings.Repeat("ö", 100000)
-	wantText(t, markdownOf(t, p), "of 10026 lines. `ichor plan -o json` has all", "ö … (the rest of this line is left out)", "manages them: 10000",
+	opstest.WantText(t, markdownOf(t, p), "of 10026 lines. `ichor plan -o json` has all", "ö … (the rest of this line is left out)", "manages them: 10000",
 		"machine.type (refused)", "spec.network: example")
 }
 
@@ -110,16 +112,16 @@ func TestOnlyPlanPrintsMarkdown(t *testing.T) {
 	const key = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 	file := specWithManifest(t, manifestText)
 	recorded(t, file)
-	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline", "-o", "markdown")
-	wantText(t, out, "`: no changed field; the cluster was not compared in full")
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", file, "--offline", "-o", "markdown")
+	opstest.WantText(t, out, "`: no changed field; the cluster was not compared in full")
 
 	edit(t, file, "replicas: 3\n", "replicas: 3\n    patches:\n      - inline: 'cluster: {secretboxEncryptionSecret: "+key+"}'\n")
-	out, _ = ichor(t, exitInvalid, "plan", "-f", file, "--offline", "-o", "markdown")
-	wantText(t, out, "`: refused", "cluster.secretboxEncryptionSecret (refused)\n-   (not shown)\n+   (not shown)")
+	out, _ = ichor(t, report.ExitInvalid, "plan", "-f", file, "--offline", "-o", "markdown")
+	opstest.WantText(t, out, "`: refused", "cluster.secretboxEncryptionSecret (refused)\n-   (not shown)\n+   (not shown)")
 	if strings.Contains(out, key) {
 		t.Error(out)
 	}
 
-	_, stderr := ichor(t, exitUsage, "apply", "-f", file, "-o", "markdown")
-	wantText(t, stderr, "only ichor plan prints markdown; use -o text or -o json with ichor apply")
+	_, stderr := ichor(t, report.ExitUsage, "apply", "-f", file, "-o", "markdown")
+	opstest.WantText(t, stderr, "only ichor plan prints markdown; use -o text or -o json with ichor apply")
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // TestPlanListsObjectsOfFormerManifests: also those that an earlier change has left are listed, and none that the file
@@ -20,14 +22,14 @@ func TestPlanListsObjectsOfFormerManifests(t *testing.T) {
 		t.Helper()
 		file := specWithManifest(t, manifest)
 		edit(t, file, "  manifests:\n", "  secrets: [{namespace: default, name: token, key: a, from: \"env:A\"}]\n  manifests:\n")
-		out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline")
+		out, _ := ichor(t, report.ExitOK, "plan", "-f", file, "--offline")
 		return out
 	}
 	const title = "Objects removed from the manifests, which ichor apply --prune deletes unless another client manages them:\n"
-	wantText(t, plan(object("ConfigMap", "ccm")), title+"  ConfigMap gone\n\n")
+	opstest.WantText(t, plan(object("ConfigMap", "ccm")), title+"  ConfigMap gone\n\n")
 	if out := plan(first); strings.Contains(out, "--prune") {
 		t.Errorf("nothing was removed:\n%s", out)
 	}
 	changeRecord(t, func(rec *cluster.Record) { rec.FormerManifests, rec.Spec.Manifests = rec.Spec.Manifests, nil })
-	wantText(t, plan(object("ConfigMap", "other")), title+"  ConfigMap ccm\n  ConfigMap gone\n\n")
+	opstest.WantText(t, plan(object("ConfigMap", "other")), title+"  ConfigMap ccm\n  ConfigMap gone\n\n")
 }

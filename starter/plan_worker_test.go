@@ -7,7 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // The drift of the cluster "drifted".
@@ -25,23 +27,23 @@ func TestPlanAndApplyCompareWithTheCluster(t *testing.T) {
 	shown := []string{"Drift that apply corrects:\n  " + rolledBack.String(), "Other drift:\n  " + byController.String() + " → ichor apply -f FILE --reapply"}
 	ask := func(args ...string) *command { return s.ichor(t, append([]string{"plan", "-f", file}, args...)...) }
 
-	ask().wants(t, exitOK, append(shown, "drains and reboots drifted-cp-", "the cluster has drifted")...)
-	ask("-o", "markdown").wants(t, exitOK, append(shown, "; drift: 2 differences", "drains and reboots drifted-cp-")...)
+	ask().wants(t, report.ExitOK, append(shown, "drains and reboots drifted-cp-", "the cluster has drifted")...)
+	ask("-o", "markdown").wants(t, report.ExitOK, append(shown, "; drift: 2 differences", "drains and reboots drifted-cp-")...)
 	c := ask("-o", "json")
-	c.wants(t, exitOK)
+	c.wants(t, report.ExitOK)
 	var p planAnswer
 	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || !cmp.Equal(p.Drift, []driftplan.Difference{rolledBack, byController}) ||
 		len(p.Stages) != 2 {
 		t.Errorf("%+v, %v", p, err)
 	}
-	ask("--offline").wants(t, exitOK, "Unknown:\n  drift")
+	ask("--offline").wants(t, report.ExitOK, "Unknown:\n  drift")
 
 	// The correction reboots a node, so it needs consent.
-	s.ichor(t, "apply", "-f", file).wants(t, exitUsage, append(shown, "confirm with --yes")...)
-	s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitFailed, "A node was skipped", "REMEDY", "against its spec: 1 difference, 1 unknown")
-	s.ichor(t, "apply", "-f", file, "--yes", "-o", "json").wants(t, exitFailed, `"event":"result"`, `"unknown":["the cloud: no answer"]`, `"exitCode":1`)
+	s.ichor(t, "apply", "-f", file).wants(t, report.ExitUsage, append(shown, "confirm with --yes")...)
+	s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitFailed, "A node was skipped", "REMEDY", "against its spec: 1 difference, 1 unknown")
+	s.ichor(t, "apply", "-f", file, "--yes", "-o", "json").wants(t, report.ExitFailed, `"event":"result"`, `"unknown":["the cloud: no answer"]`, `"exitCode":1`)
 	c = s.ichor(t, "status", "drifted")
-	c.wants(t, exitOK, "✘ after the last apply: "+rolledBack.String(), "✘ not verified after the last apply: the cloud: no answer")
+	c.wants(t, report.ExitOK, "✘ after the last apply: "+rolledBack.String(), "✘ not verified after the last apply: the cloud: no answer")
 	if strings.Contains(c.out.String(), byController.What) {
 		t.Errorf("what controllers set is a problem:\n%s", c.out.String())
 	}
@@ -54,10 +56,10 @@ func TestPlanRefusesWhatApplyWould(t *testing.T) {
 	file := specNamed(t, "refused")
 	recorded(t, file)
 	const why = "refused-a-aaaa1: nothing is known of it"
-	s.ichor(t, "plan", "-f", file).wants(t, exitConflict, "Problems:\n  "+why, "Apply would refuse", "1 problem; nothing was changed")
-	s.ichor(t, "plan", "-f", file, "-o", "markdown").wants(t, exitConflict, "`refused`: refused", why)
-	s.ichor(t, "apply", "-f", file, "--yes").wants(t, exitConflict, why)
-	s.ichor(t, "plan", "-f", file, "--max-unavailable", "many").wants(t, exitInvalid, "maxUnavailable")
+	s.ichor(t, "plan", "-f", file).wants(t, report.ExitConflict, "Problems:\n  "+why, "Apply would refuse", "1 problem; nothing was changed")
+	s.ichor(t, "plan", "-f", file, "-o", "markdown").wants(t, report.ExitConflict, "`refused`: refused", why)
+	s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitConflict, why)
+	s.ichor(t, "plan", "-f", file, "--max-unavailable", "many").wants(t, report.ExitInvalid, "maxUnavailable")
 }
 
 func TestPlanListsObjectsOfChangedManifests(t *testing.T) {
@@ -72,8 +74,8 @@ func TestPlanListsObjectsOfChangedManifests(t *testing.T) {
 		"markdown": {"@@ Objects of manifests @@", "+ ConfigMap more: created"},
 		"json":     {`"objects": [`},
 	} {
-		out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline", "-o", format)
-		if wantText(t, out, want...); strings.Contains(out, "471100") || strings.Contains(out, "471199") {
+		out, _ := ichor(t, report.ExitOK, "plan", "-f", file, "--offline", "-o", format)
+		if opstest.WantText(t, out, want...); strings.Contains(out, "471100") || strings.Contains(out, "471199") {
 			t.Errorf("a secret is shown:\n%s", out)
 		}
 	}

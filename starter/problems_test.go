@@ -15,8 +15,10 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/ops/groupview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -36,36 +38,36 @@ func recordFailure(ts *testscript.TestScript, _ bool, args []string) {
 
 // sick is a group with a stopped machine, one whose node is not ready, and two failed ones.
 func sick() api.GroupStatus {
-	s := workerGroup("demo", "worker", 3)
+	s := opstest.WorkerGroup("demo", "worker", 3)
 	s.Target = 5
 	s.Members[0].Note, s.Members[0].CloudState = "the machine was stopped", cloud.MachineStopped
 	s.Members[1].Note = "the node is not Ready"
-	s.Members[0].NotReady, s.Members[1].NotReady = at(20), at(30)
+	s.Members[0].NotReady, s.Members[1].NotReady = opstest.At(20), opstest.At(30)
 	full := &api.Failure{Kind: fault.Quota, Message: "the account is full"}
-	s.Members = append(s.Members, member("demo-worker-bbbbb", api.MemberFailed, full), member("demo-worker-ccccc", api.MemberFailed, full))
-	s.Backoff = &api.BackoffStatus{Until: at(361), Failures: 1}
+	s.Members = append(s.Members, opstest.Member("demo-worker-bbbbb", api.MemberFailed, full), opstest.Member("demo-worker-ccccc", api.MemberFailed, full))
+	s.Backoff = &api.BackoffStatus{Until: opstest.At(361), Failures: 1}
 	for i := range s.Members {
-		s.Members[i].Since = at(0)
+		s.Members[i].Since = opstest.At(0)
 	}
 	return s
 }
 
 // All commands show a stopped machine as not ready.
 func TestStatusBeginsWithWhatIsWrong(t *testing.T) {
-	utc(t)
+	opstest.UTC(t)
 	s := clusterview.ClusterStatus{
 		Cluster: cluster.Ref{Name: "demo", UID: "0123456789ab"}, Phase: cluster.PhaseReady, Groups: []api.GroupStatus{sick()},
-		Lifecycle: &runs.Lifecycle{Type: api.TypeReplaceNode, Status: "failed", Started: t0, Failure: "no machine came (Capacity)", RunID: "r1"},
-		Upgrade:   &api.UpgradeStatus{Paused: true, State: api.UpgradeState{Pause: &api.PauseStatus{Since: t0, By: "ada@laptop", Reason: "lunch"}}},
+		Lifecycle: &runs.Lifecycle{Type: api.TypeReplaceNode, Status: "failed", Started: opstest.T0, Failure: "no machine came (Capacity)", RunID: "r1"},
+		Upgrade:   &api.UpgradeStatus{Paused: true, State: api.UpgradeState{Pause: &api.PauseStatus{Since: opstest.T0, By: "ada@laptop", Reason: "lunch"}}},
 		Workers:   "no worker runs on task queue ichor; all work waits until ichor-worker is started",
 	}
-	s.Groups[0].Silent = at(50)
+	s.Groups[0].Silent = opstest.At(50)
 	var out bytes.Buffer
-	s.Conclude(at(100))
-	if err := printStatus(&out, s, at(100)); err != nil {
+	s.Conclude(opstest.At(100))
+	if err := printStatus(&out, s, opstest.At(100)); err != nil {
 		t.Fatal(err)
 	}
-	golden(t, "status.golden", out.String())
+	opstest.Golden(t, "status.golden", out.String())
 }
 
 // Watching a group with a stopped machine ends with a failure that names it.
@@ -75,8 +77,8 @@ func TestStoppedMachineIsNotReady(t *testing.T) {
 		t.Errorf("counts (-want +got):\n%s", diff)
 	}
 	s.Members, s.Target, s.Backoff = s.Members[:2], 2, nil
-	done, err := groupview.GroupDone(runs.GroupName{Cluster: "demo", Group: "worker"}, s, t0)
-	if !done || exitCode(err) != exitFailed || !strings.Contains(err.Error(), "0 of 2 ready, 2 not ready: demo-worker-aaaa0: the machine was stopped") {
+	done, err := groupview.GroupDone(runs.GroupName{Cluster: "demo", Group: "worker"}, s, opstest.T0)
+	if !done || exitCode(err) != report.ExitFailed || !strings.Contains(err.Error(), "0 of 2 ready, 2 not ready: demo-worker-aaaa0: the machine was stopped") {
 		t.Errorf("settled: %v, %v", done, err)
 	}
 	events := changes(api.Progress{}, api.Progress{Nodes: groupview.MemberRows(s)}, time.Now())

@@ -44,7 +44,7 @@ Prefer ichor apply, which both creates and updates clusters.`,
 			return err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
-		if err := a.refuseChange(ctx, st, &l); err != nil {
+		if err := refuseChange(ctx, a, st, &l); err != nil {
 			return err
 		}
 		if err := a.cfg.local.passCredentials(ctx, a.err, st, l.Cluster.Spec); err != nil {
@@ -55,13 +55,13 @@ Prefer ichor apply, which both creates and updates clusters.`,
 			return err
 		}
 		defer t.Close()
-		return a.create(ctx, t, st, l, *detach)
+		return createCluster(ctx, a, t, st, l, *detach)
 	}
 	return olderCommand(c, "apply")
 }
 
-// create starts the creation of a cluster, and shows it until it ends.
-func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l loaded, detach bool) error {
+// createCluster starts the creation of a cluster, and shows it until it ends.
+func createCluster(ctx context.Context, a *app, t client.Client, st *store.Store, l loaded, detach bool) error {
 	published, err := publish(ctx, st, l)
 	if err == nil {
 		err = passLabels(ctx, a, t, st, &published.Metadata)
@@ -82,17 +82,18 @@ func (a *app) create(ctx context.Context, t client.Client, st *store.Store, l lo
 	}
 	var result api.ProvisionResult
 	if err := a.runs.follow(ctx, t, name, api.TypeProvisionCluster, run, &result); err != nil {
-		if kindOf(err) == fault.Invalid { // documents may be missing where the workers look
+		if report.KindOf(err) == fault.Invalid { // documents may be missing where the workers look
 			err = a.store.withWorkerStore(ctx, t, st.Location(), err)
 		}
 		return err
 	}
-	return cmp.Or(a.provisioned(name, result, result.Warnings()), missingNodesError(name, result.Missing), addonsError(name, result.FailedAddons()))
+	return cmp.Or(printProvisioned(a.terminal, name, result, result.Warnings()), missingNodesError(name, result.Missing),
+		addonsError(name, result.FailedAddons()))
 }
 
 // refuseChange refuses another spec for an existing cluster, and lists the fields that differ. The workflow
 // would refuse it as well.
-func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) error {
+func refuseChange(ctx context.Context, a *app, st *store.Store, l *loaded) error {
 	name := l.Cluster.Metadata.Name
 	rec, _, err := st.Record(ctx, name)
 	if err != nil && !fault.Is(err, fault.NotFound) {
@@ -120,7 +121,7 @@ func (a *app) refuseChange(ctx context.Context, st *store.Store, l *loaded) erro
 		rec.Ref.UID, rec.Phase, advice, strings.Join(append(changed, cannot...), "\n  "))
 }
 
-func (ui *terminal) provisioned(name string, r api.ProvisionResult, warnings []plan.Refusal) error {
+func printProvisioned(ui *terminal, name string, r api.ProvisionResult, warnings []plan.Refusal) error {
 	if ui.isJSON() {
 		return ui.printResult(r)
 	}

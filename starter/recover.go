@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -46,11 +47,11 @@ stop. --take-over makes only that switch, for a running cluster.`,
 	c.MarkFlagsMutuallyExclusive("take-over", "from")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
-		if err := validName(name); err != nil {
+		if err := runs.ValidName(name); err != nil {
 			return err
 		}
 		if *takeOver {
-			return a.store.takeOver(ctx, name, *yes)
+			return takeOverStore(ctx, a.store, name, *yes)
 		}
 		if !cmd.Flags().Changed("backup") {
 			*key = ""
@@ -65,7 +66,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if r.Pool, err = storeNewPool(ctx, a, name, *file); err != nil {
 			return err
 		}
-		if err := a.confirmOrTell("recover cluster "+name, p.Text, name, *yes); err != nil {
+		if err := confirmOrTell(a.terminal, "recover cluster "+name, p.Text, name, *yes); err != nil {
 			return err
 		}
 		r.Backup, r.Seen = p.Key, p.Seen
@@ -75,7 +76,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 }
 
 // followRecovery follows a run of RecoverCluster and prints its result.
-func (a *app) followRecovery(ctx context.Context, run ops.Run) error {
+func followRecovery(ctx context.Context, a *app, run ops.Run) error {
 	name := run.Cluster
 	var out api.RecoverResult
 	if err := a.runs.followRun(ctx, a.runs.operations(), run, &out); err != nil {

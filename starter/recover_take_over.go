@@ -14,21 +14,21 @@ import (
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
-// takeOver records that this Temporal namespace manages a cluster. The workers of any other one stop their work on it.
-func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error {
+// takeOverStore records that this Temporal namespace manages a cluster. The workers of any other one stop their work on it.
+func takeOverStore(ctx context.Context, a storeAccess, name string, yes bool) error {
 	st, _, err := a.openRecord(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	t, err := a.temporal.dial(ctx)
+	t, err := a.conn.dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	own, err := t.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: a.temporal.namespace})
+	own, err := t.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: a.conn.namespace})
 	if err != nil {
-		return fmt.Errorf("read the id of namespace %s: %w", a.temporal.namespace, err)
+		return fmt.Errorf("read the id of namespace %s: %w", a.conn.namespace, err)
 	}
 	if !yes {
 		text := fmt.Sprintf("This stops all workflows of cluster %q in other Temporal namespaces, including any operation in progress.", name)
@@ -47,7 +47,7 @@ func (a storeAccess) takeOver(ctx context.Context, name string, yes bool) error 
 		return fault.New(fault.Conflict, "take over cluster "+name, "it is deleted; to bring it back, run: %s", remedy.Recover(name))
 	}
 	if rec.MoveTo(own.GetNamespaceInfo().GetId(), time.Now()) {
-		if err := a.trail.do(ctx, audit.Entry{Action: actionTakeOver, Cluster: name, Detail: "namespace " + a.temporal.namespace}, func() error {
+		if err := a.trail.do(ctx, audit.Entry{Action: actionTakeOver, Cluster: name, Detail: "namespace " + a.conn.namespace}, func() error {
 			_, err := st.PutRecord(ctx, rec, rev)
 			return err
 		}); err != nil {

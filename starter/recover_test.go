@@ -12,7 +12,9 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // storedBackup stores a backup of a cluster that was checked.
@@ -88,8 +90,8 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	if err := st.Backups().CopyCluster(t.Context(), time.Now(), held); err != nil {
 		t.Fatal(err)
 	}
-	out, _ := ichor(t, exitOK, "backups", "lost", "--from", remote)
-	wantText(t, out, key, "complete")
+	out, _ := ichor(t, report.ExitOK, "backups", "lost", "--from", remote)
+	opstest.WantText(t, out, key, "complete")
 	found, err := describeRecovery(t, "lost", backupfind.NewestSnapshot, remote)
 	if err != nil || found.Key != key || found.Seen.UID != lost.UID {
 		t.Errorf("found %s of %+v, %v", found.Key, found.Seen, err)
@@ -150,10 +152,11 @@ func TestBackupsInFormerStores(t *testing.T) {
 	if _, err := st.PutRecord(t.Context(), rec, revision); err != nil {
 		t.Fatal(err)
 	}
-	out, _ := ichor(t, exitOK, "backups", "demo")
-	wantText(t, out, newer, "In the previous store "+st.Location()+", until newer ones replace them", older, "The previous store "+gone+" cannot be read")
-	out, _ = ichor(t, exitOK, "backups", "demo", "-o", "json")
-	wantText(t, out, newer, older, `"store": "`+st.Location())
+	out, _ := ichor(t, report.ExitOK, "backups", "demo")
+	opstest.WantText(t, out, newer, "In the previous store "+st.Location()+", until newer ones replace them", older,
+		"The previous store "+gone+" cannot be read")
+	out, _ = ichor(t, report.ExitOK, "backups", "demo", "-o", "json")
+	opstest.WantText(t, out, newer, older, `"store": "`+st.Location())
 
 	// The newest one counts, also while the new store has none.
 	if err := remote.Backups().Delete(t.Context(), newer); err != nil {

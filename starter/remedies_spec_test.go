@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/check"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -22,7 +23,7 @@ func withoutTemporal(t *testing.T, code int, reads ...string) advice.Person {
 	return advice.Person{
 		Sees: func() string { return fmt.Sprint(ichor(t, code, reads...)) },
 		Types: func(words []string) string {
-			out, _ := ichor(t, exitOK, words[1:]...)
+			out, _ := ichor(t, report.ExitOK, words[1:]...)
 			return out
 		},
 	}
@@ -42,18 +43,18 @@ func TestAdviceForSpecs(t *testing.T) {
 		}
 		return name
 	}
-	advice.Look(t, withoutTemporal(t, exitNotFound, "kubeconfig", "dmeo"), "no such cluster", remedy.ListClusters(), "demo")
-	advice.Look(t, withoutTemporal(t, exitInvalid, "validate", "-f", edited("  addons: [{preset: something}]\n")),
+	advice.Look(t, withoutTemporal(t, report.ExitNotFound, "kubeconfig", "dmeo"), "no such cluster", remedy.ListClusters(), "demo")
+	advice.Look(t, withoutTemporal(t, report.ExitInvalid, "validate", "-f", edited("  addons: [{preset: something}]\n")),
 		"does not exist", remedy.ListPresets(), "cert-manager")
 	same := edited("")
-	advice.Look(t, withoutTemporal(t, exitFailed, "doctor", "-f", same), "cluster demo", remedy.CompareSpec(same), "demo")
+	advice.Look(t, withoutTemporal(t, report.ExitFailed, "doctor", "-f", same), "cluster demo", remedy.CompareSpec(same), "demo")
 
 	input, _, _ := decode.Cluster(text)
 	advice.Follow(t, advice.Person{
 		Sees: func() string { return fmt.Sprint(check.Error(check.Spec(input, check.Options{FromTemporal: true}))) },
 		Types: func(words []string) string {
 			words[slices.Index(words, remedy.File)], input = file, cluster.Cluster{}
-			out, _ := ichor(t, exitOK, words[1:]...)
+			out, _ := ichor(t, report.ExitOK, words[1:]...)
 			if err := json.Unmarshal([]byte(out), &input); err != nil || len(input.Spec.Manifests) != 1 {
 				t.Fatalf("%v\n%s", err, out)
 			}

@@ -21,8 +21,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -43,7 +45,7 @@ func (s *temporalServer) person(t *testing.T, reads ...string) advice.Person {
 				return s.temporalCLI(t, words[1:]...)
 			}
 			code, out := output(words[1:]...)
-			if code != exitOK && words[1] != "doctor" { // it fails when it finds a cause
+			if code != report.ExitOK && words[1] != "doctor" { // it fails when it finds a cause
 				t.Fatalf("%s exits with %d:\n%s", strings.Join(words, " "), code, out)
 			}
 			return out
@@ -65,7 +67,7 @@ func (s *temporalServer) temporalCLI(t *testing.T, args ...string) string {
 
 // watchingGroup answers as a node group that has last read its nodes at a time. Its watch waits for its second attempt.
 func watchingGroup(ctx workflow.Context, read time.Time) error {
-	status := workerGroup("demo", "cp", 0)
+	status := opstest.WorkerGroup("demo", "cp", 0)
 	status.Read = read
 	if err := workflow.SetQueryHandler(ctx, api.QueryGroup, func() (api.GroupStatus, error) { return status, nil }); err != nil {
 		return err
@@ -141,7 +143,7 @@ func TestAdvisedCommandsOfTemporal(t *testing.T) {
 	var address []string
 	advice.Follow(t, advice.Person{
 		Sees: func() string {
-			out, _ := ichor(t, exitFailed, append([]string{"doctor"}, address...)...)
+			out, _ := ichor(t, report.ExitFailed, append([]string{"doctor"}, address...)...)
 			return out
 		},
 		Types: func([]string) string {

@@ -48,7 +48,7 @@ and can be taken again.`,
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if *snapshot == "" && cmd.Flags().Changed("snapshot") {
-			return usageError{errors.New("which snapshot? set --snapshot to latest or to the key of one")}
+			return usageError{Err: errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
 		via := a.runs.operations()
 		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable}
@@ -59,7 +59,7 @@ and can be taken again.`,
 		if r.Pool, err = storeNewPool(ctx, a, name, *file); err != nil {
 			return err
 		}
-		if err := a.confirmOrTell("restore cluster "+name, p.Text, name, *yes); err != nil {
+		if err := confirmOrTell(a.terminal, "restore cluster "+name, p.Text, name, *yes); err != nil {
 			return err
 		}
 		r.Snapshot, r.Seen = p.Key, p.Seen
@@ -69,7 +69,7 @@ and can be taken again.`,
 }
 
 // confirmOrTell asks before something is lost. With yes it only says what.
-func (ui *terminal) confirmOrTell(op, text, name string, yes bool) error {
+func confirmOrTell(ui *terminal, op, text, name string, yes bool) error {
 	if !yes {
 		return ui.confirmed(op, text, name)
 	}

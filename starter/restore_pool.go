@@ -24,9 +24,9 @@ func storeNewPool(ctx context.Context, a *app, name, file string) (cluster.Sourc
 	case err != nil:
 		return cluster.Source{}, err
 	case l.Cluster.Metadata.Name != name:
-		return cluster.Source{}, usageError{fmt.Errorf("--file: is the spec of cluster %q, not of %q", l.Cluster.Metadata.Name, name)}
+		return cluster.Source{}, usageError{Err: fmt.Errorf("--file: is the spec of cluster %q, not of %q", l.Cluster.Metadata.Name, name)}
 	case !l.Cluster.Spec.Cloud.HasPool():
-		return cluster.Source{}, usageError{fmt.Errorf("--file: the spec has no %s", cluster.PoolField)}
+		return cluster.Source{}, usageError{Err: fmt.Errorf("--file: the spec has no %s", cluster.PoolField)}
 	}
 	return l.WithDigests().Spec.Cloud.Pool, a.store.storePool(ctx, l)
 }

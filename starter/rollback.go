@@ -37,7 +37,7 @@ node to the recorded version.`,
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *drain < 0 || *drain > 0 && *drain < time.Second {
-			return usageError{errors.New("--drain-timeout must be a second or more")}
+			return usageError{Err: errors.New("--drain-timeout must be a second or more")}
 		}
 		r := ops.RollbackRequest{NodeRequest: ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}, OtherSlot: *other}
 		if cmd.Flags().Changed("drain-timeout") {
@@ -60,23 +60,23 @@ func repair[R any](ctx context.Context, a *app, start func(context.Context, R) (
 	case detach:
 		return a.started(started.Run.Cluster, started.Run.RunID)
 	case started.Run.Type == api.TypeRecoverCluster:
-		return a.followRecovery(ctx, started.Run)
+		return followRecovery(ctx, a, started.Run)
 	case started.Run.Replacing != "":
 		var out api.ReplaceNodeResult
 		if err := a.runs.followRun(ctx, a.runs.operations(), started.Run, &out); err != nil {
 			return err
 		}
-		return a.printRepaired(out, out.Message)
+		return printRepaired(a.terminal, out, out.Message)
 	}
 	var out map[string]any // as the run says it
 	if err := a.runs.followRun(ctx, a.runs.operations(), started.Run, &out); err != nil {
 		return err
 	}
 	message, _ := out["message"].(string) // every result has one
-	return a.printRepaired(out, message)
+	return printRepaired(a.terminal, out, message)
 }
 
-func (ui *terminal) printRepaired(result any, message string) error {
+func printRepaired(ui *terminal, result any, message string) error {
 	if ui.isJSON() {
 		return ui.printResult(result)
 	}

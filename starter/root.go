@@ -33,7 +33,7 @@ applied), 130 interrupted (the operation continues).`,
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		err := resolve(a.getenv)
 		if err == nil && a.cfg.Output == outputMarkdown && cmd.CommandPath() != "ichor plan" {
-			return usageError{fmt.Errorf("output: only ichor plan prints markdown; use -o text or -o json with %s", cmd.CommandPath())}
+			return usageError{Err: fmt.Errorf("output: only ichor plan prints markdown; use -o text or -o json with %s", cmd.CommandPath())}
 		}
 		if err != nil {
 			return err
@@ -53,13 +53,4 @@ applied), 130 interrupted (the operation continues).`,
 	root.AddCommand(newAudit(a))
 	root.AddCommand(newLogin(a), newLogout(a), newCredential(a))
 	return root
-}
-
-// fileFlag is the spec file of a command.
-func fileOrFolderFlag(c *cobra.Command) *string {
-	return c.Flags().StringP("file", "f", "", "the cluster spec, or a folder of specs; - for standard input")
-}
-
-func fileFlag(c *cobra.Command) *string {
-	return c.Flags().StringP("file", "f", "", "the cluster spec; - for standard input")
 }

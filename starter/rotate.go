@@ -53,14 +53,14 @@ prints the command that continues it.`,
 		for _, s := range args[1:] {
 			secret := cluster.SecretName(s)
 			if !slices.Contains(cluster.SecretNames(), secret) {
-				return usageError{fmt.Errorf("there is no secret %q; the secrets are %s", s, ops.SecretNames(cluster.SecretNames()))}
+				return usageError{Err: fmt.Errorf("there is no secret %q; the secrets are %s", s, ops.SecretNames(cluster.SecretNames()))}
 			}
 			in.Secrets = append(in.Secrets, secret)
 		}
 		if cmd.Flags().Changed("old-tokens") {
 			d := cluster.Duration(*old)
 			if d < 0 {
-				return usageError{errors.New("--old-tokens must not be negative")}
+				return usageError{Err: errors.New("--old-tokens must not be negative")}
 			}
 			in.OldTokens = &d
 		}

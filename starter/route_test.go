@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -49,11 +51,11 @@ func TestCommandsSayThatTheyNeedDirectAccess(t *testing.T) {
 		"upgrade demo", "plan -f x", "source add s", "export demo --out x", "import demo", "doctor", "unprotect demo", "recover demo --take-over",
 		"kubeconfig demo --ttl 1h", "restore demo -f x",
 	} {
-		_, errOut := ichor(t, exitUnavailable, strings.Fields(command)...)
-		wantText(t, errOut, "needs Temporal and the store's key", "ichor "+command+" --direct")
+		_, errOut := ichor(t, report.ExitUnavailable, strings.Fields(command)...)
+		opstest.WantText(t, errOut, "needs Temporal and the store's key", "ichor "+command+" --direct")
 	}
 	for _, command := range []string{"help list", "source", "version", "addons list", "completion bash", "__complete li"} {
-		ichor(t, exitOK, strings.Fields(command)...)
+		ichor(t, report.ExitOK, strings.Fields(command)...)
 	}
 }
 
@@ -63,17 +65,17 @@ func TestASignInBelongsToItsConfiguration(t *testing.T) {
 	if err := os.WriteFile(other, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, errOut := ichor(t, exitUnavailable, "login", "--status", "--config", other)
-	wantText(t, errOut, "not signed in")
-	_, errOut = ichor(t, exitUnavailable, "list")
-	wantText(t, errOut, "reach the server")
+	_, errOut := ichor(t, report.ExitUnavailable, "login", "--status", "--config", other)
+	opstest.WantText(t, errOut, "not signed in")
+	_, errOut = ichor(t, report.ExitUnavailable, "list")
+	opstest.WantText(t, errOut, "reach the server")
 
 	if err := os.WriteFile(files.token(), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, errOut = ichor(t, exitUnavailable, "list")
-	wantText(t, errOut, "is damaged")
-	ichor(t, exitOK, "logout")
-	ichor(t, exitUsage, "login")
-	ichor(t, exitUsage, "login", "http://ichor.example.com")
+	_, errOut = ichor(t, report.ExitUnavailable, "list")
+	opstest.WantText(t, errOut, "is damaged")
+	ichor(t, report.ExitOK, "logout")
+	ichor(t, report.ExitUsage, "login")
+	ichor(t, report.ExitUsage, "login", "http://ichor.example.com")
 }

@@ -30,7 +30,7 @@ type view interface {
 	// tick is called often, so that elapsed times move.
 	tick()
 	// end is called once; nothing is shown afterwards.
-	end()
+	End()
 }
 
 // follow is followRun for a command that has started a run itself.
@@ -53,7 +53,7 @@ func (rc *runControl) followQuery(ctx context.Context, via ops.Follower, q ops.O
 	name := q.Run.Cluster
 	v := rc.ui.newView(name, q.Run.Type)
 	refusals, err := rc.show(ctx, via, q, v, result)
-	v.end()
+	v.End()
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(rc.ui.err, "\nStopped watching; the run continues.\n  watch it again:  %s\n  stop it:         %s\n",
 			remedy.Watch(name), remedy.Cancel(name))

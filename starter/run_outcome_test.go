@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -55,10 +56,10 @@ func TestWatchingOutlastsTemporal(t *testing.T) {
 		answers []error
 		code    int
 	}{
-		"it ends well":         {append(silence[:4:4], nil), exitOK},
-		"it fails":             {[]error{silence[0], failure}, exitFailed},
-		"the login has ended":  {[]error{status.Error(codes.Unauthenticated, "expired")}, exitUnavailable},
-		"Temporal has lost it": {[]error{serviceerror.NewNotFound("no such workflow")}, exitUnavailable},
+		"it ends well":         {append(silence[:4:4], nil), report.ExitOK},
+		"it fails":             {[]error{silence[0], failure}, report.ExitFailed},
+		"the login has ended":  {[]error{status.Error(codes.Unauthenticated, "expired")}, report.ExitUnavailable},
+		"Temporal has lost it": {[]error{serviceerror.NewNotFound("no such workflow")}, report.ExitUnavailable},
 	} {
 		run := &scriptedRun{answers: tc.answers}
 		ask := func(context.Context) (api.Progress, error) { return api.Progress{}, errors.New("no answer") }
@@ -67,7 +68,7 @@ func TestWatchingOutlastsTemporal(t *testing.T) {
 		}
 	}
 	for _, err := range silence[:3] {
-		if code := exitCode(err); code != exitUnavailable {
+		if code := exitCode(err); code != report.ExitUnavailable {
 			t.Errorf("%v has the exit code %d", err, code)
 		}
 	}

@@ -27,7 +27,7 @@ func (f *requestFlags) add(c *cobra.Command) {
 // request returns the part of a request that the flags set. It has an id, so that it can be repeated.
 func (f *requestFlags) request() (ops.Request, error) {
 	if f.timeout <= 0 {
-		return ops.Request{}, usageError{errors.New("--timeout must be positive")}
+		return ops.Request{}, usageError{Err: errors.New("--timeout must be positive")}
 	}
 	r := ops.Request{ID: cmp.Or(f.id, ops.NewRequestID()), Reason: f.reason, Timeout: cluster.Duration(f.timeout)}
 	return r, r.Validate()

@@ -77,7 +77,7 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 		if err != nil {
 			return err
 		}
-		if err := a.printGroupReply(args[0], res, *wait); err != nil || !*wait {
+		if err := printGroupReply(a.terminal, args[0], res, *wait); err != nil || !*wait {
 			return err
 		}
 		return followAndReport(cmd.Context(), a, g, req.Operation(), begun, &res.ScaleResult)
@@ -91,9 +91,9 @@ func increase(s string) (int, error) {
 	n, err := strconv.Atoi(s)
 	switch {
 	case err != nil || n == 0:
-		return 0, usageError{fmt.Errorf("--by: %q is not a number of machines to add, as +2", s)}
+		return 0, usageError{Err: fmt.Errorf("--by: %q is not a number of machines to add, as +2", s)}
 	case n < 0:
-		return 0, usageError{errors.New("--by only adds machines; to remove some, set the number with --to or name the nodes with --delete")}
+		return 0, usageError{Err: errors.New("--by only adds machines; to remove some, set the number with --to or name the nodes with --delete")}
 	}
 	return n, nil
 }
@@ -156,11 +156,11 @@ func steerGroup(ctx context.Context, ui *terminal, operation func(context.Contex
 	if err != nil {
 		return err
 	}
-	return ui.printGroupReply(r.Group, res, false)
+	return printGroupReply(ui, r.Group, res, false)
 }
 
 // printGroupReply prints the answer of a group. In JSON it is left to the result of a wait.
-func (ui *terminal) printGroupReply(group string, res ops.GroupReply, wait bool) error {
+func printGroupReply(ui *terminal, group string, res ops.GroupReply, wait bool) error {
 	switch {
 	case !ui.isJSON():
 		fmt.Fprintf(ui.out, "%s: %s (request %s)\n", group, phrase.Printable(res.Message), res.RequestID)
@@ -172,7 +172,7 @@ func (ui *terminal) printGroupReply(group string, res ops.GroupReply, wait bool)
 
 // followAndReport follows a group until it has no operation in progress.
 func followAndReport(ctx context.Context, a *app, g runs.GroupName, op string, begun time.Time, res *api.ScaleResult) error {
-	s, err := a.runs.followGroup(ctx, g, op, begun)
+	s, err := followGroup(ctx, a.runs, g, op, begun)
 	if res != nil && (op == api.SignalSetTarget || op == api.SignalDeleteNodes) {
 		err = withKept(g, s, res.Target, err)
 	}

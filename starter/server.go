@@ -75,14 +75,14 @@ With --local it needs no issuer: it listens on loopback and prints a link that s
 		for _, flag := range settings {
 			name := setting{name: flag.Name}.variable()
 			if v := cluster.Trim(a.getenv(name)); v != "" && !flag.Changed && flag.Value.Set(v) != nil {
-				return usageError{fmt.Errorf("%s: %q is neither true nor false", name, v)}
+				return usageError{Err: fmt.Errorf("%s: %q is neither true nor false", name, v)}
 			}
 		}
 		if o.check {
 			return checkAccessFile(a.terminal, o.access)
 		}
 		if problems := o.problems(); len(problems) > 0 {
-			return usageError{errors.New(strings.Join(problems, "; "))}
+			return usageError{Err: errors.New(strings.Join(problems, "; "))}
 		}
 		return serve(cmd.Context(), a, o)
 	}
@@ -91,7 +91,7 @@ With --local it needs no issuer: it listens on loopback and prints a link that s
 
 func checkAccessFile(ui *terminal, path string) error {
 	if path == "" {
-		return usageError{errors.New("--check needs --access FILE")}
+		return usageError{Err: errors.New("--check needs --access FILE")}
 	}
 	file, err := access.Read(path)
 	switch {
@@ -165,12 +165,12 @@ func (o *serverFlags) open(ctx context.Context) (withTLS *tls.Config, err error)
 	}
 	if o.secret != "" {
 		if o.ClientSecret, err = resolve.New(resolve.Options{}).Resolve(ctx, secrets.Ref(o.secret)); err != nil {
-			return nil, usageError{fmt.Errorf("--client-secret: %w", err)}
+			return nil, usageError{Err: fmt.Errorf("--client-secret: %w", err)}
 		}
 	}
 	if o.cert != "" {
 		if withTLS, err = codec.ReloadingTLSConfig(o.cert, o.key); err != nil {
-			return nil, usageError{fmt.Errorf("--tls-cert and --tls-key: %w", err)}
+			return nil, usageError{Err: fmt.Errorf("--tls-cert and --tls-key: %w", err)}
 		}
 	}
 	return withTLS, nil
@@ -183,12 +183,12 @@ func serve(ctx context.Context, a *app, o serverFlags) error {
 	if err != nil {
 		return err
 	}
-	if _, err := codec.LoadKeys(ctx, resolve.New(resolve.Options{}), a.cfg.codecKeys()); err != nil { // later it would look like an outage
+	if _, err := codec.LoadKeys(ctx, resolve.New(resolve.Options{}), a.cfg.codecRefs()); err != nil { // later it would look like an outage
 		return err
 	}
 	temporal, err := connect.Options(a.cfg.Profile)
 	if err != nil {
-		return usageError{err}
+		return usageError{Err: err}
 	}
 	o.Installation, o.Namespace = a.runs.installed, cmp.Or(a.cfg.Namespace, temporal.Namespace, client.DefaultNamespace)
 	if o.Store, err = a.runs.installed.Store(ctx); err != nil {

@@ -9,6 +9,6 @@ func newSnapshot(a *app) *cobra.Command {
 		Short: "Older name of ichor backup",
 		Long:  `snapshot does the same as ichor backup, and prints the same.`,
 		Args:  cobra.ExactArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return a.backUp(cmd.Context(), args[0]) },
+		RunE:  func(cmd *cobra.Command, args []string) error { return backUp(cmd.Context(), a, args[0]) },
 	}, "backup")
 }

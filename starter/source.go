@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,7 +92,7 @@ kube:namespace/name#key or store:secrets/name.`,
 // addSource stores a source and its schedule. Without a schedule it is not followed yet, and the same command completes it.
 func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag string) bool) error {
 	if changed("every") && f.every < ops.LeastEvery {
-		return usageError{fmt.Errorf("--every must be at least %s", ops.LeastEvery)}
+		return usageError{Err: fmt.Errorf("--every must be at least %s", ops.LeastEvery)}
 	}
 	src := gitops.GitSource{Name: f.Name, Branch: f.Branch}
 	st, err := a.store.openStoreToWrite(ctx)
@@ -156,7 +157,7 @@ func addSource(ctx context.Context, a *app, f sourceFlags, changed func(flag str
 // begin. every is zero if the schedule keeps its interval.
 func changeWaves(ctx context.Context, a *app, t client.Client, st *store.Store, was, src gitops.GitSource, every time.Duration, yes bool) error {
 	if src.Waves != "" && cmp.Or(every, time.Duration(sourceview.ReadSchedule(ctx, t, src.Name).Every)) > ops.FollowEvery {
-		return usageError{errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
+		return usageError{Err: errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
 	}
 	if src.Waves == was.Waves {
 		return nil
@@ -206,7 +207,7 @@ func (f sourceFlags) settings(src *gitops.GitSource, changed func(flag string) b
 		}
 		text, err := readKeys(file.name)
 		if err != nil {
-			return usageError{fmt.Errorf("--%s: %w", file.flag, err)}
+			return usageError{Err: fmt.Errorf("--%s: %w", file.flag, err)}
 		}
 		*file.into = text
 	}
@@ -233,7 +234,7 @@ func (f sourceFlags) settings(src *gitops.GitSource, changed func(flag string) b
 		}
 		lines = append(lines, "--"+p.Field+" "+p.Reason)
 	}
-	return usageError{errors.New(strings.Join(lines, "\n  "))}
+	return usageError{Err: errors.New(strings.Join(lines, "\n  "))}
 }
 
 // given removes empty entries, so that an empty flag empties a list.
@@ -272,4 +273,22 @@ func readKeys(name string) (string, error) {
 		return "", errors.New("the file is empty")
 	}
 	return string(data), nil
+}
+
+// adoptFrom returns from whom a source may take the clusters of its list. Those that were listed before are not asked for again:
+// the flag repeats the whole list, also to add one name.
+func adoptFrom(ctx context.Context, st *store.Store, src gitops.GitSource, listed []string) (map[string]string, error) {
+	out := map[string]string{}
+	for _, name := range src.Adopt {
+		if slices.Contains(listed, name) {
+			out[name] = src.AdoptFrom[name]
+			continue
+		}
+		rec, _, err := st.Record(ctx, name)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, fmt.Errorf("--adopt %q: %w", name, err)
+		}
+		out[name] = rec.Tenure()
+	}
+	return out, nil
 }

@@ -3,7 +3,6 @@ package starter
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,18 +17,6 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// printSourceReply prints what a command did, unless there is an error.
-func (ui *terminal) printSourceReply(r ops.SourceReply, err error) error {
-	switch {
-	case err != nil:
-		return err
-	case ui.isJSON():
-		return ui.printJSON(r)
-	}
-	_, err = fmt.Fprintln(ui.out, r.Message)
-	return err
-}
 
 func newSourcePause(a *app) *cobra.Command {
 	c := &cobra.Command{
@@ -46,9 +33,9 @@ watching the clusters, use ichor fleet pause instead.`,
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("cluster") {
 			if *reason != "" {
-				return usageError{errors.New("--reason cannot be combined with --cluster")}
+				return usageError{Err: errors.New("--reason cannot be combined with --cluster")}
 			}
-			if err := validName(*only); err != nil {
+			if err := runs.ValidName(*only); err != nil {
 				return err
 			}
 		}
@@ -69,7 +56,7 @@ with waves; ichor fleet resume does.`,
 	commit := c.Flags().String("commit", "", "resume after a force push, accepting the history that contains this commit")
 	only := c.Flags().String("cluster", "", "resume only this cluster; required if it was paused or canceled individually")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := validName(*only); err != nil && cmd.Flags().Changed("cluster") {
+		if err := runs.ValidName(*only); err != nil && cmd.Flags().Changed("cluster") {
 			return err
 		}
 		r := ops.SourceRequest{Source: args[0], Cluster: *only, Commit: *commit}
@@ -130,7 +117,7 @@ func endFleetNotices(ctx context.Context, t client.Client, st *store.Store, src 
 // approveCommit approves what the file of a cluster deletes in a commit.
 func approveCommit(ctx context.Context, a *app, args []string, commit string) error {
 	if len(args) > 1 {
-		return usageError{errors.New("--commit approves deletions of a source, and NODE a step of an upgrade; give one of them")}
+		return usageError{Err: errors.New("--commit approves deletions of a source, and NODE a step of an upgrade; give one of them")}
 	}
 	if err := ops.CheckCommit(commit); err != nil {
 		return err

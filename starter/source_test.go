@@ -14,6 +14,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -101,11 +102,11 @@ func (s sourceSystem) every() time.Duration { return s.schedule().Schedule.Spec.
 func TestSourceCommands(t *testing.T) {
 	s := newSourceSystem(t)
 	const repository = "https://git.example.com/fleet"
-	s.run(exitOK, []string{"No sources."}, "source", "list")
-	s.run(exitNotFound, []string{"no such source"}, "source", "show", "fleet")
+	s.run(report.ExitOK, []string{"No sources."}, "source", "list")
+	s.run(report.ExitNotFound, []string{"no such source"}, "source", "show", "fleet")
 
 	// Without a worker the source waits for one.
-	s.run(exitOK, []string{"Source fleet syncs from branch main of " + repository, "No running worker supports Git sources"},
+	s.run(report.ExitOK, []string{"Source fleet syncs from branch main of " + repository, "No running worker supports Git sources"},
 		"source", "add", "fleet", "--repository", repository, "--folder", "./clusters/", "--login", "env:FLEET_TOKEN",
 		"--allow", "env:CLOUDSCALE_API_TOKEN,file:/etc/ichor/fleet/", "--every", "5m")
 	first := s.source()
@@ -120,7 +121,7 @@ func TestSourceCommands(t *testing.T) {
 		return api.FollowSourceResult{}, nil
 	}, workflow.RegisterOptions{Name: api.TypeFollowSource})
 	s.runWorker(t, w)
-	if out := s.run(exitOK, nil, "source", "add", "fleet", "--adopt", "demo"); strings.Contains(out, "No running worker") {
+	if out := s.run(report.ExitOK, nil, "source", "add", "fleet", "--adopt", "demo"); strings.Contains(out, "No running worker") {
 		t.Errorf("a worker is not seen: %s", out)
 	}
 	want := first
@@ -132,15 +133,15 @@ func TestSourceCommands(t *testing.T) {
 	if r := s.requests(); len(r) != 1 || !r[0].Recheck || r[0].Retry {
 		t.Errorf("requested %+v", r)
 	}
-	s.run(exitOK, []string{"No cluster specs were found."}, "source", "show", "fleet")
+	s.run(report.ExitOK, []string{"No cluster specs were found."}, "source", "show", "fleet")
 
-	s.run(exitOK, []string{"Source fleet is paused."}, "source", "pause", "fleet", "--reason", "lunch")
+	s.run(report.ExitOK, []string{"Source fleet is paused."}, "source", "pause", "fleet", "--reason", "lunch")
 	if st := s.schedule().Schedule.State; !st.Paused || !strings.Contains(st.Note, "lunch") {
 		t.Errorf("the schedule is %+v", st)
 	}
-	s.run(exitOK, []string{"paused; resume it with: ichor source resume fleet"}, "source", "show", "fleet")
-	s.run(exitUsage, []string{"--commit must be the id of a commit"}, "source", "resume", "fleet", "--commit", "main")
-	s.run(exitOK, []string{"Source fleet is syncing"}, "source", "resume", "fleet", "--commit", "0123456789")
+	s.run(report.ExitOK, []string{"paused; resume it with: ichor source resume fleet"}, "source", "show", "fleet")
+	s.run(report.ExitUsage, []string{"--commit must be the id of a commit"}, "source", "resume", "fleet", "--commit", "main")
+	s.run(report.ExitOK, []string{"Source fleet is syncing"}, "source", "resume", "fleet", "--commit", "0123456789")
 	if r := s.requests(); s.schedule().Schedule.State.Paused || len(r) != 1 || !r[0].Retry || r[0].Commit != "0123456789" {
 		t.Errorf("requested %+v", r)
 	}
@@ -150,30 +151,30 @@ func TestSourceCommands(t *testing.T) {
 		Refused: "the history was rewritten", Rewritten: true,
 		Clusters: []gitops.FollowedCluster{{Name: "demo", File: "clusters/demo.yaml", State: gitops.FollowFailed, Message: "too many machines"}},
 	})
-	s.run(exitOK, []string{
+	s.run(report.ExitOK, []string{
 		`0123456 "Add demo" by Ann`, "problem:  the history was rewritten", "ichor source resume fleet --commit fedcba9876543210", "demo     failed",
 		"demo: too many machines",
 	}, "source", "show", "fleet")
-	s.run(exitOK, []string{"fleet  main    0123456  1 failed"}, "source", "list")
+	s.run(report.ExitOK, []string{"fleet  main    0123456  1 failed"}, "source", "list")
 
-	s.run(exitOK, nil, "source", "add", "fleet", "--repository", "https://github.com/example/fleet", "--status-token", "env:STATUS_TOKEN")
+	s.run(report.ExitOK, nil, "source", "add", "fleet", "--repository", "https://github.com/example/fleet", "--status-token", "env:STATUS_TOKEN")
 	refused := gitops.WrittenStatus{Problem: "the token is wrong", Retry: gitops.CommitRetry{After: time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)}}
 	s.finds(gitops.SourceStatus{Clusters: []gitops.FollowedCluster{
 		{Name: "a", State: gitops.FollowApplied, Written: refused},
 		{Name: "b", State: gitops.FollowApplied},
 		{Name: "c", State: gitops.FollowApplied, Written: refused},
 	}, Ending: []gitops.WrittenStatus{{Last: gitops.CommitStatus{Context: "ichor/gone"}, Problem: refused.Problem, Retry: refused.Retry}}})
-	s.run(exitOK, []string{"statuses: a, c, ichor/gone: the token is wrong; tried again after 2026-01-02 03:04:05"}, "source", "show", "fleet")
+	s.run(report.ExitOK, []string{"statuses: a, c, ichor/gone: the token is wrong; tried again after 2026-01-02 03:04:05"}, "source", "show", "fleet")
 
-	s.run(exitOK, []string{"its clusters stay"}, "source", "remove", "fleet")
-	s.run(exitNotFound, []string{"no such source"}, "source", "remove", "fleet")
+	s.run(report.ExitOK, []string{"its clusters stay"}, "source", "remove", "fleet")
+	s.run(report.ExitNotFound, []string{"no such source"}, "source", "remove", "fleet")
 	if _, err := s.client.ScheduleClient().GetHandle(t.Context(), cluster.GitSourceID("fleet")).Describe(t.Context()); !runs.Ended(err) {
 		t.Errorf("the schedule stays: %v", err)
 	}
 	if keys, err := s.st.List(t.Context(), "sources"); err != nil || len(keys) > 0 {
 		t.Errorf("these objects stay: %v, %v", keys, err)
 	}
-	s.run(exitOK, nil, "source", "add", "fleet", "--repository", repository)
+	s.run(report.ExitOK, nil, "source", "add", "fleet", "--repository", repository)
 	if got := s.source(); got.UID == first.UID || len(got.References) > 0 {
 		t.Errorf("the new source is %+v", got)
 	}
@@ -181,7 +182,7 @@ func TestSourceCommands(t *testing.T) {
 
 func TestApproveRemovalsOfASource(t *testing.T) {
 	s := newSourceSystem(t)
-	s.run(exitNotFound, []string{"no upgrade is running"}, "approve", "demo")
+	s.run(report.ExitNotFound, []string{"no upgrade is running"}, "approve", "demo")
 	src := gitops.GitSource{Name: "fleet", UID: "u1", Repository: "https://git.example.com/fleet", Branch: "main"}
 	if err := s.st.Sources().Put(t.Context(), src); err != nil {
 		t.Fatal(err)
@@ -190,23 +191,23 @@ func TestApproveRemovalsOfASource(t *testing.T) {
 		{Name: "demo", Commit: "0123456789", Digest: "d1", State: gitops.FollowApproval, Removes: []string{"db", "spare"}},
 		{Name: "other", State: gitops.FollowApplied},
 	}})
-	s.run(exitNotFound, []string{"no upgrade is running"}, "approve", "other")
-	s.run(exitOK, []string{"Approved: source fleet deletes parts of cluster demo: db, spare"}, "approve", "demo")
+	s.run(report.ExitNotFound, []string{"no upgrade is running"}, "approve", "other")
+	s.run(report.ExitOK, []string{"Approved: source fleet deletes parts of cluster demo: db, spare"}, "approve", "demo")
 	if r := s.requests(); len(r) != 1 || r[0].Cluster != "demo" || r[0].Digest != "d1" || !slices.Equal(r[0].RemoveGroups, []string{"db", "spare"}) ||
 		r[0].Retry {
 		t.Errorf("requested %+v", r)
 	}
-	s.run(exitConflict, []string{"the commit waiting for approval is 0123456, which deletes db, spare"}, "approve", "demo", "--commit", "abcdef0")
-	s.run(exitUsage, []string{"--commit must be the id"}, "approve", "demo", "--commit", "")
-	s.run(exitNotFound, []string{"no source is waiting"}, "approve", "other", "--commit", "0123456")
-	s.run(exitOK, []string{"db, spare (commit 0123456)"}, "approve", "demo", "--commit", "0123456")
+	s.run(report.ExitConflict, []string{"the commit waiting for approval is 0123456, which deletes db, spare"}, "approve", "demo", "--commit", "abcdef0")
+	s.run(report.ExitUsage, []string{"--commit must be the id"}, "approve", "demo", "--commit", "")
+	s.run(report.ExitNotFound, []string{"no source is waiting"}, "approve", "other", "--commit", "0123456")
+	s.run(report.ExitOK, []string{"db, spare (commit 0123456)"}, "approve", "demo", "--commit", "0123456")
 	if r := s.requests(); len(r) != 1 || r[0].Digest != "d1" {
 		t.Errorf("requested %+v", r)
 	}
 
 	// People who approve upgrades need no store.
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "none"))
-	s.run(exitNotFound, []string{"no upgrade is running", "Cannot check whether"}, "approve", "demo")
+	s.run(report.ExitNotFound, []string{"no upgrade is running", "Cannot check whether"}, "approve", "demo")
 }
 
 func TestOneClusterOfASource(t *testing.T) {
@@ -222,31 +223,31 @@ func TestOneClusterOfASource(t *testing.T) {
 		{Name: "demo", UID: "c1", File: "demo.yaml", State: gitops.FollowApplied, RunID: "r1"},
 		{Name: "other", State: gitops.FollowStopped},
 	}})
-	s.run(exitNotFound, []string{"has no such cluster"}, "source", "pause", "fleet", "--cluster", "typo")
-	s.run(exitUsage, nil, "source", "pause", "fleet", "--cluster", "")
-	s.run(exitOK, []string{"Cluster demo of source fleet is paused"}, "source", "pause", "fleet", "--cluster", "demo")
-	s.run(exitOK, []string{"paused:   demo"}, "source", "show", "fleet")
-	s.run(exitOK, []string{"source fleet (demo.yaml, applied, paused)"}, "status", "demo")
-	s.run(exitOK, []string{"demo stays paused", "other stays stopped"}, "source", "resume", "fleet")
+	s.run(report.ExitNotFound, []string{"has no such cluster"}, "source", "pause", "fleet", "--cluster", "typo")
+	s.run(report.ExitUsage, nil, "source", "pause", "fleet", "--cluster", "")
+	s.run(report.ExitOK, []string{"Cluster demo of source fleet is paused"}, "source", "pause", "fleet", "--cluster", "demo")
+	s.run(report.ExitOK, []string{"paused:   demo"}, "source", "show", "fleet")
+	s.run(report.ExitOK, []string{"source fleet (demo.yaml, applied, paused)"}, "status", "demo")
+	s.run(report.ExitOK, []string{"demo stays paused", "other stays stopped"}, "source", "resume", "fleet")
 	s.requests()
-	s.run(exitOK, []string{"Cluster demo syncs from source fleet"}, "source", "resume", "fleet", "--cluster", "demo")
+	s.run(report.ExitOK, []string{"Cluster demo syncs from source fleet"}, "source", "resume", "fleet", "--cluster", "demo")
 	if r := s.requests(); len(r) != 1 || r[0].Resume != "demo" || r[0].Retry || len(s.source().Paused) > 0 {
 		t.Errorf("requested %+v of %+v", r, s.source())
 	}
 
 	const follows = "Cluster demo syncs from source fleet (demo.yaml, applied)."
-	s.run(exitUsage, []string{follows, "confirm with --yes"}, "delete", "demo")
+	s.run(report.ExitUsage, []string{follows, "confirm with --yes"}, "delete", "demo")
 	options := client.StartWorkflowOptions{ID: cluster.LifecycleID("demo"), TaskQueue: api.TaskQueue}
 	if _, err := s.client.ExecuteWorkflow(t.Context(), options, api.TypeApplyCluster); err != nil {
 		t.Fatal(err)
 	}
-	s.run(exitOK, nil, "source", "resume", "fleet", "--cluster", "demo") // and nothing reads that, as during a pause
-	s.run(exitOK, []string{follows}, "cancel", "demo", "--detach")
+	s.run(report.ExitOK, nil, "source", "resume", "fleet", "--cluster", "demo") // and nothing reads that, as during a pause
+	s.run(report.ExitOK, []string{follows}, "cancel", "demo", "--detach")
 	if r := s.requests(); len(r) != 1 || r[0].Cancelled != "r1" {
 		t.Errorf("requested %+v", r)
 	}
-	s.run(exitOK, nil, "source", "remove", "fleet")
-	if out := s.run(exitUsage, nil, "delete", "demo"); strings.Contains(out, "syncs from") {
+	s.run(report.ExitOK, nil, "source", "remove", "fleet")
+	if out := s.run(report.ExitUsage, nil, "delete", "demo"); strings.Contains(out, "syncs from") {
 		t.Errorf("a removed source is named: %s", out)
 	}
 }
@@ -283,7 +284,7 @@ func TestWrongSettingsOfSources(t *testing.T) {
 		{"--every must be at least 1s", []string{"--repository", "https://git.example.com/fleet", "--every", "1ms"}},
 	} {
 		c := s.ichor(t, append([]string{"source", "add", "fleet"}, tc.flags...)...)
-		c.wants(t, exitUsage, tc.want)
+		c.wants(t, report.ExitUsage, tc.want)
 		if out := c.out.String() + c.err.String(); strings.Contains(out, "hunter2") {
 			t.Errorf("%v: a secret is repeated: %s", tc.flags, out)
 		}

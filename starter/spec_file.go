@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/chart"
 	"github.com/ichor-project/ichor/internal/check"
@@ -19,6 +20,7 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/outdated"
 	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/specfile"
@@ -40,11 +42,11 @@ func (a *app) loadSpec(ctx context.Context, file string) (loaded, error) {
 // openSpec returns the text of the file that a command is about.
 func (ui *terminal) openSpec(file string) ([]byte, error) {
 	if ui.specFile = file; file == "" {
-		return nil, usageError{errors.New("which spec? give it with -f FILE, or -f - for standard input")}
+		return nil, usageError{Err: errors.New("which spec? give it with -f FILE, or -f - for standard input")}
 	}
 	data, err := ui.readSpec(file)
 	if err != nil {
-		return nil, usageError{err}
+		return nil, usageError{Err: err}
 	}
 	return data, nil
 }
@@ -156,4 +158,34 @@ func checkRelease(out io.Writer, rec cluster.Record, version string) error {
 		printRefusals(out, "Warnings", []plan.Refusal{{Field: "--kubernetes", Reason: why}})
 	}
 	return nil
+}
+
+// storePool stores the pool of a spec that is not published, so that a worker can check its machines. It has no effect on a cluster.
+func (a storeAccess) storePool(ctx context.Context, l loaded) error {
+	body, has := l.Documents[cluster.PoolField]
+	if !has {
+		return nil
+	}
+	st, err := a.openStore(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	_, _, err = st.PutBody(ctx, l.Cluster.Metadata.Name, secrets.NewValue(body))
+	return err
+}
+
+// loginVariable begins the names of the variables that are sent to chart repositories.
+const loginVariable = "CHARTS_LOGIN"
+
+// chartLogins resolves the logins of charts. A spec names both the secret and the server that gets it, and people read specs of
+// others. So the person who types the command decides what may be sent, by the name of the variable.
+type chartLogins struct{ secrets.Resolver }
+
+func (l chartLogins) Resolve(ctx context.Context, ref secrets.Ref) (secrets.Value, error) {
+	if ref.Scheme() != "env" || !strings.HasPrefix(ref.Path(), loginVariable) {
+		return secrets.Value{}, fault.New(fault.Unsafe, "read a login", "a chart login must be an environment variable whose name starts with "+
+			loginVariable)
+	}
+	return l.Resolver.Resolve(ctx, ref)
 }

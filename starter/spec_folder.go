@@ -62,7 +62,7 @@ func readFolder(ctx context.Context, a *app, folder string, onlyCheck bool) (*sp
 	a.specFile = folder
 	f := &specFolder{wrong: folderProblems{}}
 	if err := f.find(folder); err != nil {
-		return nil, usageError{err}
+		return nil, usageError{Err: err}
 	}
 	shared := specfile.NewShared()
 	err := specfile.Each(ctx, len(f.specs), func(ctx context.Context, i int) error {

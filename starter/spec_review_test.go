@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 func TestInitProposesATalosThatHasRun(t *testing.T) {
@@ -27,7 +28,7 @@ func TestInitProposesATalosThatHasRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantText(t, writtenSpec(t), "talos: {version: "+tc.want, "kubernetes: {version: "+r.offer.Versions.KubernetesFor(tc.want)[0])
+		opstest.WantText(t, writtenSpec(t), "talos: {version: "+tc.want, "kubernetes: {version: "+r.offer.Versions.KubernetesFor(tc.want)[0])
 		var out strings.Builder
 		result.print(&out)
 		if strings.Contains(out.String(), "Talos v1.14 has not run on real nodes") != tc.warns || result.Refused {

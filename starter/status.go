@@ -58,12 +58,12 @@ what, remedy, correctable), unknown and running.`,
 		if *drift {
 			return showDrift(cmd.Context(), a, args[0])
 		}
-		return a.printState(cmd.Context(), args[0])
+		return printState(cmd.Context(), a, args[0])
 	}
 	return c
 }
 
-func (a *app) printState(ctx context.Context, name string) error {
+func printState(ctx context.Context, a *app, name string) error {
 	s, err := invoke(ctx, a.terminal, a.runs.operations().Status, ops.ClusterQuery{Cluster: name})
 	if err != nil {
 		return err

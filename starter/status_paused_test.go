@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // A group whose workflow was terminated is listed before the healthy ones, with the remedy.
@@ -16,14 +18,14 @@ func TestGroupsListsATerminatedGroup(t *testing.T) {
 	})
 	s.searchAttributes(t)
 	s.groupWorker(t)
-	s.group(t, workerGroup("demo", cluster.ControlPlaneGroup, 1))
-	s.group(t, workerGroup("demo", "general", 1))
+	s.group(t, opstest.WorkerGroup("demo", cluster.ControlPlaneGroup, 1))
+	s.group(t, opstest.WorkerGroup("demo", "general", 1))
 	if err := s.client.TerminateWorkflow(t.Context(), cluster.GroupID("demo", "general"), "", "by hand"); err != nil {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{{"groups"}, {"groups", "demo"}} {
 		c := s.ichor(t, args...)
-		c.wants(t, exitOK, "repairs them: demo/general", "ichor apply -f FILE")
+		c.wants(t, report.ExitOK, "repairs them: demo/general", "ichor apply -f FILE")
 		if _, rest, _ := strings.Cut(c.out.String(), "its workflow does not run"); !strings.Contains(rest, "demo/cp") {
 			t.Errorf("%v:\n%s", args, c.out.String())
 		}

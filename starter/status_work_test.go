@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -68,7 +69,7 @@ func (s *temporalServer) holdsDrain(t *testing.T, name string) {
 func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 	s := startServer(t)
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
-	s.ichor(t, "store", "create").wants(t, exitOK)
+	s.ichor(t, "store", "create").wants(t, report.ExitOK)
 	s.holdsDrain(t, "demo")
 	drain := clusterview.Work{
 		Node: "node-1", What: "drain node-1", Waits: "1 pods are left: shop/web: a budget", Retried: "the worker is stopping", Do: "relax it",
@@ -81,7 +82,7 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 		"with a worker on the run's task queue only": {"deserted", []clusterview.Work{{What: "boot the other slot", Waits: "0 of 1 nodes"}, drain}},
 	} {
 		c := s.ichor(t, "status", "demo", "-o", "json", "--task-queue", tc.queue)
-		c.wants(t, exitOK)
+		c.wants(t, report.ExitOK)
 		var got struct{ Doing []clusterview.Work }
 		if err := json.Unmarshal([]byte(c.out.String()), &got); err != nil {
 			t.Fatal(err)
@@ -93,7 +94,7 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 			t.Errorf("%s: a time is missing in %+v", name, w)
 		}
 	}
-	s.ichor(t, "status", "demo").wants(t, exitOK, "Now:\n  boot the other slot, since ", "node node-1: drain node-1, since ", "→ relax it")
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "Now:\n  boot the other slot, since ", "node node-1: drain node-1, since ", "→ relax it")
 
 	drain.Node, drain.Group = "", "a"
 	for phase, want := range map[api.MemberPhase][]clusterview.Work{api.MemberDraining: {drain}, api.MemberReady: nil} {
@@ -112,7 +113,7 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
 	s := startServer(t)
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
-	s.ichor(t, "store", "create").wants(t, exitOK)
+	s.ichor(t, "store", "create").wants(t, report.ExitOK)
 	id := cluster.NodeWorkID("demo", "node-1")
 	earlier, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: "earlier"}, api.TypeUpgradeNode)
 	if err != nil {
@@ -140,13 +141,16 @@ func TestStatusNamesAStepThatAResetHasEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.ichor(t, "status", "demo").wants(t, exitOK, "is stuck", remedy)
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "is stuck", remedy)
 }
 
 func TestPrintWork(t *testing.T) {
 	at := func(minute int) time.Time { return time.Date(2026, 1, 1, 3, minute, 0, 0, time.Local) }
 	all := []clusterview.Work{
-		{Node: "n1", What: "drain n1", Since: at(2), Until: at(12), Waits: "a pod\x1b", Seen: at(5), Retried: "no answer", Do: "free it"},
+		{
+			Node: "n1", What: "drain n1", Since: at(2), Until: at(12), Waits: "a pod\x1b", Seen: at(5), Retried: "no answer",
+			Do: "free it",
+		},
 		{Group: "general", What: "WatchGroup"},
 	}
 	want := `

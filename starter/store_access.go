@@ -4,22 +4,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // storeAccess opens the encrypted store and reads its records.
 type storeAccess struct {
 	cfg *config
 	ui  *terminal
-	// temporal is asked which store the workers use.
-	temporal *connection
-	trail    *directTrail
+	// conn is asked which store the workers use.
+	conn  *connection
+	trail *directTrail
 }
 
 func (a storeAccess) options() store.Options {
@@ -93,7 +99,7 @@ func (a storeAccess) dialRecord(ctx context.Context, name string) (client.Client
 		return nil, rec, err
 	}
 	_ = st.Close() // nothing is buffered
-	t, err := a.temporal.dial(ctx)
+	t, err := a.conn.dial(ctx)
 	return t, rec, err
 }
 
@@ -114,4 +120,72 @@ func (a storeAccess) recorded(ctx context.Context, name string) (rec cluster.Rec
 		return rec, false, nil
 	}
 	return rec, err == nil, err
+}
+
+// noStoreError is an error of Temporal because of which a store that does not exist was not created.
+type noStoreError struct{ error }
+
+func (e noStoreError) Unwrap() error { return e.error }
+
+// workerStoreTimeout limits the search for the workers' store, which is only part of a message. Tests are more patient.
+var workerStoreTimeout = 2 * time.Second
+
+// openStoreToWrite opens the store for a command that stores documents. It creates the store only if Temporal
+// answers, and shows that no other one is in use. The caller closes the store.
+func (a storeAccess) openStoreToWrite(ctx context.Context) (*store.Store, error) {
+	return a.openOrCreateStore(ctx, false)
+}
+
+// openOrCreateStore is openStoreToWrite; with offline it also creates the store when Temporal is unreachable.
+func (a storeAccess) openOrCreateStore(ctx context.Context, offline bool) (*store.Store, error) {
+	st, made, err := installation.OpenStore(ctx, store.Options{URL: a.cfg.Store, Key: a.cfg.StoreKey},
+		func(ctx context.Context) (installation.Installation, error) {
+			t, err := a.conn.dial(ctx)
+			if offline && fault.Is(err, fault.Unavailable) {
+				return installation.Installation{}, nil
+			}
+			if err != nil {
+				return installation.Installation{}, noStoreError{err}
+			}
+			defer t.Close()
+			return installation.Find(ctx, t, installation.Query{TaskQueue: a.cfg.TaskQueue, Groups: api.ListedGroups})
+		})
+	if made {
+		fmt.Fprintln(a.ui.err, "Created a new store, "+st.Location()+"; back up its key.")
+	}
+	return st, err
+}
+
+// withWorkerStore completes an error with the store that the workers use, when this command
+// uses another one; t is nil before there is a connection.
+func (a storeAccess) withWorkerStore(ctx context.Context, t client.Client, own string, err error) error {
+	ctx, cancel := context.WithTimeout(ctx, workerStoreTimeout)
+	defer cancel()
+	if t == nil {
+		var dialErr error
+		if t, dialErr = a.conn.dial(ctx); dialErr != nil {
+			if errors.Is(err, store.ErrNoStore) && a.cfg.Store == "" {
+				return fmt.Errorf("%w. %s", err, a.cfg.startHint())
+			}
+			return err
+		}
+		defer t.Close()
+	}
+	theirs, storeErr := installation.Stores(ctx, t, a.cfg.TaskQueue)
+	if storeErr != nil || len(theirs) == 0 || slices.Contains(theirs, own) {
+		return err
+	}
+	return fmt.Errorf("%w. The workers use the store %s, and this command uses %s: %s", err, theirs[0], own, remedy.UseWorkersStore())
+}
+
+// tellOwner says that a source follows a cluster, and what that means.
+func (a storeAccess) tellOwner(ctx context.Context, name, effect string) {
+	st, err := a.open(ctx)
+	if err != nil {
+		return // commands that need the store report that
+	}
+	defer func() { _ = st.Close() }() // nothing is buffered
+	if text := ops.OwnerNotice(ctx, st, name, effect); text != "" {
+		fmt.Fprintln(a.ui.err, text)
+	}
 }

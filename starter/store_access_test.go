@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos/pki"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -86,43 +87,34 @@ func ichor(t *testing.T, code int, args ...string) (stdout, stderr string) {
 	return out.String(), errOut.String()
 }
 
-func wantText(t *testing.T, got string, texts ...string) {
-	t.Helper()
-	for _, text := range texts {
-		if !strings.Contains(got, text) {
-			t.Errorf("the output lacks %q:\n%s", text, got)
-		}
-	}
-}
-
 func TestTheRecordIsEnoughWithoutTemporal(t *testing.T) {
 	file := specNamed(t, "demo")
 	recorded(t, file)
 
-	out, _ := ichor(t, exitOK, "status", "demo")
-	wantText(t, out, "demo (uid 0123456789ab)", "unknown (recorded as ready)", "Talos v1.13.5", "https://198.51.100.1:6443",
+	out, _ := ichor(t, report.ExitOK, "status", "demo")
+	opstest.WantText(t, out, "demo (uid 0123456789ab)", "unknown (recorded as ready)", "Talos v1.13.5", "https://198.51.100.1:6443",
 		"demo-cp-abcde, machine API at 203.0.113.7", "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
-	out, _ = ichor(t, exitOK, "status", "demo", "-o", "json")
+	out, _ = ichor(t, report.ExitOK, "status", "demo", "-o", "json")
 	var s clusterview.ClusterStatus
 	if err := json.Unmarshal([]byte(out), &s); err != nil || s.Phase != cluster.PhaseReady || s.Health != report.StateUnknown || len(s.Unknown) != 1 {
 		t.Errorf("status as JSON: %+v, %v", s, err)
 	}
-	out, _ = ichor(t, exitOK, "list")
-	wantText(t, out, "demo", "unknown (recorded as ready)", "0123456789ab")
-	out, _ = ichor(t, exitOK, "list", "-o", "json")
-	wantText(t, out, `"phase": "ready"`, `"health": "unknown"`)
+	out, _ = ichor(t, report.ExitOK, "list")
+	opstest.WantText(t, out, "demo", "unknown (recorded as ready)", "0123456789ab")
+	out, _ = ichor(t, report.ExitOK, "list", "-o", "json")
+	opstest.WantText(t, out, `"phase": "ready"`, `"health": "unknown"`)
 
-	out, _ = ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "No changes: the cluster exists and its spec is the same")
+	out, _ = ichor(t, report.ExitOK, "plan", "-f", file)
+	opstest.WantText(t, out, "No changes: the cluster exists and its spec is the same")
 }
 
 // Scripts tell a wrong call from an outage by the exit code.
 func TestExitCodesWithoutTemporal(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
-	_, errOut := ichor(t, exitUsage, "approve", "demo", "--request-id", "two words")
-	wantText(t, errOut, "--request-id must be")
+	_, errOut := ichor(t, report.ExitUsage, "approve", "demo", "--request-id", "two words")
+	opstest.WantText(t, errOut, "--request-id must be")
 	for _, args := range [][]string{{"watch", "demo/a"}, {"cancel", "demo"}, {"delete", "demo", "--yes"}, {"scale", "demo/a", "--to", "1", "--wait"}} {
-		if out, errOut := ichor(t, exitUnavailable, args...); out != "" || strings.Count(errOut, "reach Temporal") != 1 {
+		if out, errOut := ichor(t, report.ExitUnavailable, args...); out != "" || strings.Count(errOut, "reach Temporal") != 1 {
 			t.Errorf("%v:\n%s%s", args, out, errOut)
 		}
 	}
@@ -139,10 +131,10 @@ func TestAnotherSpecIsRefusedFieldByField(t *testing.T) {
 	if err := os.WriteFile(changed, []byte(strings.NewReplacer("max: 2", "max: 5", "canary-body", "other-body").Replace(string(doc))), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, _ := ichor(t, exitOK, "plan", "-f", changed)
-	wantText(t, out, "spec.nodeGroups[a].max: 2 -> 5", "spec.manifests[ccm]: ", "The cluster exists with another spec")
-	_, errOut := ichor(t, exitConflict, "provision", "-f", changed)
-	wantText(t, errOut, "exists (uid 0123456789ab, phase ready) with another spec", "spec.nodeGroups[0].max is 5, was 2")
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", changed)
+	opstest.WantText(t, out, "spec.nodeGroups[a].max: 2 -> 5", "spec.manifests[ccm]: ", "The cluster exists with another spec")
+	_, errOut := ichor(t, report.ExitConflict, "provision", "-f", changed)
+	opstest.WantText(t, errOut, "exists (uid 0123456789ab, phase ready) with another spec", "spec.nodeGroups[0].max is 5, was 2")
 	if strings.Contains(errOut, "body") && strings.Contains(errOut, "canary") {
 		t.Errorf("a body is shown: %s", errOut)
 	}
@@ -170,10 +162,10 @@ func TestCredentialsOfAnOldAuthority(t *testing.T) {
 		if err := st.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if _, errOut := ichor(t, exitOK, "kubeconfig", "demo"); strings.Contains(errOut, "kubernetes-ca is being rotated") != tc.warns {
+		if _, errOut := ichor(t, report.ExitOK, "kubeconfig", "demo"); strings.Contains(errOut, "kubernetes-ca is being rotated") != tc.warns {
 			t.Errorf("phase %q: %q", tc.phase, errOut)
 		}
-		if _, errOut := ichor(t, exitOK, "talosconfig", "demo"); errOut != "" {
+		if _, errOut := ichor(t, report.ExitOK, "talosconfig", "demo"); errOut != "" {
 			t.Errorf("the talosconfig in phase %q: %q", tc.phase, errOut)
 		}
 	}
@@ -181,8 +173,8 @@ func TestCredentialsOfAnOldAuthority(t *testing.T) {
 
 func TestCredentialsAreMintedAndExpire(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
-	out, errOut := ichor(t, exitOK, "kubeconfig", "demo", "--ttl", "2h")
-	wantText(t, out, "server: https://198.51.100.1:6443")
+	out, errOut := ichor(t, report.ExitOK, "kubeconfig", "demo", "--ttl", "2h")
+	opstest.WantText(t, out, "server: https://198.51.100.1:6443")
 	if errOut != "" {
 		t.Errorf("standard error: %s", errOut)
 	}
@@ -216,7 +208,7 @@ func TestCredentialsAreMintedAndExpire(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	out, _ = ichor(t, exitOK, "talosconfig", "demo", "--write", file)
+	out, _ = ichor(t, report.ExitOK, "talosconfig", "demo", "--write", file)
 	if out != "" {
 		t.Errorf("--write still prints: %s", out)
 	}
@@ -224,7 +216,7 @@ func TestCredentialsAreMintedAndExpire(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantText(t, string(data), "203.0.113.7", "context: demo")
+	opstest.WantText(t, string(data), "203.0.113.7", "context: demo")
 	info, err := os.Stat(file)
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v; want 0600", info.Mode(), err)

@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -48,14 +49,15 @@ func TestForgottenStore(t *testing.T) {
 	workerStoreTimeout = time.Minute
 	defer func() { workerStoreTimeout = usual }()
 	both := []string{"there is no store at file://" + own, "file:///var/lib/ichor/store"}
-	s.ichor(t, "list").wants(t, exitUnavailable, both...)
-	s.ichor(t, "spec", "publish", "-f", specNamed(t, "demo")).wants(t, exitUnavailable, both...)
-	s.ichor(t, "provision", "-f", specNamed(t, "demo")).wants(t, exitUnavailable, both...)
+	s.ichor(t, "list").wants(t, report.ExitUnavailable, both...)
+	s.ichor(t, "spec", "publish", "-f", specNamed(t, "demo")).wants(t, report.ExitUnavailable, both...)
+	s.ichor(t, "provision", "-f", specNamed(t, "demo")).wants(t, report.ExitUnavailable, both...)
 	if _, err := os.Stat(own); err == nil {
 		t.Error("a second store was made")
 	}
 	t.Setenv("ICHOR_STORE", "")
 	advice.Follow(t, s.person(t, "list", "--store", "file://"+own), "there is no store", remedy.CreateStore("file://"+own))
 	t.Setenv("ICHOR_STORE", "file://"+own)
-	s.ichor(t, "kubeconfig", "demo").wants(t, exitNotFound, "file://"+own+" has no such cluster", "The workers use the store file:///var/lib/ichor/store")
+	s.ichor(t, "kubeconfig", "demo").wants(t, report.ExitNotFound, "file://"+own+" has no such cluster",
+		"The workers use the store file:///var/lib/ichor/store")
 }

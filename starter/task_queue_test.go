@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -66,19 +67,19 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		const left = "a change has not finished"
 		id := cluster.LifecycleID("demo")
 		changeRecord(t, func(rec *cluster.Record) { rec.Due = []string{"groups"} })
-		s.ichor(t, "status", "demo").wants(t, exitOK, left, "ichor upgrade demo")
-		s.ichor(t, "list").wants(t, exitOK, left, "ichor upgrade demo", "neither scales nor repairs them: cp")
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, left, "ichor upgrade demo")
+		s.ichor(t, "list").wants(t, report.ExitOK, left, "ichor upgrade demo", "neither scales nor repairs them: cp")
 
 		run, err := s.client.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, api.TypeProvisionCluster)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c := s.ichor(t, "status", "demo")
-		c.wants(t, exitOK, "ProvisionCluster, running")
+		c.wants(t, report.ExitOK, "ProvisionCluster, running")
 		c.lacks(t, left)
 		s.signal(t, "demo", string(fault.Conflict))
 		_ = run.Get(t.Context(), nil)
-		s.ichor(t, "status", "demo").wants(t, exitOK, "✘ ProvisionCluster has failed", left)
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "✘ ProvisionCluster has failed", left)
 
 		var first int64
 		for events := s.client.GetWorkflowHistory(t.Context(), id, "", false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT); first == 0 && events.HasNext(); {
@@ -101,27 +102,29 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		s.signal(t, "demo", string(fault.Conflict))
 		_ = s.client.GetWorkflow(t.Context(), id, reset.GetRunId()).Get(t.Context(), nil)
 		c = s.ichor(t, "status", "demo")
-		c.wants(t, exitOK, "Note: the last run has changed nothing", left)
+		c.wants(t, report.ExitOK, "Note: the last run has changed nothing", left)
 		c.lacks(t, "✘ ProvisionCluster")
 	})
 
 	t.Run("the lock", func(t *testing.T) {
 		s.mistype(t, cluster.LifecycleID("demo"), api.TypeRollingUpgrade)
 		tell(t, "end it with: ichor cancel demo", map[string]int{
-			"status demo": exitOK, "list": exitOK, "doctor": exitFailed,
-			"watch demo": exitUnavailable, "resume demo": exitUnavailable, "pause demo": exitUnavailable, "approve demo": exitUnavailable,
-			"provision -f FILE": exitConflict, "apply -f FILE --yes": exitConflict, "upgrade demo": exitConflict, "replace demo demo-cp-abcde": exitConflict,
+			"status demo": report.ExitOK, "list": report.ExitOK, "doctor": report.ExitFailed,
+			"watch demo": report.ExitUnavailable, "resume demo": report.ExitUnavailable, "pause demo": report.ExitUnavailable,
+			"approve demo":      report.ExitUnavailable,
+			"provision -f FILE": report.ExitConflict, "apply -f FILE --yes": report.ExitConflict, "upgrade demo": report.ExitConflict,
+			"replace demo demo-cp-abcde": report.ExitConflict,
 		})
-		s.ichor(t, "cancel", "demo").wants(t, exitOK, "task queue ichr", "it changed nothing and was terminated")
+		s.ichor(t, "cancel", "demo").wants(t, report.ExitOK, "task queue ichr", "it changed nothing and was terminated")
 		c := s.ichor(t, "status", "demo")
-		c.wants(t, exitOK, "Note: the last run has changed nothing")
+		c.wants(t, report.ExitOK, "Note: the last run has changed nothing")
 		c.lacks(t, "✘ RollingUpgrade", "no answer")
 	})
 
 	t.Run("the lock of a name without a cluster", func(t *testing.T) {
 		s.mistype(t, cluster.LifecycleID("new"), api.TypeDeleteCluster)
-		tell(t, "end it with: ichor cancel new", map[string]int{"status new": exitOK, "list": exitOK})
-		s.ichor(t, "delete", "--yes", "new").wants(t, exitOK, "it changed nothing and was terminated", `Cluster "new" is deleted`)
+		tell(t, "end it with: ichor cancel new", map[string]int{"status new": report.ExitOK, "list": report.ExitOK})
+		s.ichor(t, "delete", "--yes", "new").wants(t, report.ExitOK, "it changed nothing and was terminated", `Cluster "new" is deleted`)
 	})
 
 	t.Run("a group and a backup", func(t *testing.T) {
@@ -129,12 +132,15 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		s.mistype(t, group, api.TypeScaleNodeGroup)
 		s.mistype(t, backup, api.TypeBackupCluster)
 		tell(t, "temporal workflow terminate --workflow-id "+group, map[string]int{
-			"status demo": exitOK, "list": exitOK, "groups": exitOK, "groups demo": exitOK, "resume demo": exitOK, "doctor": exitFailed,
-			"group demo/cp": exitUnavailable, "watch demo/cp": exitUnavailable, "scale demo/cp --to 1": exitUnavailable, "resume demo/cp": exitUnavailable,
-			"provision -f FILE": exitConflict, "upgrade demo": exitConflict, "upgrade demo --plan": exitConflict, "delete demo --yes": exitConflict,
-			"status demo --drift": exitConflict,
+			"status demo": report.ExitOK, "list": report.ExitOK, "groups": report.ExitOK, "groups demo": report.ExitOK, "resume demo": report.ExitOK,
+			"doctor":        report.ExitFailed,
+			"group demo/cp": report.ExitUnavailable, "watch demo/cp": report.ExitUnavailable, "scale demo/cp --to 1": report.ExitUnavailable,
+			"resume demo/cp":    report.ExitUnavailable,
+			"provision -f FILE": report.ExitConflict, "upgrade demo": report.ExitConflict, "upgrade demo --plan": report.ExitConflict,
+			"delete demo --yes":   report.ExitConflict,
+			"status demo --drift": report.ExitConflict,
 		})
-		tell(t, "temporal workflow terminate --workflow-id "+backup, map[string]int{"status demo": exitOK, "backup demo": exitUnavailable})
+		tell(t, "temporal workflow terminate --workflow-id "+backup, map[string]int{"status demo": report.ExitOK, "backup demo": report.ExitUnavailable})
 	})
 
 	t.Run("a run that has begun is not ended", func(t *testing.T) {
@@ -154,7 +160,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		c := s.ichor(t, "cancel", "moved")
 		c.says(t, "where no worker runs; it may have changed something; start a worker with: ichor-worker --task-queue ichr")
 		c.stop()
-		c.wants(t, exitInterrupted)
+		c.wants(t, report.ExitInterrupted)
 		if l, err := runs.DescribeRun(t.Context(), s.client, "moved"); err != nil || !l.Running {
 			t.Errorf("the run: %+v, %v", l, err)
 		}
@@ -168,7 +174,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 		a := quietApp()
 		a.cfg.TaskQueue = api.TaskQueue
 		until(t, "the worker has refused it", func() bool { return a.queue.StrandedRun(t.Context(), s.client, options.ID) != nil })
-		s.ichor(t, "status", "typo").wants(t, exitOK, "whose workers cannot run it; it has changed nothing", "ichor cancel typo")
-		s.ichor(t, "cancel", "typo").wants(t, exitOK, "was terminated")
+		s.ichor(t, "status", "typo").wants(t, report.ExitOK, "whose workers cannot run it; it has changed nothing", "ichor cancel typo")
+		s.ichor(t, "cancel", "typo").wants(t, report.ExitOK, "was terminated")
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -262,7 +263,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
 
 	t.Run("no worker ever ran", func(t *testing.T) {
-		s.ichor(t, "provision", "-f", specNamed(t, "early")).wants(t, exitUnavailable, "has no search attributes of Ichor; start ichor-worker")
+		s.ichor(t, "provision", "-f", specNamed(t, "early")).wants(t, report.ExitUnavailable, "has no search attributes of Ichor; start ichor-worker")
 	})
 	s.searchAttributes(t)
 	s.work(t)
@@ -288,23 +289,23 @@ func TestConversationsWithTemporal(t *testing.T) {
 		c := s.ichor(t, "provision", "-f", specNamed(t, "full"))
 		c.says(t, "first step: doing")
 		s.signal(t, "full", string(fault.Quota))
-		c.wants(t, exitFailed, "the account is full (Quota)")
+		c.wants(t, report.ExitFailed, "the account is full (Quota)")
 		c = s.ichor(t, "provision", "-f", specNamed(t, "other"), "-o", "json")
 		c.says(t, `"state":"doing"`)
 		s.signal(t, "other", string(fault.Conflict))
-		c.wants(t, exitConflict, `"kind":"Conflict"`)
+		c.wants(t, report.ExitConflict, `"kind":"Conflict"`)
 	})
 
 	t.Run("interrupted watching leaves the run alone; delete ends it", func(t *testing.T) {
 		c := s.ichor(t, "provision", "-f", specNamed(t, "long"))
 		c.says(t, "first step: doing")
 		c.stop()
-		c.wants(t, exitInterrupted, "the run continues", "ichor watch long", "ichor cancel long")
+		c.wants(t, report.ExitInterrupted, "the run continues", "ichor watch long", "ichor cancel long")
 		l, err := runs.DescribeRun(t.Context(), s.client, "long")
 		if err != nil || l == nil || !l.Running {
 			t.Fatalf("the run has ended: %+v, %v", l, err)
 		}
-		s.ichor(t, "delete", "--yes", "long").wants(t, exitOK,
+		s.ichor(t, "delete", "--yes", "long").wants(t, report.ExitOK,
 			"Canceling ProvisionCluster", "all created resources were removed", `Cluster "long" is deleted (8 machines, 1 resource)`)
 		if l, err = runs.DescribeRun(t.Context(), s.client, "long"); err != nil || l.Type != api.TypeDeleteCluster {
 			t.Errorf("the last run is %+v, %v; want a deletion", l, err)
@@ -313,17 +314,17 @@ func TestConversationsWithTemporal(t *testing.T) {
 
 	t.Run("resume reaches the run", func(t *testing.T) {
 		c := s.ichor(t, "provision", "-f", specNamed(t, "held"), "--detach")
-		c.wants(t, exitOK, "ichor watch held")
-		s.ichor(t, "resume", "held").wants(t, exitOK, "Resumed 1 run")
+		c.wants(t, report.ExitOK, "ichor watch held")
+		s.ichor(t, "resume", "held").wants(t, report.ExitOK, "Resumed 1 run")
 		w := s.ichor(t, "watch", "held")
-		if code := w.wait(t); code != exitOK && code != exitNotFound { // it may have ended already, and this worker writes no record
+		if code := w.wait(t); code != report.ExitOK && code != report.ExitNotFound { // it may have ended already, and this worker writes no record
 			t.Errorf("exit code %d: %s", code, w.err.String())
 		}
 	})
 
 	t.Run("a deletion names the recorded uid", func(t *testing.T) {
 		recorded(t, specNamed(t, "known"))
-		s.ichor(t, "delete", "--yes", "known", "-o", "json").wants(t, exitOK, `"0123456789ab"`)
+		s.ichor(t, "delete", "--yes", "known", "-o", "json").wants(t, report.ExitOK, `"0123456789ab"`)
 	})
 
 	t.Run("a deletion does not cancel the operation of a later cluster", func(t *testing.T) {
@@ -361,7 +362,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 	})
 
 	t.Run("deleting what never was", func(t *testing.T) {
-		s.ichor(t, "delete", "--yes", "unheard-of").wants(t, exitNotFound, "there is no such cluster (NotFound)")
+		s.ichor(t, "delete", "--yes", "unheard-of").wants(t, report.ExitNotFound, "there is no such cluster (NotFound)")
 	})
 
 	t.Run("terminated from outside", func(t *testing.T) {
@@ -370,7 +371,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 		if err := s.client.TerminateWorkflow(t.Context(), cluster.LifecycleID("killed"), "", "test"); err != nil {
 			t.Fatal(err)
 		}
-		c.wants(t, exitFailed, "was terminated, so nothing was rolled back")
+		c.wants(t, report.ExitFailed, "was terminated, so nothing was rolled back")
 	})
 }
 
@@ -379,17 +380,17 @@ func (s *temporalServer) provisions(t *testing.T) {
 	file := specNamed(t, "demo")
 	first := s.ichor(t, "provision", "-f", file)
 	first.says(t, "first step: doing")
-	s.ichor(t, "provision", "-f", file).wants(t, exitConflict, "ProvisionCluster, running since", "holds the lock", "run ", "ichor watch demo")
+	s.ichor(t, "provision", "-f", file).wants(t, report.ExitConflict, "ProvisionCluster, running since", "holds the lock", "run ", "ichor watch demo")
 	watcher := s.ichor(t, "watch", "demo", "-o", "json")
 	watcher.says(t, `"state":"doing"`)
-	s.ichor(t, "status", "demo").wants(t, exitOK, "ProvisionCluster, running")
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "ProvisionCluster, running")
 	s.signal(t, "demo", "")
-	first.wants(t, exitOK, "first step: done", `Cluster "demo" is ready: 3 nodes`, "https://198.51.100.1:6443", "ichor kubeconfig demo")
-	watcher.wants(t, exitOK, `"event":"result"`)
+	first.wants(t, report.ExitOK, "first step: done", `Cluster "demo" is ready: 3 nodes`, "https://198.51.100.1:6443", "ichor kubeconfig demo")
+	watcher.wants(t, report.ExitOK, `"event":"result"`)
 	for _, line := range strings.Split(strings.TrimSpace(watcher.out.String()), "\n") {
 		if !json.Valid([]byte(line)) {
 			t.Errorf("not a line of JSON: %q", line)
 		}
 	}
-	s.ichor(t, "resume", "demo").wants(t, exitNotFound, "no operation is running")
+	s.ichor(t, "resume", "demo").wants(t, report.ExitNotFound, "no operation is running")
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
 )
 
@@ -56,7 +58,7 @@ func (ui *terminal) started(name, runID string) error {
 // confirmed asks for a name before something is deleted for good. Without a terminal only --yes confirms.
 func (ui *terminal) confirmed(op, text, name string) error {
 	if !ui.isInteractive() {
-		return usageError{fmt.Errorf("%s: %s Standard input is not a terminal; confirm with --yes", op, text)}
+		return usageError{Err: fmt.Errorf("%s: %s Standard input is not a terminal; confirm with --yes", op, text)}
 	}
 	fmt.Fprint(ui.err, text+" Type its name to confirm: ")
 	line, err := bufio.NewReader(ui.in).ReadString('\n')
@@ -91,4 +93,28 @@ func (ui *terminal) specName() string {
 		return "standard input"
 	}
 	return ui.specFile
+}
+
+// printReply prints a reply, unless there is an error.
+func (ui *terminal) printReply(r ops.Reply, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case ui.isJSON():
+		return ui.printJSON(r)
+	}
+	fmt.Fprintf(ui.out, "%s: %s\n", r.Cluster, phrase.Printable(r.Message))
+	return nil
+}
+
+// printSourceReply prints what a command did, unless there is an error.
+func (ui *terminal) printSourceReply(r ops.SourceReply, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case ui.isJSON():
+		return ui.printJSON(r)
+	}
+	_, err = fmt.Fprintln(ui.out, r.Message)
+	return err
 }

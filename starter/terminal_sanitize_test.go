@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -35,7 +36,7 @@ func TestTextOfOthersDoesNotSteerTheTerminal(t *testing.T) {
 	}
 	var out bytes.Buffer
 	s.Conclude(time.Now())
-	if err := printStatus(cleanWriter{&out, func() bool { return false }}, s, time.Now()); err != nil {
+	if err := printStatus(cleanWriter{Writer: &out, json: func() bool { return false }}, s, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	if found := steered(out.String()); len(found) > 0 {
@@ -51,7 +52,7 @@ func TestErrorsDoNotSteerTheTerminal(t *testing.T) {
 	for _, args := range [][]string{{"status", evil}, {evil}, {"validate", "-f", evil}, {"status", "--" + evil}} {
 		for _, output := range []string{"text", "json"} {
 			var out, errOut bytes.Buffer
-			if code := run(context.Background(), append(args, "-o", output), strings.NewReader(""), &out, &errOut); code == exitOK {
+			if code := run(context.Background(), append(args, "-o", output), strings.NewReader(""), &out, &errOut); code == report.ExitOK {
 				t.Errorf("ichor %q succeeds", args)
 			}
 			if found := steered(out.String() + errOut.String()); len(found) > 0 {
@@ -69,7 +70,7 @@ func TestCleanJSONKeepsItsMeaning(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if _, err := (cleanWriter{&out, func() bool { return true }}).Write(b); err != nil {
+	if _, err := (cleanWriter{Writer: &out, json: func() bool { return true }}).Write(b); err != nil {
 		t.Fatal(err)
 	}
 	var got map[string]string

@@ -1,15 +1,11 @@
 package starter
 
 import (
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/ops/runs"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
 )
-
-// Short names for what nearly every command uses.
-
-func validName(name string) error { return runs.ValidName(name) }
-func kindOf(err error) fault.Kind { return report.KindOf(err) }
 
 // labelled is a value after its label; empty without a value.
 func labelled(label, value string) string { return onlyIf(value != "", label+" "+value) }
@@ -20,3 +16,19 @@ func onlyIf(condition bool, text string) string {
 	}
 	return ""
 }
+
+// plainYAML matches words and IPv4 ranges, which YAML reads as text without quotes, except for yamlKeywords.
+var (
+	plainYAML    = regexp.MustCompile(`^([a-z][-a-z0-9./]*|[0-9.]+/[0-9]+)$`)
+	yamlKeywords = []string{"y", "n", "yes", "no", "on", "off", "true", "false", "null"}
+)
+
+func yamlScalar(text string) string {
+	if plainYAML.MatchString(text) && !slices.Contains(yamlKeywords, text) {
+		return text
+	}
+	return strconv.Quote(text)
+}
+
+// answerWords splits a list at commas and white space.
+func answerWords(answer string) []string { return strings.Fields(strings.ReplaceAll(answer, ",", " ")) }

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/audit"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/server"
 )
@@ -54,13 +55,13 @@ func runOf(answer any) audit.Run {
 
 // outcomeOf gives an error the kind by which the trail tells a failure from an unknown outcome.
 func outcomeOf(err error) error {
-	kind := kindOf(err)
+	kind := report.KindOf(err)
 	switch code := exitCode(err); {
 	case err == nil:
 		return nil
-	case code == exitUnanswered || code == exitInterrupted:
+	case code == report.ExitUnanswered || code == report.ExitInterrupted:
 		kind = fault.Ambiguous
-	case code == exitUsage:
+	case code == report.ExitUsage:
 		kind = fault.Invalid
 	case errors.Is(err, runs.ErrMayHaveStarted):
 		kind = fault.Ambiguous

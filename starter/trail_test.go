@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/server"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // A command that changes a cluster, a source or a machine, or that issues credentials, calls runControl.operations, runControl.start or
@@ -74,10 +75,10 @@ func TestOutcomesThatAreUnknown(t *testing.T) {
 		{nil, ""},
 		{away, fault.Unavailable},
 		{fmt.Errorf("%w; %w", away, runs.ErrMayHaveStarted), fault.Ambiguous},
-		{&report.Failure{ExitCode: exitUnanswered}, fault.Ambiguous},
+		{&report.Failure{ExitCode: report.ExitUnanswered}, fault.Ambiguous},
 		{report.InterruptedError{}, fault.Ambiguous},
 		{&report.RunError{Kind: fault.Conflict}, fault.Conflict},
-		{usageError{errors.New("wrong")}, fault.Invalid},
+		{usageError{Err: errors.New("wrong")}, fault.Invalid},
 	} {
 		if got := fault.KindOf(outcomeOf(tc.err)); got != tc.want {
 			t.Errorf("%v has the kind %q, want %q", tc.err, got, tc.want)
@@ -88,7 +89,7 @@ func TestOutcomesThatAreUnknown(t *testing.T) {
 // trailOf returns the entries that ichor audit lists, the oldest first.
 func trailOf(t *testing.T, flags ...string) (lines []string) {
 	t.Helper()
-	out, _ := ichor(t, exitOK, append([]string{"audit", "-o", "json"}, flags...)...)
+	out, _ := ichor(t, report.ExitOK, append([]string{"audit", "-o", "json"}, flags...)...)
 	var listed listedTrail
 	if err := json.Unmarshal([]byte(out), &listed); err != nil {
 		t.Fatal(err)
@@ -101,9 +102,9 @@ func trailOf(t *testing.T, flags ...string) (lines []string) {
 
 func TestDirectCommandsWriteTheTrail(t *testing.T) {
 	recorded(t, specNamed(t, "demo"), "other")
-	ichor(t, exitOK, "kubeconfig", "demo")
-	ichor(t, exitNotFound, "unprotect", "other", "node")
-	ichor(t, exitUnavailable, "scale", "demo/worker", "--to", "3", "--reason", "a\x1b[2J\tsale\n2031-01-01")
+	ichor(t, report.ExitOK, "kubeconfig", "demo")
+	ichor(t, report.ExitNotFound, "unprotect", "other", "node")
+	ichor(t, report.ExitUnavailable, "scale", "demo/worker", "--to", "3", "--reason", "a\x1b[2J\tsale\n2031-01-01")
 	all := []string{"kubeconfig demo 0123456789ab done", "unprotect other 0123456789ab failed", "scale demo 0123456789ab failed"}
 	for flags, want := range map[string][]string{
 		"": all, "--cluster other": all[1:2], "--user " + currentUser(): all, "--user eve": nil, "--limit 1": all[2:], "--since 7d": all, "--until 1h": nil,
@@ -112,10 +113,10 @@ func TestDirectCommandsWriteTheTrail(t *testing.T) {
 			t.Errorf("%s: %s", flags, diff)
 		}
 	}
-	out, errOut := ichor(t, exitOK, "audit", "--limit", "1")
-	wantText(t, out+errOut, "direct (unverified)  "+currentUser(), "group worker, to 3; reason: a [2J sale 2031-01-01; error: ", "older entries")
+	out, errOut := ichor(t, report.ExitOK, "audit", "--limit", "1")
+	opstest.WantText(t, out+errOut, "direct (unverified)  "+currentUser(), "group worker, to 3; reason: a [2J sale 2031-01-01; error: ", "older entries")
 	for _, flags := range []string{"--since yesterday", "--since -1h", "--since 1h --until 2h", "--limit 0", "--cluster ../x"} {
-		ichor(t, exitUsage, append([]string{"audit"}, strings.Fields(flags)...)...)
+		ichor(t, report.ExitUsage, append([]string{"audit"}, strings.Fields(flags)...)...)
 	}
 }
 
@@ -124,7 +125,7 @@ func TestAStoreThatRefusesEntriesStopsNoCommand(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(strings.TrimPrefix(os.Getenv("ICHOR_STORE"), "file://"), "audit-ids"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, errOut := ichor(t, exitOK, "kubeconfig", "demo")
+	out, errOut := ichor(t, report.ExitOK, "kubeconfig", "demo")
 	if !strings.Contains(out, "client-key-data") || strings.Count(errOut, "\n") != 1 || !strings.HasPrefix(errOut, "Warning: the audit trail lacks") {
 		t.Errorf("printed %s\n%s", out, errOut)
 	}
@@ -134,7 +135,7 @@ func TestTheTrailWarnsOnceAndOnlyOfAConfiguredStore(t *testing.T) {
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	for url, want := range map[string]int{"": 0, "file://" + t.TempDir() + "/missing": 1} {
 		var errOut strings.Builder
-		a, done := newApp(Systems{}, nil, &errOut, &errOut), 0
+		a, done := newApp(outside{}, nil, &errOut, &errOut), 0
 		a.cfg.Store = url
 		for range 2 {
 			if err := a.store.trail.do(t.Context(), audit.Entry{}, func() error { done++; return nil }); err != nil {

@@ -3,6 +3,9 @@ package starter
 import (
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 // TestTriedVersionWithoutQuotes is for tried/01-version-without-quotes: a single problem shows a valid version.
@@ -16,12 +19,12 @@ func TestTriedVersionWithoutQuotes(t *testing.T) {
 	} {
 		file := specWithManifest(t, manifestText)
 		edit(t, file, "version: v1.36.3", "version: "+tc.typed)
-		code := exitOK
+		code := report.ExitOK
 		if tc.want != "" {
-			code = exitInvalid
+			code = report.ExitInvalid
 		}
 		_, errOut := ichor(t, code, "validate", "-f", file)
-		wantText(t, errOut, tc.want)
+		opstest.WantText(t, errOut, tc.want)
 		if n := strings.Count(errOut, "(line "); tc.want != "" && n != 1 {
 			t.Errorf("%s: %d answers:\n%s", tc.typed, n, errOut)
 		}
@@ -53,8 +56,8 @@ func TestTriedRoleLabelInAPatch(t *testing.T) {
 	const why = "is a label that Kubernetes forbids nodes to set on themselves (NodeRestriction); use a prefix of your own or node.kubernetes.io/"
 	file := specWithManifest(t, manifestText)
 	edit(t, file, "max: 6\n", "max: 6\n      labels: {node-role.kubernetes.io/worker: \"\"}\n")
-	_, errOut := ichor(t, exitInvalid, "validate", "-f", file)
-	wantText(t, errOut, why)
+	_, errOut := ichor(t, report.ExitInvalid, "validate", "-f", file)
+	opstest.WantText(t, errOut, why)
 
 	const older, newer = `machine: {nodeLabels: {node-role.kubernetes.io/worker: ""}}`, "apiVersion: v1alpha1\nkind: KubeNodeConfig\nlabels: " +
 		"{node-role.kubernetes.io/worker: \"\"}"
@@ -68,12 +71,12 @@ func TestTriedRoleLabelInAPatch(t *testing.T) {
 		},
 		{"v1.13", "group", "machine: {nodeTaints: {example.com/batch: NoSchedule}}", "machine.nodeTaints cannot be set by a worker of Talos v1.13, since"},
 	} {
-		wantText(t, patched(t, exitInvalid, tc.contract, tc.at, tc.patch), tc.want)
+		opstest.WantText(t, patched(t, report.ExitInvalid, tc.contract, tc.at, tc.patch), tc.want)
 	}
 	// Control planes set labels as administrators of the cluster. Other labels are allowed everywhere.
-	patched(t, exitOK, "v1.13", "controlPlane", older)
-	patched(t, exitOK, "v1.13", "group", "machine: {nodeLabels: {example.com/disk: fast, node.kubernetes.io/pool: a}}")
-	patched(t, exitOK, "v1.14", "group", "apiVersion: v1alpha1\nkind: KubeNodeConfig\ntaints: {example.com/batch: NoSchedule}")
+	patched(t, report.ExitOK, "v1.13", "controlPlane", older)
+	patched(t, report.ExitOK, "v1.13", "group", "machine: {nodeLabels: {example.com/disk: fast, node.kubernetes.io/pool: a}}")
+	patched(t, report.ExitOK, "v1.14", "group", "apiVersion: v1alpha1\nkind: KubeNodeConfig\ntaints: {example.com/batch: NoSchedule}")
 }
 
 // TestTriedTimeServerInAPatch is for tried/04-time-server-in-a-patch: the refusal of the older form shows the valid
@@ -81,12 +84,12 @@ func TestTriedRoleLabelInAPatch(t *testing.T) {
 func TestTriedTimeServerInAPatch(t *testing.T) {
 	const form = "{apiVersion: v1alpha1, kind: TimeSyncConfig, ntp: {servers: [192.0.2.10]}}"
 	for contract := range releases {
-		errOut := patched(t, exitInvalid, contract, "talos", "machine: {time: {servers: [192.0.2.10]}}")
-		wantText(t, errOut, "spec.talos.patches[0] (line 13): ", "machine.time has a document of its own in Ichor's configs: write the patch as "+form)
-		patched(t, exitOK, contract, "talos", form)
+		errOut := patched(t, report.ExitInvalid, contract, "talos", "machine: {time: {servers: [192.0.2.10]}}")
+		opstest.WantText(t, errOut, "spec.talos.patches[0] (line 13): ", "machine.time has a document of its own in Ichor's configs: write the patch as "+form)
+		patched(t, report.ExitOK, contract, "talos", form)
 	}
 	// The same holds for all settings that later contracts have moved.
-	wantText(t, patched(t, exitInvalid, "v1.14", "group", "machine: {nodeLabels: {example.com/disk: fast}}"),
+	opstest.WantText(t, patched(t, report.ExitInvalid, "v1.14", "group", "machine: {nodeLabels: {example.com/disk: fast}}"),
 		"write the patch as {apiVersion: v1alpha1, kind: KubeNodeConfig, labels: {example.com/disk: fast}}")
 }
 
@@ -116,10 +119,10 @@ func TestTriedFeatureGateThatIsGone(t *testing.T) {
 			"sets the admission plugin NodeRestrict of kube-apiserver, which does not exist",
 		},
 	} {
-		wantText(t, patched(t, exitInvalid, tc.contract, tc.at, tc.patch), tc.want)
+		opstest.WantText(t, patched(t, report.ExitInvalid, tc.contract, tc.at, tc.patch), tc.want)
 	}
-	patched(t, exitOK, "v1.13", "controlPlane", "cluster: {apiServer: {extraArgs: {feature-gates: UserNamespacesHostNetworkSupport=true}}}")
-	patched(t, exitOK, "v1.13", "group",
+	patched(t, report.ExitOK, "v1.13", "controlPlane", "cluster: {apiServer: {extraArgs: {feature-gates: UserNamespacesHostNetworkSupport=true}}}")
+	patched(t, report.ExitOK, "v1.13", "group",
 		`machine: {kubelet: {extraArgs: {v: "2", rotate-server-certificates: "true"}, extraConfig: {featureGates: {SidecarContainers: true}}}}`)
 }
 
@@ -129,8 +132,8 @@ func TestPatchesAfterAnUpgrade(t *testing.T) {
 	edit(t, file, "version: v1.13.5", "version: v1.13.5\n    patches: [{inline: \"machine: {kubelet: {extraConfig: {maxPods: 200}}}\"}]")
 	recorded(t, file)
 	edit(t, file, "version: v1.13.5", "version: v1.14.1")
-	out, _ := ichor(t, exitOK, "plan", "-f", file, "--offline")
-	wantText(t, out, "spec.talos.version: v1.13.5 -> v1.14.1")
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", file, "--offline")
+	opstest.WantText(t, out, "spec.talos.version: v1.13.5 -> v1.14.1")
 }
 
 // TestPatchesOfWorkersThatSendOneDocument: with --cloudscale-user-data=first-document, new clusters have the
@@ -139,16 +142,16 @@ func TestPatchesAfterAnUpgrade(t *testing.T) {
 func TestPatchesOfWorkersThatSendOneDocument(t *testing.T) {
 	const older = "machine: {kubelet: {extraConfig: {maxPods: 200}}}"
 	const advice = "write contract: v1.13"
-	wantText(t, patched(t, exitInvalid, "v1.14", "talos", older), "write the patch as {apiVersion: v1alpha1, kind: KubeletConfig",
+	opstest.WantText(t, patched(t, report.ExitInvalid, "v1.14", "talos", older), "write the patch as {apiVersion: v1alpha1, kind: KubeletConfig",
 		"spec.talos.contract (line 10)", advice)
-	patched(t, exitOK, "v1.13", "talos", older)
+	patched(t, report.ExitOK, "v1.13", "talos", older)
 
 	file := specWithManifest(t, manifestText)
 	edit(t, file, "version: v1.13.5", "version: v1.14.1\n    contract: v1.13\n    patches: [{inline: \""+older+"\"}]", "v1.36.3", "v1.37.0")
-	ichor(t, exitOK, "validate", "-f", file)
+	ichor(t, report.ExitOK, "validate", "-f", file)
 
 	// Other mistakes do not depend on the contract.
-	if errOut := patched(t, exitInvalid, "v1.14", "talos", "machine: {noSuchField: a}"); strings.Contains(errOut, advice) {
+	if errOut := patched(t, report.ExitInvalid, "v1.14", "talos", "machine: {noSuchField: a}"); strings.Contains(errOut, advice) {
 		t.Errorf("the advice does not help here:\n%s", errOut)
 	}
 }
@@ -158,16 +161,16 @@ func TestKubernetesThatDoesNotExist(t *testing.T) {
 		code int
 		says string
 	}{
-		"v1.36.77": {exitInvalid, "Kubernetes has no release v1.36.77; the newest of v1.36 that this Ichor knows is v1.36."},
-		"v1.36.99": {exitInvalid, "Kubernetes has no release v1.36.99"},
-		"v1.36.29": {exitOK, "if it does not exist, nodes cannot pull its images"},
+		"v1.36.77": {report.ExitInvalid, "Kubernetes has no release v1.36.77; the newest of v1.36 that this Ichor knows is v1.36."},
+		"v1.36.99": {report.ExitInvalid, "Kubernetes has no release v1.36.99"},
+		"v1.36.29": {report.ExitOK, "if it does not exist, nodes cannot pull its images"},
 	} {
 		file := specWithManifest(t, manifestText)
 		edit(t, file, "v1.36.3", version)
 		out, errOut := ichor(t, tc.code, "validate", "-f", file)
-		wantText(t, out+errOut, "spec.kubernetes.version", tc.says)
+		opstest.WantText(t, out+errOut, "spec.kubernetes.version", tc.says)
 	}
 	recorded(t, specWithManifest(t, manifestText))
-	_, errOut := ichor(t, exitInvalid, "upgrade", "demo", "--kubernetes", "v1.36.77", "--plan")
-	wantText(t, errOut, "Kubernetes has no release v1.36.77")
+	_, errOut := ichor(t, report.ExitInvalid, "upgrade", "demo", "--kubernetes", "v1.36.77", "--plan")
+	opstest.WantText(t, errOut, "Kubernetes has no release v1.36.77")
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/ichor-project/ichor/grpcprovider/standalone"
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 const unfilledText = "is a placeholder that was never filled in"
@@ -82,7 +84,7 @@ func TestTypedFiles(t *testing.T) {
 			if len(tc.want) == 0 && got != "" {
 				t.Errorf("got:\n%s", got)
 			}
-			wantText(t, got, tc.want...)
+			opstest.WantText(t, got, tc.want...)
 		})
 	}
 	files, err := os.ReadDir("testdata/typed")
@@ -99,7 +101,7 @@ func TestTypedFiles(t *testing.T) {
 // digestOf returns the digest of a spec, which depends on its meaning only.
 func digestOf(t *testing.T, file string) string {
 	t.Helper()
-	out, _ := ichor(t, exitOK, "plan", "-o", "json", "--offline", "-f", filepath.Join("testdata/typed", file))
+	out, _ := ichor(t, report.ExitOK, "plan", "-o", "json", "--offline", "-f", filepath.Join("testdata/typed", file))
 	var p planAnswer
 	if err := json.Unmarshal([]byte(out), &p); err != nil {
 		t.Fatal(err)
@@ -112,9 +114,9 @@ func spec(clean string) func(t *testing.T, file string) string {
 	return func(t *testing.T, file string) string {
 		var errOut strings.Builder
 		switch code := run(t.Context(), []string{"validate", "-f", file}, strings.NewReader(""), &errOut, &errOut); code {
-		case exitInvalid:
+		case report.ExitInvalid:
 			return errOut.String()
-		case exitOK:
+		case report.ExitOK:
 		default:
 			t.Fatalf("exit code %d: %s", code, errOut.String())
 		}
@@ -128,7 +130,7 @@ func spec(clean string) func(t *testing.T, file string) string {
 // changed reads a spec with a change, without which it has the meaning of the clean one.
 func changed(change func(*cluster.Cluster)) func(t *testing.T, file string) string {
 	return func(t *testing.T, file string) string {
-		ichor(t, exitOK, "validate", "-f", file)
+		ichor(t, report.ExitOK, "validate", "-f", file)
 		got, want := decoded(t, file), decoded(t, "testdata/typed/00-clean.yaml")
 		change(&want)
 		return cmp.Diff(want, got)
@@ -150,7 +152,7 @@ func decoded(t *testing.T, file string) cluster.Cluster {
 
 // samePlan plans a spec whose manifest is that of the recorded cluster.
 func samePlan(t *testing.T, file string) string {
-	out, _ := ichor(t, exitOK, "plan", "-f", file)
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", file)
 	if strings.Contains(out, "No changes") {
 		return ""
 	}
@@ -158,7 +160,7 @@ func samePlan(t *testing.T, file string) string {
 }
 
 func strategy(t *testing.T, file string) string {
-	_, errOut := ichor(t, exitUnavailable, "upgrade", "demo", "--strategy", file)
+	_, errOut := ichor(t, report.ExitUnavailable, "upgrade", "demo", "--strategy", file)
 	return errOut
 }
 
@@ -166,7 +168,7 @@ func strategy(t *testing.T, file string) string {
 func configuration(t *testing.T, file string) string {
 	t.Setenv("ICHOR_STORE", "")
 	var errOut strings.Builder
-	if code := run(t.Context(), []string{"--config", file, "list"}, strings.NewReader(""), &errOut, &errOut); code == exitOK {
+	if code := run(t.Context(), []string{"--config", file, "list"}, strings.NewReader(""), &errOut, &errOut); code == report.ExitOK {
 		t.Error("it is taken")
 	}
 	if _, err := os.Stat("/srv/ichor"); err == nil {

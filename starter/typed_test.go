@@ -9,8 +9,10 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 const manifestText = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: ccm\n"
@@ -44,13 +46,13 @@ func TestDocumentsAreComparedByMeaning(t *testing.T) {
 			recorded(t, specWithManifest(t, manifestText))
 			asRecorded(t, first)
 			for name, body := range forms {
-				out, _ := ichor(t, exitOK, "plan", "-f", specWithManifest(t, body), "--offline")
+				out, _ := ichor(t, report.ExitOK, "plan", "-f", specWithManifest(t, body), "--offline")
 				if !strings.Contains(out, "No changes: the cluster exists and its spec is the same") {
 					t.Errorf("%s: %s", name, out)
 				}
 			}
-			out, _ := ichor(t, exitOK, "plan", "-f", specWithManifest(t, manifestText+"data: {a: b}\n"))
-			wantText(t, out, "spec.manifests[ccm]: ", "`ichor apply -f ")
+			out, _ := ichor(t, report.ExitOK, "plan", "-f", specWithManifest(t, manifestText+"data: {a: b}\n"))
+			opstest.WantText(t, out, "spec.manifests[ccm]: ", "`ichor apply -f ")
 		})
 	}
 }
@@ -61,11 +63,11 @@ func TestPatchesAreComparedByMeaning(t *testing.T) {
 	edit(t, file, "max: 6\n", "max: 6\n      patches:\n        - inline: |\n            machine:\n              sysctls: {a: \"1\", b: \"2\"}\n")
 	recorded(t, file)
 	edit(t, file, "sysctls: {a: \"1\", b: \"2\"}", "# as the vendor wants\n              sysctls: {b: '2', a: '1'}")
-	out, _ := ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "No changes")
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", file)
+	opstest.WantText(t, out, "No changes")
 	edit(t, file, "a: '1'", "a: '3'")
-	out, _ = ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "spec.nodeGroups[general].patches: ", "Machine config of node group general: no reboot",
+	out, _ = ichor(t, report.ExitOK, "plan", "-f", file)
+	opstest.WantText(t, out, "spec.nodeGroups[general].patches: ", "Machine config of node group general: no reboot",
 		"at once  machine.sysctls.a: 1 -> 3")
 }
 
@@ -76,17 +78,17 @@ func TestFileAfterAnUpgradeOfTalos(t *testing.T) {
 	recorded(t, file)
 	changeRecord(t, func(rec *cluster.Record) { rec.Spec.Talos = cluster.Talos{Version: "v1.14.1", Contract: "v1.13"} })
 	edit(t, file, "version: v1.13.5", "version: v1.14.1")
-	out, _ := ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "No changes: the cluster exists and its spec is the same")
-	_, errOut := ichor(t, exitUnavailable, "provision", "-f", file)
-	wantText(t, errOut, "reach Temporal")
+	out, _ := ichor(t, report.ExitOK, "plan", "-f", file)
+	opstest.WantText(t, out, "No changes: the cluster exists and its spec is the same")
+	_, errOut := ichor(t, report.ExitUnavailable, "provision", "-f", file)
+	opstest.WantText(t, errOut, "reach Temporal")
 	edit(t, file, "version: v1.14.1\n", "version: v1.14.1\n    contract: v1.14\n") // follows from the version, too
-	out, _ = ichor(t, exitOK, "plan", "-f", file)
-	wantText(t, out, "No changes")
+	out, _ = ichor(t, report.ExitOK, "plan", "-f", file)
+	opstest.WantText(t, out, "No changes")
 
 	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseDeleted })
-	out, _ = ichor(t, exitOK, "plan", "-f", file, "--offline")
-	wantText(t, out, "config contract v1.14", "Apply creates the cluster")
+	out, _ = ichor(t, report.ExitOK, "plan", "-f", file, "--offline")
+	opstest.WantText(t, out, "config contract v1.14", "Apply creates the cluster")
 }
 
 // changeRecord changes the record of the cluster demo, and its digest with its spec.
@@ -126,7 +128,7 @@ func asRecorded(t *testing.T, body string) {
 func TestDigestOfFilesStays(t *testing.T) {
 	const before = "e6cda94b30254cf7a9f0927f543a24d4734a029df5a8fae50f2fcf776b6e4b15"
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
-	out, _ := ichor(t, exitOK, "plan", "-o", "json", "-f", specWithManifest(t, manifestText))
+	out, _ := ichor(t, report.ExitOK, "plan", "-o", "json", "-f", specWithManifest(t, manifestText))
 	var p planAnswer
 	if err := json.Unmarshal([]byte(out), &p); err != nil || p.Digest != before {
 		t.Errorf("the digest is %s, was %s (%v)", p.Digest, before, err)
@@ -143,22 +145,22 @@ func TestAdviceForAClusterInUse(t *testing.T) {
 		plan, refusal  []string // texts of ichor plan and of ichor provision
 	}{
 		{
-			"bounds", "min: 1\n      max: 6", "min: 2\n      max: 8", exitOK,
+			"bounds", "min: 1\n      max: 6", "min: 2\n      max: 8", report.ExitOK,
 			[]string{"spec.nodeGroups[general].max: 6 -> 8", "at once", "changes it"},
 			[]string{"max is 8, was 6", "changes it"},
 		},
 		{
-			"flavor", "flex-8-4", "flex-16-4", exitOK,
+			"flavor", "flex-8-4", "flex-16-4", report.ExitOK,
 			[]string{"spec.nodeGroups[general].flavor: flex-8-4 -> flex-16-4", "replaces machines", "changes it"},
 			[]string{"flavor is flex-16-4, was flex-8-4", "changes it"},
 		},
 		{
-			"network", "cidr: 10.200.0.0/24", "cidr: 10.201.0.0/24", exitInvalid,
+			"network", "cidr: 10.200.0.0/24", "cidr: 10.201.0.0/24", report.ExitInvalid,
 			[]string{"spec.network.cidr: 10.200.0.0/24 -> 10.201.0.0/24", "refused: the network is set", "once you revert these"},
 			[]string{"once you revert these", "spec.network.cidr: cannot be changed by an upgrade; the network is set"},
 		},
 		{
-			"group", "name: general", "name: db", exitOK,
+			"group", "name: general", "name: db", report.ExitOK,
 			[]string{"spec.nodeGroups[db] is new: 1 to 6 machines flex-8-4, 1 at first", "creates 1 machine", "spec.nodeGroups[general] is removed"},
 			[]string{"spec.nodeGroups[0].name is db, was general", "changes it"},
 		},
@@ -167,9 +169,9 @@ func TestAdviceForAClusterInUse(t *testing.T) {
 			file := specWithManifest(t, manifestText)
 			edit(t, file, tc.old, tc.new)
 			out, _ := ichor(t, tc.code, "plan", "-f", file)
-			_, errOut := ichor(t, exitConflict, "provision", "-f", file)
-			wantText(t, out, append(tc.plan, "`ichor apply -f "+file+"`")...)
-			wantText(t, errOut, append(tc.refusal, "`ichor apply -f "+file+"`")...)
+			_, errOut := ichor(t, report.ExitConflict, "provision", "-f", file)
+			opstest.WantText(t, out, append(tc.plan, "`ichor apply -f "+file+"`")...)
+			opstest.WantText(t, errOut, append(tc.refusal, "`ichor apply -f "+file+"`")...)
 			if strings.Contains(out+errOut, "ichor delete") {
 				t.Errorf("advises to delete a cluster in use:\n%s%s", out, errOut)
 			}
@@ -195,12 +197,12 @@ func TestTypedStrategies(t *testing.T) {
 			if err := os.WriteFile(file, []byte(tc.doc), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			code, want := exitUnavailable, "reach Temporal"
+			code, want := report.ExitUnavailable, "reach Temporal"
 			if tc.want != "" {
-				code, want = exitInvalid, "ichor: "+file+" is not valid\n"+tc.want
+				code, want = report.ExitInvalid, "ichor: "+file+" is not valid\n"+tc.want
 			}
 			_, errOut := ichor(t, code, "upgrade", "demo", "--strategy", file)
-			wantText(t, errOut, want)
+			opstest.WantText(t, errOut, want)
 		})
 	}
 }
@@ -219,15 +221,15 @@ func TestTypedConfiguration(t *testing.T) {
 		code      int
 		want      string
 	}{
-		{"as it should be", "store: " + store + "\n", exitOK, "demo"},
-		{"space behind the store", "store: \"" + store + " \"\n", exitOK, "demo"},
-		{"Windows", "\ufeffstore: " + store + "\r\noutput: text\r\n", exitOK, "demo"},
-		{"number for text", "store: " + store + "\nnamespace: 7\n", exitOK, "demo"},
-		{"twice", "output: text\noutput: json\n", exitUsage, "output (line 2): is given twice, first in line 1"},
-		{"misspelt", "stroe: " + store + "\n", exitUsage, "stroe (line 1): unknown field; did you mean store?"},
-		{"placeholder", "store: file://${HOME}/store\n", exitUsage, "store (line 1): is a placeholder that was never filled in"},
-		{"all of it commented out", "# output: json\n", exitUnavailable, "there is no store at "},
-		{"no mapping", "file:///srv/store\n", exitUsage, "line 1: must be a mapping, not text"},
+		{"as it should be", "store: " + store + "\n", report.ExitOK, "demo"},
+		{"space behind the store", "store: \"" + store + " \"\n", report.ExitOK, "demo"},
+		{"Windows", "\ufeffstore: " + store + "\r\noutput: text\r\n", report.ExitOK, "demo"},
+		{"number for text", "store: " + store + "\nnamespace: 7\n", report.ExitOK, "demo"},
+		{"twice", "output: text\noutput: json\n", report.ExitUsage, "output (line 2): is given twice, first in line 1"},
+		{"misspelt", "stroe: " + store + "\n", report.ExitUsage, "stroe (line 1): unknown field; did you mean store?"},
+		{"placeholder", "store: file://${HOME}/store\n", report.ExitUsage, "store (line 1): is a placeholder that was never filled in"},
+		{"all of it commented out", "# output: json\n", report.ExitUnavailable, "there is no store at "},
+		{"no mapping", "file:///srv/store\n", report.ExitUsage, "line 1: must be a mapping, not text"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "config.yaml")
@@ -235,7 +237,7 @@ func TestTypedConfiguration(t *testing.T) {
 				t.Fatal(err)
 			}
 			out, errOut := ichor(t, tc.code, "--config", file, "list")
-			wantText(t, out+errOut, tc.want)
+			opstest.WantText(t, out+errOut, tc.want)
 		})
 	}
 }
@@ -254,8 +256,8 @@ func TestOtherFilesForASpec(t *testing.T) {
 		if err := os.WriteFile(file, []byte(doc), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, errOut := ichor(t, exitInvalid, "validate", "-f", file)
-		wantText(t, errOut, "  is not a cluster spec", want)
+		_, errOut := ichor(t, report.ExitInvalid, "validate", "-f", file)
+		opstest.WantText(t, errOut, "  is not a cluster spec", want)
 		if n := strings.Count(errOut, "\n"); n != 2 {
 			t.Errorf("%d lines for %q:\n%s", n, doc, errOut)
 		}

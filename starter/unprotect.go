@@ -37,7 +37,7 @@ Exit codes: 5 if a named node is not protected.`,
 		var ended []string
 		entry := audit.Entry{Action: actionUnprotect, Cluster: name, Detail: cmp.Or(strings.Join(args[1:], ", "), "all nodes")}
 		err := a.store.trail.do(cmd.Context(), entry, func() (err error) {
-			rec, ended, err = a.store.unprotect(cmd.Context(), name, args[1:])
+			rec, ended, err = unprotect(cmd.Context(), a.store, name, args[1:])
 			return err
 		})
 		switch {
@@ -59,7 +59,7 @@ Exit codes: 5 if a named node is not protected.`,
 const unprotectAttempts = 5
 
 // unprotect removes nodes from the survivors in a record, or all of them, and returns those.
-func (a storeAccess) unprotect(ctx context.Context, name string, nodes []string) (cluster.Record, []string, error) {
+func unprotect(ctx context.Context, a storeAccess, name string, nodes []string) (cluster.Record, []string, error) {
 	st, _, err := a.openRecord(ctx, name)
 	if err != nil {
 		return cluster.Record{}, nil, err

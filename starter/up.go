@@ -74,7 +74,7 @@ operations in progress continue. Once clusters exist, only --env replaces a save
 			return u.folder.Supervise(cmd.Context())
 		}
 		if err := u.validate(); err != nil {
-			return usageError{err}
+			return usageError{Err: err}
 		}
 		return u.run(cmd.Context())
 	}
@@ -139,10 +139,10 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 		c.Service = u.service
 	}
 	if c.Service && u.foreground {
-		return nil, usageError{errors.New("--foreground: Ichor is installed as a systemd service; add --service=false to remove it")}
+		return nil, usageError{Err: errors.New("--foreground: Ichor is installed as a systemd service; add --service=false to remove it")}
 	}
 	if s := u.folder.State(local.Temporal); u.port != 0 && !local.PortFree(u.port) && (!s.Running || s.Address != local.Address(u.port)) {
-		return nil, usageError{fmt.Errorf("--port: %d is in use; choose another port, or omit the flag", u.port)}
+		return nil, usageError{Err: fmt.Errorf("--port: %d is in use; choose another port, or omit the flag", u.port)}
 	}
 	if c.Ichor, c.Worker, err = programs(u.worker, c.Worker); err != nil {
 		return nil, err
@@ -172,7 +172,7 @@ func programs(worker, previous string) (ichor, found string, err error) {
 		return "", "", err
 	}
 	if found, err = exec.LookPath(cmp.Or(worker, filepath.Join(filepath.Dir(ichor), "ichor-worker"))); err != nil && worker != "" {
-		return "", "", usageError{fmt.Errorf("--worker: %w", err)}
+		return "", "", usageError{Err: fmt.Errorf("--worker: %w", err)}
 	}
 	for _, other := range []string{"ichor-worker", previous} {
 		if err != nil {

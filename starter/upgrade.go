@@ -52,7 +52,7 @@ of the network, labels and taints.`,
 	u.add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
-		if err := validName(name); err != nil {
+		if err := runs.ValidName(name); err != nil {
 			return err
 		}
 		in := api.UpgradeInput{Cluster: name, PlanOnly: u.plan}
@@ -107,7 +107,7 @@ func (u *changeFlags) checkLock(ctx context.Context, a *app, t client.Client, na
 	case u.file == "":
 		err = a.queue.CheckUnlocked(ctx, t, name)
 	default:
-		_, err = a.runs.checkIdle(ctx, t, name)
+		_, err = checkIdle(ctx, a.runs, t, name)
 	}
 	return err
 }
@@ -116,7 +116,7 @@ func (u *changeFlags) checkLock(ctx context.Context, a *app, t client.Client, na
 func (u *changeFlags) start(ctx context.Context, a *app, t client.Client, st *store.Store, rec cluster.Record, l *loaded, in api.UpgradeInput) error {
 	var err error
 	if l == nil && in.KubernetesVersion != "" && len(rec.Spec.Addons) > 0 {
-		if in.Addons, err = a.store.addonsFor(ctx, st, rec, in.KubernetesVersion); err != nil {
+		if in.Addons, err = addonsFor(ctx, a.store, st, rec, in.KubernetesVersion); err != nil {
 			return err
 		}
 	}
@@ -212,7 +212,7 @@ func (u *changeFlags) change(in *api.UpgradeInput) error {
 		wrong = append(wrong, "--dry-run cannot be combined with --detach")
 	}
 	if len(wrong) > 0 {
-		return usageError{errors.New(strings.Join(wrong, "; "))}
+		return usageError{Err: errors.New(strings.Join(wrong, "; "))}
 	}
 	in.TalosVersion, in.KubernetesVersion, in.Schematic = versionOf(u.talos), versionOf(u.kubernetes), u.schematic
 	switch {
@@ -248,7 +248,7 @@ func (u *changeFlags) load(ctx context.Context, a *app, name string) (*loaded, e
 		return nil, err
 	}
 	if have := l.Cluster.Metadata.Name; have != name {
-		return nil, usageError{fmt.Errorf("%s is the spec of cluster %q, not of %q", a.specName(), have, name)}
+		return nil, usageError{Err: fmt.Errorf("%s is the spec of cluster %q, not of %q", a.specName(), have, name)}
 	}
 	return &l, nil
 }
@@ -302,36 +302,6 @@ func startUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Reco
 	return a.runs.start(ctx, t, in.Cluster, api.TypeRollingUpgrade, in.Cluster+": "+upgradeSummary(in), "", attributes, in)
 }
 
-// upgradeSummary is the title of an upgrade in the Temporal UI.
-func upgradeSummary(in api.UpgradeInput) string {
-	var to []string
-	if in.Spec != nil {
-		to = append(to, "the given spec")
-	}
-	if in.TalosVersion != "" {
-		to = append(to, "Talos "+in.TalosVersion)
-	}
-	switch {
-	case in.Schematic != "":
-		to = append(to, "schematic "+phrase.Short(in.Schematic))
-	case in.Extensions != nil && len(in.Extensions) == 0:
-		to = append(to, "no extensions")
-	case len(in.Extensions) > 0:
-		to = append(to, "extensions "+strings.Join(in.Extensions, ", "))
-	}
-	if in.KubernetesVersion != "" {
-		to = append(to, "Kubernetes "+in.KubernetesVersion)
-	}
-	verb := "upgrade"
-	if in.PlanOnly {
-		verb = "plan an upgrade"
-	}
-	if len(to) == 0 {
-		return verb + " to the recorded versions"
-	}
-	return verb + " to " + strings.Join(to, ", ")
-}
-
 // planUpgrade runs a workflow that only plans. If the upgrade would be refused, it prints the known
 // part of the plan and returns an error.
 func planUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Record, in api.UpgradeInput) error {
@@ -353,7 +323,7 @@ func planUpgrade(ctx context.Context, a *app, t client.Client, rec cluster.Recor
 	case err == nil:
 		err = &report.RunError{Kind: fault.Unsafe}
 	}
-	return &report.RunError{Kind: kindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster,
+	return &report.RunError{Kind: report.KindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster,
 		phrase.Count(n, "problem"))}
 }
 
@@ -412,4 +382,33 @@ func printUpgraded(a *app, r api.UpgradeResult) error {
 	}
 	fmt.Fprintf(a.out, "  compare: %s\n", remedy.Drift(r.Cluster.Name))
 	return nil
+}
+
+// addonsFor returns the recorded addons of a cluster for another version of Kubernetes, with their charts in the store.
+func addonsFor(ctx context.Context, a storeAccess, st *store.Store, rec cluster.Record, kubernetes string) ([]cluster.Addon, error) {
+	l, err := a.specReader(nil).ForKubernetes(ctx, rec, kubernetes)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "check the addons for Kubernetes "+kubernetes,
+			"%v; change them in the spec, and apply it with the new version", err)
+	}
+	published, err := publish(ctx, st, l)
+	return published.Spec.Addons, err
+}
+
+// consentAddons names the addons that the spec of -f lacks, after a person has confirmed their removal.
+func (u *changeFlags) consentAddons(a *app, rec cluster.Record, l *loaded) ([]string, error) {
+	if l == nil || u.plan {
+		return nil, nil
+	}
+	gone := preview.RemovalsOf(rec, l.Cluster.Spec, nil).Names(preview.Addon)
+	for _, name := range gone {
+		if u.yes {
+			break
+		}
+		text := fmt.Sprintf("The spec no longer has the addon %q of cluster %q: its Helm release will be uninstalled.", name, rec.Ref.Name)
+		if err := a.confirmed("remove addon "+name, text, name); err != nil {
+			return nil, err
+		}
+	}
+	return gone, nil
 }

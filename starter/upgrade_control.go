@@ -11,7 +11,6 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -31,7 +30,7 @@ source is waiting for.`,
 		if cmd.Flags().Changed("commit") {
 			return approveCommit(cmd.Context(), a, args, *commit)
 		}
-		r, err := flags.forNode(args)
+		r, err := forNode(&flags, args)
 		if err != nil {
 			return err
 		}
@@ -53,7 +52,7 @@ If the upgrade is waiting for a machine to join or leave, you can skip that mach
 	var flags requestFlags
 	flags.add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		r, err := flags.forNode(args)
+		r, err := forNode(&flags, args)
 		if err != nil {
 			return err
 		}
@@ -63,10 +62,10 @@ If the upgrade is waiting for a machine to join or leave, you can skip that mach
 }
 
 // forNode returns the request for the arguments NAME [NODE].
-func (f *requestFlags) forNode(args []string) (r ops.NodeRequest, err error) {
+func forNode(f *requestFlags, args []string) (r ops.NodeRequest, err error) {
 	if r.Cluster = args[0]; len(args) > 1 {
 		if r.Node = args[1]; r.Node == "" {
-			return r, usageError{errors.New("the name of the node is empty")}
+			return r, usageError{Err: errors.New("the name of the node is empty")}
 		}
 	}
 	r.Request, err = f.request()
@@ -90,18 +89,6 @@ func approve(ctx context.Context, a *app, r ops.NodeRequest) error {
 		}
 	}
 	return a.printReply(invoke(ctx, a.terminal, via.Approve, r))
-}
-
-// printReply prints a reply, unless there is an error.
-func (ui *terminal) printReply(r ops.Reply, err error) error {
-	switch {
-	case err != nil:
-		return err
-	case ui.isJSON():
-		return ui.printJSON(r)
-	}
-	fmt.Fprintf(ui.out, "%s: %s\n", r.Cluster, phrase.Printable(r.Message))
-	return nil
 }
 
 func newCancel(a *app) *cobra.Command {
@@ -131,7 +118,7 @@ func cancelOperation(ctx context.Context, a *app, name string, detach bool) erro
 	c, err := invoke(ctx, a.terminal, via.Cancel, ops.ClusterRequest{Cluster: name})
 	switch {
 	case err != nil || c.Terminated != "":
-		return a.printCanceled(c.Terminated, err)
+		return printCanceled(a.terminal, c.Terminated, err)
 	case detach && !a.isJSON():
 		return nil
 	case detach && c.Run == nil:
@@ -155,11 +142,11 @@ func cancelOperation(ctx context.Context, a *app, name string, detach bool) erro
 		}
 	}
 	nodes, err := invoke(ctx, a.terminal, via.NodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
-	return a.printCanceled(prefix+strings.Join(append(texts, nodes.Texts...), "; "), err)
+	return printCanceled(a.terminal, prefix+strings.Join(append(texts, nodes.Texts...), "; "), err)
 }
 
 // printCanceled prints how a canceled run has ended, unless there is an error.
-func (ui *terminal) printCanceled(text string, err error) error {
+func printCanceled(ui *terminal, text string, err error) error {
 	if err != nil {
 		return err
 	}

@@ -28,12 +28,12 @@ func (u *changeFlags) consentPatches(ctx context.Context, a *app, t client.Clien
 	file.ReuseRecorded(ctx, rec, st)
 	want := file.WithDigests().Spec
 	want.Talos.Version = cmp.Or(talos, want.Talos.Version)
-	docs, err := a.existing(st, rec, file, preview.Observed{}).Compare(ctx, want)
+	docs, err := storedCluster(a, st, rec, file, preview.Observed{}).Compare(ctx, want)
 	if err != nil || !slices.ContainsFunc(docs.Configs, func(g cluster.GroupConfig) bool { return g.Replaces.Any() }) {
 		return err
 	}
 	seen, _ := groupview.NewGroupReader(a.queue).Observe(ctx, t, rec) // for the addresses of the nodes, which may have the settings already
-	if docs, err = a.existing(st, rec, file, seen).Compare(ctx, want); err != nil {
+	if docs, err = storedCluster(a, st, rec, file, seen).Compare(ctx, want); err != nil {
 		return err
 	}
 	var groups []string

@@ -92,7 +92,7 @@ func (s *strategyFlags) read(a *app) (upgradeplan.UpgradeStrategy, cluster.Posit
 	}
 	data, err := a.readSpec(s.strategyFile)
 	if err != nil {
-		return out, nil, usageError{err}
+		return out, nil, usageError{Err: err}
 	}
 	pos, err := decode.Into(data, &out)
 	return out, pos, err
@@ -143,11 +143,11 @@ func parseWindow(text string) (upgradeplan.Window, error) {
 		w.TimeZone, parts = parts[2], parts[:2]
 	}
 	if len(parts) != 2 {
-		return w, usageError{fmt.Errorf(`--window: %q is not of the form "sat,sun 22:00 6h Europe/Zurich" or "22:00 6h"`, text)}
+		return w, usageError{Err: fmt.Errorf(`--window: %q is not of the form "sat,sun 22:00 6h Europe/Zurich" or "22:00 6h"`, text)}
 	}
 	length, err := time.ParseDuration(parts[1])
 	if err != nil {
-		return w, usageError{fmt.Errorf("--window: %q is not a time span such as 6h", parts[1])}
+		return w, usageError{Err: fmt.Errorf("--window: %q is not a time span such as 6h", parts[1])}
 	}
 	w.Start, w.Length = parts[0], cluster.Duration(length)
 	return w, nil

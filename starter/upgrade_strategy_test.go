@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -16,7 +17,7 @@ func TestStrategyNamesAGroupThatIsBeingRemoved(t *testing.T) {
 	}
 	for group, taken := range map[string]bool{"batch": true, "other": false} {
 		rec := cluster.Record{GroupWorkflows: []string{cluster.GroupID("demo", group)}}
-		_, err := flags.strategy(quietApp(), cluster.Spec{}, func() cluster.Record { return rec })
+		_, err := flags.strategy(newApp(outside{}, nil, io.Discard, io.Discard), cluster.Spec{}, func() cluster.Record { return rec })
 		if (err == nil) != taken {
 			t.Errorf("the record has %s: %v", group, err)
 		}

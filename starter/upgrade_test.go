@@ -19,8 +19,10 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -32,12 +34,12 @@ func TestUpgrading(t *testing.T) {
 	recorded(t, file, "silent", "refused")
 
 	t.Run("the plan, as a table and as JSON", func(t *testing.T) {
-		s.ichor(t, "upgrade", "demo", "--talos", "1.14.1", "--plan").wants(t, exitOK,
+		s.ichor(t, "upgrade", "demo", "--talos", "1.14.1", "--plan").wants(t, report.ExitOK,
 			"Upgrade of cluster demo, which runs Talos v1.13.5, schematic aaaaaaaaaaaa, Kubernetes v1.36.3",
 			"1      Talos v1.13.5 to v1.14.1 with schematic bbbbbbbbbbbb  3      3        Talos first",
 			"2      Kubernetes v1.36.3 to v1.37.0", "demo-cp-aaaa0", "Unchanged: demo-a-zzzzz", "snapshots: the last one is old", "Nothing was changed.")
 		c := s.ichor(t, "upgrade", "demo", "--plan", "-o", "json")
-		c.wants(t, exitOK)
+		c.wants(t, report.ExitOK)
 		var r api.UpgradeResult
 		if err := json.Unmarshal([]byte(c.out.String()), &r); err != nil || len(r.Plan.Stages) != 2 || r.To != newVersions {
 			t.Errorf("%+v, %v", r, err)
@@ -45,13 +47,13 @@ func TestUpgrading(t *testing.T) {
 	})
 
 	t.Run("a plan that is refused has its own exit code and everything that is known", func(t *testing.T) {
-		s.ichor(t, "upgrade", "refused", "--plan").wants(t, exitConflict,
+		s.ichor(t, "upgrade", "refused", "--plan").wants(t, report.ExitConflict,
 			"2      Kubernetes v1.36.3", "Problems:", "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed (Unsafe)")
 		c := s.ichor(t, "upgrade", "refused")
-		if c.wants(t, exitConflict, "refused-a-aaaa1: nothing is known of it", "(Unsafe)"); strings.Contains(c.err.String(), "Problems:") {
+		if c.wants(t, report.ExitConflict, "refused-a-aaaa1: nothing is known of it", "(Unsafe)"); strings.Contains(c.err.String(), "Problems:") {
 			t.Errorf("the only problem is in the error, and is listed again:\n%s", c.err.String())
 		}
-		s.ichor(t, "upgrade", "silent", "--plan", "-o", "json").wants(t, exitConflict, `"reason": "nothing is known of it`, `"kind":"Unsafe"`)
+		s.ichor(t, "upgrade", "silent", "--plan", "-o", "json").wants(t, report.ExitConflict, `"reason": "nothing is known of it`, `"kind":"Unsafe"`)
 	})
 
 	t.Run("drift, node by node", s.showsDrift)
@@ -62,10 +64,11 @@ func TestUpgrading(t *testing.T) {
 
 	// The upgrade of demo that was started above still runs.
 	t.Run("only one run at a time", func(t *testing.T) {
-		s.ichor(t, "upgrade", "demo").wants(t, exitConflict, "RollingUpgrade, running since", "holds the lock", "run ", "ichor watch demo")
-		s.ichor(t, "upgrade", "demo", "--plan").wants(t, exitConflict, "holds the lock")
-		s.ichor(t, "status", "demo", "--drift").wants(t, exitConflict, "RollingUpgrade, running since", "ichor status demo")
-		s.ichor(t, "status", "demo").wants(t, exitOK, "unknown (recorded as ready), upgrading", "RollingUpgrade, running", "Upgrade: nothing was changed yet",
+		s.ichor(t, "upgrade", "demo").wants(t, report.ExitConflict, "RollingUpgrade, running since", "holds the lock", "run ", "ichor watch demo")
+		s.ichor(t, "upgrade", "demo", "--plan").wants(t, report.ExitConflict, "holds the lock")
+		s.ichor(t, "status", "demo", "--drift").wants(t, report.ExitConflict, "RollingUpgrade, running since", "ichor status demo")
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "unknown (recorded as ready), upgrading", "RollingUpgrade, running",
+			"Upgrade: nothing was changed yet",
 			"2      Kubernetes v1.36.3 to v1.37.0")
 	})
 
@@ -75,27 +78,27 @@ func TestUpgrading(t *testing.T) {
 		c := s.ichor(t, "upgrade", "demo", "--no-extensions")
 		c.says(t, "stage 1: doing")
 		c.stop()
-		c.wants(t, exitInterrupted, "the run continues", "ichor watch demo", "ichor cancel demo")
+		c.wants(t, report.ExitInterrupted, "the run continues", "ichor watch demo", "ichor cancel demo")
 		if strings.Contains(c.err.String(), "delete") {
 			t.Errorf("who stops watching an upgrade is told to delete the cluster: %s", c.err.String())
 		}
-		s.ichor(t, "cancel", "demo").wants(t, exitOK, "Canceling RollingUpgrade", "a rebooted one is finished",
+		s.ichor(t, "cancel", "demo").wants(t, report.ExitOK, "Canceling RollingUpgrade", "a rebooted one is finished",
 			"Canceled: 1 nodes were upgraded\n  not done: demo-a-aaaa1")
-		s.ichor(t, "status", "demo").wants(t, exitOK, "RollingUpgrade, canceled",
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "RollingUpgrade, canceled",
 			"✘ RollingUpgrade has ended: canceled: 1 nodes were upgraded; not done: demo-a-aaaa1")
 
 		c = s.ichor(t, "upgrade", "demo")
 		c.says(t, "stage 1: doing")
-		s.ichor(t, "cancel", "demo", "--detach", "-o", "json").wants(t, exitOK, `"type": "RollingUpgrade"`)
-		c.wants(t, exitFailed, "canceled: 1 nodes were upgraded")
+		s.ichor(t, "cancel", "demo", "--detach", "-o", "json").wants(t, report.ExitOK, `"type": "RollingUpgrade"`)
+		c.wants(t, report.ExitFailed, "canceled: 1 nodes were upgraded")
 	})
 
 	t.Run("failure has the kind and its exit code", func(t *testing.T) {
 		c := s.ichor(t, "upgrade", "demo")
 		c.says(t, "stage 1: doing")
 		s.signal(t, "demo", string(fault.Unsafe))
-		c.wants(t, exitConflict, "it went wrong (Unsafe)")
-		s.ichor(t, "status", "demo").wants(t, exitOK, "✘ RollingUpgrade has failed: it went wrong (Unsafe)", "→ fix the cause")
+		c.wants(t, report.ExitConflict, "it went wrong (Unsafe)")
+		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "✘ RollingUpgrade has failed: it went wrong (Unsafe)", "→ fix the cause")
 	})
 
 	t.Run("the commands of the reference work as they are", func(t *testing.T) { s.documented(t, "temporal", 8) })
@@ -106,10 +109,10 @@ func TestUpgrading(t *testing.T) {
 		}, api.TypeProvisionCluster); err != nil {
 			t.Fatal(err)
 		}
-		s.ichor(t, "pause", "refused").wants(t, exitConflict, "ProvisionCluster runs (run ", "only upgrades accept this request")
-		s.ichor(t, "upgrade", "refused").wants(t, exitConflict, "ProvisionCluster, running since")
-		s.ichor(t, "resume", "refused", "--reason", "x").wants(t, exitUsage, "--reason requires CLUSTER/GROUP or a running upgrade")
-		s.ichor(t, "resume", "refused").wants(t, exitOK, "Resumed 1 run")
+		s.ichor(t, "pause", "refused").wants(t, report.ExitConflict, "ProvisionCluster runs (run ", "only upgrades accept this request")
+		s.ichor(t, "upgrade", "refused").wants(t, report.ExitConflict, "ProvisionCluster, running since")
+		s.ichor(t, "resume", "refused", "--reason", "x").wants(t, report.ExitUsage, "--reason requires CLUSTER/GROUP or a running upgrade")
+		s.ichor(t, "resume", "refused").wants(t, report.ExitOK, "Resumed 1 run")
 	})
 }
 
@@ -122,13 +125,13 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	c.says(t, "stage 1: doing: 1 of 3 done, 1 in progress")
 	c.says(t, "node demo-a-aaaa1: running")
 
-	s.ichor(t, "pause", "demo", "--reason", "lunch", "--request-id", "r1").wants(t, exitOK, "demo: pause it is")
+	s.ichor(t, "pause", "demo", "--reason", "lunch", "--request-id", "r1").wants(t, report.ExitOK, "demo: pause it is")
 	c.says(t, "blocked: paused: nodes in progress are finished, no other is started; resume it with: ichor resume demo")
-	s.ichor(t, "pause", "demo").wants(t, exitConflict, "demo: pause: the upgrade is paused already (Conflict)")
-	s.ichor(t, "status", "demo").wants(t, exitOK, "✘ upgrade: paused: nodes in progress are finished", "→ resume it with: ichor resume demo",
+	s.ichor(t, "pause", "demo").wants(t, report.ExitConflict, "demo: pause: the upgrade is paused already (Conflict)")
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "✘ upgrade: paused: nodes in progress are finished", "→ resume it with: ichor resume demo",
 		"Note: pause by r1: lunch")
-	s.ichor(t, "resume", "demo", "-o", "json").wants(t, exitOK, `"upgrade": "resume it is"`)
-	s.ichor(t, "resume", "demo").wants(t, exitConflict, "neither paused nor blocked (Conflict)")
+	s.ichor(t, "resume", "demo", "-o", "json").wants(t, report.ExitOK, `"upgrade": "resume it is"`)
+	s.ichor(t, "resume", "demo").wants(t, report.ExitConflict, "neither paused nor blocked (Conflict)")
 	c.says(t, "resumed")
 
 	parked := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutFailed)
@@ -137,39 +140,39 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 	c.says(t, "node demo-a-aaaa1: blocked: drain: a budget allows none")
 	c.says(t, "blocked: demo-a-aaaa1: drain: a budget allows none")
 	machine.says(t, `"event":"parked"`)
-	s.ichor(t, "status", "demo").wants(t, exitOK, "stage 1 of 2, Talos v1.13.5 to v1.14.1", "1 of 3 done, 1 blocked, 1 failed",
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "stage 1 of 2, Talos v1.13.5 to v1.14.1", "1 of 3 done, 1 blocked, 1 failed",
 		"Blocked: demo-a-aaaa1: drain", "ichor resume demo", "ichor skip-node demo demo-a-aaaa1", "ichor cancel demo")
-	s.ichor(t, "skip-node", "demo", "unheard-of").wants(t, exitInvalid, `there is no node "unheard-of" (Invalid)`)
-	s.ichor(t, "skip-node", "demo", "demo-a-aaaa1").wants(t, exitOK, "demo: demo-a-aaaa1 is skipped")
+	s.ichor(t, "skip-node", "demo", "unheard-of").wants(t, report.ExitInvalid, `there is no node "unheard-of" (Invalid)`)
+	s.ichor(t, "skip-node", "demo", "demo-a-aaaa1").wants(t, report.ExitOK, "demo: demo-a-aaaa1 is skipped")
 
-	s.ichor(t, "approve", "demo").wants(t, exitConflict, "nothing waits for an approval (Conflict)")
+	s.ichor(t, "approve", "demo").wants(t, report.ExitConflict, "nothing waits for an approval (Conflict)")
 	asks := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutSkipped, upgradeplan.RolloutPending)
 	asks.Asks, asks.Waits, asks.Until = "talos on demo-a-aaaa2", "waits for the maintenance window", time.Date(2026, 1, 3, 22, 0, 0, 0, time.UTC)
 	s.rolls(t, "demo", asks)
 	c.says(t, "waits for approval of talos on demo-a-aaaa2; approve it with: ichor approve demo")
 	c.says(t, "1 of 3 done, 1 skipped; waits for the maintenance window until 2026-01-03 22:00 UTC")
-	s.ichor(t, "status", "demo", "-o", "json").wants(t, exitOK, `"asks": "talos on demo-a-aaaa2"`)
-	s.ichor(t, "approve", "demo", "demo-a-aaaa2").wants(t, exitOK, "demo: approved: talos on demo-a-aaaa2")
+	s.ichor(t, "status", "demo", "-o", "json").wants(t, report.ExitOK, `"asks": "talos on demo-a-aaaa2"`)
+	s.ichor(t, "approve", "demo", "demo-a-aaaa2").wants(t, report.ExitOK, "demo: approved: talos on demo-a-aaaa2")
 
 	s.renewed(t, "demo")
 	s.rolls(t, "demo", rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutDone, upgradeplan.RolloutDone))
 	c.says(t, "stage 1: doing: 3 of 3 done")
 	s.signal(t, "demo", "")
-	c.wants(t, exitOK, `Cluster "demo": 3 nodes were upgraded`, "runs:    Talos v1.14.1", "ichor status demo --drift")
-	machine.wants(t, exitOK, `"event":"parked"`, `"event":"result"`)
+	c.wants(t, report.ExitOK, `Cluster "demo": 3 nodes were upgraded`, "runs:    Talos v1.14.1", "ichor status demo --drift")
+	machine.wants(t, report.ExitOK, `"event":"parked"`, `"event":"result"`)
 	if strings.Contains(c.out.String(), "a machine") {
 		t.Errorf("machines are shown instead of the roll:\n%s", c.out.String())
 	}
-	s.ichor(t, "status", "demo").wants(t, exitOK, "RollingUpgrade, completed", "Last upgrade", "3 nodes were upgraded")
-	s.ichor(t, "upgrade", "demo", "--plan").wants(t, exitOK)
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "RollingUpgrade, completed", "Last upgrade", "3 nodes were upgraded")
+	s.ichor(t, "upgrade", "demo", "--plan").wants(t, report.ExitOK)
 	until(t, "the report of the last upgrade outlives a plan", func() bool { // lists lag behind
 		c := s.ichor(t, "status", "demo")
-		return c.wait(t) == exitOK && strings.Contains(c.out.String(), "3 nodes were upgraded")
+		return c.wait(t) == report.ExitOK && strings.Contains(c.out.String(), "3 nodes were upgraded")
 	})
 	for _, op := range []string{"approve", "cancel"} {
-		s.ichor(t, op, "demo").wants(t, exitNotFound)
+		s.ichor(t, op, "demo").wants(t, report.ExitNotFound)
 	}
-	s.ichor(t, "skip-node", "demo", "x").wants(t, exitNotFound, "no upgrade is running")
+	s.ichor(t, "skip-node", "demo", "x").wants(t, report.ExitNotFound, "no upgrade is running")
 }
 
 func (s *temporalServer) sendsTheUpgrade(t *testing.T, file string) {
@@ -182,7 +185,7 @@ func (s *temporalServer) sendsTheUpgrade(t *testing.T, file string) {
 	s.ichor(t, "upgrade", "demo", "-f", file, "--talos", "v1.14.1", "--kubernetes", "1.37.0", "--extensions", "a/b,c/d",
 		"--strategy", strategy, "--max-unavailable", "2", "--window", "sat,sun 22:00 6h", "--window", "03:00 1h",
 		"--window", "mon 22:00 1h Europe/Zurich", "--window", "04:00 1h Asia/Tokyo", "--detach").
-		wants(t, exitOK, "Started cluster/demo/lifecycle", "ichor watch demo")
+		wants(t, report.ExitOK, "Started cluster/demo/lifecycle", "ichor watch demo")
 	v, err := s.client.QueryWorkflow(t.Context(), cluster.LifecycleID("demo"), "", queryInput)
 	if err != nil {
 		t.Fatal(err)
@@ -223,12 +226,12 @@ func (s *temporalServer) sendsTheUpgrade(t *testing.T, file string) {
 func (s *temporalServer) showsDrift(t *testing.T) {
 	t.Helper()
 	c := s.ichor(t, "status", "demo", "--drift")
-	c.wants(t, exitOK, "Recorded versions of cluster demo: Talos v1.13.5, Kubernetes v1.36.3", "ok 1234567890ab")
+	c.wants(t, report.ExitOK, "Recorded versions of cluster demo: Talos v1.13.5, Kubernetes v1.36.3", "ok 1234567890ab")
 	c = s.ichor(t, "status", "silent", "--drift")
-	c.wants(t, exitFailed, "no answer: it does not answer", "drifted 1234567890ab", "1 difference, 1 unknown",
+	c.wants(t, report.ExitFailed, "no answer: it does not answer", "drifted 1234567890ab", "1 difference, 1 unknown",
 		"another machine config  ichor apply -f FILE", "only versions and machine configs were compared")
 	c = s.ichor(t, "status", "silent", "--drift", "-o", "json")
-	c.wants(t, exitFailed)
+	c.wants(t, report.ExitFailed)
 	var d ops.Drift
 	if err := json.Unmarshal([]byte(c.out.String()), &d); err != nil || d.Drifted != 2 || len(d.Nodes) != 3 ||
 		!cmp.Equal(d.Nodes[2].Differs, []string{"config"}) {
@@ -362,20 +365,20 @@ func TestDocumentedInputs(t *testing.T) {
 
 func TestTheExampleOfAStrategy(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
-	_, errOut := ichor(t, exitUnavailable, "upgrade", "demo", "--talos", "v1.14.1", "--strategy", "../examples/upgrade/careful.yaml")
-	wantText(t, errOut, "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS")) // so it was read and found good
+	_, errOut := ichor(t, report.ExitUnavailable, "upgrade", "demo", "--talos", "v1.14.1", "--strategy", "../examples/upgrade/careful.yaml")
+	opstest.WantText(t, errOut, "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS")) // so it was read and found good
 }
 
 func TestUpgradesOfUnknownClustersSendNoRequest(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
-	_, errOut := ichor(t, exitNotFound, "upgrade", "other", "--talos", "v1.14.1")
-	wantText(t, errOut, "no such cluster; ichor list shows its clusters")
-	_, errOut = ichor(t, exitNotFound, "status", "other", "--drift")
-	wantText(t, errOut, "no such cluster")
-	_, errOut = ichor(t, exitUnavailable, "upgrade", "demo", "--talos", "v1.14.1")
-	wantText(t, errOut, "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
-	_, errOut = ichor(t, exitUsage, "upgrade", "demo", "-f", specNamed(t, "other"))
-	wantText(t, errOut, `is the spec of cluster "other", not of "demo"`)
+	_, errOut := ichor(t, report.ExitNotFound, "upgrade", "other", "--talos", "v1.14.1")
+	opstest.WantText(t, errOut, "no such cluster; ichor list shows its clusters")
+	_, errOut = ichor(t, report.ExitNotFound, "status", "other", "--drift")
+	opstest.WantText(t, errOut, "no such cluster")
+	_, errOut = ichor(t, report.ExitUnavailable, "upgrade", "demo", "--talos", "v1.14.1")
+	opstest.WantText(t, errOut, "reach Temporal at "+os.Getenv("TEMPORAL_ADDRESS"))
+	_, errOut = ichor(t, report.ExitUsage, "upgrade", "demo", "-f", specNamed(t, "other"))
+	opstest.WantText(t, errOut, `is the spec of cluster "other", not of "demo"`)
 }
 
 func TestStrategiesAreJudgedAsAWhole(t *testing.T) {
@@ -388,29 +391,31 @@ func TestStrategiesAreJudgedAsAWhole(t *testing.T) {
 		}
 	}
 	write("maxUnavailable: none\nsoak: 5m\ngroups:\n- group: unheard-of\nwindows:\n- start: 25:00\n  length: 1h\n")
-	_, errOut := ichor(t, exitInvalid, "upgrade", "demo", "--strategy", file, "--approve", "all")
-	wantText(t, errOut, "s.yaml is not valid", "maxUnavailable (line 1): must be a number", "soak (line 2): has no effect without canary",
+	_, errOut := ichor(t, report.ExitInvalid, "upgrade", "demo", "--strategy", file, "--approve", "all")
+	opstest.WantText(t, errOut, "s.yaml is not valid", "maxUnavailable (line 1): must be a number", "soak (line 2): has no effect without canary",
 		`groups[0].group (line 4): the cluster has no group "unheard-of"`,
 		"windows[0].start (line 6): must be a time", "approve: must be stage or node")
 	write("maxUnavailble: 1\ncanary: maybe\n")
-	_, errOut = ichor(t, exitInvalid, "upgrade", "demo", "--strategy", file)
-	wantText(t, errOut, "maxUnavailble (line 1): unknown field", "canary (line 2): must be true or false")
-	_, errOut = ichor(t, exitInvalid, "upgrade", "demo", "--failure-budget", "-1", "--soak", "1m", "-o", "json")
-	wantText(t, errOut, `"error":"the strategy is not valid"`, `"field":"failureBudget"`, `"field":"soak"`)
+	_, errOut = ichor(t, report.ExitInvalid, "upgrade", "demo", "--strategy", file)
+	opstest.WantText(t, errOut, "maxUnavailble (line 1): unknown field", "canary (line 2): must be true or false")
+	_, errOut = ichor(t, report.ExitInvalid, "upgrade", "demo", "--failure-budget", "-1", "--soak", "1m", "-o", "json")
+	opstest.WantText(t, errOut, `"error":"the strategy is not valid"`, `"field":"failureBudget"`, `"field":"soak"`)
 }
 
 func TestPhasesOfARollFitTheFrame(t *testing.T) {
 	s := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutPending)
-	s.Nodes[0].Ended, s.Nodes[1].Began, s.Nodes[1].Blocked, s.Nodes[1].Note = at(30), at(31), true, "drain: shop/web-1 may not be evicted"
+	s.Nodes[0].Ended, s.Nodes[1].Began, s.Nodes[1].Blocked, s.Nodes[1].Note = opstest.At(30), opstest.At(31), true, "drain: shop/web-1 may not be evicted"
 	s.Blocked = "demo-a-aaaa1: " + s.Nodes[1].Note
 	p := api.Progress{
 		Kind: api.TypeRollingUpgrade,
 		Steps: []api.StepStatus{
-			{Name: "pre-flight", State: api.StepDone, Started: at(0), Ended: at(3), Detail: "0 warnings"},
-			{Name: "stage 1: Talos v1.13.5 to v1.14.1", State: api.StepDoing, Started: at(3)},
+			{Name: "pre-flight", State: api.StepDone, Started: opstest.At(0), Ended: opstest.At(3), Detail: "0 warnings"},
+			{Name: "stage 1: Talos v1.13.5 to v1.14.1", State: api.StepDoing, Started: opstest.At(3)},
 			{Name: "stage 2: Kubernetes v1.36.3 to v1.37.0", State: api.StepPending},
 		},
 	}
-	f := frame{title: "RollingUpgrade demo", progress: clusterview.RolloutProgress(p, s, "demo"), start: t0, now: at(75), width: 110, height: 40}
-	golden(t, "frame-upgrade.golden", strings.Join(f.render(), "\n")+"\n")
+	f := frame{
+		title: "RollingUpgrade demo", progress: clusterview.RolloutProgress(p, s, "demo"), start: opstest.T0, now: opstest.At(75), width: 110, height: 40,
+	}
+	opstest.Golden(t, "frame-upgrade.golden", strings.Join(f.render(), "\n")+"\n")
 }

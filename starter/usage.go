@@ -29,7 +29,7 @@ func explainCalls(root *cobra.Command, args []string) {
 				err = fmt.Errorf("%w; did you mean --%s?", err, meant)
 			}
 		}
-		return usageError{err}
+		return usageError{Err: err}
 	})
 	explainArgs(root)
 }
@@ -44,7 +44,7 @@ func explainArgs(c *cobra.Command) {
 	if check := c.Args; check != nil {
 		c.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
-				return usageError{wrongArgs(cmd, args, err)}
+				return usageError{Err: wrongArgs(cmd, args, err)}
 			}
 			return nil
 		}
@@ -148,7 +148,7 @@ func wrongDash(args []string) error {
 		if len(m[2]) == 1 {
 			flag = "-" + m[2]
 		}
-		return usageError{fmt.Errorf("%s begins with the character U+%04X instead of a hyphen; write %s", arg, []rune(m[1])[0], flag)}
+		return usageError{Err: fmt.Errorf("%s begins with the character U+%04X instead of a hyphen; write %s", arg, []rune(m[1])[0], flag)}
 	}
 	return nil
 }

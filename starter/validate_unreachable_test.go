@@ -5,6 +5,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
 func TestValidateWarnsOfAnUnreachableHost(t *testing.T) {
@@ -22,11 +25,11 @@ func TestValidateWarnsOfAnUnreachableHost(t *testing.T) {
 	} {
 		file := specWithManifest(t, manifestText)
 		edit(t, file, "  talos:", strings.Replace(text, "URL", server.URL+"/silent", 1))
-		out, _ := ichor(t, exitOK, "validate", "-f", file)
-		wantText(t, out, field, "was not checked")
-		ichor(t, exitInvalid, "spec", "publish", "-f", file)
+		out, _ := ichor(t, report.ExitOK, "validate", "-f", file)
+		opstest.WantText(t, out, field, "was not checked")
+		ichor(t, report.ExitInvalid, "spec", "publish", "-f", file)
 
 		edit(t, file, "/silent", "/missing")
-		ichor(t, exitInvalid, "validate", "-f", file)
+		ichor(t, report.ExitInvalid, "validate", "-f", file)
 	}
 }

@@ -75,7 +75,7 @@ func (v *lineView) notice(text string) {
 }
 
 func (v *lineView) tick() {}
-func (v *lineView) end()  {}
+func (v *lineView) End()  {}
 
 // quietView shows only why a run waits or is blocked.
 type quietView struct {
@@ -96,7 +96,7 @@ func (v *quietView) progress(p api.Progress) {
 
 func (v *quietView) notice(text string) { fmt.Fprintln(v.out, phrase.Printable(text)) }
 func (v *quietView) tick()              {}
-func (v *quietView) end()               {}
+func (v *quietView) End()               {}
 
 // screenView redraws one frame in place.
 type screenView struct {
@@ -130,7 +130,7 @@ func (v *screenView) tick() {
 	}
 }
 
-func (v *screenView) end() { v.draw() }
+func (v *screenView) End() { v.draw() }
 
 func (v *screenView) draw() {
 	width, height, err := term.GetSize(int(v.file.Fd()))

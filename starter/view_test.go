@@ -3,12 +3,8 @@ package starter
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,32 +12,30 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-var update = flag.Bool("update", false, "write golden files")
-
-var t0 = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-
-func at(s float64) time.Time { return t0.Add(time.Duration(s * float64(time.Second))) }
 
 func sample() api.Progress {
 	return api.Progress{
 		Cluster: cluster.Ref{Name: "demo", UID: "u1"}, Kind: api.TypeProvisionCluster, Phase: cluster.PhaseCreating,
 		Steps: []api.StepStatus{
-			{Name: "check spec, open record", State: api.StepDone, Started: at(0), Ended: at(0.2)},
-			{Name: "network and endpoint", State: api.StepDone, Started: at(0.2), Ended: at(31)},
-			{Name: "control plane machines", State: api.StepDoing, Started: at(31), Detail: "2 of 3 run"},
+			{Name: "check spec, open record", State: api.StepDone, Started: opstest.At(0), Ended: opstest.At(0.2)},
+			{Name: "network and endpoint", State: api.StepDone, Started: opstest.At(0.2), Ended: opstest.At(31)},
+			{Name: "control plane machines", State: api.StepDoing, Started: opstest.At(31), Detail: "2 of 3 run"},
 			{Name: "bootstrap etcd", State: api.StepPending},
 		},
 		Nodes: []api.MemberStatus{
-			{ID: "aaaaa", Group: "cp", Name: "demo-cp-aaaaa", Role: cluster.RoleControlPlane, Phase: api.MemberReady, Since: at(40), Address: "203.0.113.7"},
 			{
-				ID: "bbbbb", Group: "cp", Name: "demo-cp-bbbbb", Role: cluster.RoleControlPlane, Phase: api.MemberBooting, Since: at(61),
+				ID: "aaaaa", Group: "cp", Name: "demo-cp-aaaaa", Role: cluster.RoleControlPlane, Phase: api.MemberReady, Since: opstest.At(40),
+				Address: "203.0.113.7",
+			},
+			{
+				ID: "bbbbb", Group: "cp", Name: "demo-cp-bbbbb", Role: cluster.RoleControlPlane, Phase: api.MemberBooting, Since: opstest.At(61),
 				Note: "waits for the machine API",
 			},
 			{
-				ID: "ccccc", Group: "cp", Name: "demo-cp-ccccc", Role: cluster.RoleControlPlane, Phase: api.MemberFailed, Since: at(62),
+				ID: "ccccc", Group: "cp", Name: "demo-cp-ccccc", Role: cluster.RoleControlPlane, Phase: api.MemberFailed, Since: opstest.At(62),
 				Note: "quota\x1b[2J reached",
 			},
 		},
@@ -49,28 +43,11 @@ func sample() api.Progress {
 	}
 }
 
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	file := filepath.Join("testdata", name)
-	if *update {
-		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("%s (-want +got):\n%s", file, diff)
-	}
-}
-
 func TestFrame(t *testing.T) {
-	f := frame{title: "ProvisionCluster demo", progress: sample(), start: t0, now: at(75), width: 100, height: 40}
-	golden(t, "frame.golden", strings.Join(f.render(), "\n")+"\n")
+	f := frame{title: "ProvisionCluster demo", progress: sample(), start: opstest.T0, now: opstest.At(75), width: 100, height: 40}
+	opstest.Golden(t, "frame.golden", strings.Join(f.render(), "\n")+"\n")
 	f.height, f.width = 12, 60
-	golden(t, "frame-small.golden", strings.Join(f.render(), "\n")+"\n")
+	opstest.Golden(t, "frame-small.golden", strings.Join(f.render(), "\n")+"\n")
 }
 
 func TestFrameFitsAnyScreen(t *testing.T) {
@@ -82,7 +59,7 @@ func TestFrameFitsAnyScreen(t *testing.T) {
 			p.Nodes = append(p.Nodes, n)
 		}
 		f := frame{
-			title: "x", progress: p, start: t0, now: at(75), color: rapid.Bool().Draw(t, "color"),
+			title: "x", progress: p, start: opstest.T0, now: opstest.At(75), color: rapid.Bool().Draw(t, "color"),
 			width: rapid.IntRange(2, 120).Draw(t, "width"), height: rapid.IntRange(2, 60).Draw(t, "height"),
 		}
 		lines := f.render()
@@ -104,7 +81,7 @@ func TestFrameFitsAnyScreen(t *testing.T) {
 }
 
 func TestChangesTellEverythingOnce(t *testing.T) {
-	seen := at(80)
+	seen := opstest.At(80)
 	first := changes(api.Progress{}, sample(), seen)
 	var got []string
 	for _, e := range first {

@@ -37,28 +37,28 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 			l := latest.Lifecycle
 			if l == nil || !l.Running {
 				fmt.Fprintln(a.err, "No operation is running on this cluster.")
-				return a.printState(ctx, name)
+				return printState(ctx, a, name)
 			}
-			return a.watch(ctx, name, l)
+			return watchCluster(ctx, a, name, l)
 		},
 	}
 }
 
-// watch follows a run that another command started.
-func (a *app) watch(ctx context.Context, name string, l *runs.Lifecycle) error {
+// watchCluster follows a run that another command started.
+func watchCluster(ctx context.Context, a *app, name string, l *runs.Lifecycle) error {
 	via, run := a.runs.operations(), ops.Run{Cluster: name, Type: l.Type, RunID: l.RunID}
 	if l.Type == api.TypeProvisionCluster {
 		var r api.ProvisionResult
 		if err := a.runs.followRun(ctx, via, run, &r); err != nil {
 			return err
 		}
-		return cmp.Or(a.provisioned(name, r, r.Warnings()), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons()))
+		return cmp.Or(printProvisioned(a.terminal, name, r, r.Warnings()), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons()))
 	}
 	if l.Type == api.TypeApplyCluster {
-		return a.followApply(ctx, via, name, l.RunID)
+		return followApply(ctx, a, via, name, l.RunID)
 	}
 	if l.Type == api.TypeRecoverCluster {
-		return a.followRecovery(ctx, run)
+		return followRecovery(ctx, a, run)
 	}
 	if l.Type == api.TypeRollingUpgrade {
 		return followUpgrade(ctx, a, via, name, l.RunID)

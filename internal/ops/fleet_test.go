@@ -29,7 +29,7 @@ func TestAFleetAsJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	golden(t, "fleet-json.golden", string(body)+"\n")
+	opstest.Golden(t, "fleet-json.golden", string(body)+"\n")
 }
 
 func TestOrdersThatDoNotFitAreRefused(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/remedy"
 	"github.com/ichor-project/ichor/internal/secrets/store"
@@ -53,39 +54,40 @@ func TestDoctorAndPlanAskTheAccount(t *testing.T) {
 	}
 	spec := specNamed(t, "asked")
 
-	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "The account was not checked: ", "no worker runs on task queue ichor")
-	s.ichor(t, "doctor").wants(t, exitFailed, "✘ search attributes", "start a worker, which adds them", "✘ worker",
+	s.ichor(t, "plan", "-f", spec).wants(t, report.ExitOK, "The account was not checked: ", "no worker runs on task queue ichor")
+	s.ichor(t, "doctor").wants(t, report.ExitFailed, "✘ search attributes", "start a worker, which adds them", "✘ worker",
 		"no worker runs on task queue ichor")
 
 	s.searchAttributes(t)
 	var answer api.CheckAccountResult
 	var refusal error
 	s.answers(t, location, func() (api.CheckAccountResult, error) { return answer, refusal })
-	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "Apply creates the cluster")
-	s.ichor(t, "doctor", "-f", spec).wants(t, exitOK, "✔ worker", "✔ clocks", "✔ credentials of cloudscale in lpg1")
+	s.ichor(t, "plan", "-f", spec).wants(t, report.ExitOK, "Apply creates the cluster")
+	s.ichor(t, "doctor", "-f", spec).wants(t, report.ExitOK, "✔ worker", "✔ clocks", "✔ credentials of cloudscale in lpg1")
 
 	answer.Lacks = []cloud.AccountProblem{
 		{Field: "spec.nodeGroups[0]", Problem: "2 servers are left, 9 may be needed", Later: true},
 		{Field: "spec.controlPlane", Problem: "2 servers are left, 3 are needed", Remedy: "ask for more"},
 	}
-	s.ichor(t, "plan", "-f", spec).wants(t, exitInvalid, "Missing, and needed now", "2 servers are left, 3 are needed", "→ ask for more", "to their max",
+	s.ichor(t, "plan", "-f", spec).wants(t, report.ExitInvalid, "Missing, and needed now", "2 servers are left, 3 are needed", "→ ask for more", "to their max",
 		"the cluster cannot be created: 1 requirement is missing")
-	s.ichor(t, "doctor", "-f", spec).wants(t, exitFailed, "✘ spec.controlPlane", "→ ask for more", "1 problem")
+	s.ichor(t, "doctor", "-f", spec).wants(t, report.ExitFailed, "✘ spec.controlPlane", "→ ask for more", "1 problem")
 	answer.Lacks = answer.Lacks[:1]
 	answer.Warnings = []plan.Refusal{{Field: "spec.controlPlane.flavor", Reason: "a dry run is refused"}}
-	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "to their max", "a dry run is refused")
-	s.ichor(t, "doctor", "-f", spec).wants(t, exitOK, "! spec.nodeGroups[0]", "9 may be needed", "! spec.controlPlane.flavor", "a dry run is refused")
+	s.ichor(t, "plan", "-f", spec).wants(t, report.ExitOK, "to their max", "a dry run is refused")
+	s.ichor(t, "doctor", "-f", spec).wants(t, report.ExitOK, "! spec.nodeGroups[0]", "9 may be needed", "! spec.controlPlane.flavor", "a dry run is refused")
 
 	refusal = temporal.NewApplicationErrorWithOptions("the token is not accepted", string(fault.Unauthorized),
 		temporal.ApplicationErrorOptions{NonRetryable: true})
-	s.ichor(t, "plan", "-f", spec).wants(t, exitInvalid, "spec.cloud", "the token is not accepted", "ichor up --env TOKEN")
-	s.ichor(t, "doctor", "-f", spec).wants(t, exitFailed, "✘ credentials of cloudscale in lpg1", "the token is not accepted", "is set where ichor-worker runs")
+	s.ichor(t, "plan", "-f", spec).wants(t, report.ExitInvalid, "spec.cloud", "the token is not accepted", "ichor up --env TOKEN")
+	s.ichor(t, "doctor", "-f", spec).wants(t, report.ExitFailed, "✘ credentials of cloudscale in lpg1", "the token is not accepted",
+		"is set where ichor-worker runs")
 	refusal = temporal.NewApplicationErrorWithOptions("the cloud is down", string(fault.Unavailable), temporal.ApplicationErrorOptions{NonRetryable: true})
-	s.ichor(t, "plan", "-f", spec).wants(t, exitOK, "The account was not checked: the cloud is down")
-	s.ichor(t, "doctor", "-f", spec).wants(t, exitFailed, "the cloud is down", "check the log of ichor-worker")
+	s.ichor(t, "plan", "-f", spec).wants(t, report.ExitOK, "The account was not checked: the cloud is down")
+	s.ichor(t, "doctor", "-f", spec).wants(t, report.ExitFailed, "the cloud is down", "check the log of ichor-worker")
 
 	t.Setenv("ICHOR_STORE", url+"-unused")
-	s.ichor(t, "doctor").wants(t, exitFailed, "✘ store", "? cloud credentials", "its clusters are unknown")
+	s.ichor(t, "doctor").wants(t, report.ExitFailed, "✘ store", "? cloud credentials", "its clusters are unknown")
 	owner := s.person(t, "doctor")
 	owner.Types = func([]string) string {
 		t.Setenv("ICHOR_STORE", location)
