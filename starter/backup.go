@@ -17,10 +17,12 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newBackup(a *app) *cobra.Command {
+func newBackup(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "backup NAME",
 		Short: "Back up a cluster's Kubernetes objects now",
@@ -38,28 +40,28 @@ A manual backup is kept as long as the cluster exists, and then for spec.backup.
 	}
 }
 
-func backUp(ctx context.Context, a *app, name string) error {
-	via := a.runs.operations()
-	started, err := invoke(ctx, a.terminal, via.Backup, ops.ClusterRequest{Cluster: name})
+func backUp(ctx context.Context, a *cli.App, name string) error {
+	via := a.Runs.Operations()
+	started, err := cli.Invoke(ctx, a.Terminal, via.Backup, ops.ClusterRequest{Cluster: name})
 	if err != nil {
 		return err
 	}
 	var out api.BackupResult
-	_, err = a.runs.show(ctx, via, ops.OutcomeQuery{Run: started.Run}, &quietView{out: a.err}, &out)
+	_, err = a.Runs.Show(ctx, via, ops.OutcomeQuery{Run: started.Run}, &cli.QuietView{Out: a.Err}, &out)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		fmt.Fprintf(a.err, "\nStopped waiting; the backup is still being stored.\n")
+		fmt.Fprintf(a.Err, "\nStopped waiting; the backup is still being stored.\n")
 		return report.InterruptedError{}
 	case err != nil:
 		return err
-	case a.isJSON():
-		return a.printResult(out)
+	case a.IsJSON():
+		return a.PrintResult(out)
 	}
-	printMessage(a.out, out.Message)
+	show.PrintMessage(a.Out, out.Message)
 	return nil
 }
 
-func newBackups(a *app) *cobra.Command {
+func newBackups(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backups NAME",
 		Short: "List the backups of a cluster",
@@ -89,37 +91,37 @@ func listedBackups(here []cluster.StoredBackup, moved []backupfind.FormerStore) 
 	return all
 }
 
-func listBackups(ctx context.Context, a *app, name, from string) error {
-	l, err := invoke(ctx, a.terminal, a.runs.operations().Backups, ops.BackupsQuery{Cluster: name, From: from})
+func listBackups(ctx context.Context, a *cli.App, name, from string) error {
+	l, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Backups, ops.BackupsQuery{Cluster: name, From: from})
 	switch {
 	case err != nil:
 		return err
-	case a.isJSON():
-		return a.printJSON(listedBackups(slices.Concat(l.Former, l.Own), l.Moved))
+	case a.IsJSON():
+		return a.PrintJSON(listedBackups(slices.Concat(l.Former, l.Own), l.Moved))
 	}
 	if len(l.Own) == 0 {
-		fmt.Fprintf(a.out, "%s has no backups of cluster %q.", l.Store, name)
+		fmt.Fprintf(a.Out, "%s has no backups of cluster %q.", l.Store, name)
 		if l.Ready {
-			fmt.Fprintf(a.out, " Make one with: %s", remedy.Backup(name))
+			fmt.Fprintf(a.Out, " Make one with: %s", remedy.Backup(name))
 		}
-		fmt.Fprintln(a.out)
-	} else if err := backupTable(a.out, l.Own); err != nil {
+		fmt.Fprintln(a.Out)
+	} else if err := backupTable(a.Out, l.Own); err != nil {
 		return err
 	}
 	if l.Snapshot != "" {
-		fmt.Fprintf(a.out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: %s\n",
+		fmt.Fprintf(a.Out, "\nAn upgrade has stored the snapshot %s. Unless a backup is newer, this restores it: %s\n",
 			phrase.Printable(l.Snapshot), remedy.RestoreFrom(name, backupfind.NewestSnapshot))
 	}
 	if l.SnapshotUnread != "" {
-		fmt.Fprintf(a.out, "\nThe snapshots of upgrades cannot be read: %s\n", phrase.Printable(l.SnapshotUnread))
+		fmt.Fprintf(a.Out, "\nThe snapshots of upgrades cannot be read: %s\n", phrase.Printable(l.SnapshotUnread))
 	}
 	if len(l.Former) > 0 {
-		fmt.Fprintf(a.out, "\nBackups of deleted clusters with this name; to use one: %s\n", remedy.RecoverFrom(name, backupfind.AnyKey))
-		if err := backupTable(a.out, l.Former); err != nil {
+		fmt.Fprintf(a.Out, "\nBackups of deleted clusters with this name; to use one: %s\n", remedy.RecoverFrom(name, backupfind.AnyKey))
+		if err := backupTable(a.Out, l.Former); err != nil {
 			return err
 		}
 	}
-	return printMoved(a.out, l.Moved)
+	return printMoved(a.Out, l.Moved)
 }
 
 // listedBackup is a backup and, if that is not the present one, its store.

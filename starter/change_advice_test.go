@@ -7,18 +7,18 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // The advice for a ready cluster is ichor apply, and never a deletion. Other phases have advice of their own.
 func TestAdviceForAnotherSpec(t *testing.T) {
 	a := quietApp()
-	l, err := a.loadSpec(t.Context(), specNamed(t, "demo"))
+	l, err := a.LoadSpec(t.Context(), specNamed(t, "demo"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.specFile = "demo.yaml"
+	a.SpecFile = "demo.yaml"
 	was := l.Cluster.Spec
 	more := was
 	more.NodeGroups = slices.Clone(was.NodeGroups)
@@ -38,7 +38,7 @@ func TestAdviceForAnotherSpec(t *testing.T) {
 		"half deleted":     {cluster.PhaseDeleting, more, "run `ichor delete demo`", 0},
 		"of later":         {"later", more, "a newer version of Ichor", 0},
 	} {
-		advice, cannot := changeAdvice(cluster.Record{Ref: cluster.Ref{Name: "demo"}, Phase: tc.phase, Spec: was}, tc.want, a.specFile)
+		advice, cannot := plancmd.ChangeAdvice(cluster.Record{Ref: cluster.Ref{Name: "demo"}, Phase: tc.phase, Spec: was}, tc.want, a.SpecFile)
 		if !strings.Contains(advice, tc.text) || len(cannot) < tc.rest || tc.rest == 0 && len(cannot) > 0 {
 			t.Errorf("%s: %q, %q", name, advice, cannot)
 		}
@@ -72,27 +72,4 @@ func TestAdviceForAnOutdatedSpec(t *testing.T) {
 	}
 	edit(t, file, "v1.13.5", "v1.14.1")
 	ichor(t, report.ExitOK, "plan", "-f", file, "--offline")
-}
-
-func TestUpgradeNamesTheFieldsThatItOutdates(t *testing.T) {
-	var recorded, given cluster.Spec
-	recorded.Talos.Version, recorded.Talos.Extensions, given.Talos.Version = "v1.13.5", []string{"a", "b"}, "v1.14.1"
-	for name, tc := range map[string]struct {
-		change func(*api.UpgradeInput)
-		want   string
-	}{
-		"the recorded versions": {func(in *api.UpgradeInput) { in.TalosVersion, in.Extensions = "v1.13.5", []string{"b", "a"} }, ""},
-		"those of the file":     {func(in *api.UpgradeInput) { in.TalosVersion, in.Spec = "v1.14.1", &given }, ""},
-		"no extensions":         {func(in *api.UpgradeInput) { in.Extensions = []string{} }, "spec.talos.extensions to []."},
-		"both versions": {
-			func(in *api.UpgradeInput) { in.TalosVersion, in.KubernetesVersion = "v1.14.1", "v1.36.4" },
-			"spec.talos.version to v1.14.1, and spec.kubernetes.version to v1.36.4.",
-		},
-	} {
-		var in api.UpgradeInput
-		tc.change(&in)
-		if _, got, _ := strings.Cut(outdatedSpecAdvice(recorded, in), ": set "); got != tc.want {
-			t.Errorf("%s: %q, want %q", name, got, tc.want)
-		}
-	}
 }

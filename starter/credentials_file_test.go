@@ -2,35 +2,21 @@ package starter
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/credentials"
 	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/fixture/clitest"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
-
-// usersFile is one that exists before a command.
-func usersFile(t *testing.T, text string) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "config")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
-}
 
 func otherKubeconfig(context, cluster, user string) string {
 	return fmt.Sprintf(`apiVersion: v1
@@ -47,7 +33,7 @@ func TestKubeconfigIsMerged(t *testing.T) {
 	for _, tc := range []struct{ context, cluster, user, want string }{
 		{"a", "b", "c", "admin@demo"}, {"admin@demo", "b", "c", "admin@demo-1"}, {"a", "demo", "c", "admin@demo-1"}, {"a", "b", "admin@demo", "admin@demo-1"},
 	} {
-		file := usersFile(t, otherKubeconfig(tc.context, tc.cluster, tc.user))
+		file := clitest.UsersFile(t, otherKubeconfig(tc.context, tc.cluster, tc.user))
 		before := clientcmd.GetConfigFromFileOrDie(file)
 		if _, note := ichor(t, report.ExitOK, "kubeconfig", "demo", "--write", file); strings.Contains(note, tc.want) != (tc.want != "admin@demo") {
 			t.Errorf("%+v: it prints %q", tc, note)
@@ -79,7 +65,7 @@ func TestKubeconfigIsMerged(t *testing.T) {
 func TestTalosconfigIsMerged(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
 	for other, want := range map[string]string{"lab": "demo", "demo": "demo-1"} {
-		file := usersFile(t, fmt.Sprintf("context: %[1]s\ncontexts: {%[1]s: {endpoints: [192.0.2.1], key: only-copy}}\n", other))
+		file := clitest.UsersFile(t, fmt.Sprintf("context: %[1]s\ncontexts: {%[1]s: {endpoints: [192.0.2.1], key: only-copy}}\n", other))
 		link := filepath.Join(t.TempDir(), "link")
 		if err := os.Symlink(file, link); err != nil {
 			t.Fatal(err)
@@ -99,7 +85,7 @@ func TestTalosconfigIsMerged(t *testing.T) {
 func TestLongLivedCredentialsStay(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
 	for _, kind := range []string{"kubeconfig", "talosconfig"} {
-		file := usersFile(t, "")
+		file := clitest.UsersFile(t, "")
 		ichor(t, report.ExitOK, kind, "demo", "--write", file, "--ttl", "8760h")
 		_, note := ichor(t, report.ExitOK, kind, "demo", "--write", file)
 		opstest.WantText(t, note, "demo-1")
@@ -108,7 +94,7 @@ func TestLongLivedCredentialsStay(t *testing.T) {
 
 func TestRenamedContextStaysWithItsCluster(t *testing.T) {
 	recorded(t, specNamed(t, "demo"))
-	file := usersFile(t, "")
+	file := clitest.UsersFile(t, "")
 	ichor(t, report.ExitOK, "kubeconfig", "demo", "--write", file)
 	other := clientcmd.GetConfigFromFileOrDie(file) // as from another installation
 	other.Clusters["demo"].Server, other.Clusters["demo"].CertificateAuthorityData = "https://127.0.0.1:1", []byte("other")
@@ -130,7 +116,7 @@ func TestCredentialsReplaceOtherFilesOnlyByForce(t *testing.T) {
 	for kind, configs := range map[string][2]string{"kubeconfig": {kube, talos}, "talosconfig": {talos, kube}} {
 		own, other := configs[0], configs[1]
 		for _, text := range []string{"only-copy", "# only-copy", "password: only-copy", other, own + "---\n" + own, own + own, own + "note: a\n", own + "["} {
-			file := usersFile(t, text)
+			file := clitest.UsersFile(t, text)
 			_, refusal := ichor(t, report.ExitConflict, kind, "demo", "--write", file)
 			if now, _ := os.ReadFile(file); string(now) != text || !strings.Contains(refusal, "--force") || strings.Contains(refusal, "only-copy") {
 				t.Errorf("%s into %q: %s", kind, text, refusal)
@@ -138,7 +124,7 @@ func TestCredentialsReplaceOtherFilesOnlyByForce(t *testing.T) {
 			ichor(t, report.ExitOK, kind, "demo", "--write", file, "--force")
 			ichor(t, report.ExitOK, kind, "demo", "--write", file)
 		}
-		file := usersFile(t, own+"Contexts: a\n")
+		file := clitest.UsersFile(t, own+"Contexts: a\n")
 		_, refusal := ichor(t, report.ExitConflict, kind, "demo", "--write", file)
 		ichor(t, report.ExitOK, kind, "demo", "--write", file, "--force")
 		if now, _ := os.ReadFile(file); !strings.Contains(string(now), "only-copy") || !strings.Contains(refusal, "Contexts") {
@@ -146,27 +132,5 @@ func TestCredentialsReplaceOtherFilesOnlyByForce(t *testing.T) {
 		}
 		ichor(t, report.ExitOK, kind, "demo", "--write", filepath.Join(t.TempDir(), "new", "config"))
 		ichor(t, report.ExitUsage, kind, "demo", "--write", t.TempDir(), "--force")
-	}
-}
-
-func TestPersonalKubeconfigsAreMergedAtOnce(t *testing.T) {
-	const clusters = 8
-	file := credentialsFile{path: usersFile(t, ""), merge: credentials.MergeKubeconfig}
-	var wg sync.WaitGroup
-	for i := range 2 * clusters {
-		wg.Go(func() {
-			c := credentials.Certificate{Cluster: cluster.Ref{Name: fmt.Sprint("c", i/2)}, Endpoints: []string{"https://127.0.0.1:1"}}
-			text, err := c.Kubeconfig("ichor", credentials.PluginArgs(c.Cluster, "https://127.0.0.1:2")...)
-			if err == nil {
-				err = file.add(secrets.NewValue(text), io.Discard)
-			}
-			if err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	wg.Wait()
-	if got := clientcmd.GetConfigFromFileOrDie(file.path).Contexts; len(got) != clusters {
-		t.Errorf("contexts: %v", slices.Sorted(maps.Keys(got)))
 	}
 }

@@ -15,10 +15,13 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/exportcmd"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newDelete(a *app) *cobra.Command {
+func newDelete(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a cluster and its cloud resources",
@@ -55,10 +58,10 @@ frees its name. Its machines and backups stay.`,
 			return err
 		}
 		if *forget {
-			return forgetCluster(ctx, a, name, *yes)
+			return exportcmd.ForgetCluster(ctx, a, name, *yes)
 		}
 		r := ops.DeleteRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, DeleteVolumes: *volumes, ResetImported: *imported}
-		p, err := invoke(ctx, a.terminal, a.runs.operations().DescribeDeletion, r) // before the question, which may stay open for long
+		p, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().DescribeDeletion, r) // before the question, which may stay open for long
 		if err != nil {
 			return err
 		}
@@ -66,33 +69,34 @@ frees its name. Its machines and backups stay.`,
 		r.Seen.UID, r.WasGone = meant.Ref.UID, !runs.IsLive(meant)
 		pool := meant.Spec.Cloud.HasPool()
 		if !pool {
-			printMade(a.err, meant, *volumes, time.Now())
+			show.PrintMade(a.Err, meant, *volumes, time.Now())
 		}
 		if !*yes && (!meant.Importing() || *imported) {
-			if err := confirmDeletion(a.terminal, name, meant.Spec, *volumes, p.Losses); err != nil {
+			if err := confirmDeletion(a.Terminal, name, meant.Spec, *volumes, p.Losses); err != nil {
 				return err
 			}
 		}
-		run, undone, err := followDeletion(ctx, a.runs, r)
+		run, undone, err := followDeletion(ctx, a.Runs, r)
 		if err != nil {
 			return err
 		}
 		var result api.DeleteResult
-		if err := a.runs.followRun(ctx, a.runs.operations(), run, &result); err != nil {
+		if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), run, &result); err != nil {
 			return err
 		}
 		if undone && result.Machines+result.Resources == 0 {
 			result.Message = fmt.Sprintf("cluster %q is deleted: its creation was canceled and removed its resources", name)
 		}
-		if a.isJSON() {
-			return a.printResult(result)
+		if a.IsJSON() {
+			return a.PrintResult(result)
 		}
-		fmt.Fprintln(a.out)
-		printMessage(a.out, fmt.Sprintf("%s (%s, %s)", result.Message, phrase.Count(result.Machines, "machine"), phrase.Count(result.Resources, "resource")))
+		fmt.Fprintln(a.Out)
+		show.PrintMessage(a.Out,
+			fmt.Sprintf("%s (%s, %s)", result.Message, phrase.Count(result.Machines, "machine"), phrase.Count(result.Resources, "resource")))
 		if !pool {
-			printKept(a.out, result, time.Now())
+			show.PrintKept(a.Out, result, time.Now())
 		}
-		printKeptDatabase(a.out, result)
+		show.PrintKeptDatabase(a.Out, result)
 		return nil
 	}
 	return c
@@ -101,26 +105,26 @@ frees its name. Its machines and backups stay.`,
 // followDeletion returns the run that deletes the cluster: a running one, or a new one after the
 // operation with the lock has stopped. It reports whether that was a creation, which may have
 // removed all resources already.
-func followDeletion(ctx context.Context, rc *runControl, r ops.DeleteRequest) (run ops.Run, undone bool, err error) {
-	via := rc.operations()
-	first, err := invoke(ctx, rc.ui, via.Delete, r)
+func followDeletion(ctx context.Context, rc *cli.RunControl, r ops.DeleteRequest) (run ops.Run, undone bool, err error) {
+	via := rc.Operations()
+	first, err := cli.Invoke(ctx, rc.UI, via.Delete, r)
 	if err != nil || !first.Stopping {
 		return first.Run, false, err
 	}
 	var discarded any
-	err = rc.followRun(ctx, via, first.Run, &discarded)
+	err = rc.FollowRun(ctx, via, first.Run, &discarded)
 	if failed, ok := errors.AsType[*report.RunError](err); ok {
-		fmt.Fprintf(rc.ui.err, "%s has ended: %v\n", first.Run.Type, failed)
+		fmt.Fprintf(rc.UI.Err, "%s has ended: %v\n", first.Run.Type, failed)
 	} else if err != nil {
 		return run, false, err
 	}
 	r.Stopped = true
-	second, err := invoke(ctx, rc.ui, via.Delete, r)
+	second, err := cli.Invoke(ctx, rc.UI, via.Delete, r)
 	return second.Run, first.Creation, err
 }
 
 // confirmDeletion asks before a cluster is deleted.
-func confirmDeletion(ui *terminal, name string, spec cluster.Spec, volumes bool, losses string) error {
+func confirmDeletion(ui *cli.Terminal, name string, spec cluster.Spec, volumes bool, losses string) error {
 	text := "This deletes cluster %q with all its machines, their disks and its load balancers. Its volumes stay."
 	switch {
 	case catalog.Of(spec.Cloud).Resets:
@@ -129,10 +133,10 @@ func confirmDeletion(ui *terminal, name string, spec cluster.Spec, volumes bool,
 		text = "This deletes cluster %q with all its machines, their disks, its load balancers, and its volumes with their data."
 	}
 	if text = fmt.Sprintf(text, name) + losses; spec.HasDatabase() {
-		text += " " + objectsStay(spec)
+		text += " " + show.ObjectsStay(spec)
 	}
 	if spec.HasReplica() {
 		text += " Writes that the control plane cannot upload are lost (for the lag, see: " + string(remedy.Status(name)) + ")."
 	}
-	return ui.confirmed("delete cluster "+name, text, name)
+	return ui.Confirmed("delete cluster "+name, text, name)
 }

@@ -9,29 +9,32 @@ import (
 	"github.com/ichor-project/ichor/internal/plan"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/starter/changecmd"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // showDrift compares a cluster with its record. Differences are an error, except those of objects in Kubernetes, which
 // controllers and people change for good reasons. What did not answer is an error, too.
-func showDrift(ctx context.Context, a *app, name string) error {
-	d, err := invoke(ctx, a.terminal, a.runs.operations().CheckDrift, ops.ClusterQuery{Cluster: name})
+func showDrift(ctx context.Context, a *cli.App, name string) error {
+	d, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().CheckDrift, ops.ClusterQuery{Cluster: name})
 	if err == nil && d.NodesOnly {
 		d, err = nodesOnly(ctx, a, name)
 	}
 	if err != nil {
 		return err
 	}
-	if a.isJSON() {
-		err = a.printJSON(d)
+	if a.IsJSON() {
+		err = a.PrintJSON(d)
 	} else {
-		err = printDriftReport(a.out, d)
+		err = show.PrintDriftReport(a.Out, d)
 	}
 	failing := slices.DeleteFunc(slices.Clone(d.Differences), func(x driftplan.Difference) bool { return x.Remedy == driftplan.RemedyRestore })
 	if err != nil || len(failing)+len(d.Unknown) == 0 {
 		return err
 	}
-	found := foundText(len(failing), len(d.Unknown))
+	found := show.FoundText(len(failing), len(d.Unknown))
 	if d.Running != nil {
 		return report.FailRun("", "cluster %q has drifted: %s; %s is changing the cluster; watch it with: %s", name, found, d.Running.Type, remedy.Watch(name))
 	}
@@ -39,13 +42,13 @@ func showDrift(ctx context.Context, a *app, name string) error {
 }
 
 // nodesOnly compares the versions and machine configs of nodes, as workers of earlier releases can.
-func nodesOnly(ctx context.Context, a *app, name string) (ops.Drift, error) {
-	t, rec, err := a.store.dialRecord(ctx, name)
+func nodesOnly(ctx context.Context, a *cli.App, name string) (ops.Drift, error) {
+	t, rec, err := a.Store.DialRecord(ctx, name)
 	if err != nil {
 		return ops.Drift{}, err
 	}
 	defer t.Close()
-	r, err := planOnly(ctx, a, t, rec, api.UpgradeInput{Cluster: name})
+	r, err := changecmd.PlanOnly(ctx, a, t, rec, api.UpgradeInput{Cluster: name})
 	if err != nil && len(r.Nodes) == 0 {
 		return ops.Drift{}, err
 	}

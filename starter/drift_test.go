@@ -2,15 +2,12 @@ package starter
 
 import (
 	"encoding/json"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/gitops"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
@@ -44,29 +41,5 @@ func (s *temporalServer) showsAllDrift(t *testing.T) {
 	if err := json.Unmarshal([]byte(c.out.String()), &d); err != nil || d.Drifted != 0 || len(d.Nodes) != 3 || len(d.Differences) != 1 ||
 		!d.Differences[0].Correctable || !cmp.Equal(d.Unknown, []string{"the objects in Kubernetes: no answer"}) || d.NodesOnly {
 		t.Errorf("%+v, %v", d, err)
-	}
-}
-
-func TestFollowedDrift(t *testing.T) {
-	read := time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)
-	for name, tc := range map[string]struct {
-		drift gitops.FollowedDrift
-		want  string
-	}{
-		"never read": {gitops.FollowedDrift{Next: read}, ""},
-		"none":       {gitops.FollowedDrift{Read: read}, ""},
-		"some": {
-			gitops.FollowedDrift{Read: read, Found: []string{"node n: another machine config"}, Unknown: []string{"the cloud: no answer"}},
-			"\ndemo, drift on 2026-01-02 03:04:05:\n  node n: another machine config\n  unknown: the cloud: no answer\n",
-		},
-		"reapply": {gitops.FollowedDrift{Found: []string{"x (" + string(driftplan.RemedyRestore) + ")"}}, "  x (ichor apply -f FILE --reapply)\n"},
-		"blocked": {gitops.FollowedDrift{Correcting: "r", Failure: "refused"}, "  correction is blocked: refused\n"},
-		"failed":  {gitops.FollowedDrift{Found: []string{"x"}, Tried: "1", Failure: "refused"}, "  not corrected: refused\n"},
-		"in vain": {gitops.FollowedDrift{Found: []string{"x"}, Tried: "1"}, "will not be retried\n"},
-	} {
-		var out strings.Builder
-		if printFollowedDrift(&out, "demo", tc.drift); !strings.HasSuffix(out.String(), tc.want) || tc.want == "" && out.Len() > 0 {
-			t.Errorf("%s: %q", name, out.String())
-		}
 	}
 }

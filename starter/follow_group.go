@@ -12,33 +12,34 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // followGroup shows a group until every member is ready, or until the others have failed or are
 // paused, which is an error. When ctx ends first, the group continues.
-func followGroup(ctx context.Context, rc *runControl, g runs.GroupName, what string, begun time.Time) (api.GroupStatus, error) {
-	via, query := rc.operations(), ops.GroupQuery{Group: g.String()}
-	v := rc.ui.newView(g.String(), what)
+func followGroup(ctx context.Context, rc *cli.RunControl, g runs.GroupName, what string, begun time.Time) (api.GroupStatus, error) {
+	via, query := rc.Operations(), ops.GroupQuery{Group: g.String()}
+	v := rc.UI.NewView(g.String(), what)
 	var s api.GroupStatus
 	seen := members{}
-	err := watch(ctx, func(ctx context.Context) answer {
-		now, err := invoke(ctx, rc.ui, via.GroupProgress, query)
+	err := cli.Watch(ctx, func(ctx context.Context) cli.Answer {
+		now, err := cli.Invoke(ctx, rc.UI, via.GroupProgress, query)
 		switch {
 		case err != nil:
-			return answer{err: err}
+			return cli.Answer{Err: err}
 		case now.Done && now.Group == nil:
-			return answer{err: now.Failure.Err(), last: true}
+			return cli.Answer{Err: now.Failure.Err(), Last: true}
 		case now.Group == nil:
-			return answer{err: errors.New(now.Unanswered)}
+			return cli.Answer{Err: errors.New(now.Unanswered)}
 		}
 		s = *now.Group
 		p := seen.progress(s, what, begun)
-		return answer{progress: &p, err: now.Failure.Err(), last: now.Done}
-	}, nil, v, hindered{via: via, query: ops.ObstaclesQuery{Group: g.String()}})
+		return cli.Answer{Progress: &p, Err: now.Failure.Err(), Last: now.Done}
+	}, nil, v, cli.Hindered{Via: via, Query: ops.ObstaclesQuery{Group: g.String()}})
 	v.End()
 	if err != nil && ctx.Err() != nil {
-		fmt.Fprintf(rc.ui.err, "\nStopped watching; the group continues.\n  watch it again:  %s\n", remedy.Watch(g.String()))
+		fmt.Fprintf(rc.UI.Err, "\nStopped watching; the group continues.\n  watch it again:  %s\n", remedy.Watch(g.String()))
 		return api.GroupStatus{}, report.InterruptedError{}
 	}
 	return s, err

@@ -8,9 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
 )
 
-func newGroups(a *app) *cobra.Command {
+func newGroups(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "groups [CLUSTER]",
 		Short: "List node groups with their sizes and problems",
@@ -21,27 +23,27 @@ their last saved state, marked "not current". A group whose workflow has ended i
 			ctx, only := cmd.Context(), ""
 			if len(args) == 1 {
 				if only = args[0]; only == "" {
-					return usageError{Err: errors.New(`"" is not the name of a cluster`)}
+					return cli.UsageError{Err: errors.New(`"" is not the name of a cluster`)}
 				}
 			}
-			listed, err := invoke(ctx, a.terminal, a.runs.operations().Groups, ops.ClusterQuery{Cluster: only})
+			listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Groups, ops.ClusterQuery{Cluster: only})
 			if err != nil {
 				return err
 			}
 			views := listed.Groups
-			if a.isJSON() {
-				return a.printJSON(views)
+			if a.IsJSON() {
+				return a.PrintJSON(views)
 			}
 			if len(views) == 0 {
-				fmt.Fprintln(a.out, "No node groups.")
+				fmt.Fprintln(a.Out, "No node groups.")
 				return nil
 			}
-			return printGroups(a.out, views, time.Now())
+			return show.PrintGroups(a.Out, views, time.Now())
 		},
 	}
 }
 
-func newGroup(a *app) *cobra.Command {
+func newGroup(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "group CLUSTER/GROUP",
 		Short: "Show a node group with its machines and recent requests",
@@ -50,14 +52,14 @@ func newGroup(a *app) *cobra.Command {
 JSON: the result of the query "group", plus name, counts, and stale if no worker is running.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Group, ops.GroupQuery{Group: args[0]})
+			v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Group, ops.GroupQuery{Group: args[0]})
 			if err != nil {
 				return err
 			}
-			if a.isJSON() {
-				return a.printJSON(v)
+			if a.IsJSON() {
+				return a.PrintJSON(v)
 			}
-			return printGroup(a.out, v, time.Now())
+			return show.PrintGroup(a.Out, v, time.Now())
 		},
 	}
 }

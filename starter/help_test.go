@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
@@ -132,14 +133,14 @@ func runnable(c *cobra.Command) []*cobra.Command {
 func olderNamesOf(c *cobra.Command) []string {
 	var rows []string
 	row := func(older, newer string) { rows = append(rows, fmt.Sprintf("| `%s` | `%s` |\n", older, newer)) }
-	if newer := c.Annotations[newerName]; newer != "" {
+	if newer := c.Annotations[cli.NewerName]; newer != "" {
 		row(strings.TrimPrefix(c.CommandPath(), "ichor "), newer)
 	}
 	for _, alias := range c.Aliases {
 		row(alias, c.Name())
 	}
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		for _, newer := range f.Annotations[newerName] {
+		for _, newer := range f.Annotations[cli.NewerName] {
 			row(c.Name()+" --"+f.Name, "--"+newer)
 		}
 	})

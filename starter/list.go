@@ -13,6 +13,8 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
 )
 
 // listFlags select the clusters of ichor list.
@@ -21,7 +23,7 @@ type listFlags struct {
 	selector    labels.Selector
 }
 
-func newList(a *app) *cobra.Command {
+func newList(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List clusters with their versions, labels and problems",
@@ -54,13 +56,13 @@ kubernetesSupportEnds, behind (reason, what) and behindUnknown.`,
 	return c
 }
 
-func (f listFlags) list(ctx context.Context, a *app, selector string) error {
-	listed, err := invoke(ctx, a.terminal, a.runs.operations().List, ops.ListQuery{Selector: selector, All: f.all, Behind: f.behind})
+func (f listFlags) list(ctx context.Context, a *cli.App, selector string) error {
+	listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().List, ops.ListQuery{Selector: selector, All: f.all, Behind: f.behind})
 	if err != nil {
 		return err
 	}
 	items := listed.Clusters
-	if err := f.print(a.terminal, listed.Store, items); err != nil || !f.behind || len(items) == 0 {
+	if err := f.print(a.Terminal, listed.Store, items); err != nil || !f.behind || len(items) == 0 {
 		return err
 	}
 	behind := len(slices.DeleteFunc(slices.Clone(items), func(i clusterview.ListedCluster) bool { return len(i.Behind) == 0 }))
@@ -70,14 +72,14 @@ func (f listFlags) list(ctx context.Context, a *app, selector string) error {
 	return report.FailRun("", "behind: %s", phrase.Count(behind, "cluster"))
 }
 
-func (f listFlags) print(ui *terminal, location string, items []clusterview.ListedCluster) error {
+func (f listFlags) print(ui *cli.Terminal, location string, items []clusterview.ListedCluster) error {
 	switch {
-	case ui.isJSON():
-		return ui.printJSON(items)
+	case ui.IsJSON():
+		return ui.PrintJSON(items)
 	case len(items) > 0:
-		err := printClusters(ui.out, items)
+		err := show.PrintClusters(ui.Out, items)
 		if f.behind {
-			printBehind(ui.out, items)
+			show.PrintBehind(ui.Out, items)
 		}
 		return err
 	}
@@ -88,6 +90,6 @@ func (f listFlags) print(ui *terminal, location string, items []clusterview.List
 	if f.behind {
 		text += " are known to be behind"
 	}
-	fmt.Fprintln(ui.out, text+".")
+	fmt.Fprintln(ui.Out, text+".")
 	return nil
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/starter/machinecmd"
+	"github.com/ichor-project/ichor/testsuite/fixture/clitest"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
@@ -22,7 +24,8 @@ func poolWithStore(t *testing.T) *store.Store {
 	t.Helper()
 	recorded(t, specNamed(t, "demo"))
 	t.Chdir(t.TempDir())
-	ichorOn(t, newRack(3), report.ExitOK, strings.Fields("init shop "+threeMachines+"--control-planes 1 --vip 192.168.1.10 --admin-cidrs 192.168.1.0/24")...)
+	ichorOn(t, clitest.NewRack(3), report.ExitOK,
+		strings.Fields("init shop "+clitest.ThreeMachines+"--control-planes 1 --vip 192.168.1.10 --admin-cidrs 192.168.1.0/24")...)
 	st, err := store.Open(t.Context(), store.Options{URL: os.Getenv("ICHOR_STORE")})
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +93,7 @@ func TestMachinesList(t *testing.T) {
 
 func TestMachinesTrust(t *testing.T) {
 	st := poolWithStore(t)
-	member, sum := putClaim(t, st, "12", cluster.ClaimMember, demoRef), fingerprintOf("a")
+	member, sum := putClaim(t, st, "12", cluster.ClaimMember, demoRef), clitest.FingerprintOf("a")
 	for pair, want := range map[string]string{
 		"other=" + sum: `no machine "other"`, "node-000012": "44 characters", "node-000012=" + sum[4:]: "44 characters", "node-000011=" + sum: "given twice",
 	} {
@@ -114,7 +117,7 @@ func TestMachinesTrust(t *testing.T) {
 	}
 
 	// Another writer comes between the first read and its write.
-	err := changeClaim(t.Context(), st.Claims(), member.MAC, func(c cluster.Claim) (cluster.Claim, error) {
+	err := machinecmd.ChangeClaim(t.Context(), st.Claims(), member.MAC, func(c cluster.Claim) (cluster.Claim, error) {
 		if c.Revision == 2 {
 			other := c
 			other.State = cluster.ClaimReleasing
@@ -157,7 +160,7 @@ func TestMachinesForget(t *testing.T) {
 	}
 	taken := dirty
 	taken.Use.MachineID = "fghij"
-	if _, err := forgotten("forget", dirty, taken, time.Time{}); !fault.Is(err, fault.Conflict) {
+	if _, err := machinecmd.Forgotten("forget", dirty, taken, time.Time{}); !fault.Is(err, fault.Conflict) {
 		t.Errorf("a machine that was used again during the question: %v", err)
 	}
 

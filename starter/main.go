@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
 // Main is the command.
@@ -25,26 +27,26 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 }
 
 // Systems say how commands reach Temporal and nodes. The zero value uses the network.
-type Systems outside
+type Systems cli.Systems
 
 // Run executes one command with these systems, and returns its exit code.
 func (s Systems) Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := newApp(outside(s), in, out, errOut)
-	defer a.runs.installed.close()
+	a := cli.NewApp(cli.Systems(s), in, out, errOut)
+	defer a.Runs.Installed.Close()
 	root := newRoot(a)
-	a.cfg.route.words = args
-	defer a.cfg.route.close()
+	a.Config.Route.Words = args
+	defer a.Config.Route.Close()
 	root.SetArgs(args)
 	root.SetIn(in)
-	root.SetOut(a.out)
-	root.SetErr(a.err)
+	root.SetOut(a.Out)
+	root.SetErr(a.Err)
 	explainCalls(root, args)
 	err := wrongDash(args)
 	if err == nil {
 		err = root.ExecuteContext(ctx)
 	}
-	if _, usage := errors.AsType[usageError](err); usage {
-		a.cfg.Output = outputOf(args, a.getenv) // nothing was read yet, perhaps
+	if _, usage := errors.AsType[cli.UsageError](err); usage {
+		a.Config.Output = outputOf(args, a.Getenv) // nothing was read yet, perhaps
 	}
-	return a.report(err)
+	return a.Report(err)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -52,11 +53,11 @@ func exits(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 // quietApp returns an app without settings that prints nothing.
-func quietApp() *app { return newApp(outside{}, nil, io.Discard, io.Discard) }
+func quietApp() *cli.App { return cli.NewApp(cli.Systems{}, nil, io.Discard, io.Discard) }
 
 // appWithStore returns a quietApp with the store of the test.
-func appWithStore() *app {
+func appWithStore() *cli.App {
 	a := quietApp()
-	a.cfg.Store = os.Getenv("ICHOR_STORE")
+	a.Config.Store = os.Getenv("ICHOR_STORE")
 	return a
 }

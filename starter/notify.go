@@ -15,10 +15,11 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newNotify(a *app) *cobra.Command {
+func newNotify(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "notify NAME",
 		Short: "Send a test notification to a cluster's receivers",
@@ -33,20 +34,20 @@ Exit codes: 1 if a receiver rejects the notification, 5 if there are no receiver
 }
 
 // testReceivers sends test messages. A receiver that does not accept one is an error.
-func testReceivers(ctx context.Context, a *app, name string) error {
+func testReceivers(ctx context.Context, a *cli.App, name string) error {
 	if err := runs.ValidName(name); err != nil {
 		return err
 	}
-	t, _, err := a.store.dialRecord(ctx, name)
+	t, _, err := a.Store.DialRecord(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	if has, err := a.queue.WorkerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
+	if has, err := a.Queue.WorkerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
 		return fault.New(fault.Unavailable, "send a test notification", "no running worker can send notifications; start ichor-worker of this version")
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: cluster.NoticesID(name) + "-test-" + uuid.NewString(), TaskQueue: a.cfg.TaskQueue, WorkflowExecutionTimeout: ops.PlanTimeout,
+		ID: cluster.NoticesID(name) + "-test-" + uuid.NewString(), TaskQueue: a.Config.TaskQueue, WorkflowExecutionTimeout: ops.PlanTimeout,
 		StaticSummary: name + ": test notifications",
 	}, api.TypeSendNotices, api.SendNoticesInput{Cluster: name, Test: true})
 	if err != nil {
@@ -56,14 +57,14 @@ func testReceivers(ctx context.Context, a *app, name string) error {
 	if err := report.RunFailure(runs.AwaitOutcomeWithin(ctx, ops.PlanTimeout, run, &r)); err != nil {
 		return err
 	}
-	if a.isJSON() {
-		err = a.printResult(r)
+	if a.IsJSON() {
+		err = a.PrintResult(r)
 	} else {
 		for _, s := range r.Sent {
 			if s.Problem == "" {
-				fmt.Fprintf(a.out, "✔ %s\n", phrase.Printable(s.Receiver.String()))
+				fmt.Fprintf(a.Out, "✔ %s\n", phrase.Printable(s.Receiver.String()))
 			} else {
-				fmt.Fprintf(a.out, "✘ %s\n  %s\n", phrase.Printable(s.Receiver.String()), phrase.Printable(s.Problem))
+				fmt.Fprintf(a.Out, "✘ %s\n  %s\n", phrase.Printable(s.Receiver.String()), phrase.Printable(s.Problem))
 			}
 		}
 	}

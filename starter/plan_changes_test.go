@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -26,7 +27,7 @@ func TestPlanOfAReadyCluster(t *testing.T) {
 		"refused: the network is set when the cluster is created",
 		"spec.nodeGroups[general].labels is new: example.com/a=b", "changes nodes", "The numbers of machines are not known: --offline")
 	out, _ = ichor(t, report.ExitInvalid, "plan", "-f", file, "--offline", "-o", "json")
-	var p planAnswer
+	var p plancmd.Plan
 	if err := json.Unmarshal([]byte(out), &p); err != nil || len(p.Changes) != 4 || len(p.Differences) != 4 || len(p.Unchangeable) != 1 {
 		t.Errorf("%+v, %v", p, err)
 	}
@@ -82,7 +83,7 @@ func TestPlanDuringAnOperation(t *testing.T) {
 		"RollingUpgrade has been running since")
 	c := s.ichor(t, "plan", "-f", file, "-o", "json")
 	c.wants(t, report.ExitOK)
-	var p planAnswer
+	var p plancmd.Plan
 	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || len(p.Changes) != 2 || p.Running == nil || p.Changes[0].Effect != plan.EffectReboot {
 		t.Errorf("%+v, %v", p, err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
@@ -31,7 +32,7 @@ func TestPlanAndApplyCompareWithTheCluster(t *testing.T) {
 	ask("-o", "markdown").wants(t, report.ExitOK, append(shown, "; drift: 2 differences", "drains and reboots drifted-cp-")...)
 	c := ask("-o", "json")
 	c.wants(t, report.ExitOK)
-	var p planAnswer
+	var p plancmd.Plan
 	if err := json.Unmarshal([]byte(c.out.String()), &p); err != nil || !cmp.Equal(p.Drift, []driftplan.Difference{rolledBack, byController}) ||
 		len(p.Stages) != 2 {
 		t.Errorf("%+v, %v", p, err)

@@ -10,10 +10,13 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/backupfind"
 	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/starter/changecmd"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newRecover(a *app) *cobra.Command {
+func newRecover(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover NAME",
 		Short: "Recreate a lost or deleted cluster from a backup or its database",
@@ -51,22 +54,22 @@ stop. --take-over makes only that switch, for a running cluster.`,
 			return err
 		}
 		if *takeOver {
-			return takeOverStore(ctx, a.store, name, *yes)
+			return takeOverStore(ctx, a.Store, name, *yes)
 		}
 		if !cmd.Flags().Changed("backup") {
 			*key = ""
 		} else if _, err := backupfind.UIDOfBackup(name, *key); err != nil {
 			return err
 		}
-		via, r := a.runs.operations(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: *key, From: *from}
-		p, err := invoke(ctx, a.terminal, via.DescribeRecovery, r)
+		via, r := a.Runs.Operations(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: *key, From: *from}
+		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRecovery, r)
 		if err != nil {
 			return err
 		}
 		if r.Pool, err = storeNewPool(ctx, a, name, *file); err != nil {
 			return err
 		}
-		if err := confirmOrTell(a.terminal, "recover cluster "+name, p.Text, name, *yes); err != nil {
+		if err := confirmOrTell(a.Terminal, "recover cluster "+name, p.Text, name, *yes); err != nil {
 			return err
 		}
 		r.Backup, r.Seen = p.Key, p.Seen
@@ -76,17 +79,17 @@ stop. --take-over makes only that switch, for a running cluster.`,
 }
 
 // followRecovery follows a run of RecoverCluster and prints its result.
-func followRecovery(ctx context.Context, a *app, run ops.Run) error {
+func followRecovery(ctx context.Context, a *cli.App, run ops.Run) error {
 	name := run.Cluster
 	var out api.RecoverResult
-	if err := a.runs.followRun(ctx, a.runs.operations(), run, &out); err != nil {
+	if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), run, &out); err != nil {
 		return err
 	}
-	if a.isJSON() {
-		return cmp.Or(a.printResult(out), missingNodesError(name, out.Missing), addonsError(name, out.FailedAddons()))
+	if a.IsJSON() {
+		return cmp.Or(a.PrintResult(out), changecmd.MissingNodesError(name, out.Missing), changecmd.AddonsError(name, out.FailedAddons()))
 	}
-	fmt.Fprintln(a.out)
-	printMessage(a.out, out.Message)
-	printRefusals(a.out, "Warnings", out.Warnings())
-	return cmp.Or(missingNodesError(name, out.Missing), addonsError(name, out.FailedAddons()))
+	fmt.Fprintln(a.Out)
+	show.PrintMessage(a.Out, out.Message)
+	show.PrintRefusals(a.Out, "Warnings", out.Warnings())
+	return cmp.Or(changecmd.MissingNodesError(name, out.Missing), changecmd.AddonsError(name, out.FailedAddons()))
 }

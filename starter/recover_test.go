@@ -176,8 +176,8 @@ func TestBackupsInFormerStores(t *testing.T) {
 func operationsWithStore(t *testing.T) ops.API {
 	t.Helper()
 	a := appWithStore()
-	t.Cleanup(a.runs.installed.close)
-	return a.runs.operations()
+	t.Cleanup(a.Runs.Installed.Close)
+	return a.Runs.Operations()
 }
 
 func describeRestore(t *testing.T, key string) (ops.Preview, error) {

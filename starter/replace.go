@@ -4,9 +4,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
-func newReplace(a *app) *cobra.Command {
+func newReplace(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "replace NAME NODE",
 		Short: "Replace the machine of a lost or broken node",
@@ -35,7 +36,7 @@ that change replaces the node and then continues to wait.`,
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		r := ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}
-		return repair(cmd.Context(), a, a.runs.operations().Replace, r, *detach)
+		return repair(cmd.Context(), a, a.Runs.Operations().Replace, r, *detach)
 	}
 	return c
 }

@@ -8,9 +8,10 @@ import (
 
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
-func newRestore(a *app) *cobra.Command {
+func newRestore(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore NAME",
 		Short: "Replace all control planes after quorum is lost, or return to a backup",
@@ -48,18 +49,18 @@ and can be taken again.`,
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if *snapshot == "" && cmd.Flags().Changed("snapshot") {
-			return usageError{Err: errors.New("which snapshot? set --snapshot to latest or to the key of one")}
+			return cli.UsageError{Err: errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
-		via := a.runs.operations()
+		via := a.Runs.Operations()
 		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable}
-		p, err := invoke(ctx, a.terminal, via.DescribeRestore, r)
+		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRestore, r)
 		if err != nil {
 			return err
 		}
 		if r.Pool, err = storeNewPool(ctx, a, name, *file); err != nil {
 			return err
 		}
-		if err := confirmOrTell(a.terminal, "restore cluster "+name, p.Text, name, *yes); err != nil {
+		if err := confirmOrTell(a.Terminal, "restore cluster "+name, p.Text, name, *yes); err != nil {
 			return err
 		}
 		r.Snapshot, r.Seen = p.Key, p.Seen
@@ -69,10 +70,10 @@ and can be taken again.`,
 }
 
 // confirmOrTell asks before something is lost. With yes it only says what.
-func confirmOrTell(ui *terminal, op, text, name string, yes bool) error {
+func confirmOrTell(ui *cli.Terminal, op, text, name string, yes bool) error {
 	if !yes {
-		return ui.confirmed(op, text, name)
+		return ui.Confirmed(op, text, name)
 	}
-	fmt.Fprintln(ui.err, phrase.Printable(text))
+	fmt.Fprintln(ui.Err, phrase.Printable(text))
 	return nil
 }

@@ -11,9 +11,10 @@ import (
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
-func newResume(a *app) *cobra.Command {
+func newResume(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume NAME | CLUSTER/GROUP",
 		Short: "Retry blocked operations, or resume after a pause",
@@ -23,15 +24,15 @@ failed nodes of its upgrade. Paused node groups stay paused.
 resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 		Args: cobra.ExactArgs(1),
 	}
-	var flags requestFlags
-	flags.add(c)
+	var flags cli.RequestFlags
+	flags.Add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		base, err := flags.request()
+		base, err := flags.Request()
 		if err != nil {
 			return err
 		}
 		if strings.Contains(args[0], "/") {
-			return steerGroup(cmd.Context(), a.terminal, a.runs.operations().ResumeGroup, ops.GroupRequest{Request: base, Group: args[0]})
+			return steerGroup(cmd.Context(), a.Terminal, a.Runs.Operations().ResumeGroup, ops.GroupRequest{Request: base, Group: args[0]})
 		}
 		given := ""
 		for _, f := range []string{"reason", "request-id", "timeout"} {
@@ -39,15 +40,15 @@ resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 				given = f
 			}
 		}
-		out, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Resume,
+		out, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Resume,
 			ops.ResumeRequest{ClusterRequest: ops.ClusterRequest{Request: base, Cluster: args[0]}, Flag: given})
 		switch {
 		case err != nil:
 			return err
-		case a.isJSON():
-			return a.printJSON(out)
+		case a.IsJSON():
+			return a.PrintJSON(out)
 		}
-		printResumed(a.out, args[0], out)
+		printResumed(a.Out, args[0], out)
 		return nil
 	}
 	return c

@@ -10,10 +10,12 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newRollback(a *app) *cobra.Command {
+func newRollback(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rollback NAME NODE",
 		Short: "Boot a node into its previous Talos version",
@@ -37,7 +39,7 @@ node to the recorded version.`,
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if *drain < 0 || *drain > 0 && *drain < time.Second {
-			return usageError{Err: errors.New("--drain-timeout must be a second or more")}
+			return cli.UsageError{Err: errors.New("--drain-timeout must be a second or more")}
 		}
 		r := ops.RollbackRequest{NodeRequest: ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}, OtherSlot: *other}
 		if cmd.Flags().Changed("drain-timeout") {
@@ -46,41 +48,41 @@ node to the recorded version.`,
 		if cmd.Flags().Changed("single-control-plane") {
 			r.SingleControlPlane = single
 		}
-		return repair(cmd.Context(), a, a.runs.operations().Rollback, r, *detach)
+		return repair(cmd.Context(), a, a.Runs.Operations().Rollback, r, *detach)
 	}
 	return c
 }
 
 // repair starts an operation on a cluster that exists, and shows it until it ends.
-func repair[R any](ctx context.Context, a *app, start func(context.Context, R) (ops.Started, error), request R, detach bool) error {
-	started, err := invoke(ctx, a.terminal, start, request)
+func repair[R any](ctx context.Context, a *cli.App, start func(context.Context, R) (ops.Started, error), request R, detach bool) error {
+	started, err := cli.Invoke(ctx, a.Terminal, start, request)
 	switch {
 	case err != nil:
 		return err
 	case detach:
-		return a.started(started.Run.Cluster, started.Run.RunID)
+		return a.Started(started.Run.Cluster, started.Run.RunID)
 	case started.Run.Type == api.TypeRecoverCluster:
 		return followRecovery(ctx, a, started.Run)
 	case started.Run.Replacing != "":
 		var out api.ReplaceNodeResult
-		if err := a.runs.followRun(ctx, a.runs.operations(), started.Run, &out); err != nil {
+		if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), started.Run, &out); err != nil {
 			return err
 		}
-		return printRepaired(a.terminal, out, out.Message)
+		return printRepaired(a.Terminal, out, out.Message)
 	}
 	var out map[string]any // as the run says it
-	if err := a.runs.followRun(ctx, a.runs.operations(), started.Run, &out); err != nil {
+	if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), started.Run, &out); err != nil {
 		return err
 	}
 	message, _ := out["message"].(string) // every result has one
-	return printRepaired(a.terminal, out, message)
+	return printRepaired(a.Terminal, out, message)
 }
 
-func printRepaired(ui *terminal, result any, message string) error {
-	if ui.isJSON() {
-		return ui.printResult(result)
+func printRepaired(ui *cli.Terminal, result any, message string) error {
+	if ui.IsJSON() {
+		return ui.PrintResult(result)
 	}
-	fmt.Fprintln(ui.out)
-	printMessage(ui.out, message)
+	fmt.Fprintln(ui.Out)
+	show.PrintMessage(ui.Out, message)
 	return nil
 }

@@ -6,10 +6,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/starter/accesscmd"
+	"github.com/ichor-project/ichor/starter/changecmd"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/exportcmd"
+	"github.com/ichor-project/ichor/starter/importcmd"
+	"github.com/ichor-project/ichor/starter/initcmd"
+	"github.com/ichor-project/ichor/starter/localcmd"
+	"github.com/ichor-project/ichor/starter/machinecmd"
+	"github.com/ichor-project/ichor/starter/plancmd"
+	"github.com/ichor-project/ichor/starter/sourcecmd"
+	"github.com/ichor-project/ichor/starter/speccmd"
 )
 
 // newRoot builds the command tree.
-func newRoot(a *app) *cobra.Command {
+func newRoot(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ichor",
 		Short: "Create and manage Talos clusters",
@@ -29,28 +40,31 @@ applied), 130 interrupted (the operation continues).`,
 		Args:          cobra.NoArgs,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	resolve := a.cfg.addFlags(root.PersistentFlags())
+	resolve := a.Config.AddFlags(root.PersistentFlags())
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		err := resolve(a.getenv)
-		if err == nil && a.cfg.Output == outputMarkdown && cmd.CommandPath() != "ichor plan" {
-			return usageError{Err: fmt.Errorf("output: only ichor plan prints markdown; use -o text or -o json with %s", cmd.CommandPath())}
+		err := resolve(a.Getenv)
+		if err == nil && a.Config.Output == cli.OutputMarkdown && cmd.CommandPath() != "ichor plan" {
+			return cli.UsageError{Err: fmt.Errorf("output: only ichor plan prints markdown; use -o text or -o json with %s", cmd.CommandPath())}
 		}
 		if err != nil {
 			return err
 		}
-		return chooseRoute(a, cmd)
+		return cli.ChooseRoute(a, cmd)
 	}
 	groupCommandsInHelp(root)
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.AddCommand(
-		newDoctor(a), newValidate(a), newCompare(a), newPlan(a), newApply(a), newProvision(a), newSpec(a), newStatus(a), newWatch(a), newResume(a), newList(a),
+		localcmd.NewDoctor(a), speccmd.NewValidate(a), speccmd.NewCompare(a), plancmd.NewPlan(a), changecmd.NewApply(a), changecmd.NewProvision(a),
+		speccmd.NewSpec(a), newStatus(a), newWatch(a), newResume(a), newList(a),
 		newGroups(a), newGroup(a), newScale(a), newPause(a),
-		newUpgrade(a), newApprove(a), newSkipNode(a), newCancel(a), newRollback(a), newReplace(a),
+		changecmd.NewUpgrade(a), newApprove(a), newSkipNode(a), newCancel(a), newRollback(a), newReplace(a),
 		newBackup(a), newBackups(a), newSnapshot(a), newRestore(a), newRecover(a), newUnprotect(a), newRotate(a), newNotify(a),
-		newKubeconfig(a), newTalosconfig(a), newDelete(a), newSource(a), newFleet(a), newStore(a), newCodecServer(a), newAddons(a),
+		accesscmd.NewKubeconfig(a), accesscmd.NewTalosconfig(a), newDelete(a), sourcecmd.NewSource(a), sourcecmd.NewFleet(a), localcmd.NewStore(a),
+		localcmd.NewCodecServer(a), speccmd.NewAddons(a),
 	)
-	root.AddCommand(newUp(a), newDown(a), newConsole(a), newInit(a), newMachines(a), newExport(a), newImport(a), newServer(a))
-	root.AddCommand(newAudit(a))
-	root.AddCommand(newLogin(a), newLogout(a), newCredential(a))
+	root.AddCommand(localcmd.NewUp(a), localcmd.NewDown(a), localcmd.NewConsole(a), initcmd.NewInit(a), machinecmd.NewMachines(a), exportcmd.NewExport(a),
+		importcmd.NewImport(a), localcmd.NewServer(a))
+	root.AddCommand(accesscmd.NewAudit(a))
+	root.AddCommand(accesscmd.NewLogin(a), accesscmd.NewLogout(a), accesscmd.NewCredential(a))
 	return root
 }

@@ -9,10 +9,11 @@ import (
 
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newRotate(a *app) *cobra.Command {
+func newRotate(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rotate NAME [SECRET...]",
 		Short: "Rotate a cluster's CAs and keys",
@@ -53,24 +54,24 @@ prints the command that continues it.`,
 		for _, s := range args[1:] {
 			secret := cluster.SecretName(s)
 			if !slices.Contains(cluster.SecretNames(), secret) {
-				return usageError{Err: fmt.Errorf("there is no secret %q; the secrets are %s", s, ops.SecretNames(cluster.SecretNames()))}
+				return cli.UsageError{Err: fmt.Errorf("there is no secret %q; the secrets are %s", s, ops.SecretNames(cluster.SecretNames()))}
 			}
 			in.Secrets = append(in.Secrets, secret)
 		}
 		if cmd.Flags().Changed("old-tokens") {
 			d := cluster.Duration(*old)
 			if d < 0 {
-				return usageError{Err: errors.New("--old-tokens must not be negative")}
+				return cli.UsageError{Err: errors.New("--old-tokens must not be negative")}
 			}
 			in.OldTokens = &d
 		}
-		via, r := a.runs.operations(), ops.RotateRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Input: in}
+		via, r := a.Runs.Operations(), ops.RotateRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Input: in}
 		if !*yes {
-			p, err := invoke(cmd.Context(), a.terminal, via.DescribeRotation, r)
+			p, err := cli.Invoke(cmd.Context(), a.Terminal, via.DescribeRotation, r)
 			if err != nil {
 				return err
 			}
-			if err := a.confirmed("rotate secrets of cluster "+name, p.Text, name); err != nil {
+			if err := a.Confirmed("rotate secrets of cluster "+name, p.Text, name); err != nil {
 				return err
 			}
 			r.Seen = p.Seen

@@ -9,35 +9,36 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
 // signedIn saves a sign-in to a server that does not answer.
-func signedIn(t *testing.T) loginFiles {
+func signedIn(t *testing.T) cli.LoginFiles {
 	t.Helper()
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	for _, name := range directVariables {
+	for _, name := range cli.DirectVariables {
 		t.Setenv(name, "")
 	}
-	files := new(config).loginFiles()
-	if err := files.prepare(); err != nil {
+	files := new(cli.Config).LoginFiles()
+	if err := files.Prepare(); err != nil {
 		t.Fatal(err)
 	}
-	if err := files.write(savedLogin{URL: "http://" + proc.Refusing(t), Token: "token"}); err != nil {
+	if err := files.Write(cli.SavedLogin{URL: "http://" + proc.Refusing(t), Token: "token"}); err != nil {
 		t.Fatal(err)
 	}
 	return files
 }
 
 func TestServedCommandsExist(t *testing.T) {
-	for _, name := range slices.Concat(slices.Collect(maps.Keys(servedCommands)), specCommands) {
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(cli.ServedCommands)), cli.SpecCommands) {
 		c, _, err := commandTree().Find(strings.Fields(name))
-		if err != nil || c.CommandPath() != "ichor "+name || slices.Contains(ownCommands, name) {
+		if err != nil || c.CommandPath() != "ichor "+name || slices.Contains(cli.OwnCommands, name) {
 			t.Fatalf("%s is no command, or in two lists: %v", name, err)
 		}
-		for _, flag := range servedCommands[name] {
+		for _, flag := range cli.ServedCommands[name] {
 			if c.Flags().Lookup(flag) == nil {
 				t.Errorf("%s has no flag %s", name, flag)
 			}
@@ -61,7 +62,7 @@ func TestCommandsSayThatTheyNeedDirectAccess(t *testing.T) {
 
 func TestASignInBelongsToItsConfiguration(t *testing.T) {
 	files := signedIn(t)
-	other := filepath.Join(filepath.Dir(files.token()), "other.yaml")
+	other := filepath.Join(filepath.Dir(files.Token()), "other.yaml")
 	if err := os.WriteFile(other, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +71,7 @@ func TestASignInBelongsToItsConfiguration(t *testing.T) {
 	_, errOut = ichor(t, report.ExitUnavailable, "list")
 	opstest.WantText(t, errOut, "reach the server")
 
-	if err := os.WriteFile(files.token(), []byte("{"), 0o600); err != nil {
+	if err := os.WriteFile(files.Token(), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, errOut = ichor(t, report.ExitUnavailable, "list")

@@ -18,10 +18,11 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newScale(a *app) *cobra.Command {
+func newScale(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "scale CLUSTER/GROUP",
 		Short: "Change the size of a node group",
@@ -43,8 +44,8 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
   ichor scale demo/worker --delete demo-worker-k3vxa`,
 		Args: cobra.ExactArgs(1),
 	}
-	var flags requestFlags
-	flags.add(c)
+	var flags cli.RequestFlags
+	flags.Add(c)
 	to := c.Flags().Int("to", 0, "target number of machines, between min and max")
 	by := c.Flags().String("by", "", "number of machines to add, such as +2")
 	nodes := c.Flags().StringSlice("delete", nil,
@@ -56,7 +57,7 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 		if err != nil {
 			return err
 		}
-		base, err := flags.request()
+		base, err := flags.Request()
 		if err != nil {
 			return err
 		}
@@ -73,11 +74,11 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 			req.Delete = append([]string{}, *nodes...)
 		}
 		begun := time.Now()
-		res, err := invoke(cmd.Context(), a.terminal, a.runs.operations().Scale, req)
+		res, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Scale, req)
 		if err != nil {
 			return err
 		}
-		if err := printGroupReply(a.terminal, args[0], res, *wait); err != nil || !*wait {
+		if err := printGroupReply(a.Terminal, args[0], res, *wait); err != nil || !*wait {
 			return err
 		}
 		return followAndReport(cmd.Context(), a, g, req.Operation(), begun, &res.ScaleResult)
@@ -91,14 +92,14 @@ func increase(s string) (int, error) {
 	n, err := strconv.Atoi(s)
 	switch {
 	case err != nil || n == 0:
-		return 0, usageError{Err: fmt.Errorf("--by: %q is not a number of machines to add, as +2", s)}
+		return 0, cli.UsageError{Err: fmt.Errorf("--by: %q is not a number of machines to add, as +2", s)}
 	case n < 0:
-		return 0, usageError{Err: errors.New("--by only adds machines; to remove some, set the number with --to or name the nodes with --delete")}
+		return 0, cli.UsageError{Err: errors.New("--by only adds machines; to remove some, set the number with --to or name the nodes with --delete")}
 	}
 	return n, nil
 }
 
-func newPause(a *app) *cobra.Command {
+func newPause(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "pause NAME | CLUSTER/GROUP",
 		Short: "Pause an upgrade or a node group",
@@ -113,17 +114,17 @@ A paused group refuses scaling requests, including the Cluster Autoscaler's. To 
 run ichor resume.`,
 		Args: cobra.ExactArgs(1),
 	}
-	var flags requestFlags
-	flags.add(c)
+	var flags cli.RequestFlags
+	flags.Add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		base, err := flags.request()
+		base, err := flags.Request()
 		if err != nil {
 			return err
 		}
 		if strings.Contains(args[0], "/") {
-			return steerGroup(cmd.Context(), a.terminal, a.runs.operations().PauseGroup, ops.GroupRequest{Request: base, Group: args[0]})
+			return steerGroup(cmd.Context(), a.Terminal, a.Runs.Operations().PauseGroup, ops.GroupRequest{Request: base, Group: args[0]})
 		}
-		return a.printReply(invoke(cmd.Context(), a.terminal, a.runs.operations().Pause, ops.ClusterRequest{Request: base, Cluster: args[0]}))
+		return a.PrintReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Pause, ops.ClusterRequest{Request: base, Cluster: args[0]}))
 	}
 	return c
 }
@@ -151,8 +152,8 @@ func withKept(g runs.GroupName, s api.GroupStatus, requested int, err error) err
 }
 
 // steerGroup pauses or resumes a group.
-func steerGroup(ctx context.Context, ui *terminal, operation func(context.Context, ops.GroupRequest) (ops.GroupReply, error), r ops.GroupRequest) error {
-	res, err := invoke(ctx, ui, operation, r)
+func steerGroup(ctx context.Context, ui *cli.Terminal, operation func(context.Context, ops.GroupRequest) (ops.GroupReply, error), r ops.GroupRequest) error {
+	res, err := cli.Invoke(ctx, ui, operation, r)
 	if err != nil {
 		return err
 	}
@@ -160,31 +161,31 @@ func steerGroup(ctx context.Context, ui *terminal, operation func(context.Contex
 }
 
 // printGroupReply prints the answer of a group. In JSON it is left to the result of a wait.
-func printGroupReply(ui *terminal, group string, res ops.GroupReply, wait bool) error {
+func printGroupReply(ui *cli.Terminal, group string, res ops.GroupReply, wait bool) error {
 	switch {
-	case !ui.isJSON():
-		fmt.Fprintf(ui.out, "%s: %s (request %s)\n", group, phrase.Printable(res.Message), res.RequestID)
+	case !ui.IsJSON():
+		fmt.Fprintf(ui.Out, "%s: %s (request %s)\n", group, phrase.Printable(res.Message), res.RequestID)
 	case !wait:
-		return ui.printJSON(res)
+		return ui.PrintJSON(res)
 	}
 	return nil
 }
 
 // followAndReport follows a group until it has no operation in progress.
-func followAndReport(ctx context.Context, a *app, g runs.GroupName, op string, begun time.Time, res *api.ScaleResult) error {
-	s, err := followGroup(ctx, a.runs, g, op, begun)
+func followAndReport(ctx context.Context, a *cli.App, g runs.GroupName, op string, begun time.Time, res *api.ScaleResult) error {
+	s, err := followGroup(ctx, a.Runs, g, op, begun)
 	if res != nil && (op == api.SignalSetTarget || op == api.SignalDeleteNodes) {
 		err = withKept(g, s, res.Target, err)
 	}
 	if err != nil {
 		return err
 	}
-	if a.isJSON() {
+	if a.IsJSON() {
 		if res == nil {
-			return a.printResult(map[string]any{"group": s})
+			return a.PrintResult(map[string]any{"group": s})
 		}
-		return a.printResult(scaled{Request: *res, Group: s})
+		return a.PrintResult(scaled{Request: *res, Group: s})
 	}
-	fmt.Fprintf(a.out, "\n%s: %s.\n", g, groupview.CountMembers(s).Describe(s.Target))
+	fmt.Fprintf(a.Out, "\n%s: %s.\n", g, groupview.CountMembers(s).Describe(s.Target))
 	return nil
 }

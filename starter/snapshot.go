@@ -1,10 +1,14 @@
 package starter
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/ichor-project/ichor/starter/cli"
+)
 
 // newSnapshot is the name of backup in older releases.
-func newSnapshot(a *app) *cobra.Command {
-	return olderCommand(&cobra.Command{
+func newSnapshot(a *cli.App) *cobra.Command {
+	return cli.OlderCommand(&cobra.Command{
 		Use:   "snapshot NAME",
 		Short: "Older name of ichor backup",
 		Long:  `snapshot does the same as ichor backup, and prints the same.`,

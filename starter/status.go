@@ -17,10 +17,14 @@ import (
 	"github.com/ichor-project/ichor/internal/phrase"
 	"github.com/ichor-project/ichor/internal/plan/repairplan"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/starter/changecmd"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/machinecmd"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newStatus(a *app) *cobra.Command {
+func newStatus(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status NAME",
 		Short: "Show a cluster's problems, operation and nodes",
@@ -63,15 +67,15 @@ what, remedy, correctable), unknown and running.`,
 	return c
 }
 
-func printState(ctx context.Context, a *app, name string) error {
-	s, err := invoke(ctx, a.terminal, a.runs.operations().Status, ops.ClusterQuery{Cluster: name})
+func printState(ctx context.Context, a *cli.App, name string) error {
+	s, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Status, ops.ClusterQuery{Cluster: name})
 	if err != nil {
 		return err
 	}
-	if a.isJSON() {
-		return a.printJSON(s)
+	if a.IsJSON() {
+		return a.PrintJSON(s)
 	}
-	return printStatus(a.out, s, time.Now())
+	return printStatus(a.Out, s, time.Now())
 }
 
 // printStatusNotes prints what the last run has left, and what else is good to know.
@@ -87,7 +91,7 @@ func printStatusNotes(out io.Writer, s clusterview.ClusterStatus) {
 			fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(n))
 		}
 	}
-	printDatabaseWarnings(out, clusterview.ControlPlanesIn(s.Groups))
+	show.PrintDatabaseWarnings(out, clusterview.ControlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(repairplan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
@@ -103,11 +107,11 @@ func printStatusNotes(out io.Writer, s clusterview.ClusterStatus) {
 }
 
 func printStatus(out io.Writer, s clusterview.ClusterStatus, now time.Time) error {
-	printProblems(out, s.Problems)
+	show.PrintProblems(out, s.Problems)
 	if err := printRecord(out, s); err != nil {
 		return err
 	}
-	printWork(out, s.Doing, now)
+	show.PrintWork(out, s.Doing, now)
 	for _, g := range s.Groups {
 		text := fmt.Sprintf("Group %s: %s", g.Group, groupview.CountMembers(groupview.AsKnown(g, now)).Describe(g.Target))
 		if g.Max > 0 {
@@ -122,19 +126,19 @@ func printStatus(out io.Writer, s clusterview.ClusterStatus, now time.Time) erro
 	if len(s.Groups) > 0 {
 		fmt.Fprintln(out)
 	}
-	printReplica(out, clusterview.ControlPlanesIn(s.Groups), now)
-	printNodes(out, api.Progress{Nodes: s.Nodes}, now)
+	show.PrintReplica(out, clusterview.ControlPlanesIn(s.Groups), now)
+	show.PrintNodes(out, api.Progress{Nodes: s.Nodes}, now)
 	if s.Upgrade != nil {
-		if err := printUpgrade(out, *s.Upgrade, now); err != nil {
+		if err := show.PrintUpgrade(out, *s.Upgrade, now); err != nil {
 			return err
 		}
 	}
 	printStatusNotes(out, s)
 	for _, g := range s.Groups {
-		printRefused(out, "group "+g.Group+": ", g.Refused)
+		show.PrintRefused(out, "group "+g.Group+": ", g.Refused)
 	}
 	for _, r := range s.Refused {
-		printRefused(out, r.Workflow+": ", r.Signals)
+		show.PrintRefused(out, r.Workflow+": ", r.Signals)
 	}
 	if len(s.Unknown) > 0 {
 		fmt.Fprintln(out, "\nUnknown:")
@@ -163,13 +167,13 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 		row("Phase", "%s", phase)
 	}
 	if len(s.Labels) > 0 {
-		row("Labels", "%s", labelsText(s.Labels))
+		row("Labels", "%s", show.LabelsText(s.Labels))
 	}
 	if s.Owner != nil {
 		row("Source", "%s", s.Owner)
 	}
 	if s.Cloud.Provider != "" {
-		row("Cloud", "%s", placeOf(s.Cloud))
+		row("Cloud", "%s", machinecmd.PlaceOf(s.Cloud))
 	}
 	if s.Talos != "" {
 		row("Versions", "Talos %s (config contract %s), Kubernetes %s", s.Talos, s.Contract, s.Kubernetes)
@@ -192,7 +196,7 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 		row("Last run", "%s, %s, since %s (run %s)", s.Lifecycle.Type, s.Lifecycle.Status, s.Lifecycle.Started.Local().Format(time.DateTime), s.Lifecycle.RunID)
 	}
 	if s.Lifecycle != nil && s.Lifecycle.Origin != nil {
-		row("Spec", "%s", originText(*s.Lifecycle.Origin))
+		row("Spec", "%s", changecmd.OriginText(*s.Lifecycle.Origin))
 	}
 	if s.Backup != nil {
 		row("Last backup", "%s", s.Backup)

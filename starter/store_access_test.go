@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/talos/pki"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
@@ -52,11 +53,11 @@ func putRecord(t *testing.T, st *store.Store, file string) {
 	t.Helper()
 	ctx := t.Context()
 	a := quietApp()
-	l, err := a.loadSpec(ctx, file)
+	l, err := a.LoadSpec(ctx, file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	published, err := publish(ctx, st, l)
+	published, err := cli.Publish(ctx, st, l)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/installation"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/workflows/api"
 	lifecycles "github.com/ichor-project/ichor/workflows/lifecycle"
@@ -45,9 +46,9 @@ func TestForgottenStore(t *testing.T) {
 			t.Fatalf("Temporal never shows the worker's store: %v, %v", stores, err)
 		}
 	}
-	usual := workerStoreTimeout
-	workerStoreTimeout = time.Minute
-	defer func() { workerStoreTimeout = usual }()
+	usual := cli.WorkerStoreTimeout
+	cli.WorkerStoreTimeout = time.Minute
+	defer func() { cli.WorkerStoreTimeout = usual }()
 	both := []string{"there is no store at file://" + own, "file:///var/lib/ichor/store"}
 	s.ichor(t, "list").wants(t, report.ExitUnavailable, both...)
 	s.ichor(t, "spec", "publish", "-f", specNamed(t, "demo")).wants(t, report.ExitUnavailable, both...)

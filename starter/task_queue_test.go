@@ -28,8 +28,8 @@ func (s *temporalServer) mistype(t *testing.T, id, kind string) client.WorkflowR
 		t.Fatal(err)
 	}
 	a := quietApp()
-	a.cfg.TaskQueue = api.TaskQueue
-	until(t, "Temporal lists "+id, func() bool { return slices.Contains(a.queue.ForeignRuns(t.Context(), s.client, []string{id}), id) })
+	a.Config.TaskQueue = api.TaskQueue
+	until(t, "Temporal lists "+id, func() bool { return slices.Contains(a.Queue.ForeignRuns(t.Context(), s.client, []string{id}), id) })
 	return run
 }
 
@@ -172,8 +172,8 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := quietApp()
-		a.cfg.TaskQueue = api.TaskQueue
-		until(t, "the worker has refused it", func() bool { return a.queue.StrandedRun(t.Context(), s.client, options.ID) != nil })
+		a.Config.TaskQueue = api.TaskQueue
+		until(t, "the worker has refused it", func() bool { return a.Queue.StrandedRun(t.Context(), s.client, options.ID) != nil })
 		s.ichor(t, "status", "typo").wants(t, report.ExitOK, "whose workers cannot run it; it has changed nothing", "ichor cancel typo")
 		s.ichor(t, "cancel", "typo").wants(t, report.ExitOK, "was terminated")
 	})

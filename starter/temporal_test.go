@@ -335,11 +335,11 @@ func TestConversationsWithTemporal(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := appWithStore()
-		a.cfg.TaskQueue = api.TaskQueue
-		defer a.runs.installed.close()
+		a.Config.TaskQueue = api.TaskQueue
+		defer a.Runs.Installed.Close()
 		var earlier ops.DeleteRequest
 		earlier.Cluster, earlier.Seen.UID = "later", "earlier"
-		if _, err := a.runs.over(s.client).Delete(t.Context(), earlier); !fault.Is(err, fault.Conflict) {
+		if _, err := a.Runs.Over(s.client).Delete(t.Context(), earlier); !fault.Is(err, fault.Conflict) {
 			t.Fatalf("the deletion: %v", err)
 		}
 		s.signal(t, "later", "")

@@ -1,9 +1,7 @@
 package starter
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,17 +9,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/audit"
-	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/ops/runs"
-	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/server"
+	"github.com/ichor-project/ichor/starter/accesscmd"
+	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
@@ -66,31 +61,11 @@ func TestEveryRequestHasAnEntry(t *testing.T) {
 	}
 }
 
-func TestOutcomesThatAreUnknown(t *testing.T) {
-	away := fault.New(fault.Unavailable, "start", "Temporal is away")
-	for _, tc := range []struct {
-		err  error
-		want fault.Kind
-	}{
-		{nil, ""},
-		{away, fault.Unavailable},
-		{fmt.Errorf("%w; %w", away, runs.ErrMayHaveStarted), fault.Ambiguous},
-		{&report.Failure{ExitCode: report.ExitUnanswered}, fault.Ambiguous},
-		{report.InterruptedError{}, fault.Ambiguous},
-		{&report.RunError{Kind: fault.Conflict}, fault.Conflict},
-		{usageError{Err: errors.New("wrong")}, fault.Invalid},
-	} {
-		if got := fault.KindOf(outcomeOf(tc.err)); got != tc.want {
-			t.Errorf("%v has the kind %q, want %q", tc.err, got, tc.want)
-		}
-	}
-}
-
 // trailOf returns the entries that ichor audit lists, the oldest first.
 func trailOf(t *testing.T, flags ...string) (lines []string) {
 	t.Helper()
 	out, _ := ichor(t, report.ExitOK, append([]string{"audit", "-o", "json"}, flags...)...)
-	var listed listedTrail
+	var listed accesscmd.ListedTrail
 	if err := json.Unmarshal([]byte(out), &listed); err != nil {
 		t.Fatal(err)
 	}
@@ -107,14 +82,14 @@ func TestDirectCommandsWriteTheTrail(t *testing.T) {
 	ichor(t, report.ExitUnavailable, "scale", "demo/worker", "--to", "3", "--reason", "a\x1b[2J\tsale\n2031-01-01")
 	all := []string{"kubeconfig demo 0123456789ab done", "unprotect other 0123456789ab failed", "scale demo 0123456789ab failed"}
 	for flags, want := range map[string][]string{
-		"": all, "--cluster other": all[1:2], "--user " + currentUser(): all, "--user eve": nil, "--limit 1": all[2:], "--since 7d": all, "--until 1h": nil,
+		"": all, "--cluster other": all[1:2], "--user " + cli.CurrentUser(): all, "--user eve": nil, "--limit 1": all[2:], "--since 7d": all, "--until 1h": nil,
 	} {
 		if diff := cmp.Diff(want, trailOf(t, strings.Fields(flags)...)); diff != "" {
 			t.Errorf("%s: %s", flags, diff)
 		}
 	}
 	out, errOut := ichor(t, report.ExitOK, "audit", "--limit", "1")
-	opstest.WantText(t, out+errOut, "direct (unverified)  "+currentUser(), "group worker, to 3; reason: a [2J sale 2031-01-01; error: ", "older entries")
+	opstest.WantText(t, out+errOut, "direct (unverified)  "+cli.CurrentUser(), "group worker, to 3; reason: a [2J sale 2031-01-01; error: ", "older entries")
 	for _, flags := range []string{"--since yesterday", "--since -1h", "--since 1h --until 2h", "--limit 0", "--cluster ../x"} {
 		ichor(t, report.ExitUsage, append([]string{"audit"}, strings.Fields(flags)...)...)
 	}
@@ -128,44 +103,5 @@ func TestAStoreThatRefusesEntriesStopsNoCommand(t *testing.T) {
 	out, errOut := ichor(t, report.ExitOK, "kubeconfig", "demo")
 	if !strings.Contains(out, "client-key-data") || strings.Count(errOut, "\n") != 1 || !strings.HasPrefix(errOut, "Warning: the audit trail lacks") {
 		t.Errorf("printed %s\n%s", out, errOut)
-	}
-}
-
-func TestTheTrailWarnsOnceAndOnlyOfAConfiguredStore(t *testing.T) {
-	t.Setenv("XDG_DATA_HOME", t.TempDir())
-	for url, want := range map[string]int{"": 0, "file://" + t.TempDir() + "/missing": 1} {
-		var errOut strings.Builder
-		a, done := newApp(outside{}, nil, &errOut, &errOut), 0
-		a.cfg.Store = url
-		for range 2 {
-			if err := a.store.trail.do(t.Context(), audit.Entry{}, func() error { done++; return nil }); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got := strings.Count(errOut.String(), "\n"); got != want || done != 2 || !errors.Is(a.store.trail.failure, store.ErrNoStore) {
-			t.Errorf("store %q: %d actions, and %q", url, done, errOut.String())
-		}
-	}
-}
-
-func TestShortPagesDoNotEndTheTrail(t *testing.T) {
-	pages := map[string]audit.Page{"": {Next: "a"}, "a": {Entries: make([]audit.Entry, 2), Next: "b", Damaged: 1}, "b": {Entries: make([]audit.Entry, 1)}}
-	read := func(_ context.Context, q audit.Query) (audit.Page, error) { return pages[q.After], nil }
-	for limit, more := range map[int]bool{2: true, 3: false} {
-		got, err := readTrail(t.Context(), read, audit.Query{Limit: limit})
-		if err != nil || len(got.Entries) != limit || got.More != more || got.Damaged != 1 {
-			t.Errorf("limit %d: %+v, %v", limit, got, err)
-		}
-	}
-}
-
-func TestTimesOfTheTrail(t *testing.T) {
-	now := time.Date(2026, 3, 10, 12, 0, 0, 0, time.FixedZone("", 3600))
-	for text, want := range map[string]string{
-		"90m": "03-10 09:30", "7d": "03-03 11:00", "2026-03-01": "02-28 23:00", "2026-03-01 14:00": "03-01 13:00", "2026-03-01T14:00:00Z": "03-01 14:00",
-	} {
-		if got, err := parseTime("--since", text, now); err != nil || got.UTC().Format("01-02 15:04") != want {
-			t.Errorf("%s is %s, %v", text, got, err)
-		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster/decode"
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
@@ -102,7 +103,7 @@ func TestTypedFiles(t *testing.T) {
 func digestOf(t *testing.T, file string) string {
 	t.Helper()
 	out, _ := ichor(t, report.ExitOK, "plan", "-o", "json", "--offline", "-f", filepath.Join("testdata/typed", file))
-	var p planAnswer
+	var p plancmd.Plan
 	if err := json.Unmarshal([]byte(out), &p); err != nil {
 		t.Fatal(err)
 	}

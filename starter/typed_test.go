@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
@@ -129,7 +130,7 @@ func TestDigestOfFilesStays(t *testing.T) {
 	const before = "e6cda94b30254cf7a9f0927f543a24d4734a029df5a8fae50f2fcf776b6e4b15"
 	t.Setenv("ICHOR_STORE", "file://"+filepath.Join(t.TempDir(), "store"))
 	out, _ := ichor(t, report.ExitOK, "plan", "-o", "json", "-f", specWithManifest(t, manifestText))
-	var p planAnswer
+	var p plancmd.Plan
 	if err := json.Unmarshal([]byte(out), &p); err != nil || p.Digest != before {
 		t.Errorf("the digest is %s, was %s (%v)", p.Digest, before, err)
 	}

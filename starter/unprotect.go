@@ -13,9 +13,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cluster"
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
-func newUnprotect(a *app) *cobra.Command {
+func newUnprotect(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "unprotect NAME [NODE...]",
 		Short: "End the protection of worker nodes that survived a restore",
@@ -35,20 +36,20 @@ Exit codes: 5 if a named node is not protected.`,
 		name := args[0]
 		var rec cluster.Record
 		var ended []string
-		entry := audit.Entry{Action: actionUnprotect, Cluster: name, Detail: cmp.Or(strings.Join(args[1:], ", "), "all nodes")}
-		err := a.store.trail.do(cmd.Context(), entry, func() (err error) {
-			rec, ended, err = unprotect(cmd.Context(), a.store, name, args[1:])
+		entry := audit.Entry{Action: cli.ActionUnprotect, Cluster: name, Detail: cmp.Or(strings.Join(args[1:], ", "), "all nodes")}
+		err := a.Store.Trail.Do(cmd.Context(), entry, func() (err error) {
+			rec, ended, err = unprotect(cmd.Context(), a.Store, name, args[1:])
 			return err
 		})
 		switch {
 		case err != nil:
 			return err
-		case a.isJSON():
-			return a.printResult(map[string]any{"cluster": rec.Ref, "unprotected": ended})
+		case a.IsJSON():
+			return a.PrintResult(map[string]any{"cluster": rec.Ref, "unprotected": ended})
 		case len(ended) == 0:
-			fmt.Fprintf(a.out, "No node of cluster %q is protected as the survivor of a restore; nothing was changed.\n", name)
+			fmt.Fprintf(a.Out, "No node of cluster %q is protected as the survivor of a restore; nothing was changed.\n", name)
 		default:
-			fmt.Fprintf(a.out, "No longer protected: %s\n", phrase.Printable(strings.Join(ended, ", ")))
+			fmt.Fprintf(a.Out, "No longer protected: %s\n", phrase.Printable(strings.Join(ended, ", ")))
 		}
 		return nil
 	}
@@ -59,8 +60,8 @@ Exit codes: 5 if a named node is not protected.`,
 const unprotectAttempts = 5
 
 // unprotect removes nodes from the survivors in a record, or all of them, and returns those.
-func unprotect(ctx context.Context, a storeAccess, name string, nodes []string) (cluster.Record, []string, error) {
-	st, _, err := a.openRecord(ctx, name)
+func unprotect(ctx context.Context, a cli.StoreAccess, name string, nodes []string) (cluster.Record, []string, error) {
+	st, _, err := a.OpenRecord(ctx, name)
 	if err != nil {
 		return cluster.Record{}, nil, err
 	}

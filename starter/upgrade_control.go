@@ -11,10 +11,13 @@ import (
 	"github.com/ichor-project/ichor/internal/fault"
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
+	"github.com/ichor-project/ichor/starter/sourcecmd"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newApprove(a *app) *cobra.Command {
+func newApprove(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "approve NAME [NODE]",
 		Short: "Approve an upgrade step, or deletions from Git",
@@ -24,11 +27,11 @@ source is waiting for.`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	commit := c.Flags().String("commit", "", "approve only the deletions of this commit, even during an upgrade")
-	var flags requestFlags
-	flags.add(c)
+	var flags cli.RequestFlags
+	flags.Add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("commit") {
-			return approveCommit(cmd.Context(), a, args, *commit)
+			return sourcecmd.ApproveCommit(cmd.Context(), a, args, *commit)
 		}
 		r, err := forNode(&flags, args)
 		if err != nil {
@@ -39,7 +42,7 @@ source is waiting for.`,
 	return c
 }
 
-func newSkipNode(a *app) *cobra.Command {
+func newSkipNode(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "skip-node NAME NODE",
 		Short: "Skip a node in a running upgrade",
@@ -49,49 +52,49 @@ returned to a safe state and uncordoned. The next upgrade updates skipped nodes.
 If the upgrade is waiting for a machine to join or leave, you can skip that machine too.`,
 		Args: cobra.ExactArgs(2),
 	}
-	var flags requestFlags
-	flags.add(c)
+	var flags cli.RequestFlags
+	flags.Add(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := forNode(&flags, args)
 		if err != nil {
 			return err
 		}
-		return a.printReply(invoke(cmd.Context(), a.terminal, a.runs.operations().SkipNode, r))
+		return a.PrintReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().SkipNode, r))
 	}
 	return c
 }
 
 // forNode returns the request for the arguments NAME [NODE].
-func forNode(f *requestFlags, args []string) (r ops.NodeRequest, err error) {
+func forNode(f *cli.RequestFlags, args []string) (r ops.NodeRequest, err error) {
 	if r.Cluster = args[0]; len(args) > 1 {
 		if r.Node = args[1]; r.Node == "" {
-			return r, usageError{Err: errors.New("the name of the node is empty")}
+			return r, cli.UsageError{Err: errors.New("the name of the node is empty")}
 		}
 	}
-	r.Request, err = f.request()
+	r.Request, err = f.Request()
 	return r, err
 }
 
 // approve approves the step of a running upgrade. Without an operation it approves the deletions for which a source waits.
-func approve(ctx context.Context, a *app, r ops.NodeRequest) error {
-	via := a.runs.operations()
+func approve(ctx context.Context, a *cli.App, r ops.NodeRequest) error {
+	via := a.Runs.Operations()
 	if r.Node == "" {
-		latest, err := invoke(ctx, a.terminal, via.LatestRun, ops.ClusterQuery{Cluster: r.Cluster})
+		latest, err := cli.Invoke(ctx, a.Terminal, via.LatestRun, ops.ClusterQuery{Cluster: r.Cluster})
 		if err != nil {
 			return err
 		}
 		if l := latest.Lifecycle; l == nil || !l.Running {
-			reply, err := invoke(ctx, a.terminal, via.ApproveDeletions, ops.DeletionsRequest{ClusterRequest: r.ClusterRequest, IfAny: true})
+			reply, err := cli.Invoke(ctx, a.Terminal, via.ApproveDeletions, ops.DeletionsRequest{ClusterRequest: r.ClusterRequest, IfAny: true})
 			if err != nil || reply.Source != "" {
-				return a.printSourceReply(reply, err)
+				return a.PrintSourceReply(reply, err)
 			}
 			return fault.New(fault.NotFound, api.SignalApprove+" cluster "+r.Cluster, "no upgrade is running")
 		}
 	}
-	return a.printReply(invoke(ctx, a.terminal, via.Approve, r))
+	return a.PrintReply(cli.Invoke(ctx, a.Terminal, via.Approve, r))
 }
 
-func newCancel(a *app) *cobra.Command {
+func newCancel(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cancel NAME",
 		Short: "Stop a cluster's running operation at a safe point",
@@ -113,25 +116,25 @@ operation, as after a reset in the Temporal UI, is stopped too.`,
 	return c
 }
 
-func cancelOperation(ctx context.Context, a *app, name string, detach bool) error {
-	via := a.runs.operations()
-	c, err := invoke(ctx, a.terminal, via.Cancel, ops.ClusterRequest{Cluster: name})
+func cancelOperation(ctx context.Context, a *cli.App, name string, detach bool) error {
+	via := a.Runs.Operations()
+	c, err := cli.Invoke(ctx, a.Terminal, via.Cancel, ops.ClusterRequest{Cluster: name})
 	switch {
 	case err != nil || c.Terminated != "":
-		return printCanceled(a.terminal, c.Terminated, err)
-	case detach && !a.isJSON():
+		return printCanceled(a.Terminal, c.Terminated, err)
+	case detach && !a.IsJSON():
 		return nil
 	case detach && c.Run == nil:
-		return a.printJSON(map[string]string{"cluster": name, "type": api.TypeUpgradeNode, "runID": c.NodeWork[0].RunID})
+		return a.PrintJSON(map[string]string{"cluster": name, "type": api.TypeUpgradeNode, "runID": c.NodeWork[0].RunID})
 	case detach:
-		return a.printJSON(map[string]string{"cluster": name, "type": c.Run.Type, "runID": c.Run.RunID})
+		return a.PrintJSON(map[string]string{"cluster": name, "type": c.Run.Type, "runID": c.Run.RunID})
 	}
 	prefix, texts := "canceled: ", []string{}
 	if c.Run != nil {
 		var result struct {
 			Message string `json:"message"`
 		}
-		err := a.runs.followRun(ctx, via, *c.Run, &result)
+		err := a.Runs.FollowRun(ctx, via, *c.Run, &result)
 		switch failed, ok := errors.AsType[*report.RunError](err); {
 		case ok && failed.Canceled:
 			texts = append(texts, failed.Message)
@@ -141,19 +144,19 @@ func cancelOperation(ctx context.Context, a *app, name string, detach bool) erro
 			prefix, texts = "it ended before it could be canceled: ", append(texts, result.Message)
 		}
 	}
-	nodes, err := invoke(ctx, a.terminal, via.NodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
-	return printCanceled(a.terminal, prefix+strings.Join(append(texts, nodes.Texts...), "; "), err)
+	nodes, err := cli.Invoke(ctx, a.Terminal, via.NodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
+	return printCanceled(a.Terminal, prefix+strings.Join(append(texts, nodes.Texts...), "; "), err)
 }
 
 // printCanceled prints how a canceled run has ended, unless there is an error.
-func printCanceled(ui *terminal, text string, err error) error {
+func printCanceled(ui *cli.Terminal, text string, err error) error {
 	if err != nil {
 		return err
 	}
-	if ui.isJSON() {
-		return ui.printResult(map[string]string{"message": text})
+	if ui.IsJSON() {
+		return ui.PrintResult(map[string]string{"message": text})
 	}
-	fmt.Fprintln(ui.out)
-	printMessage(ui.out, text)
+	fmt.Fprintln(ui.Out)
+	show.PrintMessage(ui.Out, text)
 	return nil
 }

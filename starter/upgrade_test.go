@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/ops/report"
 	"github.com/ichor-project/ichor/internal/ops/runs"
 	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -414,8 +415,8 @@ func TestPhasesOfARollFitTheFrame(t *testing.T) {
 			{Name: "stage 2: Kubernetes v1.36.3 to v1.37.0", State: api.StepPending},
 		},
 	}
-	f := frame{
-		title: "RollingUpgrade demo", progress: clusterview.RolloutProgress(p, s, "demo"), start: opstest.T0, now: opstest.At(75), width: 110, height: 40,
+	f := show.Frame{
+		Title: "RollingUpgrade demo", Progress: clusterview.RolloutProgress(p, s, "demo"), Start: opstest.T0, Now: opstest.At(75), Width: 110, Height: 40,
 	}
-	opstest.Golden(t, "frame-upgrade.golden", strings.Join(f.render(), "\n")+"\n")
+	opstest.Golden(t, "frame-upgrade.golden", strings.Join(f.Render(), "\n")+"\n")
 }

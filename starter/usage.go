@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/build"
 	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
 // explainCalls makes the errors of wrong calls say what to type. args are those of the call.
@@ -29,7 +30,7 @@ func explainCalls(root *cobra.Command, args []string) {
 				err = fmt.Errorf("%w; did you mean --%s?", err, meant)
 			}
 		}
-		return usageError{Err: err}
+		return cli.UsageError{Err: err}
 	})
 	explainArgs(root)
 }
@@ -44,7 +45,7 @@ func explainArgs(c *cobra.Command) {
 	if check := c.Args; check != nil {
 		c.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
-				return usageError{Err: wrongArgs(cmd, args, err)}
+				return cli.UsageError{Err: wrongArgs(cmd, args, err)}
 			}
 			return nil
 		}
@@ -148,18 +149,18 @@ func wrongDash(args []string) error {
 		if len(m[2]) == 1 {
 			flag = "-" + m[2]
 		}
-		return usageError{Err: fmt.Errorf("%s begins with the character U+%04X instead of a hyphen; write %s", arg, []rune(m[1])[0], flag)}
+		return cli.UsageError{Err: fmt.Errorf("%s begins with the character U+%04X instead of a hyphen; write %s", arg, []rune(m[1])[0], flag)}
 	}
 	return nil
 }
 
 // outputOf returns the output format of a call that has other mistakes.
 func outputOf(args []string, getenv func(string) string) string {
-	var c config
+	var c cli.Config
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags = true
 	flags.Usage = func() {}
-	resolve := c.addFlags(flags)
+	resolve := c.AddFlags(flags)
 	// The mistakes of the call are reported already.
 	_ = flags.Parse(args)
 	_ = resolve(getenv)

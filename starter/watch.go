@@ -11,10 +11,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/ops"
 	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/starter/changecmd"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-func newWatch(a *app) *cobra.Command {
+func newWatch(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch NAME | CLUSTER/GROUP",
 		Short: "Show the progress of an operation or a node group",
@@ -30,13 +33,13 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 				}
 				return followAndReport(ctx, a, g, "watch", time.Now(), nil)
 			}
-			latest, err := invoke(ctx, a.terminal, a.runs.operations().LatestRun, ops.ClusterQuery{Cluster: name})
+			latest, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().LatestRun, ops.ClusterQuery{Cluster: name})
 			if err != nil {
 				return err
 			}
 			l := latest.Lifecycle
 			if l == nil || !l.Running {
-				fmt.Fprintln(a.err, "No operation is running on this cluster.")
+				fmt.Fprintln(a.Err, "No operation is running on this cluster.")
 				return printState(ctx, a, name)
 			}
 			return watchCluster(ctx, a, name, l)
@@ -45,34 +48,35 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 }
 
 // watchCluster follows a run that another command started.
-func watchCluster(ctx context.Context, a *app, name string, l *runs.Lifecycle) error {
-	via, run := a.runs.operations(), ops.Run{Cluster: name, Type: l.Type, RunID: l.RunID}
+func watchCluster(ctx context.Context, a *cli.App, name string, l *runs.Lifecycle) error {
+	via, run := a.Runs.Operations(), ops.Run{Cluster: name, Type: l.Type, RunID: l.RunID}
 	if l.Type == api.TypeProvisionCluster {
 		var r api.ProvisionResult
-		if err := a.runs.followRun(ctx, via, run, &r); err != nil {
+		if err := a.Runs.FollowRun(ctx, via, run, &r); err != nil {
 			return err
 		}
-		return cmp.Or(printProvisioned(a.terminal, name, r, r.Warnings()), missingNodesError(name, r.Missing), addonsError(name, r.FailedAddons()))
+		return cmp.Or(changecmd.PrintProvisioned(a.Terminal, name, r, r.Warnings()), changecmd.MissingNodesError(name, r.Missing),
+			changecmd.AddonsError(name, r.FailedAddons()))
 	}
 	if l.Type == api.TypeApplyCluster {
-		return followApply(ctx, a, via, name, l.RunID)
+		return changecmd.FollowApply(ctx, a, via, name, l.RunID)
 	}
 	if l.Type == api.TypeRecoverCluster {
 		return followRecovery(ctx, a, run)
 	}
 	if l.Type == api.TypeRollingUpgrade {
-		return followUpgrade(ctx, a, via, name, l.RunID)
+		return changecmd.FollowUpgrade(ctx, a, via, name, l.RunID)
 	}
 	var r struct {
 		Message string `json:"message"`
 	}
-	if err := a.runs.followRun(ctx, via, run, &r); err != nil {
+	if err := a.Runs.FollowRun(ctx, via, run, &r); err != nil {
 		return err
 	}
-	if a.isJSON() {
-		return a.printResult(r)
+	if a.IsJSON() {
+		return a.PrintResult(r)
 	}
-	fmt.Fprintln(a.out)
-	printMessage(a.out, r.Message)
+	fmt.Fprintln(a.Out)
+	show.PrintMessage(a.Out, r.Message)
 	return nil
 }

@@ -1,0 +1,164 @@
+package accesscmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/starter/cli"
+)
+
+// mostEntries limits what one command holds in memory.
+const mostEntries = 100_000
+
+// NewAudit returns the command audit.
+func NewAudit(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "audit",
+		Short: "Show who did what",
+		Long: `audit lists the entries of the audit trail, newest first. It needs only the store, and also
+works for deleted clusters. Through a server it lists the entries that you may see.
+
+A time is an age such as 90m or 7d, a local date such as 2026-03-01, that with a time such as
+"2026-03-01 14:00", or a time in RFC 3339.
+
+Only the server verifies people. Other entries have the name that their sender claims.
+
+JSON: entries, more (true if --limit has left out older ones) and damaged (the number of
+entries that could not be read).`,
+		Example: `  ichor audit --cluster demo --since 7d
+  ichor audit --user eve@example.com --since 2026-03-01 --until 2026-04-01 -o json`,
+		Args: cobra.NoArgs,
+	}
+	var q audit.Query
+	c.Flags().StringVar(&q.Cluster, "cluster", "", "only the entries of this cluster")
+	c.Flags().StringVar(&q.User, "user", "", "only the entries of this person, as the column USER names them")
+	since := c.Flags().String("since", "", "only entries from this time on")
+	until := c.Flags().String("until", "", "only entries before this time")
+	c.Flags().IntVar(&q.Limit, "limit", audit.DefaultLimit, "the most entries to show")
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		var errSince, errUntil error
+		now := time.Now()
+		q.Since, errSince = parseTime("--since", *since, now)
+		q.Until, errUntil = parseTime("--until", *until, now)
+		switch {
+		case errSince != nil || errUntil != nil:
+			return cli.UsageError{Err: cmp.Or(errSince, errUntil)}
+		case !q.Until.IsZero() && !q.Since.Before(q.Until):
+			return cli.UsageError{Err: errors.New("--since must be before --until")}
+		case q.Limit < 1 || q.Limit > mostEntries:
+			return cli.UsageError{Err: fmt.Errorf("--limit must be from 1 to %d", mostEntries)}
+		}
+		if err := runs.ValidName(q.Cluster); err != nil && cmd.Flags().Changed("cluster") {
+			return err
+		}
+		return showTrail(cmd.Context(), a, q)
+	}
+	return c
+}
+
+// parseTime reads a time or an age. It is zero for an empty text.
+func parseTime(flag, text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	for _, layout := range []string{time.DateOnly, time.DateTime, "2006-01-02 15:04", time.RFC3339} {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+			return t, nil
+		}
+	}
+	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
+		return now.Add(-age), nil
+	}
+	if days, err := strconv.ParseInt(strings.TrimSuffix(text, "d"), 10, 16); err == nil && days >= 0 && strings.HasSuffix(text, "d") {
+		return now.AddDate(0, 0, -int(days)), nil
+	}
+	return time.Time{}, fmt.Errorf(`%s: %q is no time; write an age such as 90m or 7d, or a date such as 2026-03-01 or "2026-03-01 14:00"`, flag, text)
+}
+
+// ListedTrail is the answer of ichor audit.
+type ListedTrail struct {
+	Entries []audit.Entry `json:"entries"`
+	More    bool          `json:"more,omitempty"`
+	Damaged int           `json:"damaged,omitempty"`
+}
+
+// readTrail reads pages until it has q.Limit entries, and knows whether there are more.
+func readTrail(ctx context.Context, read cli.TrailReader, q audit.Query) (ListedTrail, error) {
+	out, limit := ListedTrail{Entries: []audit.Entry{}}, q.Limit
+	for {
+		q.Limit = min(max(limit+1-len(out.Entries), audit.DefaultLimit), audit.MaxLimit)
+		page, err := read(ctx, q)
+		if err != nil {
+			return out, err
+		}
+		out.Entries, out.Damaged = append(out.Entries, page.Entries...), out.Damaged+page.Damaged
+		if out.More = len(out.Entries) > limit; out.More {
+			out.Entries = out.Entries[:limit]
+		}
+		if out.More || page.Next == "" {
+			return out, nil
+		}
+		q.After = page.Next
+	}
+}
+
+func showTrail(ctx context.Context, a *cli.App, q audit.Query) error {
+	read, err := a.Runs.TrailReader(ctx)
+	if err != nil {
+		return err
+	}
+	listed, err := readTrail(ctx, read, q)
+	switch {
+	case err != nil:
+		return err
+	case a.IsJSON():
+		return a.PrintJSON(listed)
+	case len(listed.Entries) == 0:
+		fmt.Fprintln(a.Out, "No entries found.")
+	default:
+		err = printEntries(a.Out, listed.Entries)
+	}
+	if listed.More {
+		fmt.Fprintln(a.Err, "There are older entries; raise --limit, or set --until.")
+	}
+	if listed.Damaged > 0 {
+		fmt.Fprintf(a.Err, "Warning: entries that are damaged, and could not be read: %d\n", listed.Damaged)
+	}
+	return err
+}
+
+func printEntries(out io.Writer, entries []audit.Entry) error {
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "TIME\tVIA\tUSER\tACTION\tCLUSTER\tOUTCOME\tDETAIL")
+	for _, e := range entries {
+		via := string(e.Actor.Via) + cli.OnlyIf(!e.Actor.Verified, " (unverified)")
+		row := []string{e.Time.Local().Format(time.DateTime), via, e.Actor.User, string(e.Action), e.Cluster, string(e.Outcome), entryDetail(e)}
+		for i, cell := range row {
+			row[i] = phrase.Printable(cmp.Or(cell, "-"))
+		}
+		fmt.Fprintln(w, strings.Join(row, "\t"))
+	}
+	return w.Flush()
+}
+
+func entryDetail(e audit.Entry) string {
+	o := e.Origin
+	commit := phrase.NonEmpty(cli.Labelled("commit", gitops.GitCommit{ID: o.Commit}.Short()), cli.Labelled("by", o.Author), cli.Labelled("signed by", o.Signer))
+	return strings.Join(phrase.NonEmpty(
+		cli.OnlyIf(e.Actor.Via != audit.ViaSource, cli.Labelled("source", e.Source)), e.Detail, strings.Join(commit, " "), cli.Labelled("object", o.Object),
+		cli.Labelled("reason:", e.Reason), cli.Labelled("error:", e.Error),
+	), "; ")
+}

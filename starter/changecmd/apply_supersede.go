@@ -1,0 +1,98 @@
+package changecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/access"
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/plancmd"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// checkIdle is checkUnlocked, but accepts a run that another file may supersede. It returns that run, or nil if none runs.
+func checkIdle(ctx context.Context, rc *cli.RunControl, t client.Client, name string) (*runs.Lifecycle, error) {
+	run, err := runs.DescribeRun(ctx, t, name)
+	if err != nil || run == nil || !run.Running {
+		return nil, err
+	}
+	if plancmd.IdleChange(ctx, rc.Temporal, t, name, run) == nil {
+		return nil, rc.Queue.Locked(ctx, t, name, run.RunID)
+	}
+	return run, nil
+}
+
+// supersede cancels the run that a confirmed plan names, and waits for its end. A run that has gone on since the plan is left alone.
+func supersede(ctx context.Context, rc *cli.RunControl, t client.Client, p plancmd.Plan) error {
+	name, id := p.Cluster, cluster.LifecycleID(p.Cluster)
+	run, err := checkIdle(ctx, rc, t, name)
+	switch {
+	case err != nil || run == nil:
+		return err
+	case run.RunID != p.Supersedes:
+		return rc.Queue.Locked(ctx, t, name, run.RunID)
+	}
+	entry := audit.Entry{Action: access.Cancel, Cluster: name, Detail: run.Type + ", for another spec"}
+	if err := rc.Installed.Trail.DoRun(ctx, entry, func() (audit.Run, error) {
+		err := t.CancelWorkflow(ctx, id, run.RunID)
+		if runs.Ended(err) {
+			err = nil
+		}
+		return audit.Run{WorkflowID: id, RunID: run.RunID}, connect.CLI.Fault("cancel "+run.Type, err)
+	}); err != nil {
+		return err
+	}
+	fmt.Fprintf(rc.UI.Err, "Canceling %s (run %s): %s.\n", run.Type, run.RunID, ops.CancelEffects[run.RunsAs()])
+	ending := singleRun{t.GetWorkflow(ctx, id, run.RunID)}
+	err = cli.WatchRun(ctx, clusterview.ProgressQuery(t, name, run.Type, run.RunID), ending, nil, &cli.QuietView{Out: rc.UI.Err}, rc.Queue.Watching(t, id))
+	if ctx.Err() != nil {
+		fmt.Fprintf(rc.UI.Err, "\nStopped waiting; the run ends at its next safe point, and %s is not applied. Run the command again.\n", rc.UI.SpecName())
+		return report.InterruptedError{}
+	}
+	if _, failed := errors.AsType[*report.RunError](err); err != nil && !failed {
+		return err
+	}
+	return rc.Queue.CheckUnlocked(ctx, t, name)
+}
+
+// supersedeByFile ends an idle run with another spec than that of an upgrade, after a person has confirmed that. Any other run is an error.
+func (u *changeFlags) supersedeByFile(ctx context.Context, a *cli.App, t client.Client, rec cluster.Record, wanted cluster.Cluster, in api.UpgradeInput) error {
+	run, err := checkIdle(ctx, a.Runs, t, in.Cluster)
+	if err != nil || run == nil {
+		return err
+	}
+	wanted.Spec = plancmd.WithVersions(in)
+	if !plancmd.IsSupersededBy(ctx, a.Temporal, t, run, wanted.Normalise()) {
+		return a.Queue.Locked(ctx, t, in.Cluster, run.RunID)
+	}
+	// An invalid request leaves the run alone. Other refusals may end with it.
+	if _, err := PlanOnly(ctx, a, t, rec, in); err != nil && (report.KindOf(err) == fault.Invalid || ctx.Err() != nil) {
+		return err
+	}
+	if !u.yes {
+		text := fmt.Sprintf("The running %s of cluster %q has another spec and is blocked or waiting: this upgrade cancels it.", run.Type, in.Cluster)
+		if err := a.Confirmed("cancel the running operation", text, in.Cluster); err != nil {
+			return err
+		}
+	}
+	return supersede(ctx, a.Runs, t, plancmd.Plan{Cluster: in.Cluster, Supersedes: run.RunID})
+}
+
+// singleRun ends with its run, also if the workflow continues in a new one, which has got no cancellation.
+type singleRun struct{ client.WorkflowRun }
+
+// Get implements client.WorkflowRun.
+func (r singleRun) Get(ctx context.Context, result any) error {
+	return r.GetWithOptions(ctx, result, client.WorkflowRunGetOptions{DisableFollowingRuns: true})
+}

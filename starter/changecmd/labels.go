@@ -1,0 +1,114 @@
+package changecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"go.temporal.io/sdk/client"
+
+	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/plancmd"
+	"github.com/ichor-project/ichor/starter/show"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// Commands write the labels of a recorded cluster themselves, and give none to its run. So a label waits for no worker and no node, and a
+// run that began before an edit cannot undo it.
+
+// applyLabels is all of ichor apply for an edit of labels alone, and reports whether the spec is one.
+func (u *changeFlags) applyLabels(
+	ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l cli.Loaded, reviewed plancmd.Plan, prune bool,
+) (bool, error) {
+	if u.reapply || !plancmd.Relabels(rec, l.Cluster) {
+		return false, nil
+	}
+	p, err := plancmd.PlanSpec(ctx, a, l, plancmd.Via{Connected: t})
+	if err != nil || !p.OnlyLabels || prune && len(p.Removed) > 0 {
+		return false, err
+	}
+	if reviewed.PlanDigest != "" {
+		err = p.RefuseStale(reviewed)
+	}
+	if err == nil {
+		err = confirmPlan(a.Terminal, p, u.yes, prune)
+	}
+	if err == nil {
+		_, err = recordLabels(ctx, a, st, rec, l.Cluster.Metadata.Labels)
+	}
+	if err != nil {
+		return true, err
+	}
+	out := api.ApplyResult{Endpoint: rec.Endpoint}
+	out.Cluster, out.Message = rec.Ref, "the labels are recorded; no operation was started, so drift was not checked"
+	if a.IsJSON() {
+		return true, a.PrintResult(out)
+	}
+	fmt.Fprintln(a.Out)
+	show.PrintMessage(a.Out, out.Message)
+	return true, nil
+}
+
+// passLabels records the labels of a spec that a run is about to get, and takes them out of it. Only a new cluster gets them from its run.
+func passLabels(ctx context.Context, a *cli.App, t client.Client, st *store.Store, m *cluster.Metadata) error {
+	rec, _, err := st.Record(ctx, m.Name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return err
+	}
+	if plancmd.TakesLabels(rec) {
+		changed, err := recordLabels(ctx, a, st, rec, m.Labels)
+		if m.Labels = nil; changed {
+			fmt.Fprintln(a.Err, "The labels are recorded.")
+		}
+		return err
+	}
+	if len(m.Labels) == 0 {
+		return nil
+	}
+	older, err := a.Queue.WorkersLack(ctx, t, api.TypeImportCluster) // labels came with the same release
+	if older {
+		m.Labels = nil // such workers refuse the field
+		fmt.Fprintln(a.Err, "The workers are of an older release, and create the cluster without labels. Apply the spec again to record them.")
+	}
+	return err
+}
+
+// recordLabels writes the labels of a cluster, and reports whether it had others.
+func recordLabels(ctx context.Context, a *cli.App, st *store.Store, rec cluster.Record, labels map[string]string) (changed bool, err error) {
+	if maps.Equal(rec.Labels, labels) {
+		return false, nil
+	}
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		pairs = append(pairs, key+"="+labels[key])
+	}
+	entry := audit.Entry{Action: audit.Label, Cluster: rec.Ref.Name, NewLabels: labels, Detail: cmp.Or(strings.Join(pairs, ","), "no labels")}
+	err = a.Store.Trail.Do(ctx, entry, func() error {
+		changed, err = writeLabels(ctx, st, rec.Ref, labels)
+		return err
+	})
+	return changed, err
+}
+
+func writeLabels(ctx context.Context, st *store.Store, ref cluster.Ref, labels map[string]string) (bool, error) {
+	for attempt := 1; ; attempt++ {
+		rec, rev, err := st.Record(ctx, ref.Name)
+		switch {
+		case err != nil || rec.Ref != ref || !plancmd.TakesLabels(rec):
+			return false, cmp.Or[error](err, fault.New(fault.Conflict, "record the labels of cluster "+ref.Name, "it was deleted or unmanaged meanwhile"))
+		case !rec.Relabel(labels):
+			return false, nil
+		}
+		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == ops.MaxRecordWrites {
+			return err == nil, err
+		}
+	}
+}

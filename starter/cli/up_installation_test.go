@@ -1,0 +1,22 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
+)
+
+func TestAnOlderLocalWorkerIsNamedByItsNumber(t *testing.T) {
+	warning := func(saved string) string {
+		var out strings.Builder
+		(&localInstallation{saved: &local.Config{Version: saved}}).warnIfOutdated(&out, false)
+		return out.String()
+	}
+	opstest.WantText(t, warning("v0.0.0-20261231134046-e5e22c8a04f7"), "was started by ichor 0.7.0, and this is "+build.Version())
+	if got := warning(build.Version()); got != "" {
+		t.Errorf("a worker of this version causes the warning %q", got)
+	}
+}

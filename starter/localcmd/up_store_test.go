@@ -1,0 +1,66 @@
+package localcmd
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+)
+
+func TestUpChecksTheStore(t *testing.T) {
+	c := &local.Config{Store: "file://" + t.TempDir() + "/store", TaskQueue: "ichor"}
+	otherQueue := &local.Config{Store: c.Store, TaskQueue: "old"}
+	want := func(what string, previous *local.Config, adopt, inUse, refused bool) {
+		t.Helper()
+		got, err := (&upCommand{adoptStore: adopt, flags: new(pflag.FlagSet)}).checkStore(t.Context(), previous, c)
+		if got != inUse || refused != fault.Is(err, fault.Conflict) || !refused && err != nil {
+			t.Errorf("%s: in use: %v, error: %v", what, got, err)
+		}
+	}
+	want("no store", nil, false, false, false)
+	st, err := store.Create(t.Context(), store.Options{URL: c.Store})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = st.Close() }()
+	want("an empty store", nil, false, false, false)
+	want("another task queue without clusters", otherQueue, false, false, false)
+	otherCodec := &local.Config{Store: c.Store, TaskQueue: c.TaskQueue, CodecKeys: "file:/old"}
+	want("other codec keys without clusters", otherCodec, false, false, false)
+	record := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
+	if _, err := st.PutRecord(t.Context(), record, 0); err != nil {
+		t.Fatal(err)
+	}
+	want("clusters of another installation", nil, false, true, true)
+	want("adopted clusters", nil, true, true, false)
+	want("own clusters", c, false, true, false)
+	want("another task queue", otherQueue, false, true, true)
+	want("other codec keys", otherCodec, false, true, true)
+	saved := *c
+	c.StoreKey = c.Store + ".key"
+	want("the same store key by another name", &saved, false, true, false)
+	c.StoreKey = "base64key://" + strings.Repeat("A", 43) + "="
+	want("another store key", &saved, false, true, true)
+}
+
+// A worker that --worker has named is found again without the flag.
+func TestUpKeepsItsWorker(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	previous := filepath.Join(t.TempDir(), "worker")
+	if err := os.WriteFile(previous, nil, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, found, err := programs("", previous); err != nil || found != previous {
+		t.Errorf("found %q, %v; want %s", found, err, previous)
+	}
+	if _, found, err := programs("", ""); err == nil {
+		t.Errorf("found %q without a previous worker", found)
+	}
+}

@@ -1,0 +1,92 @@
+package show
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// PrintMade says what a deletion does to the load balancers and volumes in a record.
+func PrintMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
+	made, deleted := rec.Made, rec.Phase == cluster.PhaseDeleted
+	if made.ListedAt.IsZero() || deleted && !volumes {
+		return
+	}
+	fmt.Fprintf(w, "Load balancers and volumes of the cluster, as listed %s ago:\n", clock(now.Sub(made.ListedAt)))
+	if !deleted {
+		for _, b := range made.Balancers {
+			fmt.Fprintf(w, "  delete the load balancer of %s\n", b.Object)
+		}
+	}
+	for _, v := range made.Volumes {
+		switch {
+		case v.Stays() != "":
+			fmt.Fprintf(w, "  keep   the volume of %s: %s\n", v, v.Stays())
+		case volumes:
+			fmt.Fprintf(w, "  delete the volume of %s\n", v)
+		default:
+			fmt.Fprintf(w, "  keep   the volume of %s: --delete-volumes is not given\n", v)
+		}
+	}
+	if !deleted {
+		fmt.Fprint(w, "The list is refreshed first if Kubernetes is reachable. ")
+	}
+	fmt.Fprintln(w, "Resources are deleted only if the cloud confirms that they belong to the cluster.")
+}
+
+// PrintKept says what a deletion has left in the cloud, and what it may not have known of.
+func PrintKept(w io.Writer, r api.DeleteResult, now time.Time) {
+	if s := r.StoredList; s != nil && s.ListedAt.IsZero() {
+		fmt.Fprintf(w, "Kubernetes did not answer (%s), and no load balancers or volumes were listed before. Any that it had may stay in the cloud.\n",
+			s.Reason)
+	} else if s != nil {
+		fmt.Fprintf(w, "Kubernetes did not answer (%s), so load balancers and volumes are as listed %s ago. Newer ones may stay in the cloud.\n",
+			s.Reason, clock(now.Sub(s.ListedAt)))
+	}
+	if r.OmittedObjects > 0 {
+		fmt.Fprintf(w, "The list is limited to %d objects. The load balancers and volumes of %d more may stay in the cloud.\n",
+			cluster.MaxMade, r.OmittedObjects)
+	}
+	if len(r.Kept) > 0 {
+		fmt.Fprintln(w, "These stay in the cloud:")
+	}
+	for _, k := range r.Kept {
+		fmt.Fprintf(w, "  %s: %s\n", k, k.Stays)
+	}
+}
+
+func staysInDatabase(database string) string {
+	return "Its Kubernetes objects stay in the database at " + phrase.Printable(database) + "."
+}
+
+// ObjectsStay says where a cluster with kine has its objects.
+func ObjectsStay(spec cluster.Spec) string {
+	if spec.HasReplica() {
+		return "The replica of its Kubernetes objects stays in the bucket at " + phrase.Printable(spec.Kine.URL) + "."
+	}
+	return staysInDatabase(spec.Kine.URL)
+}
+
+// PrintKeptDatabase says what a deletion has left of a cluster with kine.
+func PrintKeptDatabase(w io.Writer, r api.DeleteResult) {
+	if k := r.KeptReplica; k != nil {
+		fmt.Fprintf(w, "The replica of its Kubernetes objects stays in %s until you delete that.\n",
+			phrase.Printable(cmp.Or(k.Address, "the bucket's folder "+r.Cluster.UID)))
+		if k.Problem != "" {
+			fmt.Fprintf(w, "It may lack the last writes: %s\n", phrase.Printable(k.Problem))
+		}
+		fmt.Fprintf(w, "To get the cluster back from the replica, while it has backups: %s\n", remedy.Recover(r.Cluster.Name))
+	}
+	if r.KeptDatabase == "" {
+		return
+	}
+	fmt.Fprintf(w, "%s No other cluster can use that database, even with the same name.\n", staysInDatabase(r.KeptDatabase))
+	fmt.Fprintf(w, "To get the cluster back with them, while it has backups: %s\n", remedy.Recover(r.Cluster.Name))
+	fmt.Fprintf(w, "To delete them and free the database, run this SQL in it:\n  %s\n", remedy.DropTables(r.Cluster.UID))
+}

@@ -1,0 +1,22 @@
+package show
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/phrase"
+)
+
+// PrintProblems prints the problems at the beginning of a report.
+func PrintProblems(out io.Writer, all []report.Problem) {
+	for _, t := range all {
+		fmt.Fprintf(out, "✘ %s\n", phrase.Printable(t.What))
+		if t.Do != "" {
+			fmt.Fprintf(out, "  → %s\n", phrase.Printable(string(t.Do)))
+		}
+	}
+	if len(all) > 0 {
+		fmt.Fprintln(out)
+	}
+}

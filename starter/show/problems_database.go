@@ -1,0 +1,34 @@
+package show
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// PrintDatabaseWarnings prints what the control planes report of their database, short of an outage.
+func PrintDatabaseWarnings(out io.Writer, planes api.GroupStatus) {
+	for _, n := range api.DatabaseWarnings(planes) {
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(report.Problem{What: n.What, Do: n.Do}.String()))
+	}
+}
+
+// PrintReplica prints the lag of a replica, as of the last read of the control plane.
+func PrintReplica(out io.Writer, planes api.GroupStatus, now time.Time) {
+	r := planes.Database.Replica
+	if r.Generation == 0 || planes.Store != "" {
+		return
+	}
+	since := now.Sub(r.Since).Round(time.Second).String()
+	lag := map[cluster.ReplicaFault]string{
+		"": "less than a minute behind", cluster.ReplicaBehind: since + " behind", cluster.ReplicaUnreadable: "unreadable for " + since,
+		cluster.ReplicaClosed: "closed by a restore",
+	}[r.Fault]
+	fmt.Fprintln(out, phrase.Printable("Replica "+planes.Database.Address+": "+lag+clusterview.ReadAgo(planes, now)))
+}
