@@ -148,15 +148,15 @@ linters:
         # Level 0: words that everything shares.
         cluster:
           list-mode: strict
-          files: ["${config-path}/internal/cluster/**", "!$test"]
-          allow: [$gostd, github.com/blang/semver/v4, sigs.k8s.io/yaml, go.yaml.in/yaml/, github.com/ichor-project/ichor/internal/remedy$]
+          files: ["${config-path}/internal/model/cluster/**", "!$test"]
+          allow: [$gostd, github.com/blang/semver/v4, sigs.k8s.io/yaml, go.yaml.in/yaml/, github.com/ichor-project/ichor/internal/base/remedy$]
         fault:
           list-mode: strict
-          files: ["${config-path}/internal/fault/**", "!$test"]
-          allow: [$gostd, github.com/ichor-project/ichor/internal/remedy$]
+          files: ["${config-path}/internal/base/fault/**", "!$test"]
+          allow: [$gostd, github.com/ichor-project/ichor/internal/base/remedy$]
         build:
           list-mode: strict
-          files: ["${config-path}/internal/build/**", "${config-path}/internal/download/**", "${config-path}/internal/phrase/**", "${config-path}/internal/remedy/**", "!$test"]
+          files: ["${config-path}/internal/base/build/**", "${config-path}/internal/base/download/**", "${config-path}/internal/base/phrase/**", "${config-path}/internal/base/remedy/**", "!$test"]
           allow: [$gostd]
         docs:
           list-mode: strict
@@ -167,55 +167,55 @@ linters:
         secrets:
           list-mode: strict
           files: ["${config-path}/internal/secrets/*.go", "!$test"]
-          allow: [$gostd, github.com/ichor-project/ichor/internal/cluster$, github.com/ichor-project/ichor/internal/fault$]
+          allow: [$gostd, github.com/ichor-project/ichor/internal/model/cluster$, github.com/ichor-project/ichor/internal/base/fault$]
         plan:
           list-mode: strict
-          files: ["${config-path}/internal/plan/**", "${config-path}/internal/preview/**", "!$test"]
+          files: ["${config-path}/internal/model/plan/**", "${config-path}/internal/model/preview/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/catalog$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
         access:
           list-mode: strict
-          files: ["${config-path}/internal/access/**", "!$test"]
+          files: ["${config-path}/internal/people/access/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
         audit:
           list-mode: strict
-          files: ["${config-path}/internal/audit/**", "!$test"]
+          files: ["${config-path}/internal/people/audit/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/access$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/people/access$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
         catalog:
           list-mode: strict
-          files: ["${config-path}/internal/catalog/**", "${config-path}/internal/preset/**", "${config-path}/internal/program/**", "!$test"]
+          files: ["${config-path}/internal/model/catalog/**", "${config-path}/internal/model/preset/**", "${config-path}/internal/model/program/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
         cloud:
           list-mode: strict
           files: ["${config-path}/internal/cloud/*.go", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
 
         # Level 2: one outside system each; none knows another, none knows Temporal.
@@ -227,15 +227,15 @@ linters:
             - "!${config-path}/internal/cloud/registry/**"
             - "!$test"
           allow:
-            - github.com/ichor-project/ichor/internal/catalog$
+            - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
             - github.com/ichor-project/ichor/internal/cloud/httpcall$
             - github.com/ichor-project/ichor/internal/cloud/inventory$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "a cloud knows the contract and the levels below it, no other package"}
@@ -246,13 +246,13 @@ linters:
           list-mode: lax
           files: ["${config-path}/internal/cloud/registry/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/catalog$
+            - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/settings$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/settings$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "the registry knows the clouds and the levels below them"}
@@ -261,22 +261,22 @@ linters:
           list-mode: lax
           files: ["${config-path}/internal/cloud/cloudtest/**", "!$test"]
           allow: &below
-            - github.com/ichor-project/ichor/internal/catalog$
+            - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/gatecel$
-            - github.com/ichor-project/ichor/internal/download$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/program$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/gatecel$
+            - github.com/ichor-project/ichor/internal/base/download$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/program$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "the conformance suite judges any cloud, so it knows none"}
         talos:
           list-mode: lax
-          files: ["${config-path}/internal/talos/**", "!$test"]
+          files: ["${config-path}/internal/clients/talos/**", "!$test"]
           allow: *below
           deny: &outside
             - {pkg: github.com/ichor-project/ichor, desc: "packages of one level do not know each other; worker wires them together"}
@@ -285,107 +285,107 @@ linters:
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
         signin:
           list-mode: strict
-          files: ["${config-path}/internal/signin/**", "!$test"]
+          files: ["${config-path}/internal/people/signin/**", "!$test"]
           allow:
             - $gostd
             - github.com/coreos/go-oidc/v3/oidc
             - golang.org/x/oauth2
-            - github.com/ichor-project/ichor/internal/access$
-            - github.com/ichor-project/ichor/internal/audit$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/people/access$
+            - github.com/ichor-project/ichor/internal/people/audit$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
         kube:
           list-mode: lax
-          files: ["${config-path}/internal/kube/**", "!$test"]
+          files: ["${config-path}/internal/clients/kube/**", "!$test"]
           allow: *below
           deny: *outside
         helm:
           list-mode: lax
-          files: ["${config-path}/internal/helm/**", "!$test"]
+          files: ["${config-path}/internal/clients/helm/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/kube$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/clients/kube$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny: *outside
         gitsource:
           list-mode: lax
           files:
-            - "${config-path}/internal/etcd/**"
-            - "${config-path}/internal/postgres/**"
-            - "${config-path}/internal/gitsource/**"
-            - "${config-path}/internal/chart/**"
+            - "${config-path}/internal/clients/etcd/**"
+            - "${config-path}/internal/clients/postgres/**"
+            - "${config-path}/internal/clients/gitsource/**"
+            - "${config-path}/internal/clients/chart/**"
             - "!$test"
           allow: *below
           deny: *outside
         sqlite:
           list-mode: lax
-          files: ["${config-path}/internal/sqlite/**", "${config-path}/internal/replica/**", "!$test"]
+          files: ["${config-path}/internal/clients/sqlite/**", "${config-path}/internal/clients/replica/**", "!$test"]
           allow:
             - github.com/aws/aws-sdk-go-v2/aws
             - github.com/aws/aws-sdk-go-v2/feature/s3
             - github.com/aws/aws-sdk-go-v2/service/s3
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/replica$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/clients/replica$
             - github.com/ichor-project/ichor/internal/secrets$
           deny: *outside
         check:
           list-mode: lax
-          files: ["${config-path}/internal/check/**", "${config-path}/internal/gatecel/**", "!$test"]
+          files: ["${config-path}/internal/specs/check/**", "${config-path}/internal/model/gatecel/**", "!$test"]
           allow: *below
           deny: *outside
         compare:
           list-mode: lax
-          files: ["${config-path}/internal/compare/**", "${config-path}/internal/specfile/**", "!$test"]
+          files: ["${config-path}/internal/specs/compare/**", "${config-path}/internal/specs/specfile/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/catalog$
-            - github.com/ichor-project/ichor/internal/check$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/download$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/preset$
-            - github.com/ichor-project/ichor/internal/preview$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/specs/check$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/download$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/preset$
+            - github.com/ichor-project/ichor/internal/model/preview$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
-            - github.com/ichor-project/ichor/internal/talos$
+            - github.com/ichor-project/ichor/internal/clients/talos$
           deny: *outside
         credentials:
           list-mode: lax
-          files: ["${config-path}/internal/credentials/**", "!$test"]
+          files: ["${config-path}/internal/people/credentials/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/secrets/store$
-            - github.com/ichor-project/ichor/internal/talos$
+            - github.com/ichor-project/ichor/internal/clients/talos$
           deny: *outside
         importer:
           list-mode: lax
-          files: ["${config-path}/internal/importer/**", "!$test"]
+          files: ["${config-path}/internal/specs/importer/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/catalog$
-            - github.com/ichor-project/ichor/internal/check$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/compare$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/kube$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/specs/check$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/specs/compare$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/clients/kube$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
-            - github.com/ichor-project/ichor/internal/specfile$
-            - github.com/ichor-project/ichor/internal/talos$
+            - github.com/ichor-project/ichor/internal/specs/specfile$
+            - github.com/ichor-project/ichor/internal/clients/talos$
           deny: *outside
         secrets-backends:
           list-mode: lax
@@ -400,45 +400,45 @@ linters:
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
         codec-telemetry:
           list-mode: lax
-          files: ["${config-path}/internal/codec/**", "${config-path}/internal/connect/**", "${config-path}/internal/settings/**", "${config-path}/internal/telemetry/**", "!$test"]
+          files: ["${config-path}/internal/process/codec/**", "${config-path}/internal/process/connect/**", "${config-path}/internal/base/settings/**", "${config-path}/internal/process/telemetry/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "plumbing of a command: knows error kinds and secret values only"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
-            - {pkg: k8s.io, desc: "Kubernetes stays in internal/kube"}
-            - {pkg: github.com/siderolabs, desc: "Talos stays in internal/talos"}
+            - {pkg: k8s.io, desc: "Kubernetes stays in internal/clients/kube"}
+            - {pkg: github.com/siderolabs, desc: "Talos stays in internal/clients/talos"}
         installation:
           list-mode: lax
-          files: ["${config-path}/internal/installation/**", "!$test"]
+          files: ["${config-path}/internal/process/installation/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/build$
-            - github.com/ichor-project/ichor/internal/connect$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/base/build$
+            - github.com/ichor-project/ichor/internal/process/connect$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "plumbing of a command: asks Temporal whether a store is in use, and opens one"}
             - {pkg: github.com/aws/aws-sdk-go-v2, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
-            - {pkg: k8s.io, desc: "Kubernetes stays in internal/kube"}
-            - {pkg: github.com/siderolabs, desc: "Talos stays in internal/talos"}
+            - {pkg: k8s.io, desc: "Kubernetes stays in internal/clients/kube"}
+            - {pkg: github.com/siderolabs, desc: "Talos stays in internal/clients/talos"}
         local:
           list-mode: strict
-          files: ["${config-path}/internal/local/**", "!$test"]
+          files: ["${config-path}/internal/process/local/**", "!$test"]
           allow:
             - $gostd
             - go.temporal.io/
             - github.com/blang/semver/v4
-            - github.com/ichor-project/ichor/internal/download$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/catalog$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/base/download$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
         externalgrpc:
           list-mode: lax
           files: ["${config-path}/internal/externalgrpc/**", "!$test"]
@@ -452,15 +452,15 @@ linters:
             - $gostd
             - go.temporal.io/
             - github.com/ichor-project/ichor/activities
-            - github.com/ichor-project/ichor/internal/catalog$
+            - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/preset$
-            - github.com/ichor-project/ichor/internal/preview$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/preset$
+            - github.com/ichor-project/ichor/internal/model/preview$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
         activities-wire:
           list-mode: lax
@@ -478,30 +478,30 @@ linters:
             - go.temporal.io/
             - github.com/ichor-project/ichor/activities
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/catalog$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/workflows/
 
         # Level 4: the commands. worker wires everything, so it needs no rule of its own.
         ops:
           list-mode: lax
-          files: ["${config-path}/internal/ops/**", "!$test"]
+          files: ["${config-path}/internal/service/ops/**", "!$test"]
           allow:
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/codec$
-            - github.com/ichor-project/ichor/internal/connect$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/installation$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/preview$
-            - github.com/ichor-project/ichor/internal/catalog$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/process/codec$
+            - github.com/ichor-project/ichor/internal/process/connect$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/process/installation$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/preview$
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$
             - github.com/ichor-project/ichor/workflows/api$
           deny:
@@ -511,39 +511,39 @@ linters:
             - {pkg: os/user, desc: "the author of a request is its Caller"}
         remote:
           list-mode: strict
-          files: ["${config-path}/internal/remote/**", "!$test"]
+          files: ["${config-path}/internal/service/remote/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/access$
-            - github.com/ichor-project/ichor/internal/audit$
-            - github.com/ichor-project/ichor/internal/build$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/credentials$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/ops$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/people/access$
+            - github.com/ichor-project/ichor/internal/people/audit$
+            - github.com/ichor-project/ichor/internal/base/build$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/people/credentials$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/service/ops$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
         server:
           list-mode: lax
-          files: ["${config-path}/internal/server/**", "!$test"]
+          files: ["${config-path}/internal/service/server/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/access$
-            - github.com/ichor-project/ichor/internal/audit$
-            - github.com/ichor-project/ichor/internal/build$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/connect$
-            - github.com/ichor-project/ichor/internal/credentials$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/ops$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/preview$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
-            - github.com/ichor-project/ichor/internal/remote$
+            - github.com/ichor-project/ichor/internal/people/access$
+            - github.com/ichor-project/ichor/internal/people/audit$
+            - github.com/ichor-project/ichor/internal/base/build$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/process/connect$
+            - github.com/ichor-project/ichor/internal/people/credentials$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/service/ops$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/preview$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
+            - github.com/ichor-project/ichor/internal/service/remote$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/secrets/store$
-            - github.com/ichor-project/ichor/internal/server/
-            - github.com/ichor-project/ichor/internal/signin$
+            - github.com/ichor-project/ichor/internal/service/server/
+            - github.com/ichor-project/ichor/internal/people/signin$
             - github.com/ichor-project/ichor/workflows/api$
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "the server decides who may call operations, and has no logic of its own"}
@@ -557,7 +557,7 @@ linters:
             - {pkg: github.com/ichor-project/ichor/activities, desc: "commands talk to workflows, not to activities"}
             - {pkg: github.com/ichor-project/ichor/worker, desc: "a command is not imported"}
             - {pkg: github.com/ichor-project/ichor/internal/cloud, desc: "the command line holds no cloud credentials and calls no cloud"}
-            - {pkg: github.com/ichor-project/ichor/internal/kube, desc: "the command line asks workflows, not clusters"}
+            - {pkg: github.com/ichor-project/ichor/internal/clients/kube, desc: "the command line asks workflows, not clusters"}
             - {pkg: github.com/ichor-project/ichor/internal/externalgrpc, desc: "belongs to grpcprovider"}
             - {pkg: github.com/aws/aws-sdk-go-v2, desc: "no cloud SDK in the command line"}
             - {pkg: github.com/cloudscale-ch, desc: "no cloud SDK in the command line"}
@@ -573,18 +573,18 @@ linters:
             - "!$test"
           allow:
             - github.com/ichor-project/ichor/grpcprovider/
-            - github.com/ichor-project/ichor/internal/catalog$
+            - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/codec$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/process/codec$
             - github.com/ichor-project/ichor/internal/externalgrpc
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/plan$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
-            - github.com/ichor-project/ichor/internal/settings$
-            - github.com/ichor-project/ichor/internal/telemetry$
+            - github.com/ichor-project/ichor/internal/base/settings$
+            - github.com/ichor-project/ichor/internal/process/telemetry$
             - github.com/ichor-project/ichor/workflows/api$
             - k8s.io/api
             - k8s.io/apimachinery
@@ -599,12 +599,12 @@ linters:
           files: ["${config-path}/grpcprovider/standalone/**", "!$test"]
           allow:
             - github.com/ichor-project/ichor/activities/wire$
-            - github.com/ichor-project/ichor/internal/catalog$
-            - github.com/ichor-project/ichor/internal/cluster$
-            - github.com/ichor-project/ichor/internal/connect$
-            - github.com/ichor-project/ichor/internal/fault$
-            - github.com/ichor-project/ichor/internal/phrase$
-            - github.com/ichor-project/ichor/internal/remedy$
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/process/connect$
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/phrase$
+            - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets
             - github.com/ichor-project/ichor/workflows/api$
           deny: *provider
@@ -623,8 +623,8 @@ linters:
           allow:
             - $gostd
             - github.com/benbjohnson/litestream$
-            - github.com/ichor-project/ichor/internal/remedy$
-            - github.com/ichor-project/ichor/internal/replica$
+            - github.com/ichor-project/ichor/internal/base/remedy$
+            - github.com/ichor-project/ichor/internal/clients/replica$
             - github.com/jackc/pgx/v5
             - github.com/k3s-io/kine/pkg/
             - github.com/sirupsen/logrus
@@ -659,7 +659,7 @@ linters:
     warn-unused: false
     rules:
       # Determinism binds workflows and the pure decisions they call.
-      - path-except: ^(workflows|internal/plan)/
+      - path-except: ^(workflows|internal/model/plan)/
         text: "deterministic code"
         linters: [forbidigo]
       - path: _test\.go$
@@ -680,7 +680,7 @@ linters:
         text: SA1019
         linters: [staticcheck]
       # Configs of the contract v1.13 have these settings in their older form.
-      - path: ^internal/talos/machine_settings\.go$
+      - path: ^internal/clients/talos/machine_settings\.go$
         text: SA1019
         linters: [staticcheck]
       # A command's main may print.

@@ -25,7 +25,7 @@ VERSION ?= $(shell tools/version)
 ## ---------------------------------------------------------------- commands
 
 # How a command learns its version.
-STAMP = -ldflags '-s -w -X $(MODULE)/internal/build.stamped=$(VERSION)'
+STAMP = -ldflags '-s -w -X $(MODULE)/internal/base/build.stamped=$(VERSION)'
 
 # build-command PACKAGE: Go decides whether the program is out of date. VERBOSE=-v names each package that is compiled.
 define build-command

@@ -37,7 +37,7 @@ updates:
       # Its tags are no module versions.
       - dependency-name: github.com/dexidp/dex*
 
-  # Before you merge a new kine, compare its table with internal/postgres, and run .ci/full datastore.
+  # Before you merge a new kine, compare its table with internal/clients/postgres, and run .ci/full datastore.
   - package-ecosystem: gomod
     directories:
       - /cmd/ichor-kine

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // HoldIsLeft reports whether the work for which a node is held has ended without releasing it: Temporal says that the holder does not

@@ -3,8 +3,8 @@ package activities
 import (
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // SawAhead adds versions that a control plane has already. If the record did not know them, it is not known since when.

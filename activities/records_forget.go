@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // AttachedPolicies are the policies that Ichor has attached to the roles of machines.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Releasable returns Conflict for a cluster that cannot be released.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/settings"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
-	"github.com/ichor-project/ichor/internal/codec"
-	"github.com/ichor-project/ichor/internal/settings"
+	"github.com/ichor-project/ichor/internal/process/codec"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 )
 
 func none(string) string { return "" }

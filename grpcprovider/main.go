@@ -27,14 +27,14 @@ import (
 	"github.com/ichor-project/ichor/grpcprovider/mtls"
 	"github.com/ichor-project/ichor/grpcprovider/server"
 	"github.com/ichor-project/ichor/grpcprovider/snapshot"
-	"github.com/ichor-project/ichor/internal/build"
-	"github.com/ichor-project/ichor/internal/codec"
-	"github.com/ichor-project/ichor/internal/connect"
+	"github.com/ichor-project/ichor/internal/base/build"
+	"github.com/ichor-project/ichor/internal/base/settings"
+	"github.com/ichor-project/ichor/internal/process/codec"
+	"github.com/ichor-project/ichor/internal/process/connect"
+	"github.com/ichor-project/ichor/internal/process/telemetry"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/settings"
-	"github.com/ichor-project/ichor/internal/telemetry"
 )
 
 // stopTimeout lets calls that are under way finish; they take 4 s at most.

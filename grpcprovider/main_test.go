@@ -20,10 +20,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ichor-project/ichor/grpcprovider/server"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/base/fault"
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/telemetry"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/process/telemetry"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/ichor-project/ichor/grpcprovider/snapshot"
 	"github.com/ichor-project/ichor/grpcprovider/standalone"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/process/installation"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/workflows/api"
 )

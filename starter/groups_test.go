@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/process/installation"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 

@@ -3,7 +3,7 @@ package starter
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/ops"
+	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/starter/cli"
 )
 

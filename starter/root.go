@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/internal/base/build"
 	"github.com/ichor-project/ichor/starter/accesscmd"
 	"github.com/ichor-project/ichor/starter/changecmd"
 	"github.com/ichor-project/ichor/starter/cli"

@@ -31,14 +31,14 @@ packages = $(or $(patsubst $(MODULE)/%,./%,$(shell GOFLAGS= GOWORK= $(GO) list .
 # These have targets of their own. Every other package is one of make unit.
 NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy releases layers realtalos% realcluster)
 # The longest begin first, so that no core is idle at the end.
-LONGEST := ./testsuite/lives ./workflows ./starter ./internal/kube
+LONGEST := ./testsuite/lives ./workflows ./starter ./internal/clients/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
 # The tests of this package take turns, and are half of all work.
 test unit soak: split = -split testsuite/lives
 # make test-talosctl runs the subtests of this name, so that a first make test need not compile talosctl.
 unit_flags = -skip '$(if $(SKIP),$(SKIP)|)/real_talosctl'
 # Without AWS, Git and SQLite, the worker of a first demo must refuse what needs them.
-test_slim = $(call suite,-tags slim -run '^TestWithout' ./internal/cloud/registry ./internal/gitsource ./worker/adapter)
+test_slim = $(call suite,-tags slim -run '^TestWithout' ./internal/cloud/registry ./internal/clients/gitsource ./worker/adapter)
 # This test is in kine's module, which has etcd's client. Go's cache of results does not see the page that it reads outside the module.
 test_kine = GOWORK=off $(GO) test -C tools/kine -vet=off -count=1 .
 
@@ -53,7 +53,7 @@ race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C com
 
 CASES ?= 1000000
 plans: $(RUNNER) ## The property test of the upgrade planner, with CASES=1000000
-	$(call suite,-run '^TestMakePlanCarriedOut$$' ./internal/plan,RAPID_CHECKS=$(CASES))
+	$(call suite,-run '^TestMakePlanCarriedOut$$' ./internal/model/plan,RAPID_CHECKS=$(CASES))
 
 # The change is all that differs from BASE. PACKAGES names packages instead, also of whole systems. Each test binary is
 # stopped for PAUSE every few seconds.
@@ -230,7 +230,7 @@ test-fields: $(RUNNER) ## Change each field of the spec on each simulated provid
 
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl ## Generate the configs of exports again with the real talosctl
-	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/talos)
+	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/clients/talos)
 
 test-peers: ## Reference clients check devcloud: the cloudscale SDK's suite, talosctl
 	$(call suite,./testsuite/peers ./testsuite/peers-talos)
@@ -243,7 +243,7 @@ test-devcloud: ## devcloud's control planes and kubelets, with the real Kubernet
 
 test-drain: export ICHOR_TEST_DRAINS = all
 test-drain: ## The same pods and budgets, drained by Ichor and by kubectl with the real Kubernetes
-	$(call suite,-run 'TestRealAPI/like_kubectl' ./internal/kube)
+	$(call suite,-run 'TestRealAPI/like_kubectl' ./internal/clients/kube)
 
 test-tctl: ## The documented commands for tctl work
 	$(call suite,-tags tctl -run Tctl ./starter)
@@ -265,7 +265,7 @@ bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine
 
 .PHONY: bench-console
 bench-console: ## Measure the console's overview of 200 clusters; fails above 200 ms
-	$(GO) test ./internal/server -run '^$$' -bench Overview -benchtime 50x
+	$(GO) test ./internal/service/server -run '^$$' -bench Overview -benchtime 50x
 
 # tofu init installs the providers of cloudscale.ch and Talos from OpenTofu's registry.
 # PROVIDERS names a folder that has them, for a machine without access to it.

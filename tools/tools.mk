@@ -120,7 +120,7 @@ $(TOOLBIN)/kine: tools/kine/go.mod tools/kine/main.go
 ## ---------------------------------------------------------------- others
 
 # The datastore's program, which devcloud runs for a cluster with kine.
-$(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.* $(patsubst %,internal/%/*.go,replica remedy fault))
+$(TOOLBIN)/ichor-kine: $(wildcard cmd/ichor-kine/*.go cmd/ichor-kine/go.* $(patsubst %,internal/%/*.go,clients/replica base/remedy base/fault))
 	@mkdir -p $(TOOLBIN)
 	@printf '%s\n' '  tool    $(@F)'
 	@GOWORK=off $(GO) build -C cmd/ichor-kine -ldflags '-s -w' -o $(abspath $@) .
@@ -195,7 +195,7 @@ $(ETCDS): %utl: %
 # It downloads the source of each version, about 1 GB.
 .PHONY: accepted
 accepted: ## Generate the flags and feature gates that etcd and Kubernetes accept, from their source
-	@GOWORK=off $(GO) run -C tools/accepted . $(CURDIR)/internal/program/accepted.txt
+	@GOWORK=off $(GO) run -C tools/accepted . $(CURDIR)/internal/model/program/accepted.txt
 
 # OpenTofu, for make bench-peers alone.
 $(TOOLBIN)/tofu: tools/opentofu/go.mod

@@ -3,10 +3,10 @@ package worker
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/check"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/specs/check"
 	"github.com/ichor-project/ichor/worker/adapter"
 )
 

@@ -3,8 +3,8 @@ package worker
 import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
+	"github.com/ichor-project/ichor/internal/process/telemetry"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/telemetry"
 )
 
 // accounts returns the registry that opens the cloud accounts of specs.

@@ -11,10 +11,10 @@ import (
 
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/base/settings"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/codec"
-	"github.com/ichor-project/ichor/internal/settings"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/process/codec"
 	"github.com/ichor-project/ichor/worker/controller"
 	"github.com/ichor-project/ichor/workflows/api"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/backup"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/settings"
+	"github.com/ichor-project/ichor/internal/base/settings"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // backupEvery is the flag with the time between two backups, and snapshotEvery its older name.

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/talos/imagefactory"
-	"github.com/ichor-project/ichor/internal/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/talos/talosversion"
+	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // factoryAdapter implements activities.Factory and activities.Releases with an Image Factory.

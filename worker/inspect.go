@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/clients/talos"
+	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
-	"github.com/ichor-project/ichor/internal/talos/imagefactory"
-	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // inspector reads data for the pre-flight of upgrades.

@@ -6,11 +6,11 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/rotate"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/helm"
-	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/clients/helm"
+	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/clients/talos/pki"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // kubeAdapter implements activities.Kubernetes.

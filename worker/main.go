@@ -17,13 +17,13 @@ import (
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/ichor-project/ichor/internal/build"
-	"github.com/ichor-project/ichor/internal/codec"
-	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/base/build"
+	"github.com/ichor-project/ichor/internal/base/settings"
+	"github.com/ichor-project/ichor/internal/process/codec"
+	"github.com/ichor-project/ichor/internal/process/connect"
+	"github.com/ichor-project/ichor/internal/process/installation"
+	"github.com/ichor-project/ichor/internal/process/telemetry"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/settings"
-	"github.com/ichor-project/ichor/internal/telemetry"
 	"github.com/ichor-project/ichor/worker/controller"
 )
 

@@ -10,12 +10,12 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/activities/notify"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/base/settings"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/process/connect"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/settings"
 	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/workflows/api"
 )

@@ -9,8 +9,8 @@ import (
 	"go.temporal.io/sdk/interceptor"
 	"k8s.io/utils/lru"
 
-	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/process/connect"
 )
 
 // knownRuns is how many runs a worker remembers as original. Another one costs a read of its first event.

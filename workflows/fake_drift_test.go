@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/drift"
-	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
 // fakeDrift is what was changed without Ichor. What is put right is gone from it.

@@ -10,8 +10,8 @@ import (
 	"go.temporal.io/sdk/interceptor"
 
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // Each signal adds four events to a history, so waits that healthy clusters have, such as for a reboot, send none.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // poolNetworkProblems checks the addresses of a cluster that is about to be created on a pool. It leaves out what the store does not tell.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // silentMembers reports the control planes whose etcd does not answer. Only a node that answers shows its services, and only an etcd with a

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // sameNodes are nodes with the same patches.

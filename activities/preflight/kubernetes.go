@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // kubernetes checks what the Kubernetes API reports: removed APIs, disruption budgets, the

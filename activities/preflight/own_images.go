@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/plan/poolplan"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // keepsImage reports what a node would lose by the installers of the upgrade, or would not get.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // EncryptSecretsResult counts the Secrets that were encrypted with another key.

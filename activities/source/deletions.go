@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/preview"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/preview"
 )
 
 // AsksForSize reports whether a cluster waits for the approval of fewer machines. Its groups may become smaller without it.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 // compareFiles brings the clusters of a status up to the files of its commit. Clusters whose specs have changed wait

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 // noticeStates are the states in the webhook's messages about waves, and noticeEnds what it is told when these are over.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 func TestOnlyAChangedClusterKeepsItsRoomBetweenRetries(t *testing.T) {

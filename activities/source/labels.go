@@ -6,8 +6,8 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 // A source writes labels into records itself, and gives none to its runs. So a label waits for no change of its cluster, and a run for

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 // grant does what an operator requested.

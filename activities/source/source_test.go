@@ -3,7 +3,7 @@ package source
 import (
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 func TestRunsOfASourceWithALongerName(t *testing.T) {

@@ -3,7 +3,7 @@ package source
 import (
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 func TestRefusalsForHealthPass(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/ichor-project/ichor/activities/backup"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // seeBackups returns whether the cluster is not backed up any more, nil while it is. Backups that cannot be read count as missing.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/etcdact"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // nodesPerEtcd is how many reads of the nodes there are for each read of etcd, which needs a connection to every control plane, and

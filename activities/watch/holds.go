@@ -3,7 +3,7 @@ package watch
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // mostHolds limits the holds in the history and the status of a group.

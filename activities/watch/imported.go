@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // listNodes lists the nodes of a cluster. Imported members have the provider IDs of their machines, whichever they have in Kubernetes. An ID

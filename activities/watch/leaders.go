@@ -6,7 +6,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // seeLeaders returns the components of Kubernetes that have no leader. No Node shows that: without a controller manager, even a dead one

@@ -1,10 +1,10 @@
 package wire
 
 import (
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/plan/driftplan"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // DriftReport says how a cluster differs from its record.

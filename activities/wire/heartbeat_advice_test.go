@@ -3,7 +3,7 @@ package wire
 import (
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 func TestAdviceIsNotRepeated(t *testing.T) {

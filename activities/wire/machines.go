@@ -2,7 +2,7 @@ package wire
 
 import (
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // KubeTarget is a way to a cluster's Kubernetes API: its record or, for a cluster that Ichor did not

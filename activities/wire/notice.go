@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // NoticeMessage is the beginning or the end of a notice, for one receiver.

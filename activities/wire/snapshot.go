@@ -3,7 +3,7 @@ package wire
 import (
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // SnapshotResult is a snapshot in the store.

@@ -3,7 +3,7 @@ package wire
 import (
 	"cmp"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // UpgradeChange is a change by the operator. Empty fields change nothing. Single fields replace

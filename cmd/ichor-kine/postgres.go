@@ -21,7 +21,7 @@ const (
 
 var errRaised = errors.New("its revision was raised, after a restore or because it went back to an earlier state")
 
-// postgresDatabase has the tables that internal/postgres creates.
+// postgresDatabase has the tables that internal/clients/postgres creates.
 type postgresDatabase struct {
 	url, clusterUID string
 	seen            *seen

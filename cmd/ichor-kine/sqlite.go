@@ -13,8 +13,8 @@ import (
 	"github.com/k3s-io/kine/pkg/server"
 	"github.com/sirupsen/logrus"
 
-	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/replica"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/clients/replica"
 )
 
 const (

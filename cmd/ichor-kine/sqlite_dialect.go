@@ -12,7 +12,7 @@ import (
 	"github.com/k3s-io/kine/pkg/query"
 	"modernc.org/sqlite"
 
-	"github.com/ichor-project/ichor/internal/replica"
+	"github.com/ichor-project/ichor/internal/clients/replica"
 )
 
 // sqliteDialect is kine's generic SQL for SQLite. kine's own driver would create a missing file, and with cgo it uses another SQLite than

@@ -15,7 +15,7 @@ import (
 	"github.com/benbjohnson/litestream"
 	"github.com/superfly/ltx"
 
-	"github.com/ichor-project/ichor/internal/replica"
+	"github.com/ichor-project/ichor/internal/clients/replica"
 )
 
 // sqliteFolder has the database of one generation on this machine, and Litestream's transactions.

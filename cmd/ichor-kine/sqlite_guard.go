@@ -11,7 +11,7 @@ import (
 	"github.com/benbjohnson/litestream"
 	"github.com/superfly/ltx"
 
-	"github.com/ichor-project/ichor/internal/replica"
+	"github.com/ichor-project/ichor/internal/clients/replica"
 )
 
 var errNoSnapshot = errors.New("the replica gets no snapshot")

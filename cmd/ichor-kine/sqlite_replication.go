@@ -10,7 +10,7 @@ import (
 	"github.com/benbjohnson/litestream"
 	"github.com/sirupsen/logrus"
 
-	"github.com/ichor-project/ichor/internal/replica"
+	"github.com/ichor-project/ichor/internal/clients/replica"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/superfly/ltx"
 
-	"github.com/ichor-project/ichor/internal/replica"
+	"github.com/ichor-project/ichor/internal/clients/replica"
 )
 
 const (

@@ -4,7 +4,7 @@ package reference
 import _ "embed"
 
 // ClusterSchema is the JSON Schema of the cluster spec (draft 2020-12), generated
-// from the types of internal/cluster by the test of internal/check.
+// from the types of internal/model/cluster by the test of internal/specs/check.
 //
 //go:embed cluster.schema.json
 var ClusterSchema []byte

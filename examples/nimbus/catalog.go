@@ -3,8 +3,8 @@ package nimbus
 import (
 	_ "embed"
 
-	"github.com/ichor-project/ichor/internal/catalog"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // URLSetting is the worker's flag for the address of the API.
@@ -14,7 +14,7 @@ const URLSetting = "nimbus-url"
 var controller string
 
 // Catalog returns what is known about the cloud without a request. The entry of a real cloud is
-// in internal/catalog, with the source of each value.
+// in internal/model/catalog, with the source of each value.
 func Catalog() catalog.Cloud {
 	return catalog.Cloud{
 		Name: "nimbus", Title: "Nimbus", Zone: "north", Zones: []string{"north", "south"}, ZonalNetworks: true,

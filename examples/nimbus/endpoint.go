@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // EndpointHost implements cloud.Infrastructure.

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // codes are the kinds of all errors in the API's reference.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // TestKindsOfErrors holds answers, as they were recorded, to their kinds.

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/examples/nimbus"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/devcloud/conformance"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"

@@ -19,7 +19,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // DefaultEvery is how often the files are read again. Certificates are renewed days before they expire.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // changedTemplates finds empty groups whose next node differs from what the autoscaler expects. The

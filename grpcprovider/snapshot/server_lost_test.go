@@ -10,7 +10,7 @@ import (
 
 	"github.com/ichor-project/ichor/grpcprovider/provider"
 	"github.com/ichor-project/ichor/grpcprovider/snapshot"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // gate is a proxy to the server that can drop the server's answers.

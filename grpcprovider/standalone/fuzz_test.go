@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // FuzzDecode decodes and checks any text. Nothing panics, each problem has a field and a reason, and an

@@ -23,7 +23,7 @@ func UnprovenAccount(credential string) string { return unproven + credential }
 func IsUnproven(account string) bool { return strings.HasPrefix(account, unproven) }
 
 // TagSpeller is implemented by clouds on which the keys of Ichor's tags differ from those in
-// internal/cluster.
+// internal/model/cluster.
 type TagSpeller interface {
 	// SpellTag returns the key on this cloud.
 	SpellTag(key string) string

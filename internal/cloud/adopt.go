@@ -3,7 +3,7 @@ package cloud
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Adopter is implemented by clouds on which existing machines can get identity tags.

@@ -1,9 +1,9 @@
 // Package cloud is the contract between Ichor and a cloud. Each cloud has a provider in a folder
 // below this one. Functions that only some clouds have are interfaces of their own, which callers
 // find by type assertion. Limits and names that are known without a request are in
-// internal/catalog.
+// internal/model/catalog.
 //
-// Errors are faults (internal/fault). An error without a known outcome is Ambiguous for a create
+// Errors are faults (internal/base/fault). An error without a known outcome is Ambiguous for a create
 // and Unavailable for a read. NotFound means that a resource is proven not to exist.
 package cloud
 
@@ -11,7 +11,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 

@@ -3,7 +3,7 @@ package cloud
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // Comparer is implemented by clouds that can say how a cluster's resources differ from what it needs. Its methods change

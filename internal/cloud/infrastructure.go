@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Infrastructure is implemented by clouds whose networks, endpoints and placement groups Ichor

@@ -3,7 +3,7 @@ package cloud
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Cleaner is implemented by clouds that can confirm which load balancers and volumes the controllers in a cluster have made. These

@@ -3,7 +3,7 @@ package cloud
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Retaker is implemented by a Pool, whose machines return after a reset or a repair.

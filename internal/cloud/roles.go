@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // Roles is implemented by clouds on which the programs on a machine have the rights of the machine's role. A policy is a

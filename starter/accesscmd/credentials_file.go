@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/ichor-project/ichor/internal/credentials"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/people/credentials"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/starter/cli"
 )

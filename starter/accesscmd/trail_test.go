@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/people/audit"
 )
 
 func TestShortPagesDoNotEndTheTrail(t *testing.T) {

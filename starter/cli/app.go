@@ -5,8 +5,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
 )
 
 // App is one run of the command line. Its methods are the bodies of commands, which combine its parts.

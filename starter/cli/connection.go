@@ -15,9 +15,9 @@ import (
 	"go.temporal.io/sdk/log"
 	"google.golang.org/grpc"
 
-	"github.com/ichor-project/ichor/internal/codec"
-	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/process/codec"
+	"github.com/ichor-project/ichor/internal/process/connect"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
 )
 

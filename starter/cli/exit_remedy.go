@@ -3,8 +3,8 @@ package cli
 import (
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
 // WithOwnFile puts the command's spec file and strategy flags into advice to apply a spec, since workers know neither.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 )
 
 // CloudWords are the parts of help texts that follow from the catalog.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/credentials"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/people/credentials"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 

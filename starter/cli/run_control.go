@@ -1,8 +1,8 @@
 package cli
 
 import (
-	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/ops/runs"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
 )
 
 // RunControl hands out the operations, and follows runs.

@@ -12,12 +12,12 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/ops/clusterview"
-	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/ops/runs"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )

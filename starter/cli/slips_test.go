@@ -25,12 +25,12 @@ import (
 
 	provider "github.com/ichor-project/ichor/grpcprovider/server"
 	"github.com/ichor-project/ichor/grpcprovider/standalone"
-	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/check"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/cluster/decode"
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/preset"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/preset"
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/specs/check"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -80,7 +80,7 @@ func slipSamples(t *testing.T) map[string]slipSample {
 		"prices": {"flavors:\n  flex-4-2: 0.11\n  flex-8-4: 0.22\n", fileReader[provider.Prices]},
 		"limits": {"{" + spec + "}", fileReader[decode.File]},
 	}
-	for _, folder := range []string{"../../examples", "../../internal/preset"} {
+	for _, folder := range []string{"../../examples", "../../internal/model/preset"} {
 		if err := fs.WalkDir(os.DirFS(folder), ".", func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || filepath.Ext(name) != ".yaml" {
 				return err

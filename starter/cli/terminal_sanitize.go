@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
 )
 
 // CleanWriter does the same for all output of commands, except for line ends and tabs. In JSON it escapes such

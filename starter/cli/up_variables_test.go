@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/testsuite/fixture/clitest"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/ichor-project/ichor/internal/ops/groupview"
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/starter/show"
 	"github.com/ichor-project/ichor/workflows/api"
 )

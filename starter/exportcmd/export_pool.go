@@ -3,12 +3,12 @@ package exportcmd
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/catalog"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/cluster/decode"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // addClaimedNodes adds the cluster's members of a pool, and reports whether it has read them. The store knows them without any group.

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 	"github.com/ichor-project/ichor/starter/cli"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/ops/report"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/fixture/clitest"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"

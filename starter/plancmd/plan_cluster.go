@@ -11,12 +11,12 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/ichor-project/ichor/internal/connect"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/ops"
-	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/ops/runs"
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/process/connect"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/workflows/api"
 )

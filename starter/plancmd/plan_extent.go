@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // extent lists what a plan does, each with the number of machines that it affects at most.

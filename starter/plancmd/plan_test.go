@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // An address is part of certificates for ever, so the plan of a new cluster advises a name.

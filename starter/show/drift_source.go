@@ -5,9 +5,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/phrase"
-	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
 // PrintFollowedDrift prints how a cluster differs from what its source has applied.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 )
 
 func TestFollowedDrift(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ichor-project/ichor/internal/ops/report"
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
 // PrintProblems prints the problems at the beginning of a report.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ichor-project/ichor/internal/ops/sourceview"
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
 )
 
 // PrintHolds prints both with the name of their cluster.

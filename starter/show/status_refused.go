@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/ops/clusterview"
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 )
 
 // workShown limits the work that is printed; a large group creates many machines at once.

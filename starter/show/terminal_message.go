@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
 )
 
 // resultWidth is the length above which a statement of a result is broken into lines.

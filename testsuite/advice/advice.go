@@ -1,4 +1,4 @@
-// Package advice follows remedies as a person does. testsuite/layers requires that each function of internal/remedy is an argument of
+// Package advice follows remedies as a person does. testsuite/layers requires that each function of internal/base/remedy is an argument of
 // Follow or Look in some test, or of a helper with the name follow or look that calls them.
 package advice
 
@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // Person has a problem.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/certs"
 	"github.com/ichor-project/ichor/testsuite/autoscaler/wire"
 	"github.com/ichor-project/ichor/testsuite/promise"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/codec"
+	"github.com/ichor-project/ichor/internal/process/codec"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 

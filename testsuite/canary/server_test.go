@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/log"
 	"google.golang.org/grpc"
 
-	"github.com/ichor-project/ichor/internal/codec"
+	"github.com/ichor-project/ichor/internal/process/codec"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 )
 

@@ -12,14 +12,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
-	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/internal/base/build"
 )
 
 // TestVersionOfACheckout follows a copy of the source from an archive to a tagged commit.
 func TestVersionOfACheckout(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	for _, file := range []string{"/tools/version", "/internal/build/releases.go"} {
+	for _, file := range []string{"/tools/version", "/internal/base/build/releases.go"} {
 		write(t, dir+file, read(t, root+file))
 	}
 	shell := func(script string) (string, error) {
@@ -34,7 +34,7 @@ func TestVersionOfACheckout(t *testing.T) {
 		{"git init --quiet; " + commit, "-dev.gCOMMIT"},
 		{"git tag v0.0.1; touch untracked", "-dev.gCOMMIT"},
 		{"git tag v" + build.Source, ""},
-		{"echo >>internal/build/releases.go", "-dev.gCOMMIT.dirty"},
+		{"echo >>internal/base/build/releases.go", "-dev.gCOMMIT.dirty"},
 		{commit, "-dev.gCOMMIT"},
 	} {
 		got, err := shell(step.do + "; bash tools/version")

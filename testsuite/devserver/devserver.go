@@ -14,7 +14,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 
-	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 

@@ -4,7 +4,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // AddGroup adds a group like "general" to a spec, with one machine.

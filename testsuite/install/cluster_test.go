@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/s3"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/stack"

@@ -23,7 +23,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )

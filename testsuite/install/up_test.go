@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/local"
+	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/build"
+	"github.com/ichor-project/ichor/internal/base/build"
 )
 
 // TestUpdate creates a cluster with ichor up of the newest release. The current ichor up then continues in that folder, with its

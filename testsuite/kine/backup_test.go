@@ -11,10 +11,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/etcd"
-	"github.com/ichor-project/ichor/internal/fault"
-	client "github.com/ichor-project/ichor/internal/postgres"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/etcd"
+	client "github.com/ichor-project/ichor/internal/clients/postgres"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 var objects = []cluster.StoredKey{

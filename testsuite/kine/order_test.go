@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	client "github.com/ichor-project/ichor/internal/postgres"
+	client "github.com/ichor-project/ichor/internal/clients/postgres"
 )
 
 // latePod is a write of another control plane.

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
-	client "github.com/ichor-project/ichor/internal/postgres"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	client "github.com/ichor-project/ichor/internal/clients/postgres"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/postgres"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/replica"
+	"github.com/ichor-project/ichor/internal/clients/replica"
 	"github.com/ichor-project/ichor/testsuite/seaweedfs"
 )
 

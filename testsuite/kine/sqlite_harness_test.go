@@ -8,9 +8,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/clients/sqlite"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/sqlite"
 	"github.com/ichor-project/ichor/testsuite/seaweedfs"
 )
 

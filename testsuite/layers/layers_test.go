@@ -112,7 +112,9 @@ func TestUnreachable(t *testing.T) {
 // not notice a renamed package.
 func TestWorkflowsExist(t *testing.T) {
 	pkgs := product(t)
-	for _, path := range []string{"workflows", "activities", "internal/cluster", "internal/fault", "internal/plan", "internal/cloud", "internal/secrets"} {
+	for _, path := range []string{
+		"workflows", "activities", "internal/model/cluster", "internal/base/fault", "internal/model/plan", "internal/cloud", "internal/secrets",
+	} {
 		if _, ok := pkgs[path]; !ok {
 			t.Errorf("there is no package %s", path)
 		}

@@ -20,7 +20,7 @@ var generatesNames = map[string]string{
 	"grpcprovider/snapshot/from_memo.go": "the memo has no names, and the cloud's list corrects them",
 	"activities/talos_samples.go":        sampleNode,
 	"activities/versions_stage.go":       sampleNode,
-	"internal/talos/preview.go":          sampleNode,
+	"internal/clients/talos/preview.go":  sampleNode,
 	"internal/cloud/cloudtest/live.go":   "it names the machines of the contract suite",
 }
 

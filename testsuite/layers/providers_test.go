@@ -11,20 +11,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 )
 
 // knowProviders are the providers, the catalog, and what lies below these.
 var knowProviders = []string{
-	"internal/cloud/...", "internal/catalog", "examples/...", "internal/cluster", "internal/remedy", "internal/secrets/...", "internal/replica",
+	"internal/cloud/...", "internal/model/catalog", "examples/...", "internal/model/cluster", "internal/base/remedy", "internal/secrets/...",
+	"internal/clients/replica",
 }
 
 // namesProviders are the other files that may name a provider, with the reason.
 var namesProviders = map[string]string{
-	"grpcprovider/standalone/check.go": "it reads the file format of cloudscale.ch's own autoscaler",
-	"grpcprovider/standalone/file.go":  "it reads the file format of cloudscale.ch's own autoscaler",
-	"internal/check/pool.go":           "a message proposes the provider for a pool",
-	"internal/importer/describe.go":    "it writes the spec of an imported cluster",
+	"grpcprovider/standalone/check.go":    "it reads the file format of cloudscale.ch's own autoscaler",
+	"grpcprovider/standalone/file.go":     "it reads the file format of cloudscale.ch's own autoscaler",
+	"internal/specs/check/pool.go":        "a message proposes the provider for a pool",
+	"internal/specs/importer/describe.go": "it writes the spec of an imported cluster",
 }
 
 // TestProvidersAreNotNamed finds code that would have to change for a new cloud. It should ask the cloud's entry in the catalog.

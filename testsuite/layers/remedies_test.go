@@ -50,7 +50,7 @@ func eachSource(t *testing.T, folders []string, visit func(path string, files *t
 
 var productFolders = []string{"activities", "cmd", "grpcprovider", "internal", "starter", "worker", "workflows"}
 
-// TestAdviceIsARemedy finds advice that does not come from internal/remedy. testdata/mentions.txt lists the texts that name a command without
+// TestAdviceIsARemedy finds advice that does not come from internal/base/remedy. testdata/mentions.txt lists the texts that name a command without
 // advising it, as "file: part of the text".
 func TestAdviceIsARemedy(t *testing.T) {
 	list, err := os.ReadFile("testdata/mentions.txt")
@@ -60,7 +60,7 @@ func TestAdviceIsARemedy(t *testing.T) {
 	mentions := strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
 	unused := slices.Clone(mentions)
 	eachSource(t, productFolders, func(path string, files *token.FileSet, f *ast.File) {
-		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "internal/remedy/") {
+		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "internal/base/remedy/") {
 			return
 		}
 		for _, a := range looseAdvice(f) {
@@ -69,7 +69,7 @@ func TestAdviceIsARemedy(t *testing.T) {
 				return ok && strings.Contains(a.what, part)
 			}
 			if unused = slices.DeleteFunc(unused, listed); !slices.ContainsFunc(mentions, listed) {
-				t.Errorf("%s:%d: advice must come from a function of internal/remedy: %q", path, files.Position(a.at).Line, a.what)
+				t.Errorf("%s:%d: advice must come from a function of internal/base/remedy: %q", path, files.Position(a.at).Line, a.what)
 			}
 		}
 	})
@@ -108,14 +108,14 @@ func looseAdvice(f *ast.File) (out []bypass) {
 	return out
 }
 
-// TestRemediesAreFollowed finds functions of internal/remedy that no test follows, or that the product does not use.
+// TestRemediesAreFollowed finds functions of internal/base/remedy that no test follows, or that the product does not use.
 func TestRemediesAreFollowed(t *testing.T) {
 	all, used, followed := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	eachSource(t, append([]string{"testsuite"}, productFolders...), func(path string, _ *token.FileSet, f *ast.File) {
 		switch {
 		case strings.HasSuffix(path, "_test.go"):
 			maps.Copy(followed, followedIn(f))
-		case strings.HasPrefix(path, "internal/remedy/"):
+		case strings.HasPrefix(path, "internal/base/remedy/"):
 			for _, d := range f.Decls {
 				if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv == nil && fn.Name.IsExported() {
 					all[fn.Name.Name] = true

@@ -27,58 +27,63 @@ var (
 )
 
 // below are the packages below level 2.
-var below = []string{"internal/catalog", "internal/cloud", "internal/cluster", "internal/download", "internal/fault", "internal/plan", "internal/secrets"}
+var below = []string{
+	"internal/model/catalog", "internal/cloud", "internal/model/cluster", "internal/base/download", "internal/base/fault", "internal/model/plan",
+	"internal/secrets",
+}
 
 // acts are the packages below the activities of a feature.
-var acts = join([]string{"activities", "activities/attempt", "activities/wire", "internal/preset", "internal/preview"}, below)
+var acts = join([]string{"activities", "activities/attempt", "activities/wire", "internal/model/preset", "internal/model/preview"}, below)
 
 // anyActivity is a package that all activities import.
 var anyActivity = []string{module + "/activities/attempt"}
 
 // decides are the packages below workflows.
-var decides = []string{"activities/...", "internal/catalog", "internal/cloud", "internal/cluster", "internal/fault", "internal/plan"}
+var decides = []string{"activities/...", "internal/model/catalog", "internal/cloud", "internal/model/cluster", "internal/base/fault", "internal/model/plan"}
 
 // table has the layers of CONTRIBUTING.md. The test fails for a package of the product without a row.
 var table = []layer{
-	{path: "internal/cluster", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/build", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/download", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/cluster", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/base/build", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/base/download", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "docs/reference", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/phrase", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/remedy", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/fault", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/base/phrase", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/base/remedy", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/base/fault", never: join(temporal, kubernetes, talos, clouds, stores)},
 
-	{path: "internal/secrets", may: []string{"internal/cluster", "internal/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/secrets", may: []string{"internal/model/cluster", "internal/base/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
-		path:  "internal/plan",
-		may:   []string{"internal/catalog", "internal/cluster", "internal/fault"},
+		path:  "internal/model/plan",
+		may:   []string{"internal/model/catalog", "internal/model/cluster", "internal/base/fault"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
-	{path: "internal/preview", may: []string{"internal/cluster", "internal/plan"}, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/access", may: []string{"internal/cluster", "internal/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/preview", may: []string{"internal/model/cluster", "internal/model/plan"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/people/access", may: []string{"internal/model/cluster", "internal/base/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
-		path:  "internal/audit",
-		may:   []string{"internal/access", "internal/cluster", "internal/fault", "internal/secrets"},
+		path:  "internal/people/audit",
+		may:   []string{"internal/people/access", "internal/model/cluster", "internal/base/fault", "internal/secrets"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
 	{
-		path:  "internal/signin",
-		may:   []string{"internal/access", "internal/audit", "internal/cluster", "internal/fault", "internal/secrets"},
+		path:  "internal/people/signin",
+		may:   []string{"internal/people/access", "internal/people/audit", "internal/model/cluster", "internal/base/fault", "internal/secrets"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
-	{path: "internal/catalog", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/gatecel", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/program", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/preset", may: []string{"internal/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/catalog", may: []string{"internal/model/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/gatecel", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/program", may: []string{"internal/model/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/preset", may: []string{"internal/model/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
 		path:  "internal/cloud",
-		may:   []string{"internal/cluster", "internal/fault", "internal/secrets"},
+		may:   []string{"internal/model/cluster", "internal/base/fault", "internal/secrets"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
 
 	{
-		path:  "internal/cloud/registry",
-		may:   []string{"internal/catalog", "internal/cloud/...", "internal/cluster", "internal/fault", "internal/secrets", "internal/settings"},
+		path: "internal/cloud/registry",
+		may: []string{
+			"internal/model/catalog", "internal/cloud/...", "internal/model/cluster", "internal/base/fault", "internal/secrets", "internal/base/settings",
+		},
 		never: join(temporal, talos),
 	},
 	{path: "internal/cloud/cloudtest", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
@@ -90,50 +95,59 @@ var table = []layer{
 	},
 	// The example follows the rules of a cloud's package.
 	{path: "examples/nimbus", may: append([]string{"internal/cloud/httpcall"}, below...), never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/talos", may: append([]string{"internal/program"}, below...), never: join(temporal, clouds)},
-	{path: "internal/kube", may: append([]string{"internal/gatecel"}, below...), never: join(temporal, clouds)},
-	{path: "internal/check", may: append([]string{"internal/gatecel"}, below...), never: join(temporal, clouds)},
-	{path: "internal/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/postgres", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/replica", may: []string{"internal/fault"}, never: join(temporal, kubernetes, talos)},
-	{path: "internal/sqlite", may: append([]string{"internal/replica"}, below...), never: join(temporal, kubernetes, talos)},
-	{path: "internal/etcd", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/helm", may: append([]string{"internal/kube"}, below...), never: join(temporal, clouds, stores)},
+	{path: "internal/clients/talos", may: append([]string{"internal/model/program"}, below...), never: join(temporal, clouds)},
+	{path: "internal/clients/kube", may: append([]string{"internal/model/gatecel"}, below...), never: join(temporal, clouds)},
+	{path: "internal/specs/check", may: append([]string{"internal/model/gatecel"}, below...), never: join(temporal, clouds)},
+	{path: "internal/clients/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/clients/postgres", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/clients/replica", may: []string{"internal/base/fault"}, never: join(temporal, kubernetes, talos)},
+	{path: "internal/clients/sqlite", may: append([]string{"internal/clients/replica"}, below...), never: join(temporal, kubernetes, talos)},
+	{path: "internal/clients/etcd", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/clients/helm", may: append([]string{"internal/clients/kube"}, below...), never: join(temporal, clouds, stores)},
 	// Helm's media types come with the types of Kubernetes.
-	{path: "internal/chart", may: below, never: join(temporal, talos, clouds, stores)},
+	{path: "internal/clients/chart", may: below, never: join(temporal, talos, clouds, stores)},
 	{
-		path:  "internal/compare",
-		may:   []string{"internal/catalog", "internal/check", "internal/cluster", "internal/fault", "internal/preview", "internal/secrets", "internal/talos"},
-		never: join(temporal, clouds, stores),
-	},
-	{
-		path: "internal/specfile",
+		path: "internal/specs/compare",
 		may: []string{
-			"internal/catalog", "internal/check", "internal/cluster", "internal/download", "internal/fault", "internal/preset", "internal/secrets",
-			"internal/plan", "internal/talos",
+			"internal/model/catalog", "internal/specs/check", "internal/model/cluster", "internal/base/fault", "internal/model/preview", "internal/secrets",
+			"internal/clients/talos",
 		},
 		never: join(temporal, clouds, stores),
 	},
 	{
-		path:  "internal/importer",
-		may:   append([]string{"internal/check", "internal/compare", "internal/kube", "internal/specfile", "internal/talos"}, below...),
+		path: "internal/specs/specfile",
+		may: []string{
+			"internal/model/catalog", "internal/specs/check", "internal/model/cluster", "internal/base/download", "internal/base/fault",
+			"internal/model/preset", "internal/secrets",
+			"internal/model/plan", "internal/clients/talos",
+		},
 		never: join(temporal, clouds, stores),
 	},
-	{path: "internal/credentials", may: append([]string{"internal/secrets/store", "internal/talos"}, below...), never: temporal},
-	{path: "internal/secrets/...", may: below, never: join(temporal, talos)},
-	{path: "internal/codec", may: []string{"internal/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
-	{path: "internal/connect", may: []string{"internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
 	{
-		path: "internal/installation", may: []string{"internal/build", "internal/connect", "internal/fault", "internal/secrets/store"},
+		path: "internal/specs/importer",
+		may: append([]string{"internal/specs/check", "internal/specs/compare", "internal/clients/kube", "internal/specs/specfile", "internal/clients/talos"},
+			below...),
+		never: join(temporal, clouds, stores),
+	},
+	{path: "internal/people/credentials", may: append([]string{"internal/secrets/store", "internal/clients/talos"}, below...), never: temporal},
+	{path: "internal/secrets/...", may: below, never: join(temporal, talos)},
+	{path: "internal/process/codec", may: []string{"internal/base/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
+	{path: "internal/process/connect", may: []string{"internal/base/fault"}, never: join(kubernetes, talos, clouds, stores)},
+	{
+		path:  "internal/process/installation",
+		may:   []string{"internal/base/build", "internal/process/connect", "internal/base/fault", "internal/secrets/store"},
 		never: join(kubernetes, talos),
 	},
-	{path: "internal/local", may: []string{"internal/catalog", "internal/download", "internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
-	{path: "internal/settings", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/telemetry", may: []string{"internal/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
+	{
+		path: "internal/process/local", may: []string{"internal/model/catalog", "internal/base/download", "internal/base/fault"},
+		never: join(kubernetes, talos, clouds, stores),
+	},
+	{path: "internal/base/settings", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/process/telemetry", may: []string{"internal/base/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/externalgrpc/...", never: join(temporal, talos, clouds, stores)},
 
 	{path: "activities/wire", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "activities/attempt", may: []string{"activities/wire", "internal/fault"}, never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/attempt", may: []string{"activities/wire", "internal/base/fault"}, never: join(kubernetes, talos, clouds, stores)},
 	// Features use each other only as listed here.
 	{path: "activities/drift", may: join(acts, []string{"activities/addons"}), never: join(kubernetes, talos, clouds, stores)},
 	{path: "activities/preflight", may: join(acts, []string{"activities/addons"}), never: join(kubernetes, talos, clouds, stores)},
@@ -166,34 +180,42 @@ var table = []layer{
 	{path: "cmd/...", may: []string{"grpcprovider", "starter", "worker"}},
 	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
 	{
-		path: "internal/ops",
+		path: "internal/service/ops",
 		may: []string{
-			"workflows/api", "internal/cloud", "internal/cluster", "internal/codec", "internal/connect", "internal/fault", "internal/installation",
-			"internal/catalog", "internal/plan", "internal/preview", "internal/secrets/store",
+			"workflows/api", "internal/cloud", "internal/model/cluster", "internal/process/codec", "internal/process/connect", "internal/base/fault",
+			"internal/process/installation",
+			"internal/model/catalog", "internal/model/plan", "internal/model/preview", "internal/secrets/store",
 		},
 		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
 	{
-		path: "internal/remote",
-		may:  []string{"internal/access", "internal/audit", "internal/build", "internal/cluster", "internal/credentials", "internal/fault", "internal/ops"},
+		path: "internal/service/remote",
+		may: []string{
+			"internal/people/access", "internal/people/audit", "internal/base/build", "internal/model/cluster", "internal/people/credentials",
+			"internal/base/fault", "internal/service/ops",
+		},
 	},
 	{
-		path: "internal/server/...",
+		path: "internal/service/server/...",
 		may: []string{
-			"workflows/api", "internal/access", "internal/audit", "internal/build", "internal/cluster", "internal/connect",
-			"internal/credentials", "internal/fault", "internal/preview",
-			"internal/ops", "internal/plan", "internal/remote", "internal/secrets", "internal/secrets/store", "internal/server/...", "internal/signin",
+			"workflows/api", "internal/people/access", "internal/people/audit", "internal/base/build", "internal/model/cluster", "internal/process/connect",
+			"internal/people/credentials", "internal/base/fault", "internal/model/preview",
+			"internal/service/ops", "internal/model/plan", "internal/service/remote", "internal/secrets", "internal/secrets/store",
+			"internal/service/server/...", "internal/people/signin",
 		},
 		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
 	{
 		path: "starter",
 		may: []string{
-			"docs/reference", "workflows/api", "internal/build", "internal/catalog", "internal/chart", "internal/check", "internal/cloud", "internal/cluster",
-			"internal/codec", "internal/helm", "internal/local", "internal/ops",
-			"internal/access", "internal/audit", "internal/credentials", "internal/remote", "internal/server", "internal/signin",
-			"internal/compare", "internal/connect", "internal/fault", "internal/importer", "internal/preview",
-			"internal/installation", "internal/plan", "internal/preset", "internal/secrets/...", "internal/specfile", "internal/talos", "internal/telemetry",
+			"docs/reference", "workflows/api", "internal/base/build", "internal/model/catalog", "internal/clients/chart", "internal/specs/check",
+			"internal/cloud", "internal/model/cluster",
+			"internal/process/codec", "internal/clients/helm", "internal/process/local", "internal/service/ops",
+			"internal/people/access", "internal/people/audit", "internal/people/credentials", "internal/service/remote", "internal/service/server",
+			"internal/people/signin",
+			"internal/specs/compare", "internal/process/connect", "internal/base/fault", "internal/specs/importer", "internal/model/preview",
+			"internal/process/installation", "internal/model/plan", "internal/model/preset", "internal/secrets/...", "internal/specs/specfile",
+			"internal/clients/talos", "internal/process/telemetry",
 		},
 		// The store may speak S3 and KMS, so only the services of machines are named.
 		never: []string{"github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing", "github.com/cloudscale-ch/"},
@@ -201,29 +223,33 @@ var table = []layer{
 	{
 		path: "grpcprovider/standalone",
 		may: []string{
-			"activities/wire", "workflows/api", "internal/catalog", "internal/cluster", "internal/connect", "internal/fault", "internal/secrets/...",
+			"activities/wire", "workflows/api", "internal/model/catalog", "internal/model/cluster", "internal/process/connect", "internal/base/fault",
+			"internal/secrets/...",
 		},
 		// Its files name clouds and clusters; it reaches none of them.
 		never: append([]string{"github.com/cloudscale-ch/"}, join(kubernetes, talos)...),
 	},
 	{
 		path:  "grpcprovider/snapshot",
-		may:   []string{"grpcprovider/provider", "workflows/api", "internal/cloud", "internal/cluster", "internal/fault", "internal/plan"},
+		may:   []string{"grpcprovider/provider", "workflows/api", "internal/cloud", "internal/model/cluster", "internal/base/fault", "internal/model/plan"},
 		never: join(kubernetes, talos, clouds, stores),
 	},
 	{path: "grpcprovider/provider", may: []string{"workflows/api"}, never: join(kubernetes, talos, clouds, stores)},
 	{
-		path:  "grpcprovider/server",
-		may:   []string{"grpcprovider/provider", "workflows/api", "internal/catalog", "internal/cluster", "internal/externalgrpc", "internal/fault"},
+		path: "grpcprovider/server",
+		may: []string{
+			"grpcprovider/provider", "workflows/api", "internal/model/catalog", "internal/model/cluster", "internal/externalgrpc", "internal/base/fault",
+		},
 		never: join(talos, clouds, stores),
 	},
-	{path: "grpcprovider/mtls", may: []string{"internal/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "grpcprovider/mtls", may: []string{"internal/base/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
 		path: "grpcprovider",
 		may: []string{
-			"grpcprovider/...", "workflows/api", "internal/build", "internal/cloud/...", "internal/cluster", "internal/codec", "internal/connect",
+			"grpcprovider/...", "workflows/api", "internal/base/build", "internal/cloud/...", "internal/model/cluster", "internal/process/codec",
+			"internal/process/connect",
 			"internal/externalgrpc/...",
-			"internal/fault", "internal/installation", "internal/secrets/...", "internal/settings", "internal/telemetry",
+			"internal/base/fault", "internal/process/installation", "internal/secrets/...", "internal/base/settings", "internal/process/telemetry",
 		},
 		never: talos,
 	},
@@ -239,9 +265,9 @@ func rowOf(path string) (layer, bool) {
 	return layer{}, false
 }
 
-// allows reports whether the row may import a package of the module. All may import internal/remedy and internal/phrase.
+// allows reports whether the row may import a package of the module. All may import internal/base/remedy and internal/base/phrase.
 func (l layer) allows(path string) bool {
-	for _, m := range append([]string{"internal/phrase", "internal/remedy"}, l.may...) {
+	for _, m := range append([]string{"internal/base/phrase", "internal/base/remedy"}, l.may...) {
 		if matches(m, path) {
 			return true
 		}

@@ -20,11 +20,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/credentials"
-	"github.com/ichor-project/ichor/internal/remedy"
-	"github.com/ichor-project/ichor/internal/remote"
-	"github.com/ichor-project/ichor/internal/signin"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/people/credentials"
+	"github.com/ichor-project/ichor/internal/people/signin"
+	"github.com/ichor-project/ichor/internal/service/remote"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/people"
 )

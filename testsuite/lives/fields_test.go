@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -37,7 +37,7 @@ func TestFields(t *testing.T) {
 	cases, fields := fieldCases(), plan.ChangeableFields()
 	for field, checks := range fields {
 		if len(checks) == 0 {
-			t.Errorf("say in internal/plan/spec_fields.go how spec.%s is seen", field)
+			t.Errorf("say in internal/model/plan/spec_fields.go how spec.%s is seen", field)
 		}
 		covers := func(c fieldCase) bool {
 			return c.field == field && c.only == "" && (c.undo != 0 || slices.Contains(checks, plan.CheckRecord) || c.blind != "")
@@ -89,7 +89,7 @@ func (c fieldCase) tell(s *initial) {
 		s.t.Fatal("the change is not undone")
 	}
 	if by, row := s.correctsDrift(c.drift), plan.ChangeableFields()[c.field]; !slices.Contains(row, by) {
-		s.t.Errorf("the check %q has found it, and internal/plan/spec_fields.go names %v", by, row)
+		s.t.Errorf("the check %q has found it, and internal/model/plan/spec_fields.go names %v", by, row)
 	}
 	if !c.has(s) {
 		s.t.Fatal("no drift is left, and the world lacks the change")

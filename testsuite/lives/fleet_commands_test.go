@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/testsuite/advice"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 // gitShop is a second cluster of the source. It has no worker nodes.

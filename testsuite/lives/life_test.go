@@ -16,9 +16,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/codec"
-	"github.com/ichor-project/ichor/internal/importer"
-	"github.com/ichor-project/ichor/internal/installation"
+	"github.com/ichor-project/ichor/internal/process/codec"
+	"github.com/ichor-project/ichor/internal/process/installation"
+	"github.com/ichor-project/ichor/internal/specs/importer"
 	"github.com/ichor-project/ichor/starter"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // cancelledWithMade runs a story of a creation that is not finished, whose controllers have made a load balancer and a volume. Its function

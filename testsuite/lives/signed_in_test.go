@@ -16,7 +16,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/ichor-project/ichor/internal/remote"
+	"github.com/ichor-project/ichor/internal/service/remote"
 	"github.com/ichor-project/ichor/starter"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/people"

@@ -3,8 +3,8 @@ package lives
 import (
 	"strconv"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 

@@ -3,7 +3,7 @@ package lives
 import (
 	"fmt"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 func (l *life) addSource(name string, flags ...string) {

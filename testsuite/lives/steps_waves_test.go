@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 

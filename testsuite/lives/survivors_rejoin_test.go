@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // The Kubernetes API moves, so the survivors get a new config, one after the other.

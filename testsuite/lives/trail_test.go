@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/audit"
+	"github.com/ichor-project/ichor/internal/people/audit"
 )
 
 // trailEntries returns what ichor audit lists, the oldest first.

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	provider "github.com/ichor-project/ichor/internal/cloud/aws"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	standin "github.com/ichor-project/ichor/testsuite/devcloud/aws"

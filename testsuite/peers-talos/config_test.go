@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos/machineconfig"
-	"github.com/ichor-project/ichor/internal/talos/pki"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/clients/talos/pki"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // TestTalosctlAcceptsConfig lets the talosctl of Talos 1.13 judge configs for

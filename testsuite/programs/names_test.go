@@ -13,10 +13,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/program"
+	"github.com/ichor-project/ichor/internal/model/program"
 )
 
-const outdated = "internal/program/accepted.txt is out of date: run make accepted"
+const outdated = "internal/model/program/accepted.txt is out of date: run make accepted"
 
 // binary is a real program, with its minor version.
 type binary struct{ name, path, version string }

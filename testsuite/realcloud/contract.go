@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/catalog"
+	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 const contractLimit = 3 * time.Hour

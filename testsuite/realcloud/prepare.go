@@ -15,10 +15,10 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/talos/talosversion"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 

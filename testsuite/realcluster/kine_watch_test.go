@@ -18,7 +18,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
-	"github.com/ichor-project/ichor/internal/talos/pki"
+	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 

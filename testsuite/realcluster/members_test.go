@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	ichor "github.com/ichor-project/ichor/internal/cluster"
+	ichor "github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/vm"

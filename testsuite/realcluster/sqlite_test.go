@@ -15,9 +15,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	spec "github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/clients/sqlite"
+	spec "github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/sqlite"
 	"github.com/ichor-project/ichor/testsuite/devcloud/vm"
 	"github.com/ichor-project/ichor/testsuite/seaweedfs"
 	"github.com/ichor-project/ichor/testsuite/stack"

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // apiPort is that of the Kubernetes API.

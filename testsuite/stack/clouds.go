@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Cloud has the differences between the clouds, so that the same test runs on each of them.

@@ -1,4 +1,4 @@
-// Command accepted writes internal/program/accepted.txt: the flags, feature gates and other names that etcd and the
+// Command accepted writes internal/model/program/accepted.txt: the flags, feature gates and other names that etcd and the
 // programs of Kubernetes accept. It reads their source, since compiling one version takes minutes. testsuite/programs
 // compares the result with real programs.
 //

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/cluster/decode"
-	"github.com/ichor-project/ichor/internal/specfile"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/specs/specfile"
 )
 
 // basesDigest returns source.SpecFile.Bases for a valid spec.

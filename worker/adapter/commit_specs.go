@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/source"
-	"github.com/ichor-project/ichor/internal/build"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/gitsource"
+	"github.com/ichor-project/ichor/internal/base/build"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/gitsource"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/specfile"
+	"github.com/ichor-project/ichor/internal/specs/specfile"
 )
 
 // specTimeout limits the time for one spec. It is below that of a read, so that no spec keeps a commit from ever being read.

@@ -5,14 +5,14 @@ import (
 	"io"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/etcd"
-	"github.com/ichor-project/ichor/internal/postgres"
+	"github.com/ichor-project/ichor/internal/clients/etcd"
+	"github.com/ichor-project/ichor/internal/clients/postgres"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
-// Databases implements activities.Databases with internal/postgres.
+// Databases implements activities.Databases with internal/clients/postgres.
 type Databases struct{ Files etcd.Files }
 
 // Inspect implements activities.Databases.
@@ -65,7 +65,7 @@ func (d Databases) Restore(ctx context.Context, db secrets.Database, ref cluster
 	return d.Files.Keys(ctx, write, func(keys cluster.StoredKeys) error { return postgres.Replace(ctx, db, ref, id, keys) })
 }
 
-// Kine implements activities.KineConfigs with internal/talos.
+// Kine implements activities.KineConfigs with internal/clients/talos.
 type Kine struct{}
 
 // Of implements activities.KineConfigs.

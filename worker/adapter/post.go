@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // maxRetryAfter limits the pause that a receiver of messages can ask for.

@@ -7,13 +7,13 @@ import (
 	"io"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/etcd"
+	"github.com/ichor-project/ichor/internal/clients/etcd"
+	"github.com/ichor-project/ichor/internal/clients/sqlite"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/sqlite"
 )
 
-// Replicas implements activities.Replicas with internal/sqlite.
+// Replicas implements activities.Replicas with internal/clients/sqlite.
 type Replicas struct{ Files etcd.Files }
 
 // Open implements activities.Replicas.

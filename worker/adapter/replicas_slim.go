@@ -4,8 +4,8 @@ package adapter
 
 import (
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/etcd"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/etcd"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 

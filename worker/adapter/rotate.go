@@ -6,14 +6,14 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/rotate"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan/rotationplan"
+	"github.com/ichor-project/ichor/internal/clients/talos"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/rotationplan"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
-	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
-// Rotating implements rotate.RotatingSecrets with internal/talos.
+// Rotating implements rotate.RotatingSecrets with internal/clients/talos.
 type Rotating struct{}
 
 var _ rotate.RotatingSecrets = Rotating{}

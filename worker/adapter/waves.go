@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/ichor-project/ichor/internal/gitops"
-	"github.com/ichor-project/ichor/internal/gitsource"
-	"github.com/ichor-project/ichor/internal/specfile"
+	"github.com/ichor-project/ichor/internal/clients/gitsource"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/specs/specfile"
 )
 
 // readWaves returns the waves of a source in a commit, or why there are none although the source names a file.

@@ -3,8 +3,8 @@ package controller
 import (
 	"strconv"
 
-	"github.com/ichor-project/ichor/internal/kube"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 )
 
 // Annotations of Cluster objects with which people stop and resume changes.

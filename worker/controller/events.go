@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 )
 
 // tell records an event if there is news: the cluster begins to change, has changed, or waits for a person.

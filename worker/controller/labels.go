@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/kube"
+	"github.com/ichor-project/ichor/internal/clients/kube"
 )
 
 // Labels by which Helm, Flux, Argo CD and kubectl track what they have applied. They say nothing about the cluster, and some change with

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/source"
-	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/audit"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/people/audit"
 )
 
 // The actions that only sources have. The trail stores their texts.

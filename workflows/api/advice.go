@@ -3,8 +3,8 @@ package api
 import (
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // FailureAdvice says what to do after a run of a workflow type has failed with an error that has no remedy. It is empty for an unknown type.

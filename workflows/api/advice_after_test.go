@@ -3,7 +3,7 @@ package api
 import (
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // The remedy of the error comes first. The general advice stays only where that remedy does not continue the run or take its place.

@@ -3,10 +3,10 @@ package api
 import (
 	"encoding/json"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/cluster/decode"
-	"github.com/ichor-project/ichor/internal/plan/driftplan"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 const (

@@ -1,6 +1,6 @@
 package api
 
-import "github.com/ichor-project/ichor/internal/cluster"
+import "github.com/ichor-project/ichor/internal/model/cluster"
 
 // RunsAs returns the workflow type whose steps, queries and requests a run under the lock of a cluster
 // has: its own, or that as which ApplyCluster runs. phase is the run's search attribute IchorPhase. The

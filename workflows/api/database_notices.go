@@ -3,9 +3,9 @@ package api
 import (
 	"slices"
 
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // IDs of the notices about a database that cannot be used: by the cluster, and by the Ichor workers.

@@ -15,7 +15,7 @@ import (
 
 	"go.temporal.io/sdk/converter"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // QueryRefused is a query of every workflow. It answers with the last signals that were refused, as a list of RefusedSignal.

@@ -2,7 +2,7 @@ package api
 
 import (
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // TypeCheckDrift compares a cluster with its record. It changes nothing and takes no lock, so it runs under any workflow

@@ -10,8 +10,8 @@ import (
 
 	"go.temporal.io/sdk/converter"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/cluster/decode"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 )
 
 // Dropped names a part of an input or message that decoding accepts and does not use; empty if there is none. It is apart from

@@ -1,6 +1,6 @@
 package api
 
-import "github.com/ichor-project/ichor/internal/cluster"
+import "github.com/ichor-project/ichor/internal/model/cluster"
 
 // emptyFields refuses fields with a default that are written and empty, as they are when a variable was not set. After decoding they
 // look like absent ones. Go clients omit them.

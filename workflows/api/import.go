@@ -1,6 +1,6 @@
 package api
 
-import "github.com/ichor-project/ichor/internal/cluster"
+import "github.com/ichor-project/ichor/internal/model/cluster"
 
 // TypeImportCluster records a cluster that runs already.
 const TypeImportCluster = "ImportCluster"

@@ -1,6 +1,6 @@
 package api
 
-import "github.com/ichor-project/ichor/internal/cluster"
+import "github.com/ichor-project/ichor/internal/model/cluster"
 
 // TypeReleaseCluster makes Ichor stop managing a cluster, which keeps running.
 const TypeReleaseCluster = "ReleaseCluster"

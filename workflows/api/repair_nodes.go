@@ -2,8 +2,8 @@ package api
 
 import (
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan/repairplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
 
 // TypeRepairNodes repairs nodes that stay not ready, one at a time. A node group starts it when a node is not ready any

@@ -2,7 +2,7 @@ package api
 
 import (
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // TypeSnapshotCluster stores a snapshot of a cluster's etcd.

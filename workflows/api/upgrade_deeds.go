@@ -3,7 +3,7 @@ package api
 import (
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // Deed is something that a change does to a machine.

@@ -3,7 +3,7 @@ package apply
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/phrase"
+	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )

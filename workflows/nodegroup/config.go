@@ -3,7 +3,7 @@ package nodegroup
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/talosact"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	simulator "github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/workflows/api"
 )

@@ -3,8 +3,8 @@ package runbook
 import (
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 func TestPartsOfAMessageKeepTheirRemedy(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/datastore"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // ConnectRestored gives the new control planes of a restore or recovery the recorded settings of kine. Those that an earlier run has created

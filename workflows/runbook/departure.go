@@ -8,7 +8,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // departureAttempts limits the attempts of one check. Without an answer no node counts as having left.

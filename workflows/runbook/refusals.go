@@ -5,7 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // quietAttempts is how often a Refusable call fails before people are told: for about two minutes with the default backoff.

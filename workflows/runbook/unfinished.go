@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/plan/outdated"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/outdated"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // UnfinishedText tells of a change that a restore or a recovery leaves unfinished. It follows a sentence. Both apply the addons, and

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities/source"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 // known is a file of a cluster that exists.

@@ -3,8 +3,8 @@ package upgrade
 import (
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/internal/plan"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
 // NeverDown is the version gate of runs that mind nodes and records with other versions than their stages have.

@@ -8,9 +8,9 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // enableZones adds the zones of members to the load balancer. It forwards to no other zone, also with cross-zone load balancing.

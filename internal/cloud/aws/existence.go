@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // existenceTracker decides whether a resource that the cloud does not show is really missing,

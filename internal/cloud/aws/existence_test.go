@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/fault"
 ) // What the cloud does not show is not gone: not by its id, not by its tags, and
 
 // A machine that the cloud does not show is not gone, also if the instance of an earlier attempt is

@@ -6,9 +6,9 @@ import (
 	"net/url"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // oneImport is an account with the image talos of the cluster u1, as ami-1 and snap-1. An empty state means that there is none.

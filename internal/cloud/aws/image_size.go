@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // maxImageGiB is the size of the largest disk that is imported. Those of Talos have up to 11 GiB (Talos, imager profiles).

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // excludedByFreePlan reports whether a launch was refused since the account's plan excludes the instance type.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // The cloud controller manager runs on control planes, so the role of worker nodes does not help it.

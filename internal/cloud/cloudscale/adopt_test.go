@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // AdoptMachines does not return a list without an adopted machine, whether this call, an earlier

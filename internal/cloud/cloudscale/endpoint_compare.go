@@ -7,8 +7,8 @@ import (
 
 	sdk "github.com/cloudscale-ch/cloudscale-go-sdk/v8"
 
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/remedy"
 )
 
 // compareAllowed returns the ranges of the step that the cluster's listener does not admit. Others may be there: they are

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // defaultPause is the delay after a 429 that names none.

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudscale"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale/project"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 )

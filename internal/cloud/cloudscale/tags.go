@@ -9,9 +9,9 @@ import (
 
 	sdk "github.com/cloudscale-ch/cloudscale-go-sdk/v8"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // plainPrefix replaces cluster.TagPrefix in requests. The API does not document the characters that

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 func testNotFound(t *testing.T, w Cloud) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 func TestDriveEndsWithTheLastError(t *testing.T) {

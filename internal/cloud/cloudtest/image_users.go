@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // testSixtyUsers shares one image between more clusters than some clouds allow tags. It stays until the last one releases it.

@@ -1,6 +1,6 @@
 package httpcall
 
-import "github.com/ichor-project/ichor/internal/fault"
+import "github.com/ichor-project/ichor/internal/base/fault"
 
 // Verb is the effect of a call. It decides the kind of an error without a known outcome.
 type Verb int

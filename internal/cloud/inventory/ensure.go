@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // ExistenceTracker decides whether a resource that a read did not find is really missing.

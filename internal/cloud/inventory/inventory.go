@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Parameters of steps that mean the same on every cloud.

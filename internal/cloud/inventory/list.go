@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // items lists all resources of a kind that have the owner's tags.

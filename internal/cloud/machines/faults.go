@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 )
 
 // Faults implements cloud.Pool. It uses the pool of the record, since that of a group may be older.

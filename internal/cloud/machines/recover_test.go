@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // recovered returns a pool whose first machine is a node. The store has only a claim from a backup, in which its config was sent at some time or never.

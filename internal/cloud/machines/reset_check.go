@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan/poolplan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 )
 
 // CheckResets implements cloud.Pool. It does not search for a machine that has moved: the check at its reset covers that one.

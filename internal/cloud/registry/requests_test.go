@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/catalog"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 )
 
 // counter is a server for all APIs. It answers that there are no resources, and counts the

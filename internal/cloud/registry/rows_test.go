@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 const intro = `# Clouds side by side

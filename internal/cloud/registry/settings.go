@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/catalog"
-	"github.com/ichor-project/ichor/internal/settings"
+	"github.com/ichor-project/ichor/internal/base/settings"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 )
 
 // Settings are the values of the settings that the catalog has for the clouds, by their names.

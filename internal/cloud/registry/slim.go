@@ -5,8 +5,8 @@ package registry
 import (
 	"context"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // openAWS refuses: the build tag slim leaves out the SDK of EC2, which takes longer to compile than the rest of a

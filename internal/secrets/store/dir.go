@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // tempPrefix starts the names of files that are being written. Keys never

@@ -18,7 +18,7 @@ import (
 	_ "gocloud.dev/secrets/awskms" // awskms:// keys
 	"gocloud.dev/secrets/localsecrets"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // wrapper seals the data key of each object with the store's key.

@@ -9,7 +9,7 @@ import (
 	"gocloud.dev/gcerrors"
 	gosecrets "gocloud.dev/secrets"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 

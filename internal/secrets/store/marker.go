@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/url"
 
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/remedy"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
 // ErrNoStore says that there is no store at the place that was named. Its kind is

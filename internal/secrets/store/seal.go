@@ -9,7 +9,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 

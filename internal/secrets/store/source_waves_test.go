@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/gitops"
+	"github.com/ichor-project/ichor/internal/model/gitops"
 )
 
 // Releases that know no waves decode the object as a GitSource. They must fail for a source with waves, and for no other.

@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	_ "gocloud.dev/blob/memblob" // mem:// stores
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/s3"

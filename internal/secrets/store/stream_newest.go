@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // Newest returns the stream in a folder that was completed last, and when, by the clock of the process

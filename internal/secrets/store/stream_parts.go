@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
 // partsAbandoned is the time without a new part after which a stream is not being written any more. Writers give up after minutes.

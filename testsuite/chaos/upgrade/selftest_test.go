@@ -8,8 +8,8 @@ import (
 
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	rolls "github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	rolls "github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
 	"github.com/ichor-project/ichor/testsuite/stack"

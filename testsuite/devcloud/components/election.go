@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // The defaults of the controller manager and the scheduler (RecommendedDefaultLeaderElectionConfiguration in k8s.io/component-base).

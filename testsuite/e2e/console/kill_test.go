@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/audit"
-	"github.com/ichor-project/ichor/internal/remote"
-	"github.com/ichor-project/ichor/internal/signin"
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/people/audit"
+	"github.com/ichor-project/ichor/internal/people/signin"
+	"github.com/ichor-project/ichor/internal/service/remote"
 	"github.com/ichor-project/ichor/testsuite/dex"
 	"github.com/ichor-project/ichor/testsuite/people"
 )

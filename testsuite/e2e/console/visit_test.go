@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/access"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/signin"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/people/signin"
 	"github.com/ichor-project/ichor/testsuite/browser"
 	"github.com/ichor-project/ichor/testsuite/dex"
 	"github.com/ichor-project/ichor/testsuite/e2e"

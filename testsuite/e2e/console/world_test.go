@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/signin"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/people/signin"
 	"github.com/ichor-project/ichor/testsuite/browser"
 	"github.com/ichor-project/ichor/testsuite/dex"
 	"github.com/ichor-project/ichor/testsuite/e2e"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -85,7 +85,7 @@ func (w *World) PutObject(of cluster.Ref, name string) (confirmed bool) {
 	return confirmed
 }
 
-// connect fails as internal/replica does.
+// connect fails as internal/clients/replica does.
 func (b *Bucket) connect(db secrets.Database) error {
 	u, err := url.Parse(db.URL.RevealString())
 	if err != nil || b.away {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // Times of machines.

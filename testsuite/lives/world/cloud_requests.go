@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
-	"github.com/ichor-project/ichor/internal/fault"
 )
 
 // retryAfter is the delay that the cloud demands when it throttles.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
-	"github.com/ichor-project/ichor/internal/plan"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -109,7 +109,7 @@ func (d *Database) claim(db secrets.Database, ref cluster.Ref) error {
 	return err
 }
 
-// connect fails as internal/postgres does.
+// connect fails as internal/clients/postgres does.
 func (w *World) connect(db secrets.Database) (*Database, error) {
 	u, err := url.Parse(db.URL.RevealString())
 	if err != nil {

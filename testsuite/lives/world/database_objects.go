@@ -1,6 +1,6 @@
 package world
 
-import "github.com/ichor-project/ichor/internal/cluster"
+import "github.com/ichor-project/ichor/internal/model/cluster"
 
 // SetObject creates or deletes an object that no spec has, as a client of the Kubernetes API does.
 func (d *Database) SetObject(name string, exists bool) {

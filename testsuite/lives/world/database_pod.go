@@ -3,7 +3,7 @@ package world
 import (
 	"strings"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // MissingTag is that of an image of kine which no registry has.

@@ -7,9 +7,9 @@ import (
 	"io"
 
 	"github.com/ichor-project/ichor/activities/backup"
-	"github.com/ichor-project/ichor/internal/cluster"
-	etcdfiles "github.com/ichor-project/ichor/internal/etcd"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	etcdfiles "github.com/ichor-project/ichor/internal/clients/etcd"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 

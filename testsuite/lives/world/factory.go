@@ -6,11 +6,11 @@ import (
 	"net/http/httptest"
 
 	"github.com/ichor-project/ichor/activities"
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/clients/talos"
+	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
-	"github.com/ichor-project/ichor/internal/talos"
-	"github.com/ichor-project/ichor/internal/talos/imagefactory"
-	"github.com/ichor-project/ichor/internal/talos/machineconfig"
 )
 
 // Factory returns the product's client of the Image Factory of testsuite/devcloud. Its requests are calls of a function.

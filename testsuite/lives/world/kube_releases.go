@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // compare returns what an installation would do to a release, which is one of the objects.

@@ -3,7 +3,7 @@ package world
 import (
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // EndpointMembers returns the ids of the machines to which the load balancer of a cluster forwards, sorted.

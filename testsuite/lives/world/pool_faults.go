@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // NewSystemDisk gives a machine a blank disk with a serial number in place of the one that has Talos, and boots a version of Talos from an ISO.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Ichor never writes to a disk or a machine that it has not identified as the right one.

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/kube"
-	"github.com/ichor-project/ichor/internal/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/clients/kube"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // daemonStart is how long a storage daemon takes to be ready again.

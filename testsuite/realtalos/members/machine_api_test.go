@@ -30,8 +30,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	talospki "github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/secrets"
-	talospki "github.com/ichor-project/ichor/internal/talos/pki"
 )
 
 // etcd is a cluster of etcd on some nodes. Calls with a context go to the member on the given node, and return its errors.

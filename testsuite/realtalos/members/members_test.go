@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/activities/etcdact"
-	"github.com/ichor-project/ichor/internal/cluster"
-	"github.com/ichor-project/ichor/internal/fault"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Minor versions of etcd 3.

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ichor-project/ichor/internal/etcd"
+	"github.com/ichor-project/ichor/internal/clients/etcd"
 )
 
 // quota is that of each server, in bytes.

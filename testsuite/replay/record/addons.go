@@ -5,7 +5,7 @@ import (
 	"net/http/httptest"
 	"slices"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/charts"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 
-	"github.com/ichor-project/ichor/internal/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // whatLeave is the scenario that ends with a released cluster.

@@ -1,4 +1,4 @@
-# Generated from docs/reference/cluster.schema.json by: go generate ./internal/check
+# Generated from docs/reference/cluster.schema.json by: go generate ./internal/specs/check
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

@@ -1,0 +1,154 @@
+package talos
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
+	resources "github.com/siderolabs/talos/pkg/machinery/resources/config"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+// readVolumes reads what depends on the config of a node: its volumes and its addresses. The status of a volume tells only of the key
+// that has opened it, so the others are taken from the config.
+func (r *hardwareReader) readVolumes(ctx context.Context) error {
+	const op = "read the volumes"
+	if r.out.Maintenance {
+		return nil
+	}
+	active, err := call(ctx, r.node, op, repeatable, readTimeout, func(ctx context.Context) (*resources.MachineConfig, error) {
+		return getResource[*resources.MachineConfig](ctx, r.node, resources.ActiveID)
+	})
+	if err != nil {
+		return err
+	}
+	if active == nil {
+		return fault.New(fault.NotYet, op, "%s has not loaded its config yet", r.node.address)
+	}
+	states, err := listResources[*block.VolumeStatus](ctx, r.node, op)
+	if err != nil {
+		return err
+	}
+	found, err := listResources[*block.DiscoveredVolume](ctx, r.node, op)
+	r.out.Volumes, r.out.Static = volumesOf(active.Provider(), states, found), StaticAddressesOf(active.Provider())
+	r.out.Failed, r.out.LacksVIPLink = failedVolumes(states), machineconfig.LacksVIPLink(active.Provider(), r.out.Links)
+	return err
+}
+
+// maxVolumeError limits the characters of the error of a volume.
+const maxVolumeError = 300
+
+// failedVolumes returns the user, raw and swap volumes in the phase failed. Their node is ready all the same.
+func failedVolumes(states []*block.VolumeStatus) (out []cluster.FailedVolume) {
+	prefixes := []string{constants.UserVolumePrefix, constants.RawVolumePrefix, constants.SwapVolumePrefix}
+	for _, s := range states {
+		id, status := s.Metadata().ID(), s.TypedSpec()
+		if status.Phase == block.VolumePhaseFailed && slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(id, p) }) {
+			out = append(out, cluster.FailedVolume{
+				ID: machineText(id), Error: printable(strings.Join(strings.Fields(status.ErrorMessage), " "), maxVolumeError),
+				Located: status.Location != "", Undecrypted: status.PreFailPhase == block.VolumePhaseProvisioned,
+			})
+		}
+	}
+	return out
+}
+
+// volumesOf returns the volumes of a config that may have data. Existing and external volumes are left out: Talos neither encrypts nor wipes them.
+//
+// Source: the transformers in volumeconfig/user_volumes.go of machined.
+func volumesOf(cfg coreconfig.Provider, states []*block.VolumeStatus, found []*block.DiscoveredVolume) (out []cluster.Volume) {
+	add := func(v cluster.Volume, encryption config.EncryptionConfig) {
+		var status block.VolumeStatusSpec
+		if i := slices.IndexFunc(states, func(s *block.VolumeStatus) bool { return s.Metadata().ID() == v.ID }); i >= 0 {
+			status = *states[i].TypedSpec()
+		}
+		v.Open = status.Phase == block.VolumePhaseReady
+		// A node that has just booted has not located its partitions yet.
+		i := slices.IndexFunc(found, func(d *block.DiscoveredVolume) bool {
+			return d.TypedSpec().PartitionLabel == v.ID || status.Location != "" && d.TypedSpec().DevPath == status.Location
+		})
+		if v.Partition && i < 0 && status.Location == "" {
+			return
+		}
+		plain := !v.Open && i >= 0 && !slices.Contains([]string{"", "luks"}, found[i].TypedSpec().Name) // Talos encrypts only what is empty
+		v.Locked = !plain && lockedToState(encryption, status)
+		out = append(out, v)
+	}
+	for _, c := range cfg.UserVolumeConfigs() {
+		kind := c.Type().ValueOr(block.VolumeTypePartition)
+		add(cluster.Volume{
+			ID: constants.UserVolumePrefix + c.Name(), Partition: kind == block.VolumeTypePartition, Directory: kind == block.VolumeTypeDirectory,
+		}, c.Encryption())
+	}
+	for _, c := range cfg.RawVolumeConfigs() {
+		add(cluster.Volume{ID: constants.RawVolumePrefix + c.Name(), Partition: true}, c.Encryption())
+	}
+	for _, c := range cfg.SwapVolumeConfigs() {
+		add(cluster.Volume{ID: constants.SwapVolumePrefix + c.Name(), Partition: true, Swap: true}, c.Encryption())
+	}
+	return out
+}
+
+// lockedToState reports whether a volume may have no key without the salt in STATE. Talos adds a new key of the config only when it opens the
+// volume, at a boot, and lists the types of the keys that it had then.
+//
+// Source: HandleEncryptionWithHandler of machined.
+func lockedToState(e config.EncryptionConfig, status block.VolumeStatusSpec) bool {
+	if e == nil || status.Phase == block.VolumePhaseReady && status.EncryptionProvider == block.EncryptionProviderNone {
+		return status.EncryptionLockedToState
+	}
+	return !slices.ContainsFunc(e.Keys(), func(k config.EncryptionKey) bool {
+		added := len(status.EncryptionFailedSyncs) == 0 && slices.Contains(status.ConfiguredEncryptionKeys, KeyType(k).String())
+		return !k.LockToSTATE() && (added || !status.EncryptionLockedToState)
+	})
+}
+
+// KeyType returns the type of a key of an encrypted volume.
+func KeyType(k config.EncryptionKey) block.EncryptionKeyType {
+	switch {
+	case k.NodeID() != nil:
+		return block.EncryptionKeyNodeID
+	case k.KMS() != nil:
+		return block.EncryptionKeyKMS
+	case k.TPM() != nil:
+		return block.EncryptionKeyTPM
+	}
+	return block.EncryptionKeyStatic
+}
+
+// StaticAddressesOf returns the addresses that a config gives its links, in both forms.
+func StaticAddressesOf(cfg coreconfig.Provider) (out []netip.Addr) {
+	for _, a := range machineconfig.LinkSettingsOf(cfg).Static {
+		out = append(out, a.Addr())
+	}
+	return out
+}
+
+// ownPartitions are those that Talos makes for itself on its system disk.
+var ownPartitions = []string{
+	constants.EFIPartitionLabel, constants.BIOSGrubPartitionLabel, constants.BootPartitionLabel, constants.MetaPartitionLabel,
+	constants.StatePartitionLabel, constants.EphemeralPartitionLabel, constants.ImageCachePartitionLabel,
+	constants.EtcdDataVolumeID, constants.CRIContainerdVolumeID, constants.KubeletDataVolumeID, constants.LogVolumeID,
+}
+
+// dataPartitions returns the labels of the other partitions of a disk, or their devices where they have none.
+func dataPartitions(disk string, found []*block.DiscoveredVolume) (out []string) {
+	for _, v := range found {
+		switch spec := v.TypedSpec(); {
+		case spec.Parent != disk || slices.Contains(ownPartitions, spec.PartitionLabel):
+		case spec.PartitionLabel == "":
+			out = append(out, machineText(spec.DevPath))
+		default:
+			out = append(out, machineText(spec.PartitionLabel))
+		}
+	}
+	return out
+}

@@ -1,0 +1,97 @@
+package gitops
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+// NoteCheck notes in a cluster of a fleet what a check has found. The time between two that pass counts as soak. One that fails restarts the
+// soak, and after its end only if the cluster has failed.
+func NoteCheck(f Fleet, c *FollowedCluster, check TurnCheck) {
+	t, last := &c.Turn, c.Turn.Check
+	t.Check, t.Ask = inARow(last, check), false
+	n := f.Waves.WaveOf(c.Labels)
+	if n < 0 || c.State == FollowHeld {
+		return
+	}
+	failed, soaked := failedLongEnough(*t), t.Soaked
+	addFailure(t, last, check)
+	soak := (&wave{Wave: f.Waves.Waves[n]}).soak()
+	switch {
+	case failedLongEnough(*t) && !failed, check.Result == CheckFails && (failed || t.Soaked < soak):
+		t.Soaked = 0
+	case check.Result == CheckHolds && last.Result == CheckHolds:
+		if t.Soaked = max(t.Soaked, min(t.Soaked+watched(last, check), soak)); t.Soaked >= soak {
+			t.Failure = ""
+		}
+	}
+	switch {
+	case t.Soaked == 0 || last.Groups == "":
+	case soaked >= soak:
+		t.Check.Groups = last.Groups
+	default:
+		t.Check.Groups = strings.Join(slices.DeleteFunc(strings.Fields(last.Groups), func(g string) bool { return !hasGroup(t.Check.Groups, g) }), " ")
+	}
+}
+
+func hasGroup(groups, name string) bool { return slices.Contains(strings.Fields(groups), name) }
+
+// HealthDue reports whether the gates of a held cluster are to be asked, since it has an earlier spec of the same fleet rollout.
+func HealthDue(c FollowedCluster, now time.Time) bool {
+	t := c.Turn
+	return c.State == FollowHeld && t.Begun && !t.Skipped && (t.Failure != "" || now.Sub(t.Health.At) >= recheckAfter)
+}
+
+// NoteHealth notes the answer for HealthDue.
+func NoteHealth(c *FollowedCluster, check TurnCheck) {
+	t := &c.Turn
+	addFailure(t, t.Health, check)
+	if t.Health = inARow(t.Health, check); check.Result == CheckHolds && check.At.Sub(t.Health.Since) >= recheckAfter {
+		t.Failure = ""
+	}
+	t.Harmed = t.Harmed || check.Result == CheckFails && mayFix(*t, failedLongEnough(*t))
+}
+
+func inARow(last, check TurnCheck) TurnCheck {
+	if check.Since = check.At; check.Result == last.Result {
+		check.Since = last.Since
+	}
+	check.Groups = cmp.Or(check.Groups, last.Groups)
+	return check
+}
+
+func watched(last, check TurnCheck) cluster.Duration {
+	return cluster.Duration(min(max(check.At.Sub(last.At), 0), watchSpan))
+}
+
+// addFailure counts the time after each check that has failed.
+func addFailure(t *Turn, last, check TurnCheck) {
+	if last.Result == CheckFails {
+		t.Failing += watched(last, check)
+	}
+	if check.Result == CheckFails {
+		t.Failure = cmp.Or(check.Detail, "a gate fails")
+	}
+}
+
+func failedLongEnough(t Turn) bool { return time.Duration(t.Failing) >= failsAfter }
+
+// hasFailed reports whether a cluster counts against the budget of its wave. It does after a recovery, too, but not while it waits for a fix.
+func hasFailed(c *FollowedCluster) bool {
+	return c.State == FollowFailed || failedLongEnough(c.Turn) && (!c.Turn.Harmed || hadTurn(*c))
+}
+
+// FleetFailure says why a cluster has failed in a fleet rollout, by its gates or a blocked run. It is empty once the cluster has recovered.
+func FleetFailure(c FollowedCluster) string {
+	if !failedLongEnough(c.Turn) || isGone(&c) {
+		return ""
+	}
+	return c.Turn.Failure
+}
+
+// FailsCommit reports whether a cluster has failed with the spec that its file has now, also if it has recovered since.
+func FailsCommit(c FollowedCluster) bool { return hasFailed(&c) && hadTurn(c) }

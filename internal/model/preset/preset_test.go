@@ -1,0 +1,157 @@
+package preset
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	gocmp "github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+func testCluster(addons ...cluster.Addon) cluster.Cluster {
+	c := cluster.Cluster{Metadata: cluster.Metadata{Name: "demo"}}
+	c.Spec.Cloud.Provider, c.Spec.Network.CIDR, c.Spec.Addons = "cloudscale", "10.200.0.0/24", addons
+	return c
+}
+
+// Every preset is complete, and leaves no placeholder.
+func TestPresets(t *testing.T) {
+	placeholder := regexp.MustCompile(`[A-Z]+_[A-Z]+_?`)
+	for name, p := range All() {
+		c := testCluster(cluster.Addon{Preset: name})
+		if len(p.Clouds) > 0 {
+			c.Spec.Cloud.Provider = p.Clouds[0]
+		}
+		for _, other := range p.With {
+			c.Spec.Addons = append(c.Spec.Addons, cluster.Addon{Preset: other})
+		}
+		if problems := Expand(&c, "v1.14"); len(problems) > 0 || p.Summary == "" {
+			t.Errorf("%s: %v, summary %q", name, problems, p.Summary)
+		}
+		for _, problem := range c.Validate() {
+			if strings.HasPrefix(problem.Field, "spec.addons") || strings.HasPrefix(problem.Field, "spec.talos.patches") {
+				t.Errorf("%s: %s", name, problem)
+			}
+		}
+		for _, s := range c.Sources() {
+			for _, word := range placeholder.FindAllString(s.Source.Inline, -1) {
+				if strings.HasPrefix(word, "CLUSTER_") || strings.HasPrefix(word, "NODE_") || strings.HasPrefix(word, "POD_") {
+					t.Errorf("%s: %s has %s", name, s.Field, word)
+				}
+			}
+		}
+	}
+}
+
+// The guide lists all presets, and the page on tests has what is known of each.
+func TestGuideListsPresets(t *testing.T) {
+	all := All()
+	var listed, tried strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p := all[name]
+		objects, state, clouds := strconv.Itoa(p.Tried.Objects), cmp.Or(p.Tried.Lacks, "yes"), strings.Join(p.Tried.Clouds, ", ")
+		if p.Tried.Version != p.Addon.Chart.Version {
+			objects, state, clouds = "", "not tried", ""
+		}
+		fmt.Fprintf(&listed, "| `%s` | %s | %s |\n", name, p.Summary, p.Addon.Chart.Version)
+		fmt.Fprintf(&tried, "| `%s` | %s | %s | %s |\n", name, objects, clouds, state)
+	}
+	for file, want := range map[string]string{"docs/guides/addons.md": listed.String(), "docs/reference/tested.md": tried.String()} {
+		page, err := os.ReadFile("../../../" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(page)+"\n", "|---|\n"+want+"\n") {
+			t.Errorf("%s needs these lines:\n%s", file, want)
+		}
+	}
+}
+
+func TestExpand(t *testing.T) {
+	own := cluster.Source{File: "values.yaml"}
+	c := testCluster(cluster.Addon{
+		Preset: "kubelet-csr-approver", Name: "approver", Chart: cluster.Chart{Repository: "https://mirror.example.com/charts"}, Values: []cluster.Source{own},
+	})
+	if problems := Expand(&c, "v1.13"); len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	got := c.Spec.Addons[0]
+	want := cluster.Addon{
+		Name: "approver", Namespace: "kube-system",
+		Chart: cluster.Chart{
+			Repository: "https://mirror.example.com/charts", Name: "kubelet-csr-approver", Version: got.Chart.Version, SHA256: got.Chart.SHA256,
+		},
+		Values: []cluster.Source{
+			{Inline: "providerRegex: ^demo-\nbypassDnsResolution: true\n"}, {Inline: "providerIpPrefixes: [" + nodeAddresses(c.Spec.Network) + "]\n"}, own,
+		},
+		Rendered: cluster.Rendering{Preset: "kubelet-csr-approver"},
+	}
+	if diff := gocmp.Diff(want, got); diff != "" || len(c.Spec.Talos.Patches) != 1 || !strings.HasPrefix(c.Spec.Talos.Patches[0].Inline, "machine:") {
+		t.Errorf("(-want +got):\n%s\npatches: %v", diff, c.Spec.Talos.Patches)
+	}
+}
+
+// Nodes on AWS have other names in their certificates than elsewhere.
+func TestExpandForCloud(t *testing.T) {
+	c := testCluster(cluster.Addon{Preset: "kubelet-csr-approver", Values: []cluster.Source{{File: "values.yaml"}}})
+	c.Spec.Cloud.Provider = "aws"
+	if problems := Expand(&c, "v1.13"); len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	got := c.Spec.Addons[0].Values
+	if len(got) != 4 || !strings.Contains(got[2].Inline, "providerRegex: ^(demo|") || got[3].File == "" {
+		t.Errorf("%+v", got)
+	}
+}
+
+// Only addons from presets get rights in the cloud. The policies have names that the worker may attach.
+func TestPolicies(t *testing.T) {
+	c := testCluster(cluster.Addon{Preset: "aws-ebs-csi-driver"})
+	c.Spec.Cloud.Provider = "aws"
+	if problems := Expand(&c, "v1.13"); len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	const want = "service-role/AmazonEBSCSIDriverPolicy"
+	if got := Policies(c.Spec.Addons[0]); !slices.Equal(got, []string{want}) {
+		t.Errorf("policies %v, want %s", got, want)
+	}
+	own := cluster.Addon{Chart: c.Spec.Addons[0].Chart}
+	if got, needs := Policies(own), NeedsOf(own); len(got) > 0 || needs != "the policy AmazonEBSCSIDriverPolicy in the role of the nodes" {
+		t.Errorf("the same chart without the preset gets %v and needs %q", got, needs)
+	}
+	policy, err := os.ReadFile("../../../docs/reference/aws-iam-policy.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, p := range All() {
+		for _, right := range p.Policies {
+			if !strings.Contains(string(policy), ":policy/"+right+`"`) {
+				t.Errorf("%s: docs/reference/aws-iam-policy.json does not let the worker attach %s", name, right)
+			}
+		}
+	}
+}
+
+func TestExpandRefuses(t *testing.T) {
+	for name, want := range map[string]string{
+		"cilum":              "did you mean cilium?",
+		"something":          "ichor addons list shows all",
+		"metrics-server":     "needs the preset kubelet-csr-approver, too",
+		"csi-cloudscale":     "needs the preset snapshot-controller, too",
+		"aws-ebs-csi-driver": "is for clusters on aws, not on cloudscale",
+	} {
+		c := testCluster(cluster.Addon{Preset: name})
+		problems := Expand(&c, "v1.14")
+		if len(problems) != 1 || problems[0].Field != "spec.addons[0].preset" || !strings.Contains(problems[0].Reason, want) {
+			t.Errorf("%s: %v, want %q", name, problems, want)
+		}
+	}
+}

@@ -1,0 +1,259 @@
+package signin
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/people/audit"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+const (
+	// Lifetime is how long a sign-in lasts. Use does not extend it.
+	Lifetime = 8 * time.Hour
+	// Recheck is how long a server relies on a sign-in that it has read, and so how long a revocation may take.
+	Recheck = 30 * time.Second
+	// MaxPerPerson limits the sign-ins of a person. One more ends the oldest.
+	MaxPerPerson = 32
+
+	// A sign-in is sign-ins/PERSON/EXPIRY-HASH, and its token PERSON.EXPIRY.SECRET. EXPIRY is in Unix seconds.
+	sessionsFolder = "sign-ins/"
+	mostCached     = 10_000
+)
+
+var tokenForm = regexp.MustCompile(`^([0-9a-f]{16})\.(\d{9,10})\.([A-Z2-7]{26,64})$`)
+
+// Session is a sign-in. It does not contain its token.
+type Session struct {
+	Person  access.Person `json:"person"`
+	Expires time.Time     `json:"expires"`
+	// Terminal says that it belongs to the command line. Its token works only as a bearer token, and that of a browser only as a cookie.
+	Terminal bool `json:"terminal,omitempty"`
+	key      string
+}
+
+type storedSession struct {
+	Session
+	Realm string `json:"realm"`
+}
+
+type checked struct {
+	session Session
+	at      time.Time
+}
+
+func hash(parts ...string) string { return cluster.Digest([]byte(strings.Join(parts, "\n"))) }
+
+func unix(t time.Time) string { return strconv.FormatInt(t.Unix(), 10) }
+
+// expiryOf returns the time with which the name of an object begins, and whether it has one.
+func expiryOf(key string) (time.Time, bool) {
+	text, _, _ := strings.Cut(path.Base(key), "-")
+	seconds, err := strconv.ParseInt(text, 10, 64)
+	return time.Unix(seconds, 0), err == nil
+}
+
+func (s *Service) live(key string) bool {
+	at, ok := expiryOf(key)
+	return ok && s.c.Now().Before(at)
+}
+
+func sessionKey(token string) string {
+	m := tokenForm.FindStringSubmatch(token)
+	if m == nil {
+		return ""
+	}
+	return sessionsFolder + m[1] + "/" + m[2] + "-" + hash(m[3])
+}
+
+func create(ctx context.Context, store audit.Store, key string, value any) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return fault.Wrap(fault.Internal, "write a sign-in", err)
+	}
+	return store.CreateObject(ctx, key, secrets.NewValue(body))
+}
+
+// read reports whether an object exists and has not expired. A damaged one counts as absent.
+func (s *Service) read(ctx context.Context, key string, out any) (bool, error) {
+	if !s.live(key) {
+		return false, nil
+	}
+	v, err := s.c.Store.GetObject(ctx, key)
+	switch {
+	case err == nil:
+		return json.Unmarshal(v.Reveal(), out) == nil, nil
+	case fault.Is(err, fault.NotFound, fault.Invalid):
+		return false, nil
+	}
+	return false, s.storeFault(err)
+}
+
+func (s *Service) readSession(ctx context.Context, key string) (Session, bool, error) {
+	var stored storedSession
+	ok, err := s.read(ctx, key, &stored)
+	stored.key = key
+	return stored.Session, ok && stored.Realm == s.realm, err
+}
+
+// start writes a sign-in, after its entry in the trail.
+func (s *Service) start(ctx context.Context, session Session) (string, Session, error) {
+	session.Expires = session.Expires.Truncate(time.Second).UTC()
+	token := hash(session.Person.ID())[:16] + "." + unix(session.Expires) + "." + rand.Text()
+	session.key = sessionKey(token)
+	e := audit.Entry{Actor: audit.Verified(session.Person), Action: access.SignIn, Detail: "browser"}
+	if session.Terminal {
+		e.Detail = "command line"
+	}
+	_, err := s.c.Trail.Do(ctx, e, func(audit.Entry) (audit.Run, error) {
+		others, err := s.c.Store.List(ctx, path.Dir(session.key))
+		if err != nil {
+			return audit.Run{}, err
+		}
+		if err := s.remove(ctx, others[:max(0, len(others)-MaxPerPerson+1)]...); err != nil {
+			return audit.Run{}, err
+		}
+		return audit.Run{}, create(ctx, s.c.Store, session.key, storedSession{session, s.realm})
+	})
+	if err != nil {
+		return "", Session{}, s.storeFault(err)
+	}
+	return token, session, nil
+}
+
+func (s *Service) remove(ctx context.Context, keys ...string) error {
+	for _, key := range keys {
+		if err := s.c.Store.DeleteObject(ctx, key); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		delete(s.cached, key)
+		s.mu.Unlock()
+	}
+	return nil
+}
+
+// Authenticate returns the sign-in of a request, by its bearer token if it has an Authorization header of that kind, and else by its cookie.
+// Errors: Unauthorized if there is none, and Unavailable if the store cannot say.
+func (s *Service) Authenticate(r *http.Request) (Session, error) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	bearer := strings.EqualFold(scheme, "Bearer")
+	if !bearer {
+		token = s.cookie(r, sessionCookie)
+	}
+	session, ok, err := s.lookup(r.Context(), sessionKey(token))
+	switch {
+	case err != nil:
+		return Session{}, err
+	case ok && session.Terminal == bearer:
+		return session, nil
+	case s.Local() && !bearer:
+		return Session{}, needsLink("you are not signed in")
+	}
+	return Session{}, fault.New(fault.Unauthorized, "", "you are not signed in, or your sign-in has ended; run: %s", remedy.Login(s.site.String()))
+}
+
+func (s *Service) lookup(ctx context.Context, key string) (Session, bool, error) {
+	now := s.c.Now()
+	s.mu.Lock()
+	c, ok := s.cached[key]
+	s.mu.Unlock()
+	if age := now.Sub(c.at); ok && age >= 0 && age < Recheck {
+		return c.session, s.live(key), nil
+	}
+	session, ok, err := s.readSession(ctx, key)
+	if ok {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if len(s.cached) >= mostCached {
+			clear(s.cached)
+		}
+		s.cached[key] = checked{session, now}
+	}
+	return session, ok, err
+}
+
+// SignOut ends the sign-in of a request, if it has one, and removes its cookie. The server must call it only for a POST of its own origin.
+// Errors: Unavailable.
+func (s *Service) SignOut(w http.ResponseWriter, r *http.Request) error {
+	session, err := s.Authenticate(r)
+	if err == nil {
+		e := audit.Entry{Actor: audit.Verified(session.Person), Action: access.SignOut}
+		_, err = s.c.Trail.Do(r.Context(), e, func(audit.Entry) (audit.Run, error) { return audit.Run{}, s.remove(r.Context(), session.key) })
+		err = s.storeFault(err)
+	}
+	if fault.Is(err, fault.Unavailable) {
+		return err
+	}
+	s.setCookie(w, sessionCookie, "", -time.Second)
+	return nil
+}
+
+// Revoke ends all sign-ins of a user, by address or subject, and returns their number. Servers notice within Recheck. It needs
+// only the store, so a direct command can call it. The caller checks the permission, and writes the trail. Errors are those of the store.
+func Revoke(ctx context.Context, store audit.Store, user string) (int, error) {
+	// The second pass finds a sign-in of the command line that was made during the first.
+	ended := 0
+	for range 2 {
+		keys, err := store.List(ctx, sessionsFolder)
+		if err != nil {
+			return ended, err
+		}
+		var people []string
+		for _, key := range keys {
+			var stored storedSession
+			v, err := store.GetObject(ctx, key)
+			if err != nil && !fault.Is(err, fault.NotFound, fault.Invalid) {
+				return ended, err
+			}
+			if err != nil || json.Unmarshal(v.Reveal(), &stored) != nil {
+				continue
+			}
+			// An address that the issuer has not verified gives no role, but it is the name that an administrator knows.
+			if stored.Person.EmailVerified = true; stored.Person.Is(user) {
+				people = append(people, path.Dir(key))
+			}
+		}
+		// The folder also has the sign-ins from before a change of the address.
+		for _, key := range keys {
+			if slices.Contains(people, path.Dir(key)) {
+				if err := store.DeleteObject(ctx, key); err != nil {
+					return ended, err
+				}
+				ended++
+			}
+		}
+	}
+	return ended, nil
+}
+
+// Expire deletes the sign-ins, codes and links that ended over an hour ago, which allows for clocks that differ. Call it about hourly.
+// Errors are those of the store.
+func (s *Service) Expire(ctx context.Context) error {
+	for _, folder := range []string{sessionsFolder, codesFolder} {
+		keys, err := s.c.Store.List(ctx, folder)
+		if err != nil {
+			return err
+		}
+		kept := func(key string) bool {
+			at, ok := expiryOf(key)
+			return !ok || s.c.Now().Sub(at) < time.Hour
+		}
+		if err := s.remove(ctx, slices.DeleteFunc(keys, kept)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package local
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/model/catalog"
+)
+
+// Env maps the names of environment variables to their values.
+type Env map[string]string
+
+var (
+	// captured matches the variables that the worker reads itself, beside those of clouds. Others are only saved on request, since a shell
+	// holds unrelated secrets.
+	captured = regexp.MustCompile(`^(ICHOR_|OTEL_|SSL_CERT_|(?i:(HTTPS?|NO)_PROXY)$)`)
+	// reserved matches the variables that only concern commands, or that Config has a field for.
+	reserved = regexp.MustCompile(`^(TEMPORAL_.*|ICHOR_(CONFIG|OUTPUT|LOCAL_DIR|STORE|STORE_KEY|TASK_QUEUE|CODEC_KEYS))$`)
+	// reference matches a secret reference in a setting, or in a spec as JSON.
+	reference = regexp.MustCompile(`(?:^|[", =])env:([A-Za-z_][A-Za-z0-9_]*)`)
+
+	// inherited describe the session. They are passed on and not saved, so a difference between two shells restarts nothing.
+	inherited = []string{"HOME", "PATH", "USER", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_DATA_HOME", "GOGC", "GOMEMLIMIT"}
+)
+
+// cloudOf returns the environment of the cloud to which a variable belongs; ok is false if there is none.
+func cloudOf(name string) (_ catalog.Environment, ok bool) {
+	for _, k := range catalog.Clouds() {
+		if e := k.Environment; e.Prefix != "" && strings.HasPrefix(name, e.Prefix) {
+			return e, true
+		}
+	}
+	return catalog.Environment{}, false
+}
+
+// identityOf returns the variables that are replaced together with one, including itself; nil if it stands alone.
+func identityOf(name string) []string {
+	if e, _ := cloudOf(name); slices.Contains(e.Identity, name) {
+		return e.Identity
+	}
+	return nil
+}
+
+// Shell returns the variables of this process that are not empty and that may be saved for the worker.
+func Shell() Env {
+	shell := Env{}
+	for _, pair := range os.Environ() {
+		if name, value, _ := strings.Cut(pair, "="); value != "" && !reserved.MatchString(name) {
+			shell[name] = value
+		}
+	}
+	return shell
+}
+
+// Referenced returns the names in the env: references of a text.
+func Referenced(text string) []string {
+	var names []string
+	for _, m := range reference.FindAllStringSubmatch(text, -1) {
+		names = append(names, m[1])
+	}
+	return names
+}
+
+// Merge returns e, updated from a shell: the variables that the worker reads, those that they refer to, those already in e, and
+// the named ones. A variable that the shell lacks keeps its value, so credentials survive a reboot.
+func (e Env) Merge(shell Env, names ...string) Env {
+	out := Env{}
+	maps.Copy(out, e)
+	maps.DeleteFunc(out, func(name, _ string) bool {
+		of, _ := cloudOf(name)
+		return identityOf(name) != nil && slices.ContainsFunc(of.IdentityKeys, func(key string) bool { return shell[key] != "" })
+	})
+	names = slices.AppendSeq(slices.Clone(names), maps.Keys(e))
+	for name, value := range shell {
+		if _, ofCloud := cloudOf(name); ofCloud || captured.MatchString(name) {
+			names = append(append(names, name), Referenced(value)...)
+		}
+	}
+	for _, name := range names {
+		if value, ok := shell[name]; ok {
+			out[name] = value
+		}
+	}
+	return out
+}
+
+// Complete returns e with those of the named variables that only the shell has. It changes no value.
+func (e Env) Complete(shell Env, names ...string) Env {
+	out := Env{}
+	for _, name := range names {
+		if value, ok := shell[name]; ok {
+			out[name] = value
+		}
+	}
+	maps.Copy(out, e)
+	return out
+}
+
+// Protect returns the shell without the variables that would change a value of e or the identity on a cloud, except for those to replace. With
+// clusters, another value could select another cloud account, in which their machines seem to be gone.
+func (e Env) Protect(shell Env, replace []string) Env {
+	for _, name := range replace {
+		replace = slices.Concat(replace, identityOf(name))
+	}
+	out := maps.Clone(shell)
+	maps.DeleteFunc(out, func(name, _ string) bool {
+		return (e[name] != "" || identityOf(name) != nil) && !slices.Contains(replace, name)
+	})
+	return out
+}
+
+// Outdated returns the sorted names of the variables that Merge would take from a shell.
+func (e Env) Outdated(shell Env) []string {
+	return slices.DeleteFunc(e.Diff(e.Merge(shell)), func(name string) bool { return shell[name] == "" })
+}
+
+// Diff returns the sorted names of the variables that differ in other.
+func (e Env) Diff(other Env) []string {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(e)), maps.Keys(other))
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return e[name] == other[name] })
+}
+
+// environ returns e and the inherited variables in the form of os.Environ.
+func (e Env) environ() []string {
+	all := e.Complete(Shell(), inherited...)
+	out := make([]string, 0, len(all))
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		out = append(out, name+"="+all[name])
+	}
+	return out
+}

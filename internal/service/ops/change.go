@@ -1,0 +1,106 @@
+package ops
+
+import (
+	"context"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/preview"
+	"github.com/ichor-project/ichor/internal/service/ops/groupview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
+	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
+)
+
+// Change is the spec that a source has for a cluster, compared with the cluster's record.
+type Change struct {
+	Cluster cluster.Ref
+	// Source is empty if none follows the cluster. Commit has its author and subject only if it is the source's latest.
+	Source, File string
+	Commit       gitops.GitCommit
+	State        gitops.FollowState
+	Message      string
+	Digest       string
+	// Removes is what the source deletes only after an approval.
+	Removes []string
+	Effects
+	// Actions are those for which the source waits. They are bound to Digest.
+	Actions []report.Action
+}
+
+// Change compares a cluster with its file. With askNodes it says what ichor plan does; without, a patch may seem to replace machines that have
+// its settings already. Errors: NotFound for the cluster, and Conflict while the source reads a newer commit.
+func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Change, error) {
+	st, rec, err := runs.RecordOf(ctx, s.queue.Installation, name)
+	if err != nil {
+		return Change{}, err
+	}
+	out := Change{Cluster: rec.Ref}
+	f, followed := st.Sources().Following(ctx, rec)[name]
+	if !followed || f.Err != nil {
+		return out, f.Err
+	}
+	c := f.Cluster
+	out.Source, out.File, out.State, out.Message, out.Digest = f.Source.Name, c.File, c.State, c.Message, c.Digest
+	out.Commit.ID, out.Removes, out.Actions = c.Commit, c.Removes, sourceview.SourceActions(f.Source, c)
+	for i := range out.Actions {
+		out.Actions[i].Seen.UID = rec.Ref.UID
+	}
+	if status, err := st.Sources().Status(ctx, f.Source); err == nil && status.Commit.ID == c.Commit {
+		out.Commit = status.Commit
+	}
+	if c.State == gitops.FollowInvalid || c.State == gitops.FollowMissing {
+		return out, nil // the stored spec is that of an earlier commit
+	}
+	spec, err := st.Sources().Spec(ctx, f.Source, name)
+	switch {
+	case fault.Is(err, fault.NotFound) && c.State == gitops.FollowRefused:
+		return out, nil
+	case err != nil:
+		return out, err
+	case spec.Digest() != c.Digest:
+		return out, fault.New(fault.Conflict, "read the spec of "+name, "the source is reading a newer commit")
+	}
+	var seen preview.Observed
+	if t, err := s.queue.Installation.Temporal(ctx); err == nil {
+		seen, _ = groupview.NewGroupReader(s.queue).Observe(ctx, t, rec) // the texts leave out the numbers that are not known
+	}
+	out.Effects = effectsOf(ctx, s.queue, rec, spec, seen, askNodes)
+	return out, nil
+}
+
+// Effects is what the spec of a source does to a cluster.
+type Effects struct {
+	Changes []plan.FieldChange `json:"changes,omitempty"`
+	// Configs say what changed patches do to the nodes of each group, or why that is not known. They have no values of machine configs.
+	Configs []string `json:"configs,omitempty"`
+}
+
+func effectsOf(ctx context.Context, q *runs.TaskQueue, rec cluster.Record, spec cluster.Cluster, seen preview.Observed, askNodes bool) Effects {
+	var out Effects
+	var err error
+	switch {
+	case rec.Phase != cluster.PhaseReady:
+	case askNodes:
+		seen.Documents, err = q.Installation.Compare(ctx, rec, spec.Spec, seen.Addresses)
+	default:
+		seen.Documents, err = q.Compared.Of(ctx, q.Installation, rec, spec)
+	}
+	if err != nil {
+		out.Configs = []string{"The machine configs were not compared: " + err.Error()}
+	}
+	p := preview.Of(rec, spec.Spec, seen)
+	if out.Changes = p.Changes; !askNodes {
+		out.Changes = p.Fields()
+	}
+	for _, g := range p.Configs {
+		title, _ := preview.ConfigTitle(g, spec.Spec.Updates)
+		if !askNodes && (g.Replaces.Any() || len(cluster.RefusedConfigs([]cluster.GroupConfig{g})) > 0) {
+			title += ", unless its nodes run these settings already"
+		}
+		out.Configs = append(out.Configs, title)
+	}
+	return out
+}

@@ -1,0 +1,151 @@
+package clusterview
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/plan/outdated"
+	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/service/ops/groupview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
+	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
+)
+
+// ListedCluster is a row of `ichor list`.
+type ListedCluster struct {
+	cluster.Ref
+	Phase   cluster.Phase `json:"phase,omitempty"`
+	Updated time.Time     `json:"updated,omitzero"`
+	// Problem is why the record cannot be read, or the first few Problems on one line.
+	Problem  string           `json:"problem,omitempty"`
+	Problems []report.Problem `json:"troubles,omitempty"`
+	// Health and Unknown are those of `ichor status`.
+	Health  string            `json:"health,omitempty"`
+	Unknown []string          `json:"unknown,omitempty"`
+	Labels  map[string]string `json:"labels,omitempty"`
+	// Talos and Kubernetes are the recorded versions, which nodes get during an upgrade.
+	Talos      string `json:"talos,omitempty"`
+	Kubernetes string `json:"kubernetes,omitempty"`
+	outdated.Standing
+
+	// PhaseText is Phase for people. It and WaitsForPerson are those of `ichor status`.
+	PhaseText      string `json:"phaseText,omitempty"`
+	WaitsForPerson bool   `json:"waitsForPerson,omitempty"`
+	// Overview is set if the query asks for it.
+	Overview *Overview `json:"overview,omitempty"`
+
+	record cluster.Record
+	owner  *sourceview.Owner
+}
+
+// problemsListed limits the problems in a row.
+const problemsListed = 3
+
+// RowsOf returns what the store says of some clusters.
+func RowsOf(ctx context.Context, st *store.Store, records []store.Summary) []ListedCluster {
+	following, now := st.Sources().Following(ctx, store.Readable(records)...), time.Now()
+	talos, unread := st.Versions().Talos(ctx)
+	items := []ListedCluster{}
+	for _, r := range records {
+		i := ListedCluster{
+			Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt, Labels: r.Record.Labels, record: r.Record,
+			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
+			Standing:       outdated.StandingOf(r.Record, following[r.Ref.Name], talos, now),
+			WaitsForPerson: following[r.Ref.Name].Cluster.State == gitops.FollowApproval, owner: sourceview.ListedOwner(following[r.Ref.Name]),
+			PhaseText: ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
+		}
+		if r.Phase.Managed() {
+			i.Health = report.StateUnknown // until Temporal has answered
+		}
+		if r.Err != nil {
+			i.Problem = r.Err.Error()
+		}
+		if unread != nil && r.Phase == cluster.PhaseReady {
+			i.BehindUnknown = append(i.BehindUnknown, "the releases of Talos: "+unread.Error())
+		}
+		items = append(items, i)
+	}
+	return items
+}
+
+// WithProblems adds the problems that `ichor status` finds through Temporal, and unrecorded names whose lock is held on another
+// task queue. What is not known is a warning.
+func WithProblems(
+	ctx context.Context, q *runs.TaskQueue, st *store.Store, items []ListedCluster, unrecorded func(name string) bool, w *report.Warned,
+) []ListedCluster {
+	dialed, err := q.Installation.Temporal(ctx)
+	if err != nil {
+		if len(items) > 0 {
+			w.Fail("cannot check for problems: %v", err)
+		}
+		return items
+	}
+	t := &describedOnce{Client: dialed}
+	foreign := q.ForeignRuns(ctx, t, []string{"cluster/", "image/"})
+	for _, id := range foreign {
+		if name := runs.ClusterOfID(id); id == cluster.LifecycleID(name) && runs.ValidName(name) == nil && unrecorded(name) {
+			items = append(items, ListedCluster{Ref: cluster.Ref{Name: name}})
+		}
+	}
+	free := make(chan struct{}, groupview.QueriesAtOnce)
+	var wg sync.WaitGroup
+	for at := range items {
+		i := &items[at]
+		if i.Problem != "" || i.Phase == cluster.PhaseDeleted && !slices.Contains(foreign, cluster.LifecycleID(i.Name)) {
+			continue
+		}
+		free <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-free }()
+			s := stateOf(i.Name, i.record)
+			s.brief, s.cli = true, q.Installation.TemporalCLI()
+			s.Owner = i.owner
+			s.query(ctx, q, t, st, foreign)
+			s.Conclude(time.Now())
+			i.setProblems(s.Problems)
+			i.Health, i.Unknown, i.PhaseText = s.Health, s.Unknown, s.PhaseText
+			i.WaitsForPerson, i.Overview = i.WaitsForPerson || s.WaitsForPerson, s.overview()
+		})
+	}
+	wg.Wait()
+	for _, i := range items {
+		if len(i.Unknown) > 0 && i.Problem == "" {
+			w.Fail("the status of %s is incomplete: %s", i.Name, phrase.Printable(i.Unknown[0]))
+		}
+	}
+	return items
+}
+
+func (i *ListedCluster) setProblems(all []report.Problem) {
+	var texts []string
+	for _, p := range all[:min(len(all), problemsListed)] {
+		texts = append(texts, p.String())
+	}
+	if more := len(all) - problemsListed; more > 0 {
+		texts = append(texts, fmt.Sprintf("and %d more: %s", more, remedy.Status(i.Name)))
+	}
+	i.Problems, i.Problem = all, strings.Join(texts, " | ")
+}
+
+// TellBehindUnknown warns of each thing that is not known once, with the clusters that it concerns.
+func TellBehindUnknown(w *report.Warned, items []ListedCluster) {
+	names := map[string][]string{}
+	for _, i := range items {
+		for _, text := range i.BehindUnknown {
+			names[text] = append(names[text], i.Name)
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(names)) {
+		w.Fail("unknown for %s: %s", phrase.SomeNames(names[text]), phrase.Printable(text))
+	}
+}

@@ -1,0 +1,187 @@
+package clusterview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+	"github.com/ichor-project/ichor/internal/service/ops/groupview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// problems returns the problems of a cluster: first missing workers, then the last run and what is left, then the groups.
+func (s ClusterStatus) problems(now time.Time) []report.Problem {
+	if s.Phase == cluster.PhaseReleased {
+		return s.releaseProblems()
+	}
+	name := s.Cluster.Name
+	var out []report.Problem
+	if s.Workers != "" {
+		out = append(out, report.Problem{What: s.Workers})
+	}
+	for _, m := range s.misplaced {
+		out = append(out, m.Problem())
+	}
+	if s.Upgrade == nil {
+		out = append(out, s.PauseProblem(name)...)
+	}
+	out = slices.Concat(out, s.Owner.TurnOrNone().Problems, nodeWorkProblems(name, s.NodeWork), s.lastRun())
+	switch {
+	case s.Upgrade != nil:
+		if s.Upgrade.Blocked != "" {
+			out = append(out, report.Problem{
+				What: "Blocked: " + s.Upgrade.Blocked, Do: unblockAdvice(name, *s.Upgrade),
+				Actions: unblockActions(*s.Upgrade),
+			})
+		}
+		for _, t := range awaitsOperator(*s.Upgrade, name) {
+			out = append(out, report.Problem{What: "upgrade: " + t.What, Do: t.Do, Actions: t.Actions})
+		}
+	case s.Progress != nil && s.Progress.Blocked != "" && (s.Lifecycle == nil || s.Lifecycle.Running):
+		out = append(out, report.Problem{
+			What: "Blocked: " + s.Progress.Blocked, Do: "resume it with: " + remedy.Resume(name),
+			Actions: report.Actions(report.ActionResume),
+		})
+	}
+	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), s.leftWork(), s.cutOff, s.backupProblem(now))
+	if s.lacksControlPlanes() {
+		return out // no group can work
+	}
+	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips)
+}
+
+// problemsOfGroups begins with what concerns all groups alike.
+func (s ClusterStatus) problemsOfGroups(now time.Time) []report.Problem {
+	planes := ControlPlanesIn(s.Groups)
+	out := groupview.DatabaseProblems(planes)
+	silent := planes.APISilent() && planes.InOutage() // it is told once
+	for _, g := range s.Groups {
+		if !g.Silent.IsZero() && !silent {
+			silent = true
+			out = append(out, groupview.NodesUnreadable(g))
+		}
+		if !g.Silent.IsZero() {
+			g.Silent, g.Store, g.Read, g.Leaderless = time.Time{}, "", time.Time{}, nil
+		}
+		if s.Lifecycle != nil && s.Lifecycle.Running {
+			// The operation may be replacing a member. An alarm may be why it waits.
+			g.Etcd = slices.DeleteFunc(slices.Clone(g.Etcd), func(p cluster.EtcdProblem) bool { return p.Alarm == "" })
+		}
+		out = append(out, groupview.OwnProblems(g, planes, s.record, now)...)
+	}
+	return out
+}
+
+// unblockAdvice lists the ways out of a blocked upgrade, the cheapest first.
+func unblockAdvice(name string, s api.UpgradeStatus) remedy.Remedy {
+	do := "retry: " + remedy.Resume(name)
+	if node, ok := nodeToSkip(s); ok {
+		do += "; skip the node: " + remedy.SkipNode(name, node)
+	}
+	do += "; stop the upgrade: " + remedy.Cancel(name)
+	if s.Work == api.WorkReplace { // the cloud may not have the new machines
+		do += "; keep the previous machines: " + remedy.Cancel(name) + ", then " + remedy.ApplyEdited(remedy.File) + " with their settings"
+	}
+	return do
+}
+
+// nodeToSkip returns the first blocked node of an upgrade, else the first failed one, else a placeholder. It reports whether the upgrade
+// would skip it: no kubelet may get ahead of a control plane's API server.
+func nodeToSkip(s api.UpgradeStatus) (string, bool) {
+	i := slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == upgradeplan.RolloutRunning && n.Blocked })
+	if i < 0 {
+		i = slices.IndexFunc(s.Nodes, func(n api.NodeRoll) bool { return n.State == upgradeplan.RolloutFailed })
+	}
+	if i < 0 {
+		return remedy.Node, true
+	}
+	next := max(s.Stage-1, 0)
+	if s.Work == api.WorkKubelet { // the API servers of this stage are done
+		next++
+	}
+	follows := slices.ContainsFunc(s.Plan.Stages[min(next, len(s.Plan.Stages)):], func(p upgradeplan.StagePlan) bool {
+		return p.Kind == upgradeplan.StageKubernetes
+	})
+	return s.Nodes[i].Name, s.Nodes[i].Role != cluster.RoleControlPlane || !follows
+}
+
+// lastRun tells of the failure of the last run.
+func (s ClusterStatus) lastRun() []report.Problem {
+	switch l, p := s.Lifecycle, s.Progress; {
+	case l != nil && l.Failed():
+		return []report.Problem{s.failedRun()}
+	case l != nil && l.Running && p != nil && p.Failure != nil:
+		ending := report.Problem{What: fmt.Sprintf("%s has failed and is ending: %s (%s)", l.Type, p.Failure.Message, p.Failure.Kind)}
+		if p.Failure.Remedy != "" {
+			ending.Do = "when it has ended, " + api.AdviceAfter(l.Type, s.Cluster.Name, p.Failure.Remedy)
+		}
+		return []report.Problem{ending}
+	case l == nil && s.Failure != "" && s.record.Recovery == nil: // Temporal has forgotten the run, or cannot be asked
+		return []report.Problem{runs.Lifecycle{Type: api.TypeProvisionCluster, Failure: s.Failure}.Problem(s.Cluster.Name)}
+	}
+	return nil
+}
+
+// failedRun is the problem of a last run that has failed. A deletion that has not begun may have meant another cluster.
+func (s ClusterStatus) failedRun() report.Problem {
+	p := s.Lifecycle.Problem(s.Cluster.Name)
+	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase != cluster.PhaseDeleting && s.Phase != cluster.PhaseDeleted {
+		p.Do = "the cluster is unchanged; if you do want to delete it, run: " + remedy.Delete(s.Cluster.Name)
+	}
+	if s.Lifecycle.Type == api.TypeRotateSecrets && s.Lifecycle.Status == runs.Terminated { // no error names a command
+		p.Do = remedy.Repeat()
+	}
+	return p
+}
+
+// lostGroups tells of node groups whose workflows do not run, for example after Temporal has lost its data.
+func (s ClusterStatus) lostGroups() []report.Problem {
+	if len(s.lost) == 0 || s.Phase != cluster.PhaseReady || s.Lifecycle != nil && s.Lifecycle.Running {
+		return nil
+	}
+	return []report.Problem{WithoutWorkflows(s.lost)}
+}
+
+// WithoutWorkflows is the problem of node groups whose workflows do not run.
+func WithoutWorkflows(groups []string) report.Problem {
+	return report.Problem{
+		What: "Temporal does not have the workflows of these node groups, so Ichor neither scales nor repairs them: " + strings.Join(groups, ", "),
+		Do:   "start them with the cluster's file: " + remedy.StartGroups(remedy.File),
+	}
+}
+
+// bindResumes binds every resume of a cluster to its pause: that of a blocked step would end it, too.
+func (s ClusterStatus) bindResumes(all []report.Problem) []report.Problem {
+	seen := &report.SeenPause{}
+	if u := s.Upgrade; u != nil {
+		seen = report.PauseSeenAs(u.Paused, u.State.Pause)
+	} else if s.Pause != nil {
+		seen.Since = s.Pause.Since
+	}
+	for _, p := range all {
+		for i := range p.Actions {
+			if p.Actions[i].Kind == report.ActionResume {
+				p.Actions[i].Seen.Pause = seen
+			}
+		}
+	}
+	return all
+}
+
+func waitsForPerson(all []report.Problem) bool {
+	return slices.ContainsFunc(all, report.Problem.WaitsForPerson)
+}
+
+// unblockActions are those of unblockAdvice.
+func unblockActions(s api.UpgradeStatus) []report.Action {
+	if node, ok := nodeToSkip(s); ok && node != remedy.Node {
+		return []report.Action{{Kind: report.ActionResume}, {Kind: report.ActionSkipNode, Node: node}, {Kind: report.ActionCancel}}
+	}
+	return report.Actions(report.ActionResume, report.ActionCancel)
+}

@@ -1,0 +1,57 @@
+package clusterview
+
+import (
+	"context"
+	"fmt"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
+
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
+	"github.com/ichor-project/ichor/internal/process/connect"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// unmetProblems returns what the comparison at the end of a completed run of ApplyCluster has found missing. It needs no worker.
+func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]report.Problem, error) {
+	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
+	defer cancel()
+	var r api.ApplyResult
+	if err := t.GetWorkflow(ctx, cluster.LifecycleID(name), runID).Get(ctx, &r); err != nil {
+		return nil, connect.CLI.Fault("ask what the last apply has left", err)
+	}
+	var out []report.Problem
+	for _, d := range driftplan.Unmet(r.Differences) {
+		if !d.Watched {
+			out = append(out, report.Problem{What: "after the last apply: " + d.String(), Do: driftplan.CurrentAdvice(d.Remedy)})
+		}
+	}
+	for _, u := range r.Unknown {
+		out = append(out, report.Problem{What: "not verified after the last apply: " + u, Do: "compare again: " + remedy.Drift(name)})
+	}
+	if more := len(out) - phrase.MostNamed; more > 0 {
+		out = append(out[:phrase.MostNamed], report.Problem{What: fmt.Sprintf("after the last apply: %d more", more), Do: "list all: " + remedy.Drift(name)})
+	}
+	return out, nil
+}
+
+// originOf returns where the spec of a run of ApplyCluster comes from; nil if that is not known.
+func originOf(ctx context.Context, t client.Client, payloads converter.DataConverter, name, runID string) *api.SpecOrigin {
+	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
+	defer cancel()
+	d, err := t.DescribeWorkflow(ctx, cluster.LifecycleID(name), runID)
+	if err != nil {
+		return nil
+	}
+	p := d.Memo.GetFields()[api.MemoOrigin]
+	var out api.SpecOrigin
+	if p == nil || payloads.FromPayload(p, &out) != nil {
+		return nil
+	}
+	return &out
+}

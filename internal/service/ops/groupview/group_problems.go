@@ -1,0 +1,209 @@
+package groupview
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// NodesUnreadable says why, and since when, the state of a group's nodes is unknown.
+func NodesUnreadable(s api.GroupStatus) report.Problem {
+	since := s.Silent.Local().Format(time.DateTime)
+	if s.Store != "" {
+		return report.Problem{
+			What: "the workers cannot read the store (" + s.Store + "), so the state of the nodes is unknown since " + since, Do: api.StoreAdvice,
+		}
+	}
+	do := "check its control planes: " + remedy.Group(s.Cluster.Name, cluster.ControlPlaneGroup)
+	if catalog.Of(s.Cloud).NoPowerControl && len(s.Faults) == 0 { // no cloud will report that they are gone
+		do += "; if their machines are dead or have lost their configs, correct the pool, and restore the cluster " +
+			"(with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name).WithFile(true)
+	}
+	return report.Problem{What: "the Kubernetes API has not answered since " + since + ", so the state of the nodes is unknown", Do: do}
+}
+
+// recoveryAdvice is the remedy for a machine that was ready. No command replaces machines of a
+// stand-alone group.
+func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
+	var last remedy.Remedy
+	switch {
+	case s.Standalone:
+	case s.Role != cluster.RoleControlPlane:
+		last = "replace it: " + remedy.Replace(s.Cluster.Name, m.Name)
+	default:
+		last = controlPlaneAdvice(s, m)
+	}
+	switch stopped := m.CloudState == cloud.MachineStopped; {
+	case stopped && last == "":
+		return remedy.StartMachine()
+	case stopped:
+		return remedy.StartMachine() + ", or " + last
+	case last == "":
+		return ""
+	case s.Cloud.HasPool():
+		return "if it does not come back, " + last + " (without a free machine, repair its own first, or add one to the pool and apply the spec)"
+	}
+	return "if it does not come back, " + last
+}
+
+// controlPlaneAdvice is the remedy for a control plane that does not come back. A replacement needs the quorum of the others, and a restore
+// needs proof that it is lost, which only the cloud gives. The only control plane has neither while its machine runs, unless it has a replica.
+func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
+	return map[report.ActionKind]remedy.Remedy{
+		report.ActionRestore: "restore the cluster (with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name),
+		report.ActionReplace: "replace it: " + remedy.Replace(s.Cluster.Name, m.Name),
+	}[controlPlaneAction(s, m)]
+}
+
+func controlPlaneAction(s api.GroupStatus, m api.GroupMember) report.ActionKind {
+	voters, down := 0, 0
+	for _, o := range s.Members {
+		if o.Counted() && (o.Phase == api.MemberReady || o.Lost) {
+			voters++
+			if o.Lost || o.CloudState == cloud.MachineStopped {
+				down++
+			}
+		}
+	}
+	switch {
+	case s.Database.Replica.Generation > 0, down > 0 && (down == voters || voters > 2 && 2*down >= voters):
+		return report.ActionRestore
+	case voters == 1 && m.Phase == api.MemberReady:
+		return ""
+	}
+	return report.ActionReplace
+}
+
+// GroupProblems are the problems that a group knows of, each with a remedy.
+func GroupProblems(s api.GroupStatus, now time.Time) []report.Problem {
+	own := s
+	if s.APISilent() && s.InOutage() {
+		own.Silent, own.Read = time.Time{}, time.Time{}
+	}
+	return append(DatabaseProblems(s), OwnProblems(own, s, cluster.Record{}, now)...)
+}
+
+// OwnProblems are the reasons why a group does not have its size. planes knows the state of the database. rec may be zero.
+func OwnProblems(s, planes api.GroupStatus, rec cluster.Record, now time.Time) []report.Problem {
+	lacks, growth := s.LacksMachines(), api.GrowthAdvice(s)
+	var out []report.Problem
+	var others []api.GroupMember
+	for _, m := range s.Members {
+		typed := m // as commands want it named
+		if rec.Nodes[m.Name].Reused {
+			typed.Name = rec.UniqueName(s.Group, cluster.NodeAddress{Name: m.Name, MachineID: m.ID})
+		}
+		switch {
+		case m.Degraded():
+			p := report.Problem{What: m.Name + ": " + m.Note, Do: nodeAdvice(s, planes, typed)}
+			if m.CloudState == cloud.MachineStopped || !planes.InOutage() {
+				p.Actions = nodeActions(s, m)
+			}
+			out = append(out, p)
+		case m.Phase == api.MemberFailed && s.Role == cluster.RoleControlPlane:
+			// Only a command takes a control plane out of etcd; the group makes no other.
+			out = append(out, report.Problem{What: failureText(m), Do: controlPlaneAdvice(s, typed), Actions: nodeActions(s, m)})
+			s.Failure = nil // which is this one's
+		default:
+			others = append(others, m)
+		}
+	}
+	for _, n := range slices.Concat(api.EtcdNotices(s.Cluster.Name, s.Etcd), api.LeaderNotices(s), api.FaultNotices(s)) {
+		out = append(out, report.Problem{What: n.What, Do: n.Do})
+	}
+	s.Members = others
+	s.Database = cluster.DatabaseHealth{} // databaseProblems has it
+	s.Unknown = nil                       // they are shown, and left alone
+	if !lacks {
+		s.Backoff = nil // what could not be created is not wanted any more
+	}
+	if rest := GroupConditions(s, now); len(rest) > 0 {
+		p := report.Problem{What: "group " + s.Group + ": " + strings.Join(rest, "; "), Do: groupAdvice(s, lacks, growth, now)}
+		if s.Paused != nil || s.Blocked != "" {
+			p.Actions = []report.Action{
+				{Kind: report.ActionResumeGroup, Group: s.Group, Seen: report.Seen{Pause: report.PauseSeenAs(s.Paused != nil, s.Paused)}},
+			}
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// groupAdvice is the remedy for the conditions of a group. The workers and their store come before growth, whose remedies need both.
+// A machine stays failed after the back-off, which ends when another one joins.
+func groupAdvice(s api.GroupStatus, lacks bool, growth remedy.Remedy, now time.Time) remedy.Remedy {
+	failed := slices.ContainsFunc(s.Members, func(m api.GroupMember) bool {
+		return m.Failure != nil && (lacks || m.Failure.Reason == fault.BeyondMax)
+	})
+	switch {
+	case s.PausedWatch != "":
+		return s.PausedWatch
+	case s.Paused != nil || s.Blocked != "":
+		return "resume it with: " + remedy.ResumeGroup(s.Cluster.Name, s.Group)
+	case s.Store != "":
+		return api.StoreAdvice
+	case s.Silent.IsZero() && readTooOld(s, now):
+		return "check the workers: " + remedy.Doctor()
+	case !s.Ending && (s.Backoff != nil || failed):
+		return growth
+	}
+	return "show its machines with: " + remedy.Group(s.Cluster.Name, s.Group)
+}
+
+// DatabaseProblems are those of a cluster with kine. In an outage they explain a silent API.
+func DatabaseProblems(planes api.GroupStatus) (out []report.Problem) {
+	if planes.Store != "" {
+		return nil // nothing was asked
+	}
+	for _, n := range api.DatabaseNotices(planes, nil) {
+		out = append(out, report.Problem{What: n.What + ". " + n.Means, Do: n.Do})
+	}
+	if do := api.SilentAdvice(planes); do != "" && planes.APISilent() {
+		known := "; the database answers the Ichor workers, and control planes run"
+		if planes.Database.Replica.Generation > 0 {
+			known = "; the control plane runs"
+		}
+		out = append(out, report.Problem{What: NodesUnreadable(planes).What + known, Do: do})
+	}
+	return out
+}
+
+// nodeAdvice is recoveryAdvice, unless the database may be why a running machine's node is not ready.
+func nodeAdvice(s, planes api.GroupStatus, m api.GroupMember) remedy.Remedy {
+	do := recoveryAdvice(s, m)
+	switch {
+	case m.CloudState == cloud.MachineStopped:
+	case planes.InOutage():
+		return ""
+	case !planes.Database.WentBack.IsZero():
+		restart := "if its Node object was lost, register it again: " + remedy.RestartKubelet(m.Address)
+		if do == "" {
+			return restart
+		}
+		return restart + "; " + do
+	}
+	return do
+}
+
+// nodeActions are those for a node that does not come back.
+func nodeActions(s api.GroupStatus, m api.GroupMember) []report.Action {
+	kind := report.ActionReplace
+	if s.Role == cluster.RoleControlPlane {
+		kind = controlPlaneAction(s, m)
+	}
+	switch {
+	case s.Standalone || kind == "":
+		return nil
+	case kind == report.ActionRestore:
+		return report.Actions(kind)
+	}
+	return []report.Action{{Kind: kind, Group: s.Group, Node: m.Name}}
+}

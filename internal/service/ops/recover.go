@@ -1,0 +1,76 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/service/ops/backupfind"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// RecoverRequest creates a lost or deleted cluster again.
+type RecoverRequest struct {
+	ClusterRequest
+	// Backup is a key or "latest". Without one it is the newest, and with kine none.
+	Backup string `json:"backup,omitempty"`
+	// From is that of a BackupsQuery, and Pool that of a RestoreRequest.
+	From string         `json:"from,omitempty"`
+	Pool cluster.Source `json:"pool,omitzero"`
+}
+
+func (r *RecoverRequest) subject() Subject {
+	s := ofCluster(&r.ClusterRequest, Part("backup", r.Backup))
+	s.OnlyDirect = onlyDirect(r.From != "" || r.Pool != cluster.Source{}, "--from or --file", "recover", r.Cluster)
+	return s
+}
+
+func (a lifecycler) DescribeRecovery(ctx context.Context, r RecoverRequest) (Preview, error) {
+	find := &backupfind.Finder{Installation: a.in}
+	defer find.Close()
+	found, rec, err := backupfind.LostCluster(ctx, find, r.Cluster, r.Backup, r.From)
+	if err = cmp.Or(err, checkSeenCluster(r.Seen, r.Cluster, rec)); err != nil {
+		return Preview{}, err
+	}
+	return Preview{Text: recoverText(rec, found), Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, nil
+}
+
+// Recover starts RecoverCluster, or RestoreCluster if the cluster's node groups still run.
+func (a lifecycler) Recover(ctx context.Context, r RecoverRequest) (out Started, err error) {
+	name, find := r.Cluster, &backupfind.Finder{Installation: a.in}
+	defer find.Close()
+	found, rec, err := backupfind.LostCluster(ctx, find, name, r.Backup, r.From)
+	if err = cmp.Or(err, checkSeenCluster(r.Seen, name, rec)); err != nil {
+		return out, err
+	}
+	t, err := a.in.Temporal(ctx)
+	if err != nil {
+		return out, err
+	}
+	if r.From == "" && rec.Phase == cluster.PhaseReady && runs.IsRunning(ctx, t, runs.GroupName{Cluster: name, Group: cluster.ControlPlaneGroup}) {
+		return a.restore(ctx, r.ClusterRequest, api.RestoreInput{OnlyIfGone: true, Pool: r.Pool}, found) // the groups make the machines
+	}
+	out.Run, err = a.start(ctx, t, r.ID, Run{Cluster: name, Type: api.TypeRecoverCluster}, "recover from "+found.Origin(), cluster.PhaseCreating, rec,
+		api.RecoverInput{Cluster: name, Key: found.Key, Where: r.From, Pool: r.Pool})
+	return out, err
+}
+
+// recoverText says what a recovery does and loses. Only the worker can tell whether a database is empty.
+func recoverText(rec cluster.Record, from backupfind.Chosen) string {
+	text := fmt.Sprintf("This creates new machines for cluster %q", rec.Ref.Name)
+	switch {
+	case !rec.Spec.HasDatabase():
+		return text + fmt.Sprintf(" and restores etcd from %s. %s", from, from.Lost(time.Now()))
+	case rec.Spec.HasReplica() && from.Key == "":
+		return text + ". " + fromReplica
+	case rec.Spec.HasReplica():
+		return text + fmt.Sprintf(". %s Only if the replica is empty or damaged, they come from %s. In that case: %s", fromReplica, from, from.Lost(time.Now()))
+	case from.Key == "":
+		return text + ". " + objectsStay
+	}
+	return text + fmt.Sprintf(". %s Only if it is empty, it gets those of %s. In that case: %s", objectsStay, from, from.Lost(time.Now()))
+}

@@ -1,0 +1,35 @@
+// Package report has what all answers of operations are made of: failures with their exit codes, warnings, and problems with their actions.
+package report
+
+import (
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/base/remedy"
+)
+
+// Problem is a problem and its remedy.
+type Problem struct {
+	What string        `json:"what"`
+	Do   remedy.Remedy `json:"do,omitempty"`
+	// Actions are the requests among Do that the API takes.
+	Actions []Action `json:"actions,omitempty"`
+}
+
+// String returns the problem and its remedy on one line.
+func (t Problem) String() string {
+	if t.Do == "" {
+		return t.What
+	}
+	return t.What + "; " + string(t.Do)
+}
+
+// WaitsForPerson reports whether something goes on only after one of the problem's actions.
+func (t Problem) WaitsForPerson() bool { return slices.ContainsFunc(t.Actions, Action.unblocks) }
+
+// The health of a cluster, and the results of checks.
+const (
+	StateOK      = "ok"
+	StateWarning = "warning"
+	StateProblem = "problem"
+	StateUnknown = "unknown"
+)

@@ -1,0 +1,178 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/ichor-project/ichor/internal/base/build"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/people/audit"
+	"github.com/ichor-project/ichor/internal/people/signin"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/remote"
+)
+
+// decode reads the body of a call. An unknown field is refused: a newer client may rely on it to limit its request.
+func decode[R any](r *http.Request) (request R, err error) {
+	d := json.NewDecoder(r.Body)
+	d.DisallowUnknownFields()
+	if err = d.Decode(&request); err == nil {
+		if _, err = d.Token(); err == nil {
+			err = errors.New("it has more than one value")
+		}
+	}
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return request, errTooLarge
+	}
+	if !errors.Is(err, io.EOF) {
+		return request, fault.New(fault.Invalid, "read the request", "%s", fault.Clip(phrase.Printable(err.Error()), 300))
+	}
+	return request, nil
+}
+
+func writeJSON(w http.ResponseWriter, status int, value any) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return fault.Wrap(fault.Internal, "write the answer", err)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	w.Write(append(body, '\n'))
+	return nil
+}
+
+func refuse(w http.ResponseWriter, err error, warnings []report.Warning) {
+	if statusOf(err) == http.StatusTooManyRequests {
+		w.Header().Set("Retry-After", "1")
+	}
+	_ = writeJSON(w, statusOf(err), remote.Refusal{Error: report.FailureOf(err), Warnings: warnings}) // it has only texts and numbers
+}
+
+// warned is a pointer to an answer.
+type warned[A any] interface {
+	*A
+	TakeWarnings() []report.Warning
+}
+
+// asJSON serves a method of the guarded API.
+func asJSON[R, A any, P warned[A]](method func(ops.API, context.Context, R) (A, error)) handler {
+	return func(w http.ResponseWriter, r *http.Request, v *visitor) error {
+		request, err := decode[R](r)
+		if err != nil {
+			return err
+		}
+		answer, err := method(v.API, r.Context(), request)
+		if err == nil {
+			return writeJSON(w, http.StatusOK, answer)
+		}
+		refuse(w, err, P(&answer).TakeWarnings())
+		return nil
+	}
+}
+
+func (v *visitor) identity() remote.Identity {
+	return remote.Identity{User: v.Person.User(), Person: v.Person, Expires: v.Expires, Granted: v.Rights.Any(), Version: build.Version()}
+}
+
+func whoAmI(w http.ResponseWriter, _ *http.Request, v *visitor) error {
+	return writeJSON(w, http.StatusOK, v.identity())
+}
+
+func (s *Server) login(w http.ResponseWriter, r *http.Request, _ *visitor) error {
+	request, err := decode[remote.LoginRequest](r)
+	if err != nil {
+		return err
+	}
+	token, session, err := s.signin.Redeem(r.Context(), request.Code, request.Secret)
+	if err != nil {
+		return statusError{err, signin.StatusOf(err)}
+	}
+	return writeJSON(w, http.StatusOK, remote.Login{Token: token, Identity: s.visitorOf(session).identity()})
+}
+
+func (s *Server) logout(w http.ResponseWriter, r *http.Request, v *visitor) error {
+	request, err := decode[remote.LogoutRequest](r)
+	if err != nil {
+		return err
+	}
+	out := remote.Logout{Ended: 1}
+	if request.User == "" {
+		err = s.signin.SignOut(w, r)
+	} else {
+		out.Ended, err = v.guard.signOut(r.Context(), request.User)
+	}
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, http.StatusOK, out)
+}
+
+// signOut ends all sign-ins of a user.
+func (g *guard) signOut(ctx context.Context, user string) (ended int, err error) {
+	e := audit.Entry{Actor: g.actor(), Action: access.SignOut, Detail: "all sign-ins of " + user}
+	if err := g.rights.CheckSignOut(user); err != nil {
+		return 0, g.refuse(ctx, e, err)
+	}
+	if err := g.mayChangeNow(); err != nil {
+		return 0, err
+	}
+	_, err = g.s.trail.Do(ctx, e, func(audit.Entry) (_ audit.Run, err error) {
+		ended, err = signin.Revoke(ctx, g.s.c.Store, user)
+		return audit.Run{}, err
+	})
+	return ended, g.s.storeFault(err)
+}
+
+func readAudit(w http.ResponseWriter, r *http.Request, v *visitor) error {
+	q, err := decode[remote.AuditQuery](r)
+	if err != nil {
+		return err
+	}
+	page, err := v.audit(r.Context(), audit.Query{Cluster: q.Cluster, User: q.User, Since: q.Since, Until: q.Until, Limit: q.Limit, After: q.After})
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, http.StatusOK, page)
+}
+
+// ungrantedPage limits a page of the trail, and so the entries opened for it, for people without a grant. Anybody may have an account at the issuer.
+const ungrantedPage = 5
+
+// audit reads the part of the trail that the person may see.
+func (v *visitor) audit(ctx context.Context, q audit.Query) (audit.Page, error) {
+	d, err := v.guard.s.directories.read(ctx, 0)
+	if err != nil {
+		return audit.Page{}, v.guard.s.storeFault(err)
+	}
+	f := newFilter(v.Rights, d)
+	if q.Cluster != "" && !f.sees(q.Cluster) {
+		return audit.Page{}, access.NoCluster(q.Cluster)
+	}
+	if !v.Rights.Any() {
+		q.Limit = min(cmp.Or(q.Limit, ungrantedPage), ungrantedPage)
+	}
+	q.Visible = audit.VisibleTo(v.Rights, func(name, uid string) (map[string]string, bool) {
+		c, ok := d.clusters[name]
+		return c.labels, ok && c.uid == uid && uid != ""
+	})
+	page, err := v.guard.s.trail.Read(ctx, q)
+	if !fault.Is(err, fault.Invalid) {
+		err = v.guard.s.storeFault(err)
+	}
+	shown := show(f, page)
+	for i, e := range page.Entries {
+		// Hiding names in people's own words would tell them which clusters exist. These entries need no role.
+		if e.Actor.ID == v.Person.ID() && (e.Outcome == audit.Refused || !v.Rights.Any()) {
+			e.Error = shown.Entries[i].Error
+			shown.Entries[i] = e
+		}
+	}
+	return shown, err
+}

@@ -1,0 +1,26 @@
+package server
+
+import (
+	"cmp"
+
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/people/audit"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/remote"
+)
+
+// EntryOf describes a call as the guard does, so that direct commands write the same entries. It is false for one that changes nothing.
+func EntryOf(c ops.Call) (audit.Entry, bool) {
+	for _, rt := range operationRoutes() {
+		if rt.pattern == remote.PathOf(c.Method) && rt.records != "" {
+			s := subjectOf(c)
+			return audit.Entry{
+				Action: cmp.Or(s.action, rt.records), Cluster: s.Cluster, Source: s.Source, Detail: s.Detail, Reason: s.Request.Reason, RequestID: s.Request.ID,
+			}, true
+		}
+	}
+	return audit.Entry{}, false
+}
+
+// ActionOfRun is the name in the trail of a workflow that people start.
+func ActionOfRun(workflowType string) access.Action { return observedActions[workflowType] }

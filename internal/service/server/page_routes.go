@@ -1,0 +1,172 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"mime"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/people/signin"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/remote"
+	ui "github.com/ichor-project/ichor/internal/service/server/pages"
+)
+
+// pages serves browsers. A handler's visitor has the guarded API and the visible part of the trail. What the loop has read for all viewers
+// must pass show with the filter of visitor.guard.filter.
+type pages struct {
+	s    *Server
+	loop *loop
+}
+
+func newPages(s *Server) *pages { return &pages{s, &loop{s: s}} }
+
+func (p *pages) routes() []route {
+	const get, post = http.MethodGet, http.MethodPost
+	all := []route{
+		{method: get, pattern: "/static/{file}", on: public, serve: asset},
+		{method: get, pattern: "/{$}", on: signedIn, serve: p.page((*visit).fleet)},
+		{method: get, pattern: "/clusters/{cluster}", on: onCluster, needs: access.View, serve: p.page((*visit).cluster)},
+		{method: get, pattern: "/clusters/{cluster}/change", on: onCluster, needs: access.View, serve: p.page((*visit).change)},
+		{method: get, pattern: "/sources", on: granted, needs: access.View, serve: p.page((*visit).sources)},
+		{method: get, pattern: "/sources/{source}", on: onSource, needs: access.View, serve: p.page((*visit).source)},
+		{method: get, pattern: "/sources/{source}/waves/{wave}", on: onSource, needs: access.View, serve: p.page((*visit).wave)},
+		{method: get, pattern: "/machines", on: granted, needs: access.View, serve: p.page((*visit).machines)},
+		{method: get, pattern: "/audit", on: granted, needs: access.View, serve: p.page((*visit).trail)},
+		{method: get, pattern: remote.TerminalPage, on: signedIn, serve: p.terminal},
+		{method: post, pattern: remote.TerminalPage, on: signedIn, serve: p.terminal},
+		{method: post, pattern: "/sign-out", on: signedIn, records: access.SignOut, serve: p.signOut},
+	}
+	// The guarded API checks the role of a button, and records its refusal.
+	for _, kind := range slices.Sorted(maps.Keys(buttons)) {
+		all = append(all, route{method: post, pattern: ui.ActionPath(kind), on: signedIn, serve: p.act(kind)})
+	}
+	return all
+}
+
+// run forgets what no page asks for, until ctx ends.
+func (p *pages) run(ctx context.Context) {
+	p.s.every(ctx, time.Minute, "forget pages", p.loop.dropUnused)
+}
+
+// frame has what a page knows before it reads anything. user is empty without a sign-in.
+func (p *pages) frame(r *http.Request, user string) ui.Frame {
+	f := ui.Frame{User: user, Local: p.s.signin.Local(), URL: r.URL.RequestURI(), Now: time.Now(), RequestID: ops.NewRequestID()}
+	if c := p.s.c; c.TemporalUI != "" {
+		f.Workflows = strings.TrimSuffix(c.TemporalUI, "/") + "/namespaces/" + url.PathEscape(cmp.Or(c.Namespace, "default")) + "/workflows"
+	}
+	if o, ok := r.Context().Value(outcomeKey{}).(outcome); ok {
+		f.Result = &o.Result
+	}
+	return f
+}
+
+// render answers with a page. After a form, the status is that of its request.
+func render(w http.ResponseWriter, r *http.Request, status int, page ui.Page) error {
+	body, err := ui.Render(page)
+	if err != nil {
+		return fault.Wrap(fault.Internal, "render the page", err)
+	}
+	if o, ok := r.Context().Value(outcomeKey{}).(outcome); ok {
+		status = o.status
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = bytes.NewReader(body).WriteTo(w) // the browser has left
+	return nil
+}
+
+var failureTitles = map[int]string{
+	http.StatusBadRequest: "This cannot be done", http.StatusUnauthorized: "Not signed in", http.StatusForbidden: "Not allowed",
+	http.StatusNotFound: "Not found", http.StatusConflict: "Not possible now", http.StatusTooManyRequests: "Too many requests",
+	http.StatusServiceUnavailable: "Not available", http.StatusMisdirectedRequest: "Wrong address",
+}
+
+// fail shows an error. A browser without a sign-in is sent to the issuer, unless it comes from there.
+func (p *pages) fail(w http.ResponseWriter, r *http.Request, status int, err error) {
+	if status == http.StatusUnauthorized && !p.s.signin.Local() && r.URL.Path != signin.CallbackPath {
+		next := r.URL.RequestURI()
+		if r.Method != http.MethodGet {
+			next = pagePath(r.PostFormValue("back"))
+		}
+		w.Header().Set("Location", signin.LoginURL(next))
+		w.WriteHeader(http.StatusSeeOther)
+		return
+	}
+	m := ui.Message{Frame: p.frame(r, ""), Title: cmp.Or(failureTitles[status], "Something has failed"), Text: err.Error()}
+	if m.Result == nil {
+		m.URL = "" // it may have a code
+	}
+	if status != http.StatusMisdirectedRequest && (status != http.StatusUnauthorized || !m.Local) {
+		m.Link, m.Label = "/", "Go to the fleet"
+	}
+	page := ui.Page(&m)
+	if v := p.signedIn(r, status); v != nil {
+		m.User = v.Person.User()
+		if !v.Rights.Any() && r.Method == http.MethodGet {
+			page = ui.NoGrant{Frame: m.Frame, Groups: v.Person.Groups}
+		}
+	}
+	if render(w, r, status, page) != nil {
+		http.Error(w, err.Error(), status)
+	}
+}
+
+// signedIn returns who has met an error; nil if that is not known. It may cost a read of the store, so it counts towards the limits.
+func (p *pages) signedIn(r *http.Request, status int) *visitor {
+	if status != http.StatusNotFound && status != http.StatusForbidden || p.s.limits.admit(r, p.s.c.BehindProxy) != nil {
+		return nil
+	}
+	session, err := p.s.signin.Authenticate(r)
+	if err != nil || session.Terminal {
+		return nil
+	}
+	return p.s.visitorOf(session)
+}
+
+func asset(w http.ResponseWriter, r *http.Request, _ *visitor) error {
+	name := r.PathValue("file")
+	body := ui.Asset(name)
+	if body == nil {
+		return fault.New(fault.NotFound, "", "there is no such file")
+	}
+	if r.URL.RequestURI() == ui.AssetPath(name) { // during an update, a page of one release may ask a server of another
+		w.Header().Set("Cache-Control", "max-age=31536000, immutable")
+	}
+	w.Header().Set("Content-Type", mime.TypeByExtension(path.Ext(name)))
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(body))
+	return nil
+}
+
+// terminal is the page of ichor login. Only its own form makes a code.
+func (p *pages) terminal(w http.ResponseWriter, r *http.Request, v *visitor) (err error) {
+	page := ui.Login{Frame: p.frame(r, v.Person.User()), Path: remote.TerminalPage, Challenge: r.FormValue("challenge")}
+	if r.Method == http.MethodPost {
+		if page.Code, err = p.s.signin.Code(r.Context(), v.Session, page.Challenge); err != nil {
+			return err
+		}
+	}
+	return render(w, r, http.StatusOK, page)
+}
+
+// signOut does not redirect: the issuer would sign the person in again at once.
+func (p *pages) signOut(w http.ResponseWriter, r *http.Request, _ *visitor) error {
+	if err := p.s.signin.SignOut(w, r); err != nil {
+		return err
+	}
+	m := ui.Message{Frame: p.frame(r, ""), Title: "Signed out", Text: "You may still be signed in at your issuer.", Link: "/", Label: "Sign in again"}
+	if m.Local {
+		m.Text, m.Link = "get a new link with: "+string(remedy.OpenConsole()), ""
+	}
+	return render(w, r, http.StatusOK, m)
+}

@@ -1,0 +1,110 @@
+package pages
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/preview"
+	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+)
+
+// Change is the page of what a source changes in a cluster. Deletions are approved there.
+type Change struct {
+	Frame
+	Change ops.Change
+}
+
+// Wave is the page on which a wave is approved.
+type Wave struct {
+	Frame
+	Source, Wave string
+	Commit       gitops.GitCommit
+	Preview      ops.FleetPreview
+}
+
+type changeView struct {
+	ops.Change
+	Badge    badge
+	Rows     []changeRow
+	Approve  *form
+	Buttons  buttons
+	Question string
+	Run      string
+}
+
+type waveView struct {
+	Wave
+	Groups   []equalView
+	Approve  form
+	Question string
+}
+
+type equalView struct {
+	ops.EqualChanges
+	Rows []changeRow
+}
+
+type changeRow struct {
+	plan.SettingChange
+	Badge  badge
+	Effect string
+}
+
+// effects are in the order of what people must read first.
+var effects = []struct {
+	effect plan.Effect
+	badge  badge
+}{
+	{plan.EffectDelete, badge{toneBad, "Deletes"}},
+	{plan.EffectRefused, badge{toneBad, "Refused"}},
+	{plan.EffectReplace, badge{toneWarn, "Replaces"}},
+	{plan.EffectReboot, badge{toneWarn, "Reboots"}},
+	{plan.EffectCreate, badge{toneIdle, "Creates"}},
+	{plan.EffectConfig, badge{toneIdle, "Configures"}},
+	{plan.EffectNow, badge{toneIdle, "Applies"}},
+	{plan.EffectNewMachines, badge{toneIdle, "Applies later"}},
+	{plan.EffectNone, badge{toneIdle, "No effect"}},
+}
+
+func changeRows(all []plan.FieldChange) (out []changeRow) {
+	rank, badges := map[plan.Effect]int{}, map[plan.Effect]badge{}
+	for i, e := range effects {
+		rank[e.effect], badges[e.effect] = i, e.badge
+	}
+	sorted := slices.Clone(all)
+	slices.SortStableFunc(sorted, func(a, b plan.FieldChange) int { return cmp.Compare(rank[a.Effect], rank[b.Effect]) })
+	for _, c := range sorted {
+		out = append(out, changeRow{c.SettingChange, cmp.Or(badges[c.Effect], badge{toneUnknown, string(c.Effect)}), preview.EffectText(c)})
+	}
+	return out
+}
+
+func (p Change) view() *view {
+	c := p.Change
+	v := &view{Frame: p.Frame, template: "change", Title: "Change of " + c.Cluster.Name, Section: "fleet", Live: true}
+	b := changeView{Change: c, Badge: v.followed(c.State, false), Rows: changeRows(c.Changes), Run: v.RunURL(cluster.LifecycleID(c.Cluster.Name), "")}
+	if i := slices.IndexFunc(c.Actions, func(a report.Action) bool { return a.Kind == report.ActionApproveDeletions }); i >= 0 {
+		f := v.form(c.Actions[i])
+		f.Confirm = c.Cluster.Name
+		b.Approve, b.Question = &f, digest(f.SeenJSON)
+	} else {
+		b.Buttons = v.buttons(c.Actions...)
+	}
+	v.Body = b
+	return v
+}
+
+func (p Wave) view() *view {
+	v := &view{Frame: p.Frame, template: "wave", Title: "Wave " + p.Wave, Section: "sources", Live: true}
+	b := waveView{Wave: p, Approve: v.form(report.Action{Kind: report.ActionFleetApprove, Source: p.Source, Wave: p.Wave, Seen: p.Preview.Seen})}
+	b.Question = digest(b.Approve.SeenJSON)
+	for _, g := range p.Preview.Changes {
+		b.Groups = append(b.Groups, equalView{g, changeRows(g.Changes)})
+	}
+	v.Body = b
+	return v
+}

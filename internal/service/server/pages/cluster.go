@@ -1,0 +1,206 @@
+package pages
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/phrase"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/model/plan/outdated"
+	"github.com/ichor-project/ichor/internal/people/audit"
+	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
+	"github.com/ichor-project/ichor/workflows/api"
+)
+
+// Cluster is the page of one cluster.
+type Cluster struct {
+	Frame
+	Status   clusterview.ClusterStatus
+	Standing outdated.Standing
+	// Backups are the oldest first, and Trail the newest first. Drift is nil if no source compares the cluster.
+	Backups []cluster.StoredBackup
+	Drift   *gitops.FollowedDrift
+	Trail   []audit.Entry
+	// BackupsUnread, DriftUnread and TrailUnread say why a part is not known.
+	BackupsUnread, DriftUnread, TrailUnread string
+	// Server is the URL for ichor login.
+	Server string
+}
+
+type clusterView struct {
+	Cluster
+	Health, TalosNote, KubernetesNote, Sync, Drifted badge
+	Tags                                             []label
+	Buttons                                          buttons
+	Problems                                         []problem
+	Operation                                        *operationView
+	Groups                                           []groupView
+	Stored                                           []backupRow
+	Addons                                           []addonRow
+	Entries                                          []entryRow
+	Commands                                         []remedy.Remedy
+	CheckDrift                                       remedy.Remedy
+	Run, TrailLink                                   string
+	// Upgrading says that nodes may not have the versions of the spec yet.
+	Upgrading bool
+}
+
+type operationView struct {
+	runs.Lifecycle
+	Name, Run string
+	State     badge
+	Steps     []stepRow
+	Work      []clusterview.Work
+}
+
+type stepRow struct {
+	api.StepStatus
+	Badge badge
+	Took  string
+}
+
+type backupRow struct {
+	cluster.StoredBackup
+	Badge badge
+}
+
+type addonRow struct {
+	clusterview.Addon
+	Badge badge
+}
+
+const backupsShown = 5
+
+func (p Cluster) view() *view {
+	s, name := p.Status, p.Status.Cluster.Name
+	v := &view{Frame: p.Frame, template: "cluster", Title: name, Section: "fleet", Live: true}
+	v.running = map[string]*runs.Lifecycle{name: s.Lifecycle}
+	b := clusterView{
+		Cluster: p, Health: v.health(s.Phase, s.Health, s.Problems, s.WaitsForPerson), Tags: labelsOf(s.Labels),
+		TalosNote: support(p.Standing.TalosSupport, ""), KubernetesNote: support(p.Standing.KubernetesSupport, p.Standing.KubernetesSupportEnds),
+		Problems: v.problems(s.Problems), Buttons: v.buttons(toolbar(s)...), Operation: v.operation(s), Groups: v.groups(s), Entries: v.entries(p.Trail),
+		Commands: []remedy.Remedy{remedy.Kubeconfig(name)}, CheckDrift: remedy.Drift(name), Drifted: v.drift(p.Drift),
+		Run: v.RunURL(cluster.LifecycleID(name), ""), TrailLink: link("/audit", "cluster", name),
+		Upgrading: s.Upgrade != nil && s.Lifecycle != nil && s.Lifecycle.Running,
+	}
+	if !p.Local {
+		b.Commands = slices.Insert(b.Commands, 0, remedy.Login(p.Server))
+	}
+	if o := s.Owner; o != nil {
+		b.Sync = v.followed(o.State, o.Paused)
+		if len(o.Actions) > 0 {
+			b.Problems = slices.Insert(b.Problems, 0, v.problem(report.Problem{What: syncProblem(o.State, o.Paused), Actions: o.Actions}))
+		}
+	}
+	for _, stored := range slices.Backward(p.Backups[max(0, len(p.Backups)-backupsShown):]) {
+		b.Stored = append(b.Stored, backupRow{stored, backupBadge(stored)})
+	}
+	for _, a := range s.Addons {
+		row := addonRow{a, badge{toneDone, "Installed"}}
+		if a.Failure != "" {
+			row.Badge = badge{toneBad, "Failed"}
+		} else if a.Pending {
+			row.Badge = badge{toneIdle, "Pending"}
+		}
+		b.Addons = append(b.Addons, row)
+	}
+	v.Body = b
+	return v
+}
+
+// toolbar has the actions that need no problem.
+func toolbar(s clusterview.ClusterStatus) (out []report.Action) {
+	idle := report.Seen{UID: s.Cluster.UID}
+	run, runs := idle, s.Lifecycle != nil && s.Lifecycle.Running
+	if runs {
+		run.RunID = s.Lifecycle.RunID
+	}
+	add := func(kind report.ActionKind, seen report.Seen) {
+		out = append(out, report.Action{Kind: kind, Cluster: s.Cluster.Name, Seen: seen})
+	}
+	if s.Phase == cluster.PhaseReady {
+		if s.Upgrade == nil && s.Pause == nil || s.Upgrade != nil && !s.Upgrade.Paused { // the record follows an upgrade a moment later
+			add(ActionPause, run)
+		}
+		add(report.ActionBackup, idle)
+	}
+	if runs {
+		add(report.ActionCancel, run)
+	}
+	return out
+}
+
+var stepTones = map[api.StepState]badge{
+	api.StepPending: {toneIdle, "pending"}, api.StepDoing: {toneBusy, "in progress"}, api.StepDone: {toneDone, "done"},
+	api.StepFailed: {toneBad, "failed"}, api.StepSkipped: {toneIdle, "skipped"}, api.StepPaused: {toneWait, "paused"},
+}
+
+func (v *view) operation(s clusterview.ClusterStatus) *operationView {
+	l := s.Lifecycle
+	if l == nil {
+		return nil
+	}
+	o := &operationView{Lifecycle: *l, Name: operationName(*l), Run: v.RunURL(cluster.LifecycleID(s.Cluster.Name), l.RunID)}
+	waits := s.Upgrade != nil && (s.Upgrade.Paused || s.Upgrade.Asks != "" || s.Upgrade.Blocked != "") || s.Progress != nil && s.Progress.Blocked != ""
+	switch {
+	case l.Running && waits:
+		o.State = badge{toneWait, "Waiting"}
+	case l.Running:
+		o.State = badge{toneBusy, "Running"}
+	case l.Status == runs.RunCompleted:
+		o.State = badge{toneDone, "Completed"}
+	default:
+		o.State = v.badge(toneBad, l.Status)
+	}
+	for _, step := range s.Steps() {
+		row := stepRow{StepStatus: step, Badge: v.badge(stepTones[step.State].Tone, stepTones[step.State].Text)}
+		if step.State == api.StepDoing && waits {
+			row.Badge = o.State
+		}
+		if !step.Started.IsZero() && (l.Running || !step.Ended.IsZero()) {
+			row.Took = span(cmp.Or(step.Ended, v.Now).Sub(step.Started))
+		}
+		o.Steps = append(o.Steps, row)
+	}
+	o.Work = slices.DeleteFunc(slices.Clone(s.Doing), func(w clusterview.Work) bool {
+		return w.Node == "" && w.Group == "" && slices.ContainsFunc(o.Steps, func(r stepRow) bool { return r.Name == w.What })
+	})
+	return o
+}
+
+// backupBadge is never green: that a backup was sound does not say that it is recent.
+func backupBadge(b cluster.StoredBackup) badge {
+	switch {
+	case b.Damaged():
+		return badge{toneBad, "Damaged"}
+	case !b.Proven():
+		return badge{toneUnknown, "Not verified"}
+	case b.Proof.Refused != "":
+		return badge{toneBad, "Restore test failed"}
+	case !b.Sound():
+		return badge{toneWarn, "May lack data"}
+	}
+	return badge{toneDone, "Verified"}
+}
+
+// driftOldAfter is the age from which a comparison says too little about the present.
+const driftOldAfter = 2 * time.Hour
+
+func (f Frame) drift(d *gitops.FollowedDrift) badge {
+	switch {
+	case d == nil:
+		return badge{toneUnknown, "Not compared"}
+	case len(d.Found) > 0:
+		return badge{toneWarn, phrase.Count(len(d.Found), "difference")}
+	case len(d.Unknown) > 0:
+		return badge{toneUnknown, "Partly compared"}
+	case f.Now.Sub(d.Read) > driftOldAfter:
+		return badge{toneUnknown, "None at that time"}
+	}
+	return f.badge(toneOK, "in sync")
+}

@@ -1,0 +1,246 @@
+package pages
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+)
+
+var folder = flag.String("examples", "", "folder that gets the HTML of the examples, for work on the style sheet")
+
+func html(t *testing.T, p Page) string {
+	t.Helper()
+	body, err := Render(p)
+	if err != nil {
+		t.Fatalf("%T: %v", p, err)
+	}
+	return string(body)
+}
+
+// changed returns a copy of a page with other values.
+func changed(p Page, change func(reflect.Value)) Page {
+	v := reflect.New(reflect.TypeOf(p)).Elem()
+	v.Set(reflect.ValueOf(p))
+	change(v)
+	return v.Interface().(Page)
+}
+
+func TestPagesFitTheContentPolicyAndTheScript(t *testing.T) {
+	inline := regexp.MustCompile(`<style|<script>| style=| on[a-z]+=| (?:src|action)="[^/]|ZgotmplZ`)
+	ids, targets := regexp.MustCompile(` id="([^"]*)"`), regexp.MustCompile(`(?:popovertarget="|aria-labelledby="|href="#)([^"]*)"`)
+	for name, p := range examples() {
+		if login, ok := p.(Login); ok {
+			login.Path = "/terminal"
+			p = login
+		}
+		text, seen := html(t, p), map[string]bool{}
+		if found := inline.FindString(text); found != "" {
+			t.Errorf("%s has %q", name, found)
+		}
+		for _, m := range ids.FindAllStringSubmatch(text, -1) {
+			if seen[m[1]] {
+				t.Errorf("%s has the id %s twice", name, m[1])
+			}
+			seen[m[1]] = true
+		}
+		for _, m := range targets.FindAllStringSubmatch(text, -1) {
+			if !seen[m[1]] {
+				t.Errorf("%s refers to the missing id %s", name, m[1])
+			}
+		}
+		if *folder != "" {
+			if err := os.WriteFile(filepath.Join(*folder, name+".html"), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+const markup = `javascript:x//"'><img src=x onerror=x>`
+
+// poison puts markup into every exported string. With keep, it leaves states and kinds alone, which choose the parts of a page.
+func poison(v reflect.Value, keep bool, depth int) {
+	if !v.CanSet() || depth > 12 {
+		return
+	}
+	switch v.Kind() {
+	case reflect.String:
+		if !keep || v.Type() == reflect.TypeFor[string]() || strings.Contains(v.String(), " ") {
+			v.SetString(markup)
+		}
+	case reflect.Pointer:
+		if v.IsNil() {
+			v.Set(reflect.New(v.Type().Elem()))
+		}
+		poison(v.Elem(), keep, depth+1)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			poison(v.Field(i), keep, depth+1)
+		}
+	case reflect.Slice:
+		if v.Len() == 0 {
+			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		}
+		for _, item := range v.Seq2() {
+			poison(item, keep, depth+1)
+		}
+	case reflect.Map:
+		key, item := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		poison(key, false, depth+1)
+		poison(item, keep, depth+1)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, item)
+	}
+}
+
+func TestMarkupInAnyFieldStaysText(t *testing.T) {
+	shown := map[string]bool{}
+	for _, keep := range []bool{false, true} {
+		for name, p := range examples() {
+			p = changed(p, func(v reflect.Value) {
+				if poison(v, keep, 0); keep {
+					v.FieldByName("Away").SetString("") // otherwise there are no forms
+					for _, filter := range []string{"Name", "Selector", "Show"} {
+						if f := v.FieldByName(filter); f.IsValid() {
+							f.SetString("")
+						}
+					}
+				}
+			})
+			text := html(t, p)
+			for _, raw := range []string{"<img src=x", `x//"`, `href="javascript`, `action="javascript`} {
+				if i := strings.Index(text, raw); i >= 0 {
+					t.Errorf("%s has markup: %s", name, text[max(0, i-80):i+len(raw)])
+				}
+			}
+			if strings.Contains(text, "&lt;img src=x onerror=x&gt;") {
+				shown[p.view().template] = true
+			}
+		}
+	}
+	for name := range templates() {
+		if !shown[name] && name != "layout" && name != "parts" {
+			t.Errorf("no example shows the markup as text with the template %s", name)
+		}
+	}
+}
+
+var green = regexp.MustCompile(`class="(?:[^"]* )?ok(?: [^"]*)?"`)
+
+var readyNodes = regexp.MustCompile(`\d ready`)
+
+func TestOldDataIsNeverGreen(t *testing.T) {
+	for _, name := range []string{"fleet", "cluster", "sources", "source"} {
+		if !green.MatchString(html(t, examples()[name])) {
+			t.Errorf("%s has nothing green while it is current", name)
+		}
+	}
+	for why, spoil := range map[string]func(*Frame){
+		"This page is not current.</strong> Its data was read": func(f *Frame) { f.Read = now.Add(-OldAfter - time.Second); f.Now = now },
+		"the store is away":       func(f *Frame) { f.Unread = "the store is away" },
+		"Temporal is unreachable": func(f *Frame) { f.Away = "refused" },
+	} {
+		for name, p := range examples() {
+			text := html(t, changed(p, func(v reflect.Value) { spoil(v.FieldByName("Frame").Addr().Interface().(*Frame)) }))
+			if green.MatchString(text) || readyNodes.MatchString(text) || !strings.Contains(text, why) {
+				t.Errorf("%s is green, or does not say %q", name, why)
+			}
+		}
+	}
+}
+
+func TestUnknownIsNeverGreen(t *testing.T) {
+	for _, health := range []string{"", report.StateUnknown, report.StateProblem, "of a later release"} {
+		s := healthyStatus("shop")
+		s.Health, s.Owner.State = health, "of a later release"
+		for i := range s.Nodes {
+			s.Nodes[i].Phase = report.StateUnknown
+		}
+		source := followed(false)
+		source.Fleet, source.View.Status = nil, gitops.SourceStatus{Commit: commit}
+		source.View.Schedule.Checked = ago(60)
+		for _, p := range []Page{
+			Fleet{Frame: frame(), Clusters: []clusterview.ListedCluster{row(s, "prod")}},
+			Cluster{Frame: frame(), Status: s},
+			Cluster{Frame: frame(), Status: s, Drift: &gitops.FollowedDrift{Read: ago(1), Unknown: []string{"nodes"}}},
+			Cluster{Frame: frame(), Status: s, Drift: &gitops.FollowedDrift{Read: ago(1000)}},
+			Source{frame(), source},
+		} {
+			if found := green.FindString(html(t, p)); found != "" {
+				t.Errorf("health %q: %T has %s", health, p, found)
+			}
+		}
+	}
+}
+
+func TestWhatPagesSayInOrder(t *testing.T) {
+	all := examples()
+	filtered := all["fleet-broken"].(Fleet)
+	filtered.Name, filtered.Selector = " SHOP", "env=prod"
+	all["filtered"] = filtered
+	grows := all["cluster-viewer"].(Cluster)
+	grows.Refusal = func(_ report.Action, shrinks bool) string {
+		return map[bool]string{true: "Needs the role admin."}[shrinks]
+	}
+	all["grows"] = grows
+	for name, want := range map[string][]string{
+		"fleet-broken":      {"Waiting for a person", "Review wave", "Review deletions", `popovertarget="approve-billing"`, "cluster-search", "cluster-dev"},
+		"machines":          {"Pool of", ">edge<", ">lab<", "rack1-01", "rack1-02", "Other machines", "rack1-03"},
+		"cluster-upgrading": {">Cancel upgrade<", "5 of 5 ready", "Cancel upgrade on shop-eu"},
+		"fleet-away":        {"/ 32 were ready"},
+		"filtered":          {"approve-billing", "2 of 8", "cluster-shop-eu", "cluster-shop-us"},
+		"change":            {"spec.nodeGroups[batch]", "deletes 24 machines", "spec.talos.version", "9f2c41d07b3e55aa", "Type <strong>shop-us</strong>"},
+		"cluster-away": {
+			"not current", "disabled", "Off while Temporal is unreachable.", "The state of the nodes is unknown.", "ichor kubeconfig shop-eu",
+		},
+		"cluster-viewer": {"disabled", "Needs the role operator.", `<div id="dialogs">` + "\n</div>"},
+		"grows":          {"Its size is 5 now. A smaller size deletes local volumes. Needs the role admin.", `name="to" min="5"`},
+		"cluster-broken": {"<code>ichor resume shop-eu</code>", "%2Flifecycle/run2/history", "group-" + cluster.ControlPlaneGroup, "group-web"},
+	} {
+		rest := html(t, all[name])
+		for _, text := range want {
+			var found bool
+			if _, rest, found = strings.Cut(rest, text); !found {
+				t.Errorf("%s lacks %q at its place", name, text)
+				break
+			}
+		}
+	}
+}
+
+func TestProseMarksCommandsAndTimes(t *testing.T) {
+	want := []fragment{
+		{Text: "held until "},
+		{Text: "2026-12-14 10:30 UTC", Time: at(now)},
+		{Text: "; stop it: "},
+		{Text: "ichor cancel a", Command: true},
+		{Text: ", then "},
+		{Text: "ichor list -l a=b,c=d", Command: true},
+		{},
+	}
+	if diff := cmp.Diff(want, prose("held until 2026-12-14 10:30 UTC; stop it: ichor cancel a, then ichor list -l a=b,c=d")); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestSentencesKeepNames(t *testing.T) {
+	for text, want := range map[string]string{
+		"plan": "Plan", "pre-flight": "Pre-flight", "pre-flight checks": "Pre-flight checks", "shop-cp-aaaaa is down": "shop-cp-aaaaa is down", "etcd": "etcd",
+	} {
+		if got := sentence(text); got != want {
+			t.Errorf("sentence(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
