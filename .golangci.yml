@@ -149,7 +149,7 @@ linters:
         cluster:
           list-mode: strict
           files: ["${config-path}/internal/model/cluster/**", "!$test"]
-          allow: [$gostd, github.com/blang/semver/v4, sigs.k8s.io/yaml, go.yaml.in/yaml/, github.com/ichor-project/ichor/internal/base/remedy$]
+          allow: [$gostd, github.com/blang/semver/v4, sigs.k8s.io/yaml, go.yaml.in/yaml/, github.com/ichor-project/ichor/internal/base/remedy$, github.com/ichor-project/ichor/internal/model/cluster$]
         fault:
           list-mode: strict
           files: ["${config-path}/internal/base/fault/**", "!$test"]
@@ -170,13 +170,14 @@ linters:
           allow: [$gostd, github.com/ichor-project/ichor/internal/model/cluster$, github.com/ichor-project/ichor/internal/base/fault$]
         plan:
           list-mode: strict
-          files: ["${config-path}/internal/model/plan/**", "${config-path}/internal/model/preview/**", "!$test"]
+          files: ["${config-path}/internal/model/gitops/**", "${config-path}/internal/model/plan/**", "${config-path}/internal/model/preview/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/model/gitops$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
         access:
@@ -184,7 +185,7 @@ linters:
           files: ["${config-path}/internal/people/access/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
@@ -194,7 +195,7 @@ linters:
           allow:
             - $gostd
             - github.com/ichor-project/ichor/internal/people/access$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
@@ -204,7 +205,7 @@ linters:
           files: ["${config-path}/internal/model/catalog/**", "${config-path}/internal/model/preset/**", "${config-path}/internal/model/program/**", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
         cloud:
@@ -212,7 +213,7 @@ linters:
           files: ["${config-path}/internal/cloud/*.go", "!$test"]
           allow:
             - $gostd
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
@@ -231,9 +232,9 @@ linters:
             - github.com/ichor-project/ichor/internal/cloud$
             - github.com/ichor-project/ichor/internal/cloud/httpcall$
             - github.com/ichor-project/ichor/internal/cloud/inventory$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -248,7 +249,7 @@ linters:
           allow:
             - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/base/settings$
             - github.com/ichor-project/ichor/internal/base/phrase$
@@ -263,12 +264,13 @@ linters:
           allow: &below
             - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/model/gatecel$
             - github.com/ichor-project/ichor/internal/base/download$
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/model/program$
+            - github.com/ichor-project/ichor/internal/model/gitops$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -277,7 +279,15 @@ linters:
         talos:
           list-mode: lax
           files: ["${config-path}/internal/clients/talos/**", "!$test"]
-          allow: *below
+          allow:
+            - github.com/ichor-project/ichor/internal/base/fault$
+            - github.com/ichor-project/ichor/internal/base/remedy$
+            - github.com/ichor-project/ichor/internal/clients/talos/
+            - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/model/cluster
+            - github.com/ichor-project/ichor/internal/model/plan
+            - github.com/ichor-project/ichor/internal/model/program$
+            - github.com/ichor-project/ichor/internal/secrets$
           deny: &outside
             - {pkg: github.com/ichor-project/ichor, desc: "packages of one level do not know each other; worker wires them together"}
             - {pkg: go.temporal.io, desc: "only activities and workflows know Temporal"}
@@ -292,7 +302,7 @@ linters:
             - golang.org/x/oauth2
             - github.com/ichor-project/ichor/internal/people/access$
             - github.com/ichor-project/ichor/internal/people/audit$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
@@ -306,7 +316,7 @@ linters:
           list-mode: lax
           files: ["${config-path}/internal/clients/helm/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/clients/kube$
             - github.com/ichor-project/ichor/internal/base/phrase$
@@ -330,7 +340,7 @@ linters:
             - github.com/aws/aws-sdk-go-v2/aws
             - github.com/aws/aws-sdk-go-v2/feature/s3
             - github.com/aws/aws-sdk-go-v2/service/s3
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/clients/replica$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -346,29 +356,30 @@ linters:
           allow:
             - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/specs/check$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/download$
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/model/preset$
             - github.com/ichor-project/ichor/internal/model/preview$
+            - github.com/ichor-project/ichor/internal/model/gitops$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
-            - github.com/ichor-project/ichor/internal/clients/talos$
+            - github.com/ichor-project/ichor/internal/clients/talos
           deny: *outside
         credentials:
           list-mode: lax
           files: ["${config-path}/internal/people/credentials/**", "!$test"]
           allow:
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/secrets/store$
-            - github.com/ichor-project/ichor/internal/clients/talos$
+            - github.com/ichor-project/ichor/internal/clients/talos
           deny: *outside
         importer:
           list-mode: lax
@@ -376,16 +387,16 @@ linters:
           allow:
             - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/specs/check$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/specs/compare$
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/clients/kube$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
             - github.com/ichor-project/ichor/internal/specs/specfile$
-            - github.com/ichor-project/ichor/internal/clients/talos$
+            - github.com/ichor-project/ichor/internal/clients/talos
           deny: *outside
         secrets-backends:
           list-mode: lax
@@ -454,11 +465,12 @@ linters:
             - github.com/ichor-project/ichor/activities
             - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/model/preset$
             - github.com/ichor-project/ichor/internal/model/preview$
+            - github.com/ichor-project/ichor/internal/model/gitops$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -478,10 +490,11 @@ linters:
             - go.temporal.io/
             - github.com/ichor-project/ichor/activities
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/model/gitops$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/workflows/
@@ -492,14 +505,16 @@ linters:
           files: ["${config-path}/internal/service/ops/**", "!$test"]
           allow:
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/process/codec$
             - github.com/ichor-project/ichor/internal/process/connect$
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/process/installation$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/model/preview$
             - github.com/ichor-project/ichor/internal/model/catalog$
+            - github.com/ichor-project/ichor/internal/model/gitops$
+            - github.com/ichor-project/ichor/internal/service/ops/
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets/store$
@@ -517,10 +532,10 @@ linters:
             - github.com/ichor-project/ichor/internal/people/access$
             - github.com/ichor-project/ichor/internal/people/audit$
             - github.com/ichor-project/ichor/internal/base/build$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/people/credentials$
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/service/ops$
+            - github.com/ichor-project/ichor/internal/service/ops
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
         server:
@@ -530,13 +545,14 @@ linters:
             - github.com/ichor-project/ichor/internal/people/access$
             - github.com/ichor-project/ichor/internal/people/audit$
             - github.com/ichor-project/ichor/internal/base/build$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/process/connect$
             - github.com/ichor-project/ichor/internal/people/credentials$
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/service/ops$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/service/ops
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/model/preview$
+            - github.com/ichor-project/ichor/internal/model/gitops$
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/service/remote$
@@ -575,11 +591,11 @@ linters:
             - github.com/ichor-project/ichor/grpcprovider/
             - github.com/ichor-project/ichor/internal/model/catalog$
             - github.com/ichor-project/ichor/internal/cloud$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/process/codec$
             - github.com/ichor-project/ichor/internal/externalgrpc
             - github.com/ichor-project/ichor/internal/base/fault$
-            - github.com/ichor-project/ichor/internal/model/plan$
+            - github.com/ichor-project/ichor/internal/model/plan
             - github.com/ichor-project/ichor/internal/base/phrase$
             - github.com/ichor-project/ichor/internal/base/remedy$
             - github.com/ichor-project/ichor/internal/secrets$
@@ -600,7 +616,7 @@ linters:
           allow:
             - github.com/ichor-project/ichor/activities/wire$
             - github.com/ichor-project/ichor/internal/model/catalog$
-            - github.com/ichor-project/ichor/internal/model/cluster$
+            - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/process/connect$
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/base/phrase$
@@ -659,7 +675,7 @@ linters:
     warn-unused: false
     rules:
       # Determinism binds workflows and the pure decisions they call.
-      - path-except: ^(workflows|internal/model/plan)/
+      - path-except: ^(workflows|internal/model/(gitops|plan|preview))/
         text: "deterministic code"
         linters: [forbidigo]
       - path: _test\.go$
@@ -680,7 +696,7 @@ linters:
         text: SA1019
         linters: [staticcheck]
       # Configs of the contract v1.13 have these settings in their older form.
-      - path: ^internal/clients/talos/machine_settings\.go$
+      - path: ^internal/clients/talos/machineconfig/machine_settings\.go$
         text: SA1019
         linters: [staticcheck]
       # A command's main may print.

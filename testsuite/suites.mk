@@ -53,7 +53,7 @@ race: $(RUNNER) $(DEMO_TOOLS) ## The same under the race detector; needs a C com
 
 CASES ?= 1000000
 plans: $(RUNNER) ## The property test of the upgrade planner, with CASES=1000000
-	$(call suite,-run '^TestMakePlanCarriedOut$$' ./internal/model/plan,RAPID_CHECKS=$(CASES))
+	$(call suite,-run '^TestMakePlanCarriedOut$$' ./internal/model/plan/upgradeplan,RAPID_CHECKS=$(CASES))
 
 # The change is all that differs from BASE. PACKAGES names packages instead, also of whole systems. Each test binary is
 # stopped for PAUSE every few seconds.
@@ -230,7 +230,7 @@ test-fields: $(RUNNER) ## Change each field of the spec on each simulated provid
 
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl ## Generate the configs of exports again with the real talosctl
-	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/clients/talos)
+	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/clients/talos/derive)
 
 test-peers: ## Reference clients check devcloud: the cloudscale SDK's suite, talosctl
 	$(call suite,./testsuite/peers ./testsuite/peers-talos)

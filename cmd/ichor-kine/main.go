@@ -2,7 +2,7 @@
 // PostgreSQL or SQLite to the kube-apiserver beside it, whose egress selector leads its storage connections to a Unix socket.
 //
 // It serves only a database that names its cluster, and only the API server's client certificate. If the database goes back to an earlier
-// state, it raises the revision and restarts the API server. internal/clients/talos/kine_pod.go renders its pod.
+// state, it raises the revision and restarts the API server. internal/clients/talos/machineconfig/kine_pod.go renders its pod.
 package main
 
 import (

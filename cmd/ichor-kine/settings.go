@@ -67,7 +67,7 @@ func (k keys) serverConfig() *tls.Config {
 	}
 }
 
-// open decrypts what internal/clients/talos/kine_keys.go has sealed.
+// open decrypts what internal/clients/talos/machineconfig/kine_keys.go has sealed.
 func (k keys) open(sealed string) ([]byte, error) {
 	private, ok := k.server.PrivateKey.(ed25519.PrivateKey)
 	if !ok {

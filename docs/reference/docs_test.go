@@ -136,11 +136,11 @@ var (
 // targets exist.
 func TestExamplesAreWellFormed(t *testing.T) {
 	commands := []string{"spec", "completion"} // cobra adds the second
-	for _, use := range fields(parse(t, "starter"), "Use") {
+	for _, use := range fields(append(parse(t, "starter"), parse(t, "starter/*")...), "Use") {
 		name, _, _ := strings.Cut(use, " ")
 		commands = append(commands, name)
 	}
-	for _, use := range arguments(parse(t, "starter"), 1, "accessCommand") {
+	for _, use := range arguments(parse(t, "starter/*"), 1, "accessCommand") {
 		name, _, _ := strings.Cut(use, " ")
 		commands = append(commands, name)
 	}

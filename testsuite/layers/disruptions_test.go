@@ -174,12 +174,12 @@ func TestDisruptiveActivitiesAreListed(t *testing.T) {
 			if !ok {
 				continue
 			}
-			name, params := qualified(pkg, fn.Name.Name, fn.Recv != nil), fn.Type.Params.List
+			name, params := qualified(pkg, fn.Name.Name, fn.Recv != nil || fn.Name.IsExported()), fn.Type.Params.List
 			activities[name] = activities[name] || fn.Recv != nil && fn.Name.IsExported() && len(params) == 2 && params[1].Names[0].Name == "in"
 			ast.Inspect(fn, func(n ast.Node) bool {
 				if call, ok := n.(*ast.CallExpr); ok {
 					_, selected := call.Fun.(*ast.SelectorExpr)
-					calls[name] = append(calls[name], qualified(pkg, nameOf(call.Fun), selected))
+					calls[name] = append(calls[name], qualified(pkg, nameOf(call.Fun), selected || ast.IsExported(nameOf(call.Fun))))
 				}
 				return true
 			})

@@ -14,14 +14,14 @@ import (
 
 // generatesNames are the files that may use cluster.MachineName.
 var generatesNames = map[string]string{
-	"starter/export_nodes.go":            "it names the config for a further node",
-	"workflows/nodegroup/members.go":     "it names a member until its machine has a name",
-	"workflows/api/cluster.go":           "a member keeps answering to that name",
-	"grpcprovider/snapshot/from_memo.go": "the memo has no names, and the cloud's list corrects them",
-	"activities/talos_samples.go":        sampleNode,
-	"activities/versions_stage.go":       sampleNode,
-	"internal/clients/talos/preview.go":  sampleNode,
-	"internal/cloud/cloudtest/live.go":   "it names the machines of the contract suite",
+	"starter/exportcmd/export_nodes.go":               "it names the config for a further node",
+	"workflows/nodegroup/members.go":                  "it names a member until its machine has a name",
+	"workflows/api/cluster.go":                        "a member keeps answering to that name",
+	"grpcprovider/snapshot/from_memo.go":              "the memo has no names, and the cloud's list corrects them",
+	"activities/renderer_samples.go":                  sampleNode,
+	"activities/versionact/versions_stage.go":         sampleNode,
+	"internal/clients/talos/machineconfig/preview.go": sampleNode,
+	"internal/cloud/cloudtest/live.go":                "it names the machines of the contract suite",
 }
 
 const sampleNode = "it renders the config of a node that does not exist"

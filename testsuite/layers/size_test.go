@@ -35,8 +35,8 @@ func TestNoTypeHasTooManyMethods(t *testing.T) {
 			}
 		}
 	}
-	if count["activities.Kube"] == 0 {
-		t.Error("no method of activities.Kube was found, so this test does not work")
+	if count["activities/kubeact.Kube"] == 0 {
+		t.Error("no method of kubeact.Kube was found, so this test does not work")
 	}
 	for name, n := range count {
 		if n > maxMethods {

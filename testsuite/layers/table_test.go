@@ -28,22 +28,31 @@ var (
 
 // below are the packages below level 2.
 var below = []string{
-	"internal/model/catalog", "internal/cloud", "internal/model/cluster", "internal/base/download", "internal/base/fault", "internal/model/plan",
-	"internal/secrets",
+	"internal/model/catalog", "internal/cloud", "internal/model/cluster/...", "internal/base/download", "internal/base/fault", "internal/model/plan/...",
+	"internal/model/gitops", "internal/secrets",
 }
 
+// shared are the packages below the activities of a system.
+var shared = join([]string{"activities", "activities/attempt", "activities/wire", "internal/model/preset", "internal/model/preview"}, below)
+
 // acts are the packages below the activities of a feature.
-var acts = join([]string{"activities", "activities/attempt", "activities/wire", "internal/model/preset", "internal/model/preview"}, below)
+var acts = join(shared, []string{
+	"activities/cloudact", "activities/etcdact", "activities/kubeact", "activities/manifestact", "activities/talosact", "activities/temporalact",
+	"activities/versionact",
+})
 
 // anyActivity is a package that all activities import.
 var anyActivity = []string{module + "/activities/attempt"}
 
 // decides are the packages below workflows.
-var decides = []string{"activities/...", "internal/model/catalog", "internal/cloud", "internal/model/cluster", "internal/base/fault", "internal/model/plan"}
+var decides = []string{
+	"activities/...", "internal/model/gitops", "internal/model/catalog", "internal/cloud", "internal/model/cluster/...", "internal/base/fault",
+	"internal/model/plan/...",
+}
 
 // table has the layers of CONTRIBUTING.md. The test fails for a package of the product without a row.
 var table = []layer{
-	{path: "internal/model/cluster", never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/cluster/...", may: []string{"internal/model/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/base/build", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/base/download", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "docs/reference", never: join(temporal, kubernetes, talos, clouds, stores)},
@@ -51,38 +60,52 @@ var table = []layer{
 	{path: "internal/base/remedy", never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/base/fault", never: join(temporal, kubernetes, talos, clouds, stores)},
 
-	{path: "internal/secrets", may: []string{"internal/model/cluster", "internal/base/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/secrets", may: []string{"internal/model/cluster/...", "internal/base/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
-		path:  "internal/model/plan",
-		may:   []string{"internal/model/catalog", "internal/model/cluster", "internal/base/fault"},
+		path: "internal/model/gitops", may: []string{"internal/model/cluster/...", "internal/model/plan/...", "internal/base/fault"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
-	{path: "internal/model/preview", may: []string{"internal/model/cluster", "internal/model/plan"}, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/people/access", may: []string{"internal/model/cluster", "internal/base/fault"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{
+		path: "internal/model/plan/outdated", may: []string{"internal/model/cluster", "internal/model/gitops", "internal/model/plan"},
+		never: join(temporal, kubernetes, talos, clouds, stores),
+	},
+	{
+		path:  "internal/model/plan/...",
+		may:   []string{"internal/model/plan/...", "internal/model/catalog", "internal/model/cluster/...", "internal/base/fault"},
+		never: join(temporal, kubernetes, talos, clouds, stores),
+	},
+	{
+		path: "internal/model/preview", may: []string{"internal/model/cluster/...", "internal/model/plan/..."},
+		never: join(temporal, kubernetes, talos, clouds, stores),
+	},
+	{
+		path: "internal/people/access", may: []string{"internal/model/cluster/...", "internal/base/fault"},
+		never: join(temporal, kubernetes, talos, clouds, stores),
+	},
 	{
 		path:  "internal/people/audit",
-		may:   []string{"internal/people/access", "internal/model/cluster", "internal/base/fault", "internal/secrets"},
+		may:   []string{"internal/people/access", "internal/model/cluster/...", "internal/base/fault", "internal/secrets"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
 	{
 		path:  "internal/people/signin",
-		may:   []string{"internal/people/access", "internal/people/audit", "internal/model/cluster", "internal/base/fault", "internal/secrets"},
+		may:   []string{"internal/people/access", "internal/people/audit", "internal/model/cluster/...", "internal/base/fault", "internal/secrets"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
-	{path: "internal/model/catalog", may: []string{"internal/model/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/catalog", may: []string{"internal/model/cluster/..."}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/model/gatecel", never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/model/program", may: []string{"internal/model/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/model/preset", may: []string{"internal/model/cluster"}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/program", may: []string{"internal/model/cluster/..."}, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/model/preset", may: []string{"internal/model/cluster/..."}, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{
 		path:  "internal/cloud",
-		may:   []string{"internal/model/cluster", "internal/base/fault", "internal/secrets"},
+		may:   []string{"internal/model/cluster/...", "internal/base/fault", "internal/secrets"},
 		never: join(temporal, kubernetes, talos, clouds, stores),
 	},
 
 	{
 		path: "internal/cloud/registry",
 		may: []string{
-			"internal/model/catalog", "internal/cloud/...", "internal/model/cluster", "internal/base/fault", "internal/secrets", "internal/base/settings",
+			"internal/model/catalog", "internal/cloud/...", "internal/model/cluster/...", "internal/base/fault", "internal/secrets", "internal/base/settings",
 		},
 		never: join(temporal, talos),
 	},
@@ -95,7 +118,10 @@ var table = []layer{
 	},
 	// The example follows the rules of a cloud's package.
 	{path: "examples/nimbus", may: append([]string{"internal/cloud/httpcall"}, below...), never: join(temporal, kubernetes, talos, clouds, stores)},
-	{path: "internal/clients/talos", may: append([]string{"internal/model/program"}, below...), never: join(temporal, clouds)},
+	{
+		path: "internal/clients/talos/...", may: append([]string{"internal/clients/talos/...", "internal/model/program"}, below...),
+		never: join(temporal, clouds),
+	},
 	{path: "internal/clients/kube", may: append([]string{"internal/model/gatecel"}, below...), never: join(temporal, clouds)},
 	{path: "internal/specs/check", may: append([]string{"internal/model/gatecel"}, below...), never: join(temporal, clouds)},
 	{path: "internal/clients/gitsource", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
@@ -109,27 +135,30 @@ var table = []layer{
 	{
 		path: "internal/specs/compare",
 		may: []string{
-			"internal/model/catalog", "internal/specs/check", "internal/model/cluster", "internal/base/fault", "internal/model/preview", "internal/secrets",
-			"internal/clients/talos",
+			"internal/model/catalog", "internal/specs/check", "internal/model/cluster/...", "internal/base/fault", "internal/model/preview", "internal/secrets",
+			"internal/clients/talos/...",
 		},
 		never: join(temporal, clouds, stores),
 	},
 	{
 		path: "internal/specs/specfile",
 		may: []string{
-			"internal/model/catalog", "internal/specs/check", "internal/model/cluster", "internal/base/download", "internal/base/fault",
+			"internal/model/gitops",
+			"internal/model/catalog", "internal/specs/check", "internal/model/cluster/...", "internal/base/download", "internal/base/fault",
 			"internal/model/preset", "internal/secrets",
-			"internal/model/plan", "internal/clients/talos",
+			"internal/model/plan/...", "internal/clients/talos/...",
 		},
 		never: join(temporal, clouds, stores),
 	},
 	{
 		path: "internal/specs/importer",
-		may: append([]string{"internal/specs/check", "internal/specs/compare", "internal/clients/kube", "internal/specs/specfile", "internal/clients/talos"},
+		may: append([]string{
+			"internal/specs/check", "internal/specs/compare", "internal/clients/kube", "internal/specs/specfile", "internal/clients/talos/...",
+		},
 			below...),
 		never: join(temporal, clouds, stores),
 	},
-	{path: "internal/people/credentials", may: append([]string{"internal/secrets/store", "internal/clients/talos"}, below...), never: temporal},
+	{path: "internal/people/credentials", may: append([]string{"internal/secrets/store", "internal/clients/talos/..."}, below...), never: temporal},
 	{path: "internal/secrets/...", may: below, never: join(temporal, talos)},
 	{path: "internal/process/codec", may: []string{"internal/base/fault", "internal/secrets"}, never: join(kubernetes, talos, clouds, stores)},
 	{path: "internal/process/connect", may: []string{"internal/base/fault"}, never: join(kubernetes, talos, clouds, stores)},
@@ -148,7 +177,15 @@ var table = []layer{
 
 	{path: "activities/wire", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "activities/attempt", may: []string{"activities/wire", "internal/base/fault"}, never: join(kubernetes, talos, clouds, stores)},
-	// Features use each other only as listed here.
+	// The activities of systems use each other only as listed here, and so do features.
+	{path: "activities/cloudact", may: join(shared, []string{"activities/kubeact"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/etcdact", may: join(shared, []string{"activities/cloudact"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/talosact", may: join(shared, []string{"activities/etcdact"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/versionact", may: join(shared, []string{"activities/cloudact"}), never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities", may: shared, never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/kubeact", may: shared, never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/manifestact", may: shared, never: join(kubernetes, talos, clouds, stores)},
+	{path: "activities/temporalact", may: shared, never: join(kubernetes, talos, clouds, stores)},
 	{path: "activities/drift", may: join(acts, []string{"activities/addons"}), never: join(kubernetes, talos, clouds, stores)},
 	{path: "activities/preflight", may: join(acts, []string{"activities/addons"}), never: join(kubernetes, talos, clouds, stores)},
 	{path: "activities/source", may: join(acts, []string{"activities/notify"}), never: join(kubernetes, talos, clouds, stores)},
@@ -180,42 +217,45 @@ var table = []layer{
 	{path: "cmd/...", may: []string{"grpcprovider", "starter", "worker"}},
 	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
 	{
-		path: "internal/service/ops",
+		path: "internal/service/ops/...",
 		may: []string{
-			"workflows/api", "internal/cloud", "internal/model/cluster", "internal/process/codec", "internal/process/connect", "internal/base/fault",
+			"internal/model/gitops", "internal/service/ops/...",
+			"workflows/api", "internal/cloud", "internal/model/cluster/...", "internal/process/codec", "internal/process/connect", "internal/base/fault",
 			"internal/process/installation",
-			"internal/model/catalog", "internal/model/plan", "internal/model/preview", "internal/secrets/store",
+			"internal/model/catalog", "internal/model/plan/...", "internal/model/preview", "internal/secrets/store",
 		},
 		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
 	{
 		path: "internal/service/remote",
 		may: []string{
-			"internal/people/access", "internal/people/audit", "internal/base/build", "internal/model/cluster", "internal/people/credentials",
-			"internal/base/fault", "internal/service/ops",
+			"internal/people/access", "internal/people/audit", "internal/base/build", "internal/model/cluster/...", "internal/people/credentials",
+			"internal/base/fault", "internal/service/ops/...",
 		},
 	},
 	{
 		path: "internal/service/server/...",
 		may: []string{
-			"workflows/api", "internal/people/access", "internal/people/audit", "internal/base/build", "internal/model/cluster", "internal/process/connect",
+			"internal/model/gitops",
+			"workflows/api", "internal/people/access", "internal/people/audit", "internal/base/build", "internal/model/cluster/...", "internal/process/connect",
 			"internal/people/credentials", "internal/base/fault", "internal/model/preview",
-			"internal/service/ops", "internal/model/plan", "internal/service/remote", "internal/secrets", "internal/secrets/store",
+			"internal/service/ops/...", "internal/model/plan/...", "internal/service/remote", "internal/secrets", "internal/secrets/store",
 			"internal/service/server/...", "internal/people/signin",
 		},
 		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
 	},
 	{
-		path: "starter",
+		path: "starter/...",
 		may: []string{
+			"internal/model/gitops", "starter/...",
 			"docs/reference", "workflows/api", "internal/base/build", "internal/model/catalog", "internal/clients/chart", "internal/specs/check",
-			"internal/cloud", "internal/model/cluster",
-			"internal/process/codec", "internal/clients/helm", "internal/process/local", "internal/service/ops",
+			"internal/cloud", "internal/model/cluster/...",
+			"internal/process/codec", "internal/clients/helm", "internal/process/local", "internal/service/ops/...",
 			"internal/people/access", "internal/people/audit", "internal/people/credentials", "internal/service/remote", "internal/service/server",
 			"internal/people/signin",
 			"internal/specs/compare", "internal/process/connect", "internal/base/fault", "internal/specs/importer", "internal/model/preview",
-			"internal/process/installation", "internal/model/plan", "internal/model/preset", "internal/secrets/...", "internal/specs/specfile",
-			"internal/clients/talos", "internal/process/telemetry",
+			"internal/process/installation", "internal/model/plan/...", "internal/model/preset", "internal/secrets/...", "internal/specs/specfile",
+			"internal/clients/talos/...", "internal/process/telemetry",
 		},
 		// The store may speak S3 and KMS, so only the services of machines are named.
 		never: []string{"github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing", "github.com/cloudscale-ch/"},
@@ -223,22 +263,24 @@ var table = []layer{
 	{
 		path: "grpcprovider/standalone",
 		may: []string{
-			"activities/wire", "workflows/api", "internal/model/catalog", "internal/model/cluster", "internal/process/connect", "internal/base/fault",
+			"activities/wire", "workflows/api", "internal/model/catalog", "internal/model/cluster/...", "internal/process/connect", "internal/base/fault",
 			"internal/secrets/...",
 		},
 		// Its files name clouds and clusters; it reaches none of them.
 		never: append([]string{"github.com/cloudscale-ch/"}, join(kubernetes, talos)...),
 	},
 	{
-		path:  "grpcprovider/snapshot",
-		may:   []string{"grpcprovider/provider", "workflows/api", "internal/cloud", "internal/model/cluster", "internal/base/fault", "internal/model/plan"},
+		path: "grpcprovider/snapshot",
+		may: []string{
+			"grpcprovider/provider", "workflows/api", "internal/cloud", "internal/model/cluster/...", "internal/base/fault", "internal/model/plan/...",
+		},
 		never: join(kubernetes, talos, clouds, stores),
 	},
 	{path: "grpcprovider/provider", may: []string{"workflows/api"}, never: join(kubernetes, talos, clouds, stores)},
 	{
 		path: "grpcprovider/server",
 		may: []string{
-			"grpcprovider/provider", "workflows/api", "internal/model/catalog", "internal/model/cluster", "internal/externalgrpc", "internal/base/fault",
+			"grpcprovider/provider", "workflows/api", "internal/model/catalog", "internal/model/cluster/...", "internal/externalgrpc", "internal/base/fault",
 		},
 		never: join(talos, clouds, stores),
 	},
@@ -246,7 +288,7 @@ var table = []layer{
 	{
 		path: "grpcprovider",
 		may: []string{
-			"grpcprovider/...", "workflows/api", "internal/base/build", "internal/cloud/...", "internal/model/cluster", "internal/process/codec",
+			"grpcprovider/...", "workflows/api", "internal/base/build", "internal/cloud/...", "internal/model/cluster/...", "internal/process/codec",
 			"internal/process/connect",
 			"internal/externalgrpc/...",
 			"internal/base/fault", "internal/process/installation", "internal/secrets/...", "internal/base/settings", "internal/process/telemetry",
@@ -278,8 +320,8 @@ func (l layer) allows(path string) bool {
 // matches reports whether path is pattern or, for a pattern that ends in
 // "/...", lies below it.
 func matches(pattern, path string) bool {
-	base, tree := strings.CutSuffix(pattern, "/...")
-	return path == base || tree && strings.HasPrefix(path, base+"/")
+	top, tree := strings.CutSuffix(pattern, "/...")
+	return path == top || tree && strings.HasPrefix(path, top+"/")
 }
 
 // join concatenates lists of prefixes.

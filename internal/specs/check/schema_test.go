@@ -36,19 +36,16 @@ const (
 // schemaOf makes a schema from types: descriptions are their comments.
 func schemaOf(t *testing.T, root any) *generator.Schema {
 	t.Helper()
+	const model = "github.com/ichor-project/ichor/internal/model/"
 	r := generator.Reflector{ExpandedStruct: true, FieldNameTag: "json"}
-	if err := r.AddGoComments("github.com/ichor-project/ichor/internal/model/cluster", "../../model/cluster"); err != nil {
-		t.Fatal(err)
-	}
-	// AddGoComments keys by the folder it was given; the types carry their
-	// import path.
-	comments := map[string]string{}
-	for key, text := range r.CommentMap {
-		if _, name, ok := strings.Cut(key, "/cluster."); ok {
-			comments["github.com/ichor-project/ichor/internal/model/cluster."+name] = strings.Join(strings.Fields(text), " ")
+	for _, name := range []string{"cluster", "gitops"} {
+		if err := r.AddGoComments(model+name, "../../model/"+name); err != nil {
+			t.Fatal(err)
 		}
 	}
-	r.CommentMap = comments
+	for key, text := range r.CommentMap {
+		r.CommentMap[key] = strings.Join(strings.Fields(text), " ")
+	}
 	return r.Reflect(root)
 }
 
