@@ -3,12 +3,21 @@ package grpcprovider
 import (
 	"context"
 
+	"github.com/ichor-project/ichor/internal/base/settings"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/telemetry"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
+
+// cloudSettings are the settings that the catalog's clouds declare.
+type cloudSettings = registry.Settings
+
+// defineClouds defines the settings of the clouds that a program which only reads machines needs.
+func defineClouds(s *settings.Set, getenv func(string) string) cloudSettings {
+	return registry.DefineSettings(s, getenv, true)
+}
 
 // clouds lists the machines of cloud accounts. It changes nothing there.
 type clouds struct{ accounts *registry.Registry }

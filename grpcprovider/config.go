@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/settings"
-	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/process/codec"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -40,7 +39,7 @@ type config struct {
 	StoreKey    string
 	SecretEnv   []string
 	SecretFiles []string
-	Clouds      registry.Settings
+	Clouds      cloudSettings
 	RequestRate float64
 
 	MetricsListen string
@@ -66,7 +65,7 @@ func parseConfig(args []string, getenv func(string) string, out io.Writer) (conf
 	// The CLI's ICHOR_CONFIG is another file, and both may run in one shell.
 	s.Variables = map[string]string{"config": "ICHOR_PROVIDER_CONFIG"}
 	c.define(s)
-	c.Clouds = registry.DefineSettings(s, getenv, true)
+	c.Clouds = defineClouds(s, getenv)
 	err := s.Parse(args)
 	if errors.Is(err, flag.ErrHelp) || errors.Is(err, settings.ErrVersion) {
 		return c, err
