@@ -14,13 +14,38 @@ import (
 type poolChange struct {
 	entries  string
 	reimaged []string
+	// unsure says that some of them are known only from the record, which also has former nodes.
+	unsure bool
 }
 
 func (p poolChange) describe(c *plan.FieldChange) {
 	c.Effect, c.Machines, c.Note = plan.EffectNow, nil, p.entries
-	if len(p.reimaged) > 0 {
-		c.Effect, c.Machines, c.Note = plan.EffectReboot, new(len(p.reimaged)), p.entries+"; another image for "+phrase.SomeNames(p.reimaged)
+	if len(p.reimaged) == 0 {
+		return
 	}
+	c.Effect, c.Note = plan.EffectReboot, p.entries+"; another image for "+phrase.SomeNames(p.reimaged)
+	if p.unsure {
+		c.Note += ", if still in the cluster"
+	} else {
+		c.Machines = new(len(p.reimaged))
+	}
+}
+
+// unseenNodes returns by group the nodes of the record whose groups have named no machine, and are not known to be empty.
+func unseenNodes(rec cluster.Record, seen Observed) map[string]map[string]string {
+	out := map[string]map[string]string{}
+	for name, n := range rec.Nodes {
+		_, exists := plan.GroupNamed(rec.Spec, n.Group)
+		size, known := seen.Sizes[n.Group]
+		if !exists && n.Group != cluster.ControlPlaneGroup || known && size == 0 || len(seen.Addresses[n.Group]) > 0 {
+			continue
+		}
+		if out[n.Group] == nil {
+			out[n.Group] = map[string]string{}
+		}
+		out[n.Group][name] = ""
+	}
+	return out
 }
 
 // explainPool completes the changes whose effect depends on the entries of a pool.
@@ -31,7 +56,8 @@ func (p *Preview) explainPool(rec cluster.Record, seen Observed) {
 	for i := range p.Changes {
 		c := &p.Changes[i]
 		if c.Field == cluster.PoolField {
-			p.pool = poolChange{poolplan.PoolChanges(*seen.Had, *seen.Gets), poolplan.OtherImages(rec, *seen.Gets, seen.Addresses)}
+			sure, unsure := poolplan.OtherImages(rec, *seen.Gets, seen.Addresses), poolplan.OtherImages(rec, *seen.Gets, unseenNodes(rec, seen))
+			p.pool = poolChange{poolplan.PoolChanges(*seen.Had, *seen.Gets), append(sure, unsure...), len(unsure) > 0}
 			p.pool.describe(c)
 		} else if kept := poolplan.KeptImages(c.Field, rec.Spec, *seen.Gets, seen.Addresses); len(kept) > 0 && c.Machines != nil {
 			c.Machines, c.Note = new(max(*c.Machines-len(kept), 0)), "the pool has the image of "+phrase.SomeNames(kept)
@@ -51,6 +77,7 @@ func (p *Preview) OmitUpToDate(stages []upgradeplan.StagePlan) {
 		}
 		return true
 	})
+	p.pool.unsure = false
 	if c := p.change(cluster.PoolField); c != nil {
 		p.pool.describe(c)
 	}
