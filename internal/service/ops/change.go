@@ -2,6 +2,8 @@ package ops
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -28,11 +30,19 @@ type Change struct {
 	Effects
 	// Actions are those for which the source waits. They are bound to Digest.
 	Actions []report.Action
+
+	// effectsOf names the record and the spec that were compared for Effects, at the time compared.
+	effectsOf string
+	compared  time.Time
 }
 
+// keepEffects is how long the effects of one spec on one record are used again. Computing them asks all groups, and may dial nodes.
+const keepEffects = 30 * time.Second
+
 // Change compares a cluster with its file. With askNodes it says what ichor plan does; without, a patch may seem to replace machines that have
-// its settings already. Errors: NotFound for the cluster, and Conflict while the source reads a newer commit.
-func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Change, error) {
+// its settings already. last is the previous answer to the same question, if there is one. Errors: NotFound for the cluster, and Conflict while
+// the source reads a newer commit.
+func (s *Service) Change(ctx context.Context, name string, askNodes bool, last Change) (Change, error) {
 	st, rec, err := runs.RecordOf(ctx, s.queue.Installation, name)
 	if err != nil {
 		return Change{}, err
@@ -62,6 +72,11 @@ func (s *Service) Change(ctx context.Context, name string, askNodes bool) (Chang
 		return out, err
 	case spec.Digest() != c.Digest:
 		return out, fault.New(fault.Conflict, "read the spec of "+name, "the source is reading a newer commit")
+	}
+	out.effectsOf, out.compared = fmt.Sprint(rec.Ref.UID, rec.Phase, rec.SpecDigest, c.Digest), time.Now()
+	if last.effectsOf == out.effectsOf && time.Since(last.compared) < keepEffects {
+		out.Effects, out.compared = last.Effects, last.compared
+		return out, nil
 	}
 	var seen preview.Observed
 	if t, err := s.queue.Installation.Temporal(ctx); err == nil {

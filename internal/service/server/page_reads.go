@@ -134,9 +134,19 @@ func (l *loop) trailOf(ctx context.Context, name string) sample[audit.Page] {
 }
 
 func (l *loop) changeOf(ctx context.Context, name string, askNodes bool) sample[ops.Change] {
-	return l.change.get(ctx, l.s, query[ops.Change]{l.key(fmt.Sprint(name, "/", askNodes)), fastEvery, func(ctx context.Context) (ops.Change, error) {
-		return l.s.service.Change(ctx, name, askNodes)
+	key := l.changeKey(name, askNodes)
+	return l.change.get(ctx, l.s, query[ops.Change]{key, fastEvery, func(ctx context.Context) (ops.Change, error) {
+		return l.s.service.Change(ctx, name, askNodes, l.change.peek(key).value)
 	}})
+}
+
+func (l *loop) changeKey(name string, askNodes bool) string {
+	return l.key(fmt.Sprint(name, "/", askNodes))
+}
+
+func (l *loop) expireChange(name string) {
+	l.change.expire(l.changeKey(name, false))
+	l.change.expire(l.changeKey(name, true))
 }
 
 func (l *loop) allSources(ctx context.Context) sample[ops.SourceList] {
@@ -176,7 +186,7 @@ func (l *loop) acted(ctx context.Context, a report.Action) {
 	}
 	l.status.expire(l.key(a.Cluster))
 	l.trail.expire(a.Cluster)
-	l.change.expire(a.Cluster)
+	l.expireChange(a.Cluster)
 	l.statusOf(ctx, a.Cluster) // the overview shows it, too
 }
 

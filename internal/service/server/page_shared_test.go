@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/service/ops"
 )
 
 func TestSharedValuesKeepTheirAge(t *testing.T) {
@@ -80,4 +81,24 @@ func TestPanicOfASharedReadIsAFailure(t *testing.T) {
 	if !s.at.IsZero() || !fault.Is(s.err, fault.Internal) || !strings.Contains(log.String(), "broken") {
 		t.Errorf("the read gives %+v, and logs %q", s, log.String())
 	}
+}
+
+func TestAButtonCausesANewReadOfTheChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, reads := &loop{s: &Server{reading: t.Context(), temporal: &installation{}}}, 0
+		look := func() {
+			for _, askNodes := range []bool{false, true} {
+				l.change.get(t.Context(), l.s, query[ops.Change]{l.changeKey("demo", askNodes), fastEvery, func(context.Context) (ops.Change, error) {
+					reads++
+					return ops.Change{}, nil
+				}})
+			}
+		}
+		look()
+		look()
+		l.expireChange("demo")
+		if look(); reads != 4 {
+			t.Errorf("viewers and operators have caused %d reads, want one each before and after the button", reads)
+		}
+	})
 }
