@@ -16,10 +16,7 @@ func AsksForSize(c gitops.FollowedCluster) bool {
 
 // sizes asks the groups for the sizes on which the removals of a spec depend. Errors: those of Size, for a group whose max is lowered.
 func (f *follower) sizes(ctx context.Context, want cluster.Spec) (map[string]int, error) {
-	sizes := map[string]int{}
-	if n, err := f.Runs.Size(ctx, f.rec.Ref, cluster.ControlPlaneGroup); err == nil {
-		sizes[cluster.ControlPlaneGroup] = n
-	}
+	sizes := f.sizeOfPlanes(ctx)
 	if f.src.Removals { // no approval is needed, so no group has to answer
 		return sizes, nil
 	}
@@ -32,4 +29,13 @@ func (f *follower) sizes(ctx context.Context, want cluster.Spec) (map[string]int
 		}
 	}
 	return sizes, nil
+}
+
+// sizeOfPlanes returns the size of the group of control planes by its name, if it answers.
+func (f *follower) sizeOfPlanes(ctx context.Context) map[string]int {
+	sizes := map[string]int{}
+	if n, err := f.Runs.Size(ctx, f.rec.Ref, cluster.ControlPlaneGroup); err == nil {
+		sizes[cluster.ControlPlaneGroup] = n
+	}
+	return sizes
 }

@@ -111,8 +111,7 @@ func (f *follower) mayCorrect(ctx context.Context, report wire.DriftReport) bool
 	if f.src.Drift != gitops.DriftCorrect || !f.owns() || f.src.Pauses(f.c.Name) || f.fleet.Halts(*f.c) || len(report.Unknown) > 0 {
 		return false
 	}
-	sizes, _ := f.sizes(ctx, f.rec.Spec)                 // the recorded spec lowers no max
-	left := preview.RemovalsOf(f.rec, f.rec.Spec, sizes) // a run deletes these two kinds without a flag
+	left := preview.RemovalsOf(f.rec, f.rec.Spec, f.sizeOfPlanes(ctx)) // a run deletes these two kinds without a flag
 	return !left.Has(preview.Group) && !left.Has(preview.ControlPlanes)
 }
 
