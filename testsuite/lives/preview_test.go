@@ -95,3 +95,25 @@ func (m *team) comparePreviews(seen map[string]int) {
 		m.t.Fatalf("the plan deletes %v, the source %v, and the page %s", p.Removes, c.Removes, shown)
 	}
 }
+
+// The page of a change does not ask the groups at each refresh, and shows their new size after half a minute.
+func TestEffectsOnThePageAreKeptAndRenewed(t *testing.T) {
+	const page = "/clusters/demo/change"
+	synctest.Test(t, func(t *testing.T) {
+		l := newLife(t, nil)
+		l.followed = true
+		l.addSource(fleet)
+		l.deliver(file{planes: 1, max: 3})
+		l.await("the cluster is ready", func() bool { return l.steady })
+		l.ichor("scale", demo+"/"+workers, "--to", "2")
+		m := newTeam(l, "clusters: [demo]")
+		m.ichor("source", "pause", fleet, "--cluster", demo)
+		m.file.talos++
+		m.commit(m.world.Repository(fleet).Commit)
+		m.await("the source reads the commit", func() bool { _, c := m.source(); return c.Commit == m.head })
+		m.opens(m.olga, page, "Drains and reboots 3 nodes")
+		m.ichor("scale", demo+"/"+workers, "--to", "3")
+		m.opens(m.olga, page, "Drains and reboots 3 nodes")
+		m.opens(m.olga, page, "Drains and reboots 4 nodes")
+	})
+}
