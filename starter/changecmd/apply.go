@@ -67,7 +67,7 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 	cli.OlderFlag(c, "restore", "reapply")
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
 	fingerprints := c.Flags().StringSlice("fingerprint", nil, "NAME=FINGERPRINT of a machine in the pool, as its console shows it; repeatable")
-	u.StrategyFlags.Add(c)
+	u.AddStrategyFlags(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		a.StrategyWords = plancmd.TypedStrategy(cmd)
 		return u.applyFile(cmd.Context(), a, *file, *planFile, *prune, *fingerprints)

@@ -182,7 +182,7 @@ func (u *changeFlags) add(c *cobra.Command) {
 	cli.OlderFlag(c, "plan", "dry-run")
 	f.BoolVar(&u.detach, "detach", false, "start the operation and return")
 	f.BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
-	u.StrategyFlags.Add(c)
+	u.AddStrategyFlags(c)
 	u.given = f.Changed
 }
 

@@ -43,7 +43,7 @@ func ChangeAdvice(rec cluster.Record, want cluster.Spec, file string, flags ...s
 // TypedStrategy returns the strategy flags of a command as words to type after another command.
 func TypedStrategy(c *cobra.Command) (words []string) {
 	var known cobra.Command
-	new(StrategyFlags).Add(&known)
+	new(StrategyFlags).AddStrategyFlags(&known)
 	c.Flags().Visit(func(f *pflag.Flag) {
 		if known.Flags().Lookup(f.Name) == nil {
 			return

@@ -124,7 +124,7 @@ planDigest.`,
 	file := cli.FileOrFolderFlag(c)
 	offline := c.Flags().Bool("offline", false, "do not contact Temporal, the cloud or nodes")
 	var flags StrategyFlags
-	flags.Add(c)
+	flags.AddStrategyFlags(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		ctx := cmd.Context()
 		via := Via{offline: *offline}

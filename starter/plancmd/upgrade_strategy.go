@@ -28,8 +28,8 @@ type StrategyFlags struct {
 	changed                            func(flag string) bool
 }
 
-// Add adds the flags to a command.
-func (s *StrategyFlags) Add(c *cobra.Command) {
+// AddStrategyFlags adds the flags to a command.
+func (s *StrategyFlags) AddStrategyFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&s.StrategyFile, "strategy", "", "YAML or JSON file with fields of the rollout strategy; - for standard input")
 	f.BoolVar(&s.replace, "replace-strategy", false, "ignore spec.updates, and use only --strategy and the other flags")

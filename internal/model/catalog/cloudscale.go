@@ -16,6 +16,9 @@ const (
 	CloudscaleFirstDocument = "first-document"
 )
 
+// cloudscaleReference names the variable that the vendor's own tools read.
+const cloudscaleReference = "env:CLOUDSCALE_API_TOKEN"
+
 //go:embed cloudscale.yaml
 var cloudscaleController string
 
@@ -46,7 +49,7 @@ func Cloudscale() Cloud {
 				"if the load balancer has a fixed IP, the rule admits that IP; otherwise, traffic comes from the node network",
 			}},
 		},
-		Defaults: Defaults{Credentials: "env:CLOUDSCALE_API_TOKEN", CIDR: "10.200.0.0/24", Controller: Controller{
+		Defaults: Defaults{Credentials: cloudscaleReference, CIDR: "10.200.0.0/24", Controller: Controller{
 			Manifest: cloudscaleController, Releases: []Release{{"v1.31", "1.3.0"}},
 			Secret: cluster.KubeSecret{Namespace: "kube-system", Name: "cloudscale", Key: "access-token"},
 		}},

@@ -128,7 +128,7 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 		s.Conclude(time.Now())
 		return s, nil
 	}
-	s.query(ctx, q, t, st, q.ForeignRuns(ctx, t, runs.IdsOf(name)))
+	s.query(ctx, q, t, st, q.ForeignRuns(ctx, t, runs.IDsOf(name)))
 	if s.Workers == "" {
 		s.addRefused(ctx, t)
 	}

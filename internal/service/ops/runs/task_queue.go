@@ -149,8 +149,8 @@ func ClusterOfID(id string) string {
 	return ""
 }
 
-// IdsOf returns the beginnings of the workflow ids of a cluster, and of the images for which its operations may wait.
-func IdsOf(name string) []string { return []string{"cluster/" + name + "/", "image/"} }
+// IDsOf returns the beginnings of the workflow ids of a cluster, and of the images for which its operations may wait.
+func IDsOf(name string) []string { return []string{"cluster/" + name + "/", "image/"} }
 
 // MisplacedRuns returns the misplaced runs with the known ids, and those on other task queues whose ids begin with one of the prefixes.
 func (q *TaskQueue) MisplacedRuns(ctx context.Context, t client.Client, prefixes []string, known ...string) StrandedRuns {

@@ -107,7 +107,7 @@ func (w Watched) Obstacles(ctx context.Context) ([]string, error) {
 	case s != nil && s.unbegun && s.ID == cluster.LifecycleID(ClusterOfID(s.ID)): // the task queue of this command may be the wrong one
 		out = append(out, "no worker runs on task queue "+s.queue+"; the run has changed nothing; "+string(s.Problem().Do))
 	}
-	for _, s := range w.queue.MisplacedRuns(ctx, w.t, IdsOf(ClusterOfID(w.id))) {
+	for _, s := range w.queue.MisplacedRuns(ctx, w.t, IDsOf(ClusterOfID(w.id))) {
 		if s.ID != w.id {
 			out = append(out, s.Problem().String())
 		}
