@@ -20,7 +20,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/preview"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops"
-	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/starter/machinecmd"
 	"github.com/ichor-project/ichor/starter/plancmd"
@@ -139,30 +138,13 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 	return u.apply(ctx, a, t, st, rec, l, in)
 }
 
-// apply starts what the workers have for a spec. Without any worker it starts ApplyCluster, which waits for one.
+// apply starts ApplyCluster. Without any worker, that waits for one.
 func (u *changeFlags) apply(ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l cli.Loaded, in api.UpgradeInput) error {
-	older, err := a.Queue.WorkersLack(ctx, t, api.TypeApplyCluster)
-	switch {
-	case err != nil:
+	if err := a.Queue.Served(ctx, t, api.TypeApplyCluster); err != nil {
 		return err
-	case older:
-		return u.applyByOlder(ctx, a, t, st, rec, &l, in)
 	}
-	in.From = rec.SpecDigest // the agreement is to a change of this record; earlier workers refuse the field
+	in.From = rec.SpecDigest // the agreement is to a change of this record
 	return u.applyCluster(ctx, a, t, st, rec, l, in)
-}
-
-// applyByOlder starts the workflows that workers without ApplyCluster have.
-func (u *changeFlags) applyByOlder(
-	ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l *cli.Loaded, in api.UpgradeInput,
-) error {
-	switch {
-	case rec.Phase != cluster.PhaseReady:
-		return createCluster(ctx, a, t, st, *l, u.detach)
-	case u.reapply:
-		return &report.RunError{Kind: fault.Conflict, Message: "--reapply needs newer workers; nothing was changed"}
-	}
-	return u.start(ctx, a, t, st, rec, l, in)
 }
 
 // takeOver ends the run that a confirmed plan supersedes, and returns the record and the plan after that. All questions come before the
