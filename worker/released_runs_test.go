@@ -3,17 +3,18 @@ package worker
 import (
 	"compress/gzip"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"go.temporal.io/api/serviceerror"
+	workflowpb "go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -21,9 +22,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// TestReleasedRunsGoOn runs the current worker on a Temporal database with running workflows of
-// f8892d5: they answer queries, accept updates and continue. Their cloud does not answer, which
-// proves nothing about machines.
+// TestReleasedRunsGoOn runs two current workers on a Temporal database with running workflows of f8892d5. Each run is taken over once.
+// Their cloud does not answer, which proves nothing about machines.
 func TestReleasedRunsGoOn(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(released)); err != nil {
@@ -42,52 +42,63 @@ func TestReleasedRunsGoOn(t *testing.T) {
 	}
 	s := formerServer(t, dir)
 	t.Setenv("TEMPORAL_ADDRESS", s.Address)
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() {
-		ended <- run(ctx, []string{
-			"--store", "file://" + filepath.Join(dir, "store"), "--cloudscale-url", cloud.URL + "/", "--metrics-listen", "",
-			"--log-level", "error",
-		})
-	}()
-	t.Cleanup(func() {
-		stop()
-		if err := <-ended; err != nil {
-			t.Errorf("the worker ended: %v", err)
-		}
-	})
 	r := &runsOfThen{t: t, client: s.Client}
-
 	lifecycle, group := cluster.LifecycleID("roll"), cluster.GroupID("roll", "general")
-	upgrade := func() (st api.UpgradeStatus) { r.query(lifecycle, api.QueryUpgrade, &st); return st }
-	if st := upgrade(); !strings.Contains(st.Blocked, "installer ended with exit code 7") {
-		t.Errorf("the upgrade is not blocked: %+v", st)
+	for id, request := range map[string]any{lifecycle: api.UpgradeRequest{Reason: "a test"}, group: api.ScaleRequest{Reason: "a test"}} {
+		if err := r.client.SignalWorkflow(t.Context(), id, "", api.SignalPause, request); err != nil {
+			t.Fatal(err)
+		}
 	}
-	r.update(lifecycle, api.SignalPause, api.UpgradeRequest{RequestID: "one", Reason: "a test"})
-	if st := upgrade(); !st.Paused {
-		t.Errorf("the upgrade is not paused: %+v", st)
+	for range 2 {
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() {
+			ended <- run(ctx, []string{
+				"--store", "file://" + filepath.Join(dir, "store"), "--cloudscale-url", cloud.URL + "/", "--metrics-listen", "",
+				"--log-level", "error",
+			})
+		}()
+		t.Cleanup(func() {
+			stop()
+			if err := <-ended; err != nil {
+				t.Errorf("the worker ended: %v", err)
+			}
+		})
 	}
 
-	members := func() (st api.GroupStatus) { r.query(group, api.QueryGroup, &st); return st }
-	if st := members(); st.Target != 2 || len(st.Members) != 2 {
-		t.Errorf("the group has target %d and members %+v", st.Target, st.Members)
+	r.until("the upgrade goes on, and is paused", func() bool {
+		var st api.UpgradeStatus
+		r.query(lifecycle, api.QueryUpgrade, &st)
+		return st.Paused && st.State.Begun && st.State.Pause.Reason == "a test"
+	})
+	var members api.GroupStatus
+	if r.query(group, api.QueryGroup, &members); !members.Adopting || len(members.Members) > 0 {
+		t.Errorf("the group claims to know its machines: %+v", members)
 	}
-	r.update(group, api.SignalPause, api.ScaleRequest{RequestID: "two", Origin: api.OriginPerson, Reason: "a test"})
-	if st := members(); st.Paused == nil || len(st.Members) != 2 {
-		t.Errorf("the group is not paused, or has lost a member: %+v", st)
+	var creation api.Progress
+	if r.query(cluster.LifecycleID("begun"), api.QueryProgress, &creation); !strings.Contains(strings.Join(creation.Notes, " "), "of Ichor 0.1.0") {
+		t.Errorf("the creation does not tell of its takeover: %+v", creation)
 	}
+	for _, id := range []string{lifecycle, group, cluster.LifecycleID("begun")} {
+		r.wantOneTakeover(id)
+	}
+	if latest, err := (lifecycleRuns{r.client}).Latest(t.Context(), "roll"); err != nil || latest.ID == latest.Current {
+		t.Errorf("a source would not know the run as its own: %+v, %v", latest, err)
+	}
+}
 
-	creation := func() (p api.Progress) {
-		r.query(cluster.LifecycleID("begun"), api.QueryProgress, &p)
-		return p
+// wantOneTakeover requires that the run of a workflow has directly followed the terminated one.
+func (r *runsOfThen) wantOneTakeover(id string) {
+	r.t.Helper()
+	var all []*workflowpb.WorkflowExecutionInfo
+	r.until("Temporal lists the takeover of "+id, func() bool {
+		list, err := r.client.ListWorkflow(r.t.Context(), &workflowservice.ListWorkflowExecutionsRequest{Query: "WorkflowId = '" + id + "'"})
+		all = slices.DeleteFunc(list.GetExecutions(), func(e *workflowpb.WorkflowExecutionInfo) bool { _, ok := api.TakeoverIn(e.GetMemo()); return !ok })
+		return err == nil && len(all) > 0
+	})
+	if len(all) != 1 {
+		r.t.Errorf("%s was taken over %d times", id, len(all))
 	}
-	if p := creation(); !strings.Contains(p.Blocked, "Invalid token") {
-		t.Errorf("the creation is not blocked: %+v", p)
-	}
-	if err := r.client.SignalWorkflow(t.Context(), cluster.LifecycleID("begun"), "", api.SignalResume, nil); err != nil {
-		t.Fatal(err)
-	}
-	r.until("the creation goes on", func() bool { return creation().Blocked == "" })
 }
 
 // formerServer runs Temporal on the database of f8892d5.
@@ -143,25 +154,6 @@ func (r *runsOfThen) query(id, kind string, out any) {
 			r.t.Logf("%s of %s: %v", kind, id, err)
 		}
 		last = err
-		return err == nil
-	})
-}
-
-// update repeats a request until it is answered, as commands do: a worker that is held up for a second fails its workflow task.
-func (r *runsOfThen) update(id, op string, req any) {
-	r.t.Helper()
-	r.until(id+" answers "+op, func() bool {
-		h, err := r.client.UpdateWorkflow(r.t.Context(), client.UpdateWorkflowOptions{
-			WorkflowID: id, UpdateID: op, UpdateName: op, Args: []any{req}, WaitForStage: client.WorkflowUpdateStageCompleted,
-		})
-		if err == nil {
-			err = h.Get(r.t.Context(), nil)
-		}
-		_, failed := errors.AsType[*serviceerror.WorkflowNotReady](err)
-		_, late := errors.AsType[*client.WorkflowUpdateServiceTimeoutOrCanceledError](err)
-		if err != nil && !failed && !late {
-			r.t.Fatalf("%s of %s: %v", op, id, err)
-		}
 		return err == nil
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -32,7 +33,8 @@ func TestApplyKnowsTheOwner(t *testing.T) {
 	// What people write into the input is only shown.
 	w = newFakeWorld()
 	in := api.ApplyInput{Cluster: demoSpec(), Origin: &api.SpecOrigin{Source: "fleet"}}
-	if err := run(t, w, cluster.LifecycleID("demo"), apply.ApplyCluster, in, nil).GetWorkflowError(); err != nil || w.record.Owner.Source != "" {
+	byHand := func(env *testsuite.TestWorkflowEnvironment) { env.SetContextPropagators(nil) }
+	if err := run(t, w, cluster.LifecycleID("demo"), apply.ApplyCluster, in, byHand).GetWorkflowError(); err != nil || w.record.Owner.Source != "" {
 		t.Errorf("the owner is %#v, %v", w.record.Owner, err)
 	}
 }

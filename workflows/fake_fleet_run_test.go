@@ -12,7 +12,6 @@ import (
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/kubeact"
@@ -87,9 +86,6 @@ func runFleet[Out any](t *testing.T, f *fakeFleet, id string, fn, in any, acts m
 		f.applies(env)
 		if f.more != nil {
 			f.more(env)
-		}
-		for change, v := range f.versions {
-			env.OnGetVersion(change, workflow.DefaultVersion, workflow.Version(1)).Return(v).Maybe()
 		}
 		for at, do := range acts {
 			env.RegisterDelayedCallback(func() { do(env) }, at)

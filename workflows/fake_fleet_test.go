@@ -10,7 +10,6 @@ import (
 
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
@@ -32,13 +31,11 @@ import (
 // fakeFleet is a cluster of nodes in memory with the activities of an upgrade. It tests their order, and
 // how the workflow handles errors.
 type fakeFleet struct {
-	// versions are the version markers of the run.
-	versions map[string]workflow.Version
-	mu       sync.Mutex
-	record   cluster.Record
-	to       plan.Versions
-	nodes    []*fakeNode
-	log      []string // what was done, in order: "drain demo-worker-a"
+	mu     sync.Mutex
+	record cluster.Record
+	to     plan.Versions
+	nodes  []*fakeNode
+	log    []string // what was done, in order: "drain demo-worker-a"
 	// refuse may return an error for an action; n counts the calls of that action.
 	refuse   func(action, node string, n int) error
 	counts   map[string]int

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -21,13 +20,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 )
-
-// began sets whether a run has the version marker changeEvidence.
-func began(env *testsuite.TestWorkflowEnvironment, v workflow.Version) {
-	env.OnGetVersion("judge-by-evidence", workflow.DefaultVersion, workflow.Version(1)).Return(v).Maybe()
-}
-
-var bothSides = map[string]workflow.Version{"a run from before": workflow.DefaultVersion, "a run of today": 1}
 
 // lostCreate delays the answer to the first create by an hour, as if no worker had run. The
 // machine exists all that time. The odd seconds keep the answer from racing with a periodic inspection.
@@ -51,31 +43,21 @@ func lostCreate(w *fakeWorld, env *testsuite.TestWorkflowEnvironment) {
 // The answer to a create arrives long after the machine's deadline. The group reads the
 // machine before it decides: the node is ready, so it stays.
 func TestNodeOfALostCreateStays(t *testing.T) {
-	for name, version := range bothSides {
-		t.Run(name, func(t *testing.T) {
-			w := newFakeWorld()
-			w.mocks = func(env *testsuite.TestWorkflowEnvironment) { began(env, version); lostCreate(w, env) }
-			in := scalable(0, 0, 5)
-			in.Spread = false
-			runGroup(t, w, in, map[time.Duration]act{
-				1 * time.Hour: more("a", 1),
-				2*time.Hour + 10*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
-					deleted := w.calls["delete machine"]
-					if version < 1 {
-						if deleted != 1 {
-							t.Errorf("%d machines were deleted; what is recorded must replay", deleted)
-						}
-						return
-					}
-					if m := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1}).Members[0]; deleted != 0 ||
-						m.Instance != api.PlaceholderInstance("demo", "worker", "a", 0) {
-						t.Errorf("%d machines were deleted, %+v", deleted, m)
-					}
-				},
-				4 * time.Hour: end(demoRef),
-			})
-		})
-	}
+	w := newFakeWorld()
+	w.mocks = func(env *testsuite.TestWorkflowEnvironment) { lostCreate(w, env) }
+	in := scalable(0, 0, 5)
+	in.Spread = false
+	runGroup(t, w, in, map[time.Duration]act{
+		1 * time.Hour: more("a", 1),
+		2*time.Hour + 10*time.Minute: func(env *testsuite.TestWorkflowEnvironment) {
+			deleted := w.calls["delete machine"]
+			if m := expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1}).Members[0]; deleted != 0 ||
+				m.Instance != api.PlaceholderInstance("demo", "worker", "a", 0) {
+				t.Errorf("%d machines were deleted, %+v", deleted, m)
+			}
+		},
+		4 * time.Hour: end(demoRef),
+	})
 }
 
 // A machine that is removed before its node has been seen is drained, because the node may
@@ -129,37 +111,30 @@ func TestAbsenceDoesNotFailANewGroup(t *testing.T) {
 	})
 }
 
-// A change of the machine config alone updates the template of an empty group, also in runs
-// from before changeEvidence.
+// A change of the machine config alone updates the template of an empty group.
 func TestTemplateIsFetchedAgain(t *testing.T) {
-	for name, version := range bothSides {
-		t.Run(name, func(t *testing.T) {
-			w := newFakeWorld()
-			taint := "old"
-			w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-				began(env, version)
-				env.OnGetVersion("template-anew"+"-1", workflow.DefaultVersion, workflow.Version(1)).Return(workflow.Version(1)).Maybe()
-				env.OnActivity("GetNodeTemplate", mock.Anything, mock.Anything).Return(
-					func(context.Context, cloudact.GetNodeTemplateInput) (cluster.NodeTemplate, error) {
-						return cluster.NodeTemplate{Taints: []cluster.Taint{{Key: taint}}}, nil
-					})
-			}
-			in := scalable(0, 0, 5)
-			in.Zone = "rma1"
-			runGroup(t, w, in, map[time.Duration]act{
-				1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					taint = "new"
-					env.SignalWorkflow(api.SignalConfigure, api.ConfigureRequest{RequestID: "c", Input: in})
-				},
-				2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					if s := status(t, env); s.Template == nil || s.Template.Taints[0].Key != "new" {
-						t.Errorf("template: %+v", s.Template)
-					}
-				},
-				3 * time.Hour: end(demoRef),
+	w := newFakeWorld()
+	taint := "old"
+	w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
+		env.OnActivity("GetNodeTemplate", mock.Anything, mock.Anything).Return(
+			func(context.Context, cloudact.GetNodeTemplateInput) (cluster.NodeTemplate, error) {
+				return cluster.NodeTemplate{Taints: []cluster.Taint{{Key: taint}}}, nil
 			})
-		})
 	}
+	in := scalable(0, 0, 5)
+	in.Zone = "rma1"
+	runGroup(t, w, in, map[time.Duration]act{
+		1 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			taint = "new"
+			env.SignalWorkflow(api.SignalConfigure, api.ConfigureRequest{RequestID: "c", Input: in})
+		},
+		2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			if s := status(t, env); s.Template == nil || s.Template.Taints[0].Key != "new" {
+				t.Errorf("template: %+v", s.Template)
+			}
+		},
+		3 * time.Hour: end(demoRef),
+	})
 }
 
 // A failed member that resume retries has a new placeholder id and keeps the old one as an

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -84,20 +83,6 @@ func TestConfigureBeyondMax(t *testing.T) {
 		t.Run("a higher max/"+string(origin), func(t *testing.T) {
 			run(t, newFakeWorld(), setsBounds(0, 2), func(env *testsuite.TestWorkflowEnvironment) {
 				expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-			})
-		})
-		// Such a run has to repeat the decisions in its history, also where they were wrong.
-		t.Run("a run without the version marker/"+string(origin), func(t *testing.T) {
-			w := newFakeWorld()
-			w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-				env.OnGetVersion("no-replacement-beyond-max", workflow.DefaultVersion, workflow.Version(1)).Return(workflow.DefaultVersion).Maybe()
-			}
-			run(t, w, setsBounds(1, 1), func(env *testsuite.TestWorkflowEnvironment) {
-				if origin == api.OriginPerson {
-					expect(t, env, map[api.MemberPhase]int{api.MemberReady: 2})
-				} else if why := expect(t, env, full).Members[1].Failure; why == nil || why.Kind != fault.NotYet {
-					t.Errorf("failure %+v, want a timeout", why)
-				}
 			})
 		})
 	}
@@ -277,27 +262,6 @@ func replacingBeyondMax(in api.GroupInput, second api.MemberPhase) *api.GroupSta
 	return &api.GroupState{Seed: "s", Settled: true, Target: 2, Members: []*api.Member{replaced, other, surge}}
 }
 
-// An admitted member counts towards max in the next run, too, unless an older worker has begun that run.
-func TestAdmittedInTheNextRun(t *testing.T) {
-	for name, c := range map[string]struct {
-		version  workflow.Version
-		machines int
-	}{"this worker": {1, 1}, "an older worker": {workflow.DefaultVersion, 2}} {
-		t.Run(name, func(t *testing.T) {
-			w, in := newFakeWorld(), bounded(0, 1)
-			w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-				env.OnGetVersion("no-replacement-beyond-max", workflow.DefaultVersion, workflow.Version(1)).Return(c.version)
-			}
-			in.State = replacingBeyondMax(in, api.MemberWanted)
-			in.State.Members[0].Admitted = true
-			runGroup(t, w, in, map[time.Duration]act{2 * time.Hour: end(demoRef)})
-			if got := w.calls["create machine"]; got != c.machines {
-				t.Errorf("%d machines were created, want %d", got, c.machines)
-			}
-		})
-	}
-}
-
 // An older Ichor began replacements without asking for room. Such a member is admitted first, and gets no second machine.
 func TestRoomForEarlierReplacement(t *testing.T) {
 	w, in := newFakeWorld(), bounded(0, 1)
@@ -318,27 +282,6 @@ func TestConfigureWithoutMax(t *testing.T) {
 		},
 		5 * time.Hour: end(demoRef),
 	})
-}
-
-// No request lets a group with max 0 grow. Runs of older workers have taken the signal.
-func TestMaxZeroIsALimit(t *testing.T) {
-	for marker, want := range map[workflow.Version]int{1: 1, workflow.DefaultVersion: 4} {
-		w := newFakeWorld()
-		w.mocks = func(env *testsuite.TestWorkflowEnvironment) {
-			env.OnGetVersion("no-replacement-beyond-max", workflow.DefaultVersion, workflow.Version(1)).Return(marker)
-		}
-		runGroup(t, w, bounded(0, 0), map[time.Duration]act{
-			1 * time.Hour: more("a", 3),
-			2 * time.Hour: sends(api.SignalSetTarget, api.ScaleRequest{RequestID: "b", Target: new(5)}),
-			3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				update(env, t, api.SignalIncreaseSize, "c", api.ScaleRequest{Delta: 1}, func(api.ScaleResult, error) {})
-			},
-			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				expect(t, env, map[api.MemberPhase]int{api.MemberReady: want})
-			},
-			5 * time.Hour: end(demoRef),
-		})
-	}
 }
 
 // A member beyond max whose replacement is under way counts towards max, and gets no second machine.
@@ -387,4 +330,30 @@ func TestReplacementCountsTowardsMax(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An admitted member counts towards max in the next run, too.
+func TestAdmittedInTheNextRun(t *testing.T) {
+	w, in := newFakeWorld(), bounded(0, 1)
+	in.State = replacingBeyondMax(in, api.MemberWanted)
+	in.State.Members[0].Admitted = true
+	runGroup(t, w, in, map[time.Duration]act{2 * time.Hour: end(demoRef)})
+	if got := w.calls["create machine"]; got != 1 {
+		t.Errorf("%d machines were created", got)
+	}
+}
+
+// No request lets a group with max 0 grow.
+func TestMaxZeroIsALimit(t *testing.T) {
+	runGroup(t, newFakeWorld(), bounded(0, 0), map[time.Duration]act{
+		1 * time.Hour: more("a", 3),
+		2 * time.Hour: sends(api.SignalSetTarget, api.ScaleRequest{RequestID: "b", Target: new(5)}),
+		3 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			update(env, t, api.SignalIncreaseSize, "c", api.ScaleRequest{Delta: 1}, func(api.ScaleResult, error) {})
+		},
+		4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			expect(t, env, map[api.MemberPhase]int{api.MemberReady: 1})
+		},
+		5 * time.Hour: end(demoRef),
+	})
 }

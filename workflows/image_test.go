@@ -8,7 +8,6 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -16,17 +15,14 @@ import (
 	"github.com/ichor-project/ichor/workflows/image"
 )
 
-// The Image Factory builds an image that the cloud lacks before the cloud downloads it. Runs without the
-// version marker skip this.
+// The Image Factory builds an image that the cloud lacks before the cloud downloads it.
 func TestImagesAreBuiltBeforeTheyAreImported(t *testing.T) {
 	for name, tc := range map[string]struct {
-		version workflow.Version
-		have    []cloud.Image
-		want    []string
+		have []cloud.Image
+		want []string
 	}{
-		"a new image":       {1, nil, []string{"EnsureImage", "BuildImage", "EnsureImage"}},
-		"one that there is": {1, []cloud.Image{{ID: "image-1", State: cloud.ImageReady}}, []string{"EnsureImage", "EnsureImage"}},
-		"begun before":      {workflow.DefaultVersion, nil, []string{"EnsureImage"}},
+		"a new image":       {nil, []string{"EnsureImage", "BuildImage", "EnsureImage"}},
+		"one that there is": {[]cloud.Image{{ID: "image-1", State: cloud.ImageReady}}, []string{"EnsureImage", "EnsureImage"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFakeWorld()
@@ -35,7 +31,6 @@ func TestImagesAreBuiltBeforeTheyAreImported(t *testing.T) {
 			var calls []string
 			env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 				env := newEnv(t, w, cluster.ImageID("fake", "acct", spec.Name))
-				env.OnGetVersion("build-image-first", workflow.DefaultVersion, workflow.Version(1)).Return(tc.version)
 				env.SetOnActivityStartedListener(func(info *activity.Info, _ context.Context, _ converter.EncodedValues) {
 					calls = append(calls, info.ActivityType.Name)
 				})

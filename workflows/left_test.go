@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -41,21 +40,18 @@ func TestNoControlPlaneIsRefused(t *testing.T) {
 	for name, tc := range map[string]struct {
 		planes, failed int
 		failure        *api.Failure
-		marker         workflow.Version
 		refused        bool
 	}{
-		"none":                      {marker: 1, refused: true},
-		"all have failed":           {planes: 3, failed: 3, marker: 1, refused: true},
-		"two have failed":           {planes: 3, failed: 2, marker: 1},
-		"the cloud does not answer": {failure: &api.Failure{Message: "no answer"}, marker: 1},
-		"an older run":              {marker: workflow.DefaultVersion},
+		"none":                      {refused: true},
+		"all have failed":           {planes: 3, failed: 3, refused: true},
+		"two have failed":           {planes: 3, failed: 2},
+		"the cloud does not answer": {failure: &api.Failure{Message: "no answer"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(tc.planes, 1, v13, v13)
 			for _, n := range f.nodes[:tc.failed] {
 				n.phase = api.MemberFailed
 			}
-			f.versions = map[string]workflow.Version{"no-control-plane": tc.marker}
 			f.trouble = func(r *api.GroupReport) { r.Failure = tc.failure }
 			_, err := f.apply(t, api.ApplyInput{}, nil)
 			if refused := err != nil && strings.Contains(err.Error(), "ichor restore demo"); refused != tc.refused {

@@ -28,6 +28,8 @@ type receiver struct {
 	// answers are the results of activities. The others end only when they are cancelled.
 	answers          map[string]any
 	signals, updates map[string]message
+	// byHand says that a client starts it, and no parent.
+	byHand bool
 	// prepare changes the environment before the run.
 	prepare func(*testsuite.TestWorkflowEnvironment)
 }
@@ -98,7 +100,9 @@ func (r receiver) run(t *testing.T, input []any, messages ...delivery) outcome {
 		if r.prepare != nil {
 			r.prepare(env)
 		}
-		believeInput(env)
+		if !r.byHand {
+			believeInput(env)
+		}
 		env.RegisterDelayedCallback(func() {
 			for _, send := range messages {
 				send(env, &o)

@@ -198,6 +198,7 @@ func wantSame(t *testing.T, what string, want, got outcome) {
 }
 
 func (r receiver) checkInput(t *testing.T) {
+	r.byHand = true
 	inputs := map[string][]any{"several": append(payloadOf(r.input), hidden), "encoding": {[]byte(hidden)}}
 	for word, text := range (message{r.input, r.field}).spoiled() {
 		inputs[word] = payloadOf(text)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -148,20 +147,6 @@ func TestFirstWorkerThatFails(t *testing.T) {
 		if !all && w.calls["create machine"] != 6 {
 			t.Errorf("%d creates", w.calls["create machine"])
 		}
-	}
-}
-
-// Runs that began with the steps in lines end in the same state.
-func TestProvisionInLines(t *testing.T) {
-	w := newFakeWorld()
-	env := provisionDemo(t, w, func(env *testsuite.TestWorkflowEnvironment) {
-		env.OnGetVersion("overlapping-steps", workflow.DefaultVersion, workflow.Version(2)).Return(workflow.DefaultVersion)
-	})
-	if err := env.GetWorkflowError(); err != nil {
-		t.Fatal(err)
-	}
-	if len(w.machines) != 5 || w.record.Phase != cluster.PhaseReady || w.calls["bootstrap"] != 1 {
-		t.Errorf("%d machines, phase %s, %d bootstraps", len(w.machines), w.record.Phase, w.calls["bootstrap"])
 	}
 }
 

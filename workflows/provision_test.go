@@ -71,8 +71,24 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 
 // believeInput lets a workflow take its input as if a parent had started it, which the test environment cannot say.
 func believeInput(env *testsuite.TestWorkflowEnvironment) {
-	env.OnGetVersion("started-by-hand", workflow.DefaultVersion, 1).Return(workflow.DefaultVersion).Maybe()
+	env.SetContextPropagators([]workflow.ContextPropagator{withParent{}})
 }
+
+// withParent gives a run a parent before it begins, and propagates nothing.
+type withParent struct{}
+
+func (withParent) ExtractToWorkflow(ctx workflow.Context, _ workflow.HeaderReader) (workflow.Context, error) {
+	if info := workflow.GetInfo(ctx); info.ParentWorkflowExecution == nil {
+		info.ParentWorkflowExecution = &workflow.Execution{ID: "parent"}
+	}
+	return ctx, nil
+}
+
+func (withParent) Extract(ctx context.Context, _ workflow.HeaderReader) (context.Context, error) {
+	return ctx, nil
+}
+func (withParent) Inject(context.Context, workflow.HeaderWriter) error              { return nil }
+func (withParent) InjectFromWorkflow(workflow.Context, workflow.HeaderWriter) error { return nil }
 
 // run executes one workflow in the test environment under its proper id.
 func run(t *testing.T, w *fakeWorld, id string, fn any, in any, during func(*testsuite.TestWorkflowEnvironment)) *testsuite.TestWorkflowEnvironment {

@@ -48,6 +48,7 @@ func TestEndlessWorkflowsTakeUpTheRelease(t *testing.T) {
 						barred = barred || !strings.HasPrefix(change, "release") && newest == 2
 						return newest
 					}
+					env.OnGetVersion(mock.Anything, workflow.Version(1), workflow.Version(1)).Return(answer).Maybe()
 					for newest := range workflow.Version(runbook.Release2) {
 						env.OnGetVersion(mock.Anything, workflow.DefaultVersion, newest+1).Return(answer).Maybe()
 					}

@@ -13,7 +13,6 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/cloudact"
@@ -300,33 +299,22 @@ func TestUpgradeGrowsFirst(t *testing.T) {
 
 // Control planes are replaced before other machines, and groups are removed last.
 func TestUpgradeReplacesControlPlanesFirst(t *testing.T) {
-	for name, first := range map[string]bool{"now": true, "in a run of an older release": false} {
-		t.Run(name, func(t *testing.T) {
-			p := newPlanes(t, 1, func(*cluster.ControlPlane) {})
-			p.record.Spec.NodeGroups = append(p.record.Spec.NodeGroups, cluster.NodeGroup{Name: "batch", Flavor: "flex-4-2", Max: 3})
-			p.record.GroupWorkflows = append(p.record.GroupWorkflows, cluster.GroupID("demo", "batch"))
-			p.record.SpecDigest = fakeDigest(p.record.Spec)
-			p.add("batch", cluster.RoleWorker, 0, v13)
-			p.tellAll()
-			p.wanted = func(s *cluster.Spec) {
-				s.NodeGroups = s.NodeGroups[:1]
-				largerWorkers(s)
-				s.ControlPlane.Flavor = "flex-8-2"
-			}
-			if !first {
-				p.versions = map[string]workflow.Version{"upgrade-control-planes-first": workflow.DefaultVersion}
-			}
-			if _, err := p.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
-				t.Fatal(err)
-			}
-			p.want(t)
-			if first {
-				p.wantOrder(t, "join demo-cp-10", "remove demo-cp-00", "replace demo-worker-00", "drain demo-batch-00", "end batch")
-			} else {
-				p.wantOrder(t, "replace demo-worker-00", "drain demo-batch-00", "end batch", "join demo-cp-10", "remove demo-cp-00")
-			}
-		})
+	p := newPlanes(t, 1, func(*cluster.ControlPlane) {})
+	p.record.Spec.NodeGroups = append(p.record.Spec.NodeGroups, cluster.NodeGroup{Name: "batch", Flavor: "flex-4-2", Max: 3})
+	p.record.GroupWorkflows = append(p.record.GroupWorkflows, cluster.GroupID("demo", "batch"))
+	p.record.SpecDigest = fakeDigest(p.record.Spec)
+	p.add("batch", cluster.RoleWorker, 0, v13)
+	p.tellAll()
+	p.wanted = func(s *cluster.Spec) {
+		s.NodeGroups = s.NodeGroups[:1]
+		largerWorkers(s)
+		s.ControlPlane.Flavor = "flex-8-2"
 	}
+	if _, err := p.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	p.want(t)
+	p.wantOrder(t, "join demo-cp-10", "remove demo-cp-00", "replace demo-worker-00", "drain demo-batch-00", "end batch")
 }
 
 // If the cloud has no machine left, the upgrade waits. It goes on when there is one. After a cancellation, the former
@@ -475,14 +463,5 @@ func TestOwnLoadBalancer(t *testing.T) {
 				t.Errorf("%v, etcd %v, endpoint %v", err, p.etcd, p.forwards)
 			}
 		})
-	}
-}
-
-// Runs without the version marker changeControlPlanes leave the control planes as they are.
-func TestOlderUpgradeKeepsControlPlanes(t *testing.T) {
-	p := newPlanes(t, 3, func(cp *cluster.ControlPlane) { cp.Replicas = 1 })
-	p.versions = map[string]workflow.Version{"upgrade-control-planes": workflow.DefaultVersion}
-	if _, err := p.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(p.etcd) != 3 {
-		t.Errorf("%v, etcd %v", err, p.etcd)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -40,12 +39,10 @@ func TestUpgradeInstallsOnce(t *testing.T) {
 		installed  plan.Versions
 		unsure     bool
 		crashes    bool // during the drain
-		older      bool // the run
 		steps      string
 		installers int
 	}{
 		{name: "nothing installed", steps: "pull, drain, install, reboot", installers: 1},
-		{name: "run of an older Ichor", older: true, steps: "pull, install, drain, reboot", installers: 1},
 		{name: "the new system", installed: onlyTalos, steps: "pull, drain, install, reboot"},
 		{name: "the new system, unknown", installed: onlyTalos, unsure: true, steps: "pull, drain, install, reboot"},
 		{name: "nothing, unknown", unsure: true, steps: "pull, drain, install, reboot, install, reboot", installers: 1},
@@ -62,9 +59,6 @@ func TestUpgradeInstallsOnce(t *testing.T) {
 			f := newFleet(1, 1, v13, onlyTalos)
 			n := f.nodes[1]
 			n.installed, n.unsure = tc.installed, tc.unsure
-			if tc.older {
-				f.versions = map[string]workflow.Version{"install-after-drain": workflow.DefaultVersion}
-			}
 			f.refuse = func(action, node string, _ int) error {
 				if tc.crashes && action == "drain" && node == n.Name {
 					n.BootID = "crashed"

@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -99,19 +98,16 @@ func TestUpgradeNeverGoesDown(t *testing.T) {
 
 // A node gets a newer Talos by hand, after the plan and before its turn.
 func TestUpgradeLeavesANewerTalos(t *testing.T) {
-	for marker, want := range map[workflow.Version]string{1: "v1.14.5", workflow.DefaultVersion: "v1.14.1"} {
-		f := newFleet(1, 1, v13, plan.Versions{Talos: "v1.14.1", Schematic: "s1", Kubernetes: v13.Kubernetes})
-		f.versions = map[string]workflow.Version{"versions-never-down": marker}
-		f.refuse = func(action, node string, _ int) error {
-			if action == "boot" && node == "demo-cp-00" {
-				f.nodes[1].Talos = "v1.14.5"
-			}
-			return nil
+	f := newFleet(1, 1, v13, plan.Versions{Talos: "v1.14.1", Schematic: "s1", Kubernetes: v13.Kubernetes})
+	f.refuse = func(action, node string, _ int) error {
+		if action == "boot" && node == "demo-cp-00" {
+			f.nodes[1].Talos = "v1.14.5"
 		}
-		_, _ = f.run(t, api.UpgradeInput{Cluster: "demo"}, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
-		if f.nodes[0].Talos != "v1.14.1" || f.nodes[1].Talos != want {
-			t.Errorf("with the marker %d: %v after %v", marker, f.versionsOf(), f.log)
-		}
+		return nil
+	}
+	_, _ = f.run(t, api.UpgradeInput{Cluster: "demo"}, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
+	if f.nodes[0].Talos != "v1.14.1" || f.nodes[1].Talos != "v1.14.5" {
+		t.Errorf("%v after %v", f.versionsOf(), f.log)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -22,23 +21,19 @@ func TestInstallersArePulledAhead(t *testing.T) {
 	order := []string{"demo-cp-00", "demo-worker-00", "demo-worker-01", "demo-worker-02"}
 	v12 := plan.Versions{Talos: "v1.12.6", Schematic: v13.Schematic, Kubernetes: v13.Kubernetes}
 	for _, c := range []struct {
-		name           string
-		from           plan.Versions
-		groups         []upgradeplan.GroupStrategy
-		fails, earlier bool
-		want           []string
+		name   string
+		from   plan.Versions
+		groups []upgradeplan.GroupStrategy
+		fails  bool
+		want   []string
 	}{
 		{name: "each node but the first", from: v13, want: order[1:]},
 		{name: "failing pulls", from: v13, fails: true, want: order[1:]},
 		{name: "nodes that are replaced", from: v13, groups: []upgradeplan.GroupStrategy{{Group: "worker", Surge: 1}}},
 		{name: "a Talos that pulls during its upgrade", from: v12},
-		{name: "a run of an older release", from: v13, earlier: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFleet(1, 3, c.from, plan.Versions{Talos: c.from.Talos, Schematic: v14.Schematic, Kubernetes: c.from.Kubernetes})
-			if c.earlier {
-				f.versions = map[string]workflow.Version{"pull-ahead": workflow.DefaultVersion}
-			}
 			f.more = func(env *testsuite.TestWorkflowEnvironment) { // time passes only when no pull is running
 				env.OnActivity("DrainForWork", mock.Anything, mock.Anything).After(time.Second).Return(f.DrainForWork).Maybe()
 			}

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -153,21 +152,14 @@ func TestUpgradeAppliesManifestsWithAnyStage(t *testing.T) {
 
 // A zone that is new to the cluster gets its subnet before a group uses it.
 func TestUpgradeMakesSubnetsOfNewZones(t *testing.T) {
-	for name, marked := range map[string]bool{"now": true, "in a run of an older release": false} {
-		t.Run(name, func(t *testing.T) {
-			f := newFleet(1, 1, v13, v13)
-			f.record.Spec.Cloud.Zone = "z1"
-			f.wanted = func(s *cluster.Spec) { s.NodeGroups[0].Zones = []string{"z1", "z2"} }
-			if !marked {
-				f.versions = map[string]workflow.Version{"upgrade-zones": workflow.DefaultVersion}
-			}
-			if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
-				t.Fatal(err)
-			}
-			if made, told := f.index("open listener") >= 0, f.told["worker"]; made != marked || (len(told.Subnets) > 0) != marked || len(told.Zones) != 2 {
-				t.Errorf("the group was told %+v after %v", told, f.log)
-			}
-		})
+	f := newFleet(1, 1, v13, v13)
+	f.record.Spec.Cloud.Zone = "z1"
+	f.wanted = func(s *cluster.Spec) { s.NodeGroups[0].Zones = []string{"z1", "z2"} }
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if made, told := f.index("open listener") >= 0, f.told["worker"]; !made || len(told.Subnets) == 0 || len(told.Zones) != 2 {
+		t.Errorf("the group was told %+v after %v", told, f.log)
 	}
 }
 
@@ -230,27 +222,20 @@ func TestUpgradeChangesGroups(t *testing.T) {
 // New groups do not wait for machines that cannot be replaced. The test environment cannot signal a workflow that it has
 // started, so the run gets no further; the stories of testsuite/lives continue.
 func TestUpgradeCreatesGroupsBeforeItReplacesMachines(t *testing.T) {
-	for name, first := range map[string]bool{"now": true, "in a run of an older release": false} {
-		t.Run(name, func(t *testing.T) {
-			f := changing(t)
-			f.tellAll()
-			groups := f.wanted
-			f.wanted = func(s *cluster.Spec) { groups(s); largerWorkers(s) }
-			f.refuse = func(action, _ string, _ int) error {
-				if action == "replace" {
-					return temporal.NewNonRetryableApplicationError("flex-8-2 is sold out", string(fault.Capacity), nil)
-				}
-				return nil
-			}
-			if !first {
-				f.versions = map[string]workflow.Version{"upgrade-groups-first": workflow.DefaultVersion}
-			}
-			_, err := f.run(t, api.UpgradeInput{Cluster: "demo"},
-				map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) { env.CancelWorkflow() }})
-			if err == nil || f.index("start db") >= 0 != first || !runbook.HasGroup(f.record.Spec, "batch") {
-				t.Errorf("%v, groups %v, %v", err, f.record.Spec.NodeGroups, f.log)
-			}
-		})
+	f := changing(t)
+	f.tellAll()
+	groups := f.wanted
+	f.wanted = func(s *cluster.Spec) { groups(s); largerWorkers(s) }
+	f.refuse = func(action, _ string, _ int) error {
+		if action == "replace" {
+			return temporal.NewNonRetryableApplicationError("flex-8-2 is sold out", string(fault.Capacity), nil)
+		}
+		return nil
+	}
+	_, err := f.run(t, api.UpgradeInput{Cluster: "demo"},
+		map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) { env.CancelWorkflow() }})
+	if err == nil || f.index("start db") < 0 || !runbook.HasGroup(f.record.Spec, "batch") {
+		t.Errorf("%v, groups %v, %v", err, f.record.Spec.NodeGroups, f.log)
 	}
 }
 
@@ -420,17 +405,5 @@ func TestCancelledUpgradeNamesFormerAdministrators(t *testing.T) {
 	if !ok || canceled.Details(&report) != nil ||
 		!strings.Contains(report, "previous administrators keep access until the next upgrade ends: 198.51.100.0/24") {
 		t.Errorf("%v: %s", err, report)
-	}
-}
-
-// Runs without the version marker changeSettings change neither groups nor administrators.
-func TestOlderUpgradeChangesNoGroups(t *testing.T) {
-	f := changing(t)
-	f.versions = map[string]workflow.Version{"upgrade-settings": workflow.DefaultVersion}
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
-		t.Fatal(err)
-	}
-	if f.index("start db") >= 0 || f.index("end batch") >= 0 {
-		t.Errorf("%v", f.log)
 	}
 }

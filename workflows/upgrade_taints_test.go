@@ -7,7 +7,6 @@ import (
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -28,12 +27,6 @@ func TestUpgradeEvictsBeforeItTaints(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.wantOrder(t, "hold demo-worker-00", "drain demo-worker-00", "apply demo-worker-00", "release demo-worker-00")
-
-	f = tainted()
-	f.versions = map[string]workflow.Version{"evict-for-taints": workflow.DefaultVersion}
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || f.index("drain demo-worker-00") >= 0 {
-		t.Errorf("a run of an older release: %v, %v", err, f.log)
-	}
 }
 
 // While a disruption budget prevents an eviction, the node does not get the taint.

@@ -73,6 +73,11 @@ func (t *temporal) describe(ctx context.Context, id string) (description, error)
 		return d, nil
 	}
 	fields := info.GetMemo().GetFields()
+	if fields[api.MemoTakeover] != nil && fields[api.MemoState] == nil { // it does not know its size yet, and its input has an old one
+		d.closed = true
+		t.forget(id)
+		return d, nil
+	}
 	if d.facts, err = field[api.GroupFacts](t, fields, api.MemoFacts); err != nil {
 		return d, readFault(id, err)
 	}

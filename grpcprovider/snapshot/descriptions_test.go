@@ -30,6 +30,8 @@ type oneWorkflow struct {
 	former  enumspb.WorkflowExecutionStatus
 	asked   []string
 	decoded int
+	// fields are those of the memo; none means only the state.
+	fields []string
 }
 
 func (w *oneWorkflow) DescribeWorkflowExecution(_ context.Context, _, run string) (*workflowservice.DescribeWorkflowExecutionResponse, error) {
@@ -38,6 +40,12 @@ func (w *oneWorkflow) DescribeWorkflowExecution(_ context.Context, _, run string
 	info := &workflowpb.WorkflowExecutionInfo{
 		Execution: &commonpb.WorkflowExecution{RunId: w.current}, HistoryLength: w.length, Status: enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING,
 		Memo: &commonpb.Memo{Fields: map[string]*commonpb.Payload{api.MemoState: memo}},
+	}
+	if len(w.fields) > 0 {
+		clear(info.Memo.Fields)
+	}
+	for _, name := range w.fields {
+		info.Memo.Fields[name] = memo
 	}
 	if run != "" && run != w.current {
 		if info.Execution.RunId, info.Status = run, w.former; w.former == 0 {
@@ -102,5 +110,15 @@ func TestKnownGroupsAreNotListed(t *testing.T) {
 	s.invalid = []string{"WorkflowId"}
 	if ids, err := (&temporal{client: s}).groups(t.Context(), "demo", known); err != nil || len(ids) == 0 || !strings.HasSuffix(s.query, "= 'demo'") {
 		t.Errorf("a server that refuses it: %v, %v: %s", ids, err, s.query)
+	}
+}
+
+// The input of a run that takes another over has the size at which that one began.
+func TestGroupIsLeftOutDuringItsTakeover(t *testing.T) {
+	for leftOut, fields := range map[bool][]string{true: {api.MemoTakeover}, false: {api.MemoTakeover, api.MemoState}} {
+		w := &oneWorkflow{DataConverter: converter.GetDefaultDataConverter(), current: "a", length: 5, fields: fields}
+		if d, err := (&temporal{client: w, converter: w}).describe(t.Context(), "id"); err != nil || d.closed != leftOut {
+			t.Errorf("with %v: %+v, %v", fields, d, err)
+		}
 	}
 }

@@ -39,7 +39,7 @@ func TestVersionGatesAreNamedInOneFile(t *testing.T) {
 	}
 }
 
-// TestOnlyReleasedGatesExist compares the change ids with those of 31e08832. All later changes share the gate "release".
+// TestOnlyReleasedGatesExist compares the change ids with those of 31e08832 that are still needed. All later changes share the gate "release".
 func TestOnlyReleasedGatesExist(t *testing.T) {
 	list, err := os.ReadFile("testdata/released_gates.txt")
 	if err != nil {
@@ -86,7 +86,7 @@ func b() { workflow.GetVersion(ctx, elsewhere, 0, 1) }
 func c() { workflow.GetVersion(ctx, other.known, 0, 1) }
 func d() { workflow.GetVersion(ctx, fmt.Sprint("literal-", n), 0, 1) }
 func e() { id := known; id = "literal"; workflow.GetVersion(ctx, id, 0, 1) }
-func f() { runbook.KeepMarker(ctx, "literal") }
+func f() { runbook.BarOlderWorkers(ctx, "literal") }
 func fine() { workflow.GetVersion(ctx, known, 0, 1); id := known; id = fmt.Sprint(known, n); workflow.GetVersion(ctx, id, 0, 1) }
 `
 	files := token.NewFileSet()
@@ -142,7 +142,7 @@ func strayGates(f *ast.File, ids map[string]bool) (out []token.Pos) {
 				name := nameOf(n.Lhs[0])
 				variables[name] = named(n.Rhs[0]) && (n.Tok == token.DEFINE || variables[name])
 			case *ast.CallExpr:
-				isGate := slices.Contains([]string{"GetVersion", "KeepMarker", "BarOlderWorkers"}, nameOf(n.Fun)) && len(n.Args) > 1
+				isGate := slices.Contains([]string{"GetVersion", "BarOlderWorkers"}, nameOf(n.Fun)) && len(n.Args) > 1
 				if isGate && !named(n.Args[1]) && !variables[nameOf(n.Args[1])] {
 					out = append(out, n.Pos())
 				}

@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -10,18 +9,15 @@ import (
 	"github.com/ichor-project/ichor/activities/cloudact"
 )
 
-// TestMaxIsRecorded requires that the same requests are recorded on both sides of the version gate for a group's max, with
-// the decisions of each side. A recording that missed the gate would replay as well.
+// TestMaxIsRecorded requires that the scenario max has met the limit. A recording that missed it would replay as well.
 func TestMaxIsRecorded(t *testing.T) {
 	type decisions struct {
-		Marker bool
 		// Refused has an entry for each request of a replacement.
 		Refused  []bool
 		Machines int
 	}
 	want := map[string]decisions{
-		"bounded/group-beyond-max":   {Marker: true, Refused: []bool{true, false}, Machines: 4},
-		"unbounded/group-beyond-max": {Refused: []bool{false, false}, Machines: 4},
+		"release0-max/group-beyond-max": {Refused: []bool{true, false}, Machines: 4},
 	}
 	have := map[string]decisions{}
 	payloads := converter.GetDefaultDataConverter()
@@ -29,7 +25,7 @@ func TestMaxIsRecorded(t *testing.T) {
 		if _, ok := want[h.name]; !ok {
 			continue
 		}
-		d := decisions{Marker: slices.Contains(h.markers(t), "no-replacement-beyond-max")}
+		var d decisions
 		machines := map[string]bool{}
 		for _, e := range h.GetEvents() {
 			if update := e.GetWorkflowExecutionUpdateCompletedEventAttributes(); update != nil {

@@ -32,7 +32,7 @@ func TestEveryRequestIsRecorded(t *testing.T) {
 	maps.Copy(want, nodes)
 	have := map[string][]string{}
 	for _, h := range histories(t) {
-		name, ok := strings.CutPrefix(h.name, "upgrading/phase-")
+		name, ok := strings.CutPrefix(h.name, "release0-phases/phase-")
 		if !ok {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"go.temporal.io/sdk/converter"
 )
 
 // TestUpdateIsRecorded requires a run of a released commit that continues as new because a newer worker runs it, and runs that
@@ -34,4 +35,20 @@ func TestUpdateIsRecorded(t *testing.T) {
 	if diff := cmp.Diff(want, have); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+}
+
+// markers returns the version gates whose new side a history has taken.
+func (h history) markers(t *testing.T) []string {
+	t.Helper()
+	var out []string
+	for _, e := range h.GetEvents() {
+		if marker := e.GetMarkerRecordedEventAttributes(); marker.GetMarkerName() == "Version" {
+			var change string
+			if err := converter.GetDefaultDataConverter().FromPayloads(marker.GetDetails()["change-id"], &change); err != nil {
+				t.Fatal(err)
+			}
+			out = append(out, change)
+		}
+	}
+	return out
 }

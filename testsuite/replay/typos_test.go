@@ -9,17 +9,14 @@ import (
 	"go.temporal.io/sdk/converter"
 )
 
-// TestTyposAreRecorded requires that the same mistyped messages are recorded on both sides of their version gate, with the
-// decisions of each side. No other history has the marker: all that Ichor's programs send is understood.
+// TestTyposAreRecorded requires that mistyped messages are recorded as refused. No other history has the marker that 31e08832 wrote
+// for them: all that its programs send is understood.
 func TestTyposAreRecorded(t *testing.T) {
 	type decisions struct{ Marker, Fails, Creates, Deletes bool }
 	want := map[string]decisions{
-		"strict/group-typos":           {Marker: true, Creates: true},
-		"strict/delete-unknown-field":  {Marker: true, Fails: true},
-		"strict/delete-other-uid":      {Marker: true, Fails: true},
-		"lenient/group-typos":          {Creates: true, Deletes: true},
-		"lenient/delete-unknown-field": {Deletes: true},
-		"lenient/delete-other-uid":     {},
+		"release0-typos/group-typos":          {Marker: true, Creates: true},
+		"release0-typos/delete-unknown-field": {Marker: true, Fails: true},
+		"release0-typos/delete-other-uid":     {Marker: true, Fails: true},
 	}
 	have := map[string]decisions{}
 	for _, h := range histories(t) {

@@ -49,7 +49,7 @@ type Envelope struct {
 //workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
 func EnvelopeOf(payload converter.RawValue) Envelope {
 	var e Envelope
-	_ = DecodeLoosely(payload, &e)
+	_ = converter.GetDefaultDataConverter().FromPayload(payload.Payload(), &e)
 	return e
 }
 
@@ -87,14 +87,6 @@ func decodeInput[T any](payload converter.RawValue, own, mayBeMarked bool) (mess
 		return message, problem
 	}
 	return read, ""
-}
-
-// DecodeLoosely decodes as Temporal's SDK does: it ignores unknown fields, and after an error v may be half filled. It is
-// for messages that a history shows as accepted.
-//
-//workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
-func DecodeLoosely(payload converter.RawValue, v any) error {
-	return converter.GetDefaultDataConverter().FromPayload(payload.Payload(), v)
 }
 
 // decodeStrict is Decode for inputs that report their problem themselves. After a problem v has the fields that can be decoded,

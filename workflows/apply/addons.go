@@ -45,7 +45,7 @@ func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error 
 	rec := a.cluster.Resolved.Record
 	names := plan.DueAddons(rec)
 	changed := slices.ContainsFunc(rec.Spec.Manifests, func(now cluster.Manifest) bool { return !slices.Contains(before.Manifests, now) })
-	if len(names) == 0 || !changed || workflow.GetVersion(ctx, changeAddonsFirst, workflow.DefaultVersion, 1) < 1 {
+	if len(names) == 0 || !changed {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &a.book.Caller, a.book.Waiting("apply addons before manifests", a.book.Timing().Joined), runbook.AAddons.InstallAddons,
@@ -117,7 +117,7 @@ func (a *releases) warnOfAddons(problems []wire.AddonProblem) {
 func (a *releases) prune(ctx workflow.Context) error {
 	// As long as a new version is not deployed, the objects of the former one may be needed.
 	names := slices.DeleteFunc(a.prunedAddons(ctx), func(name string) bool { return slices.Contains(a.left, plan.DueOf([]string{name})[0]) })
-	if len(names) == 0 || len(a.left) > 0 && workflow.GetVersion(ctx, changePruneEach, workflow.DefaultVersion, 1) < 1 {
+	if len(names) == 0 {
 		return nil
 	}
 	return a.book.Step(ctx, stepPruneAddons, func(ctx workflow.Context) error { return a.pruneAddons(ctx, names) })

@@ -39,8 +39,10 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Metadata.Name), api.TypeApplyCluster); err != nil {
 		return out, err
 	}
-	if runbook.Since(ctx, runbook.Release1) {
-		runbook.BarOlderWorkers(ctx, changeCorrects) // now, or such a worker could be the first to ask
+	runbook.BarOlderWorkers(ctx, changeCorrects)
+	former, err := readFormer(ctx, &in.From)
+	if err != nil {
+		return out, err
 	}
 	a := &application{in: in}
 	if err := a.begin(ctx); err != nil {
@@ -52,8 +54,9 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 		return workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, in)
 	})
 	c.planner.driftOnly = in.DriftOnly
+	c.inherit(ctx, former)
 	all := order(a, c)
-	err := all.run(ctx, &a.Runbook, finding)
+	err = all.run(ctx, &a.Runbook, finding)
 	if err == nil && !a.isMissing(ctx) {
 		a.result, err = a.change(ctx, c, all)
 	}

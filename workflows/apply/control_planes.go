@@ -91,7 +91,7 @@ func (m *membership) lacksControlPlanes(ctx workflow.Context) bool {
 	have, want := len(all), m.wantedControlPlanes(all)
 	some := have > 0 && want > 0 && (have < want || m.book.Spec.ControlPlane.Replicas < m.cluster.Resolved.Spec.ControlPlane.Replicas)
 	urgent := have == 2 && len(m.course.Plan.Stages) > 0 && !m.hasFailedAdditions(ctx)
-	return some && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1 && (urgent || !m.awaitsTalos(ctx) && !m.curesFirst())
+	return some && (urgent || !m.awaitsTalos() && !m.curesFirst())
 }
 
 // changesControlPlanes reports whether there are more or fewer control planes than wanted, or one with former
@@ -132,18 +132,17 @@ func (m *membership) controlPlanesLeft() string {
 }
 
 // pending reports whether control planes have to be added, replaced or removed.
-func (m *membership) pending(ctx workflow.Context) bool {
+func (m *membership) pending() bool {
 	if m.forwards == nil { // before the record changes
 		m.forwards = m.forwardsBefore()
 	}
-	return m.changesControlPlanes() && workflow.GetVersion(ctx, changeControlPlanes, workflow.DefaultVersion, 1) >= 1
+	return m.changesControlPlanes()
 }
 
 // replacesFirst reports whether control planes have to be replaced before other machines are, and before anything is removed.
-func (m *membership) replacesFirst(ctx workflow.Context) bool {
+func (m *membership) replacesFirst(workflow.Context) bool {
 	some := m.changesControlPlanes() && slices.ContainsFunc(m.controlPlaneStates(), func(c plan.ControlPlane) bool { return c.Former })
-	// The order counts: a run of an older worker asks for the marker of pending later. Asked for in its replay, it would be off for good.
-	return some && workflow.GetVersion(ctx, replaceFirst, workflow.DefaultVersion, 1) >= 1 && m.pending(ctx) && !m.awaitsTalos(ctx)
+	return some && m.pending() && !m.awaitsTalos()
 }
 
 // grow adds the missing control planes. It comes before the stages: with three control planes they cause no outage.
@@ -310,7 +309,7 @@ func (m *membership) disruption(have int, what string) *runbook.Disruption {
 
 // awaitFirstTurn waits for the turn of the next change, before the settings of new control planes are recorded.
 func (m *membership) awaitFirstTurn(ctx workflow.Context) error {
-	if !m.control.TakesTurns(ctx) {
+	if !m.control.TakesTurns() {
 		return nil
 	}
 	all, err := m.read(ctx)

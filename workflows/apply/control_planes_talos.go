@@ -13,7 +13,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
-	"github.com/ichor-project/ichor/workflows/upgrade"
 )
 
 // recordAhead records the versions that control planes have got without the record knowing it, by hand or from an older
@@ -25,7 +24,7 @@ func (m *membership) recordAhead(ctx workflow.Context) error {
 	for _, n := range m.cluster.Observed {
 		rec.Ahead = upgradeplan.Ahead(rec, n.Components())
 	}
-	if rec.Ahead == known || !upgrade.NeverDown(ctx) {
+	if rec.Ahead == known {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("record the versions of control planes"), runbook.ARecords.UpdateRecord,
@@ -52,13 +51,13 @@ func (m *membership) talosToRecord() string {
 }
 
 // awaitsTalos reports whether new control planes have to wait until the record has the right Talos.
-func (m *membership) awaitsTalos(ctx workflow.Context) bool {
-	return m.talosToRecord() != "" && upgrade.NeverDown(ctx)
+func (m *membership) awaitsTalos() bool {
+	return m.talosToRecord() != ""
 }
 
 // talosRefusals refuses a file that asks for new control planes while the record has the wrong Talos. An upgrade without a file is
 // the remedy, so it is not refused: it adds missing ones after its stages.
-func (m *membership) talosRefusals(ctx workflow.Context) []plan.Refusal {
+func (m *membership) talosRefusals() []plan.Refusal {
 	talos := m.talosToRecord()
 	if talos == "" || !m.hasFile {
 		return nil
@@ -66,7 +65,7 @@ func (m *membership) talosRefusals(ctx workflow.Context) []plan.Refusal {
 	all, want := m.controlPlaneStates(), m.cluster.Resolved.Spec.ControlPlane.Replicas
 	adds := len(all) < want || m.book.Spec.ControlPlane.Replicas < want ||
 		slices.ContainsFunc(all, func(c plan.ControlPlane) bool { return c.Former })
-	if !adds || !upgrade.NeverDown(ctx) {
+	if !adds {
 		return nil
 	}
 	return []plan.Refusal{{

@@ -31,15 +31,11 @@ const (
 // restoreWithin limits the attempts to apply manifests and Secrets again. They were accepted before, so nothing is worth waiting for.
 const restoreWithin = 5 * time.Minute
 
-func corrects(ctx workflow.Context) bool {
-	return runbook.BarOlderWorkers(ctx, changeCorrects)
-}
-
 // correctCloud gives the network the recorded settings again and lets groups replace machines that were deleted. It comes
 // first: without access to the nodes and the Kubernetes API there is no upgrade. What cannot be compared is left to the
 // upgrade, which needs it or not.
 func (a *application) correctCloud(ctx workflow.Context) error {
-	if a.in.State != nil || !corrects(ctx) {
+	if a.in.State != nil {
 		return nil // the run before has done it
 	}
 	groups, err := runbook.ReadAllGroups(ctx, &a.Caller, a.record)
@@ -117,9 +113,6 @@ func (a *application) replaceGone(ctx workflow.Context, groups runbook.AnsweredG
 // correctNodes gives nodes the labels and taints that they lack and, if that is wanted, applies all manifests and Secrets
 // again. It comes last, when the record has the wanted spec.
 func (a *application) correctNodes(ctx workflow.Context) error {
-	if !corrects(ctx) {
-		return nil
-	}
 	out, err := runbook.Call(ctx, &a.Caller, a.Short(stepCorrectNodes), runbook.ADrift.RestoreNodes, drift.RestoreNodesInput{Ref: a.Ref()})
 	if err != nil {
 		return runbook.Failed(stepCorrectNodes, err)

@@ -23,7 +23,7 @@ func (g *gates) held() []upgradeplan.Gate { return upgrade.HeldGates(g.strategy.
 
 // afterRollout follows a rollout: kube-proxy is available as soon as it runs, whether Services work or not.
 func (g *gates) afterRollout(ctx workflow.Context) error {
-	if len(g.held()) == 0 || !checksRollout(ctx) {
+	if len(g.held()) == 0 {
 		return nil
 	}
 	return g.wait(ctx, g.held())

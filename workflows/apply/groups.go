@@ -38,14 +38,13 @@ type settings struct {
 }
 
 // differ reports whether the record lacks the wanted spec, or groups or administrators have to change.
-func (s *settings) differ(ctx workflow.Context) bool {
-	return s.cluster.Uncommitted() || s.pending(ctx)
+func (s *settings) differ(workflow.Context) bool {
+	return s.cluster.Uncommitted() || s.pending()
 }
 
 // pending reports whether groups or administrators have to change once all nodes are up to date.
-func (s *settings) pending(ctx workflow.Context) bool {
-	some := len(s.cluster.AddedGroups())+len(s.cluster.RemovedGroups())+len(s.state.Joins)+len(s.cluster.Resolved.Record.FormerAdmins) > 0
-	return some && workflow.GetVersion(ctx, changeSettings, workflow.DefaultVersion, 1) >= 1
+func (s *settings) pending() bool {
+	return len(s.cluster.AddedGroups())+len(s.cluster.RemovedGroups())+len(s.state.Joins)+len(s.cluster.Resolved.Record.FormerAdmins) > 0
 }
 
 // resolveAllGroups renders the final configs of all groups of a spec, which also validates the patches of new
@@ -56,9 +55,8 @@ func (s *settings) resolveAllGroups(ctx workflow.Context, spec cluster.Spec) (wi
 }
 
 // createsFirst reports whether new groups have to be created before machines are replaced.
-func (s *settings) createsFirst(ctx workflow.Context) bool {
-	some := len(s.cluster.AddedGroups())+len(s.state.Joins) > 0
-	return some && s.pending(ctx) && workflow.GetVersion(ctx, changeGroupsFirst, workflow.DefaultVersion, 1) >= 1
+func (s *settings) createsFirst(workflow.Context) bool {
+	return len(s.cluster.AddedGroups())+len(s.state.Joins) > 0
 }
 
 // createFirst creates new groups, and keeps those in the record that are removed later.
@@ -120,7 +118,7 @@ func (s *settings) awaitFirstRemoval(ctx workflow.Context) error {
 	if len(removed) == 0 || !runbook.Since(ctx, runbook.Release1) {
 		return nil
 	}
-	if s.control.TakesTurns(ctx) {
+	if s.control.TakesTurns() {
 		if err := s.createGroups(ctx, stepSettings, upgradeplan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec)); err != nil {
 			return err
 		}
@@ -134,7 +132,7 @@ func (s *settings) removalOf(group string) *runbook.Disruption {
 
 // commitOnly records a change that needs no work on nodes, such as bounds of groups or manifests.
 func (s *settings) commitOnly(ctx workflow.Context) error {
-	if s.pending(ctx) {
+	if s.pending() {
 		return s.applySettings(ctx)
 	}
 	s.state.Begun = true

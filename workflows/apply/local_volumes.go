@@ -16,7 +16,7 @@ import (
 func (p *planner) checkVolumes(ctx workflow.Context) error {
 	in := p.deletedNodes()
 	resets := len(in.Resets.Nodes)+len(in.Resets.Groups) > 0 && catalog.Of(p.book.Spec.Cloud).Resets && runbook.Since(ctx, runbook.Release2)
-	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 && !resets || workflow.GetVersion(ctx, changeLocalVolumes, workflow.DefaultVersion, 1) < 1 {
+	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 && !resets {
 		return nil
 	}
 	found, err := runbook.Call(ctx, &p.book.Caller, p.book.Short("check for local volumes"), runbook.AKube.FindLocalVolumes, in)

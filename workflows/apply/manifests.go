@@ -154,14 +154,9 @@ func (m *manifests) syncBootstrap(ctx workflow.Context) error {
 	return runbook.Failed(stepRendered, err)
 }
 
-// checksRollout is the version gate of upgrades that go on only after a rollout of bootstrap manifests has passed the health gates.
-func checksRollout(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeCheckRollout, workflow.DefaultVersion, 1) >= 1
-}
-
 // finishRollout repeats a syncBootstrap that has failed, before the next change.
 func (m *manifests) finishRollout(ctx workflow.Context) error {
-	if !m.state.RolloutDue || !checksRollout(ctx) {
+	if !m.state.RolloutDue {
 		return nil
 	}
 	return m.syncBootstrapOnce(ctx)

@@ -32,26 +32,24 @@ type network struct {
 
 // addsAdministrators reports whether the wanted spec has administrators that the recorded one
 // lacks.
-func (n *network) addsAdministrators(ctx workflow.Context) bool {
+func (n *network) addsAdministrators() bool {
 	have := n.cluster.Resolved.Record.Spec.Network.AdminCIDRs
-	some := slices.ContainsFunc(n.cluster.Resolved.Spec.Network.AdminCIDRs, func(c string) bool { return !slices.Contains(have, c) })
-	return some && workflow.GetVersion(ctx, changeSettings, workflow.DefaultVersion, 1) >= 1
+	return slices.ContainsFunc(n.cluster.Resolved.Spec.Network.AdminCIDRs, func(c string) bool { return !slices.Contains(have, c) })
 }
 
 // addsZones reports whether machines may be in zones in which the recorded spec has none.
-func (n *network) addsZones(ctx workflow.Context) bool {
+func (n *network) addsZones() bool {
 	have := cloudact.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Record.Spec).Zones
 	want := cloudact.InfrastructureSpec(n.book.Ref(), n.cluster.Resolved.Spec).Zones
-	some := slices.ContainsFunc(want, func(z string) bool { return !slices.Contains(have, z) })
-	return some && upgrade.KnowsZones(ctx)
+	return slices.ContainsFunc(want, func(z string) bool { return !slices.Contains(have, z) })
 }
 
 // open runs the step that changes the network before nodes, if one is needed.
 func (n *network) open(ctx workflow.Context) error {
 	switch {
-	case n.addsAdministrators(ctx):
+	case n.addsAdministrators():
 		return n.book.Step(ctx, stepAdmit, n.widen)
-	case n.addsZones(ctx):
+	case n.addsZones():
 		return n.book.Step(ctx, stepZones, n.widen)
 	}
 	return nil
@@ -60,7 +58,7 @@ func (n *network) open(ctx workflow.Context) error {
 // widen opens the endpoint to new administrators before nodes do, and makes the subnets of
 // new zones. Former administrators lose access after all nodes were changed.
 func (n *network) widen(ctx workflow.Context) error {
-	if len(n.course.Plan.Stages) > 0 && n.control.TakesTurns(ctx) {
+	if len(n.course.Plan.Stages) > 0 && n.control.TakesTurns() {
 		if err := n.stages.AwaitStart(ctx, n.course.Plan.Stages[0].Stage); err != nil {
 			return err
 		}

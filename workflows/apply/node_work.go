@@ -22,7 +22,7 @@ func (p *planner) awaitNodeWork(ctx workflow.Context) error {
 	out := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool {
 		return n.Problem == "" && !n.Cordoned && (n.NodeReady || !serves)
 	})
-	if len(out) == 0 || p.state.Begun || p.book.ReadsOnly || workflow.GetVersion(ctx, changeNodeWork, workflow.DefaultVersion, 1) < 1 {
+	if len(out) == 0 || p.state.Begun || p.book.ReadsOnly {
 		return nil
 	}
 	until := workflow.Now(ctx).Add(nodeWorkLimit)

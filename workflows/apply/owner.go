@@ -10,7 +10,8 @@ import (
 
 // source is the name of the source that has started the run; empty if a person has, whatever the input says.
 func (a *application) source(ctx workflow.Context) string {
-	if a.in.Origin == nil || workflow.GetInfo(ctx).ParentWorkflowExecution == nil {
+	t, _ := runbook.TakenOver(ctx)
+	if a.in.Origin == nil || workflow.GetInfo(ctx).ParentWorkflowExecution == nil && t.Parent == "" {
 		return ""
 	}
 	return a.in.Origin.Source
@@ -20,9 +21,6 @@ func (a *application) source(ctx workflow.Context) string {
 func (a *application) refuseOthers(ctx workflow.Context) error {
 	rec, source := a.record, a.source(ctx)
 	if source == "" || a.in.State != nil || rec.Ref.UID == "" || rec.Phase == cluster.PhaseDeleted || rec.Owner.Source == source {
-		return nil
-	}
-	if workflow.GetVersion(ctx, changeOwner, workflow.DefaultVersion, 1) < 1 {
 		return nil
 	}
 	return runbook.Fail(fault.Conflict, "cluster %q does not belong to %s; nothing was changed", rec.Ref.Name, cluster.Owner{Source: source})

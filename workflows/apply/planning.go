@@ -55,6 +55,8 @@ type planner struct {
 	planOnly, failsIfRefused bool
 	// driftOnly refuses every stage. Nodes differ for a reason that the comparison of a source has not seen, such as a rollback since then.
 	driftOnly bool
+	// former is nil once the nodes have been read.
+	former *formerRun
 }
 
 // isUnresolved reports whether the change is still to be resolved, which a run does once.
@@ -80,8 +82,8 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	p.book.Spec, *p.strategy = out.Record.Spec, p.override.Over(out.Spec, out.Record)
 	p.override = upgradeplan.Complete(*p.strategy)
 	p.control.Holds.Inherit(out.Record)
-	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
-	if !p.state.Begun {                // later the record already has some of the changes
+	p.book.Spec.Cloud = out.Spec.Cloud                            // it may have other credentials
+	if !p.state.Begun || p.former != nil && p.state.Rounds == 0 { // later the record already has some of the changes
 		p.state.Changes, p.state.Again = out.Changes, plan.LeftAddons(out.Record, out.Spec)
 	}
 	p.book.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
@@ -104,7 +106,7 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 	if err := p.book.AskGroups(ctx, p.cluster.ReportingGroups()); err != nil {
 		return err
 	}
-	if p.hasNoControlPlane(ctx) {
+	if p.hasNoControlPlane() {
 		return runbook.Fail(fault.Unsafe, "%s; %s", api.NoControlPlane, api.NoControlPlaneAdvice(p.book.Ref().Name))
 	}
 	var err error
@@ -112,14 +114,18 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 	if p.cluster.Final, err = p.stages.ResolveStage(ctx, final); err != nil {
 		return err
 	}
-	if len(p.cluster.AddedGroups()) > 0 && p.settings.pending(ctx) {
+	if len(p.cluster.AddedGroups()) > 0 && p.settings.pending() {
 		// Errors in their configs are reported before anything changes.
 		if _, err := p.settings.resolveAllGroups(ctx, p.cluster.Resolved.Spec); err != nil {
 			return err
 		}
 	}
 	for {
-		if err := p.cluster.ObserveFinal(ctx); err != nil {
+		observe := p.cluster.ObserveFinal
+		if p.former != nil {
+			observe = p.observeAfterFormer
+		}
+		if err := observe(ctx); err != nil {
 			return err
 		}
 		if err := p.awaitNodeWork(ctx); err != nil {
@@ -144,13 +150,12 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 
 // hasNoControlPlane reports whether all control planes have lost their machines, or their group has none. A group that does not know its machines
 // yet reports only with a failure, or while it is blocked.
-func (p *planner) hasNoControlPlane(ctx workflow.Context) bool {
+func (p *planner) hasNoControlPlane() bool {
 	v := p.book.Groups[cluster.ControlPlaneGroup]
-	if v == nil || !v.Full || len(v.Members) == 0 && (v.Failure != nil || v.Blocked != "") ||
-		slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return !m.HasNoMachine() }) {
+	if v == nil || !v.Full || len(v.Members) == 0 && (v.Failure != nil || v.Blocked != "") {
 		return false
 	}
-	return workflow.GetVersion(ctx, changeNoControlPlane, workflow.DefaultVersion, 1) >= 1
+	return !slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return !m.HasNoMachine() })
 }
 
 // unreachableNodes names the nodes that did not answer.
@@ -167,9 +172,6 @@ func (p *planner) unreachableNodes() string {
 // makePlan decides which stages are needed, or refuses the upgrade.
 func (p *planner) makePlan(ctx workflow.Context) error {
 	from, to := activities.VersionsOf(p.cluster.Resolved.Record.Pinned), activities.VersionsOf(p.cluster.Resolved.Pinned)
-	if plan.Newer(from.Kubernetes, to.Kubernetes) && !upgrade.NeverDown(ctx) {
-		from.Kubernetes = to.Kubernetes // older runs were refused only by what nodes run
-	}
 	p.course.Done = 0
 	configs := p.cluster.Resolved.ConfigChanged || p.drifted(to)
 	p.course.Plan = upgradeplan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
@@ -177,14 +179,14 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	if p.isUnchecked() {
 		p.state.Back = p.wayBack()
 	}
-	p.complete(ctx)
+	p.complete()
 	if p.driftOnly && len(p.course.Plan.Stages) > 0 {
 		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but they need: %s; to do that: %s",
 			upgrade.DescribeStage(p.course.Plan.Stages[0].Stage), remedy.CorrectDrift(remedy.File))
 	}
 	// Problems of single nodes are reported together with those of the pre-flight.
 	if len(p.course.Plan.Stages) == 0 {
-		p.acceptSkipped(ctx)
+		p.acceptSkipped()
 		if len(p.course.Plan.Refusals) > 0 && !p.planOnly {
 			return p.refuse("")
 		}
@@ -197,9 +199,9 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 func (p *planner) isUnchecked() bool { return !p.state.Begun || p.state.Cure != "" }
 
 // complete adds to a new plan what the run knows, takes skipped nodes out of it, and sorts the others.
-func (p *planner) complete(ctx workflow.Context) {
+func (p *planner) complete() {
 	p.course.Plan.Changes, p.course.Plan.InPlace = p.state.Changes, reinstalledGroups(p.cluster)
-	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals(ctx)...)
+	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals()...)
 	if !p.isUnchecked() { // otherwise the pre-flight follows, and finds them anew
 		p.addEarlyConfigs()
 	}
@@ -220,11 +222,11 @@ func (p *planner) addEarlyConfigs() {
 }
 
 // acceptSkipped drops the refusals for skipped nodes whose state is not known.
-func (p *planner) acceptSkipped(ctx workflow.Context) {
+func (p *planner) acceptSkipped() {
 	left := slices.DeleteFunc(slices.Clone(p.course.Plan.Refusals), func(r plan.Refusal) bool {
 		return r.Kind == plan.RefusedUnknown && slices.Contains(p.state.Skipped, p.cluster.FindObserved(r.Field).Machine)
 	})
-	if len(left) < len(p.course.Plan.Refusals) && p.state.Begun && workflow.GetVersion(ctx, changeSkipSilent, workflow.DefaultVersion, 1) >= 1 {
+	if len(left) < len(p.course.Plan.Refusals) && p.state.Begun {
 		p.course.Plan.Refusals = left
 	}
 }

@@ -42,7 +42,7 @@ func (p *planner) cureFirst(ctx workflow.Context) (bool, error) {
 		return false, nil
 	}
 	p.course.Plan, p.state.Back, p.state.Cure, p.state.Behind = cure, back, back, behind
-	p.complete(ctx)
+	p.complete()
 	_, err := p.check(ctx, false)
 	if p.planOnly {
 		p.course.Plan = p.course.Plan.Then(whole, behind, *p.strategy)

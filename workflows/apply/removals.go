@@ -31,9 +31,6 @@ type removals struct {
 // findEnded notes the wanted groups whose removal has ended their workflows. They count as new ones.
 func (r *removals) findEnded(ctx workflow.Context) error {
 	for _, g := range r.cluster.RestoredGroups() {
-		if workflow.GetVersion(ctx, changeEndedGroups, workflow.DefaultVersion, 1) < 1 {
-			return nil
-		}
 		s, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("read group "+g.Name), runbook.AGroups.ReadGroup,
 			temporalact.ReadGroupInput{Ref: r.book.Ref(), Group: g.Name})
 		switch {
@@ -72,7 +69,7 @@ func (r *removals) uncordon(ctx workflow.Context) error {
 			names = append(names, n.Name)
 		}
 	}
-	if len(names) == 0 || workflow.GetVersion(ctx, changeEndedGroups, workflow.DefaultVersion, 1) < 1 {
+	if len(names) == 0 {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &r.book.Caller, r.book.Short("uncordon nodes that stay"), runbook.ADrift.RestoreNodes,

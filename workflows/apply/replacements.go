@@ -39,7 +39,7 @@ type selection func(group string, view *runbook.GroupView) []api.MemberStatus
 // are the workflow ids of the groups that the plan has seen; later ones have never had other settings.
 func (r *replacements) awaitJoining(ctx workflow.Context, planned []string) (bool, error) {
 	groups, _ := r.inProgress(r.joining)
-	if !r.state.Begun && len(groups) == 0 && !r.missedNode() || !awaitsReplacements(ctx) {
+	if !r.state.Begun && len(groups) == 0 && !r.missedNode() {
 		return false, nil
 	}
 	if err := r.book.AskGroups(ctx, planned); err != nil {
@@ -53,7 +53,7 @@ func (r *replacements) awaitJoining(ctx workflow.Context, planned []string) (boo
 
 // awaitLeaving waits until machines with former settings are deleted, which needs no new plan. It warns of those in paused groups.
 func (r *replacements) awaitLeaving(ctx workflow.Context) error {
-	if groups, _ := r.inProgress(leaving); len(groups) > 0 && awaitsReplacements(ctx) {
+	if groups, _ := r.inProgress(leaving); len(groups) > 0 {
 		if err := r.book.Step(ctx, stepLeaving, func(ctx workflow.Context) error { return r.poll(ctx, stepLeaving, leaving) }); err != nil {
 			return err
 		}
@@ -66,10 +66,6 @@ func (r *replacements) awaitLeaving(ctx workflow.Context) error {
 		}
 	}
 	return nil
-}
-
-func awaitsReplacements(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeReplacements, workflow.DefaultVersion, 1) >= 1
 }
 
 // poll asks the groups until nothing is in progress, for as long as a replacement may take. Groups do not report a deletion unasked.

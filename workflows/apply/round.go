@@ -39,7 +39,7 @@ func (r *round) stagesLeft() bool { return r.course.Done < len(r.course.Plan.Sta
 
 // isIdle reports whether nodes, control planes and settings are as wanted.
 func (r *round) isIdle(ctx workflow.Context) bool {
-	return !r.hasStages(ctx) && !r.members.pending(ctx) && !r.settings.differ(ctx)
+	return !r.hasStages(ctx) && !r.members.pending() && !r.settings.differ(ctx)
 }
 
 // count counts the round, and refuses one too many.
@@ -159,8 +159,8 @@ func (r *round) replaceControlPlanes(ctx workflow.Context) error {
 }
 
 // noteControlPlanes notes whether control planes still have to change, before the settings are recorded. They are reduced after that.
-func (r *round) noteControlPlanes(ctx workflow.Context) error {
-	r.changes = r.members.pending(ctx)
+func (r *round) noteControlPlanes(workflow.Context) error {
+	r.changes = r.members.pending()
 	return nil
 }
 

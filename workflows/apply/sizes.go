@@ -141,13 +141,13 @@ func (s *sizes) awaitRemovals(ctx workflow.Context, g cluster.NodeGroup, before 
 		for _, m := range before {
 			if !hasLeft(m) {
 				rest = append(rest, m)
-			} else if err := s.waitGone(ctx, m); runbook.ReasonOf(err) == fault.LocalVolumes && followsSpared(ctx) {
+			} else if err := s.waitGone(ctx, m); runbook.ReasonOf(err) == fault.LocalVolumes {
 				why = runbook.MessageOf(err)
 			} else if err != nil {
 				return err
 			}
 		}
-		if len(rest) == len(before) || !followsSpared(ctx) {
+		if len(rest) == len(before) {
 			return nil
 		}
 		if err := s.book.AskGroups(ctx, []string{cluster.GroupID(s.book.Ref().Name, g.Name)}); err != nil {
@@ -158,10 +158,6 @@ func (s *sizes) awaitRemovals(ctx workflow.Context, g cluster.NodeGroup, before 
 		}
 		before = rest
 	}
-}
-
-func followsSpared(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeSpared, workflow.DefaultVersion, 1) >= 1
 }
 
 // maxRequests is how often a group is asked for its max before an operator decides.

@@ -12,7 +12,8 @@ import (
 // leave out what is false or empty.
 func overrideOf(ctx workflow.Context, in *api.UpgradeInput) upgradeplan.StrategyOverride {
 	continued := in.State != nil && workflow.GetInfo(ctx).ContinuedExecutionRunID != "" // a copied input has a state, too
-	if !in.ReplaceStrategy && (continued || !runbook.Since(ctx, runbook.Release1)) {
+	_, takenOver := runbook.TakenOver(ctx)
+	if !in.ReplaceStrategy && (continued || takenOver || !runbook.Since(ctx, runbook.Release1)) {
 		return upgradeplan.Complete(in.Strategy)
 	}
 	return in.Override(in.Strategy)

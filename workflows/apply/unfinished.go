@@ -27,8 +27,8 @@ type unfinished struct {
 }
 
 // isDue reports whether the recorded spec demands something that no upgrade has confirmed.
-func (u *unfinished) isDue(ctx workflow.Context) bool {
-	return len(u.cluster.Resolved.Record.Due) > 0 && workflow.GetVersion(ctx, changeDue, workflow.DefaultVersion, 1) >= 1
+func (u *unfinished) isDue(workflow.Context) bool {
+	return len(u.cluster.Resolved.Record.Due) > 0
 }
 
 // comesFirst reports whether what is due comes before all else. Another spec tells the groups its own settings, and may replace a
@@ -66,8 +66,8 @@ func (u *unfinished) finishBootstrap(ctx workflow.Context) error {
 
 // hasImages reports whether former images are still held. An upgrade that was stopped during its last node leaves no stage that
 // would release them.
-func (u *unfinished) hasImages(ctx workflow.Context) bool {
-	return len(u.cluster.Resolved.Record.Former) > 0 && workflow.GetVersion(ctx, changeLeftImages, workflow.DefaultVersion, 1) >= 1
+func (u *unfinished) hasImages(workflow.Context) bool {
+	return len(u.cluster.Resolved.Record.Former) > 0
 }
 
 // finish does what is still due when everything else is as wanted.

@@ -30,9 +30,6 @@ const (
 // verify compares the cluster with its spec after the change, and adds what is left to the result. Unless it is cancelled, the run
 // succeeds all the same: the change is done, and its report is wanted.
 func (a *application) verify(ctx workflow.Context) error {
-	if workflow.GetVersion(ctx, changeCompares, workflow.DefaultVersion, 1) < 1 {
-		return nil
-	}
 	out := &a.result
 	a.Progress.Cluster = out.Cluster
 	for n := 1; ; n++ {

@@ -47,9 +47,7 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 	case runbook.KindOf(err) == fault.NotFound:
 		return out, runbook.Fail(fault.NotFound, "there is no cluster %q", in.Cluster)
 	case err != nil:
-		if tellsAlways(ctx) {
-			b.tell(ctx, out, err)
-		}
+		b.tell(ctx, out, err)
 		return out, err
 	case rec.Phase != cluster.PhaseDeleting && rec.Phase.Managed():
 	case !in.Scheduled:

@@ -24,9 +24,7 @@ func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 			Means: "The backup is readable, but a restore may fail.",
 			Do:    "update the workers, or the etcd program that they use, then: " + remedy.Backup(b.in.Cluster),
 		}}
-	case b.in.Scheduled && !failedBefore && !refusedBefore(ctx) && !tellsAlways(ctx):
-		return
-	case err == nil && (out.Skipped != "" || out.Leaderless || out.Backup.Corrupt()) && tellsAlways(ctx):
+	case err == nil && (out.Skipped != "" || out.Leaderless || out.Backup.Corrupt()):
 		return // it is not the backup that is missing
 	case err != nil:
 		u.Keeps = api.NoticeBackupsRefused
@@ -41,22 +39,10 @@ func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 	runbook.Announce(ctx, u)
 }
 
-// tellsAlways reports whether the run publishes every outcome that counts. What its schedule knows of the last run is not enough:
-// the schedule may be new, and backups by command publish notices, too.
-func tellsAlways(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeTellAlways, workflow.DefaultVersion, 1) >= 1
-}
-
 // refused is why no etcd could be started from a backup, or empty.
 func refused(out api.BackupResult) string {
 	if out.Backup.Proof == nil {
 		return ""
 	}
 	return out.Backup.Proof.Refused
-}
-
-// refusedBefore reports whether that was so for the last backup of the schedule.
-func refusedBefore(ctx workflow.Context) bool {
-	var last api.BackupResult
-	return workflow.HasLastCompletionResult(ctx) && workflow.GetLastCompletionResult(ctx, &last) == nil && refused(last) != ""
 }

@@ -70,9 +70,6 @@ func HoldImage(ctx workflow.Context, in api.ImageInput) (api.ImageResult, error)
 // buildImage waits until the Image Factory has built an image that the cloud lacks: the import of
 // the cloud times out before a first build has ended.
 func buildImage(ctx workflow.Context, d *runbook.Caller, image cloud.ImageSpec, find runbook.FindOrCreate[cloud.Image]) error {
-	if workflow.GetVersion(ctx, changeBuildFirst, workflow.DefaultVersion, 1) < 1 {
-		return nil
-	}
 	if found, err := find(ctx, false); found != nil || err != nil {
 		return err
 	}

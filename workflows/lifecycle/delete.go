@@ -30,10 +30,10 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Name), api.TypeDeleteCluster); err != nil {
 		return api.DeleteResult{}, err
 	}
-	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, atOnce: runbook.DeletesAtOnce(ctx), made: madeDeletion{volumes: in.DeleteVolumes}}
+	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, made: madeDeletion{volumes: in.DeleteVolumes}}
 	d.BlocksOnRefusal, d.resetsImported = true, in.ResetImported
 	find := []runbook.Phase{{Name: "find the cluster", Do: d.find}}
-	list, remove, end := d.steps(ctx)
+	list, remove, end := d.steps()
 	if err := d.Begin(ctx, api.TypeDeleteCluster, cluster.Ref{Name: in.Name}, cluster.PhaseDeleting, slices.Concat(find, list, remove, end)); err != nil {
 		return api.DeleteResult{}, err
 	}
@@ -44,7 +44,7 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 		err = d.Step(ctx, "remove the import from the store", d.deleteImport)
 	case d.record.Phase != cluster.PhaseDeleted:
 		err = d.run(ctx, list, remove, end)
-	case in.DeleteVolumes && list != nil:
+	case in.DeleteVolumes:
 		err = d.Step(ctx, stepDeleteMade, d.deleteVolumesLater)
 	}
 	if err != nil {
@@ -56,16 +56,14 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 }
 
 // steps are those after find: the ones that prepare, that delete at the same time, and that conclude.
-func (d *deletion) steps(ctx workflow.Context) (list, remove, end []runbook.Phase) {
+func (d *deletion) steps() (list, remove, end []runbook.Phase) {
+	list = []runbook.Phase{{Name: stepListMade, Do: d.listMade}}
 	remove = []runbook.Phase{
 		{Name: "end node groups", Do: d.endGroups},
 		{Name: "delete remaining machines", Do: d.machines},
+		{Name: stepDeleteMade, Do: d.deleteMade},
 		{Name: stepResources, Do: d.resources},
 		{Name: "clean up the image", Do: d.release},
-	}
-	if d.atOnce && workflow.GetVersion(ctx, changeMade, workflow.DefaultVersion, 1) >= 1 {
-		list = []runbook.Phase{{Name: stepListMade, Do: d.listMade}}
-		remove = slices.Insert(remove, 2, runbook.Phase{Name: stepDeleteMade, Do: d.deleteMade})
 	}
 	end = []runbook.Phase{
 		{Name: "confirm that nothing remains", Do: d.proveEmpty},
@@ -76,9 +74,6 @@ func (d *deletion) steps(ctx workflow.Context) (list, remove, end []runbook.Phas
 
 // run runs the steps for a cluster that is not deleted yet.
 func (d *deletion) run(ctx workflow.Context, list, remove, end []runbook.Phase) error {
-	if !d.atOnce {
-		return d.Sequential(ctx, slices.Concat(remove, end))
-	}
 	if err := d.Sequential(ctx, list); err != nil {
 		return err
 	}
@@ -99,7 +94,6 @@ type deletion struct {
 	uid    string         // of the cluster that is meant; may be empty
 	record cluster.Record // as it was before the deletion
 	result api.DeleteResult
-	atOnce bool // see runbook.DeletesAtOnce
 	// resetsImported is the consent to delete an imported cluster.
 	resetsImported bool
 	// ended says that no group creates machines any more, and cleared that the cloud has accepted the
@@ -129,7 +123,7 @@ func (d *deletion) find(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.uid != "" && d.uid != rec.Ref.UID && d.Inbox.Strict(ctx) {
+	if d.uid != "" && d.uid != rec.Ref.UID {
 		return runbook.Fail(fault.Conflict, "the request is for a different cluster named %q than the one with uid %s; nothing was deleted",
 			rec.Ref.Name, rec.Ref.UID)
 	}
@@ -150,14 +144,7 @@ func (d *deletion) find(ctx workflow.Context) error {
 	}
 	d.Phase(ctx, cluster.PhaseDeleting)
 	d.CreatesPending = rec.Phase != cluster.PhaseReady
-	if d.atOnce {
-		return d.open(ctx)
-	}
-	if _, err := runbook.Call(ctx, &d.Caller, d.Short("update the record"), runbook.ARecords.UpdateRecord,
-		activities.RecordChange{Ref: rec.Ref, Phase: cluster.PhaseDeleting}); err != nil {
-		return err
-	}
-	return d.OpenAccount(ctx, d.Spec.Cloud)
+	return d.open(ctx)
 }
 
 // open marks the cluster as being deleted and opens the account.
@@ -175,11 +162,6 @@ func (d *deletion) open(ctx workflow.Context) error {
 // endGroups lets every group delete its machines, because only the group knows its creates in progress.
 func (d *deletion) endGroups(ctx workflow.Context) error {
 	defer func() { d.ended = true }()
-	if !d.atOnce {
-		if err := endSweeps(ctx, d.Runbook); err != nil {
-			return err
-		}
-	}
 	groups := d.record.GroupWorkflows
 	if catalog.Of(d.Spec.Cloud).Resets {
 		workers := plan.Except(groups, []string{cluster.GroupID(d.Ref().Name, cluster.ControlPlaneGroup)})
@@ -200,11 +182,6 @@ func (d *deletion) endEach(ctx workflow.Context, groups []string) error {
 }
 
 func (d *deletion) machines(ctx workflow.Context) error {
-	if !d.atOnce {
-		n, err := removeMachines(ctx, d.Runbook)
-		d.result.Machines += n
-		return err
-	}
 	err := endSweeps(ctx, d.Runbook) // while the groups end; they would report machines that are being deleted
 	if werr := workflow.Await(ctx, func() bool { return d.ended }); werr != nil {
 		return werr
@@ -220,19 +197,17 @@ func (d *deletion) resources(ctx workflow.Context) error {
 	if err := d.awaitMade(ctx); err != nil {
 		return err
 	}
-	if d.atOnce {
-		out, err := deleteResources(ctx, d.Runbook, true)
-		d.result.Resources += out.Deleted
-		if err != nil || out.Waiting == 0 {
-			return err
-		}
-		d.SetDetail(ctx, stepResources, "%d resources wait for the machines to be deleted", out.Waiting)
-		if err := workflow.Await(ctx, func() bool { return d.cleared || d.stuck != nil }); err != nil || d.stuck != nil {
-			return cmp.Or(err, d.stuck)
-		}
+	out, err := deleteResources(ctx, d.Runbook, true)
+	d.result.Resources += out.Deleted
+	if err != nil || out.Waiting == 0 {
+		return err
 	}
-	n, err := removeResources(ctx, d.Runbook, stepResources)
-	d.result.Resources += n
+	d.SetDetail(ctx, stepResources, "%d resources wait for the machines to be deleted", out.Waiting)
+	if err := workflow.Await(ctx, func() bool { return d.cleared || d.stuck != nil }); err != nil || d.stuck != nil {
+		return cmp.Or(err, d.stuck)
+	}
+	out, err = deleteResources(ctx, d.Runbook, false)
+	d.result.Resources += out.Deleted
 	return err
 }
 
@@ -278,33 +253,13 @@ func (d *deletion) closeRecord(ctx workflow.Context) error {
 	return nil
 }
 
-// maxParallelDeletes limits the concurrent deletions. The cloud provider has a separate limit for the
-// account.
-const maxParallelDeletes = 20
-
 // removeMachines deletes every machine with the cluster's tag and returns how many it deleted.
 func removeMachines(ctx workflow.Context, l *runbook.Runbook) (int, error) {
-	if runbook.DeletesAtOnce(ctx) {
-		machines, err := listMachines(ctx, l)
-		if err != nil {
-			return 0, err
-		}
-		return len(machines), l.DeleteMachines(ctx, l.Disruption(plan.ForDeletion), machines, false)
-	}
-	owned, err := l.Owned(ctx)
+	machines, err := listMachines(ctx, l)
 	if err != nil {
 		return 0, err
 	}
-	done := 0
-	err = runbook.ForEach(ctx, "delete machine", maxParallelDeletes, owned.Machines, func(ctx workflow.Context, m cloud.Machine) error {
-		err := runbook.DoDisruptive(ctx, l.Disruption(plan.ForDeletion), l.Waiting("delete "+m.Name, l.Timing().Delete), runbook.ACloud.DeleteMachine,
-			cloudact.DeleteMachineInput{Cloud: l.Spec.Cloud, Ref: m.Ref})
-		if err == nil {
-			done++
-		}
-		return err
-	})
-	return done, err
+	return len(machines), l.DeleteMachines(ctx, l.Disruption(plan.ForDeletion), machines, false)
 }
 
 // requestMachines deletes the machines whose deletion has not begun, and returns their number when the cloud
@@ -329,41 +284,17 @@ func deleteResources(ctx workflow.Context, l *runbook.Runbook, machines bool) (c
 		runbook.ACloud.DeleteResources, cloudact.DeleteResourcesInput{Cloud: l.Spec.Cloud, Owner: l.Owner(), Machines: machines})
 }
 
-// removeResources deletes the infrastructure in the order that the cloud provider lists.
-func removeResources(ctx workflow.Context, l *runbook.Runbook, step string) (int, error) {
-	if runbook.DeletesAtOnce(ctx) {
-		out, err := deleteResources(ctx, l, false)
-		return out.Deleted, err
-	}
-	owned, err := l.Owned(ctx)
-	if err != nil {
-		return 0, err
-	}
-	for i, r := range owned.Resources {
-		if step != "" {
-			l.SetDetail(ctx, step, "%d of %d: %s %s", i+1, len(owned.Resources), r.Kind, r.Name)
-		}
-		err := runbook.Do(ctx, &l.Caller, l.Waiting("delete "+r.Kind+" "+r.Name, l.Timing().Delete), runbook.ACloud.DeleteResource,
-			cloudact.DeleteResourceInput{Cloud: l.Spec.Cloud, Resource: r})
-		if err != nil {
-			return i, err
-		}
-	}
-	return len(owned.Resources), nil
-}
-
 // proveEmpty lists the cluster's resources until there are none. If creates are pending, one empty list
 // is not enough. Resources that appear are deleted, groups and images by releaseOthers, and the proof
 // starts again.
 func proveEmpty(ctx workflow.Context, l *runbook.Runbook, releaseOthers func(workflow.Context) error) error {
 	pending := l.CreatesPending // releaseOthers sets it for groups that have ended, whose creates are settled
-	atOnce := runbook.DeletesAtOnce(ctx)
-	var left []string // shown only after a failure, since the next round deletes it
+	var left []string           // shown only after a failure, since the next round deletes it
 	defer func() { l.Progress.Remaining = left }()
 	for round := 0; ; round++ {
 		ev := plan.CreateAttempt{Unanswered: pending, SentAt: workflow.Now(ctx)}
-		owned, err := remaining(ctx, l, atOnce)
-		if owned == nil && err == nil && (pending || !atOnce) {
+		owned, err := someOf(waitDeleted(ctx, l, "confirm that nothing remains", cloudact.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()}))
+		if owned == nil && err == nil && pending {
 			owned, err = runbook.Find(ctx, &l.Caller, &ev, func(ctx workflow.Context, _ bool) (*activities.ListOwnedResult, error) {
 				return someOf(l.Owned(ctx))
 			})
@@ -390,7 +321,7 @@ func proveEmpty(ctx workflow.Context, l *runbook.Runbook, releaseOthers func(wor
 		if _, err := removeMachines(ctx, l); err != nil {
 			return err
 		}
-		if _, err := removeResources(ctx, l, ""); err != nil {
+		if _, err := deleteResources(ctx, l, false); err != nil {
 			return err
 		}
 	}
@@ -398,9 +329,6 @@ func proveEmpty(ctx workflow.Context, l *runbook.Runbook, releaseOthers func(wor
 
 // releaseTagged releases images that carry the cluster's uid.
 func releaseTagged(ctx workflow.Context, l *runbook.Runbook, images []cloud.Image) error {
-	if len(images) == 0 || workflow.GetVersion(ctx, changeTaggedImages, workflow.DefaultVersion, 1) < 1 {
-		return nil
-	}
 	for _, i := range images {
 		in := api.ImageInput{
 			Cloud: l.Spec.Cloud, Account: l.CloudContext.Account, User: l.Ref(), CloudContext: l.CloudContext,
@@ -411,15 +339,6 @@ func releaseTagged(ctx workflow.Context, l *runbook.Runbook, images []cloud.Imag
 		}
 	}
 	return nil
-}
-
-// remaining waits until the machines that are being deleted are gone, and returns what the cluster has
-// left, nil if there is nothing. Without atOnce it does nothing.
-func remaining(ctx workflow.Context, l *runbook.Runbook, atOnce bool) (*activities.ListOwnedResult, error) {
-	if !atOnce {
-		return nil, nil
-	}
-	return someOf(waitDeleted(ctx, l, "confirm that nothing remains", cloudact.ListOwnedInput{Cloud: l.Spec.Cloud, Owner: l.Owner()}))
 }
 
 // someOf returns nil for an empty list.

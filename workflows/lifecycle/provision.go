@@ -46,7 +46,8 @@ func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.Provisio
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(name), api.TypeProvisionCluster); err != nil {
 		return api.ProvisionResult{}, err
 	}
-	p := &provision{in: in, overlaps: runbook.BarOlderWorkers(ctx, changeOverlap)}
+	runbook.BarOlderWorkers(ctx, changeOverlap)
+	p := &provision{in: in}
 	p.control = &controlPlane{provision: p}
 	p.Spec, p.tables.book = in.Spec, &p.Runbook
 	ref := cluster.Ref{Name: name, UID: cluster.UIDOf(name, workflow.GetInfo(ctx).OriginalRunID)}
@@ -90,9 +91,6 @@ func (p *provision) steps() [][]runbook.Phase {
 		with := &lines[len(lines)-3]
 		*with = append(*with, runbook.Phase{Name: stepAddons, Do: c.beginAddons, When: p.After(stepBootstrap)})
 	}
-	if !p.overlaps {
-		return lines
-	}
 	last := len(lines) - 1
 	lines = [][]runbook.Phase{lines[0], lines[1], slices.Concat(lines[2:last]...), lines[last]}
 	if p.in.Spec.HasDatabase() { // no run of an older release has such a spec
@@ -111,9 +109,7 @@ type provision struct {
 	pinned        cluster.Pinned
 	resourceSteps []cloud.Step
 	resources     []cloud.Resource
-	// overlaps is false in runs that began before changeOverlap.
-	overlaps bool
-	control  *controlPlane
+	control       *controlPlane
 	// groups are the names of the groups that this run has started.
 	groups []string
 	// appliedAddons are the names of those that this run has applied.

@@ -18,15 +18,7 @@ func (p *provision) nodeGroups(ctx workflow.Context) error {
 	for _, ng := range p.Spec.NodeGroups {
 		all = append(all, p.inputs().Worker(ng))
 	}
-	if p.overlaps {
-		return p.startGroups(ctx, all...)
-	}
-	for _, in := range all {
-		if err := p.startGroups(ctx, in); err != nil {
-			return err
-		}
-	}
-	return nil
+	return p.startGroups(ctx, all...)
 }
 
 func (p *provision) inputs() runbook.GroupInputs {
@@ -44,7 +36,7 @@ func (p *provision) startGroups(ctx workflow.Context, groups ...api.GroupInput) 
 		return err
 	}
 	for i, in := range groups {
-		in.BeforeAPI = p.overlaps
+		in.BeforeAPI = true
 		started, err := runbook.Launch(ctx, in)
 		if err != nil {
 			return err
@@ -65,7 +57,6 @@ func (p *provision) startGroups(ctx workflow.Context, groups ...api.GroupInput) 
 
 // restartGroups starts the group workflows of a ready cluster that do not run.
 func (p *provision) restartGroups(ctx workflow.Context, ids []string) error {
-	runbook.KeepMarker(ctx, changeRevive)
 	var lost []string
 	for _, id := range ids {
 		if name := runbook.GroupOf(id); name != cluster.ControlPlaneGroup && !runbook.HasGroup(p.Spec, name) {

@@ -43,7 +43,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Cluster), api.TypeRecoverCluster); err != nil {
 		return none, err
 	}
-	r := &recovery{provision: &provision{overlaps: true}, in: in}
+	r := &recovery{provision: &provision{}, in: in}
 	r.control = &controlPlane{provision: r.provision}
 	r.left = runbook.Survivors{Book: &r.Runbook, Configure: true}
 	lines := r.steps()
@@ -126,7 +126,7 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 		if err := r.confirmLost(ctx, rec); err != nil {
 			return err
 		}
-	} else if workflow.GetVersion(ctx, changeLeft, workflow.DefaultVersion, 1) >= 1 {
+	} else {
 		machines, err := listMachines(ctx, &r.Runbook)
 		if err != nil {
 			return err

@@ -41,7 +41,7 @@ func (p *provision) releaseImage(ctx workflow.Context) error { return p.ReleaseI
 // runbook.Release1 removes the created resources, newest first, and then everything else with the cluster's tags.
 func (p *provision) rollback(ctx workflow.Context, cause error) error {
 	p.Phase(ctx, cluster.PhaseDeleting)
-	if err := p.recordFailure(ctx, cluster.PhaseDeleting, cause); err != nil && asksRecord(ctx) {
+	if err := p.recordFailure(ctx, cluster.PhaseDeleting, cause); err != nil {
 		return err
 	}
 	if runbook.Since(ctx, runbook.Release1) && (p.CloudContext.Account != "" || p.resumed) {
@@ -78,8 +78,8 @@ func (p *provision) rollback(ctx workflow.Context, cause error) error {
 
 // deleteCluster runs the steps of DeleteCluster, which keep the volumes.
 func (p *provision) deleteCluster(ctx workflow.Context, cause error) {
-	d := &deletion{Runbook: &p.Runbook, uid: p.Ref().UID, atOnce: runbook.DeletesAtOnce(ctx), rollsBack: true}
-	list, remove, end := d.steps(ctx)
+	d := &deletion{Runbook: &p.Runbook, uid: p.Ref().UID, rollsBack: true}
+	list, remove, end := d.steps()
 	err := d.find(ctx)
 	if err == nil {
 		// Unlike a later deletion, this run knows which creates have had no answer.
@@ -136,10 +136,6 @@ func (p *provision) keep(ctx workflow.Context, cause error) error {
 	return nil
 }
 
-func asksRecord(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeAsksRecord, workflow.DefaultVersion, 1) >= 1
-}
-
 // recordFailure changes the phase of a cluster that is not ready. An error is noted, too.
 func (p *provision) recordFailure(ctx workflow.Context, phase cluster.Phase, cause error) error {
 	err := p.save(ctx, activities.RecordChange{Phase: phase, Failure: runbook.MessageOf(cause), UnlessReady: true})
@@ -168,7 +164,7 @@ func (p *provision) awaitCreates(ctx workflow.Context) {
 		v := p.Group(group)
 		return !v.Full || slices.ContainsFunc(v.Members, func(m api.MemberStatus) bool { return m.Phase == api.MemberWanted || m.Phase == api.MemberCreating })
 	}
-	if !p.overlaps || !slices.ContainsFunc(p.groups, creates) {
+	if !slices.ContainsFunc(p.groups, creates) {
 		return
 	}
 	// After this time the list has to do without them.

@@ -33,8 +33,7 @@ func (a *announcement) publish(ctx workflow.Context) {
 		ids = append(ids, n.ID)
 	}
 	same, stopped := slices.Equal(ids, a.state.Notices), a.state.Backups
-	// During an update an older worker may have received what a newer one has seen, and has published nothing.
-	news := (stopped != nil) != a.state.ToldOfBackups && workflow.GetVersion(ctx, changeBackupNotices, workflow.DefaultVersion, 1) >= 1
+	news := (stopped != nil) != a.state.ToldOfBackups
 	if same && !news || !runbook.Announces(ctx) {
 		return
 	}

@@ -54,10 +54,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 		}}
 		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup, began.input)
 		if err == nil {
-			if !c.requiresEvidence {
-				now = workflow.Now(ctx)
-			}
-			out.Unknown = slices.DeleteFunc(out.Unknown, func(machine cloud.Machine) bool { return c.deletedSince(ctx, members, machine) })
+			out.Unknown = slices.DeleteFunc(out.Unknown, func(machine cloud.Machine) bool { return c.deletedSince(members, machine) })
 			c.handleComparison(ctx, out, now)
 		}
 		began.observed = out.Observed
@@ -66,10 +63,9 @@ func (c *comparison) compareWithCloud(now time.Time) {
 }
 
 // deletedSince reports whether a machine was one of these members, and has been deleted since. It has not appeared again then.
-func (c *comparison) deletedSince(ctx workflow.Context, members []*api.Member, machine cloud.Machine) bool {
+func (c *comparison) deletedSince(members []*api.Member, machine cloud.Machine) bool {
 	id := machine.Ref.ID
-	return c.member(id) == nil && slices.ContainsFunc(members, func(m *api.Member) bool { return m.ID == id }) &&
-		workflow.GetVersion(ctx, changeLateComparison, workflow.DefaultVersion, 1) >= 1
+	return c.member(id) == nil && slices.ContainsFunc(members, func(m *api.Member) bool { return m.ID == id })
 }
 
 // handleComparison replaces machines that were deleted outside of Ichor, deletes
@@ -91,7 +87,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 			// The machine appeared although its absence had been proven. Its id is not
 			// used again, so it is deleted.
 			c.state.Members = append(c.state.Members,
-				&api.Member{Slot: c.freeSlot(), Drain: c.requiresEvidence, GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{
+				&api.Member{Slot: c.freeSlot(), Drain: true, GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{
 					ID: machine.Ref.ID, Name: machine.Name, Group: c.in.Group, Role: c.in.Role, Phase: api.MemberDeleting,
 					Since: workflow.Now(ctx), CloudID: machine.Ref.Cloud, ProviderID: machine.ProviderID,
 				}}})
@@ -100,7 +96,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 		}
 	}
 	c.template.correctTemplate(out.Observed)
-	c.template.renewOldTemplate(ctx, out)
+	c.template.renewOldTemplate(out)
 	for _, ref := range out.Duplicates {
 		c.removeDuplicate(ctx, ref)
 	}
@@ -111,17 +107,15 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 func (c *comparison) updateNotReady(ctx workflow.Context, out watch.InspectGroupResult) {
 	for _, m := range c.state.Members {
 		switch {
-		case m.Phase != api.MemberReady || m.Kept || c.isLeased(m, workflow.Now(ctx)):
+		case m.Phase != api.MemberReady || m.Kept || m.Lease != nil:
 		case slices.Contains(out.Stopped, m.ID):
-			if c.requiresEvidence {
-				m.CloudState = cloud.MachineStopped
-			}
+			m.CloudState = cloud.MachineStopped
 			c.readiness.markNotReady(ctx, m, "the machine was stopped")
 		case slices.Contains(out.NotReady, m.ID):
 			c.readiness.markStarted(m)
 			c.readiness.markNotReady(ctx, m, nodeNotReady)
 			c.readiness.confirmNotReady(ctx, m)
-		case !c.requiresEvidence || out.Unseen == "" || m.NotReady.IsZero():
+		case out.Unseen == "" || m.NotReady.IsZero():
 			c.readiness.clearNotReady(ctx, m)
 			m.Note = ""
 		}

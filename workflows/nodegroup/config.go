@@ -23,7 +23,7 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 			return "", err
 		}
 		c.nameImage(req.Input)
-		if p := c.state.Paused; p != nil && p.Removal && takesRemovalBack(ctx) {
+		if p := c.state.Paused; p != nil && p.Removal {
 			c.state.Paused = nil
 			c.state.Generation++
 		}
@@ -35,20 +35,16 @@ func (c *configuration) configure(ctx workflow.Context, req api.ConfigureRequest
 		if had.Credentials != c.in.Cloud.Credentials || had.Pool != c.in.Cloud.Pool {
 			c.Resumed++ // calls that wait for valid credentials, or a valid pool, are repeated with these
 		}
-		if was != runbook.MachineSettings(c.in) && workflow.GetVersion(ctx, changeMadeOf, workflow.DefaultVersion, 1) >= 1 {
+		if was != runbook.MachineSettings(c.in) {
 			c.rememberSettings(was)
 		}
-		c.template.invalidateTemplate(ctx)
+		c.template.invalidateTemplate()
 		if !changed {
 			return "the configuration is the same already", nil
 		}
 		c.state.Generation++
 		return "configured; it applies to new machines", nil
 	})
-}
-
-func takesRemovalBack(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeRemovalPause, workflow.DefaultVersion, 1) >= 1
 }
 
 // nameImage completes the input of a group that an older worker has started, which has only the id of its image.

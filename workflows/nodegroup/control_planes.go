@@ -72,7 +72,7 @@ func (c *controlPlanes) leave(ctx workflow.Context, in temporalact.LeaveInput) (
 		return out, runbook.Fail(fault.Unsafe, "%s may be a member of etcd; a control plane is deleted only after its removal from there", m.Name)
 	case c.targetSize() < 2:
 		return out, runbook.Fail(fault.Unsafe, "%s is the only control plane", m.Name)
-	case c.isLeased(m, workflow.Now(ctx)):
+	case m.Lease != nil:
 		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, reasonOrNone(m.Lease.Reason))
 	}
 	c.removeMember(workflow.Now(ctx), m, plan.ForChange, false)

@@ -100,7 +100,6 @@ func (c *creator) createMachine(ctx workflow.Context, id string) (*cloud.Machine
 	if runbook.KindOf(err) != fault.Capacity || !m.Evidence.Unanswered {
 		return machine, err
 	}
-	runbook.KeepMarker(ctx, changeFindFirst)
 	// An earlier create had no answer and may have made a machine. The cloud does not recognise
 	// a create in another zone as its repetition, so look for that machine first.
 	if machine, lost := runbook.Find(ctx, d, &m.Evidence, c.ensureMachine(d, id, placement)); machine != nil || lost != nil {
@@ -116,7 +115,7 @@ func (c *creator) handleCreated(now time.Time, id string, machine cloud.Machine)
 	m := c.member(id)
 	m.CloudID, m.CloudState = machine.Ref.Cloud, machine.State
 	c.pool.takeName(m, machine)
-	m.Address, m.Private, m.ProviderID = c.addressOf(machine), machine.Private, machine.ProviderID
+	m.Address, m.Private, m.ProviderID = machine.Address(), machine.Private, machine.ProviderID
 	m.Begun = now // the machine's time does not include waiting for its create
 	m.Looked, m.Watched = time.Time{}, 0
 	c.dirty = true
@@ -156,7 +155,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 			c.setMadeOf(m, settings)
 		}
 		if err == nil && out.Machine == nil {
-			m.Looked, c.dirty = began, c.dirty || c.requiresEvidence // wake the loop: the deadline may have passed
+			m.Looked, c.dirty = began, true // wake the loop: the deadline may have passed
 		}
 		if create && runbook.KindOf(err) == fault.NotFound {
 			// The machine that this request created was deleted. Attempt makes the next request a new one.

@@ -38,14 +38,14 @@ func (r *remover) deleteUntilGone(ctx workflow.Context, id string) error {
 		if ctx.Err() != nil {
 			return err
 		}
-		if hasVolumes(ctx, m, err) {
+		if hasVolumes(m, err) {
 			r.takeBack(workflow.Now(ctx), m, runbook.MessageOf(err))
 			return nil
 		}
 		r.setPhase(workflow.Now(ctx), id, m.Phase, runbook.MessageOf(err))
 		seen, drains, pausable := r.Resumed, m.Drain, m.Reason == plan.ForChange && runbook.Since(ctx, runbook.Release1)
 		_, err = runbook.Await(ctx, r.retryDelay(failures), "try again to delete "+m.Name, func() bool {
-			return r.Resumed > seen || r.requiresEvidence && drains && !m.Drain || pausable && m.Reason != plan.ForChange
+			return r.Resumed > seen || drains && !m.Drain || pausable && m.Reason != plan.ForChange
 		})
 		if err != nil || r.state.Paused != nil {
 			return err
@@ -62,11 +62,9 @@ const nodeCleanupTimeout = 30 * time.Second
 
 // drainAndDelete cordons and drains the node, then deletes the machine and the Node object.
 func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
-	if r.requiresEvidence {
-		// The node of a machine whose create got no answer may have joined and have pods.
-		if err := r.findUnansweredMachine(ctx, m); err != nil {
-			return err
-		}
+	// The node of a machine whose create got no answer may have joined and have pods.
+	if err := r.findUnansweredMachine(ctx, m); err != nil {
+		return err
 	}
 	machines, uid, drains := m.Machines(), "", m.Drain
 	// The node may have joined since the last look at the machine.
@@ -97,7 +95,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if err != nil {
 		return err
 	}
-	if m.CloudID == "" || !r.ownsNode(m) {
+	if m.CloudID == "" && !m.Found || !r.ownsNode(m) { // after a takeover only the Node object may be left
 		return nil
 	}
 	opts := r.Short("delete the Node object " + m.Name)
@@ -130,7 +128,7 @@ func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 		kubeact.CordonNodeInput{
 			Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m), Reset: resetCheck(m),
 		})
-	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(ctx, m, err)) {
+	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(m, err)) {
 		return "", err
 	}
 	return out.UID, nil
@@ -210,15 +208,14 @@ func (r *remover) deleteMachines(ctx workflow.Context, x *runbook.Disruption, me
 // once. drain says that it may have pods, even if its node has not been seen, because it may
 // have joined since.
 func (g *group) removeMember(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool) {
-	joined := m.Joined()
-	m.Failure, m.Beyond, m.Drain = nil, false, drain && (joined || g.requiresEvidence)
+	m.Failure, m.Beyond, m.Drain = nil, false, drain
 	leavesFor(m, reason)
 	if m.CloudID == "" && !m.Evidence.Unanswered && !g.inProgress[m.ID] {
 		g.forgetMember(m)
 		return
 	}
 	phase := api.MemberDeleting
-	if m.Drain && joined {
+	if m.Drain && m.Joined() {
 		phase = api.MemberDraining
 	}
 	g.setPhase(now, m.ID, phase, "")
@@ -236,8 +233,6 @@ func (r *remover) findUnansweredMachine(ctx workflow.Context, m *api.Member) err
 	}
 	m.CloudID = machine.Ref.Cloud
 	r.creator.pool.takeName(m, *machine)
-	if r.requiresEvidence { // older runs do not set it, and would write their memo once more
-		m.ProviderID = machine.ProviderID
-	}
+	m.ProviderID = machine.ProviderID
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 // the reset of an old workflow sends the signals again that were pending at that point.
 func (r *run) ends(ctx workflow.Context) bool {
 	asks := r.state.Ending && r.in.Standalone == nil && (r.endedBy.Whole || r.endedBy.Removed)
-	if !asks || workflow.GetVersion(ctx, changeEndAsks, workflow.DefaultVersion, 1) < 1 {
+	if !asks {
 		return r.state.Ending
 	}
 	for failure := r.state.Failure; ; {

@@ -41,10 +41,10 @@ type firstBoot struct {
 
 // isSuspect reports whether the silence of a member would mean something. Talos answers on a worker node only after a control
 // plane has signed its certificate.
-func (b *firstBoot) isSuspect(now time.Time, m *api.Member) bool {
+func (b *firstBoot) isSuspect(m *api.Member) bool {
 	switch {
 	case !b.mindsSilence, catalog.Of(b.in.Cloud).NoPowerControl, b.in.Standalone != nil, b.state.Paused != nil,
-		b.isLeased(m, now), m.Found, m.Node, m.Boot.Answered:
+		m.Lease != nil, m.Found, m.Node, m.Boot.Answered:
 		return false
 	case b.in.Role == cluster.RoleWorker && b.beforeAPI():
 		return false
@@ -62,7 +62,7 @@ func (b *firstBoot) watchBoots(ctx workflow.Context) {
 	now, limit := workflow.Now(ctx), b.Timing().Boot
 	var ask []cluster.NodeAddress
 	for _, m := range slices.Clone(b.state.Members) {
-		if !b.isSuspect(now, m) || b.inProgress["restart "+m.ID] {
+		if !b.isSuspect(m) || b.inProgress["restart "+m.ID] {
 			continue
 		}
 		if m.Boot.Since.IsZero() {
@@ -132,7 +132,7 @@ func (b *firstBoot) askMachines(ctx workflow.Context, nodes []cluster.NodeAddres
 		case m == nil:
 		case slices.Contains(out.Answered, m.ID):
 			m.Boot.Answered = true
-		case b.isSuspect(workflow.Now(ctx), m) && !b.unproven():
+		case b.isSuspect(m) && !b.unproven():
 			m.Boot.Unanswered += d
 		}
 	}

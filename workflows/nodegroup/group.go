@@ -24,10 +24,10 @@ type group struct {
 	// adopting says that the group has restarted, and has not seen the nodes of its machines yet. It reports nothing until then: an
 	// operation would leave out members that seem to boot. lostTarget says that it has dropped its first target.
 	adopting, lostTarget bool
+	// takesOver says that the run takes the place of one of an older release.
+	takesOver bool
 	// requestApplied says that a request was applied since the memo was last written.
 	requestApplied bool
-	// requiresEvidence is false in runs that began before changeEvidence.
-	requiresEvidence bool
 	// mindsSilence is false in runs that began before runbook.Release1.
 	mindsSilence bool
 	// watchBegan is when the last watch of the ready nodes began in this run.
@@ -36,16 +36,6 @@ type group struct {
 	agreed, delegated *agreement
 	// healthy is the status in api.MemoHealthy; nil while this run has none there.
 	healthy *api.GroupStatus
-	// publicOnly is true in runs that began before changePrivateAddresses.
-	publicOnly bool
-}
-
-// addressOf returns the address at which a machine is dialled.
-func (g *group) addressOf(m cloud.Machine) string {
-	if g.publicOnly {
-		return m.Public
-	}
-	return m.Address()
 }
 
 // owner identifies the group's resources in the cloud.

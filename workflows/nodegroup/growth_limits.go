@@ -59,23 +59,17 @@ func (l *growthLimits) enforceMax() {
 	}
 }
 
-func keepsMax(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeKeepMax, workflow.DefaultVersion, 1) == 1
-}
-
 // reconsiderMax decides again, for a new configuration, which members are beyond max. One that fits now gets its
 // full time for a machine.
 func (l *growthLimits) reconsiderMax(ctx workflow.Context) {
 	renewed := false
 	for _, m := range l.state.Members {
-		if !m.Beyond || l.isAdmitted(m) || l.in.Max == 0 && keepsMax(ctx) {
+		if !m.Beyond || l.isAdmitted(m) || l.in.Max == 0 {
 			continue
 		}
 		m.Beyond, m.Admitted, m.Failure = false, false, nil
 		m.Phase, m.Note = api.MemberWanted, ""
-		if keepsMax(ctx) {
-			m.Accepted, renewed = workflow.Now(ctx), true
-		}
+		m.Accepted, renewed = workflow.Now(ctx), true
 	}
 	if renewed {
 		l.enforceMax() // an update may follow before the next reconcile
@@ -84,10 +78,10 @@ func (l *growthLimits) reconsiderMax(ctx workflow.Context) {
 
 // admitRequested admits members that a person requested beyond max while there is room. They are then retried like
 // other failed members. The autoscaler deletes its own.
-func (l *growthLimits) admitRequested(ctx workflow.Context) {
+func (l *growthLimits) admitRequested() {
 	for _, m := range l.state.Members {
 		if m.Beyond && m.Origin == api.OriginPerson && !l.isAdmitted(m) {
-			if l.excess() >= 0 || !keepsMax(ctx) {
+			if l.excess() >= 0 {
 				return
 			}
 			m.Admitted = l.replacementOf(m.ID) != nil // it gets no second machine
@@ -135,14 +129,6 @@ func (l *growthLimits) lacksRoom(m *api.Member) bool {
 		}
 	}
 	return room <= 0
-}
-
-// checkAdmissions is for the start of a run. During an update of the workers an older one may have begun the run, and
-// ignored Admitted in its input; the replay must do the same.
-func (l *growthLimits) checkAdmissions(ctx workflow.Context) {
-	for _, m := range l.state.Members {
-		m.Admitted = m.Admitted && keepsMax(ctx)
-	}
 }
 
 // retryFailedAndKeepMin retries failed members that a person asked for and adds members up

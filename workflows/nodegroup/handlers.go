@@ -132,9 +132,9 @@ func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
 	switch {
 	case r.isForAnotherCluster(req.Cluster):
 		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, otherUID)
-	case req.Cluster.Name != "" && req.Cluster.Name != r.in.Cluster.Name && r.inbox.Strict(ctx):
+	case req.Cluster.Name != "" && req.Cluster.Name != r.in.Cluster.Name:
 		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID, "cluster.name: is not that of this group's cluster")
-	case req.Cluster.UID != r.in.Cluster.UID && r.in.Standalone == nil && r.inbox.Strict(ctx):
+	case req.Cluster.UID != r.in.Cluster.UID && r.in.Standalone == nil:
 		r.inbox.Refuse(ctx, api.SignalEnd, req.RequestID,
 			"cluster.uid: is required for a group of a cluster; to remove a node group, take it out of the spec and run: "+
 				string(remedy.ApplyEdited(remedy.File)))
@@ -152,7 +152,9 @@ func (r *run) handleScaleSignal(ctx workflow.Context, op string, req api.ScaleRe
 	case r.initialized:
 		r.requests.handleSignal(ctx, op, req)
 	case op == api.SignalResume:
-		r.Resumed++
+		if r.Resumed++; r.takesOver { // the pause of the former run is not known yet
+			r.state.Inbox = append(r.state.Inbox, api.QueuedRequest{Op: op, Request: req})
+		}
 	default:
 		r.state.Inbox = append(r.state.Inbox, api.QueuedRequest{Op: op, Request: req})
 	}

@@ -75,9 +75,6 @@ func (w *joinWatch) watchJoining(ctx workflow.Context) {
 		w.beginJoining(workflow.Now(ctx))
 	}
 	w.template.correctTemplate(out.Observed)
-	if !w.requiresEvidence {
-		began = workflow.Now(ctx)
-	}
 	w.replacer.replaceMissing(workflow.Now(ctx), out.Missing, began)
 	w.slowDownPolling(ctx, known, out.Members)
 }
@@ -89,7 +86,7 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 	if m == nil || m.Phase != api.MemberBooting && m.Phase != api.MemberJoined {
 		return
 	}
-	m.CloudState, m.Address, m.Private = f.State, w.addressOf(f.Machine()), f.Private
+	m.CloudState, m.Address, m.Private = f.State, f.Machine().Address(), f.Private
 	if nodesRead || !w.autoRepairs(m) {
 		m.WatchedFor(spent, timeout)
 	}

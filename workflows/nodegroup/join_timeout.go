@@ -72,7 +72,7 @@ func (j *joinTimeouts) failOverdueInitialMembers(now time.Time) {
 			m.Helped = true
 			j.tasks.startMemberTask(j.tasks.workCtx, m.ID, j.checkMachineAPI)
 		}
-		if limit, problem := initialLimit(j.group, m); limit > 0 && j.exceedsTimeout(now, m, limit) {
+		if limit, problem := initialLimit(j.group, m); limit > 0 && j.exceedsTimeout(m, limit) {
 			j.replacer.failFirst(now, m, &api.Failure{Kind: fault.NotYet, Message: fmt.Sprintf("%s after %s: %s", problem, limit, m.Note)})
 		}
 	}
@@ -120,7 +120,7 @@ func (j *joinTimeouts) checkMachineAPI(ctx workflow.Context, id string) error {
 // count. It is zero for members without a deadline.
 func (g *group) effectiveDeadline(now time.Time, m *api.Member) time.Time {
 	due := g.deadline(m)
-	if !g.requiresEvidence || due.IsZero() || m.CloudID == "" {
+	if due.IsZero() || m.CloudID == "" {
 		return due
 	}
 	// The member must have been watched for a part of its time.
@@ -134,10 +134,7 @@ func (g *group) effectiveDeadline(now time.Time, m *api.Member) time.Time {
 // observedSince reports whether a look at the member began after its deadline. The end of a
 // look proves nothing, because its result may have waited for a worker.
 func (j *joinTimeouts) observedSince(m *api.Member, due time.Time) bool {
-	switch {
-	case !j.requiresEvidence:
-		return m.CloudID == "" || !m.Seen.Before(due)
-	case m.CloudID == "" && !m.Evidence.Unanswered:
+	if m.CloudID == "" && !m.Evidence.Unanswered {
 		return true // no create was sent, so there is no machine
 	}
 	return !m.Looked.Before(due)
@@ -146,12 +143,8 @@ func (j *joinTimeouts) observedSince(m *api.Member, due time.Time) bool {
 // exceedsTimeout reports whether one of the first members takes longer than limit. Only
 // time in which it was watched counts: without a worker the cluster is not bootstrapped and
 // no node can join.
-func (j *joinTimeouts) exceedsTimeout(now time.Time, m *api.Member, limit time.Duration) bool {
-	if j.requiresEvidence {
-		return m.Watched > limit
-	}
-	lookedAtSince := !m.Seen.Before(m.Since.Add(limit))
-	return lookedAtSince && now.Sub(m.Since) > limit
+func (j *joinTimeouts) exceedsTimeout(m *api.Member, limit time.Duration) bool {
+	return m.Watched > limit
 }
 
 // joinsSince is the time from which the limits of a member count: a moment of the machine or, if it is

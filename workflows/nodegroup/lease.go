@@ -45,7 +45,7 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 		return out, runbook.Fail(fault.Conflict, "group %s is being deleted: %s", l.in.Group, l.state.Reason)
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", l.in.Group, in.Machine)
-	case l.isLeased(m, now) && !mine:
+	case m.Lease != nil && !mine:
 		return out, runbook.Fail(fault.Conflict, "%s works on %s since %s (%s)", m.Lease.Holder, m.Name, m.Lease.Since.UTC().Format(time.RFC3339),
 			reasonOrNone(m.Lease.Reason))
 	case m.Surge && !m.Leaving():
@@ -57,7 +57,7 @@ func (l *leases) handleLease(ctx workflow.Context, in activities.LeaseInput) (ac
 	if mine {
 		since = m.Lease.Since
 	}
-	m.Lease = &api.Lease{Holder: in.Holder, Reason: in.Reason, Since: since, Until: now.Add(l.trusted(ctx))}
+	m.Lease = &api.Lease{Holder: in.Holder, Reason: in.Reason, Since: since, Until: now.Add(l.trusted())}
 	if in.Reason != "" && m.Phase == api.MemberReady {
 		l.setPhase(now, m.ID, m.Phase, in.Reason)
 	}
@@ -82,32 +82,16 @@ func (l *leases) afterLease(ctx workflow.Context) time.Time {
 // intervalsPerHolderCheck is the time between two such checks, in node intervals. Most leases are returned before the first.
 const intervalsPerHolderCheck = 5
 
-func (l *leases) checksHolders(ctx workflow.Context) bool {
-	return l.requiresEvidence && workflow.GetVersion(ctx, changeHolderChecks, workflow.DefaultVersion, 1) >= 1
-}
-
 // trusted is how long a lease lasts before its holder is checked. One that was terminated, reset or deleted returns nothing.
-func (l *leases) trusted(ctx workflow.Context) time.Duration {
-	if l.checksHolders(ctx) {
-		return min(intervalsPerHolderCheck*l.Timing().Nodes, api.LeaseTime)
-	}
-	return api.LeaseTime
-}
-
-// isLeased reports whether a workflow holds the lease of a member. A lease that was not
-// renewed is held until checkExpiredLeases has found that its holder does not run.
-func (g *group) isLeased(m *api.Member, now time.Time) bool {
-	if g.requiresEvidence {
-		return m.Lease != nil
-	}
-	return m.Leased(now)
+func (l *leases) trusted() time.Duration {
+	return min(intervalsPerHolderCheck*l.Timing().Nodes, api.LeaseTime)
 }
 
 // checkExpiredLeases asks Temporal about the holders of leases whose time has passed. If the holder runs,
-// the lease is extended.
+// the lease is extended. It holds until this has found that its holder does not run.
 func (l *leases) checkExpiredLeases(now time.Time) {
 	for _, m := range l.state.Members {
-		if !l.requiresEvidence || m.Lease == nil || m.Leased(now) {
+		if m.Lease == nil || m.Leased(now) {
 			continue
 		}
 		m.Lease.Until = now.Add(runbook.ReportTimeout)
@@ -120,12 +104,12 @@ func (l *leases) checkExpiredLeases(now time.Time) {
 				return // unknown, or the lease was renewed or returned in the meantime
 			}
 			if out.RunID != "" {
-				m.Lease.Until = workflow.Now(ctx).Add(l.trusted(ctx))
-				l.dirty = l.dirty || l.checksHolders(ctx) // for the timer
+				m.Lease.Until = workflow.Now(ctx).Add(l.trusted())
+				l.dirty = true // for the timer
 				return
 			}
 			m.Lease = nil
-			if m.Phase == api.MemberReady && l.checksHolders(ctx) {
+			if m.Phase == api.MemberReady {
 				l.setPhase(workflow.Now(ctx), m.ID, m.Phase, "")
 			}
 			l.state.Generation++

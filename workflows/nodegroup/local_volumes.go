@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"go.temporal.io/sdk/workflow"
-
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
@@ -48,15 +46,15 @@ func resetCheck(m *api.Member) *kubeact.VolumeCheck {
 }
 
 // awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.
-func awaitsCheck(ctx workflow.Context, m *api.Member, err error) bool {
-	return hasVolumes(ctx, m, err) || m.Unchecked != nil && workflow.GetVersion(ctx, changeAwaitVolumes, workflow.DefaultVersion, 1) >= 1
+func awaitsCheck(m *api.Member, err error) bool {
+	return hasVolumes(m, err) || m.Unchecked != nil
 }
 
-func hasVolumes(ctx workflow.Context, m *api.Member, err error) bool {
-	if cmp.Or(m.Unchecked, m.Unreset) != nil && runbook.ReasonOf(err) == fault.ResetRefused { // no older history has this reason
+func hasVolumes(m *api.Member, err error) bool {
+	if cmp.Or(m.Unchecked, m.Unreset) != nil && runbook.ReasonOf(err) == fault.ResetRefused {
 		return true
 	}
-	return m.Unchecked != nil && runbook.ReasonOf(err) == fault.LocalVolumes && workflow.GetVersion(ctx, changeKeepVolumes, workflow.DefaultVersion, 1) >= 1
+	return m.Unchecked != nil && runbook.ReasonOf(err) == fault.LocalVolumes
 }
 
 // sparedFor is how long a member shows that its removal was taken back. Those that wait for the removal read it within seconds.

@@ -47,10 +47,9 @@ func (w *memoWriter) publishMemo(ctx workflow.Context) {
 	w.writeMemo(ctx)
 }
 
-// publishPhase writes the phase into the search attribute IchorPhase. Runs from before
-// changeEvidence have none.
+// publishPhase writes the phase into the search attribute IchorPhase.
 func (w *memoWriter) publishPhase(ctx workflow.Context) {
-	if now := w.currentPhase(); w.requiresEvidence && now != w.publishedPhase {
+	if now := w.currentPhase(); now != w.publishedPhase {
 		w.publishedPhase = now
 		_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrPhase.ValueSet(now))
 	}

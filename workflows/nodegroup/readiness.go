@@ -33,7 +33,7 @@ type readiness struct {
 
 // watchReadyNodes starts the watch of nodes that have been ready.
 func (w *readiness) watchReadyNodes() {
-	if !w.requiresEvidence || w.watchingNodes || !w.state.Settled || w.kubeTarget().None || len(w.readyNodeNames()) == 0 {
+	if w.watchingNodes || !w.state.Settled || w.kubeTarget().None || len(w.readyNodeNames()) == 0 {
 		return
 	}
 	w.watchingNodes = true
@@ -143,7 +143,7 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesIn
 	now, log := workflow.Now(ctx), workflow.GetLogger(ctx)
 	w.nodeStatus, w.state.Etcd, w.state.Backups, w.state.Database, w.state.Leaderless = &out, out.Etcd, out.Backups, out.Database, out.Leaderless
 	w.state.Faults = out.Faults
-	w.noteStore(ctx, out)
+	w.noteStore(out)
 	switch {
 	case out.Silent && w.state.Silent.IsZero():
 		w.state.Silent = now
@@ -163,7 +163,7 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesIn
 	for _, m := range w.state.Members {
 		name := strings.TrimPrefix(m.Name, w.nodeNamePrefix())
 		switch is, was := slices.Contains(out.Down, name), slices.Contains(in.Known.Down, name); {
-		case m.Phase != api.MemberReady || w.isLeased(m, now): // the holder of the lease may reboot the node
+		case m.Phase != api.MemberReady || m.Lease != nil: // the holder of the lease may reboot the node
 		case is && m.NotReady.IsZero():
 			w.markNotReady(ctx, m, nodeNotReady)
 			w.compareSoon(now)
@@ -174,11 +174,8 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesIn
 }
 
 // noteStore records whether the store can be read, and who is told if it cannot.
-func (w *readiness) noteStore(ctx workflow.Context, out watch.NodesSeen) {
-	w.state.Store, w.state.Receivers = "", out.Receivers
-	if out.Store != "" && workflow.GetVersion(ctx, changeStoreNotices, workflow.DefaultVersion, 1) >= 1 {
-		w.state.Store = out.Store
-	}
+func (w *readiness) noteStore(out watch.NodesSeen) {
+	w.state.Store, w.state.Receivers = out.Store, out.Receivers
 }
 
 // nodeNotReady is the note of a member whose node is not ready.
@@ -203,7 +200,7 @@ func (w *readiness) confirmNotReady(ctx workflow.Context, m *api.Member) {
 
 // markDown makes adopted worker nodes count as having been ready, so that the group settles without them and RepairNodes looks after them.
 func (w *readiness) markDown(ctx workflow.Context, ids []string) {
-	if len(ids) == 0 || w.in.Role != cluster.RoleWorker || workflow.GetVersion(ctx, changeDownAfterRecovery, workflow.DefaultVersion, 1) < 1 {
+	if len(ids) == 0 || w.in.Role != cluster.RoleWorker {
 		return
 	}
 	for _, m := range w.state.Members {
@@ -217,7 +214,7 @@ func (w *readiness) markDown(ctx workflow.Context, ids []string) {
 
 // markStarted records that a machine which had been stopped runs again.
 func (w *readiness) markStarted(m *api.Member) {
-	if w.requiresEvidence && m.CloudState == cloud.MachineStopped {
+	if m.CloudState == cloud.MachineStopped {
 		m.CloudState = cloud.MachineRunning
 	}
 }

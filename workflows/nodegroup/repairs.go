@@ -26,10 +26,9 @@ type repairs struct {
 func (r *repairs) startRepairs(ctx workflow.Context) {
 	now := workflow.Now(ctx)
 	due := slices.ContainsFunc(r.state.Members, func(m *api.Member) bool {
-		return m.Degraded() && !r.isLeased(m, now) && (m.NotReady.After(r.started) || r.state.Looked.After(r.started))
+		return m.Degraded() && m.Lease == nil && (m.NotReady.After(r.started) || r.state.Looked.After(r.started))
 	})
-	if !due || r.starting || r.in.Standalone != nil || !r.state.Settled || !r.requiresEvidence ||
-		workflow.GetVersion(ctx, changeRepairs, workflow.DefaultVersion, 1) < 1 {
+	if !due || r.starting || r.in.Standalone != nil || !r.state.Settled {
 		return
 	}
 	r.starting, r.started = true, now

@@ -32,7 +32,7 @@ func (r *replacer) failMember(now time.Time, id string, err error) {
 	if temporal.IsCanceledError(err) || m == nil {
 		return
 	}
-	if r.requiresEvidence && m.Leaving() {
+	if m.Leaving() {
 		return // the create was cancelled; the remover looks for its machine
 	}
 	if r.autoRepairs(m) {
@@ -53,8 +53,7 @@ func (r *replacer) failMember(now time.Time, id string, err error) {
 // whether it did. Otherwise one of many machines would end the provisioning of the cluster. It has
 // never run, so there is no node to drain.
 func (r *replacer) replaceFirst(ctx workflow.Context, m *api.Member, err error) bool {
-	if r.autoRepairs(m) || r.in.Role != cluster.RoleWorker || m.Node || m.Replaces >= r.maxReplacements() || r.state.Paused != nil ||
-		workflow.GetVersion(ctx, changeReplaceFirst, workflow.DefaultVersion, 1) < 1 {
+	if r.autoRepairs(m) || r.in.Role != cluster.RoleWorker || m.Node || m.Replaces >= r.maxReplacements() || r.state.Paused != nil {
 		return false
 	}
 	r.createReplacement(workflow.Now(ctx), m, false).Note = "replaces " + m.Name + ": " + runbook.MessageOf(err)
@@ -93,13 +92,13 @@ func (r *replacer) replaceOrFail(now time.Time, m *api.Member, why *api.Failure)
 		if old := r.member(m.For); old != nil {
 			old.ReplaceFailed = why.Message
 		}
-		r.removeMember(now, m, plan.ForFailure, r.requiresEvidence)
+		r.removeMember(now, m, plan.ForFailure, true)
 		return
 	}
 	again := m.CloudID != "" && m.Replaces < r.maxReplacements() && now.Before(afterOutage(m, m.Accepted).Add(r.Timing().Provision)) && r.state.Paused == nil
 	current := m // has the slot
 	if m.CloudID != "" || m.Evidence.Unanswered || r.inProgress[m.ID] {
-		current = r.createReplacement(now, m, r.requiresEvidence)
+		current = r.createReplacement(now, m, true)
 	}
 	if again {
 		if staysSilent(m) {
@@ -137,7 +136,7 @@ func (r *replacer) createReplacement(now time.Time, m *api.Member, drain bool) *
 func (r *replacer) replaceMissing(now time.Time, ids []string, looked time.Time) {
 	for _, id := range ids {
 		m := r.member(id)
-		if m == nil || m.Leaving() || m.Kept || m.CloudID == "" || r.createdRecently(m, looked) || r.isLeased(m, now) {
+		if m == nil || m.Leaving() || m.Kept || m.CloudID == "" || r.createdRecently(m, looked) || m.Lease != nil {
 			continue
 		}
 		if !r.autoRepairs(m) || m.Surge {
@@ -155,7 +154,7 @@ func (r *replacer) replaceMissing(now time.Time, ids []string, looked time.Time)
 // it did. An unavailable cloud does not prove that there is no machine.
 func (r *replacer) keepUnansweredCreate(now time.Time, m *api.Member, err error) bool {
 	unavailable := []fault.Kind{fault.Ambiguous, fault.Unavailable, fault.NotYet, fault.RateLimited}
-	if !r.requiresEvidence || m.CloudID != "" || !m.Evidence.Unanswered || !slices.Contains(unavailable, runbook.KindOf(err)) {
+	if m.CloudID != "" || !m.Evidence.Unanswered || !slices.Contains(unavailable, runbook.KindOf(err)) {
 		return false
 	}
 	m.Tried = true
@@ -168,6 +167,9 @@ func (r *replacer) keepUnansweredCreate(now time.Time, m *api.Member, err error)
 func (r *replacer) replaceMember(ctx workflow.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	var out temporalact.ReplaceResult
 	m := r.member(in.Machine)
+	if m == nil && r.takesOver { // an operation that was taken over knows a leaving member only by its name
+		m = r.member(r.memberID(in.Machine))
+	}
 	switch {
 	case in.Ref.UID != "" && in.Ref.UID != r.in.Cluster.UID:
 		return out, runbook.Fail(fault.Conflict, "this is group %s of cluster %s with uid %s, not %s", r.in.Group, r.in.Cluster.Name, r.in.Cluster.UID,
@@ -218,7 +220,7 @@ func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in tempora
 			return out, err
 		}
 	}
-	if keepsMax(ctx) && !r.limits.admit(m) {
+	if !r.limits.admit(m) {
 		return out, runbook.Fail(fault.Invalid, "%s has no machine, because group %s has reached its max of %d; raise its max first",
 			m.Name, r.in.Group, r.in.Max)
 	}
@@ -300,7 +302,7 @@ func (r *replacer) removeUnneededSurge(now time.Time) {
 			continue
 		}
 		if old := r.member(s.For); old == nil || !old.Counted() {
-			r.removeUnlessVolumes(now, s, plan.ForScaleDown, r.requiresEvidence, api.Removal{})
+			r.removeUnlessVolumes(now, s, plan.ForScaleDown, true, api.Removal{})
 		}
 	}
 }
@@ -309,7 +311,6 @@ func (r *replacer) removeUnneededSurge(now time.Time) {
 // target does not change. If the replacement exists already, none is added.
 func (r *replacer) replaceControlPlane(ctx workflow.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	var out temporalact.ReplaceResult
-	runbook.KeepMarker(ctx, changeReplaceControlPlanes)
 	id := r.memberID(in.Machine)
 	m := r.member(id)
 	if replacement := r.replacementOf(id); replacement != nil {
@@ -336,7 +337,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in temporalact.Repl
 		return out, runbook.Fail(fault.Conflict, "group %s is being deleted: %s", r.in.Group, r.state.Reason)
 	case r.state.Paused != nil:
 		return out, runbook.Fail(fault.Conflict, "group %s is paused (%s); resume it first", r.in.Group, reasonOrNone(r.state.Paused.Reason))
-	case m != nil && r.isLeased(m, workflow.Now(ctx)):
+	case m != nil && m.Lease != nil:
 		return out, runbook.Fail(fault.Conflict, "%s works on %s (%s)", m.Lease.Holder, m.Name, reasonOrNone(m.Lease.Reason))
 	}
 	if in.Replaced {

@@ -22,8 +22,6 @@ import (
 type requests struct {
 	*group
 	limits *growthLimits
-	// mindsNotReady makes a lower target remove nodes that are not ready any more before those that are.
-	mindsNotReady bool
 }
 
 // ScaleOps lists the scaling requests in the order in which those that arrive together are
@@ -41,11 +39,8 @@ const maxStoredResults = 256
 // spec allows.
 const maxPerRequest = 500
 
-// receive asks for the version gate that a request needs, and applies the request.
+// receive applies a request as the release of the run does.
 func (q *requests) receive(ctx workflow.Context, op string, req api.ScaleRequest, asked bool) api.ScaleResult {
-	if op == api.SignalSetTarget && slices.ContainsFunc(q.state.Members, func(m *api.Member) bool { return !m.NotReady.IsZero() }) {
-		q.mindsNotReady = workflow.GetVersion(ctx, changeNotReadyFirst, workflow.DefaultVersion, 1) >= 1
-	}
 	if req.Drain != nil && !runbook.Since(ctx, runbook.Release1) {
 		req.Drain = req.Drain.Settings().Request() // what it leaves out has the default
 	}
@@ -68,7 +63,7 @@ func (q *requests) handleRequest(now time.Time, op string, req api.ScaleRequest,
 // handleSignal applies a request that came as a signal. A group with max 0 does not scale, and enforceMax leaves it alone, so there
 // an increase is refused as an update would be.
 func (q *requests) handleSignal(ctx workflow.Context, op string, req api.ScaleRequest) {
-	q.receive(ctx, op, req, op == api.SignalIncreaseSize && q.in.Max == 0 && keepsMax(ctx))
+	q.receive(ctx, op, req, op == api.SignalIncreaseSize && q.in.Max == 0)
 }
 
 // applyOnce applies a request and stores the result for repetitions, which get it without an effect. A
@@ -255,7 +250,7 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 	if want > have {
 		q.increaseSize(now, req, want-have)
 	} else {
-		for _, id := range plan.MembersToRemove(q.deletionCandidates(q.mindsNotReady), have-want) {
+		for _, id := range plan.MembersToRemove(q.deletionCandidates(true), have-want) {
 			q.remove(now, q.member(id), req, api.Removal{Any: true})
 		}
 	}
@@ -282,7 +277,7 @@ func (q *requests) decreaseTarget(now time.Time, req api.ScaleRequest) (string, 
 		return "", runbook.Fail(fault.Conflict, "all %d machines of group %s exist; delete nodes instead", q.targetSize(), q.in.Group)
 	}
 	for _, id := range victims {
-		q.removeUnlessVolumes(now, q.member(id), plan.ForScaleDown, q.requiresEvidence, api.Removal{})
+		q.removeUnlessVolumes(now, q.member(id), plan.ForScaleDown, true, api.Removal{})
 	}
 	return fmt.Sprintf("%d of %d given up, %d in all", len(victims), req.Delta, q.targetSize()), nil
 }
@@ -338,7 +333,7 @@ func (q *requests) cancelRequest(now time.Time, req api.ScaleRequest) string {
 	for _, m := range slices.Clone(q.state.Members) {
 		rest, of := strings.CutPrefix(m.Instance, prefix)
 		if _, err := strconv.Atoi(rest); of && err == nil && m.Counted() {
-			q.removeUnlessVolumes(now, m, plan.ForScaleDown, q.requiresEvidence, api.Removal{})
+			q.removeUnlessVolumes(now, m, plan.ForScaleDown, true, api.Removal{})
 			n++
 		}
 	}
@@ -350,8 +345,8 @@ func (q *requests) cancelRequest(now time.Time, req api.ScaleRequest) string {
 // autoscaler has drained the nodes that it knows. On a pool that may have been an earlier node: it asks after its drain, however
 // long that took, and names the node only by the name and the provider ID, which return with the machine.
 func (q *requests) needsDrain(now time.Time, m *api.Member, req api.ScaleRequest) bool {
-	known := m.Joined() && (!q.requiresEvidence || now.Sub(m.Since) >= autoscalerNoticesNode)
-	return req.Origin != api.OriginAutoscaler || !known && q.requiresEvidence || catalog.Of(q.in.Cloud).ReusesNames
+	known := m.Joined() && now.Sub(m.Since) >= autoscalerNoticesNode
+	return req.Origin != api.OriginAutoscaler || !known || catalog.Of(q.in.Cloud).ReusesNames
 }
 
 // autoscalerNoticesNode is how long after joining a node is surely known to the autoscaler:

@@ -16,11 +16,11 @@ import (
 // opRestart stands among a group's requests for a reset, or a start by hand.
 const opRestart = "restart"
 
-// restart replaces the input of a group that was reset, or started by hand, which may be out of date. A group of a cluster
-// takes its settings from the record, and ends if that does not have the group. Its machines are adopted afterwards.
+// restart replaces the input of a group that was reset, started by hand or taken over, which may be out of date. A group of a
+// cluster takes its settings from the record, and ends if that does not have the group. Its machines are adopted afterwards.
 func (r *run) restart(ctx workflow.Context) error {
 	reset := workflow.GetInfo(ctx).ContinuedExecutionRunID != ""
-	if !reset && (r.in.Standalone != nil || !runbook.StartedByHand(ctx)) {
+	if !reset && !r.takesOver && (r.in.Standalone != nil || !runbook.StartedByHand(ctx)) {
 		return nil
 	}
 	r.adopting = true
@@ -28,6 +28,9 @@ func (r *run) restart(ctx workflow.Context) error {
 	if reset {
 		how = "reset"
 		_ = workflow.UpsertMemo(ctx, map[string]any{api.MemoState: nil, api.MemoFacts: nil}) // they are those of the point of the reset
+	}
+	if r.takesOver {
+		how = "taken over"
 	}
 	if r.in.Standalone != nil {
 		settings = "the input of the run that was reset"
@@ -44,6 +47,9 @@ func (r *run) restart(ctx workflow.Context) error {
 			break
 		}
 		r.waitAfterStartFailure(ctx, err)
+	}
+	if r.takesOver { // it keeps the requests
+		return nil
 	}
 	r.applyOnce(workflow.Now(ctx), opRestart, workflow.GetInfo(ctx).OriginalRunID, func(string) (string, error) {
 		return "the workflow was " + how + ": its settings are those of " + settings + ", its machines those that exist; earlier requests are dropped", nil

@@ -24,7 +24,7 @@ func workers(target, least, most int) *run {
 		Cluster: cluster.Ref{Name: "demo", UID: "u"}, Group: "workers", Role: cluster.RoleWorker,
 		Flavor: "small", Zone: "a", Target: target, Min: least, Max: most,
 	}
-	r := newParts(&group{memberList: newMemberList(in, "seed"), isNew: true, requiresEvidence: true})
+	r := newParts(&group{memberList: newMemberList(in, "seed"), isNew: true})
 	r.initMembers(began)
 	for _, m := range r.state.Members {
 		create(r, m, began)

@@ -12,10 +12,7 @@ import (
 // shutDown deletes all machines and placement groups. It first waits for creates in flight,
 // and for those without an answer until their machine is found or proven absent.
 func (r *run) shutDown(ctx workflow.Context) error {
-	deleteAll, whole := r.deleteAllMembers, false
-	if runbook.DeletesAtOnce(ctx) {
-		deleteAll, whole = r.deleteMembersAtOnce, r.endsWithCluster
-	}
+	whole := r.endsWithCluster
 	r.memo.writeMemo(ctx) // also shows it to readers without a worker
 	r.memo.publishPhase(ctx)
 	r.stopWork()
@@ -28,7 +25,7 @@ func (r *run) shutDown(ctx workflow.Context) error {
 	r.state.Failure = nil
 	removed := 0
 	for {
-		deleteAll(detached)
+		r.deleteMembersAtOnce(detached)
 		r.state.Members = slices.DeleteFunc(r.state.Members, func(m *api.Member) bool {
 			if m.Phase == api.MemberGone && m.CloudID != "" {
 				removed++
@@ -53,19 +50,6 @@ func (r *run) shutDown(ctx workflow.Context) error {
 	r.state.Failure = nil
 	r.reporter.sendReport(detached, api.GroupReport{Cluster: r.in.Cluster, Group: r.in.Group, Full: true, Ended: true, Removed: removed})
 	return nil
-}
-
-// deleteAllMembers makes one attempt to delete the machine of every member, without draining its node.
-func (r *run) deleteAllMembers(ctx workflow.Context) {
-	_ = runbook.ForEach(ctx, "delete", maxParallelDeletes, r.state.Members, func(ctx workflow.Context, m *api.Member) error {
-		r.setPhase(workflow.Now(ctx), m.ID, api.MemberDeleting, "")
-		phase, err := api.MemberGone, r.remover.deleteMachine(ctx, r.ending(), m)
-		if err != nil {
-			phase = api.MemberDeleting
-		}
-		r.setPhase(workflow.Now(ctx), m.ID, phase, runbook.MessageOf(err))
-		return nil // the note has the error
-	})
 }
 
 // deleteMembersAtOnce makes one attempt to delete all machines, without draining their nodes: those that

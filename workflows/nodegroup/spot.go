@@ -43,7 +43,7 @@ func (w *readiness) replaceEnding(now time.Time, nodes []string) []string {
 	}
 	var names []string
 	for _, m := range slices.Clone(w.state.Members) {
-		if m.Phase != api.MemberReady || m.Surge || m.Kept || w.isLeased(m, now) ||
+		if m.Phase != api.MemberReady || m.Surge || m.Kept || m.Lease != nil ||
 			!slices.Contains(nodes, strings.TrimPrefix(m.Name, w.nodeNamePrefix())) {
 			continue
 		}

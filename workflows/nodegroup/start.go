@@ -12,6 +12,20 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
+// start finds the settings and the machines of a group that has no state.
+func (r *run) start(ctx workflow.Context, former *formerRun) error {
+	r.takesOver = former != nil
+	if err := r.restart(ctx); err != nil {
+		return err
+	}
+	r.openAccount(ctx)
+	r.adoptMachines(ctx)
+	if r.takesOver {
+		takeover{r, former}.inherit(ctx)
+	}
+	return nil
+}
+
 // openAccount opens the cloud account for a stand-alone group, whose input lacks it.
 func (r *run) openAccount(ctx workflow.Context) {
 	for r.CloudContext.Account == "" {
@@ -40,7 +54,7 @@ func (r *run) waitAfterStartFailure(ctx workflow.Context, err error) {
 func (r *run) adoptMachines(ctx workflow.Context) {
 	// Only the deletion of the whole cluster would find machines that the group has not adopted.
 	needless := func() bool {
-		return r.state.Ending && (r.endsWithCluster || !r.in.Resumed || workflow.GetVersion(ctx, changeAdoptFirst, workflow.DefaultVersion, 1) < 1)
+		return r.state.Ending && (r.endsWithCluster || !r.in.Resumed)
 	}
 	if r.in.Resumed {
 		// Machines of the last creates may still appear.
@@ -91,7 +105,7 @@ func (g *group) addExistingMachines(now time.Time, list []cloud.Machine) {
 				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin, Adopted: true,
 				MemberStatus: api.MemberStatus{
 					ID: m.Ref.ID, Name: m.Name, Group: g.in.Group, Role: g.in.Role, Phase: api.MemberBooting, Since: now,
-					CloudID: m.Ref.Cloud, CloudState: m.State, Address: g.addressOf(m), Private: m.Private, ProviderID: m.ProviderID,
+					CloudID: m.Ref.Cloud, CloudState: m.State, Address: m.Address(), Private: m.Private, ProviderID: m.ProviderID,
 				},
 			},
 		})

@@ -2,7 +2,6 @@ package nodegroup
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -14,10 +13,6 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-func readsBasis(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeTemplateBasis, workflow.DefaultVersion, 1) >= 1
-}
-
 // nodeTemplate keeps the description of the group's next node, which the autoscaler needs.
 type nodeTemplate struct {
 	*group
@@ -26,29 +21,13 @@ type nodeTemplate struct {
 	fetchingTemplate bool
 	// templateVersion counts the changes of what the template is made of.
 	templateVersion int
-	// templateChanges counts those changes in runs from before changeEvidence.
-	templateChanges int
 	// templateFailures counts failures in a row to fetch it.
 	templateFailures int
 }
 
-// matchVersion takes out of a template that was fetched or carried over what a run of an older release does not see.
-func (n *nodeTemplate) matchVersion(ctx workflow.Context, t *cluster.NodeTemplate) {
-	if t != nil && t.Basis != "" && !readsBasis(ctx) {
-		*t = cluster.NodeTemplate{Capacity: t.Capacity, Allocatable: t.Allocatable, Labels: t.Labels, Taints: t.Taints, Observed: t.Observed}
-		n.state.Model = api.NodeModel{}
-	}
-}
-
 // invalidateTemplate discards the template after a change of the configuration or of the
 // machine config, which the group does not see.
-func (n *nodeTemplate) invalidateTemplate(ctx workflow.Context) {
-	if !n.requiresEvidence { // such runs record a version marker for each change
-		n.templateChanges++
-		if workflow.GetVersion(ctx, fmt.Sprint(changeTemplateAnew, n.templateChanges), workflow.DefaultVersion, 1) < 1 {
-			return
-		}
-	}
+func (n *nodeTemplate) invalidateTemplate() {
 	n.state.Template = nil
 	n.templateVersion++
 }
@@ -74,7 +53,6 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 		if version != n.templateVersion {
 			return // fetched before the latest change
 		}
-		n.matchVersion(ctx, &out)
 		n.state.Learned = workflow.Now(ctx)
 		n.adoptTemplate(out)
 	})
@@ -82,7 +60,7 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 
 func (n *nodeTemplate) needsTemplate(now time.Time) bool {
 	t, age := n.state.Template, now.Sub(n.state.Learned)
-	return t == nil || n.requiresEvidence && (age > maxRunAge || t.Incomplete && age > maxRetryDelay)
+	return t == nil || age > maxRunAge || t.Incomplete && age > maxRetryDelay
 }
 
 func (n *nodeTemplate) templateInput() cloudact.GetNodeTemplateInput {
@@ -149,8 +127,8 @@ func (n *nodeTemplate) correctTemplate(real *watch.Observed) {
 
 // renewOldTemplate lets a template expire that a worker of an older release has made, once a newer one has answered. Any
 // node may have lowered it.
-func (n *nodeTemplate) renewOldTemplate(ctx workflow.Context, out watch.InspectGroupResult) {
-	if t := n.state.Template; t != nil && t.Basis == "" && out.Flavor != "" && readsBasis(ctx) {
+func (n *nodeTemplate) renewOldTemplate(out watch.InspectGroupResult) {
+	if t := n.state.Template; t != nil && t.Basis == "" && out.Flavor != "" {
 		n.state.Learned = time.Time{}
 	}
 }

@@ -5,16 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/mock"
-	"go.temporal.io/sdk/testsuite"
-	"go.temporal.io/sdk/worker"
-	"go.temporal.io/sdk/workflow"
-
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // The template has the lowest resources of all real nodes.
@@ -107,42 +101,9 @@ func TestCapacityOutlastsOtherSettings(t *testing.T) {
 	}
 }
 
-// A run in which an older worker has handled the answers of a newer one goes on as the older one did.
-func TestTemplateBasisNeedsItsVersion(t *testing.T) {
-	for _, version := range []workflow.Version{workflow.DefaultVersion, 1} {
-		env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
-		env.SetWorkerOptions(worker.Options{DeadlockDetectionTimeout: time.Minute})
-		env.SetTestTimeout(time.Minute)
-		env.RegisterActivity(runbook.ACloud.GetNodeTemplate)
-		env.OnGetVersion(changeTemplateBasis, workflow.DefaultVersion, 1).Return(version)
-		env.OnActivity("GetNodeTemplate", mock.Anything, mock.Anything).Return(
-			cluster.NodeTemplate{Basis: "a", Hardware: "a", Mixed: true, Further: []cluster.Amount{{Name: "a.b/c"}}}, nil)
-		env.ExecuteWorkflow(func(ctx workflow.Context) error {
-			n := &nodeTemplate{group: &group{}, tasks: &tasks{untilNewRun: ctx}}
-			n.in.Role = cluster.RoleWorker
-			n.fetchTemplate(workflow.Now(ctx))
-			err := workflow.Await(ctx, func() bool { return !n.fetchingTemplate })
-			if api.Equal(n.state.Template, &cluster.NodeTemplate{}) == (version == 1) {
-				t.Errorf("version %d: %+v", version, n.state.Template)
-			}
-			n.state.Template = &cluster.NodeTemplate{}
-			for _, flavor := range []string{"", "own"} { // of an older and a newer worker
-				n.renewOldTemplate(ctx, watch.InspectGroupResult{Flavor: flavor})
-				if renewed := n.state.Learned.IsZero(); renewed != (version == 1 && flavor != "") {
-					t.Errorf("version %d, flavor %q: renewed is %t", version, flavor, renewed)
-				}
-			}
-			return err
-		})
-		if err := env.GetWorkflowError(); err != nil {
-			t.Error(err)
-		}
-	}
-}
-
 func TestIncompleteTemplateIsFetchedAgain(t *testing.T) {
 	n := &nodeTemplate{group: &group{}}
-	n.requiresEvidence, n.state.Learned = true, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	n.state.Learned = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tc := range []struct {
 		incomplete bool
 		age        time.Duration
@@ -151,6 +112,17 @@ func TestIncompleteTemplateIsFetchedAgain(t *testing.T) {
 		n.state.Template = &cluster.NodeTemplate{Incomplete: tc.incomplete}
 		if got := n.needsTemplate(n.state.Learned.Add(tc.age)); got != tc.want {
 			t.Errorf("%+v: %t", tc, got)
+		}
+	}
+}
+
+func TestTemplateOfAnOlderReleaseIsRenewed(t *testing.T) {
+	n := &nodeTemplate{group: &group{}}
+	n.state.Template, n.state.Learned = &cluster.NodeTemplate{}, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, flavor := range []string{"", "own"} { // of an older and a newer worker
+		n.renewOldTemplate(watch.InspectGroupResult{Flavor: flavor})
+		if renewed := n.state.Learned.IsZero(); renewed != (flavor != "") {
+			t.Errorf("flavor %q: renewed is %t", flavor, renewed)
 		}
 	}
 }

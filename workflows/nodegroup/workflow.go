@@ -21,28 +21,21 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	}
 	// Cancellation is ignored: without the workflow nothing would manage or delete the machines.
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
+	former := formerOf(ctx, &in)
 	r := newRun(ctx, in)
 	runbook.BarOlderWorkers(ctx, changeScaling)
-	runbook.KeepMarker(ctx, changeSharedComparison)
-	r.requiresEvidence = workflow.GetVersion(ctx, changeEvidence, workflow.DefaultVersion, 1) >= 1
-	r.publicOnly = workflow.GetVersion(ctx, changePrivateAddresses, workflow.DefaultVersion, 1) < 1
+	workflow.GetVersion(ctx, changeOldest, 1, 1)
 	r.mindsSilence = runbook.Since(ctx, runbook.Release1)
-	r.limits.checkAdmissions(ctx)
-	r.template.matchVersion(ctx, r.state.Template)
 	if err := r.registerHandlers(ctx); err != nil {
 		return err
 	}
 	// Lists of workflows can be filtered by cluster and cloud.
 	_ = workflow.UpsertTypedSearchAttributes(ctx,
 		api.AttrCluster.ValueSet(in.Cluster.Name), api.AttrCloud.ValueSet(in.Cloud.Provider), api.AttrKind.ValueSet("group"))
-	if in.State == nil {
-		if err := r.restart(ctx); err != nil {
-			return err
-		}
-	}
-	r.openAccount(ctx)
-	if in.State == nil {
-		r.adoptMachines(ctx)
+	if in.State != nil {
+		r.openAccount(ctx)
+	} else if err := r.start(ctx, former); err != nil {
+		return err
 	}
 	r.applyQueuedRequests(ctx)
 	for !r.ends(ctx) {
@@ -189,9 +182,9 @@ func (r *run) reconcile(ctx workflow.Context) {
 	r.timeouts.failOverdueMembers(now)
 	r.replacer.removeUnneededSurge(now)
 	r.limits.enforceMax()
-	r.limits.admitRequested(ctx)
+	r.limits.admitRequested()
 	r.limits.retryFailedAndKeepMin(now)
-	if r.in.Max > 0 && r.limits.excess() > 0 && keepsMax(ctx) {
+	if r.in.Max > 0 && r.limits.excess() > 0 {
 		r.limits.enforceMax() // for the members that are retried
 	}
 	r.state.Target = r.targetSize()
@@ -258,7 +251,7 @@ func (r *run) startWork(ctx workflow.Context) {
 			fallthrough
 		case m.Phase == api.MemberCreating:
 			r.tasks.startMemberTask(r.tasks.untilNewRun, m.ID, r.creator.createMember)
-		case r.isLeased(m, workflow.Now(ctx)): // not deleted before its lease is returned
+		case m.Lease != nil: // not deleted before its lease is returned
 		case m.Phase == api.MemberDraining || m.Phase == api.MemberDeleting:
 			r.tasks.startMemberTask(r.tasks.untilNewRun, m.ID, r.remover.deleteUntilGone)
 		case r.pool.isUsed() && r.isVacated(m):
@@ -316,7 +309,7 @@ func (r *run) nextRequeue(now time.Time) time.Time {
 			at(due)
 		}
 		repairs = repairs || r.limits.retriesAutomatically(m)
-		if m.Lease != nil && (m.Leaving() || r.requiresEvidence) {
+		if m.Lease != nil {
 			at(m.Lease.Until)
 		}
 	}

@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -61,8 +60,6 @@ type nodeRepairs struct {
 	times  repairplan.RepairTimes
 	status api.RepairStatus
 	told   told
-	// olderViews counts the views from which asDecided has removed fields.
-	olderViews int
 	// pool says that the cluster has its machines from one.
 	pool bool
 }
@@ -85,32 +82,13 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step repairplan.RepairStep,
 		return step, view.Ended, nil
 	}
 	r.pool = view.Pool
-	r.state, step = repairplan.NextRepair(r.state, r.asDecided(ctx, view.RepairView), began, r.times)
+	r.state, step = repairplan.NextRepair(r.state, view.RepairView, began, r.times)
 	r.show(ctx, view.Unknown, step.Notes)
 	// People must get to know the end, too, so the run does not end before that.
 	if known := view.Unknown == "" && r.tell(ctx, view.RepairView, step); known && step.Over {
 		return step, "all nodes are ready", nil
 	}
 	return step, "", nil
-}
-
-// asDecided returns a view as the worker has read it that wrote the history: an older one lacks some fields. The SDK keeps its answer
-// for a marker, so after such a view the next one gets another marker.
-func (r *nodeRepairs) asDecided(ctx workflow.Context, v repairplan.RepairView) repairplan.RepairView {
-	older := v
-	older.Waiting, older.Replaces, older.Changed, older.Groups = "", false, nil, slices.Clone(v.Groups)
-	for i := range older.Groups {
-		nodes := slices.Clone(older.Groups[i].NotReady)
-		for k := range nodes {
-			nodes[k].Volumes = ""
-		}
-		older.Groups[i].NotReady, older.Groups[i].Reboots = nodes, false
-	}
-	if api.Equal(older, v) || workflow.GetVersion(ctx, fmt.Sprint(changeView, r.olderViews), workflow.DefaultVersion, 1) >= 1 {
-		return v
-	}
-	r.olderViews++
-	return older
 }
 
 // show publishes what happens to the nodes, and logs what is new.

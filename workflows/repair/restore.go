@@ -42,9 +42,11 @@ const (
 // end the record names the old machines, so that a repetition finds their replacements. With kine
 // the snapshot is optional; see kineRestoration and replicaRestoration.
 func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResult, error) {
-	s := &restoration{in: in, keepsOld: workflow.GetVersion(ctx, changeKeepOld, workflow.DefaultVersion, 1) >= 1}
+	runbook.BarOlderWorkers(ctx, changeKeepOld) // they would delete the old control planes first
+	s := &restoration{in: in, keepsOld: true}
 	steps := []runbook.Phase{
 		{Name: stepOpen, Do: s.openRecord},
+		{Name: stepRead, Do: s.readSnapshot},
 		{Name: stepConfirm, Do: s.proveLost},
 		{Name: "new control plane machines", Do: s.machines},
 		{Name: "endpoint members", Do: s.syncEndpoint},
@@ -53,20 +55,11 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		{Name: "Kubernetes API", Do: s.waitKubernetes},
 		{Name: stepVoteAll, Do: s.waitVoters},
 		{Name: "control planes ready", Do: s.waitReady},
+		{Name: "delete the old machines", Do: s.deleteOld},
 		{Name: "delete old Node objects", Do: s.deleteNodeObjects},
+		{Name: stepRejoin, Do: s.rejoin},
 		{Name: "record the control planes", Do: s.recordControlPlanes},
-	}
-	if s.keepsOld {
-		steps = slices.Insert(steps, len(steps)-2, runbook.Phase{Name: "delete the old machines", Do: s.deleteOld})
-	}
-	if workflow.GetVersion(ctx, changeReadFirst, workflow.DefaultVersion, 1) >= 1 {
-		steps = slices.Insert(steps, 1, runbook.Phase{Name: stepRead, Do: s.readSnapshot})
-	}
-	if workflow.GetVersion(ctx, changeRejoin, workflow.DefaultVersion, 1) >= 1 {
-		steps = slices.Insert(steps, len(steps)-1, runbook.Phase{Name: stepRejoin, Do: s.rejoin})
-	}
-	if workflow.GetVersion(ctx, changeReapply, workflow.DefaultVersion, 1) >= 1 {
-		steps = append(steps, runbook.Phase{Name: stepReapply, Do: s.reapply})
+		{Name: stepReapply, Do: s.reapply},
 	}
 	if runbook.Since(ctx, runbook.Release1) {
 		at := slices.IndexFunc(steps, func(p runbook.Phase) bool { return p.Name == stepRestore })

@@ -40,20 +40,18 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	}
 	s.BlocksOnRefusal = false // the reference of a Secret may have been withdrawn since it was set
 	var due []string
-	if workflow.GetVersion(ctx, changeRenew, workflow.DefaultVersion, 1) >= 1 {
-		_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, etcdact.DeleteLostNodesInput{Ref: ref})
-		failed("the removal of nodes that are gone", err)
-		// Talos never updates them, so kube-proxy would stay at the version of the snapshot.
-		out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.AManifests.SyncBootstrapManifests,
-			manifestact.SyncBootstrapInput{Ref: ref, Nodes: s.controlPlanes().Targets()})
-		if err == nil && out.Reason != "" {
-			err = runbook.Fail(fault.NotYet, "%s", out.Reason)
-		}
-		if failed("Talos' bootstrap manifests", err) {
-			due = append(due, activities.DueBootstrap)
-		}
+	_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, etcdact.DeleteLostNodesInput{Ref: ref})
+	failed("the removal of nodes that are gone", err)
+	// Talos never updates them, so kube-proxy would stay at the version of the snapshot.
+	out, err := runbook.Call(ctx, &s.Caller, within("Talos' bootstrap manifests"), runbook.AManifests.SyncBootstrapManifests,
+		manifestact.SyncBootstrapInput{Ref: ref, Nodes: s.controlPlanes().Targets()})
+	if err == nil && out.Reason != "" {
+		err = runbook.Fail(fault.NotYet, "%s", out.Reason)
 	}
-	_, err := runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.ADrift.RestoreNodes,
+	if failed("Talos' bootstrap manifests", err) {
+		due = append(due, activities.DueBootstrap)
+	}
+	_, err = runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.ADrift.RestoreNodes,
 		drift.RestoreNodesInput{Ref: ref, AllTaints: true})
 	failed("labels and taints", err)
 	if len(spec.Secrets) > 0 {

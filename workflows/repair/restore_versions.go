@@ -19,9 +19,6 @@ func (s *restoration) dropAhead(ctx workflow.Context) error {
 			return nil // an earlier run has asked for machines, which may have the newer one
 		}
 	}
-	if workflow.GetVersion(ctx, changeDropAhead, workflow.DefaultVersion, 1) < 1 {
-		return nil
-	}
 	rec, err := runbook.Call(ctx, &s.Caller, s.Short("return to the recorded Kubernetes"), runbook.ARecords.UpdateRecord,
 		activities.RecordChange{Ref: s.Ref(), Restored: s.takenBy})
 	if err != nil {

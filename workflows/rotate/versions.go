@@ -1,6 +1,8 @@
 package rotate
 
 // The change ids of the version gates, each with what the new side does. Histories hold them, so they never change.
+// They stay for rotations of 7630e8e9, which are not taken over: started again, one could replace a secret twice, and end the
+// credentials that people have just got.
 const (
 	// changeBackUp ends a rotation with a backup instead of a snapshot.
 	changeBackUp = "rotate-then-back-up"

@@ -234,10 +234,10 @@ func runNotices(ctx workflow.Context, name string, s RunState) []cluster.Notice 
 	return out
 }
 
-// Announces reports whether the run of this workflow tells people what they should know. Runs that began without that do not.
+// Announces reports whether the run of this workflow tells people what they should know.
 func Announces(ctx workflow.Context) bool {
 	_, ok := ctx.Value(announcerKey{}).(*announcer)
-	return ok && workflow.GetVersion(ctx, changeNotices, workflow.DefaultVersion, 1) >= 1
+	return ok
 }
 
 const (

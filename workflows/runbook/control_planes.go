@@ -52,7 +52,7 @@ func (c ControlPlanes) Targets() []wire.UpgradeTarget {
 // may be from before a request to try again, so the group is asked.
 func (c ControlPlanes) Await(ctx workflow.Context, name string, ok func(api.MemberStatus) bool) (api.MemberStatus, error) {
 	m, _ := c.FindMember(name)
-	if m.Phase == api.MemberFailed && workflow.GetVersion(ctx, changeOldFailure, workflow.DefaultVersion, 1) >= 1 {
+	if m.Phase == api.MemberFailed {
 		if err := c.AskGroups(ctx, []string{cluster.GroupID(c.Ref().Name, cluster.ControlPlaneGroup)}); err != nil {
 			return m, err
 		}

@@ -17,7 +17,7 @@ func (d *Caller) WithGrace(ctx workflow.Context, wait func(workflow.Context) err
 	ctx, stop := workflow.WithCancel(ctx)
 	defer stop()
 	workflow.GoNamed(ctx, "grace", func(ctx workflow.Context) {
-		if workflow.Await(ctx, d.Cancelled) != nil || ctx.Err() != nil || workflow.GetVersion(ctx, changeGrace, workflow.DefaultVersion, 1) < 1 {
+		if workflow.Await(ctx, d.Cancelled) != nil || ctx.Err() != nil {
 			return
 		}
 		if Sleep(ctx, CancelGrace, "give up waiting, since the run is cancelled") == nil {

@@ -35,7 +35,7 @@ func (l *Runbook) EndGroup(ctx workflow.Context, x *Disruption, name, reason str
 	req.Whole = l.Progress.Phase == cluster.PhaseDeleting
 	req.Removed = !req.Whole
 	l.Group(name).ended = false
-	if v := l.Group(name); v.otherUID != "" && v.otherUID == l.Ref().UID && ignoresEarlyReports(ctx) {
+	if v := l.Group(name); v.otherUID != "" && v.otherUID == l.Ref().UID {
 		*v = GroupView{} // it has reported before a creation found the uid of the one that it continues
 	}
 	for {

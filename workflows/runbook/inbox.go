@@ -2,7 +2,6 @@ package runbook
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -23,9 +22,7 @@ type Inbox struct {
 	refused []api.RefusedSignal
 	// Refusals counts those of this run.
 	Refusals int
-	// lenient counts the times that Strict was false.
-	lenient int
-	// byClient says that no workflow has started this run.
+	// byClient says that neither a workflow nor a takeover has started this run.
 	byClient bool
 }
 
@@ -55,7 +52,8 @@ func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset
 		var none Out
 		ctx = learnRelease(ctx, thisRelease)
 		info := workflow.GetInfo(ctx)
-		b := &Inbox{signals: signals, byClient: info.ParentWorkflowExecution == nil && info.ContinuedExecutionRunID == ""}
+		_, takenOver := TakenOver(ctx)
+		b := &Inbox{signals: signals, byClient: info.ParentWorkflowExecution == nil && info.ContinuedExecutionRunID == "" && !takenOver}
 		ctx = workflow.WithValue(workflow.WithValue(ctx, inboxKey{}, b), waitsKey{}, &Waits{})
 		in, problem := api.DecodeInput[In](input, startedByIchor(ctx))
 		if info.ContinuedExecutionRunID != "" {
@@ -66,7 +64,7 @@ func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset
 		if problem == "" && !startedByIchor(ctx) {
 			problem = dropped[In](ctx, input)
 		}
-		if problem != "" && (b.Strict(ctx) || api.DecodeLoosely(input, &in) != nil) {
+		if problem != "" {
 			return none, Fail(fault.Invalid, "the input of %s is not valid: %s; nothing was changed", info.WorkflowType.Name, problem)
 		}
 		if err := workflow.SetQueryHandler(ctx, api.QueryRefused, func() ([]api.RefusedSignal, error) { return b.Refused(), nil }); err != nil {
@@ -104,9 +102,12 @@ func ReceivingGroup(run func(workflow.Context, api.GroupInput) error, signals ..
 	}
 }
 
-// startedByIchor reports whether a worker has written the input, which may be of another release: for a child, a schedule or
-// the next run. A deletion is started so only by other tools.
+// startedByIchor reports whether a worker has written the input, which may be of another release: for a child, a schedule, a takeover
+// or the next run. A deletion is started so only by other tools.
 func startedByIchor(ctx workflow.Context) bool {
+	if _, ok := TakenOver(ctx); ok {
+		return true
+	}
 	info := workflow.GetInfo(ctx)
 	scheduled := workflow.GetTypedSearchAttributes(ctx).ContainsKey(temporal.NewSearchAttributeKeyKeyword("TemporalScheduledById"))
 	return info.WorkflowType.Name != api.TypeDeleteCluster && (scheduled || info.ParentWorkflowExecution != nil || info.ContinuedExecutionRunID != "")
@@ -124,22 +125,7 @@ func (b *Inbox) carry(ctx workflow.Context, err error) {
 	}
 }
 
-// Strict reports whether a message is refused that older workers did not refuse. It is false while the history of such a worker
-// is replayed. Call it only for such a message, so that other histories get no marker. The SDK keeps its answer for a marker, so
-// after a false one the next message gets another marker.
-func (b *Inbox) Strict(ctx workflow.Context) bool {
-	change := changeStrict
-	if b.lenient > 0 {
-		change = fmt.Sprint(changeStrict, "-", b.lenient)
-	}
-	if workflow.GetVersion(ctx, change, workflow.DefaultVersion, 1) >= 1 {
-		return true
-	}
-	b.lenient++
-	return false
-}
-
-// Refuse lists a signal that has changed nothing. It makes no command, so it needs no version marker.
+// Refuse lists a signal that has changed nothing. It makes no command.
 func (b *Inbox) Refuse(ctx workflow.Context, signal, requestID, cause string) {
 	r := api.RefusedSignal{
 		At: workflow.Now(ctx), Signal: api.Shown(signal, maxName), RequestID: api.Shown(requestID, maxName), Cause: api.Shown(cause, api.MaxCause),

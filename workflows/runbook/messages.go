@@ -10,23 +10,11 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// signalReader decodes the messages of one signal, each by itself.
-type signalReader[T any] struct {
-	signal string
-	// rest is what older workers had left of messages that they dropped. They decoded the next one into it.
-	rest *T
-}
-
-// read returns a message, or false if it is refused.
-func (r *signalReader[T]) read(ctx workflow.Context, payload converter.RawValue) (T, bool) {
-	inbox := InboxOf(ctx)
+// readSignal returns the message of a signal, or false if it is refused.
+func readSignal[T any](ctx workflow.Context, signal string, payload converter.RawValue) (T, bool) {
 	message, problem := api.Decode[T](payload, false)
-	if (problem != "" || r.rest != nil) && !inbox.Strict(ctx) {
-		return r.readAsBefore(payload)
-	}
-	r.rest = nil
 	if problem = cmp.Or(problem, dropped[T](ctx, payload)); problem != "" {
-		inbox.Refuse(ctx, r.signal, api.EnvelopeOf(payload).RequestID, problem)
+		InboxOf(ctx).Refuse(ctx, signal, api.EnvelopeOf(payload).RequestID, problem)
 	}
 	return message, problem == ""
 }
@@ -39,23 +27,10 @@ func dropped[T any](ctx workflow.Context, payload converter.RawValue) string {
 	return ""
 }
 
-// readAsBefore replays what an older worker has made of a message.
-func (r *signalReader[T]) readAsBefore(payload converter.RawValue) (message T, ok bool) {
-	if r.rest == nil {
-		r.rest = new(T)
-	}
-	if api.DecodeLoosely(payload, r.rest) != nil {
-		return message, false
-	}
-	message, r.rest = *r.rest, nil
-	return message, true
-}
-
 // OnSignal calls apply for every message of a signal that is understood, in a coroutine.
 func OnSignal[T any](ctx workflow.Context, signal string, apply func(workflow.Context, T)) {
-	r := signalReader[T]{signal: signal}
 	onPayload(ctx, signal, func(ctx workflow.Context, payload converter.RawValue) {
-		if message, ok := r.read(ctx, payload); ok {
+		if message, ok := readSignal[T](ctx, signal, payload); ok {
 			apply(ctx, message)
 		}
 	})
@@ -76,24 +51,23 @@ func onPayload(ctx workflow.Context, signal string, read func(workflow.Context, 
 
 // ApplyReceived calls apply for the messages of a signal that have arrived and are understood. It does not yield.
 func ApplyReceived[T any](ctx workflow.Context, signal string, apply func(T)) {
-	r := signalReader[T]{signal: signal}
 	for ch := workflow.GetSignalChannel(ctx, signal); ; {
 		var payload converter.RawValue
 		if !ch.ReceiveAsync(&payload) {
 			return
 		}
-		if message, ok := r.read(ctx, payload); ok {
+		if message, ok := readSignal[T](ctx, signal, payload); ok {
 			apply(message)
 		}
 	}
 }
 
-// HandleResume listens for resume; it is registered before the first wait. Older workers did not read its payload.
+// HandleResume listens for resume; it is registered before the first wait.
 func (d *Caller) HandleResume(ctx workflow.Context) {
 	inbox := InboxOf(ctx)
 	onPayload(ctx, api.SignalResume, func(ctx workflow.Context, payload converter.RawValue) {
 		_, problem := api.Decode[api.UpgradeRequest](payload, false)
-		if problem != "" && len(payload.Payload().GetData()) > 0 && inbox.Strict(ctx) {
+		if problem != "" && len(payload.Payload().GetData()) > 0 {
 			inbox.Refuse(ctx, api.SignalResume, api.EnvelopeOf(payload).RequestID, problem)
 			return
 		}

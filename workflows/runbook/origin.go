@@ -50,10 +50,9 @@ func endOfReset(ctx workflow.Context) error {
 		"A reset terminates the run that is open under the same id; %s", info.WorkflowType.Name, advice)
 }
 
-// StartedByHand reports whether a client has started this run, whose input may thus be a copy of an old one. It is false while
-// the history of an older worker is replayed. Call it last in a condition, so that other histories get no marker.
+// StartedByHand reports whether a client has started this run, whose input may thus be a copy of an old one.
 func StartedByHand(ctx workflow.Context) bool {
-	return InboxOf(ctx).byClient && workflow.GetVersion(ctx, changeByHand, workflow.DefaultVersion, 1) >= 1
+	return InboxOf(ctx).byClient
 }
 
 // RefuseByHand fails a workflow that is one step of another, unless that one has started it.

@@ -24,7 +24,7 @@ func (d *Caller) Refusable(summary string, total time.Duration) workflow.Activit
 func keepsFailing(ctx workflow.Context, opts workflow.ActivityOptions, err error) bool {
 	kind := KindOf(err)
 	return opts.RetryPolicy != nil && opts.RetryPolicy.MaximumAttempts == quietAttempts && (kind.Retryable() || kind == fault.Ambiguous) &&
-		ctx.Err() == nil && workflow.GetVersion(ctx, changeRefusals, workflow.DefaultVersion, 1) >= 1
+		ctx.Err() == nil
 }
 
 // BlockedWhile shows the workflow as blocked while f tries again. That needs no resume: the cause may pass by itself.

@@ -2,7 +2,6 @@ package runbook
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +11,7 @@ import (
 )
 
 // Release stands for the order of commands that the workflows of one release make. Histories hold the numbers, so they never change.
-// Runs of 31e08832 and earlier releases have workflow.DefaultVersion.
+// Runs of 31e08832 have workflow.DefaultVersion. Those of earlier releases are taken over; see package worker/takeover.
 type Release workflow.Version
 
 const (
@@ -31,15 +30,13 @@ const (
 // Queries and validators of updates may ask with the context of the workflow, but not with one that the SDK has passed to them.
 func Since(ctx workflow.Context, r Release) bool { return releaseOf(ctx).ofRun >= r }
 
-// BarOlderWorkers is the gate of a change that 31e08832 asks at the start of a workflow, and reports whether the run has that change.
-// Workers of 31e08832 skip the marker of the release and would continue a newer run in their own order, which no newer worker can replay.
-// So a run since Release1 records version 2, which they do not support: they fail the workflow task, and Temporal gives it to another worker.
-func BarOlderWorkers(ctx workflow.Context, change string) bool {
-	newest := workflow.Version(1)
+// BarOlderWorkers keeps workers of 31e08832 from a run of a later release. They skip the marker of the release and would continue it in
+// their own order, which no newer worker can replay. So the run records version 2 of a change that they ask for at the start of
+// the workflow, and do not support: they fail the workflow task, and Temporal gives it to another worker.
+func BarOlderWorkers(ctx workflow.Context, change string) {
 	if Since(ctx, Release1) {
-		newest = 2
+		workflow.GetVersion(ctx, change, workflow.DefaultVersion, 2)
 	}
-	return workflow.GetVersion(ctx, change, workflow.DefaultVersion, newest) >= 1
 }
 
 // NewRunDue reports whether a workflow that never ends should continue as new at its next safe point: its history is long, or a
@@ -53,15 +50,22 @@ func NewRunDue(ctx workflow.Context) bool {
 	return known.ofRun < known.ofCode && recordedRelease(ctx, fmt.Sprint("-of-task-", info.GetCurrentHistoryLength()), known.ofCode) > known.ofRun
 }
 
-// FollowsOlderRelease reports whether a run has not begun with this release or a later one, by the markers in its search attributes.
+// FollowsOlderRelease reports whether a run has not begun with this release or a later one.
 func FollowsOlderRelease(attributes *commonpb.SearchAttributes) bool {
+	return ReleaseIn(attributes) < thisRelease
+}
+
+// ReleaseIn returns the release of a run by the markers in its search attributes. A run that has not begun has none.
+func ReleaseIn(attributes *commonpb.SearchAttributes) Release {
 	var markers []string
 	_ = converter.GetDefaultDataConverter().FromPayload(attributes.GetIndexedFields()["TemporalChangeVersion"], &markers) // a run may have none
-	return !slices.ContainsFunc(markers, func(entry string) bool {
+	for _, entry := range markers {
 		number, found := strings.CutPrefix(entry, changeRelease+"-")
-		r, err := strconv.Atoi(number)
-		return found && err == nil && Release(r) >= thisRelease
-	})
+		if r, err := strconv.Atoi(number); found && err == nil {
+			return Release(r)
+		}
+	}
+	return Release(workflow.DefaultVersion)
 }
 
 // releases are the release that a run follows, and that of the code which runs or replays it.

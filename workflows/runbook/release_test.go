@@ -121,9 +121,9 @@ func asking(code Release, bars bool) func(workflow.Context) error {
 			ctx = learnRelease(ctx, code)
 		}
 		if bars {
-			BarOlderWorkers(ctx, changeNotices)
+			BarOlderWorkers(ctx, "change")
 		} else {
-			KeepMarker(ctx, changeNotices)
+			workflow.GetVersion(ctx, "change", workflow.DefaultVersion, 1)
 		}
 		return workflow.Sleep(ctx, time.Minute)
 	}

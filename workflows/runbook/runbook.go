@@ -32,10 +32,6 @@ type Runbook struct {
 	Page func(workflow.Context)
 }
 
-func ignoresEarlyReports(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeEarlyReports, workflow.DefaultVersion, 1) >= 1
-}
-
 // Signals are those for which Begin listens.
 var Signals = []string{api.SignalResume, api.SignalReport}
 
@@ -46,12 +42,15 @@ func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phas
 	for _, s := range steps {
 		l.Progress.Steps = append(l.Progress.Steps, api.StepStatus{Name: s.Name, State: api.StepPending})
 	}
+	if t, ok := TakenOver(ctx); ok {
+		l.Progress.Notes = []string{t.String()}
+	}
 	l.ShowWaits(ctx)
 	l.HandleResume(ctx)
 	// A report that arrives after the end of the workflow may be lost: groups send a full one to the next
 	// workflow.
 	OnSignal(ctx, api.SignalReport, func(ctx workflow.Context, r api.GroupReport) {
-		if l.Ref().UID == "" && r.Cluster.UID != "" && ignoresEarlyReports(ctx) {
+		if l.Ref().UID == "" && r.Cluster.UID != "" {
 			return // whose group it is cannot be told yet; it is asked when its report is needed
 		}
 		l.merge(r)

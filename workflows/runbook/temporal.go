@@ -46,15 +46,3 @@ func ForEach[T any](ctx workflow.Context, name string, limit int, items []T, f f
 	wg.Wait(ctx)
 	return first
 }
-
-// DeletesAtOnce reports whether a run deletes machines, infrastructure and images at the same time. Runs
-// that began to delete before that was possible delete one after the other.
-func DeletesAtOnce(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeDeleteAtOnce, workflow.DefaultVersion, 1) >= 1
-}
-
-// KeepMarker keeps the version marker of a change that all supported runs have. Their histories
-// hold the marker and would not replay without the call.
-func KeepMarker(ctx workflow.Context, change string) {
-	workflow.GetVersion(ctx, change, workflow.DefaultVersion, 1)
-}

@@ -66,11 +66,7 @@ func SweepOrphans(ctx workflow.Context, in api.SweepInput) (api.SweepResult, err
 		return out, nil
 	}
 	workflow.GetLogger(ctx).Warn("machines without a node group", "cluster", in.Cluster.Name, "machines", out.Orphans)
-	mode := found.Mode
-	if mode == "" && workflow.GetVersion(ctx, changeSweeps, workflow.DefaultVersion, 1) < 1 {
-		mode = in.Settings.Mode
-	}
-	if mode != wire.SweepDelete || len(found.Orphans) == 0 {
+	if found.Mode != wire.SweepDelete || len(found.Orphans) == 0 {
 		return out, nil
 	}
 	rec, err := runbook.Call(ctx, d, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: in.Cluster.Name})

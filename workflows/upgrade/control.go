@@ -54,8 +54,6 @@ type Control struct {
 	// replacements are the latest requests for one, and replaced counts all that have ended.
 	replacements []api.NodeReplacement
 	replaced     int
-	// ignored counts the signals for which wasIgnored was true.
-	ignored int
 	// replacementSteps are the steps that the last replacement has added to the progress.
 	replacementSteps []api.StepStatus
 }
@@ -66,9 +64,6 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	for _, op := range controlSignals {
 		if op != api.SignalResume { // which HandleResume receives
 			runbook.OnSignal(ctx, op, func(ctx workflow.Context, req api.UpgradeRequest) {
-				if op == api.SignalReplaceNode && c.wasIgnored(ctx) {
-					return
-				}
 				if _, err := c.apply(ctx, op, req); err != nil {
 					c.Book.Inbox.Refuse(ctx, op, req.RequestID, runbook.MessageOf(err))
 					c.Page(ctx)
@@ -287,9 +282,8 @@ func (c *Control) awaitUnpaused(ctx workflow.Context) error {
 
 // TakesTurns reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
 // do not get a change that may still be withdrawn.
-func (c *Control) TakesTurns(ctx workflow.Context) bool {
-	some := len(c.Strategy.Windows) > 0 || c.Strategy.Approve != ""
-	return some && workflow.GetVersion(ctx, changeAtTurn, workflow.DefaultVersion, 1) >= 1
+func (c *Control) TakesTurns() bool {
+	return len(c.Strategy.Windows) > 0 || c.Strategy.Approve != ""
 }
 
 // awaitWindow waits until a maintenance window is open and the upgrade is not paused.

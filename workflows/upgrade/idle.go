@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"go.temporal.io/sdk/workflow"
@@ -39,16 +38,6 @@ func (c *Control) replacing() string { return c.Book.Progress.Replacing }
 // takesReplacement reports whether the upgrade only waits. While the drains of workers are blocked, it replaces only control planes.
 func (c *Control) takesReplacement() bool {
 	return c.idle && c.replacing() == "" && (c.Course.running() == 0 || c.besideDrains && c.Course.onlyBlockedDrains())
-}
-
-// wasIgnored reports whether an older worker has got the signal to replace a node. The SDK keeps its answer for a marker, so the next
-// signal gets another one.
-func (c *Control) wasIgnored(ctx workflow.Context) bool {
-	if workflow.GetVersion(ctx, fmt.Sprint(changeReplaceSignal, c.ignored), workflow.DefaultVersion, 1) >= 1 {
-		return false
-	}
-	c.ignored++
-	return true
 }
 
 func (c *Control) validateReplacement(node string) error {

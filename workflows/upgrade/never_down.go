@@ -7,11 +7,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
-// NeverDown is the version gate of runs that mind nodes and records with other versions than their stages have.
-func NeverDown(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeNeverDown, workflow.DefaultVersion, 1) >= 1
-}
-
 // unusedTalos returns the recorded version of Talos if it may give way to that of a stage: the upgrade asks for this older one,
 // and no node runs a newer. It reads the nodes again, since some may have joined during an approval or a pause.
 func (c *Cluster) unusedTalos(ctx workflow.Context, stage string) (string, error) {
@@ -21,14 +16,12 @@ func (c *Cluster) unusedTalos(ctx workflow.Context, stage string) (string, error
 		return "", nil
 	}
 	nodes := c.Observed
-	if NeverDown(ctx) {
-		err := c.Book.AskGroups(ctx, c.ReportingGroups())
-		if err == nil {
-			nodes, err = c.Observe(ctx, nil)
-		}
-		if err != nil {
-			return "", err
-		}
+	err := c.Book.AskGroups(ctx, c.ReportingGroups())
+	if err == nil {
+		nodes, err = c.Observe(ctx, nil)
+	}
+	if err != nil {
+		return "", err
 	}
 	if !upgradeplan.NoneRunsNewer(nodes, wanted) {
 		return "", nil

@@ -31,6 +31,7 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	if err := runbook.RefuseByHand(ctx, "To upgrade nodes, run: %s", remedy.ApplyEdited(remedy.File)); err != nil {
 		return api.NodeUpgradeResult{}, err
 	}
+	ctx = limitTakeover(ctx)
 	n := &nodeUpgrade{nodeSteps: nodeSteps{leasedNode: leasedNode{in: in, note: "nothing was changed", stopped: ctx.Err}}}
 	n.CloudContext, n.BlocksOnRefusal = in.CloudContext, true
 	n.Show, n.Cancelled = n.reportBlocked, func() bool { return ctx.Err() != nil }
@@ -45,8 +46,8 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 }
 
 func (n *nodeUpgrade) leaseAndRun(ctx workflow.Context) error {
-	var err error
-	if n.in.Work != api.WorkReplace { // the group replaces machines itself
+	err := n.takeOver(ctx)
+	if err == nil && n.in.Work != api.WorkReplace { // the group replaces machines itself
 		err = n.lease(ctx, false)
 		if err == nil {
 			err = n.step(ctx, "read the node's versions", n.observe)

@@ -180,7 +180,7 @@ func DrainLimit(s upgradeplan.UpgradeStrategy, t wire.Timing) time.Duration {
 // evictForTaints evicts the pods that the node's next config would end: those that do not tolerate a new taint with the
 // effect NoExecute. The node stays cordoned until it has the taint.
 func (n *nodeSteps) evictForTaints(ctx workflow.Context) error {
-	if len(n.in.Seen.EvictFor) == 0 || workflow.GetVersion(ctx, changeTaints, workflow.DefaultVersion, 1) < 1 {
+	if len(n.in.Seen.EvictFor) == 0 {
 		return nil
 	}
 	opts := n.drainOptions()

@@ -27,7 +27,7 @@ type talosUpgrade struct {
 func (n *nodeUpgrade) talos(ctx workflow.Context) error {
 	pinned := n.in.Stage.Pinned.ForNode(n.in.Target.Group, n.name())
 	t := talosUpgrade{nodeUpgrade: n, image: pinned.InstallerImage, want: activities.VersionsOf(pinned)}
-	if t.ahead(ctx, n.in.Seen) {
+	if t.ahead(n.in.Seen) {
 		t.want = plan.Versions{Talos: n.in.Seen.Talos, Schematic: runsSchematic(n.in.Seen)}
 	}
 	boot := func(ctx workflow.Context) error { return t.waitFor(ctx, true, t.want) }
@@ -51,8 +51,8 @@ func (t talosUpgrade) wanted(n upgradeplan.UpgradeNode) bool {
 }
 
 // ahead reports whether a node runs a newer Talos than the work would install.
-func (t talosUpgrade) ahead(ctx workflow.Context, n upgradeplan.UpgradeNode) bool {
-	return plan.Newer(n.Talos, t.want.Talos) && NeverDown(ctx)
+func (t talosUpgrade) ahead(n upgradeplan.UpgradeNode) bool {
+	return plan.Newer(n.Talos, t.want.Talos)
 }
 
 // prepare does all that can be cancelled, and returns the function that boots the new system.
@@ -70,12 +70,7 @@ func (t talosUpgrade) prepare(ctx workflow.Context) (boot func(workflow.Context)
 			return nil, err
 		}
 		boot = t.installAndBoot
-		if workflow.GetVersion(ctx, changeInstall, workflow.DefaultVersion, 1) < 1 {
-			boot = func(ctx workflow.Context) error { return t.restart(ctx, t.reboot, t.want) }
-			if _, err := t.install(ctx, ""); err != nil {
-				return nil, err
-			}
-		} else if !t.controlPlane() { // a control plane's checks of etcd follow its drain
+		if !t.controlPlane() { // a control plane's checks of etcd follow its drain
 			drain = t.drainEarly // the installer runs while the evicted pods terminate
 		}
 	}
@@ -116,7 +111,7 @@ func (t talosUpgrade) installAndBoot(ctx workflow.Context) error {
 		if found.Version != "" && found.Version != t.want.Talos {
 			send = t.bootOtherSlot
 		}
-		if err := t.restart(ctx, send, plan.Versions{}); err != nil || t.wanted(t.booted) || t.ahead(ctx, t.booted) {
+		if err := t.restart(ctx, send, plan.Versions{}); err != nil || t.wanted(t.booted) || t.ahead(t.booted) {
 			return err
 		}
 		t.in.Seen.BootID = t.booted.BootID

@@ -28,9 +28,6 @@ func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work ap
 		if n.pulled || at < 0 || r.replaces(n.Group) || !installsApart(n.observed.Talos) {
 			continue
 		}
-		if workflow.GetVersion(ctx, changePullAhead, workflow.DefaultVersion, 1) < 1 {
-			return
-		}
 		n.pulled = true
 		opts := r.book.Waiting("pull the installer on "+n.Name+" before its turn", r.book.Timing().Image)
 		opts.RetryPolicy = &temporal.RetryPolicy{MaximumAttempts: 1}

@@ -56,7 +56,7 @@ func (r *rollout) runRecorded(ctx workflow.Context, stage upgradeplan.Stage, wan
 ) error {
 	r.record = record
 	defer func() { r.record, r.proven = nil, nil }()
-	if !r.control.TakesTurns(ctx) {
+	if !r.control.TakesTurns() {
 		if err := once(ctx, &r.record); err != nil {
 			return err
 		}
@@ -378,6 +378,5 @@ func (r *rollout) historyFull(ctx workflow.Context) bool {
 	if !info.GetContinueAsNewSuggested() {
 		return false
 	}
-	runbook.KeepMarker(ctx, changeLongRolls)
 	return info.GetCurrentHistoryLength() > MaxRolloutEvents || info.GetCurrentHistorySize() > MaxRolloutBytes
 }

@@ -92,7 +92,7 @@ func (s *Stages) AwaitStart(ctx workflow.Context, stage upgradeplan.Stage) error
 		}
 	}
 	// A stage changes the cluster even before its first node.
-	if !s.Control.TakesTurns(ctx) {
+	if !s.Control.TakesTurns() {
 		return s.Control.awaitThenGo(ctx, s.Control.awaitUnpaused)
 	}
 	if err := s.Control.awaitThenGo(ctx, s.Control.awaitWindow); err != nil {
@@ -135,7 +135,7 @@ func (s *Stages) configStage(ctx workflow.Context, stage upgradeplan.Stage, want
 	record := func(ctx workflow.Context) error { return s.CommitAndApply(ctx, want.Recorded()) }
 	if wanted := stage.Early == nil || stage.Early.Wanted; work == api.WorkConfig && wanted && s.needsTrial(ctx) {
 		r.trials, r.proven, record = s.Cluster.Resolved.Trials, s.afterTrial(record), s.beforeTrial
-	} else if had := s.Book.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(ctx, had, want.Spec) {
+	} else if had := s.Book.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(had, want.Spec) {
 		r.proven, record = record, func(ctx workflow.Context) error {
 			spec := want.Recorded().Spec
 			spec.Network.AdminCIDRs = had
@@ -151,9 +151,8 @@ func (s *Stages) configStage(ctx workflow.Context, stage upgradeplan.Stage, want
 }
 
 // removesAdministrators reports whether a spec may lock the worker out. A node that runs takes that back, a new machine cannot.
-func removesAdministrators(ctx workflow.Context, had []string, want cluster.Spec) bool {
-	some := slices.ContainsFunc(had, func(c string) bool { return !slices.Contains(want.Network.AdminCIDRs, c) })
-	return some && workflow.GetVersion(ctx, changeAdminsProven, workflow.DefaultVersion, 1) >= 1
+func removesAdministrators(had []string, want cluster.Spec) bool {
+	return slices.ContainsFunc(had, func(c string) bool { return !slices.Contains(want.Network.AdminCIDRs, c) })
 }
 
 // CommitAndApply records a stage that installs no Talos, and applies its manifests.
@@ -177,7 +176,7 @@ func (s *Stages) Commit(ctx workflow.Context, want *wire.PinnedStage) error {
 	// The record gets another Talos without a stage for it if all nodes have that already.
 	other := want.Pinned.Image != s.Cluster.Resolved.Record.Pinned.Image
 	if slices.ContainsFunc(want.Pinned.Images(), func(f cluster.Pinned) bool { return f.ImageID == "" }) &&
-		(mayNeedImage || other && NeverDown(ctx) || lacksGroupImage(ctx, want.Pinned)) {
+		(mayNeedImage || other || lacksGroupImage(want.Pinned)) {
 		if err := s.NewImage(ctx, want); err != nil {
 			return err
 		}
@@ -186,9 +185,8 @@ func (s *Stages) Commit(ctx workflow.Context, want *wire.PinnedStage) error {
 }
 
 // lacksGroupImage reports whether the cloud may not have the own image of a group.
-func lacksGroupImage(ctx workflow.Context, pinned cluster.Pinned) bool {
-	return slices.ContainsFunc(pinned.Variants, func(v cluster.Variant) bool { return v.ImageID == "" }) &&
-		workflow.GetVersion(ctx, changeGroupImage, workflow.DefaultVersion, 1) >= 1
+func lacksGroupImage(pinned cluster.Pinned) bool {
+	return slices.ContainsFunc(pinned.Variants, func(v cluster.Variant) bool { return v.ImageID == "" })
 }
 
 // ResolveStage renders the configs of a stage.
@@ -204,7 +202,7 @@ func (s *Stages) resolve(ctx workflow.Context, stage upgradeplan.Stage, store bo
 		in.KeepsImages = stage.Kind != upgradeplan.StageTalos && (stage.To.Talos != last.Pinned.TalosVersion || stage.To.Schematic != last.Pinned.Schematic)
 	}
 	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg, in)
-	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil && NeverDown(ctx) {
+	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil {
 		err = runbook.Fail(fault.Unsafe, "a worker of an older release has rendered this stage, and would record the versions of nodes that lag behind; "+
 			"update all workers, then continue the upgrade")
 	}
@@ -324,15 +322,10 @@ func (s *Stages) ConfigureGroups(ctx workflow.Context, key string) error {
 	return nil
 }
 
-// KnowsZones is the version gate of runs that make subnets for new zones, and tell groups of them.
-func KnowsZones(ctx workflow.Context) bool {
-	return workflow.GetVersion(ctx, changeZones, workflow.DefaultVersion, 1) >= 1
-}
-
 // zoneResources returns what the cluster owns if it spans several zones. Each zone has a subnet of its own, which groups
 // have to know.
 func (s *Stages) zoneResources(ctx workflow.Context) ([]cloud.Resource, error) {
-	if len(cloudact.InfrastructureSpec(s.Book.Ref(), s.Book.Spec).Zones) < 2 || !KnowsZones(ctx) {
+	if len(cloudact.InfrastructureSpec(s.Book.Ref(), s.Book.Spec).Zones) < 2 {
 		return nil, nil
 	}
 	owned, err := s.Book.Owned(ctx)

@@ -2,6 +2,7 @@ package build
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -34,4 +35,13 @@ func Number(reported string) string {
 		}
 	}
 	return strings.TrimPrefix(reported, "v")
+}
+
+// Precedes reports whether a version in the form of Number is a release before another, and whether it is a release at all.
+func Precedes(version, other string) (precedes, released bool) {
+	position := func(v string) int {
+		return slices.IndexFunc(releases, func(r struct{ version, commit string }) bool { return r.version == v })
+	}
+	at := position(version)
+	return at >= 0 && at < position(other), at >= 0
 }

@@ -65,3 +65,11 @@ func TestReleasesAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestPrecedes(t *testing.T) {
+	for version, want := range map[string][2]bool{"0.5.0": {true, true}, "0.6.0": {false, true}, "0.7.0": {false, true}, "0123abc": {}, "": {}} {
+		if precedes, released := Precedes(version, "0.6.0"); [2]bool{precedes, released} != want {
+			t.Errorf("%q: %t, %t", version, precedes, released)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package released
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"path/filepath"
@@ -28,26 +29,26 @@ func commits(t *testing.T) []string {
 	return releases
 }
 
-// TestReleased creates a cluster with the programs of a released commit, and lets them begin an upgrade. The current worker
-// then takes over all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons become Helm releases,
+// TestReleased creates a cluster with the programs of a released commit, and lets them begin and pause an upgrade. The current worker
+// then continues all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons become Helm releases,
 // or keep theirs.
 func TestReleased(t *testing.T) {
 	t.Parallel()
 	for _, commit := range commits(t) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
-			e := createdBy(t, commit)
+			e := createdBy(t, commit, !slices.Contains(withoutAddons, commit))
 			began := firstRuns(e)
 			switch {
 			case slices.Contains(withoutAddons, commit):
-				takeOver(e)
+				update(e, commit)
 			case commit == rendersAddons:
 				a, was := equip(e.System), objectsOf(e.System, changed, "till")
-				takeOver(e)
+				update(e, commit)
 				adoptAddons(t, e, a, was)
 			default:
 				was := objectsOf(e.System, changed, "till")
-				takeOver(e)
+				update(e, commit)
 				e.Run(t, "release-goes-on", func(e *e2e.Edited) { releaseGoesOn(e, was) })
 			}
 			e.Run(t, "same-file", sameFile)
@@ -79,7 +80,7 @@ func programsOf(t *testing.T, commit string) string {
 }
 
 // createdBy runs a system with the programs of a released commit, which create a cluster.
-func createdBy(t *testing.T, commit string) *e2e.Edited {
+func createdBy(t *testing.T, commit string, withAddon bool) *e2e.Edited {
 	t.Helper()
 	folder := programsOf(t, commit)
 	e := e2e.NewEdited(e2e.StartWithoutWorker(t, e2e.Options{Settings: e2e.UpgradeSettings}))
@@ -88,7 +89,7 @@ func createdBy(t *testing.T, commit string) *e2e.Edited {
 	e.StartWorker()
 	spec := e.Upgradable(changed, 1)
 	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32", e2e.OldOffice + "/32"}
-	if !slices.Contains(withoutAddons, commit) {
+	if withAddon {
 		spec.Spec.Addons = []cluster.Addon{addonOf(e.System, till)}
 	}
 	e.Save(spec)
@@ -99,48 +100,66 @@ func createdBy(t *testing.T, commit string) *e2e.Edited {
 	return e
 }
 
-// firstRuns are the ids of the runs with which the workflows of the first groups began.
+// firstRuns are the ids of the runs with which the workflows of the first groups began, before any takeover.
 func firstRuns(e *e2e.Edited) map[string]string {
 	e.T.Helper()
 	out := map[string]string{}
 	for _, group := range []string{cluster.ControlPlaneGroup, "general"} {
-		d, err := e.Temporal.DescribeWorkflowExecution(e.T.Context(), cluster.GroupID(changed, group), "")
-		if err != nil {
-			e.T.Fatal(err)
-		}
-		out[group] = d.GetWorkflowExecutionInfo().GetFirstRunId()
+		info := infoOf(e, cluster.GroupID(changed, group))
+		taken, _ := api.TakeoverIn(info.GetMemo())
+		out[group] = cmp.Or(taken.FirstRunID, info.GetFirstRunId())
 	}
 	return out
 }
 
-// takeOver has the released programs begin an upgrade of Kubernetes to the edited file, and upgrade the control plane. The
-// current ones do the rest, while the released command still watches. An upgrade of Talos would need an image for which the
-// first release does not wait.
-func takeOver(e *e2e.Edited) {
+// update has the released programs begin an upgrade of Kubernetes to the edited file, upgrade the control plane, and pause. The
+// current ones do the rest. The released command still watches, unless its run is taken over.
+func update(e *e2e.Edited, commit string) {
 	e.T.Helper()
+	machines := e.MachinesOf(changed)
 	before := e.AllBoots(changed)
 	e.Edit(func(s *cluster.Spec) { s.Kubernetes.Version = e2e.NewKubernetes })
 	run := e.Begin("upgrade", changed, "-f", e.Path, "--strategy", e.Strategy, "--single-control-plane", "--approve", "node")
+	approveUntil(e, changed+"-general-")
+	e.Ichor(e2e.OK, nil, "pause", changed, "--reason", "for the update")
+
+	e.StopWorker()
+	e.Use("")
+	e.StartWorker()
+	groupsFollowThisRelease(e)
+	e.UntilUpgrade(changed, "it has a plan, and is still paused", func(st api.UpgradeStatus) bool { return st.Paused && len(st.Plan.Stages) > 0 })
+	status := e.Ichor(e2e.OK, []string{"paused"}, "status", changed).Stdout
+	if e.T.Log(status); strings.Contains(status, "taken over from run") != isTakenOver(commit) {
+		e.T.Error("the status is wrong about the takeover")
+	}
+	e.Ichor(e2e.OK, nil, "resume", changed)
+	e.UntilAsked(changed, changed+"-general-")
+	e.Ichor(e2e.OK, []string{"approved", changed + "-general-"}, "approve", changed)
+	if watched := <-run; !isTakenOver(commit) {
+		e.CheckResult(watched, e2e.OK, nil, "ichor upgrade of the release")
+	}
+	if err := e.RunError(cluster.LifecycleID(changed), ""); err != nil {
+		e.T.Fatal(err)
+	}
+	e.WantKept(machines, before)
+	e.WantReleased(changed)
+	e.WantVersions(changed, e2e.OldTalos, e2e.NewKubernetes)
+}
+
+// approveUntil approves the work on the control plane, until the upgrade asks for a worker node.
+func approveUntil(e *e2e.Edited, worker string) {
+	e.T.Helper()
 	e.UntilUpgrade(changed, "the control plane is done, and it asks for the worker", func(st api.UpgradeStatus) bool {
 		if strings.Contains(st.Asks, changed+"-cp-") {
 			if _, err := e.Stack.Ichor(e.T.Context(), "approve", changed); err != nil {
 				e.T.Fatal(err)
 			}
 		}
-		return strings.Contains(st.Asks, changed+"-general-")
+		return strings.Contains(st.Asks, worker)
 	})
-
-	e.StopWorker()
-	e.Use("")
-	e.StartWorker()
-	groupsFollowThisRelease(e)
-	e.Ichor(e2e.OK, []string{"approved", changed + "-general-"}, "approve", changed)
-	e.CheckResult(<-run, e2e.OK, nil, "ichor upgrade of the release")
-	e.WantBoots(changed, before, 0)
-	e.WantVersions(changed, e2e.OldTalos, e2e.NewKubernetes)
 }
 
-// groupsFollowThisRelease waits until the groups have continued as new on the current worker, without a request.
+// groupsFollowThisRelease waits until the groups have new runs on the current worker, without a request.
 func groupsFollowThisRelease(e *e2e.Edited) {
 	e.T.Helper()
 	for _, group := range []string{cluster.ControlPlaneGroup, "general"} {

@@ -1,0 +1,139 @@
+package released
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	workflowpb "go.temporal.io/api/workflow/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/e2e"
+	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
+	"github.com/ichor-project/ichor/workflows/api"
+	"github.com/ichor-project/ichor/workflows/runbook"
+)
+
+// isTakenOver reports whether the current worker takes over the runs of a released commit, instead of replaying them.
+func isTakenOver(commit string) bool {
+	return commit == rendersAddons || slices.Contains(withoutAddons, commit)
+}
+
+func infoOf(e *e2e.Edited, id string) *workflowpb.WorkflowExecutionInfo {
+	e.T.Helper()
+	d, err := e.Temporal.DescribeWorkflowExecution(e.T.Context(), id, "")
+	if err != nil {
+		e.T.Fatal(err)
+	}
+	return d.GetWorkflowExecutionInfo()
+}
+
+// TestWorkOfReleaseGoesOn updates the worker while an upgrade drains a node and a group grows: one create has no answer, and a
+// signal for another machine waits for a worker. The current worker is killed when it has begun with the groups.
+func TestWorkOfReleaseGoesOn(t *testing.T) {
+	t.Parallel()
+	for _, commit := range commits(t) {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			e := createdBy(t, commit, false)
+			group, node := cluster.GroupID(changed, "general"), e.NodesOf(changed, "general")[0]
+			beginDrain(e, node)
+			e.Fault(map[string]any{"route": e.Provider.Routes.Machine, "effect": "hold-after", "count": -1})
+			e.Ichor(e2e.OK, nil, "scale", changed+"/general", "--to", "2")
+			e.Until("the cloud has the second machine", func() bool { return len(e.NodesOf(changed, "general")) == 2 })
+			e.KillWorker()
+			e.ClearFaults()
+			if err := e.Temporal.SignalWorkflow(t.Context(), group, "", api.SignalIncreaseSize, api.ScaleRequest{RequestID: "third", Delta: 1}); err != nil {
+				t.Fatal(err)
+			}
+			seen, boots := e.MachinesOf(changed), e.AllBoots(changed)
+
+			e.Use("")
+			e.StartWorker()
+			e.Until("the current worker has begun with a group", func() bool {
+				return slices.ContainsFunc([]string{cluster.GroupID(changed, cluster.ControlPlaneGroup), group}, func(id string) bool {
+					info := infoOf(e, id)
+					_, taken := api.TakeoverIn(info.GetMemo())
+					return taken || !runbook.FollowsOlderRelease(info.GetSearchAttributes())
+				})
+			})
+			e.KillWorker()
+			e.StartWorker()
+			groupsFollowThisRelease(e)
+			if isTakenOver(commit) {
+				e.UntilAsked(changed, changed+"-general-")
+				e.WantReleased(changed)
+			}
+			e.Lift(changed, "web")
+			e.Until("the upgrade has ended, and the group has its size", func() bool {
+				maps.Copy(seen, e.MachinesOf(changed))
+				if e.UpgradeStatus(changed).Asks != "" {
+					_, _ = e.Stack.Ichor(t.Context(), "approve", changed) // the next round repeats it
+				}
+				return !api.Running(infoOf(e, cluster.LifecycleID(changed)).GetStatus()) && len(e.NodesOf(changed, "general")) >= 3
+			})
+			if err := e.RunError(cluster.LifecycleID(changed), ""); err != nil {
+				t.Fatal(err)
+			}
+			e.Ichor(e2e.OK, nil, "scale", changed+"/general", "--to", "3", "--wait")
+			wantWorkDone(e, seen, node, len(boots[node]))
+			wantTakeoverTold(e, commit)
+			e.Ichor(e2e.OK, nil, "delete", "--yes", changed)
+			e.WantEmpty()
+		})
+	}
+}
+
+// beginDrain has the released programs begin an upgrade of Talos, which a disruption budget holds at the worker node.
+func beginDrain(e *e2e.Edited, node string) {
+	e.T.Helper()
+	e.Workload(changed, "web", 1)
+	nodes := e.Kube(changed).CoreV1().Nodes()
+	e.Edit(func(s *cluster.Spec) { s.Talos.Version = e2e.NewTalos })
+	e.Begin("upgrade", changed, "-f", e.Path, "--strategy", e.Strategy, "--single-control-plane", "--approve", "node")
+	approveUntil(e, node)
+	e.Budget(changed, "web", 1) // the pre-flight would have refused it
+	e.Ichor(e2e.OK, nil, "approve", changed)
+	e.Until("the worker node is cordoned", func() bool {
+		n, err := nodes.Get(e.T.Context(), node, metav1.GetOptions{})
+		return err == nil && n.Spec.Unschedulable
+	})
+}
+
+// wantWorkDone requires three worker nodes of the new version, and that no other machine has existed.
+func wantWorkDone(e *e2e.Edited, seen map[string]stack.Resource, drained string, boots int) {
+	e.T.Helper()
+	now := e.MachinesOf(changed)
+	if len(now) != 4 || !maps.EqualFunc(now, seen, func(a, b stack.Resource) bool { return a.ID == b.ID }) {
+		promise.NoLeak.Errorf(e.T, "the machines are %v, and have been %v", slices.Sorted(maps.Keys(now)), slices.Sorted(maps.Keys(seen)))
+	}
+	if after := len(e.AllBoots(changed)[drained]); after != boots+1 {
+		e.T.Errorf("%s has booted %d times since the update", drained, after-boots)
+	}
+	e.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, "general": 3})
+	e.WantNodes(changed, 4)
+	e.WantReleased(changed)
+	e.Apply(nil) // a machine that was created during the upgrade may have joined after it
+	e.WantVersions(changed, e2e.NewTalos, e2e.OldKubernetes)
+}
+
+// wantTakeoverTold requires that the group and the log tell of a takeover, if there has been one.
+func wantTakeoverTold(e *e2e.Edited, commit string) {
+	e.T.Helper()
+	log, err := os.ReadFile(e.Log("worker"))
+	if err != nil {
+		e.T.Fatal(err)
+	}
+	shown := e.Ichor(e2e.OK, nil, "group", changed+"/"+cluster.ControlPlaneGroup).Stdout
+	for where, told := range map[string]bool{
+		"the group": strings.Contains(shown, "taken over from run"), "the log": strings.Contains(string(log), "was taken over"),
+	} {
+		if told != isTakenOver(commit) {
+			e.T.Errorf("%s tells of a takeover: %t", where, told)
+		}
+	}
+}
