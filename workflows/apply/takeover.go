@@ -68,6 +68,7 @@ func (p *planner) observeAfterFormer(ctx workflow.Context) error {
 			}
 		}
 	}
+	wereReady := p.cluster.Targets(func(m api.MemberStatus) bool { return m.Phase == api.MemberReady }) // the others are joining
 	if err := p.cluster.ObserveFinal(ctx); err != nil {
 		return err
 	}
@@ -80,15 +81,16 @@ func (p *planner) observeAfterFormer(ctx workflow.Context) error {
 		}
 	}
 	p.former = nil
-	return p.holdForNodes(ctx, late)
+	return p.holdForNodes(ctx, wereReady, late)
 }
 
-// holdForNodes blocks a change that has begun while nodes are not ready, or their work has not ended in time. One that the change has
+// holdForNodes blocks a change that has begun while nodes are not ready any more, or their work has not ended in time. One that the change has
 // broken counts as done in the next plan, which would go on to break the others.
-func (p *planner) holdForNodes(ctx workflow.Context, late []string) error {
+func (p *planner) holdForNodes(ctx workflow.Context, wereReady []wire.UpgradeTarget, late []string) error {
 	var names []string
-	for _, n := range p.cluster.Observed {
-		if (!n.NodeReady || slices.Contains(late, n.Name)) && !slices.Contains(p.state.Skipped, n.Machine) {
+	for _, t := range wereReady {
+		n := p.cluster.FindObserved(t.Node.MachineID) // empty if it has left
+		if n.Name != "" && (!n.NodeReady || slices.Contains(late, n.Name)) && !slices.Contains(p.state.Skipped, n.Machine) {
 			names = append(names, n.Name)
 		}
 	}

@@ -65,7 +65,9 @@ func TestWorkOfReleaseGoesOn(t *testing.T) {
 			e.StartWorker()
 			groupsFollowThisRelease(e)
 			if isTakenOver(commit) {
-				e.UntilAsked(changed, changed+"-general-")
+				if st := e.UntilUpgrade(changed, "it asks again", func(st api.UpgradeStatus) bool { return st.Asks+st.Blocked != "" }); st.Asks == "" {
+					t.Fatal(st.Blocked)
+				}
 				e.WantReleased(changed)
 			}
 			e.Lift(changed, "web")

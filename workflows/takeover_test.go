@@ -1,7 +1,9 @@
 package workflows
 
 import (
+	"context"
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,5 +55,33 @@ func TestStandaloneGroupIsTakenOver(t *testing.T) {
 				2 * time.Hour: end(demoRef),
 			})
 		})
+	}
+}
+
+// ReadFormerRun tells of an upgrade that has begun.
+func (*fakeFleet) ReadFormerRun(context.Context, temporalact.FormerRunInput) (temporalact.FormerRun, error) {
+	return temporalact.FormerRun{Started: []string{"CommitLeg"}}, nil
+}
+
+// A node that is not ready blocks an upgrade that was taken over, unless it is just joining.
+func TestTakenOverUpgradeMindsNodesThatWereReady(t *testing.T) {
+	for phase, blocks := range map[api.MemberPhase]bool{api.MemberReady: true, api.MemberJoined: false} {
+		f := newFleet(1, 2, v13, onlyTalos)
+		f.nodes[2].phase, f.nodes[2].NodeReady = phase, false
+		f.more = func(env *testsuite.TestWorkflowEnvironment) {
+			if err := env.SetMemoOnStart(map[string]any{api.MemoTakeover: api.Takeover{RunID: "former", Release: "0.5.0"}}); err != nil {
+				t.Error(err)
+			}
+		}
+		var s api.UpgradeStatus
+		_, _ = f.run(t, alone, map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
+			if v, err := env.QueryWorkflow(api.QueryUpgrade); err != nil || v.Get(&s) != nil {
+				t.Errorf("no status: %v", err)
+			}
+			env.CancelWorkflow()
+		}})
+		if untouched := f.index("reboot demo-cp-00") < 0; untouched != blocks || strings.Contains(s.Blocked, "since the takeover") != blocks {
+			t.Errorf("with a member that is %s: %v; blocked by %q", phase, f.log, s.Blocked)
+		}
 	}
 }
