@@ -21,34 +21,20 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// applyWorker runs fakes of the workflows that ichor apply starts with workers of an earlier release. Its ProvisionCluster waits for the signal resume.
+// applyWorker runs a fake of ApplyCluster, and cannot compare clusters. Its ProvisionCluster waits for the signal resume.
 func (s *temporalServer) applyWorker(t *testing.T) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
-	w.RegisterWorkflowWithOptions(runFakeUpgrade, workflow.RegisterOptions{Name: api.TypeRollingUpgrade})
+	w.RegisterWorkflowWithOptions(runFakeApply, workflow.RegisterOptions{Name: api.TypeApplyCluster})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.ProvisionInput) (api.ProvisionResult, error) {
 		workflow.GetSignalChannel(ctx, api.SignalResume).Receive(ctx, nil)
 		return api.ProvisionResult{Message: "made " + in.Metadata.Name}, nil
 	}, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
-	w.RegisterWorkflowWithOptions(fakeAccount(), workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	w.RegisterWorkflowWithOptions(fakeAccount(api.TypeApplyCluster), workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	s.runWorker(t, w)
 }
 
-// upgradeInput is the input of the running upgrade of demo.
-func (s *temporalServer) upgradeInput(t *testing.T) api.UpgradeInput {
-	t.Helper()
-	var in api.UpgradeInput
-	v, err := s.client.QueryWorkflow(t.Context(), cluster.LifecycleID("demo"), "", queryInput)
-	if err == nil {
-		err = v.Get(&in)
-	}
-	if err != nil {
-		t.Error(err)
-	}
-	return in
-}
-
-func TestApplyWithEarlierWorkers(t *testing.T) {
+func TestApplyAsksForConsent(t *testing.T) {
 	s := startServer(t)
 	s.searchAttributes(t)
 	s.applyWorker(t)
@@ -63,10 +49,10 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		}
 		c := s.ichor(t, "apply", "-f", file, "--yes", "--max-unavailable", "2")
 		c.says(t, "stage 1: doing")
-		if in := s.upgradeInput(t); in.Spec == nil || in.Spec.NodeGroups[0].Max != 8 || in.Strategy.MaxUnavailable != "2" || in.Shrink {
+		if in := s.applied(t, "demo"); in.Spec.NodeGroups[0].Max != 8 || in.Strategy.MaxUnavailable != "2" || in.Shrink {
 			t.Errorf("the upgrade gets %+v", in)
 		}
-		s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitConflict, "RollingUpgrade, running since", "holds the lock")
+		s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitConflict, "ApplyCluster, running since", "holds the lock")
 		s.signal(t, "demo", "")
 		c.wants(t, report.ExitOK, "3 nodes were upgraded")
 	})
@@ -110,7 +96,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		edit(t, file, "max: 8", "max: 7")
 		c = s.ichor(t, "apply", "-f", file, "--plan", reviewed)
 		c.says(t, "stage 1: doing")
-		if in := s.upgradeInput(t); in.From != "" { // which these workers refuse
+		if in := s.applied(t, "demo"); in.From == "" {
 			t.Errorf("the upgrade gets %+v", in)
 		}
 		s.signal(t, "demo", "")
@@ -131,7 +117,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 			`This changes cluster "demo".`, "confirm with --yes")
 		c := s.ichor(t, "apply", "-f", file, "--yes")
 		c.says(t, "stage 1: doing")
-		if in := s.upgradeInput(t); !in.Shrink {
+		if in := s.applied(t, "demo"); !in.Shrink {
 			t.Errorf("the upgrade gets %+v", in)
 		}
 		s.signal(t, "demo", "")
@@ -145,7 +131,7 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		for flag, want := range map[string]bool{"--prune": true, "--prune=false": false} {
 			c := s.ichor(t, "apply", "-f", file, "--yes", flag)
 			c.says(t, "stage 1: doing")
-			if in := s.upgradeInput(t); in.Prune != want {
+			if in := s.applied(t, "demo"); in.Prune != want {
 				t.Errorf("with %s the upgrade gets %+v", flag, in)
 			}
 			s.signal(t, "demo", "")
@@ -159,10 +145,10 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		s.ichor(t, "apply", "-f", file).wants(t, report.ExitUsage, "control plane", `This creates cluster "fresh".`, "confirm with --yes")
 		c := s.ichor(t, "apply", "-f", file, "--yes", "--detach", "-o", "json")
 		c.wants(t, report.ExitOK, `{"event":"plan","plan":{"cluster":"fresh"`, `"workflowID": "cluster/fresh/lifecycle"`)
-		if err := s.client.SignalWorkflow(t.Context(), cluster.LifecycleID("fresh"), "", api.SignalResume, nil); err != nil {
+		if err := s.client.SignalWorkflow(t.Context(), cluster.LifecycleID("fresh"), "", "go", nil); err != nil {
 			t.Fatal(err)
 		}
-		var r api.ProvisionResult
+		var r api.ApplyResult
 		err := s.client.GetWorkflow(t.Context(), cluster.LifecycleID("fresh"), "").Get(t.Context(), &r)
 		if err != nil || !strings.Contains(r.Message, "fresh") {
 			t.Errorf("%+v, %v", r, err)
@@ -174,6 +160,20 @@ func TestApplyWithEarlierWorkers(t *testing.T) {
 		edit(t, file, "max: 6", "max: 7")
 		s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitConflict, "its deletion has not finished")
 	})
+}
+
+func TestApplyRefusesWorkersWithoutItsWorkflow(t *testing.T) {
+	s := startServer(t)
+	s.searchAttributes(t)
+	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
+	w.RegisterWorkflowWithOptions(fakeAccount(), workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	s.runWorker(t, w)
+	file := specWithManifest(t, manifestText)
+	recorded(t, file)
+	s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitUnavailable, "start ichor-worker of this one")
+	if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
+		t.Errorf("there is a run: %+v, %v", l, err)
+	}
 }
 
 // The machines of an interrupted creation count against the quota, which may have no room for the cluster twice.
