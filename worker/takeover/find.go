@@ -31,9 +31,6 @@ type olderRun struct {
 	id, runID string
 	// release is the version of its worker.
 	release string
-	first   *historypb.HistoryEvent
-	// ends says why no run takes its place, if none does.
-	ends string
 }
 
 // find returns the older runs that Temporal lists, and holds them. One that cannot be read does not hide the others.
@@ -56,7 +53,6 @@ func (r *Runs) find(ctx context.Context) (found []olderRun, failed error) {
 			if err != nil {
 				failed = errors.Join(failed, fmt.Errorf("read %s: %w", run.id, err))
 			} else if run.release != "" {
-				run.first, run.ends = events[0], whyItEnds(events)
 				found = append(found, run)
 				r.held.Store(run.runID, nil)
 			}

@@ -57,7 +57,7 @@ func TestWhichRunsEnd(t *testing.T) {
 		"rotating/rotate": true,
 	} {
 		_, events := recorded(t, "histories/"+history, "")
-		if why := whyItEnds(events); (why != "") != ends {
+		if why := whyItEnds(events, nil); (why != "") != ends {
 			t.Errorf("%s: %q", history, why)
 		}
 	}

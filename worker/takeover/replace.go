@@ -22,8 +22,9 @@ import (
 // replaceLimit is how old the knowledge may be that a run is open when Temporal terminates the one with its id.
 const replaceLimit = 5 * time.Second
 
-// whyItEnds returns why no run may take the place of this one, or nothing.
-func whyItEnds(events []*historypb.HistoryEvent) string {
+// whyItEnds returns why no run may take the place of this one, or nothing. A history lacks a cancellation while a workflow task is out,
+// as one that Hold has dropped. The description has it then, except on older servers.
+func whyItEnds(events []*historypb.HistoryEvent, d *workflowservice.DescribeWorkflowExecutionResponse) string {
 	has := func(kind enumspb.EventType) bool {
 		return slices.ContainsFunc(events, func(e *historypb.HistoryEvent) bool { return e.GetEventType() == kind })
 	}
@@ -31,7 +32,7 @@ func whyItEnds(events []*historypb.HistoryEvent) string {
 	switch kind := started.GetWorkflowType().GetName(); {
 	case kind == api.TypeScaleNodeGroup, kind == api.TypeUpgradeNode: // one ignores a cancellation, the other has to uncordon its node
 		return ""
-	case has(enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_CANCEL_REQUESTED):
+	case has(enumspb.EVENT_TYPE_WORKFLOW_EXECUTION_CANCEL_REQUESTED), d.GetWorkflowExtendedInfo().GetCancelRequested():
 		return "it was being cancelled"
 	case kind == api.TypeHoldImage:
 		return "its operation asks for the image again"
@@ -47,6 +48,10 @@ func whyItEnds(events []*historypb.HistoryEvent) string {
 
 // replace terminates a run, and starts another with its input unless it ends. Workers that do this at once send the same request id.
 func (r *Runs) replace(ctx context.Context, run olderRun) error {
+	events, err := history(ctx, r.Temporal, run.id, run.runID) // again: a cancellation may have arrived since the search
+	if err != nil {
+		return unlessEnded(err)
+	}
 	ctx, cancel := context.WithTimeout(ctx, replaceLimit)
 	defer cancel()
 	log := r.Log.With("workflow", run.id, "run", run.runID, "release", run.release)
@@ -54,14 +59,14 @@ func (r *Runs) replace(ctx context.Context, run olderRun) error {
 	if err != nil || d.GetWorkflowExecutionInfo().GetStatus() != enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		return unlessEnded(err)
 	}
-	if run.ends != "" {
-		err := r.Temporal.TerminateWorkflow(ctx, run.id, run.runID, "this release cannot replay runs of Ichor "+run.release+", and "+run.ends)
+	if ends := whyItEnds(events, d); ends != "" {
+		err := r.Temporal.TerminateWorkflow(ctx, run.id, run.runID, "this release cannot replay runs of Ichor "+run.release+", and "+ends)
 		if err == nil {
-			log.Warn("a workflow of an older release was terminated", "reason", run.ends)
+			log.Warn("a workflow of an older release was terminated", "reason", ends)
 		}
 		return unlessEnded(err)
 	}
-	request, err := r.successor(run)
+	request, err := r.successor(run, events[0])
 	if err != nil {
 		return err
 	}
@@ -80,8 +85,8 @@ func unlessEnded(err error) error {
 }
 
 // successor is the request for the run that takes the place of an older one. Its payloads are copied as they are, encrypted or not.
-func (r *Runs) successor(run olderRun) (*workflowservice.StartWorkflowExecutionRequest, error) {
-	was := run.first.GetWorkflowExecutionStartedEventAttributes()
+func (r *Runs) successor(run olderRun, first *historypb.HistoryEvent) (*workflowservice.StartWorkflowExecutionRequest, error) {
+	was := first.GetWorkflowExecutionStartedEventAttributes()
 	mark, err := converter.GetDefaultDataConverter().ToPayload(api.Takeover{
 		RunID: run.runID, FirstRunID: was.GetFirstExecutionRunId(), Parent: was.GetParentWorkflowExecution().GetWorkflowId(), Release: run.release,
 	})
@@ -98,7 +103,7 @@ func (r *Runs) successor(run olderRun) (*workflowservice.StartWorkflowExecutionR
 		WorkflowIdConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING,
 		Input:                    &commonpb.Payloads{Payloads: inputs[:min(1, len(inputs))]},
 		Memo:                     &commonpb.Memo{Fields: memo}, SearchAttributes: &commonpb.SearchAttributes{IndexedFields: attributes},
-		UserMetadata:             run.first.GetUserMetadata(),
+		UserMetadata:             first.GetUserMetadata(),
 		WorkflowExecutionTimeout: was.GetWorkflowExecutionTimeout(), WorkflowTaskTimeout: was.GetWorkflowTaskTimeout(),
 	}, err
 }
