@@ -155,10 +155,15 @@ func takesACopy(s *kinetest.System) {
 	s.Put("moved")
 }
 
+// rotatesItsSecrets names each secret, so one that cannot be replaced is refused. One command for all would wait for more restarts of the API
+// server than a busy machine manages within stack.Patience.
 func rotatesItsSecrets(s *kinetest.System) {
-	r := s.Ichor(e2e.OK, []string{"has new secrets", "the password of the database"}, "rotate", kinetest.Name, "--yes", "--old-tokens", "1s")
-	if strings.Contains(r.Stdout, "cannot be replaced") {
-		s.T.Errorf("not all secrets are new: %s", r)
+	for _, secret := range cluster.SecretNames() {
+		args := []string{"rotate", kinetest.Name, string(secret), "--yes"}
+		if secret == cluster.ServiceAccountKey {
+			args = append(args, "--old-tokens", "1s")
+		}
+		s.Ichor(e2e.OK, []string{"has a new " + string(secret), "the password of the database"}, args...)
 	}
 	s.WantObjects("kept")
 	stack.Eventually(s.T, "all Secrets can be read", func(ctx context.Context) error {
