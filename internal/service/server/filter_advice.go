@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -16,13 +15,12 @@ func fitted[A any](f filter, value A) A {
 	if !f.served {
 		return value
 	}
-	out, _ := reflect.TypeAssert[A](rewrite(reflect.ValueOf(value), "", func(field, s string) string {
+	return rewritten(value, func(field, s string) string {
 		if field == "Do" {
 			return f.fit(s)
 		}
 		return s
-	}))
-	return out
+	})
 }
 
 // fit adds to a message whom to ask. Workers write advice for everybody, and histories keep it, so only its reader can be considered.

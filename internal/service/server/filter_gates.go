@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/people/access"
 )
 
-// gateField is the name by which rewrite tells the URL of a gate from other URLs.
+// gateField is the name by which rewritten tells the URL of a gate from other URLs.
 const gateField = "Gate.URL"
 
 // The first group of each ends with the host. The second is for the values of changed fields, which are JSON.
@@ -18,19 +18,18 @@ var (
 	quotedGateURL = regexp.MustCompile(`("url":"[^"/]*//[^"/?#]*)(?:[^"\\]|\\.)*`)
 )
 
-func fieldName(t reflect.Type, i int) string {
-	name := t.Field(i).Name
-	if name == "URL" && strings.HasSuffix(t.Name(), "Gate") {
+func fieldName(t reflect.Type, f reflect.StructField) string {
+	if f.Name == "URL" && strings.HasSuffix(t.Name(), "Gate") {
 		return gateField
 	}
-	return name
+	return f.Name
 }
 
 // maskGates returns a copy of an answer without the paths and queries of gates' URLs, which may have tokens. Administrators of all clusters
 // get the gates themselves as they are.
 func maskGates[A any](f filter, answer A) A {
 	admin := f.rights.MayOnAll(access.Delete)
-	out, _ := reflect.TypeAssert[A](rewrite(reflect.ValueOf(answer), "", func(field, s string) string {
+	return rewritten(answer, func(field, s string) string {
 		switch {
 		case field == gateField && !admin:
 			return hostsOnly(gateURL, s)
@@ -38,8 +37,7 @@ func maskGates[A any](f filter, answer A) A {
 			return hostsOnly(quotedGateURL, s)
 		}
 		return s
-	}))
-	return out
+	})
 }
 
 // hostsOnly leaves the host of each URL, and a digest that shows a change.

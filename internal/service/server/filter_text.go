@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"maps"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -43,7 +42,7 @@ func (f filter) sparing(value any) filter {
 	}
 	spared := map[string]bool{}
 	maps.Copy(spared, f.spared)
-	rewrite(reflect.ValueOf(value), "", func(field, s string) string {
+	rewritten(value, func(field, s string) string {
 		if !isText(field, s) {
 			for name := range strings.SplitSeq(s, "/") {
 				spared[name] = true
@@ -60,7 +59,7 @@ func (f filter) text(s string) string {
 	for _, reason := range f.halts {
 		s = strings.ReplaceAll(s, reason, hiddenHalt)
 	}
-	if len(f.hidden) == 0 || !slices.ContainsFunc(strings.FieldsFunc(s, outsideOfNames), f.mayName) { // naming is slow
+	if len(f.hidden) == 0 || !slices.ContainsFunc(strings.FieldsFunc(s, outsideOfNames), f.isHidden) { // naming is slow
 		return s
 	}
 	return naming.ReplaceAllStringFunc(s, func(place string) string {
@@ -71,11 +70,11 @@ func (f filter) text(s string) string {
 
 func outsideOfNames(r rune) bool { return r != '-' && (r < 'a' || r > 'z') && (r < '0' || r > '9') }
 
-// mayName reports whether a word is the name of a hidden cluster, or begins with one.
-func (f filter) mayName(w string) bool {
-	for w = strings.TrimLeft(w, "-"); w != ""; w = w[:max(strings.LastIndexByte(w, '-'), 0)] {
-		if f.hidden[w] {
-			return true
+// isHidden reports whether a word is the name of a hidden cluster, or begins with one. The longest name that is known decides.
+func (f filter) isHidden(w string) bool {
+	for w = strings.TrimLeft(w, "-"); w != "" && !f.spared[w]; w = w[:max(strings.LastIndexByte(w, '-'), 0)] {
+		if hidden, known := f.hidden[w]; known {
+			return hidden
 		}
 	}
 	return false
@@ -84,12 +83,8 @@ func (f filter) mayName(w string) bool {
 // names is text for a list in which every word may be a name.
 func (f filter) names(s string) string {
 	return word.ReplaceAllStringFunc(s, func(w string) string {
-		for name := w; !f.spared[name]; name = name[:strings.LastIndexByte(name, '-')] {
-			if hidden, known := f.hidden[name]; hidden {
-				return hiddenName
-			} else if known || !strings.Contains(name, "-") {
-				break
-			}
+		if f.isHidden(w) {
+			return hiddenName
 		}
 		return w
 	})
@@ -101,13 +96,12 @@ func scrub[A any](f filter, value A) A {
 		return value
 	}
 	f = f.sparing(value)
-	out, _ := reflect.TypeAssert[A](rewrite(reflect.ValueOf(value), "", func(field, s string) string {
+	return rewritten(value, func(field, s string) string {
 		if isText(field, s) {
 			return f.text(s)
 		}
 		return s
-	}))
-	return out
+	})
 }
 
 // ofList leaves out the warnings of a list that may be about hidden clusters.
@@ -129,40 +123,4 @@ func (f filter) failure(err error) error {
 		return err
 	}
 	return scrub(f, failure)
-}
-
-// rewrite returns a deep copy of the parts of a value that JSON has, with other strings.
-func rewrite(v reflect.Value, field string, text func(field, s string) string) reflect.Value {
-	if v.IsZero() {
-		return v
-	}
-	out := reflect.New(v.Type()).Elem()
-	out.Set(v)
-	switch v.Kind() {
-	case reflect.String:
-		out.SetString(text(field, v.String()))
-	case reflect.Pointer:
-		out.Set(reflect.New(v.Type().Elem()))
-		out.Elem().Set(rewrite(v.Elem(), field, text))
-	case reflect.Struct:
-		for i := range v.NumField() {
-			if out.Field(i).CanSet() && !v.Field(i).IsZero() && v.Type().Field(i).Tag.Get("json") != "-" {
-				out.Field(i).Set(rewrite(v.Field(i), fieldName(v.Type(), i), text))
-			}
-		}
-	case reflect.Slice:
-		if v.Type().Elem().Kind() == reflect.Uint8 {
-			break
-		}
-		out.Set(reflect.MakeSlice(v.Type(), 0, v.Len()))
-		for _, item := range v.Seq2() {
-			out.Set(reflect.Append(out, rewrite(item, field, text)))
-		}
-	case reflect.Map:
-		out.Set(reflect.MakeMap(v.Type()))
-		for key, item := range v.Seq2() {
-			out.SetMapIndex(key, rewrite(item, field, text))
-		}
-	}
-	return out
 }

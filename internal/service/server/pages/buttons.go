@@ -42,7 +42,7 @@ type sizeRange struct{ Min, Max, Now int }
 
 // dialog asks before a button acts. It does not move with the page, so nothing else gets under the pointer.
 type dialog struct {
-	form
+	Form        form
 	Title, Text string
 	// Question changes with what the form would approve.
 	Question string
@@ -141,7 +141,7 @@ func (v *view) buttons(actions ...report.Action) (out buttons) {
 		default:
 			f := v.form(a)
 			if b.Opens, b.Off = f.ID, f.Off; f.Off == "" {
-				v.addDialog(dialog{form: f, Title: w.title, Text: w.text, Question: digest(f.SeenJSON)})
+				v.addDialog(dialog{Form: f, Title: w.title, Text: w.text, Question: digest(f.SeenJSON)})
 			} else if !slices.Contains(out.Off, f.Off) {
 				out.Off = append(out.Off, f.Off)
 			}
@@ -155,8 +155,8 @@ func (v *view) addDialog(d dialog) {
 	if v.opens == nil {
 		v.opens = map[string]bool{}
 	}
-	if !v.opens[d.ID] {
-		v.opens[d.ID], v.Dialogs = true, append(v.Dialogs, d)
+	if !v.opens[d.Form.ID] {
+		v.opens[d.Form.ID], v.Dialogs = true, append(v.Dialogs, d)
 	}
 }
 
@@ -167,7 +167,7 @@ func (v *view) scaleButton(a report.Action, r sizeRange) buttons {
 	out := v.buttons(a)
 	if len(v.Dialogs) > before {
 		d := &v.Dialogs[before]
-		d.Range, d.Text = &r, fmt.Sprintf("Its size is %d now. %s", r.Now, d.Text)
+		d.Form.Range, d.Text = &r, fmt.Sprintf("Its size is %d now. %s", r.Now, d.Text)
 		if off := v.refusal(a, true); off != "" {
 			r.Min, d.Text = r.Now, fmt.Sprintf("Its size is %d now. A smaller size deletes local volumes. %s", r.Now, off)
 		}

@@ -55,9 +55,12 @@ type tile struct {
 	Chosen           bool
 }
 
+// clusterRow embeds nothing, since a template searches anew for each promoted field that it reads.
 type clusterRow struct {
-	clusterview.ListedCluster
-	clusterview.Overview
+	Name, Provider, Zone            string
+	Talos, Kubernetes               string
+	Nodes, Ready                    int
+	LastBackup                      Moment
 	Health                          badge
 	Note                            string
 	More                            []report.Problem
@@ -138,7 +141,7 @@ func link(path string, pairs ...string) string {
 
 func (r clusterRow) tiles() []string {
 	keys := phrase.NonEmpty(map[tone]string{toneOK: "healthy", toneBad: "attention", toneWait: "attention", toneUnknown: "unknown"}[r.Health.Tone])
-	if r.Running != nil {
+	if r.Operation != "" {
 		keys = append(keys, "changing")
 	}
 	return append(keys, "")
@@ -173,9 +176,11 @@ func (p Fleet) problems(v *view) (waiting, failing []problem) {
 }
 
 func (v *view) clusterRow(c clusterview.ListedCluster) clusterRow {
-	r := clusterRow{ListedCluster: c, Tags: labelsOf(c.Labels), Health: v.health(c.Phase, c.Health, c.Problems, c.WaitsForPerson), NoBackups: "Unknown"}
-	if c.Overview != nil {
-		r.Overview, r.Attempts = *c.Overview, v.attempts(c.Overview.BackupAttempts)
+	o := cmp.Or(c.Overview, new(clusterview.Overview))
+	r := clusterRow{
+		Name: c.Name, Provider: o.Provider, Zone: o.Zone, Talos: c.Talos, Kubernetes: c.Kubernetes, Nodes: o.Nodes, Ready: o.Ready, Tags: labelsOf(c.Labels),
+		Health: v.health(c.Phase, c.Health, c.Problems, c.WaitsForPerson), LastBackup: v.Ago(o.Backup.LastAt()), Attempts: v.attempts(o.BackupAttempts),
+		NoBackups: "Unknown",
 	}
 	switch {
 	case len(c.Problems) > 0:
@@ -185,15 +190,15 @@ func (v *view) clusterRow(c clusterview.ListedCluster) clusterRow {
 	case len(c.Unknown) > 0:
 		r.Note = c.Unknown[0]
 	}
-	if r.Backup != nil || c.Phase != cluster.PhaseReady {
+	if o.Backup != nil || c.Phase != cluster.PhaseReady {
 		r.NoBackups = "None"
 	}
 	r.TalosNote, r.KubernetesNote = support(c.TalosSupport, ""), support(c.KubernetesSupport, c.KubernetesSupportEnds)
-	if l := r.Running; l != nil {
+	if l := o.Running; l != nil {
 		r.Operation, r.Run = operationName(*l), v.RunURL(cluster.LifecycleID(c.Name), l.RunID)
 	}
-	if i := slices.IndexFunc(r.Steps, func(s api.StepStatus) bool { return s.State != api.StepDone && s.State != api.StepSkipped }); i >= 0 {
-		r.Step = r.Steps[i].Name
+	if i := slices.IndexFunc(o.Steps, func(s api.StepStatus) bool { return s.State != api.StepDone && s.State != api.StepSkipped }); i >= 0 {
+		r.Step = o.Steps[i].Name
 	}
 	return r
 }

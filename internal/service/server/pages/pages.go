@@ -81,20 +81,23 @@ type view struct {
 func Render(p Page) ([]byte, error) {
 	v := p.view()
 	var out bytes.Buffer
-	err := templates()[v.template].ExecuteTemplate(&out, "layout.html", v)
+	err := templates()[v.template]().ExecuteTemplate(&out, "layout.html", v)
 	return out.Bytes(), err
 }
 
-var templates = sync.OnceValue(func() map[string]*template.Template {
+// templates parses each page when it is first asked for.
+var templates = sync.OnceValue(func() map[string]func() *template.Template {
 	layout := template.Must(template.New("").Funcs(template.FuncMap{
 		"at": at, "prose": prose, "sentence": sentence, "count": phrase.Count, "short": phrase.Short, "asset": AssetPath,
 		"clusterPath": ClusterPath, "changePath": ChangePath, "sourcePath": SourcePath, "size": size, "every": every, "tokenRows": tokenRows,
 		"commitURL": commitURL,
 	}).ParseFS(files, "templates/layout.html", "templates/parts.html"))
 	names, _ := fs.Glob(files, "templates/*.html") // the pattern is valid
-	out := map[string]*template.Template{}
+	out := map[string]func() *template.Template{}
 	for _, name := range names {
-		out[strings.TrimSuffix(path.Base(name), ".html")] = template.Must(template.Must(layout.Clone()).ParseFS(files, name))
+		out[strings.TrimSuffix(path.Base(name), ".html")] = sync.OnceValue(func() *template.Template {
+			return template.Must(template.Must(layout.Clone()).ParseFS(files, name))
+		})
 	}
 	return out
 })
