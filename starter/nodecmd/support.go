@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -106,8 +107,12 @@ type bundle struct {
 	err     error
 }
 
+// write gives the archive its name only when it is complete.
 func (b *bundle) write(ctx context.Context, path string, s clusterview.ClusterStatus, nodes []string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err := checkUnused(path); err != nil {
+		return err
+	}
+	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
 	if err != nil {
 		return cli.UsageError{Err: fmt.Errorf("%w; choose another file with --out", err)}
 	}
@@ -123,8 +128,18 @@ func (b *bundle) write(ctx context.Context, path string, s clusterview.ClusterSt
 		about = append(about, "Missing: "+text)
 	}
 	b.add("README.txt", about)
-	if err := errors.Join(ctx.Err(), b.err, b.zip.Close(), file.Close()); err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(path))
+	if err = errors.Join(ctx.Err(), b.err, b.zip.Close(), file.Close(), checkUnused(path)); err == nil {
+		err = os.Rename(file.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(file.Name()))
+	}
+	return nil
+}
+
+func checkUnused(path string) error {
+	if _, err := os.Lstat(path); err == nil {
+		return cli.UsageError{Err: fmt.Errorf("%s: file exists; choose another file with --out", path)}
 	}
 	return nil
 }
