@@ -64,10 +64,7 @@ func (s *ClusterStatus) queryOverview(
 	if err := cmp.Or(f.Err, s.Owner.ReadTurn(ctx, statusOf, s.Cluster.Name)); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
-	s.query(ctx, q, t, st, foreign)
-	s.queryUnmet(ctx, q, t)
-	s.QueryWork(ctx, t, q.Installation.Payloads())
-	s.readSlips(ctx, q, st)
+	queryAll(ctx, q, t, st, foreign, s)
 	reading.Wait()
 	s.Backup, s.BackupAttempts, s.Unknown = backups.Backup, backups.BackupAttempts, append(s.Unknown, backups.Unknown...)
 }

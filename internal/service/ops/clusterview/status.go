@@ -133,7 +133,7 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 		s.Conclude(time.Now())
 		return s, nil
 	}
-	s.query(ctx, q, t, st, q.ForeignRuns(ctx, t, runs.IDsOf(name)))
+	queryAll(ctx, q, t, st, q.ForeignRuns(ctx, t, runs.IDsOf(name)), &s)
 	if s.Workers == "" {
 		s.addRefused(ctx, t)
 	}
@@ -145,10 +145,7 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 			s.LastUpgrade = lastUpgrade(ctx, t, name, l.RunID)
 		}
 	}
-	s.queryUnmet(ctx, q, t)
-	s.QueryWork(ctx, t, q.Installation.Payloads())
 	s.queryBackups(ctx, t, q.Installation.Payloads())
-	s.readSlips(ctx, q, st)
 	s.Survivors = s.survivors()
 	s.Conclude(time.Now())
 	if missing != nil && (s.Lifecycle == nil || !s.Lifecycle.Running) && len(s.misplaced) == 0 {

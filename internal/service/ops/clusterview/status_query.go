@@ -19,6 +19,14 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
+// queryAll adds all that problems are found in, except the source and the backups. The status and the console's first page share it.
+func queryAll(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string, s *ClusterStatus) {
+	s.query(ctx, q, t, st, foreign)
+	s.queryUnmet(ctx, q, t)
+	s.QueryWork(ctx, t, q.Installation.Payloads())
+	s.readSlips(ctx, q, st)
+}
+
 // query adds the last operation and the groups. foreign are workflow ids of runs on other task queues, of any cluster.
 func (s *ClusterStatus) query(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string) {
 	name := s.Cluster.Name
