@@ -111,7 +111,7 @@ type life struct {
 	strategy   *partial
 	supersedes bool
 
-	// console is the server of checkFirstPage, and onFirstPage counts the problems that it has found there.
+	// console is the server of checkPages, and onFirstPage counts the problems that it has found there.
 	console     *served
 	onFirstPage int
 

@@ -44,8 +44,19 @@ func (l *life) outage() {
 	f, d := oneOf(l, world.StoreAway, world.CloudAway, world.GitAway, world.CreatesUnanswered), oneOf(l, time.Minute, 12*time.Minute)
 	l.say("For %s %s.", d, f)
 	l.world.Set(f, true)
-	l.without(d)
+	if l.without(d); f != world.StoreAway { // without the store, commands report nothing and no server starts
+		l.checkPagesInOutage()
+	}
 	l.world.Set(f, false)
+}
+
+// checkPagesInOutage makes the outage as much longer as the check waits for answers.
+func (l *life) checkPagesInOutage() {
+	began := time.Now()
+	l.away = true
+	l.checkPages()
+	l.away = false
+	l.ledger.delay(time.Since(began))
 }
 
 // without lets time pass in which commands may fail.
@@ -61,6 +72,7 @@ func (l *life) killWorker() {
 	l.say("The worker is killed, and another one starts.")
 	l.worker.Kill()
 	l.without(oneOf(l, 0, 2*time.Minute))
+	l.checkPagesInOutage()
 	l.startWorker()
 }
 

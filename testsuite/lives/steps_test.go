@@ -88,7 +88,7 @@ func (l *life) step() {
 	l.taken++
 	weighted(l, steps, func(s step) int { return s.weight(l) }).do(l)
 	l.pass(oneOf(l, 0, 10*time.Second, 40*time.Second, 2*time.Minute, 6*time.Minute, 15*time.Minute))
-	l.checkFirstPage()
+	l.checkPages()
 }
 
 // disturb notes that machines may change in ways that no plan has shown.
