@@ -57,7 +57,9 @@ func SignIn(t testing.TB, server http.Handler, store audit.Store, name string, g
 func Write(t testing.TB, store audit.Store, clientID string, s signin.Session) (token string) {
 	t.Helper()
 	folder, secret := cluster.Digest([]byte(s.Person.ID()))[:16], rand.Text()
-	body, err := json.Marshal(map[string]any{"person": s.Person, "expires": s.Expires, "terminal": s.Terminal, "realm": s.Person.Issuer + " " + clientID})
+	body, err := json.Marshal(map[string]any{
+		"person": s.Person, "expires": s.Expires, "terminal": s.Terminal, "warnings": s.Warnings, "realm": s.Person.Issuer + " " + clientID,
+	})
 	if err == nil {
 		key := fmt.Sprintf("sign-ins/%s/%d-%s", folder, s.Expires.Unix(), cluster.Digest([]byte(secret)))
 		err = store.CreateObject(t.Context(), key, secrets.NewValue(body))

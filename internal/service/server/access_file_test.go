@@ -121,3 +121,21 @@ func TestLoginLeadsToTheIssuer(t *testing.T) {
 		}
 	})
 }
+
+func TestPeopleAreToldWhyGrantsDoNotApply(t *testing.T) {
+	inWorld(t, func(w *world) {
+		const address, warning = "ann@example.com", "than your issuer puts into a token"
+		for path, groups := range map[string][]string{"/": nil, "/access": {"viewer"}} {
+			ann := people.Stranger(w.t, w)
+			s := signin.Session{
+				Person:  access.Person{Issuer: people.Issuer, Subject: "1", Email: address, Groups: groups},
+				Expires: time.Now().Add(time.Hour), Warnings: []string{"you are in more groups " + warning},
+			}
+			ann.Cookie = "__Host-ichor-443-session=" + people.Write(w.t, w.store, people.ClientID, s)
+			s.Terminal = true
+			ann.Token = people.Write(w.t, w.store, people.ClientID, s)
+			w.wantPage(ann.Get(path), []string{">" + address + "</a>", warning})
+			w.wantPage(ann.Call("whoami", `{}`), []string{warning})
+		}
+	})
+}
