@@ -8,9 +8,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
+	"github.com/ichor-project/ichor/testsuite/people"
 )
 
 var notALetter = regexp.MustCompile(`[^a-z]+`)
@@ -63,6 +65,15 @@ func between(page, from, to string) string {
 	return part
 }
 
+// loaded asks again for a page that is still being read, as its script does. The queries to a worker that has just died take their time.
+func loaded(get func(path string) people.Answer, path string) people.Answer {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(2 * time.Second) {
+		if page := get(path); !strings.Contains(page.Body, "<h1>Reading…</h1>") || time.Now().After(end) {
+			return page
+		}
+	}
+}
+
 // checkPages takes what the commands report both before and after the pages are read. The console's first page must have each problem. No
 // page may call a cluster with a problem healthy, or a failed run completed. Each check has a new server, which has no earlier read.
 func (l *life) checkPages() {
@@ -76,7 +87,7 @@ func (l *life) checkPages() {
 		l.console.restart()
 	}
 	root := l.console.signIn("root", "platform")
-	first, own, past := root.Get("/"), root.Get("/clusters/"+demo).Body, root.Get("/clusters/"+demo+"/operations").Body
+	first, own, past := loaded(root.Get, "/"), loaded(root.Get, "/clusters/"+demo).Body, loaded(root.Get, "/clusters/"+demo+"/operations").Body
 	l.console.stop()
 	after, stays := l.reported(), map[string]bool{}
 	for what := range after.problems {
