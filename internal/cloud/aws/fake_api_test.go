@@ -40,7 +40,7 @@ type fakeAPI struct {
 func (w *fakeAPI) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		w.t.Error(err)
+		return // the client has gone
 	}
 	form, err := url.ParseQuery(string(body))
 	if err != nil {
