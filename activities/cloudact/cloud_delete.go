@@ -56,8 +56,9 @@ func (c *Cloud) DeleteMachines(ctx context.Context, in DeleteMachinesInput) erro
 	return attempt.PollAt(ctx, fmt.Sprintf("delete %d machines", len(in.Machines)), afterDelete(p.Capabilities()),
 		func(ctx context.Context) (bool, string, error) {
 			gone, errs := make([]bool, len(rest)), make([]error, len(rest))
+			batch := cloud.InBatch(ctx)
 			_ = attempt.Each(rest, func(i int, ref cloud.MachineRef) error {
-				gone[i], errs[i] = p.DeleteMachine(ctx, ref)
+				gone[i], errs[i] = p.DeleteMachine(batch, ref)
 				return nil
 			})
 			var left []cloud.MachineRef

@@ -21,12 +21,12 @@ type Provider interface {
 	Capabilities() Capabilities
 	// EnsureMachine returns the machine with the id req.Spec.ID. If there is none, it creates one
 	// if req.Create is set, and otherwise returns a result without a machine. If there are several,
-	// it keeps the oldest and deletes the others. It never sends more than one create request.
+	// it keeps the oldest that has not failed and deletes the others. It never sends more than one create request.
 	//
 	// Ambiguous means that the machine may have been created or may still be created.
 	EnsureMachine(ctx context.Context, req EnsureMachineRequest) (MachineResult, error)
 	// GetMachine reads one machine. The error is NotFound only if the machine is proven not to
-	// exist.
+	// exist. It wraps a Refusal if the cloud has deleted the machine instead of starting it.
 	GetMachine(ctx context.Context, ref MachineRef) (Machine, error)
 	// ListMachines returns all machines of the owner, sorted by name, or an error; never a part of
 	// them, except as ForComparison says.
@@ -205,6 +205,8 @@ type Machine struct {
 	CreatedAt time.Time `json:"createdAt"`
 	// Note says what a machine waits for that does not run, if the provider knows.
 	Note string `json:"note,omitempty"`
+	// Refusal is set for a MachineFailed that has never run, if the cloud says so.
+	Refusal Refusal `json:"refusal,omitzero"`
 	// Details are for comparisons within an activity. They stay out of histories, which hold lists of hundreds of machines.
 	Details MachineDetails `json:"-"`
 }

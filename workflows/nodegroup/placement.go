@@ -77,17 +77,22 @@ func (c *creator) placementStep(ctx workflow.Context, d *runbook.Caller, shard i
 // deletePlacementGroups deletes the placement groups. If the whole cluster is deleted, its workflow
 // deletes those that are known, and here only creates without an answer are resolved.
 func (c *creator) deletePlacementGroups(ctx workflow.Context, whole bool) error {
-	for _, shard := range c.state.Shards {
-		if (shard.ID == "" || whole) && !shard.Evidence.Unanswered {
-			continue
-		}
-		step, err := c.placementStep(ctx, &c.Caller, shard.Index)
-		if err != nil {
-			return err
-		}
-		if err := runbook.RemoveResource(ctx, &c.Caller, c.in.Cloud, cloud.EnsureResourceRequest{Owner: c.owner(), Step: step}, &shard.Evidence); err != nil {
+	shards := slices.DeleteFunc(slices.Clone(c.state.Shards), func(s *api.Shard) bool { return (s.ID == "" || whole) && !s.Evidence.Unanswered })
+	if runbook.Since(ctx, runbook.Release2) { // at the same time, so that they share their lists
+		return runbook.ForEach(ctx, "delete placement groups", maxParallelDeletes, shards, c.deletePlacementGroup)
+	}
+	for _, shard := range shards {
+		if err := c.deletePlacementGroup(ctx, shard); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (c *creator) deletePlacementGroup(ctx workflow.Context, shard *api.Shard) error {
+	step, err := c.placementStep(ctx, &c.Caller, shard.Index)
+	if err != nil {
+		return err
+	}
+	return runbook.RemoveResource(ctx, &c.Caller, c.in.Cloud, cloud.EnsureResourceRequest{Owner: c.owner(), Step: step}, &shard.Evidence)
 }

@@ -21,7 +21,7 @@ import (
 type machines struct {
 	*account
 	endpoint *endpoint
-	// byCluster reads the servers of clusters, for deletions of several at the same time.
+	// byCluster reads the servers of clusters. Calls for several machines at the same time share its lists.
 	byCluster *httpcall.Batcher[sdk.Server]
 	accepted  inventory.Accepted
 }
@@ -32,7 +32,8 @@ func newMachines(a *account, e *endpoint) *machines {
 		func(ctx context.Context, uids []string) ([]sdk.Server, error) {
 			found := make([][]sdk.Server, len(uids))
 			err := cloud.EachRead(cloud.WithReadsAtOnce(ctx), len(uids), func(i int) (err error) {
-				found[i], err = listTagged(ctx, a.calls, "servers", a.sdk.Servers, cluster.TagCluster, uids[i])
+				found[i], err = a.olderServers(ctx, uids[i])
+				found[i], err = withNewer(ctx, a.calls, "servers", a.sdk.Servers, cluster.TagCluster, uids[i], found[i], err)
 				return err
 			})
 			return slices.Concat(found...), err
@@ -100,10 +101,10 @@ func (m *machines) findMachine(ctx context.Context, spec cloud.MachineSpec) (clo
 	return result, nil
 }
 
-// older orders duplicates: the first one is kept. It uses the cloud's time, and the id if that is
+// older orders duplicates: the first one is kept. Failed ones come last. It uses the cloud's time, and the id if that is
 // equal, so that every process keeps the same one.
 func older(a, b sdk.Server) int {
-	return cmp.Or(a.CreatedAt.Compare(b.CreatedAt), strings.Compare(a.UUID, b.UUID))
+	return cmp.Or(cloud.CompareFailed(stateOf(a.Status), stateOf(b.Status)), a.CreatedAt.Compare(b.CreatedAt), strings.Compare(a.UUID, b.UUID))
 }
 
 func (m *machines) createMachine(ctx context.Context, req cloud.EnsureMachineRequest, sendBy time.Time) (cloud.MachineResult, error) {
@@ -197,18 +198,20 @@ func specMismatch(spec cloud.MachineSpec, s *sdk.Server) string {
 	return ""
 }
 
-// serversOf lists all servers with the identity of a machine.
+// serversOf returns all servers with the identity of a machine, from a complete list of the cluster's.
 func (m *machines) serversOf(ctx context.Context, ref cloud.MachineRef) ([]sdk.Server, error) {
 	if ref.ID == "" || ref.Owner.Cluster.UID == "" {
 		return nil, fault.New(fault.Internal, "find server", "a machine needs an id and a cluster uid")
 	}
-	// Servers with older keys are listed for the whole cluster: all callers that wait share this request.
-	all, err := m.olderServers(ctx, ref.Owner.Cluster.UID)
-	all, err = withNewer(ctx, m.calls, "servers", m.sdk.Servers, cluster.TagMachine, ref.ID, all, err)
-	if err != nil {
-		return nil, err
+	uid := ref.Owner.Cluster.UID
+	all, err := cloud.OncePerBatch(ctx, uid, func() ([]sdk.Server, error) { return m.byCluster.Get(ctx, "list servers", uid) })
+	var found []sdk.Server
+	for i := range all {
+		if ref.Named(all[i].Tags) {
+			found = append(found, all[i])
+		}
 	}
-	return slices.DeleteFunc(all, func(s sdk.Server) bool { return !ref.Named(s.Tags) }), nil
+	return found, err
 }
 
 // GetMachine implements cloud.Provider. The error is Conflict for a server without the machine's
@@ -277,18 +280,14 @@ func (p *Provider) ListMachines(ctx context.Context, owner cloud.Owner) ([]cloud
 }
 
 // DeleteMachine implements cloud.Provider. It deletes all servers with the machine's identity,
-// duplicates included. Deletions in one cluster at the same time share their lists.
+// duplicates included.
 func (m *machines) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (bool, error) {
-	if ref.ID == "" || ref.Owner.Cluster.UID == "" {
-		return false, fault.New(fault.Internal, "delete server", "a machine needs an id and a cluster uid")
-	}
-	found, err := m.byCluster.Get(ctx, "delete server", ref.Owner.Cluster.UID)
+	found, err := m.serversOf(ctx, ref)
 	if err != nil {
 		return false, err
 	}
-	found = slices.DeleteFunc(found, func(s sdk.Server) bool { return !ref.Named(s.Tags) })
 	// Once the API has accepted the deletion, a complete list without the server is enough.
-	if ref.Cloud != "" && !m.accepted.Has(ref.Cloud) && !slices.ContainsFunc(found, func(s sdk.Server) bool { return s.UUID == ref.Cloud }) {
+	if ref.Cloud != "" && !m.accepted.Had(ref.Cloud) && !slices.ContainsFunc(found, func(s sdk.Server) bool { return s.UUID == ref.Cloud }) {
 		s, err := get(ctx, m.calls, "server", m.sdk.Servers, ref.Cloud)
 		switch {
 		case fault.Is(err, fault.NotFound):

@@ -13,8 +13,12 @@ type Accepted struct {
 	at map[string]time.Time
 }
 
-// acceptedFor is how long an accepted deletion is not repeated: longer than it usually takes.
-const acceptedFor = 30 * time.Second
+const (
+	// acceptedFor is how long an accepted deletion is not repeated: longer than it usually takes.
+	acceptedFor = 30 * time.Second
+	// rememberedFor is longer than the requests for the deletion of a thousand machines take at a cloud's rate limit.
+	rememberedFor = 10 * time.Minute
+)
 
 // Add records that the cloud has accepted a deletion.
 func (a *Accepted) Add(id string) {
@@ -23,16 +27,21 @@ func (a *Accepted) Add(id string) {
 	if a.at == nil {
 		a.at = map[string]time.Time{}
 	}
-	maps.DeleteFunc(a.at, func(_ string, at time.Time) bool { return time.Since(at) > acceptedFor })
+	maps.DeleteFunc(a.at, func(_ string, at time.Time) bool { return time.Since(at) > rememberedFor })
 	a.at[id] = time.Now()
 }
 
 // Has reports whether the cloud has accepted a deletion recently.
-func (a *Accepted) Has(id string) bool {
+func (a *Accepted) Has(id string) bool { return a.within(id, acceptedFor) }
+
+// Had reports whether the cloud has accepted a deletion, which may be due for a repetition by now.
+func (a *Accepted) Had(id string) bool { return a.within(id, rememberedFor) }
+
+func (a *Accepted) within(id string, d time.Duration) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	at, ok := a.at[id]
-	return ok && time.Since(at) <= acceptedFor
+	return ok && time.Since(at) <= d
 }
 
 // Forget makes a deletion possible at once, for ids that are used again.

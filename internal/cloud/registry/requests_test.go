@@ -83,7 +83,7 @@ func (c column) together(t *testing.T) string {
 	case n == 0:
 		t.Errorf("%s sent no request", c.limits.Name)
 	case n < many:
-		return "one in total"
+		return "one list in total"
 	}
 	return "one per machine"
 }

@@ -226,7 +226,7 @@ var sections = []section{{"In the spec", []row{
 	}},
 }}, {"Requests", []row{
 	{"", "To list the machines of a cluster", "plus one request per additional page", func(t *testing.T, c column) string { return c.listing(t) }},
-	{"", "To read several machines at the same time", "", func(t *testing.T, c column) string { return c.together(t) }},
+	{"", "To look up several machines at the same time", "", func(t *testing.T, c column) string { return c.together(t) }},
 }}, {"Waits", []row{
 	{"Settle", "`--settle`", "how long an unanswered create request may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
 	{
