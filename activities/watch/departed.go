@@ -102,7 +102,7 @@ func (w *Watch) deleted(ctx context.Context, owner cloud.Owner, members []activi
 		at := slices.IndexFunc(machines, func(o cloud.Machine) bool { return o.Ref.Cloud == m.CloudID })
 		gone := at >= 0 && machines[at].State == cloud.MachineDeleting
 		if at < 0 {
-			if gone, err = absent(ctx, p, owner, wire.MemberFact{ID: m.ID, CloudID: m.CloudID}); err != nil {
+			if gone, _, err = absent(ctx, p, owner, wire.MemberFact{ID: m.ID, CloudID: m.CloudID}); err != nil {
 				return nil, err
 			}
 		}

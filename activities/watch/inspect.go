@@ -85,7 +85,7 @@ func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroup
 	for _, f := range in.Known {
 		at := slices.IndexFunc(machines, func(m cloud.Machine) bool { return m.Ref.ID == f.ID && m.Ref.Cloud == f.CloudID })
 		if at < 0 {
-			gone, err := absent(ctx, p, in.Owner, f)
+			gone, _, err := absent(ctx, p, in.Owner, f)
 			if err != nil {
 				return InspectGroupResult{}, err
 			}

@@ -255,9 +255,12 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 	for i, f := range facts {
 		at := slices.IndexFunc(ms, func(m cloud.Machine) bool { return m.Ref.ID == f.ID && m.Ref.Cloud == f.CloudID })
 		if at < 0 {
-			gone, err := absent(ctx, p, owner, f)
+			gone, refusal, err := absent(ctx, p, owner, f)
 			if err != nil {
 				return nil, err
+			}
+			if refusal.Kind != "" {
+				facts[i].State, facts[i].Refusal = cloud.MachineFailed, unlessDuplicated(refusal, f, ms)
 			}
 			if gone && !f.Fresh {
 				missing = append(missing, f.ID)
@@ -266,7 +269,7 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 		}
 		m := ms[at]
 		facts[i].State, facts[i].Public, facts[i].Private = m.State, m.Public, m.Private
-		facts[i].ProviderID = m.ProviderID
+		facts[i].ProviderID, facts[i].Refusal = m.ProviderID, unlessDuplicated(m.Refusal, f, ms)
 		facts[i].Detail = ""
 		if m.State != cloud.MachineRunning {
 			facts[i].Detail = cmp.Or(m.Note, "the cloud reports "+string(m.State))
@@ -275,17 +278,25 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 	return missing, nil
 }
 
-// absent reads a machine that a list does not have, since lists may lag.
-func absent(ctx context.Context, p cloud.Provider, owner cloud.Owner, f wire.MemberFact) (bool, error) {
-	if f.CloudID == "" {
-		return false, nil
+// unlessDuplicated returns the refusal of a member's machine, or none if another machine with its id may have run.
+func unlessDuplicated(r cloud.Refusal, f wire.MemberFact, all []cloud.Machine) cloud.Refusal {
+	if r.Kind == "" || slices.ContainsFunc(all, func(m cloud.Machine) bool { return m.Ref.ID == f.ID && m.Refusal.Kind == "" }) {
+		return cloud.Refusal{}
 	}
-	_, err := p.GetMachine(ctx, cloud.MachineRef{Owner: owner, ID: f.ID, Cloud: f.CloudID})
+	return r
+}
+
+// absent reads a machine that a list does not have, since lists may lag.
+func absent(ctx context.Context, p cloud.Provider, owner cloud.Owner, f wire.MemberFact) (gone bool, why cloud.Refusal, err error) {
+	if f.CloudID == "" {
+		return false, why, nil
+	}
+	_, err = p.GetMachine(ctx, cloud.MachineRef{Owner: owner, ID: f.ID, Cloud: f.CloudID})
 	switch {
 	case fault.Is(err, fault.NotFound):
-		return true, nil
+		return true, cloud.RefusalIn(err), nil
 	case fault.Is(err, fault.Conflict): // it exists without its tags
-		return false, nil
+		return false, why, nil
 	}
-	return false, err
+	return false, why, err
 }

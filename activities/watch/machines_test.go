@@ -161,6 +161,9 @@ func TestWatchGroup(t *testing.T) {
 	booting := func(f *wire.MemberFact) { f.State, f.ProviderID = cloud.MachineCreating, "" }
 	fresh := func(f *wire.MemberFact) { f.Fresh = true }
 	unseen := func(f *wire.MemberFact) { f.Detail = "no Node object yet" }
+	refused := fixture.Machine("a", "1", cloud.MachineFailed)
+	refused.Refusal = cloud.Refusal{Kind: fault.Capacity, Message: "no host"}
+	failed := func(f *wire.MemberFact) { f.State, f.Detail = cloud.MachineFailed, "the cloud reports failed" }
 	for _, tc := range []struct {
 		name  string
 		s     fixture.Group
@@ -177,6 +180,18 @@ func TestWatchGroup(t *testing.T) {
 				ID: "a", CloudID: "1", Name: "demo-worker-a", State: cloud.MachineCreating, ProviderID: "fake://1",
 				Detail: "the cloud reports creating",
 			}, fact("b", "2", booting)}, Missing: []string{"b"}},
+		},
+		{
+			name:  "refused after its create",
+			s:     fixture.Group{Machines: []cloud.Machine{refused}},
+			known: []wire.MemberFact{fact("a", "1", booting)},
+			want:  WatchGroupResult{Members: []wire.MemberFact{fact("a", "1", failed, func(f *wire.MemberFact) { f.Refusal = refused.Refusal })}},
+		},
+		{
+			name:  "its duplicate may have pods",
+			s:     fixture.Group{Machines: []cloud.Machine{refused, fixture.Machine("a", "2", cloud.MachineRunning)}},
+			known: []wire.MemberFact{fact("a", "1", booting)},
+			want:  WatchGroupResult{Members: []wire.MemberFact{fact("a", "1", failed)}},
 		},
 		{
 			name:  "deleted by hand while it joins",

@@ -34,6 +34,8 @@ type MemberFact struct {
 	NodeReady bool `json:"nodeReady,omitempty"`
 	// Detail describes what is missing. A change of it alone is not reported.
 	Detail string `json:"detail,omitempty"`
+	// Refusal is set if the cloud has not started the machine.
+	Refusal cloud.Refusal `json:"refusal,omitzero"`
 }
 
 // Machine returns the state and the addresses of the member's machine.

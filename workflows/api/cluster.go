@@ -2,6 +2,8 @@ package api
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/temporal"
@@ -210,6 +212,9 @@ type MemberStatus struct {
 	MadeOf string `json:"madeOf,omitempty"`
 	// Lost says that the cloud does not have the machine of a control plane any more.
 	Lost bool `json:"lost,omitempty"`
+	// InsteadOf has the names of the control planes or surge machines in whose place this one is, since the cloud did not start theirs.
+	// Spaces separate them.
+	InsteadOf string `json:"insteadOf,omitempty"`
 }
 
 // HasNoMachine reports whether a member has failed without a machine. One that only its node has failed may still work.
@@ -218,9 +223,9 @@ func (m MemberStatus) HasNoMachine() bool {
 }
 
 // IsCalled reports whether the member of a cluster has a name or machine id. It keeps answering to its generated name after it has
-// got that of its machine: a request for a new member is answered before the machine is chosen.
+// got that of its machine, and to those in InsteadOf: a request for a new member is answered before the machine is chosen.
 func (m MemberStatus) IsCalled(clusterName, name string) bool {
-	return m.Name == name || m.ID == name || name == cluster.MachineName(clusterName, m.Group, m.ID)
+	return m.Name == name || m.ID == name || name == cluster.MachineName(clusterName, m.Group, m.ID) || slices.Contains(strings.Fields(m.InsteadOf), name)
 }
 
 // Ready reports whether the member's node is ready now.

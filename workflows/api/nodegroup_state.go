@@ -223,6 +223,8 @@ type Member struct {
 	Unreset *Removal `json:"unreset,omitempty"`
 	// Replacement is the name of the node that has replaced the member. It is kept from the autoscaler until the member is gone.
 	Replacement string `json:"replacement,omitempty"`
+	// Successor is set if the cloud has not started the machine. It is the id of the member that takes its place.
+	Successor string `json:"successor,omitempty"`
 	// Choice is the index of the combination of flavor and zone in use; 0 is the group's own.
 	Choice int `json:"choice,omitempty"`
 	// Attempt counts the creates whose machine was deleted again, according to the cloud.

@@ -46,10 +46,19 @@ func (c *controlPlane) machines(ctx workflow.Context) error {
 	return c.save(ctx, activities.RecordChange{ControlPlanes: c.reachable()})
 }
 
+func (c *controlPlane) planes() runbook.ControlPlanes {
+	return runbook.ControlPlanes{Runbook: &c.Runbook}
+}
+
+// members are the control planes, without those that the cloud has not started.
+func (c *controlPlane) members() []api.MemberStatus {
+	return slices.DeleteFunc(slices.Clone(c.Group(cluster.ControlPlaneGroup).Members), c.planes().WasRefused)
+}
+
 // reachable are the control planes that can be reached, sorted by name.
 func (c *controlPlane) reachable() []cluster.NodeAddress {
 	var out []cluster.NodeAddress
-	for _, m := range c.Group(cluster.ControlPlaneGroup).Members {
+	for _, m := range c.members() {
 		if m.Address != "" || runbook.Ready(m) {
 			out = append(out, runbook.AddressOf(m))
 		}
@@ -66,7 +75,7 @@ func (c *controlPlane) canAsk() bool {
 // canSyncMembers reports whether the private addresses of all control planes are known. The endpoint
 // connects to each as soon as it answers.
 func (c *controlPlane) canSyncMembers() bool {
-	all := c.Group(cluster.ControlPlaneGroup).Members
+	all := c.members()
 	return c.After(stepControl)() || c.After(stepInfra)() && len(all) >= c.Spec.ControlPlane.Replicas &&
 		!slices.ContainsFunc(all, func(m api.MemberStatus) bool { return m.Private == "" })
 }
@@ -76,7 +85,7 @@ func (c *controlPlane) endpointMembers(ctx workflow.Context) error {
 		return nil
 	}
 	req := cloud.SyncMembersRequest{Owner: c.Owner(), Have: c.resources}
-	for _, m := range c.Group(cluster.ControlPlaneGroup).Members {
+	for _, m := range c.members() {
 		n := runbook.AddressOf(m)
 		req.Members = append(req.Members, cloud.Member{MachineID: n.MachineID, Name: n.Name, Address: n.Private})
 	}
@@ -88,23 +97,41 @@ func (c *controlPlane) endpointMembers(ctx workflow.Context) error {
 // machineAPI waits for the machine APIs of all control planes at the same time, for each from the
 // moment at which its address is known.
 func (c *controlPlane) machineAPI(ctx workflow.Context) error {
-	asked := map[string]bool{}
+	var asked []string // by name, to which a member in the place of a refused one answers, too
 	next := func() int {
-		return slices.IndexFunc(c.reachable(), func(n cluster.NodeAddress) bool { return !asked[n.MachineID] })
+		return slices.IndexFunc(c.reachable(), func(n cluster.NodeAddress) bool {
+			m, _ := c.FindMember(n.MachineID)
+			return !slices.ContainsFunc(asked, func(name string) bool { return m.IsCalled(c.Ref().Name, name) })
+		})
 	}
 	all := make([]struct{}, max(c.Spec.ControlPlane.Replicas, len(c.reachable())))
-	return runbook.ForEach(ctx, stepMachineAPI, len(all), all, func(ctx workflow.Context, _ struct{}) error {
+	err := runbook.ForEach(ctx, stepMachineAPI, len(all), all, func(ctx workflow.Context, _ struct{}) error {
 		if err := workflow.Await(ctx, func() bool { return next() >= 0 }); err != nil {
 			return err
 		}
 		m, _ := c.FindMember(c.reachable()[next()].MachineID)
-		asked[m.ID] = true
-		m, err := runbook.ControlPlanes{Runbook: &c.Runbook}.AwaitBoot(ctx, m, c.waitForTalos, c.replaceSilent)
+		asked = append(asked, cluster.MachineName(c.Ref().Name, cluster.ControlPlaneGroup, m.ID))
+		m, err := c.planes().AwaitBoot(ctx, m, c.waitForTalos, c.replaceSilent)
 		if err == nil {
 			c.answered = append(c.answered, runbook.AddressOf(m))
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return c.syncAfterRefusals(ctx)
+}
+
+// syncAfterRefusals corrects the endpoint, which may have got the address of a machine before the cloud refused it.
+func (c *controlPlane) syncAfterRefusals(ctx workflow.Context) error {
+	if !slices.ContainsFunc(c.members(), func(m api.MemberStatus) bool { return m.InsteadOf != "" }) {
+		return nil
+	}
+	if err := workflow.Await(ctx, c.After(stepControl, stepEndpoint)); err != nil {
+		return err
+	}
+	return c.planes().SyncEndpoint(ctx)
 }
 
 func (c *controlPlane) waitForTalos(ctx workflow.Context, m api.MemberStatus) error {
@@ -127,11 +154,10 @@ func (c *controlPlane) replaceSilent(ctx workflow.Context, m api.MemberStatus) (
 	if rec.BootstrapMachine == m.ID {
 		return m, runbook.Fail(fault.Unavailable, "%s, and etcd was started on it. %s", runbook.SilentText(m), runbook.SilenceCauses)
 	}
-	planes := runbook.ControlPlanes{Runbook: &c.Runbook}
-	if m, err = planes.ReplaceSilent(ctx, m, c.bootstraps || rec.BootstrapMachine != ""); err != nil {
+	if m, err = c.planes().ReplaceSilent(ctx, m, c.bootstraps || rec.BootstrapMachine != ""); err != nil {
 		return m, err
 	}
-	return m, planes.Publish(ctx)
+	return m, c.planes().Publish(ctx)
 }
 
 // canBootstrap reports whether etcd can be bootstrapped. One control plane is enough if no earlier

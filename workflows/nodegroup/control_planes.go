@@ -42,7 +42,10 @@ func (c *controlPlanes) join(ctx workflow.Context, in temporalact.JoinInput) (te
 	if err := c.mayChange(in.Ref); err != nil {
 		return temporalact.ReplaceResult{}, err
 	}
-	known := c.findMember(func(m *api.Member) bool { return (m.ID == in.Key || m.For == in.Key) && m.Counted() })
+	name := cluster.MachineName(c.in.Cluster.Name, c.in.Group, in.Key) // if the key is the id of a member
+	known := c.findMember(func(m *api.Member) bool {
+		return (m.For == in.Key || m.IsCalled(c.in.Cluster.Name, name)) && m.Counted()
+	})
 	now := workflow.Now(ctx)
 	switch {
 	case known == nil:

@@ -1,7 +1,6 @@
 package nodegroup
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -30,6 +29,11 @@ type creator struct {
 // createMember creates the machine of a member. If a zone has no capacity, it tries the
 // group's other zones and then its alternatives. Before that it waits for the machines that the group is giving back to a pool.
 func (c *creator) createMember(ctx workflow.Context, id string) error {
+	if m := c.member(id); c.awaitsRefused(m) {
+		if err := workflow.Await(ctx, func() bool { return m.Leaving() || !c.awaitsRefused(m) }); err != nil || m.Leaving() {
+			return err
+		}
+	}
 	for {
 		returning := c.pool.givesBack()
 		machine, err := c.createMachine(ctx, id)
@@ -52,8 +56,7 @@ func (c *creator) createMember(ctx workflow.Context, id string) error {
 			}
 		case runbook.KindOf(err) == fault.Capacity && m.Choice < c.countPlacementOptions()-1 && m.Phase == api.MemberCreating:
 			m.Choice, m.Tried = m.Choice+1, true
-			flavor, zone := c.flavorAndZone(m)
-			c.setPhase(workflow.Now(ctx), id, m.Phase, fmt.Sprintf("%s; trying %s in %s", runbook.MessageOf(err), flavor, zone))
+			c.setPhase(workflow.Now(ctx), id, m.Phase, c.trying(m, runbook.MessageOf(err)))
 		default:
 			return err
 		}

@@ -114,7 +114,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 
 // ownsNode reports whether the Node object with the name of a member goes with it.
 func (r *remover) ownsNode(m *api.Member) bool {
-	return !r.kubeTarget().None && !r.creator.pool.leavesNode(m)
+	return !r.kubeTarget().None && m.Successor == "" && !r.creator.pool.leavesNode(m)
 }
 
 // cordon checks the node of a member for local volumes, cordons it, and returns its uid. An error counts only if pods or volumes

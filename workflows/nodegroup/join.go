@@ -86,6 +86,7 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 	if m == nil || m.Phase != api.MemberBooting && m.Phase != api.MemberJoined {
 		return
 	}
+	ran := m.CloudState == cloud.MachineRunning || m.Boot.Answered || m.Node
 	m.CloudState, m.Address, m.Private = f.State, f.Machine().Address(), f.Private
 	if nodesRead || !w.autoRepairs(m) {
 		m.WatchedFor(spent, timeout)
@@ -104,6 +105,8 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 	switch {
 	case f.NodeReady:
 		w.handleNodeReady(workflow.Now(ctx), m)
+	case f.Refusal.Kind != "" && !ran && !m.Kept && runbook.Since(ctx, runbook.Release2):
+		w.replacer.handleRefusal(workflow.Now(ctx), m, f.Refusal)
 	case f.State == cloud.MachineFailed && !m.Adopted:
 		err := runbook.Fail(fault.Internal, "the cloud says that the machine failed")
 		if !w.replacer.replaceFirst(ctx, m, err) {
@@ -164,8 +167,8 @@ func (w *joinWatch) waitAfterWatchFailure(ctx workflow.Context, known []wire.Mem
 func (w *joinWatch) slowDownPolling(ctx workflow.Context, known, now []wire.MemberFact) {
 	same := slices.EqualFunc(known, now, func(a, b wire.MemberFact) bool {
 		m := w.member(a.ID)
-		a.Detail, b.Detail = "", ""
-		return a == b && (m == nil || m.Adopted)
+		a.Detail, b.Detail, b.Refusal = "", "", cloud.Refusal{}
+		return a == b && (m == nil || m.Adopted && m.Successor == "")
 	})
 	if !same {
 		w.unchangedWatches = 0

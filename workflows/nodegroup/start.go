@@ -68,6 +68,9 @@ func (r *run) adoptMachines(ctx workflow.Context) {
 		list, err := r.listMachines(ctx)
 		if err == nil {
 			r.state.Failure, r.adopted = nil, true
+			if runbook.Since(ctx, runbook.Release2) {
+				list = withoutFailedDuplicates(list)
+			}
 			r.addExistingMachines(workflow.Now(ctx), list)
 			return
 		}
@@ -84,6 +87,15 @@ func (r *run) listMachines(ctx workflow.Context) ([]cloud.Machine, error) {
 	}
 	return runbook.Call(ctx, &r.Caller, r.Short("find machines of "+r.in.Group), runbook.ACloud.ListMachines,
 		cloudact.ListMachinesInput{Cloud: r.in.Cloud, Owner: r.owner()})
+}
+
+// withoutFailedDuplicates leaves out failed machines whose id another one has that has not failed.
+func withoutFailedDuplicates(list []cloud.Machine) []cloud.Machine {
+	works := map[string]bool{}
+	for _, m := range list {
+		works[m.Ref.ID] = works[m.Ref.ID] || m.State != cloud.MachineFailed && m.State != cloud.MachineDeleting
+	}
+	return slices.DeleteFunc(list, func(m cloud.Machine) bool { return m.State == cloud.MachineFailed && works[m.Ref.ID] })
 }
 
 // addExistingMachines adds members for machines that exist. If several machines have the

@@ -32,7 +32,8 @@ func AfterRestart(m api.MemberStatus) string {
 }
 
 // AwaitBoot runs wait for a new control plane. If its group reports that it stays silent, AwaitBoot calls replace and waits for
-// the new one, at most Timing.Replacements times. It returns the one that has answered.
+// the new one, at most Timing.Replacements times. If the cloud does not start it, AwaitBoot waits for the one that its group
+// creates instead. It returns the one that has answered.
 func (c ControlPlanes) AwaitBoot(
 	ctx workflow.Context, m api.MemberStatus, wait func(workflow.Context, api.MemberStatus) error,
 	replace func(workflow.Context, api.MemberStatus) (api.MemberStatus, error),
@@ -40,34 +41,46 @@ func (c ControlPlanes) AwaitBoot(
 	if !Since(ctx, Release1) {
 		return m, wait(ctx, m)
 	}
-	for replaced := 0; ; replaced++ {
-		silent, err := c.waitUnlessSilent(ctx, m, wait)
+	for replaced := 0; ; {
+		inVain, err := c.waitUnlessInVain(ctx, m, wait)
 		switch {
-		case !silent:
+		case !inVain:
 			return m, err
+		case c.WasRefused(m):
+			m, err = c.Await(ctx, m.Name, Runs)
 		case replaced >= c.Timing().Replacements:
 			return m, Fail(fault.Unavailable, "%s. %s", SilentText(m), SilenceCauses)
+		default:
+			replaced++
+			m, err = replace(ctx, m)
 		}
-		if m, err = replace(ctx, m); err != nil {
+		if err != nil {
 			return m, err
 		}
 	}
 }
 
-func (c ControlPlanes) waitUnlessSilent(
+// WasRefused reports whether another member has taken the place of one whose machine the cloud has not started.
+func (c ControlPlanes) WasRefused(m api.MemberStatus) bool {
+	now, _ := c.FindMember(m.Name)
+	return now.ID != m.ID && now.InsteadOf != ""
+}
+
+// waitUnlessInVain runs wait, and reports whether it was ended because the machine stays silent or was refused.
+func (c ControlPlanes) waitUnlessInVain(
 	ctx workflow.Context, m api.MemberStatus, wait func(workflow.Context, api.MemberStatus) error,
 ) (bool, error) {
 	waitCtx, stop := workflow.WithCancel(ctx)
 	defer stop()
-	silent := false
+	inVain := false
 	workflow.GoNamed(waitCtx, "silence of "+m.Name, func(ctx workflow.Context) {
-		if workflow.Await(ctx, func() bool { now, _ := c.FindMember(m.ID); return now.Silent }) == nil {
-			silent = true
+		if workflow.Await(ctx, func() bool { now, _ := c.FindMember(m.ID); return now.Silent || c.WasRefused(m) }) == nil {
+			inVain = true
 			stop()
 		}
 	})
 	err := wait(waitCtx, m)
-	return silent && err != nil && ctx.Err() == nil, err
+	return inVain && err != nil && ctx.Err() == nil, err
 }
 
 // ReplaceSilent replaces a control plane that has never answered, and returns the new one when it runs. One that is only

@@ -24,6 +24,7 @@ type instance struct {
 	public, private         string
 	token                   string // of the request that created it
 	state                   types.InstanceStateName
+	stateCode, stateMessage string // why it is stopped or terminated
 	launched                time.Time
 	tags                    map[string]string
 	details                 cloud.MachineDetails
@@ -42,6 +43,9 @@ func instanceOf(i *types.Instance) instance {
 	}
 	if i.State != nil {
 		out.state = i.State.Name
+	}
+	if i.StateReason != nil {
+		out.stateCode, out.stateMessage = sdk.ToString(i.StateReason.Code), sdk.ToString(i.StateReason.Message)
 	}
 	return out
 }

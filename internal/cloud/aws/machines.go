@@ -260,7 +260,7 @@ func (m *machines) GetMachine(ctx context.Context, ref cloud.MachineRef) (cloud.
 	case !ref.Named(i.tags):
 		return cloud.Machine{}, wrongOwner(op, ref)
 	case i.terminated():
-		return cloud.Machine{}, fault.New(fault.NotFound, op, "instance %s is terminated", i.id)
+		return cloud.Machine{}, i.gone(op)
 	}
 	return i.machine(), nil
 }

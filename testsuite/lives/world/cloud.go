@@ -24,6 +24,7 @@ type cloudState struct {
 	misplaced []*machine
 	// revoked is a reference to credentials that it refuses, and soldOut a flavor or zone without capacity.
 	revoked, soldOut string
+	refusals         Refusals
 	// checkTime is how long a load balancer needs to find a new member healthy.
 	checkTime time.Duration
 }

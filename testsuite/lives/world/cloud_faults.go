@@ -1,6 +1,7 @@
 package world
 
 import (
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -19,6 +20,30 @@ func (w *World) Revoke(ref string) { w.change(func() { w.cloud.revoked = ref }) 
 
 // SellOut leaves one flavor or zone without capacity; empty for none.
 func (w *World) SellOut(what string) { w.change(func() { w.cloud.soldOut = what }) }
+
+// Refusals describes new machines that the cloud accepts and then does not start.
+type Refusals struct {
+	// Of is their flavor or a part of their name, and Count how many of them there are.
+	Of    string
+	Count int
+	Why   cloud.Refusal
+	// Deleted says that the cloud deletes them, as EC2 does. Otherwise they stay as failed.
+	Deleted bool
+}
+
+// RefuseLate replaces the cloud's refusals.
+func (w *World) RefuseLate(r Refusals) { w.change(func() { w.cloud.refusals = r }) }
+
+// start powers a new machine on, unless the cloud refuses it.
+func (w *World) start(m *machine) {
+	r := &w.cloud.refusals
+	if r.Count == 0 || m.Flavor != r.Of && !strings.Contains(m.Name, r.Of) {
+		w.powerOn(m)
+		return
+	}
+	r.Count--
+	m.State, m.Refusal, m.gone = cloud.MachineFailed, r.Why, r.Deleted
+}
 
 // SetCheckTime sets how long members that are added to a load balancer get no traffic.
 func (w *World) SetCheckTime(d time.Duration) { w.change(func() { w.cloud.checkTime = d }) }

@@ -93,7 +93,11 @@ func (a account) get(ctx context.Context, ref cloud.MachineRef) (out cloud.Machi
 	err = a.send(ctx, request{op: op, call: cloudtest.ReadMachine}, func(cloudtest.Effect) error {
 		m := a.w.byCloudID(ref.Cloud)
 		if m == nil {
-			return fault.New(fault.NotFound, op, "there is none")
+			gone := fault.New(fault.NotFound, op, "there is none")
+			if was := firstOf(a.w.machines, func(m *machine) bool { return m.Ref.Cloud == ref.Cloud && m.Refusal.Kind != "" }); was != nil {
+				gone.Err = was.Refusal
+			}
+			return gone
 		}
 		if m.Ref.ID != ref.ID || !m.of(ref.Owner) {
 			return fault.New(fault.Conflict, op, "%s has the tags of another one", ref.Cloud)
@@ -241,7 +245,7 @@ func (w *World) add(by Caller, m *machine) {
 	w.note(by, Created, m)
 	w.onlyMachine(m)
 	m.hangs, m.cutOff = w.hangs.take(m.Name), w.takeCutOff(m.Name)
-	w.later(m, w.scaled(startTime), func() { w.powerOn(m) })
+	w.later(m, w.scaled(startTime), func() { w.start(m) })
 }
 
 // DeleteMachine deletes all machines with the identity. A list may be outdated, so it also reads the one with the cloud's id.

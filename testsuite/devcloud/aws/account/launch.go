@@ -218,8 +218,8 @@ func (v View) boot(i *Instance) {
 			a.mu.Unlock()
 			return
 		}
-		if v.Fails {
-			i.Reason = Reason{"Server.InternalError", "Server.InternalError: Internal error on launch"}
+		if v.Fails != "" {
+			i.Reason = launchFailure(v.Fails)
 			a.Instances.finishTermination(i)
 			a.mu.Unlock()
 			return
@@ -288,4 +288,19 @@ func (is *Instances) finishTermination(i *Instance) {
 		defer is.a.mu.Unlock()
 		remove(is.a, &is.a.instances, i.ID)
 	})
+}
+
+// launchFailure is the state reason with a code, or Server.InternalError if EC2 ends no launch with that one.
+func launchFailure(code string) Reason {
+	text, known := map[string]string{
+		"Server.InsufficientInstanceCapacity": "Insufficient capacity to satisfy instance request",
+		"Client.VolumeLimitExceeded":          "Volume limit exceeded",
+		"Client.InvalidSnapshot.NotFound":     "The specified snapshot was not found",
+		"Client.InternalError":                "Client error on launch",
+		"Client.InvalidKMSKey.InvalidState":   "The KMS key provided is in an incorrect state",
+	}[code]
+	if !known {
+		code, text = "Server.InternalError", "Internal error on launch"
+	}
+	return Reason{code, code + ": " + text}
 }

@@ -15,9 +15,10 @@ type View struct {
 	Action string
 	// Stale hides resources that are younger, in real time.
 	Stale time.Duration
-	// Faults of a launch: the instance stays pending, or ends terminated.
-	Stuck, Fails bool
-	StuckFor     time.Duration // simulated; zero means for ever
+	// Faults of a launch: the instance stays pending, or ends terminated with the state reason Fails.
+	Stuck    bool
+	StuckFor time.Duration // simulated; zero means for ever
+	Fails    string
 }
 
 // View returns the account as an action sees it.

@@ -78,7 +78,7 @@ func (a *api) withinPlan(launch query.Action) query.Action {
 // view is the account as a request sees it, changed by faults.
 func (a *api) view(ctx context.Context, action string) account.View {
 	v, override := a.account.View(action), faults.FromContext(ctx)
-	v.Stale, v.Stuck, v.StuckFor, v.Fails = override.Stale, override.Stuck, override.StuckFor, override.State != ""
+	v.Stale, v.Stuck, v.StuckFor, v.Fails = override.Stale, override.Stuck, override.StuckFor, override.State
 	return v
 }
 
