@@ -19,13 +19,15 @@
 //	release2-apply, release2-source
 //	               those scenarios, in which a control plane waits for a healthy one and the record keeps what is not verified
 //	release2-pool  nodes of a pool that are reinstalled in place, and changes while a machine is dead
+//	release2-launches
+//	               a creation in which the cloud accepts machines, and then does not start them
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:
 //
 //	go run ./testsuite/replay/record -what SCENARIO -out testsuite/replay/histories/release2-SCENARIO
 //
 // Until the release, a later change may outdate these folders: record them again. Those of released commits never change.
-// The scenarios are apply, drift, upgrade, phases, repair, rotate, nodes, max, typos, ahead, elsewhere (with ICHOR_TEST_CLOUD=aws),
+// The scenarios are apply, drift, upgrade, phases, repair, rotate, nodes, max, typos, ahead, elsewhere and launches (with ICHOR_TEST_CLOUD=aws),
 // running, backups, recover, notices, addons, source, fleet, leave, pool, update, silent (in the folder of update), and life.
 // Each replaces only its own histories. The flag -programs records those of a released commit:
 //

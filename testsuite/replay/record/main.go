@@ -96,29 +96,30 @@ func run(ctx context.Context, what, out, prefix, keep, programs string) (err err
 // scenarios returns the scenarios of a choice.
 func (r *recorder) scenarios(what string) []func(context.Context) error {
 	return map[string][]func(context.Context) error{
-		"upgrade":   {r.upgrade},
-		whatPhases:  {r.phases},
-		"apply":     {r.apply},
-		"drift":     {r.drift},
-		"source":    {r.source},
-		whatFleet:   {r.batches, r.zonedWindow},
-		"elsewhere": {r.zones},
-		"running":   {r.running},
-		"backups":   {r.backups},
-		"recover":   {r.recover},
-		"notices":   {r.notices},
-		whatNodes:   {r.nodes},
-		whatMax:     {r.beyondMax},
-		whatTypos:   {r.typos},
-		whatAhead:   {r.ahead},
-		whatUpdate:  {r.update},
-		whatSilent:  {r.silent},
-		whatLeave:   {r.leave, r.moveIn},
-		whatPool:    {r.pool},
-		"repair":    {r.repair},
-		"rotate":    {r.rotate},
-		"addons":    {r.addons},
-		"life":      {r.life, r.rollback, r.cancel, r.keep, r.refusals, r.scale},
+		"upgrade":    {r.upgrade},
+		whatPhases:   {r.phases},
+		"apply":      {r.apply},
+		"drift":      {r.drift},
+		"source":     {r.source},
+		whatFleet:    {r.batches, r.zonedWindow},
+		"elsewhere":  {r.zones},
+		"running":    {r.running},
+		"backups":    {r.backups},
+		"recover":    {r.recover},
+		"notices":    {r.notices},
+		whatNodes:    {r.nodes},
+		whatMax:      {r.beyondMax},
+		whatTypos:    {r.typos},
+		whatAhead:    {r.ahead},
+		whatUpdate:   {r.update},
+		whatSilent:   {r.silent},
+		whatLeave:    {r.leave, r.moveIn},
+		whatPool:     {r.pool},
+		whatLaunches: {r.launches},
+		"repair":     {r.repair},
+		"rotate":     {r.rotate},
+		"addons":     {r.addons},
+		"life":       {r.life, r.rollback, r.cancel, r.keep, r.refusals, r.scale},
 	}[what]
 }
 
@@ -127,7 +128,7 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool,
+	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool, whatLaunches,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.
@@ -135,8 +136,9 @@ var scenarioSettings = map[string]map[string]string{
 	// Short times for repairs, and an end for RepairNodes.
 	whatNodes: {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s"},
 	// All requests in one run.
-	whatMax:  {"ICHOR_GROUP_HISTORY": "5000"},
-	whatPool: {"ICHOR_GROUP_HISTORY": "5000"},
+	whatMax:      {"ICHOR_GROUP_HISTORY": "5000"},
+	whatPool:     {"ICHOR_GROUP_HISTORY": "5000"},
+	whatLaunches: {"ICHOR_GROUP_HISTORY": "5000"},
 	// Only the new worker wakes an idle group.
 	whatUpdate: {"ICHOR_RECONCILE_INTERVAL": "off"},
 	// Few watches, all in one run.
