@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	enumspb "go.temporal.io/api/enums/v1"
+
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
@@ -128,4 +130,52 @@ func TestCreationOutlastsLateRefusalsOfControlPlanes(t *testing.T) {
 			l.wantEvents(0, world.Created, 5+refused)
 		})
 	}
+}
+
+// nextMachine waits for the first machine that is created since an event, and returns its name.
+func (l *life) nextMachine(since int) string {
+	l.t.Helper()
+	for end := time.Now().Add(time.Hour); time.Now().Before(end); time.Sleep(time.Second) {
+		for _, e := range l.world.Events()[since:] {
+			if e.Kind == world.Created {
+				return e.Machine
+			}
+		}
+	}
+	l.t.Fatal("no machine is created")
+	return ""
+}
+
+func TestLateRefusalOfAReplacement(t *testing.T) {
+	replacing := func(name string, story func(l *life, first string)) {
+		beforeCreation(t, name, func(l *life) {
+			l.file = file{planes: 3, max: 3}
+			l.detached("apply", "-f", "-", "--yes")
+			since := len(l.world.Events())
+			l.ichor("replace", demo, l.names(planes)[0], "--detach")
+			first := l.nextMachine(since)
+			story(l, first)
+			time.Sleep(15 * time.Minute)
+			if run := l.latest(); run.Status != enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED {
+				l.t.Fatalf("%s is %s: %s", run.Type, run.Status, l.failure(run))
+			}
+			since = len(l.world.Events())
+			for _, command := range []string{"replace", "rollback"} {
+				if a := l.tell(command, demo, first); a.code == 0 || len(l.world.Events()) > since {
+					l.t.Errorf("ichor %s of the refused machine did %v: %+v", command, l.world.Events()[since:], a)
+				}
+			}
+		})
+	}
+	replacing("it cannot be deleted", func(l *life, first string) {
+		l.world.RefuseLate(world.Refusals{Of: first, Count: 1, Why: cloudError})
+		l.world.RefuseDeletion(first)
+	})
+	replacing("it has joined etcd while no worker looked", func(l *life, first string) {
+		time.Sleep(3 * time.Second)
+		l.worker.Kill()
+		time.Sleep(3 * time.Minute)
+		l.world.EndAsRefused(first, cloudError)
+		l.startWorker()
+	})
 }

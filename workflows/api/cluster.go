@@ -225,7 +225,12 @@ func (m MemberStatus) HasNoMachine() bool {
 // IsCalled reports whether the member of a cluster has a name or machine id. It keeps answering to its generated name after it has
 // got that of its machine, and to those in InsteadOf: a request for a new member is answered before the machine is chosen.
 func (m MemberStatus) IsCalled(clusterName, name string) bool {
-	return m.Name == name || m.ID == name || name == cluster.MachineName(clusterName, m.Group, m.ID) || slices.Contains(strings.Fields(m.InsteadOf), name)
+	return m.Name == name || m.ID == name || name == cluster.MachineName(clusterName, m.Group, m.ID) || m.IsInsteadOf(name)
+}
+
+// IsInsteadOf reports whether the member has taken the place of one with this name, whose machine the cloud did not start.
+func (m MemberStatus) IsInsteadOf(name string) bool {
+	return slices.Contains(strings.Fields(m.InsteadOf), name)
 }
 
 // Ready reports whether the member's node is ready now.

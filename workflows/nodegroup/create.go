@@ -29,8 +29,8 @@ type creator struct {
 // createMember creates the machine of a member. If a zone has no capacity, it tries the
 // group's other zones and then its alternatives. Before that it waits for the machines that the group is giving back to a pool.
 func (c *creator) createMember(ctx workflow.Context, id string) error {
-	if m := c.member(id); c.awaitsRefused(m) {
-		if err := workflow.Await(ctx, func() bool { return m.Leaving() || !c.awaitsRefused(m) }); err != nil || m.Leaving() {
+	if m := c.member(id); c.followsRefused(m) {
+		if err := c.awaitRefusedGone(ctx, m); err != nil || m.Leaving() {
 			return err
 		}
 	}

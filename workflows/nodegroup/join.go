@@ -86,7 +86,7 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 	if m == nil || m.Phase != api.MemberBooting && m.Phase != api.MemberJoined {
 		return
 	}
-	ran := m.CloudState == cloud.MachineRunning || m.Boot.Answered || m.Node
+	refused := f.Refusal.Kind != "" && neverRan(m)
 	m.CloudState, m.Address, m.Private = f.State, f.Machine().Address(), f.Private
 	if nodesRead || !w.autoRepairs(m) {
 		m.WatchedFor(spent, timeout)
@@ -105,7 +105,7 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 	switch {
 	case f.NodeReady:
 		w.handleNodeReady(workflow.Now(ctx), m)
-	case f.Refusal.Kind != "" && !ran && !m.Kept && runbook.Since(ctx, runbook.Release2):
+	case refused && runbook.Since(ctx, runbook.Release2):
 		w.replacer.handleRefusal(workflow.Now(ctx), m, f.Refusal)
 	case f.State == cloud.MachineFailed && !m.Adopted:
 		err := runbook.Fail(fault.Internal, "the cloud says that the machine failed")

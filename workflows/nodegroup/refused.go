@@ -5,12 +5,25 @@ import (
 	"strings"
 	"time"
 
+	"go.temporal.io/sdk/workflow"
+
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
+
+const (
+	refusedGoneWithin = 2 * time.Minute
+	// maxAliases limits the former names of a slot whose machines are refused again and again.
+	maxAliases = 8
+)
+
+// neverRan reports whether the group has seen no sign of life from the machine of a member.
+func neverRan(m *api.Member) bool {
+	return m.CloudState != cloud.MachineRunning && !m.Boot.Answered && !m.Node && !m.Kept
+}
 
 // handleRefusal treats a machine that the cloud has accepted and then not started like a refused create. Without capacity the next zone
 // or alternative is tried, after an error of the cloud the same one. Otherwise the member fails without a machine.
@@ -35,7 +48,7 @@ func (r *replacer) addSuccessor(now time.Time, refused *api.Member) *api.Member 
 	was := *refused
 	m := r.createReplacement(now, refused, false)
 	m.Slot, refused.Slot, refused.Successor = was.Slot, m.Slot, m.ID
-	m.Choice, m.Replaces = was.Choice, was.Replaces
+	m.Choice, m.Replaces, m.Aliases = was.Choice, was.Replaces, m.Aliases[max(0, len(m.Aliases)-maxAliases):]
 	m.Surge, m.For, m.Reason, m.Named, m.ReplacesWith = was.Surge, was.For, was.Reason, was.Named, was.ReplacesWith
 	m.Boot.Follows, m.BootNote = was.Boot.Follows, was.BootNote
 	if was.Adopted {
@@ -47,9 +60,18 @@ func (r *replacer) addSuccessor(now time.Time, refused *api.Member) *api.Member 
 	return m
 }
 
-// awaitsRefused reports whether the machine in whose place a member is has not been deleted yet. It may count against the quota.
-func (l *memberList) awaitsRefused(m *api.Member) bool {
+// followsRefused reports whether the machine in whose place a member is has not been deleted yet.
+func (l *memberList) followsRefused(m *api.Member) bool {
 	return l.findMember(func(o *api.Member) bool { return o.Successor == m.ID }) != nil
+}
+
+// awaitRefusedGone gives the cloud some time to delete the machine in whose place a member is, since that may count against the quota.
+func (c *creator) awaitRefusedGone(ctx workflow.Context, m *api.Member) error {
+	m.Tried, c.dirty = true, true // other members are watched meanwhile
+	_, err := runbook.Await(ctx, refusedGoneWithin, "create without the deletion of a refused machine", func() bool {
+		return m.Leaving() || !c.followsRefused(m)
+	})
+	return err
 }
 
 // trying is the note of a member whose create is tried again after a refusal.

@@ -130,6 +130,11 @@ func (r *repair) awaitBoot(ctx workflow.Context, m api.MemberStatus, hasEtcd boo
 	})
 }
 
+// neverRan refuses a request for a machine that the cloud did not start. It must not reach the one in its place.
+func neverRan(name string, instead api.MemberStatus) error {
+	return runbook.Fail(fault.NotFound, "the cloud did not start %s, and %s has taken its place; nothing was changed", name, instead.Name)
+}
+
 // finish ends a repair and makes the cluster ready again.
 func (r *repair) finish(ctx workflow.Context, err error) error {
 	r.Progress.Failure = runbook.FailureOf(err)

@@ -159,6 +159,8 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 	}
 	if m, ok := p.FindMember(cmp.Or(p.old.MachineID, p.in.Node)); ok {
 		switch {
+		case m.IsInsteadOf(p.in.Node):
+			return neverRan(p.in.Node, m)
 		case m.Surge:
 			return runbook.Fail(fault.Conflict, "%s is itself the replacement of another machine", m.Name)
 		case p.record.Nodes[p.in.Node].Reused && !m.Leaving():

@@ -62,6 +62,8 @@ func (b *rollback) findNode(ctx workflow.Context) error {
 	switch {
 	case !ok:
 		return runbook.Fail(fault.NotFound, "cluster %q has no node %q", b.in.Cluster, b.in.Node)
+	case m.IsInsteadOf(b.in.Node):
+		return neverRan(b.in.Node, m)
 	case m.Address == "" || m.Leaving() || m.Surge:
 		return runbook.Fail(fault.Conflict, "%s is %s; only a node that has joined the cluster can be rolled back", m.Name, m.Phase)
 	}

@@ -164,6 +164,9 @@ func (c ControlPlanes) Record(ctx workflow.Context) (cluster.Record, error) {
 
 // WaitVoters waits until every member has been a healthy voter for a while and etcd has no other member.
 func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (etcdact.EtcdGateResult, error) {
+	if err := c.keepRefusedOutOfEtcd(ctx); err != nil {
+		return etcdact.EtcdGateResult{}, err
+	}
 	nodes := c.Targets()
 	return Call(ctx, &c.Caller, c.Waiting("etcd voters", VotersTimeout(c.Timing().Bootstrap, len(nodes))+ForStable(stable)), AEtcd.WaitEtcdGate,
 		etcdact.EtcdGateInput{Ref: c.Ref(), Nodes: nodes, Stable: stable})

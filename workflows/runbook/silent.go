@@ -2,6 +2,7 @@ package runbook
 
 import (
 	"slices"
+	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -126,6 +127,20 @@ func (c ControlPlanes) keepOutOfEtcd(ctx workflow.Context, x *Disruption, m api.
 			"and the route to private nodes). While it is unreachable it counts as unhealthy: %s", m.Name, m.Address, Cause(err))
 	}
 	return err
+}
+
+// keepRefusedOutOfEtcd removes the members of machines that the cloud says it has not started. One may have run and joined while nobody looked.
+func (c ControlPlanes) keepRefusedOutOfEtcd(ctx workflow.Context) error {
+	for _, m := range c.Members() {
+		for _, name := range strings.Fields(m.InsteadOf) {
+			err := DoDisruptive(ctx, c.Disruption(plan.ForFailure), c.Waiting("keep "+name+" out of etcd", c.Timing().Bootstrap), AEtcd.RemoveEtcdMember,
+				etcdact.RemoveEtcdMemberInput{Ref: c.Ref(), Nodes: c.Targets(), Name: name, New: true})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // Publish makes the endpoint and the record name the members.
