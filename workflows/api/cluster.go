@@ -233,6 +233,12 @@ func (m MemberStatus) IsInsteadOf(name string) bool {
 	return slices.Contains(strings.Fields(m.InsteadOf), name)
 }
 
+// StandsFor reports whether the member has a machine id, or has taken the place of the one that had it. A machine that the cloud
+// did not start has no name but the generated one.
+func (m MemberStatus) StandsFor(clusterName, id string) bool {
+	return m.ID == id || m.IsInsteadOf(cluster.MachineName(clusterName, m.Group, id))
+}
+
 // Ready reports whether the member's node is ready now.
 func (m MemberStatus) Ready() bool { return m.Phase == MemberReady && m.NotReady.IsZero() }
 

@@ -97,11 +97,11 @@ func (c *controlPlane) endpointMembers(ctx workflow.Context) error {
 // machineAPI waits for the machine APIs of all control planes at the same time, for each from the
 // moment at which its address is known.
 func (c *controlPlane) machineAPI(ctx workflow.Context) error {
-	var asked []string // by name, to which a member in the place of a refused one answers, too
+	var asked []string // machine ids
 	next := func() int {
 		return slices.IndexFunc(c.reachable(), func(n cluster.NodeAddress) bool {
 			m, _ := c.FindMember(n.MachineID)
-			return !slices.ContainsFunc(asked, func(name string) bool { return m.IsCalled(c.Ref().Name, name) })
+			return !slices.ContainsFunc(asked, func(id string) bool { return m.StandsFor(c.Ref().Name, id) })
 		})
 	}
 	all := make([]struct{}, max(c.Spec.ControlPlane.Replicas, len(c.reachable())))
@@ -110,7 +110,7 @@ func (c *controlPlane) machineAPI(ctx workflow.Context) error {
 			return err
 		}
 		m, _ := c.FindMember(c.reachable()[next()].MachineID)
-		asked = append(asked, cluster.MachineName(c.Ref().Name, cluster.ControlPlaneGroup, m.ID))
+		asked = append(asked, m.ID)
 		m, err := c.planes().AwaitBoot(ctx, m, c.waitForTalos, c.replaceSilent)
 		if err == nil {
 			c.answered = append(c.answered, runbook.AddressOf(m))

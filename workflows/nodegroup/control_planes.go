@@ -42,9 +42,8 @@ func (c *controlPlanes) join(ctx workflow.Context, in temporalact.JoinInput) (te
 	if err := c.mayChange(in.Ref); err != nil {
 		return temporalact.ReplaceResult{}, err
 	}
-	name := cluster.MachineName(c.in.Cluster.Name, c.in.Group, in.Key) // if the key is the id of a member
 	known := c.findMember(func(m *api.Member) bool {
-		return (m.For == in.Key || m.IsCalled(c.in.Cluster.Name, name)) && m.Counted()
+		return (m.For == in.Key || m.StandsFor(c.in.Cluster.Name, in.Key)) && m.Counted()
 	})
 	now := workflow.Now(ctx)
 	switch {
