@@ -179,3 +179,29 @@ func TestLateRefusalOfAReplacement(t *testing.T) {
 		l.startWorker()
 	})
 }
+
+// The worker dies at moments from the refused create to the boot of its successor.
+func TestLateRefusalSurvivesKills(t *testing.T) {
+	for after := time.Duration(0); after <= 40*time.Second; after += 4 * time.Second {
+		t.Run(after.String(), func(t *testing.T) {
+			withLateRefusals(t, func(l *life, refuse func(string, int, cloud.Refusal)) {
+				l.file = file{planes: 1, max: 3}
+				l.detached("apply", "-f", "-", "--yes")
+				since := len(l.world.Events())
+				refuse("-"+workers+"-", 1, cloudError)
+				l.ichor("scale", demo+"/"+workers, "--to", "3")
+				l.nextMachine(since)
+				time.Sleep(after)
+				l.worker.Kill()
+				time.Sleep(time.Minute)
+				l.startWorker()
+				l.await("the successor is ready", func() bool { return len(l.machines(workers)) == 3 && l.unhealthy() == "" })
+				l.pass(10 * time.Minute)
+				l.wantEvents(since, world.Created, 2)
+				if n := len(l.world.Machines()); n != 4 {
+					l.t.Errorf("the cloud has %d machines, want 4", n)
+				}
+			})
+		})
+	}
+}
