@@ -47,6 +47,10 @@ type InfrastructureSpec struct {
 	Existing *cluster.ExistingNetwork `json:"existing,omitempty"`
 	// PrivateNodes says that machines have no public address. They reach the internet through the NAT of Existing.
 	PrivateNodes bool `json:"privateNodes,omitempty"`
+	// PublicNetwork, NameServers and VolumeType are those of the spec.
+	PublicNetwork string   `json:"publicNetwork,omitempty"`
+	NameServers   []string `json:"nameServers,omitempty"`
+	VolumeType    string   `json:"volumeType,omitempty"`
 	// LoadBalancer is nil when the spec has the address of an endpoint.
 	LoadBalancer *cluster.LoadBalancer `json:"loadBalancer,omitempty"`
 	// AllowedCIDRs may connect to the endpoint, in addition to the nodes.

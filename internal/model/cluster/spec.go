@@ -79,10 +79,17 @@ type Cloud struct {
 	// Zone is the default zone of every machine, for example "lpg1". Clouds
 	// require it; on a pool it defaults to "default".
 	Zone string `json:"zone"`
+	// Region selects one of the regions of the credentials, on OpenStack. Default:
+	// the one that the credentials name, or the only one.
+	Region string `json:"region,omitempty"`
 	// Credentials is a reference (env:, file:, kube:, store:) that the worker
 	// resolves, never the credential itself. Default: env:CLOUDSCALE_API_TOKEN on
-	// cloudscale.ch, "chain:" on AWS.
+	// cloudscale.ch, "chain:" on AWS and OpenStack.
 	Credentials string `json:"credentials,omitempty"`
+	// VolumeType is the type of the volumes from which machines boot, on OpenStack.
+	// With it, every machine boots from a volume; without it, only those whose
+	// flavor's disk is smaller than diskGiB.
+	VolumeType string `json:"volumeType,omitempty"`
 	// Pool is the file that lists the machines, for the provider "machines".
 	Pool Source `json:"pool,omitzero"`
 }
@@ -123,6 +130,12 @@ type Network struct {
 	// PrivateNodes gives machines no public address. It needs Existing, with NAT
 	// and a route from the Ichor worker.
 	PrivateNodes bool `json:"privateNodes,omitempty"`
+	// PublicNetwork is the name or id of the network that has the public addresses,
+	// on OpenStack. It is required if the project has several.
+	PublicNetwork string `json:"publicNetwork,omitempty"`
+	// NameServers are the addresses of the DNS servers of the subnet that Ichor
+	// creates, on OpenStack. Default: those of the cloud.
+	NameServers []string `json:"nameServers,omitempty"`
 	// AdminCIDRs are the ranges with access to the machine API (port 50000) and
 	// the Kubernetes API (port 6443). The address of the Ichor worker must be in
 	// one of them. They are required unless spec.talos.base is "plain".
@@ -174,6 +187,9 @@ type Endpoint struct {
 type LoadBalancer struct {
 	// Flavor defaults to the cloud's own default.
 	Flavor string `json:"flavor,omitempty"`
+	// Provider is one of the providers of load balancers on OpenStack, such as
+	// "amphora" or "ovn". It defaults to the cloud's own default.
+	Provider string `json:"provider,omitempty"`
 	// Private gives the load balancer no public address. It needs private nodes.
 	Private bool `json:"private,omitempty"`
 	// Subnets are public subnets, one for each zone, for the public load balancer
