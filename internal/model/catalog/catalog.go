@@ -75,6 +75,8 @@ type Cloud struct {
 	OpenEndpoint bool
 	// PrivateNodes says that machines and the load balancer can be without public addresses.
 	PrivateNodes bool
+	// Translates says that a machine may be dialled at an address of which Talos does not learn, so that its config has to name it.
+	Translates bool
 	// Spot says that the cloud has spot machines.
 	Spot bool
 	// Unbootable are prefixes of flavors on which Talos does not boot.
