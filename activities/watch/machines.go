@@ -247,7 +247,14 @@ func summary(facts []wire.MemberFact) string {
 // updateMachines updates members with the state of their machines, and returns the ids of those
 // whose machine is proven absent.
 func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, facts []wire.MemberFact) ([]string, error) {
-	ms, err := p.ListMachines(cloud.ForComparison(ctx), owner)
+	batch := cloud.InBatch(ctx)
+	var unconnected string // the next check tries again
+	if slices.ContainsFunc(facts, func(f wire.MemberFact) bool { return !f.Joined || f.State != cloud.MachineRunning }) {
+		if err := cloud.Connect(batch, p, owner); err != nil && !fault.Is(err, fault.Conflict) {
+			unconnected = err.Error()
+		}
+	}
+	ms, err := p.ListMachines(cloud.ForComparison(batch), owner)
 	if err != nil {
 		return nil, err
 	}
@@ -270,9 +277,11 @@ func updateMachines(ctx context.Context, p cloud.Provider, owner cloud.Owner, fa
 		m := ms[at]
 		facts[i].State, facts[i].Public, facts[i].Private = m.State, m.Public, m.Private
 		facts[i].ProviderID, facts[i].Refusal = m.ProviderID, unlessDuplicated(m.Refusal, f, ms)
-		facts[i].Detail = ""
-		if m.State != cloud.MachineRunning {
-			facts[i].Detail = cmp.Or(m.Note, "the cloud reports "+string(m.State))
+		switch facts[i].Detail = ""; {
+		case m.State != cloud.MachineRunning:
+			facts[i].Detail = cmp.Or(unconnected, m.Note, "the cloud reports "+string(m.State))
+		case !f.Joined:
+			facts[i].Detail = unconnected
 		}
 	}
 	return missing, nil

@@ -7,8 +7,8 @@ import (
 
 type batchKey struct{}
 
-// InBatch returns a context for one call of DeleteMachine for each of several machines. A provider may serve these calls by one
-// complete list, which it reads after the first of them has begun. Each further round needs a new context.
+// InBatch returns a context for one call of DeleteMachine for each of several machines, or for ConnectMachines and ListMachines.
+// A provider may serve these calls by one complete list, which it reads after the first of them has begun. Each further round needs a new context.
 func InBatch(ctx context.Context) context.Context {
 	return context.WithValue(ctx, batchKey{}, &sync.Map{})
 }

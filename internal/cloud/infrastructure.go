@@ -47,6 +47,8 @@ type InfrastructureSpec struct {
 	Existing *cluster.ExistingNetwork `json:"existing,omitempty"`
 	// PrivateNodes says that machines have no public address. They reach the internet through the NAT of Existing.
 	PrivateNodes bool `json:"privateNodes,omitempty"`
+	// DirectAddresses says that spec.network.publicAddresses is "direct".
+	DirectAddresses bool `json:"directAddresses,omitempty"`
 	// PublicNetwork, NameServers and VolumeType are those of the spec.
 	PublicNetwork string   `json:"publicNetwork,omitempty"`
 	NameServers   []string `json:"nameServers,omitempty"`

@@ -14,8 +14,9 @@ type Offer struct {
 	Regions []string
 	Region  string
 	Zones   []string
-	// PublicNetworks are the names of the networks with public addresses, or their ids where names are not unique.
-	PublicNetworks []string
+	// PublicNetworks are the names of the networks with floating addresses, or their ids where names are not unique. SharedNetworks are
+	// those of others in which machines can have a port.
+	PublicNetworks, SharedNetworks []string
 	// NameServers are those of the subnets of public networks.
 	NameServers []string
 	// VolumeTypes is empty if the account has no volumes.

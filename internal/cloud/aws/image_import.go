@@ -95,8 +95,8 @@ func (i *images) startImport(ctx context.Context, req cloud.EnsureImageRequest, 
 	switch {
 	case format(req.Spec.URL) == "":
 		return cloud.ImageResult{}, fault.New(fault.Invalid, op, "images are imported from .raw and .raw.gz, not from %q", path.Base(req.Spec.URL))
-	case !i.fromFactory(req.Spec.URL):
-		return cloud.ImageResult{}, fault.New(fault.Invalid, op, "images are fetched from %s only", i.factory)
+	case !i.factory.Has(req.Spec.URL):
+		return cloud.ImageResult{}, fault.New(fault.Invalid, op, "images are fetched from %s only", i.factory.URL)
 	case len(req.Spec.URL) > maxTagValue || strings.ContainsAny(req.Spec.URL, "?%#"):
 		return cloud.ImageResult{}, fault.New(fault.Invalid, op, "the image's URL does not fit into a tag")
 	}

@@ -254,7 +254,7 @@ func TestDownload(t *testing.T) {
 	} {
 		asked = 0
 		p := open(t, &fakeAPI{}, func(o *Options) { o.FactoryURL, o.HTTPClient = tc.factory, secure.Client() })
-		got, err := p.download(t.Context(), tc.from)
+		got, err := p.factory.Download(t.Context(), tc.from)
 		if fault.KindOf(err) != tc.want || asked != tc.asked {
 			t.Errorf("%s: %v, asked %d times", tc.name, err, asked)
 		}

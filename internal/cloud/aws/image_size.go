@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 )
 
 // maxImageGiB is the size of the largest disk that is imported. Those of Talos have up to 11 GiB (Talos, imager profiles).
@@ -27,14 +28,14 @@ const (
 func (i *images) imageGiB(ctx context.Context, op, url string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, i.calls.Waits.PostWindow) // later, the create would not be sent
 	defer cancel()
-	disk, err := i.openDisk(ctx, op, url)
+	disk, err := i.factory.OpenDisk(ctx, op, url)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = disk.Close() }() // only read from
 	start := make([]byte, 2*sectorSize)
 	if _, err := io.ReadFull(disk, start); err != nil {
-		return 0, imageReadError(op, err)
+		return 0, httpcall.DiskError(op, err)
 	}
 	header := start[sectorSize:][:gptHeaderSize]
 	sum := binary.LittleEndian.Uint32(header[gptChecksum:])

@@ -3,7 +3,6 @@ package aws
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -47,8 +46,7 @@ type ami struct {
 // from which they are registered.
 type images struct {
 	*account
-	factory string
-	plain   *http.Client     // for the factory, without credentials
+	factory httpcall.Factory
 	blocks  *httpcall.Caller // for blocks of snapshots, with a rate limit of its own
 	uploads *uploads
 }

@@ -158,7 +158,7 @@ func newProvider(cfg sdk.Config, o Options) *Provider {
 	f, n := &flavorCache{account: a}, &network{a}
 	e := &endpoint{account: a, network: n}
 	i := &images{
-		account: a, factory: o.FactoryURL, plain: &http.Client{Transport: rt, CheckRedirect: checkRedirect},
+		account: a, factory: httpcall.Factory{URL: o.FactoryURL, Transport: rt},
 		blocks: a.caller(blockRate, a.calls.Waits), uploads: newUploads(uploadIdleTimeout),
 	}
 	m := newMachines(a, i)

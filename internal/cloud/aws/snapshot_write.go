@@ -38,7 +38,7 @@ const (
 // attempt would fail, too.
 func (i *images) writeSnapshot(ctx context.Context, id, url string, gib int32) error {
 	const op = "write snapshot"
-	source, err := i.openDisk(ctx, op, url)
+	source, err := i.factory.OpenDisk(ctx, op, url)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (i *images) writeSnapshot(ctx context.Context, id, url string, gib int32) e
 		last, err := nextBlock(source, buffer)
 		switch {
 		case err != nil:
-			cancel(imageReadError(op, err))
+			cancel(httpcall.DiskError(op, err))
 		case bytes.Equal(buffer, zero):
 		case index >= gib*(1<<30/blockSize):
 			cancel(fault.New(fault.Invalid, op, "the image is larger than its snapshot of %d GiB; "+

@@ -2,11 +2,8 @@ package cloudscale
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/base32"
 	"maps"
 	"slices"
-	"strings"
 
 	sdk "github.com/cloudscale-ch/cloudscale-go-sdk/v8"
 
@@ -25,11 +22,8 @@ var (
 // it never has only some of them.
 func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([]cloud.Machine, error) {
 	const op = "adopt servers"
-	switch {
-	case req.Owner.Cluster.UID == "" || req.Owner.Group == "":
-		return nil, fault.New(fault.Internal, op, "an owner needs a cluster uid and a group")
-	case req.Tag.Key == "" || cluster.ReservedTag(req.Tag.Key):
-		return nil, fault.New(fault.Invalid, op, "the tag that selects servers to adopt must be one of your own, not %q", req.Tag.Key)
+	if err := req.Valid(op); err != nil {
+		return nil, err
 	}
 	have, err := listTagged(ctx, m.calls, "servers", m.sdk.Servers, req.Tag.Key, req.Tag.Value)
 	if err != nil {
@@ -41,7 +35,7 @@ func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([
 		if ownedBy(s.Tags, req.Owner) {
 			adopted = append(adopted, s.Tags[cluster.TagMachine])
 		}
-		if !adoptable(s.Tags, req) {
+		if !req.Selects(s.Tags) {
 			continue
 		}
 		// A change replaces all tags, and the list may be outdated.
@@ -55,17 +49,11 @@ func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([
 		if ownedBy(now.Tags, req.Owner) {
 			adopted = append(adopted, now.Tags[cluster.TagMachine])
 		}
-		if !adoptable(now.Tags, req) {
+		if !req.Selects(now.Tags) {
 			continue
 		}
 		tags := maps.Clone(now.Tags)
-		maps.Copy(tags, sdk.TagMap{
-			cluster.TagCluster:     req.Owner.Cluster.UID,
-			cluster.TagClusterName: req.Owner.Cluster.Name,
-			cluster.TagGroup:       req.Owner.Group,
-			cluster.TagMachine:     adoptedID(s.UUID),
-			cluster.TagRole:        string(req.Role),
-		})
+		maps.Copy(tags, req.Identity(s.UUID))
 		r := &sdk.ServerUpdateRequest{}
 		r.Tags = apiTags(tags)
 		err = m.calls.Call(ctx, httpcall.Request{Op: "tag server " + s.Name, Verb: httpcall.Change}, func(ctx context.Context) error {
@@ -77,19 +65,15 @@ func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([
 		if err != nil {
 			return nil, err
 		}
-		adopted = append(adopted, adoptedID(s.UUID))
+		adopted = append(adopted, tags[cluster.TagMachine])
 		m.log.InfoContext(ctx, "adopted a server", "server", s.UUID, "name", s.Name, "cluster", req.Owner.Cluster.Name, "group", req.Owner.Group)
 	}
 	machines, err := m.ListMachines(ctx, req.Owner)
 	if err != nil {
 		return nil, err
 	}
-	for _, id := range adopted {
-		// With an outdated list the caller would create machines in the place
-		// of those that are missing from it.
-		if !slices.ContainsFunc(machines, func(m cloud.Machine) bool { return m.Ref.ID == id }) {
-			return nil, fault.New(fault.NotYet, op, "machine %s is adopted, but the list of servers does not show it yet", id)
-		}
+	if err := cloud.AllListed(op, machines, adopted); err != nil {
+		return nil, err
 	}
 	return machines, nil
 }
@@ -97,33 +81,6 @@ func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([
 // ownedBy reports whether a server is a machine of an owner.
 func ownedBy(have sdk.TagMap, owner cloud.Owner) bool {
 	return have[cluster.TagCluster] == owner.Cluster.UID && have[cluster.TagGroup] == owner.Group && have[cluster.TagMachine] != ""
-}
-
-// adoptable reports whether a server has the tags of the request and no identity yet.
-func adoptable(have sdk.TagMap, req cloud.AdoptRequest) bool {
-	return carries(have, append(slices.Clone(req.Also), req.Tag)) && !identified(have)
-}
-
-// carries reports whether a server has all of the tags. The API filters by one tag only.
-func carries(have sdk.TagMap, want []cluster.Tag) bool {
-	for _, t := range want {
-		if value, ok := have[t.Key]; !ok || value != t.Value {
-			return false
-		}
-	}
-	return true
-}
-
-// identified reports whether a server has an identity.
-func identified(tags sdk.TagMap) bool {
-	return tags[cluster.TagCluster] != "" || tags[cluster.TagMachine] != ""
-}
-
-// adoptedID returns the machine id of an adopted server. It depends on the server only, and has the
-// characters of all machine ids. With forty bits two servers of one group get different ids.
-func adoptedID(uuid string) string {
-	sum := sha256.Sum256([]byte("adopted " + uuid))
-	return strings.ToLower(base32.StdEncoding.EncodeToString(sum[:5]))
 }
 
 // NodeLabels implements cloud.NodeLabels.

@@ -12,6 +12,8 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
+func adoptedID(id string) string { return cloud.AdoptRequest{}.Identity(id)[cluster.TagMachine] }
+
 // AdoptMachines does not return a list without an adopted machine, whether this call, an earlier
 // one or another process adopted it.
 func TestAdoptionWaitsForTheList(t *testing.T) {

@@ -33,9 +33,9 @@ func classify(r httpcall.Request, err error, outcome *httpcall.Outcome) error {
 	said := readText(text)
 	switch s := outcome.Status; {
 	case s == 0:
-		f.Kind, f.Message = outcome.Unanswered(v, describe(err))
+		f.Kind, f.Message = outcome.Unanswered(v, httpcall.Describe(err))
 	case s < 300:
-		f.Message = "the answer could not be read: " + describe(err)
+		f.Message = "the answer could not be read: " + httpcall.Describe(err)
 		f.Kind = v.Unknown()
 	case s < 400:
 		f.Message = "the API redirects elsewhere; check its URL"
@@ -224,12 +224,4 @@ func flatten(raw json.RawMessage) string {
 	}
 	walk(v)
 	return strings.Join(parts, ", ")
-}
-
-// describe returns a short text for an error without an answer.
-func describe(err error) string {
-	if reason, ok := httpcall.Reason(err); ok {
-		return reason
-	}
-	return httpcall.Clip(err.Error())
 }

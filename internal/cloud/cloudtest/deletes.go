@@ -50,15 +50,20 @@ func testDeleteBusy(t *testing.T, w Cloud) {
 	wantCount(t, w, "u1", "machine", 0)
 }
 
-// runs waits until a machine runs, so that the next delete is sent and gets the fault.
-func runs(t *testing.T, w Cloud, ref cloud.MachineRef) {
+// runs waits until a machine runs, as the watch of a node group does. Then it has its addresses, and the next delete is sent and gets the fault.
+func runs(t *testing.T, w Cloud, ref cloud.MachineRef) (now cloud.Machine) {
 	t.Helper()
 	install(t, w, ref, func(string) {})
 	p := w.Open(t)
 	until(t, "the machine runs", func() (bool, error) {
-		now, err := p.GetMachine(t.Context(), ref)
+		err := cloud.Connect(t.Context(), p, ref.Owner)
+		if err == nil {
+			now, err = p.GetMachine(t.Context(), ref)
+		}
 		return now.State == cloud.MachineRunning, err
 	})
+	until(t, "the machine is connected", func() (bool, error) { return true, cloud.Connect(t.Context(), p, ref.Owner) })
+	return now
 }
 
 func testDeleteLost(t *testing.T, w Cloud) {

@@ -152,7 +152,7 @@ func testInfrastructure(t *testing.T, w Cloud) {
 	if settings(t, w).SpreadLimit > 0 {
 		spec.PlacementGroup = createPlacementGroups(t, w, p, spec)
 	}
-	m := create(t, w, spec)
+	m := runs(t, w, create(t, w, spec).Ref)
 	if m.Private == "" {
 		t.Error("a machine in a private subnet has no private address")
 	}
@@ -278,7 +278,7 @@ func testMembers(t *testing.T, w Cloud) {
 	req := cloud.SyncMembersRequest{Owner: o, Have: have}
 	var members []cloud.Member
 	for _, id := range []string{"c1", "c2", "c3"} {
-		m := create(t, w, attach(w.Machine(owner("u1"), id), have))
+		m := runs(t, w, create(t, w, attach(w.Machine(owner("u1"), id), have)).Ref)
 		members = append(members, cloud.Member{MachineID: id, Name: m.Name, Address: m.Private})
 	}
 	sync := func(want []cloud.Member) {

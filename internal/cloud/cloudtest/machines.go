@@ -67,7 +67,7 @@ func testAdopt(t *testing.T, w Cloud) {
 		Ref:  cloud.MachineRef{Owner: spec.Owner, ID: spec.ID, Cloud: m.Ref.Cloud},
 		Name: spec.Name, ProviderID: m.ProviderID, Role: spec.Role,
 		Zone: spec.Zone, Flavor: spec.Flavor, ImageID: spec.ImageID,
-		State: m.State, Public: m.Public, Private: m.Private, CreatedAt: m.CreatedAt,
+		State: m.State, Public: m.Public, Private: m.Private, CreatedAt: m.CreatedAt, Translated: m.Translated,
 		Details: cloud.MachineDetails{Known: m.Details.Known, Networks: m.Details.Networks},
 	}
 	if m.Details.DiskGiB != 0 {
@@ -99,11 +99,9 @@ func testAdopt(t *testing.T, w Cloud) {
 	if err != nil || result.Machine == nil || result.Machine.Ref != m.Ref || result.Removed > 0 {
 		t.Errorf("a request for another flavor = %+v, %v; want %s", result, err, m.Ref.Cloud)
 	}
-	install(t, w, m.Ref, func(string) {})
-	until(t, "the machine runs", func() (bool, error) {
-		now, err := p.GetMachine(t.Context(), m.Ref)
-		return now.State == cloud.MachineRunning && now.Public+now.Private != "", err
-	})
+	if now := runs(t, w, m.Ref); now.Public+now.Private == "" {
+		t.Errorf("a machine runs without an address: %+v", now)
+	}
 	wantDisk(t, p, spec)
 }
 

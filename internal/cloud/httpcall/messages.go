@@ -31,3 +31,11 @@ func Reason(err error) (reason string, ok bool) {
 	}
 	return "", false
 }
+
+// Describe returns a short text for an error without an answer.
+func Describe(err error) string {
+	if reason, ok := Reason(err); ok {
+		return reason
+	}
+	return Clip(err.Error())
+}

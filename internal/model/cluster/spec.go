@@ -130,6 +130,9 @@ type Network struct {
 	// PrivateNodes gives machines no public address. It needs Existing, with NAT
 	// and a route from the Ichor worker.
 	PrivateNodes bool `json:"privateNodes,omitempty"`
+	// PublicAddresses says how machines and the load balancer get theirs on OpenStack:
+	// as "floating" IPs (default), or "direct" by a port in a shared network.
+	PublicAddresses string `json:"publicAddresses,omitempty" jsonschema:"enum=floating,enum=direct"`
 	// PublicNetwork is the name or id of the network that has the public addresses,
 	// on OpenStack. It is required if the project has several.
 	PublicNetwork string `json:"publicNetwork,omitempty"`
@@ -356,6 +359,12 @@ type KubeSecret struct {
 const (
 	OnFailureRollback = "rollback"
 	OnFailureKeep     = "keep"
+)
+
+// Values of Network.PublicAddresses.
+const (
+	PublicAddressesFloating = "floating"
+	PublicAddressesDirect   = "direct"
 )
 
 // Defaults of optional fields. The networks are those of Talos itself.

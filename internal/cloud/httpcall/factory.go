@@ -1,4 +1,4 @@
-package aws
+package httpcall
 
 import (
 	"compress/gzip"
@@ -12,12 +12,19 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
-// fromFactory reports whether an image's URL is one of the configured Image Factory.
-func (i *images) fromFactory(image string) bool {
-	if i.factory == "" {
+// Factory downloads images for clouds that cannot fetch them. It sends no credentials.
+type Factory struct {
+	// URL is that of the Image Factory; empty allows any.
+	URL       string
+	Transport http.RoundTripper
+}
+
+// Has reports whether an image's URL is one of the factory.
+func (f Factory) Has(image string) bool {
+	if f.URL == "" {
 		return true
 	}
-	base, err := url.Parse(i.factory)
+	base, err := url.Parse(f.URL)
 	if err != nil {
 		return false
 	}
@@ -41,19 +48,22 @@ func checkRedirect(req *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// download starts to read an image.
-func (i *images) download(ctx context.Context, from string) (io.ReadCloser, error) {
+// Download starts to read an image. The error is Invalid if the factory does not have it.
+func (f Factory) Download(ctx context.Context, from string) (io.ReadCloser, error) {
 	const op = "download image"
-	if !i.fromFactory(from) { // the URL is from a tag, which may have been changed
-		return nil, fault.New(fault.Invalid, op, "the image's URL does not lead to %s", i.factory)
+	if !f.Has(from) { // the URL is from a tag, which may have been changed
+		return nil, fault.New(fault.Invalid, op, "the image's URL does not lead to %s", f.URL)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, from, nil)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, op, "the image's URL is not valid")
 	}
-	resp, err := i.plain.Do(req)
+	resp, err := (&http.Client{Transport: f.Transport, CheckRedirect: checkRedirect}).Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err // the URL of a redirect may be signed
+	}
 	if err != nil {
-		return nil, fault.New(fault.Unavailable, op, "%s", describe(err))
+		return nil, fault.New(fault.Unavailable, op, "%s", Describe(err))
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
@@ -66,16 +76,16 @@ func (i *images) download(ctx context.Context, from string) (io.ReadCloser, erro
 	return nil, fault.New(kind, op, "expected HTTP 200, got HTTP %d", resp.StatusCode)
 }
 
-// openDisk starts to read the disk in an image, which it decompresses.
-func (i *images) openDisk(ctx context.Context, op, from string) (io.ReadCloser, error) {
-	body, err := i.download(ctx, from)
-	if err != nil || format(from) != ".raw.gz" {
+// OpenDisk starts to read the disk in an image, which it decompresses if its name ends with ".gz".
+func (f Factory) OpenDisk(ctx context.Context, op, from string) (io.ReadCloser, error) {
+	body, err := f.Download(ctx, from)
+	if name, _, _ := strings.Cut(from, "?"); err != nil || !strings.HasSuffix(name, ".gz") {
 		return body, err
 	}
 	z, err := gzip.NewReader(body)
 	if err != nil {
 		_ = body.Close() // only read from
-		return nil, imageReadError(op, err)
+		return nil, DiskError(op, err)
 	}
 	return struct {
 		io.Reader
@@ -83,11 +93,11 @@ func (i *images) openDisk(ctx context.Context, op, from string) (io.ReadCloser, 
 	}{z, body}, nil
 }
 
-// imageReadError returns the error for an image that cannot be read. It is Invalid if the image
+// DiskError returns the error for a disk that cannot be read. It is Invalid if the image
 // has another format, and Unavailable if the download ended early.
-func imageReadError(op string, err error) error {
+func DiskError(op string, err error) error {
 	if errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) {
 		return fault.New(fault.Invalid, op, "the image is not in the format of its name")
 	}
-	return fault.New(fault.Unavailable, op, "the download ended early: %s", describe(err))
+	return fault.New(fault.Unavailable, op, "the download ended early: %s", Describe(err))
 }
