@@ -232,6 +232,7 @@ linters:
             - github.com/ichor-project/ichor/internal/cloud$
             - github.com/ichor-project/ichor/internal/cloud/httpcall$
             - github.com/ichor-project/ichor/internal/cloud/inventory$
+            - github.com/ichor-project/ichor/internal/cloud/openstack/credentials$
             - github.com/ichor-project/ichor/internal/model/cluster
             - github.com/ichor-project/ichor/internal/base/fault$
             - github.com/ichor-project/ichor/internal/model/plan
@@ -293,6 +294,7 @@ linters:
             - {pkg: go.temporal.io, desc: "only activities and workflows know Temporal"}
             - {pkg: github.com/aws/aws-sdk-go-v2, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
+            - {pkg: github.com/gophercloud, desc: "cloud SDKs stay in internal/cloud/NAME"}
         signin:
           list-mode: strict
           files: ["${config-path}/internal/people/signin/**", "!$test"]
@@ -410,6 +412,7 @@ linters:
             - {pkg: github.com/aws/aws-sdk-go-v2/service/ebs, desc: "of the SDK the store needs what object storage needs"}
             - {pkg: github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing, desc: "of the SDK the store needs what object storage needs"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
+            - {pkg: github.com/gophercloud, desc: "cloud SDKs stay in internal/cloud/NAME"}
         codec-telemetry:
           list-mode: lax
           files: ["${config-path}/internal/process/codec/**", "${config-path}/internal/process/connect/**", "${config-path}/internal/base/settings/**", "${config-path}/internal/process/telemetry/**", "!$test"]
@@ -421,6 +424,7 @@ linters:
           deny:
             - {pkg: github.com/ichor-project/ichor, desc: "plumbing of a command: knows error kinds and secret values only"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
+            - {pkg: github.com/gophercloud, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: k8s.io, desc: "Kubernetes stays in internal/clients/kube"}
             - {pkg: github.com/siderolabs, desc: "Talos stays in internal/clients/talos"}
         installation:
@@ -437,6 +441,7 @@ linters:
             - {pkg: github.com/ichor-project/ichor, desc: "plumbing of a command: asks Temporal whether a store is in use, and opens one"}
             - {pkg: github.com/aws/aws-sdk-go-v2, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
+            - {pkg: github.com/gophercloud, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: k8s.io, desc: "Kubernetes stays in internal/clients/kube"}
             - {pkg: github.com/siderolabs, desc: "Talos stays in internal/clients/talos"}
         local:
@@ -588,6 +593,7 @@ linters:
             - {pkg: github.com/ichor-project/ichor/internal/externalgrpc, desc: "belongs to grpcprovider"}
             - {pkg: github.com/aws/aws-sdk-go-v2, desc: "no cloud SDK in the command line"}
             - {pkg: github.com/cloudscale-ch, desc: "no cloud SDK in the command line"}
+            - {pkg: github.com/gophercloud, desc: "no cloud SDK in the command line"}
         grpcprovider:
           list-mode: lax
           files:
@@ -621,6 +627,7 @@ linters:
             - {pkg: github.com/siderolabs, desc: "the autoscaler's server knows nothing of Talos"}
             - {pkg: github.com/aws/aws-sdk-go-v2, desc: "cloud SDKs stay in internal/cloud/NAME"}
             - {pkg: github.com/cloudscale-ch, desc: "cloud SDKs stay in internal/cloud/NAME"}
+            - {pkg: github.com/gophercloud, desc: "cloud SDKs stay in internal/cloud/NAME"}
         grpcprovider-standalone:
           list-mode: lax
           files: ["${config-path}/grpcprovider/standalone/**", "!$test"]

@@ -22,7 +22,7 @@ var (
 	temporal   = []string{"go.temporal.io/"}
 	kubernetes = []string{"k8s.io/"}
 	talos      = []string{"github.com/siderolabs/"}
-	clouds     = []string{"github.com/aws/aws-sdk-go-v2", "github.com/cloudscale-ch/"}
+	clouds     = []string{"github.com/aws/aws-sdk-go-v2", "github.com/cloudscale-ch/", "github.com/gophercloud/"}
 	stores     = []string{"gocloud.dev"}
 )
 
@@ -112,6 +112,12 @@ var table = []layer{
 	{path: "internal/cloud/cloudtest", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/cloud/httpcall", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
 	{path: "internal/cloud/inventory", may: below, never: join(temporal, kubernetes, talos, clouds, stores)},
+	{path: "internal/cloud/openstack/credentials", may: below, never: join(temporal, kubernetes, talos, stores)},
+	{
+		path:  "internal/cloud/openstack",
+		may:   append([]string{"internal/cloud/httpcall", "internal/cloud/inventory", "internal/cloud/openstack/credentials"}, below...),
+		never: join(temporal, kubernetes, talos),
+	},
 	{
 		path: "internal/cloud/...", may: append([]string{"internal/cloud/httpcall", "internal/cloud/inventory"}, below...),
 		never: join(temporal, kubernetes, talos),
@@ -225,7 +231,7 @@ var table = []layer{
 			"internal/process/installation",
 			"internal/model/catalog", "internal/model/plan/...", "internal/model/preview", "internal/secrets/store",
 		},
-		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
+		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/", "github.com/gophercloud/"},
 	},
 	{
 		path: "internal/service/inspect", may: append([]string{"internal/secrets/store", "internal/clients/kube", "internal/clients/talos/..."}, below...),
@@ -247,7 +253,7 @@ var table = []layer{
 			"internal/service/ops/...", "internal/model/plan/...", "internal/service/remote", "internal/secrets", "internal/secrets/store",
 			"internal/service/server/...", "internal/people/signin",
 		},
-		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/"},
+		never: []string{"github.com/spf13/cobra", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/", "github.com/gophercloud/"},
 	},
 	{
 		path: "starter/...",
@@ -263,7 +269,10 @@ var table = []layer{
 			"internal/clients/talos/...", "internal/process/telemetry",
 		},
 		// The store may speak S3 and KMS, so only the services of machines are named.
-		never: []string{"github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing", "github.com/cloudscale-ch/"},
+		never: []string{
+			"github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing",
+			"github.com/cloudscale-ch/", "github.com/gophercloud/",
+		},
 	},
 	{
 		path: "grpcprovider/standalone",
@@ -272,7 +281,7 @@ var table = []layer{
 			"internal/secrets/...",
 		},
 		// Its files name clouds and clusters; it reaches none of them.
-		never: append([]string{"github.com/cloudscale-ch/"}, join(kubernetes, talos)...),
+		never: append([]string{"github.com/cloudscale-ch/", "github.com/gophercloud/"}, join(kubernetes, talos)...),
 	},
 	{
 		path: "grpcprovider/snapshot",
