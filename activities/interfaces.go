@@ -124,6 +124,10 @@ type MachineConfigs interface {
 	Base(rec cluster.Record, bundle secrets.Value, role cluster.Role) (secrets.Value, error)
 	// UserData renders the complete config of one machine. The same request gives the same bytes.
 	UserData(req UserDataRequest) (data secrets.Value, sha256 string, err error)
+	// WithAddress returns a config, plain or compressed, whose node has an address in the certificate of its machine API.
+	WithAddress(config secrets.Value, address string) (secrets.Value, error)
+	// NamesAddress reports whether a config puts an address into that certificate.
+	NamesAddress(config secrets.Value, address string) (bool, error)
 	// NodeSettings reads the settings that a node will report to Kubernetes from its complete
 	// config.
 	NodeSettings(userData secrets.Value) (plan.NodeSettings, error)

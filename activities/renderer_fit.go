@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -17,32 +18,59 @@ type Fitted struct {
 	Running secrets.Value
 }
 
-// Fit leaves a node, whose running config has the digest runs, the settings with which its machine was made. Without an answer of
-// the node the result is the wanted config, with the error.
-func (r *Renderer) Fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (out Fitted, err error) {
-	out.Config = wanted
-	if out.SHA256, err = r.Configs.Digest(wanted); err != nil || out.SHA256 == runs {
+// Fit leaves a node, whose running config has the digest runs, the settings with which its machine was made. On a cloud that
+// translates addresses, one of them is the name of its address in its certificate: only the node knows whether it needs that, so every
+// config for a running node has to pass here. Without an answer of the node the result is the wanted config, with the error.
+func (r *Renderer) Fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (Fitted, error) {
+	out, err := r.digested(wanted)
+	if err != nil || out.SHA256 == runs {
 		return out, err
+	}
+	named := out
+	if k, _ := catalog.Named(r.Rec.Spec.Cloud.Provider); k.Translates {
+		if named, err = r.withAddress(wanted, address); err != nil || named.SHA256 == runs {
+			return named, err
+		}
 	}
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	if out.Running, err = m.Config(ctx, r.Bundle, address); err != nil {
 		return out, err
 	}
-	if _, lacks, err := r.Configs.Fit(out.Running, wanted, nil); err != nil || len(lacks) == 0 {
+	if named.SHA256 != out.SHA256 {
+		if keeps, err := r.Configs.NamesAddress(out.Running, address); err != nil {
+			return out, err
+		} else if keeps {
+			out.Config, out.SHA256 = named.Config, named.SHA256
+		}
+	}
+	if _, lacks, err := r.Configs.Fit(out.Running, out.Config, nil); err != nil || len(lacks) == 0 {
 		return out, err
 	}
 	encrypted, err := m.Encryption(ctx, r.Bundle, address)
 	if err != nil {
 		return out, err
 	}
-	config, lacks, err := r.Configs.Fit(out.Running, wanted, encrypted)
+	config, lacks, err := r.Configs.Fit(out.Running, out.Config, encrypted)
 	if err != nil {
 		return out, err
 	}
 	out.Config, out.Lacks = config, lacks
 	out.SHA256, err = r.Configs.Digest(config)
 	return out, err
+}
+
+func (r *Renderer) digested(config secrets.Value) (Fitted, error) {
+	sum, err := r.Configs.Digest(config)
+	return Fitted{Config: config, SHA256: sum}, err
+}
+
+func (r *Renderer) withAddress(config secrets.Value, address string) (Fitted, error) {
+	named, err := r.Configs.WithAddress(config, address)
+	if err != nil {
+		return Fitted{Config: config}, err
+	}
+	return r.digested(named)
 }
 
 // NeedsReboot reports whether a node is known to need a reboot for a config, once it runs the Talos that the config is for.

@@ -230,7 +230,7 @@ test-fields: $(RUNNER) ## Change each field of the spec on each simulated provid
 
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl ## Generate the configs of exports again with the real talosctl
-	$(call suite,-run '^Test(Export|AnExport|DerivedCommands)' ./testsuite/lives ./internal/clients/talos/derive)
+	$(call suite,-run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' ./testsuite/lives ./internal/clients/talos/derive)
 
 test-peers: ## Reference clients check devcloud: the cloudscale SDK's suite, talosctl
 	$(call suite,./testsuite/peers ./testsuite/peers-talos)

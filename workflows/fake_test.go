@@ -522,6 +522,12 @@ func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activ
 
 func (w *fakeWorld) KeepsAPI(_, _ secrets.Value, _ string) (bool, error) { return false, nil }
 
+func (w *fakeWorld) WithAddress(config secrets.Value, _ string) (secrets.Value, error) {
+	return config, nil
+}
+
+func (w *fakeWorld) NamesAddress(secrets.Value, string) (bool, error) { return false, nil }
+
 func (w *fakeWorld) UsesDefaultTime(secrets.Value) (bool, error) { return false, nil }
 
 func (w *fakeWorld) UnknownTo(secrets.Value, string) ([]string, error) { return nil, nil }

@@ -72,6 +72,11 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 			return out, err
 		}
 		out.ConfigSHA256 = req.Spec.UserDataSHA256
+		req.UserDataFor = func(address string) (secrets.Value, error) {
+			data, err := c.userDataFor(req, p.Capabilities(), address, in.UserData != nil)
+			out.ConfigSHA256 = cluster.Digest(data.Reveal())
+			return data, err
+		}
 		if late := time.Since(begun); late > p.Capabilities().PostWindow {
 			// The workflow may have given this attempt up already.
 			return EnsureMachineResult{}, fault.New(fault.Unavailable, "create machine "+in.Machine.Name,
@@ -120,6 +125,20 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 		Components: upgradeplan.NewMachineVersions(rec, m.Role),
 	})
 	return req, err
+}
+
+// userDataFor adds to the user data of a request the address at which its machine is dialled. User data that people have given need
+// not be a machine config, and then stays as it is. Errors: Invalid when the result is too large for the cloud.
+func (c *Cloud) userDataFor(req cloud.EnsureMachineRequest, caps cloud.Capabilities, address string, given bool) (secrets.Value, error) {
+	data, err := c.Configs.WithAddress(req.UserData, address)
+	switch {
+	case err != nil && given:
+		return req.UserData, nil
+	case err != nil:
+		return data, err
+	}
+	req.UserData = data
+	return data, req.Valid("create machine "+req.Spec.Name, caps)
 }
 
 // recorded refuses a machine in another account, or with another image, than the cluster's:

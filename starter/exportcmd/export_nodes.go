@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/clients/talos/derive"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 	"github.com/ichor-project/ichor/internal/process/connect"
@@ -217,6 +218,9 @@ func (e *clusterExport) configs(ctx context.Context) (all []derive.ConfiguredNod
 	for i := range e.nodes {
 		n, config := &e.nodes[i], running[i]
 		rendered, err := e.render(ctx, n.Role, n.Group, n.Name)
+		if err == nil && e.namesAddress(*n, config, silent[i] == nil) {
+			rendered, err = machineconfig.WithAddress(rendered, n.Address)
+		}
 		switch {
 		case fault.Is(err, fault.Unavailable):
 			return nil, nil, err
@@ -237,6 +241,19 @@ func (e *clusterExport) configs(ctx context.Context) (all []derive.ConfiguredNod
 		all = append(all, derive.ConfiguredNode{Name: n.Name, Group: n.Group, Role: n.Role, Config: e.withInstaller(n, config)})
 	}
 	return all, recorded, nil
+}
+
+// namesAddress reports whether the recorded config of a node has its address in machine.certSANs, as activities.Renderer decides it.
+// A node that does not answer may need it, and an unneeded name does no harm.
+func (e *clusterExport) namesAddress(n exportedNode, running secrets.Value, answers bool) bool {
+	switch k, _ := catalog.Named(e.rec.Spec.Cloud.Provider); {
+	case !k.Translates:
+		return false
+	case !answers:
+		return n.Address != n.Private
+	}
+	names, _ := machineconfig.NamesAddress(running, n.Address) // it has been read
+	return names
 }
 
 func sameConfig(a, b secrets.Value) bool {

@@ -52,6 +52,8 @@ type file struct {
 	onlyReboots bool
 	// private makes nodes and endpoint private.
 	private bool
+	// translated puts the cluster on a cloud whose machines cannot see their public addresses.
+	translated bool
 	// pool takes the machines from lifePool.
 	pool bool
 	// volumeKey, unless empty, gives each node an encrypted volume. ephemeral limits EPHEMERAL on control planes and worker nodes, unless 0.
@@ -202,6 +204,9 @@ spec:
 	if f.private {
 		text = strings.NewReplacer("cidr: 10.200.0.0/24", "privateNodes: true, existing: {network: net, subnet: sub, cidr: 10.0.0.0/24}",
 			"loadBalancer: {}", "loadBalancer: {private: true}").Replace(text)
+	}
+	if f.translated {
+		text = strings.Replace(text, "provider: cloudscale", "provider: openstack", 1)
 	}
 	if f.pool {
 		text = f.onPool(text)

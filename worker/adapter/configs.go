@@ -42,6 +42,16 @@ func (Configs) UserData(in activities.UserDataRequest) (secrets.Value, string, e
 	return out.UserData, out.SHA256, err
 }
 
+// WithAddress implements activities.MachineConfigs.
+func (Configs) WithAddress(config secrets.Value, address string) (secrets.Value, error) {
+	return machineconfig.WithAddress(config, address)
+}
+
+// NamesAddress implements activities.MachineConfigs.
+func (Configs) NamesAddress(config secrets.Value, address string) (bool, error) {
+	return machineconfig.NamesAddress(config, address)
+}
+
 // NodeSettings implements activities.MachineConfigs.
 func (Configs) NodeSettings(userData secrets.Value) (plan.NodeSettings, error) {
 	return machineconfig.ReadNode(userData)

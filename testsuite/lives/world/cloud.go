@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cloud/inventory"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -47,6 +48,8 @@ func (a account) of(v *vendor) account {
 type account struct {
 	w      *World
 	vendor *vendor
+	// translates says that machines cannot see their public addresses.
+	translates bool
 	// accepted are the machines whose deletion the cloud has accepted from this process.
 	accepted *inventory.Accepted
 	*inventory.Inventory[struct{}]
@@ -70,6 +73,8 @@ func (a account) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, strin
 	if c.Provider == "aws" {
 		return a.of(amazon()), "aws", nil
 	}
+	k, _ := catalog.Named(c.Provider)
+	a.translates = k.Translates
 	return a, "account", nil
 }
 

@@ -212,21 +212,28 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 	if len(s.Networks) > 0 && a.vendor.isAWS {
 		return nil, fault.New(fault.Invalid, op, "machines of this cloud are attached to subnets, not to networks")
 	}
-	first, err := a.w.configs.parse(a.vendor.unpack(req.UserData))
-	if err != nil {
-		first = noConfig
-	}
 	n := a.w.next()
 	id := fmt.Sprintf("00000000-0000-4000-8000-%012d", n)
 	public := fmt.Sprintf("192.0.%d.%d", 2+n/254, 1+n%254)
 	if s.Private {
 		public = ""
 	}
+	translated := a.translates && public != "" && !a.w.faults[SharedPublicNetwork]
+	if translated && req.UserDataFor != nil {
+		var err error
+		if req.UserData, err = req.UserDataFor(public); err != nil {
+			return nil, err
+		}
+	}
+	first, err := a.w.configs.parse(a.vendor.unpack(req.UserData))
+	if err != nil {
+		first = noConfig
+	}
 	return &machine{
 		Machine: cloud.Machine{
 			Ref: cloud.MachineRef{Owner: s.Owner, ID: s.ID, Cloud: id}, Name: s.Name, ProviderID: a.Capabilities().ProviderIDPrefix + id,
 			Role: s.Role, Zone: s.Zone, Flavor: s.Flavor, ImageID: s.ImageID, State: cloud.MachineCreating, CreatedAt: time.Now(),
-			Public: public, Private: fmt.Sprintf("10.0.%d.%d", n/254, 1+n%254),
+			Public: public, Private: fmt.Sprintf("10.0.%d.%d", n/254, 1+n%254), Translated: translated,
 		},
 		built: Built{
 			DiskGiB: s.DiskGiB, Spot: s.Spot, Placed: s.PlacementGroup != "" && !a.w.faults[PlacementIgnored],

@@ -62,6 +62,10 @@ func (c *configs) Digest(config secrets.Value) (string, error) {
 	return cached(c, keyOf("digest", config), func() (string, error) { return c.Configs.Digest(config) })
 }
 
+func (c *configs) WithAddress(config secrets.Value, address string) (secrets.Value, error) {
+	return cached(c, keyOf("address", config, address), func() (secrets.Value, error) { return c.Configs.WithAddress(config, address) })
+}
+
 func (c *configs) Images(config secrets.Value) (cluster.Images, error) {
 	return cached(c, keyOf("images", config), func() (cluster.Images, error) { return c.Configs.Images(config) })
 }

@@ -23,6 +23,8 @@ const (
 	CreatesUnanswered Fault = "the cloud does not answer creates"
 	// NoRoute keeps the worker from the private addresses of machines.
 	NoRoute Fault = "the worker has no route to the private network"
+	// SharedPublicNetwork gives new machines their public addresses on an interface, also on a cloud that can translate them.
+	SharedPublicNetwork Fault = "the public network is shared"
 	// OnlyEndpoint keeps the worker from port 6443 of control planes.
 	OnlyEndpoint Fault = "the worker reaches Kubernetes only through the endpoint"
 	// LeasesRefused keeps controller managers and schedulers from leading. They stay ready.

@@ -104,9 +104,12 @@ func (n *settings) digests(cfg coreconfig.Provider) error {
 	return errors.Join(kubeletErr, volumesErr)
 }
 
+// gzipMagic begins compressed data (RFC 1952).
+var gzipMagic = []byte{0x1f, 0x8b}
+
 // PlainConfig decompresses user data, if it is compressed.
 func PlainConfig(data []byte) ([]byte, error) {
-	if !bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
+	if !bytes.HasPrefix(data, gzipMagic) {
 		return data, nil
 	}
 	r, err := gzip.NewReader(bytes.NewReader(data))

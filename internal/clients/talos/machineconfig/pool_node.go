@@ -110,9 +110,7 @@ func (n *poolNode) edit(doc config.Document, nodeDocument bool) {
 	} else if i := m.MachineInstall; i != nil {
 		i.InstallDisk, i.InstallDiskSelector, i.InstallWipe = "", nil, new(false)
 	}
-	if n.SAN != "" && !slices.Contains(m.MachineCertSANs, n.SAN) {
-		m.MachineCertSANs = append(m.MachineCertSANs, n.SAN)
-	}
+	addSAN(m, n.SAN)
 	if n.runsPods && !nodeDocument {
 		delete(m.MachineNodeLabels, constants.LabelExcludeFromExternalLB)
 		c.AllowSchedulingOnControlPlanes = cmp.Or(c.AllowSchedulingOnControlPlanes, c.AllowSchedulingOnMasters, new(true))
