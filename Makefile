@@ -48,7 +48,7 @@ $(addprefix $(BIN)/,ichor ichor-worker ichor-grpcprovider): FORCE
 $(BIN)/devcloud: FORCE
 	$(call build-command,./testsuite/devcloud/cmd/devcloud)
 
-include tools/tools.mk testsuite/suites.mk tools/deps.mk testsuite/realtalos/real-talos.mk testsuite/demo/demo.mk deploy/release.mk testsuite/realcloud/real-cloud.mk
+include tools/tools.mk testsuite/suites.mk testsuite/openstack/openstack.mk tools/deps.mk testsuite/realtalos/real-talos.mk testsuite/demo/demo.mk deploy/release.mk testsuite/realcloud/real-cloud.mk
 
 ## ---------------------------------------------------------------- checks
 

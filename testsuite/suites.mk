@@ -29,7 +29,7 @@ export RAPID_NOFAILFILE := true
 # $(shell) does not see exported variables before make 4.4, so the flags are named.
 packages = $(or $(patsubst $(MODULE)/%,./%,$(shell GOFLAGS= GOWORK= $(GO) list ./...)),$(error go list found no packages))
 # These have targets of their own. Every other package is one of make unit.
-NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy releases layers realtalos% realcluster)
+NOT_UNIT = $(call below,$(SYSTEMS) e2e/% $(addprefix chaos/,matrix random upgrade scale) devcloud/kube demo autoscaler deploy releases layers realtalos% realcluster openstack%)
 # The longest begin first, so that no core is idle at the end.
 LONGEST := ./testsuite/lives ./workflows ./starter ./internal/clients/kube
 units    = $(LONGEST) $(filter-out $(NOT_UNIT) $(LONGEST),$(packages))
