@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"slices"
 	"strconv"
 	"time"
 
@@ -21,14 +19,8 @@ import (
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
+	"github.com/ichor-project/ichor/testsuite/sweep"
 )
-
-// provider is what both clouds implement.
-type provider interface {
-	cloud.Provider
-	cloud.Infrastructure
-	cloud.Images
-}
 
 // environment resolves the env: references that ichor init writes.
 type environment struct{}
@@ -53,7 +45,7 @@ func withDefaults(c cluster.Cluster) cluster.Spec {
 }
 
 // open opens the account with the variables of the worker, which has refused to start if one is not valid. observe may be nil.
-func (r *run) open(ctx context.Context, identify bool, observe httpcall.Observe) (provider, string, error) {
+func (r *run) open(ctx context.Context, identify bool, observe httpcall.Observe) (sweep.Provider, string, error) {
 	duration := func(variable string) time.Duration {
 		d, _ := time.ParseDuration(os.Getenv(variable))
 		return d
@@ -68,92 +60,14 @@ func (r *run) open(ctx context.Context, identify bool, observe httpcall.Observe)
 	if err != nil {
 		return nil, "", err
 	}
-	return p.(provider), account, nil
+	return p.(sweep.Provider), account, nil
 }
 
 // identify opens the account and returns its name.
-func (r *run) identify(ctx context.Context) (provider, string, error) {
+func (r *run) identify(ctx context.Context) (sweep.Provider, string, error) {
 	p, account, err := r.open(ctx, true, nil)
 	if err == nil && cloud.IsUnproven(account) {
 		err = errors.New("the cloud did not say to which account the credentials belong; check them with: aws sts get-caller-identity")
 	}
 	return p, account, err
-}
-
-// leftover is a resource of a run. remove is called until it returns true.
-type leftover struct {
-	title  string
-	remove func() (bool, error)
-}
-
-// list returns the resources of owners in the order of deletion. One owner's machines may use another's network or image.
-// After an error it still returns those of the other lists.
-func list(ctx context.Context, p provider, owners []cloud.Owner) (machines, others []leftover, err error) {
-	for _, o := range owners {
-		ms, noMachines := p.ListMachines(ctx, o)
-		for _, m := range ms {
-			machines = append(machines, leftover{"machine " + m.Name + " " + m.Ref.Cloud, func() (bool, error) { return p.DeleteMachine(ctx, m.Ref) }})
-		}
-		resources, noResources := p.ListResources(ctx, o)
-		for _, r := range resources {
-			others = append(others, leftover{r.Kind + " " + r.Name + " " + r.ID, func() (bool, error) { return p.DeleteResource(ctx, r) }})
-		}
-		images, noImages := p.ListImages(ctx, o) // with the snapshots that have no image yet
-		for _, i := range images {
-			others = append(others, leftover{"image " + i.Name + " " + i.ID, func() (bool, error) {
-				return p.ReleaseImage(ctx, cloud.ImageSpec{Name: i.Name}, o)
-			}})
-		}
-		err = cmp.Or(err, noMachines, noResources, noImages)
-	}
-	return machines, others, err
-}
-
-// proofTime is how long after a create without an answer an empty list proves that it took no effect.
-func proofTime(c cloud.Capabilities) time.Duration { return c.Settle + c.AbsenceWindow }
-
-// sweep deletes the resources of owners until the API lists none, and calls seen with each that it lists. A create without an
-// answer may take effect later, so only a list that begins after wait counts. The error names what is left.
-func sweep(ctx context.Context, p provider, owners []cloud.Owner, wait time.Duration, seen func(title string)) error {
-	settled := time.Now().Add(wait)
-	var left []leftover
-	var last error
-	for {
-		began := time.Now()
-		machines, others, err := list(ctx, p, owners)
-		found := slices.Concat(machines, others)
-		if err == nil && len(found) == 0 && began.After(settled) {
-			return nil
-		}
-		if err == nil || len(found) > 0 {
-			left = found
-		}
-		for _, l := range found {
-			seen(l.title)
-		}
-		due := machines
-		if len(machines) == 0 {
-			due = others
-		}
-		// One that cannot be listed or deleted does not keep the others. The cloud refuses those that are still in use.
-		for _, l := range due {
-			_, refused := l.remove()
-			err = cmp.Or(err, refused)
-		}
-		if ctx.Err() == nil {
-			last = err
-		}
-		if !fault.Is(err, fault.Unauthorized) {
-			select {
-			case <-time.After(max(p.Capabilities().Poll, fault.RetryAfter(err))):
-				continue
-			case <-ctx.Done():
-			}
-		}
-		err = errors.Join(context.Cause(ctx), last)
-		for _, l := range left {
-			err = errors.Join(err, fmt.Errorf("left in the account: %s", l.title))
-		}
-		return err
-	}
 }

@@ -12,11 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/sweep"
 )
 
 const contractLimit = 3 * time.Hour
@@ -41,8 +43,8 @@ func contractMain(dir string) {
 	}}}, nil, nil)
 }
 
-// awsRead matches the routes of reads on AWS, where all requests are POSTs.
-var awsRead = regexp.MustCompile(`:(Describe|Get|List)`)
+// readByPost matches the routes of reads on AWS, where all requests are POSTs, and of OpenStack's login.
+var readByPost = regexp.MustCompile(`:(Describe|Get|List)|/auth/tokens$`)
 
 // live describes the account to the suite, with the zone, the flavor and the image of the cluster.
 func (r *run) live(t *testing.T) cloudtest.Live {
@@ -52,9 +54,9 @@ func (r *run) live(t *testing.T) cloudtest.Live {
 	}
 	spec := withDefaults(c)
 	var writes atomic.Int64
-	open := func(t testing.TB) provider {
+	open := func(t testing.TB) sweep.Provider {
 		p, _, err := r.open(t.Context(), false, func(route, method string, _ int, _ time.Duration) {
-			if method != http.MethodGet && !awsRead.MatchString(route) {
+			if method != http.MethodGet && !readByPost.MatchString(route) {
 				writes.Add(1)
 			}
 		})
@@ -64,15 +66,15 @@ func (r *run) live(t *testing.T) cloudtest.Live {
 		return p
 	}
 	l := cloudtest.Live{
-		Name: r.Name, Zone: spec.Cloud.Zone, Flavor: spec.ControlPlane.Flavor, CIDR: spec.Network.CIDR, AllowedCIDRs: spec.Network.AdminCIDRs,
+		Name: r.Name, Flavor: spec.ControlPlane.Flavor, Infrastructure: cloudact.InfrastructureSpec(cluster.Ref{}, spec),
 		Open:   func(t testing.TB) cloud.Provider { return open(t) },
 		Writes: func() int { return int(writes.Load()) },
 		Remove: func(t testing.TB, owners []cloud.Owner) {
-			ctx, cancel := context.WithTimeout(t.Context(), sweepLimit)
+			ctx, cancel := context.WithTimeout(t.Context(), sweep.Limit)
 			defer cancel()
 			p := open(t)
 			// The check at the end of the run finds what appears later.
-			if err := sweep(ctx, p, owners, p.Capabilities().Settle, func(string) {}); err != nil {
+			if err := sweep.Run(ctx, p, owners, p.Capabilities().Settle, func(string) {}); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -91,7 +93,7 @@ func (r *run) live(t *testing.T) cloudtest.Live {
 }
 
 // imageOf returns the image of a spec's control planes, without a name.
-func imageOf(ctx context.Context, p provider, spec cluster.Spec) (cloud.ImageSpec, error) {
+func imageOf(ctx context.Context, p sweep.Provider, spec cluster.Spec) (cloud.ImageSpec, error) {
 	flavors, err := p.Flavors(ctx)
 	if err != nil {
 		return cloud.ImageSpec{}, err

@@ -15,12 +15,10 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/testsuite/sweep"
 )
 
-const (
-	deleteLimit = 30 * time.Minute
-	sweepLimit  = 30 * time.Minute
-)
+const deleteLimit = 30 * time.Minute
 
 // finish removes all that a run has created, whatever state it is in, stops Ichor and writes the report. The run's folder stays
 // until the cloud lists none of its resources. An interruption does not end it.
@@ -37,7 +35,7 @@ func (r *run) finish(ctx context.Context) error {
 		failed = r.step(ctx, "delete the cluster", deleteLimit, r.deleteCluster)
 	}
 	clean := false
-	failed = errors.Join(failed, r.step(ctx, "check that nothing is left", sweepLimit, func(ctx context.Context) error {
+	failed = errors.Join(failed, r.step(ctx, "check that nothing is left", sweep.Limit, func(ctx context.Context) error {
 		forgotten, err := r.removeRest(ctx)
 		if clean = err == nil; clean && len(forgotten) > 0 {
 			return fmt.Errorf("ichor delete had left these, which are removed now: %s", strings.Join(forgotten, ", "))
@@ -74,7 +72,7 @@ func (r *run) record(ctx context.Context) (cluster.Record, error) {
 }
 
 // reopen opens the account in which the run began. In another one, empty lists would prove nothing.
-func (r *run) reopen(ctx context.Context) (provider, error) {
+func (r *run) reopen(ctx context.Context) (sweep.Provider, error) {
 	p, account, err := r.identify(ctx)
 	if err == nil && account != r.Account {
 		err = fmt.Errorf("the credentials for %s are not those with which this run began; export those", r.Cloud.Provider)
@@ -111,13 +109,13 @@ func (r *run) removeRest(ctx context.Context) (forgotten []string, err error) {
 	owners := cloudtest.LiveOwners(r.Name)
 	if rec.Ref.UID != "" {
 		owners = append(owners, cloud.Owner{Cluster: rec.Ref})
-		machines, others, _ := list(ctx, p, owners[len(owners)-1:]) // sweep repeats a read that fails
+		machines, others, _ := sweep.List(ctx, p, owners[len(owners)-1:]) // sweep.Run repeats a read that fails
 		for _, l := range slices.Concat(machines, others) {
-			forgotten = append(forgotten, l.title)
+			forgotten = append(forgotten, l.Title)
 		}
 	}
 	seen := map[string]bool{}
-	err = errors.Join(running, unread, sweep(ctx, p, owners, proofTime(p.Capabilities()), func(title string) {
+	err = errors.Join(running, unread, sweep.Run(ctx, p, owners, sweep.ProofTime(p.Capabilities()), func(title string) {
 		if !seen[title] {
 			seen[title] = true
 			fmt.Fprintln(r, "Removing", title)

@@ -21,9 +21,10 @@ type Live struct {
 	Writes func() int
 	// Remove deletes all resources of the owners, and returns when they are gone.
 	Remove func(t testing.TB, owners []cloud.Owner)
-	// Zone and Flavor are those of machines, CIDR is the range of networks, and AllowedCIDRs may connect to load balancers.
-	Zone, Flavor, CIDR string
-	AllowedCIDRs       []string
+	// Flavor is that of machines.
+	Flavor string
+	// Infrastructure has a load balancer, a range and the zone of machines. The suite sets its owner.
+	Infrastructure cloud.InfrastructureSpec
 	// Import is an image that has to be imported. Public is one that the cloud has, or nil. The suite names both.
 	Import cloud.ImageSpec
 	Public *cloud.ImageSpec
@@ -124,14 +125,14 @@ func (c *liveCloud) UserData() secrets.Value { return secrets.NewValue([]byte("v
 func (c *liveCloud) Machine(o cloud.Owner, id string) cloud.MachineSpec {
 	return attach(cloud.MachineSpec{
 		ID: id, Name: cluster.MachineName(o.Cluster.Name, o.Group, id), Owner: o, Role: cluster.RoleWorker,
-		Zone: c.live.Zone, Flavor: c.live.Flavor, ImageID: c.imageID, DiskGiB: 20, Attempt: c.attempt,
+		Zone: c.live.Infrastructure.Zone, Flavor: c.live.Flavor, ImageID: c.imageID, DiskGiB: 20, Attempt: c.attempt,
 	}, c.network)
 }
 
 func (c *liveCloud) Infrastructure(o cloud.Owner) cloud.InfrastructureSpec {
-	return cloud.InfrastructureSpec{
-		Owner: o, Zone: c.live.Zone, CIDR: c.live.CIDR, LoadBalancer: &cluster.LoadBalancer{}, AllowedCIDRs: c.live.AllowedCIDRs,
-	}
+	spec := c.live.Infrastructure
+	spec.Owner = o
+	return spec
 }
 
 func (c *liveCloud) Image(name string) cloud.ImageSpec {

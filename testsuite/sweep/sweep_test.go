@@ -1,4 +1,4 @@
-package main
+package sweep
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 
 // oneMachine is an account with a machine that is listed from a time on.
 type oneMachine struct {
-	provider
+	Provider
 	visible  time.Time
 	deleted  bool
 	noImages error
@@ -52,10 +52,10 @@ func TestSweepDeletesTheMachine(t *testing.T) {
 		"if another list is refused": {noImages: fault.New(fault.Unauthorized, "list images", "denied")},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), sweepLimit)
+			ctx, cancel := context.WithTimeout(t.Context(), Limit)
 			defer cancel()
 			a := &oneMachine{visible: time.Now().Add(tc.hidden), noImages: tc.noImages}
-			err := sweep(ctx, a, []cloud.Owner{{}}, proofTime(a.Capabilities()), func(string) {})
+			err := Run(ctx, a, []cloud.Owner{{}}, ProofTime(a.Capabilities()), func(string) {})
 			if !a.deleted || (err == nil) != (tc.noImages == nil) {
 				t.Errorf("%s: deleted %t, %v", name, a.deleted, err)
 			}
