@@ -1,6 +1,6 @@
-// Package ccm simulates cloudscale.ch's cloud controller manager 1.3: its container is
+// Package ccm simulates the cloud controller managers of cloudscale.ch (1.3) and OpenStack: the container is
 // simulated like every other, and this package makes its changes to nodes, according to its
-// manifest and the cloud's API. Like the real one it does nothing before a manifest has been
+// manifest and the cloud's API. Like a real one it does nothing before a manifest has been
 // applied, its secret exists and a pod of it runs.
 package ccm
 
@@ -27,9 +27,28 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Name is how the workload of the cloud controller manager is called and
-// labelled in its vendor's manifest.
-const Name = "cloudscale-cloud-controller-manager"
+// Name and OpenStackName are how the workloads are called and labelled in their vendors' manifests.
+const (
+	Name          = "cloudscale-cloud-controller-manager"
+	OpenStackName = "openstack-cloud-controller-manager"
+)
+
+// A cloud is what differs between the controllers. It serves one round.
+type cloud interface {
+	// describe returns the server of a node.
+	describe(ctx context.Context, node *corev1.Node) (instance, error)
+	// stopped reports whether the server of a node that is not ready is off. The error is errNoServer if it is gone.
+	stopped(ctx context.Context, node *corev1.Node) (bool, error)
+	close()
+}
+
+// instance is what a Node gets from its server.
+type instance struct {
+	providerID, flavor, zone, region string
+	addresses                        []corev1.NodeAddress
+}
+
+var errNoServer = errors.New("the cloud has no such server")
 
 // reconcileInterval is how often new nodes are looked for; the real one is told at once.
 const reconcileInterval = 500 * time.Millisecond
@@ -63,6 +82,8 @@ type controller struct {
 	monitored time.Time
 	// retries are the nodes that could not be initialised.
 	retries map[types.UID]retry
+	// login outlasts a round, so that its token is used again.
+	login *openStack
 }
 
 // retry spaces the attempts at a node like the work queue of the real
@@ -117,7 +138,7 @@ func Run(ctx context.Context, api kubernetes.Interface, opts Options) {
 
 // reconcile is one round. It returns why the controller as a whole does not work.
 func (c *controller) reconcile(ctx context.Context) error {
-	template, err := c.workload()
+	name, template, err := c.workload()
 	if err != nil || template == nil {
 		// The next run gets its own client.
 		c.client.close()
@@ -129,6 +150,10 @@ func (c *controller) reconcile(ctx context.Context) error {
 	}
 	var pending, sick []*corev1.Node
 	monitor := time.Since(c.monitored) >= c.opts.MonitorEvery
+	open := c.cloudscale
+	if name == OpenStackName {
+		open, monitor = c.openStack, time.Since(c.monitored) >= openStackMonitor
+	}
 	for _, node := range nodes {
 		if isUninitialized(node) && !time.Now().Before(c.retries[node.UID].at) {
 			pending = append(pending, node)
@@ -140,20 +165,20 @@ func (c *controller) reconcile(ctx context.Context) error {
 	if len(pending)+len(sick) == 0 {
 		return nil
 	}
-	settings, err := c.settings(ctx, &template.Spec)
+	cloud, err := open(ctx, &template.Spec)
 	if err != nil {
 		return err
 	}
+	defer cloud.close()
 	if err := c.authenticate(ctx, template); err != nil {
 		return err
 	}
-	cloud := newCloud(settings)
-	defer cloud.close()
 	if monitor {
 		c.monitored = time.Now()
 		c.monitor(ctx, cloud, sick)
 	}
-	return c.initialize(ctx, cloud, pending)
+	c.initialize(ctx, cloud, pending)
+	return nil
 }
 
 // identity is a client that acts as a service account.
@@ -194,60 +219,37 @@ func (c *controller) authenticate(ctx context.Context, template *corev1.PodTempl
 	return nil
 }
 
-// workload finds the manifest; nil if there is none, an error if none of its
+// workload finds the manifest and the name of its controller; nil if there is none, an error if none of its
 // pods runs.
-func (c *controller) workload() (*corev1.PodTemplateSpec, error) {
+func (c *controller) workload() (string, *corev1.PodTemplateSpec, error) {
 	daemons, err := c.daemons.List(labels.Everything())
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
 	deployments, err := c.deployments.List(labels.Everything())
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
-	if at := slices.IndexFunc(daemons, func(d *appsv1.DaemonSet) bool { return isOurs(d) }); at >= 0 {
-		if daemons[at].Status.NumberReady == 0 {
-			return nil, errors.New("no pod of the daemon set runs")
+	for _, name := range []string{Name, OpenStackName} {
+		if at := slices.IndexFunc(daemons, func(d *appsv1.DaemonSet) bool { return isCalled(d, name) }); at >= 0 {
+			if daemons[at].Status.NumberReady == 0 {
+				return "", nil, errors.New("no pod of the daemon set runs")
+			}
+			return name, &daemons[at].Spec.Template, nil
 		}
-		return &daemons[at].Spec.Template, nil
-	}
-	if at := slices.IndexFunc(deployments, func(d *appsv1.Deployment) bool { return isOurs(d) }); at >= 0 {
-		if deployments[at].Status.ReadyReplicas == 0 {
-			return nil, errors.New("no pod of the deployment runs")
+		if at := slices.IndexFunc(deployments, func(d *appsv1.Deployment) bool { return isCalled(d, name) }); at >= 0 {
+			if deployments[at].Status.ReadyReplicas == 0 {
+				return "", nil, errors.New("no pod of the deployment runs")
+			}
+			return name, &deployments[at].Spec.Template, nil
 		}
-		return &deployments[at].Spec.Template, nil
 	}
-	return nil, nil
+	return "", nil, nil
 }
 
-func isOurs(object metav1.Object) bool {
+func isCalled(object metav1.Object, name string) bool {
 	have := object.GetLabels()
-	return object.GetName() == Name || slices.Contains(
-		[]string{have["k8s-app"], have["app"], have["app.kubernetes.io/name"]}, Name)
-}
-
-// settings are the environment variables of the container.
-func (c *controller) settings(ctx context.Context, pod *corev1.PodSpec) (settings, error) {
-	s := settings{url: c.opts.URL}
-	for _, container := range pod.Containers {
-		if url, ok, err := c.variable(ctx, container, "CLOUDSCALE_API_URL"); err != nil {
-			return s, err
-		} else if ok {
-			s.url = url
-		}
-		if token, ok, err := c.variable(ctx, container, "CLOUDSCALE_ACCESS_TOKEN"); err != nil {
-			return s, err
-		} else if ok {
-			s.token = token
-		}
-	}
-	switch {
-	case s.token == "":
-		return s, errors.New("its manifest sets no CLOUDSCALE_ACCESS_TOKEN")
-	case s.url == "":
-		return s, errors.New("its manifest sets no CLOUDSCALE_API_URL, and devcloud has no other")
-	}
-	return s, nil
+	return slices.Contains([]string{object.GetName(), have["k8s-app"], have["app"], have["app.kubernetes.io/name"]}, name)
 }
 
 // variable resolves a variable of a container as the kubelet would. Errors name

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -15,9 +14,8 @@ import (
 )
 
 const (
-	providerPrefix = "cloudscale://"
-	uninitialized  = "node.cloudprovider.kubernetes.io/uninitialized"
-	shutDown       = "node.cloudprovider.kubernetes.io/shutdown"
+	uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
+	shutDown      = "node.cloudprovider.kubernetes.io/shutdown"
 	// providedIP is the address a kubelet was configured with: the cloud has to
 	// know it.
 	providedIP = "alpha.kubernetes.io/provided-node-ip"
@@ -37,16 +35,9 @@ func isReady(node *corev1.Node) bool {
 
 // initialize gives new nodes what the cloud knows of them. What hinders it at
 // one node does not hinder it at the others.
-func (c *controller) initialize(ctx context.Context, cloud *cloud, nodes []*corev1.Node) error {
-	if len(nodes) == 0 {
-		return nil
-	}
-	servers, err := cloud.servers(ctx)
+func (c *controller) initialize(ctx context.Context, cloud cloud, nodes []*corev1.Node) {
 	for _, node := range nodes {
-		err := err
-		if err == nil {
-			err = c.initializeNode(ctx, node, servers)
-		}
+		err := c.initializeNode(ctx, cloud, node)
 		if err == nil {
 			delete(c.retries, node.UID)
 		} else {
@@ -56,44 +47,14 @@ func (c *controller) initialize(ctx context.Context, cloud *cloud, nodes []*core
 			c.logChange(node.Name, err)
 		}
 	}
-	return err
 }
 
-// find is the server of a node: by its provider ID, else by its exact name,
-// which cloudscale.ch does not keep unique.
-func find(servers []server, node *corev1.Node) (server, error) {
-	if id := node.Spec.ProviderID; id != "" {
-		uuid, ok := strings.CutPrefix(id, providerPrefix)
-		if !ok {
-			return server{}, fmt.Errorf("%q is not a valid cloudscale provider id", id)
-		}
-		at := slices.IndexFunc(servers, func(s server) bool { return s.UUID == uuid })
-		if at < 0 {
-			return server{}, fmt.Errorf("%s: %w", id, errNoServer)
-		}
-		return servers[at], nil
-	}
-	var found []server
-	for _, s := range servers {
-		if s.Name == node.Name {
-			found = append(found, s)
-		}
-	}
-	switch len(found) {
-	case 0:
-		return server{}, fmt.Errorf("name %q: %w", node.Name, errNoServer)
-	case 1:
-		return found[0], nil
-	}
-	return server{}, fmt.Errorf("found more than one server named %q", node.Name)
-}
-
-func (c *controller) initializeNode(ctx context.Context, node *corev1.Node, servers []server) error {
+func (c *controller) initializeNode(ctx context.Context, cloud cloud, node *corev1.Node) error {
 	node, err := c.client.CoreV1().Nodes().Get(ctx, node.Name, metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
-	s, err := find(servers, node)
+	s, err := cloud.describe(ctx, node)
 	if err != nil {
 		return err
 	}
@@ -110,14 +71,14 @@ func (c *controller) initializeNode(ctx context.Context, node *corev1.Node, serv
 	if err != nil {
 		return err
 	}
-	updated.Spec.ProviderID = providerPrefix + s.UUID
+	updated.Spec.ProviderID = s.providerID
 	if updated.Labels == nil {
 		updated.Labels = map[string]string{}
 	}
 	for key, value := range map[string]string{
-		corev1.LabelInstanceTypeStable: s.Flavor.Slug, corev1.LabelInstanceType: s.Flavor.Slug,
-		corev1.LabelTopologyZone: s.Zone.Slug, corev1.LabelFailureDomainBetaZone: s.Zone.Slug,
-		corev1.LabelTopologyRegion: s.region(), corev1.LabelFailureDomainBetaRegion: s.region(),
+		corev1.LabelInstanceTypeStable: s.flavor, corev1.LabelInstanceType: s.flavor,
+		corev1.LabelTopologyZone: s.zone, corev1.LabelFailureDomainBetaZone: s.zone,
+		corev1.LabelTopologyRegion: s.region, corev1.LabelFailureDomainBetaRegion: s.region,
 	} {
 		updated.Labels[key] = value
 	}
@@ -130,15 +91,15 @@ func (c *controller) initializeNode(ctx context.Context, node *corev1.Node, serv
 
 // nodeAddresses are the server's, with the one the kubelet was given as the only
 // one of its kind. A node with an address the cloud does not know stays as it is.
-func nodeAddresses(node *corev1.Node, s server) ([]corev1.NodeAddress, error) {
-	all := s.addresses()
+func nodeAddresses(node *corev1.Node, s instance) ([]corev1.NodeAddress, error) {
+	all := s.addresses
 	provided := node.Annotations[providedIP]
 	if provided == "" {
 		return all, nil
 	}
 	at := slices.IndexFunc(all, func(address corev1.NodeAddress) bool { return address.Address == provided })
 	if at < 0 {
-		return nil, fmt.Errorf("server %s has no address %s, which is the node's", s.UUID, provided)
+		return nil, fmt.Errorf("server %s has no address %s, which is the node's", s.providerID, provided)
 	}
 	chosen := []corev1.NodeAddress{all[at]}
 	for _, address := range all {
@@ -152,17 +113,13 @@ func nodeAddresses(node *corev1.Node, s server) ([]corev1.NodeAddress, error) {
 // monitor looks at nodes that are not ready: one whose server is gone goes too,
 // one whose server is stopped is marked. Only a 404 proves that a server is
 // gone.
-func (c *controller) monitor(ctx context.Context, cloud *cloud, nodes []*corev1.Node) {
+func (c *controller) monitor(ctx context.Context, cloud cloud, nodes []*corev1.Node) {
 	for _, node := range nodes {
-		uuid, ok := strings.CutPrefix(node.Spec.ProviderID, providerPrefix)
-		if !ok {
-			continue
-		}
 		if isReady(node) {
 			c.logChange("shutdown of "+node.Name, c.mark(ctx, node, false))
 			continue
 		}
-		found, err := cloud.server(ctx, uuid)
+		stopped, err := cloud.stopped(ctx, node)
 		switch {
 		case errors.Is(err, errNoServer):
 			err = c.client.CoreV1().Nodes().Delete(ctx, node.Name, metav1.DeleteOptions{
@@ -172,7 +129,7 @@ func (c *controller) monitor(ctx context.Context, cloud *cloud, nodes []*corev1.
 				err = nil
 			}
 		case err == nil:
-			err = c.mark(ctx, node, found.Status == "stopped")
+			err = c.mark(ctx, node, stopped)
 		}
 		c.logChange("shutdown of "+node.Name, err)
 	}

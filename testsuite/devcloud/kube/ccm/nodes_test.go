@@ -70,7 +70,7 @@ func TestNodeAddresses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, err := nodeAddresses(&corev1.Node{
 				ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{providedIP: test.provided}},
-			}, one)
+			}, one.instance())
 			if diff := cmp.Diff(test.want, got); diff != "" {
 				t.Error(diff)
 			}

@@ -11,6 +11,7 @@ import (
 // node has anyway are left out.
 var zoneKeys = map[string]string{
 	"/aws-ebs-csi-driver:":    "topology.ebs.csi.aws.com/zone",
+	"/cinder-csi-plugin:":     "topology.cinder.csi.openstack.org/zone",
 	"/cloudscale-csi-plugin:": "csi.cloudscale.ch/zone",
 }
 
