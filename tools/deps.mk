@@ -1,7 +1,7 @@
 # What make test and CI download, with the targets that need it. The Makefile includes this file; paths are relative
 # to the root. tools/download explains the lines, and testsuite/ci compares them with the recipes.
 
-system_targets := guides test-tctl autoscaler systems systems-aws matrix-short test-install test-released
+system_targets := guides test-tctl autoscaler systems systems-aws matrix-short test-install test-released test-openstack
 server_targets := demo test charts test-releases $(system_targets)
 
 # Where conda-forge does not deliver a server, it is compiled, so that its modules are needed instead.

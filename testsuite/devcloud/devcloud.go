@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -20,10 +21,12 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale"
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale/project"
+	"github.com/ichor-project/ichor/testsuite/devcloud/dataplane"
 	"github.com/ichor-project/ichor/testsuite/devcloud/factory"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/guest"
 	"github.com/ichor-project/ichor/testsuite/devcloud/memnet"
+	"github.com/ichor-project/ichor/testsuite/openstack"
 )
 
 // Options configure a devcloud. The zero value serves on free ports of
@@ -56,6 +59,8 @@ type Options struct {
 	AWSLatencies *account.Latencies
 	AWSSettings  *account.Settings
 	AWSPolicies  AWSPolicies
+	// OpenStack is nil without one.
+	OpenStack *OpenStack
 	// Chaos installs a profile of random faults at once.
 	Chaos *faults.Chaos
 	// ImageHosts maps hosts of image URLs to the base URL really fetched, for
@@ -116,6 +121,11 @@ type Devcloud struct {
 	factory    string
 	saved      string
 	log        *slog.Logger
+
+	// These are nil without Options.OpenStack.
+	openstack *openstack.Cloud
+	plane     *dataplane.Plane
+	imports   io.Closer
 }
 
 // Start serves a new, empty cloud until Close, which the end of ctx does not
@@ -189,9 +199,14 @@ func (d *Devcloud) assemble(o Options) error {
 	if err := d.injector.SetChaos(o.Chaos); err != nil {
 		return fmt.Errorf("devcloud: chaos: %w", err)
 	}
+	if o.OpenStack != nil {
+		if err := d.attach(o); err != nil {
+			return err
+		}
+	}
 	if o.NewGuests != nil {
 		d.guests, err = o.NewGuests(Environment{
-			Clock: w.Clock(), Network: networks{w, d.AWS()}, Pool: w.Unused(), CloudURL: d.url, Extensions: images.Extensions,
+			Clock: w.Clock(), Network: networks{w, d.AWS(), d.plane}, Pool: w.Unused(), CloudURL: d.url, Extensions: images.Extensions,
 			AWS: AWSEnvironment{d.awsEnvironment(d.nodes), d.AWS().ClusterLocation}, Log: o.Log,
 		})
 		if err != nil {
@@ -199,6 +214,9 @@ func (d *Devcloud) assemble(o Options) error {
 		}
 		w.SetBooter(d.guests.Booter)
 		d.AWS().SetBooter(d.guests.Booter)
+	}
+	if d.plane != nil {
+		d.plane.Start(d.guests.Booter)
 	}
 	return d.load()
 }
@@ -226,6 +244,9 @@ func (d *Devcloud) handler() http.Handler {
 	d.injector.Register(mux)
 	d.control(mux)
 	d.controlAWS(mux)
+	if d.plane != nil {
+		d.serveOpenStack(mux)
+	}
 	return mux
 }
 
@@ -272,6 +293,12 @@ func (d *Devcloud) Close() error {
 
 // dismantle closes the parts that have been started.
 func (d *Devcloud) dismantle() {
+	if d.plane != nil {
+		d.plane.Close()
+		if err := d.imports.Close(); err != nil {
+			d.log.Warn("OpenStack: close the way to the Image Factory", "error", err)
+		}
+	}
 	if d.aws != nil {
 		d.aws.Close()
 	}

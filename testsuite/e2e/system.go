@@ -12,6 +12,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/testsuite/openstack"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -53,6 +54,8 @@ type Options struct {
 	TemporalArgs []string
 	// CloudArgs are further arguments of devcloud.
 	CloudArgs []string
+	// Project describes that of a system on OpenStack.
+	Project openstack.ProjectOptions
 }
 
 // System is a running system. Its methods fail the test instead of returning errors.
@@ -86,13 +89,17 @@ func StartWithoutWorker(t *testing.T, o Options) *System {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings := stack.Scaled(Speed)
+	settings := provider.Scaled(Speed)
 	for _, deadline := range []string{"RUNNING", "BOOT", "JOINED", "IMAGE", "BOOTSTRAP", "DELETE", "PROVISION", "DRAIN"} {
 		settings["ICHOR_"+deadline+"_DEADLINE"] = "1h"
 	}
 	maps.Copy(settings, o.Settings)
+	var project *openstack.ProjectOptions
+	if provider.Name == stack.OpenStack.Name {
+		project = &o.Project
+	}
 	s := &System{T: t, owner: t, Provider: provider, Stack: stack.Test(t, stack.Options{
-		Bin: Bin, Speed: Speed, UIPort: -1, Settings: settings, TemporalArgs: o.TemporalArgs,
+		Bin: Bin, Speed: Speed, UIPort: -1, Settings: settings, TemporalArgs: o.TemporalArgs, OpenStack: project,
 		CloudArgs: append([]string{"--shared-apiservers=" + strconv.FormatBool(!o.OwnAPIServers)}, o.CloudArgs...),
 	})}
 	s.Connect()

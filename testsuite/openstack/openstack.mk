@@ -15,6 +15,7 @@ openstack: openstack-system $(BIN)/local-openstack ## Run that OpenStack until C
 	@$(BIN)/local-openstack -dir $(BIN)/openstack
 
 # One package at a time, since some tests break the database or pause a service.
-ON_OPENSTACK ?= openstack/...
+ON_OPENSTACK ?= openstack/... e2e/openstack
+test-openstack: $(if $(filter e2e/%,$(ON_OPENSTACK)),$(PROGRAMS))
 test-openstack: $(OPENSTACK) $(RUNNER) ## The provider on the real OpenStack, or some suites as ON_OPENSTACK=openstack/live
 	$(call suite,-count=1 -p 1 $(call below,$(ON_OPENSTACK)),$(with_openstack))

@@ -73,8 +73,11 @@ func (a Account) String() string {
 	return fmt.Sprintf("%d resources\n%s", a.Count, strings.Join(lines, "\n"))
 }
 
-// Account reads the resources in devcloud's accounts.
+// Account reads the resources in devcloud's accounts, or in the stack's project in OpenStack if it has one.
 func (s *Stack) Account(ctx context.Context) (Account, error) {
+	if s.OpenStack != nil {
+		return s.projectAccount(ctx)
+	}
 	var state map[string]json.RawMessage
 	if err := s.Cloud(ctx, http.MethodGet, "_devcloud/state", nil, &state); err != nil {
 		return Account{}, err
@@ -105,8 +108,12 @@ func readAccount(state map[string]json.RawMessage) (a Account, err error) {
 	if err := a.add(aws, state); err != nil {
 		return a, err
 	}
-	slices.SortFunc(a.Resources, func(x, y Resource) int { return strings.Compare(x.String(), y.String()) })
+	a.sort()
 	return a, nil
+}
+
+func (a *Account) sort() {
+	slices.SortFunc(a.Resources, func(x, y Resource) int { return strings.Compare(x.String(), y.String()) })
 }
 
 // add adds the resources of one account.

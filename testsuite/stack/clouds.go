@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -43,6 +44,8 @@ type Cloud struct {
 	// ICHOR_SETTLE may make a duplicate, which Ichor deletes later: see docs/explanation/never-twice.md.
 	Tokens bool
 
+	// settings replace those of Scaled.
+	settings   map[string]string
 	providerID func(Resource) string
 	// unauthorized is a fault that refuses the credentials on a route.
 	unauthorized func(route string) map[string]any
@@ -116,7 +119,7 @@ func Chosen() (Cloud, error) {
 // Named is the cloud of a name.
 func Named(name string) (Cloud, error) {
 	var known []string
-	for _, c := range Clouds {
+	for _, c := range append(slices.Clone(Clouds), OpenStack) {
 		if c.Name == name {
 			return c, nil
 		}
@@ -146,6 +149,13 @@ func (c Cloud) Small(spec cluster.Cluster) cluster.Cluster {
 		spec.Spec.Talos.Extensions = []string{"siderolabs/intel-ucode"}
 	}
 	return spec
+}
+
+// Scaled is Scaled for workers on this cloud.
+func (c Cloud) Scaled(speed float64) map[string]string {
+	all := Scaled(speed)
+	maps.Copy(all, c.settings)
+	return all
 }
 
 // ProviderID is the provider ID that the Node of a machine must have.

@@ -22,6 +22,10 @@ func (s *Stack) Cloud(ctx context.Context, method, path string, in, out any) err
 }
 
 func request(ctx context.Context, method, url string, in, out any) error {
+	return send(ctx, http.Header{"Authorization": {"Bearer test"}}, method, url, in, out)
+}
+
+func send(ctx context.Context, header http.Header, method, url string, in, out any) error {
 	var body io.Reader
 	if in != nil {
 		b, err := json.Marshal(in)
@@ -34,7 +38,7 @@ func request(ctx context.Context, method, url string, in, out any) error {
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Authorization", "Bearer test")
+	req.Header = header
 	req.Header.Set("Content-Type", "application/json")
 	res, err := web.Do(req)
 	if err != nil {

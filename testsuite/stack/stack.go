@@ -21,6 +21,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/testsuite/devserver"
+	"github.com/ichor-project/ichor/testsuite/openstack"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -45,6 +46,8 @@ type Options struct {
 	Settings map[string]string
 	// CloudArgs are further arguments of devcloud.
 	CloudArgs []string
+	// OpenStack describes a new project in the OpenStack that openstack.Variable names, which lasts as long as the stack. Nil means none.
+	OpenStack *openstack.ProjectOptions
 	// TemporalArgs are further arguments of the Temporal server.
 	TemporalArgs []string
 	// CloudOnly starts no Temporal server, for a system on ichor up. StartTemporal can add one.
@@ -74,6 +77,8 @@ type Stack struct {
 	// has the rights of the documented policy. AWSOwner has all rights.
 	AWS, AWSOwner map[string]string
 	awsKeys       map[string]string // all secrets, by access key
+	// OpenStack is the project of Options.OpenStack, or nil.
+	OpenStack *openstack.Project
 }
 
 var loopback = netip.MustParseAddr("127.0.0.1")
@@ -93,7 +98,10 @@ func Start(ctx context.Context, o Options) (*Stack, error) {
 			return s, err
 		}
 	}
-	return s, s.startCloud(ctx)
+	if err := s.startCloud(ctx); err != nil {
+		return s, err
+	}
+	return s, s.writeCloudsFile()
 }
 
 func port(want int) (int, error) {
@@ -169,6 +177,10 @@ func (s *Stack) startCloud(ctx context.Context) error {
 		return err
 	}
 	policies := filepath.Join(root, "docs", "reference")
+	project, err := s.newProject(ctx)
+	if err != nil {
+		return err
+	}
 	s.cloud, err = proc.Start(proc.Spec{
 		Name: "devcloud", Path: filepath.Join(s.opts.Bin, "devcloud"), Log: s.log("devcloud"),
 		Args: append([]string{
@@ -176,7 +188,7 @@ func (s *Stack) startCloud(ctx context.Context) error {
 			"--speed", strconv.FormatFloat(max(s.opts.Speed, 1), 'f', -1, 64), "--loopback-prefix", prefix,
 			"--data", filepath.Join(s.opts.Dir, "devcloud"), "--tools", filepath.Join(s.opts.Bin, "tools"),
 			"--aws-policy", filepath.Join(policies, "aws-iam-policy.json"), "--aws-node-policy", filepath.Join(policies, "aws-iam-node-policy.json"),
-		}, s.opts.CloudArgs...),
+		}, append(project, s.opts.CloudArgs...)...),
 		Env: append(os.Environ(), s.opts.serverEnv...), Grace: 20 * time.Second,
 	})
 	if err != nil {
@@ -219,6 +231,9 @@ func (s *Stack) Env() []string {
 	}
 	for k, v := range s.AWS {
 		env = append(env, k+"="+v)
+	}
+	if s.OpenStack != nil {
+		env = append(env, "OS_CLIENT_CONFIG_FILE="+s.cloudsFile(), "OS_CLOUD="+openstack.CloudName)
 	}
 	for k, v := range s.opts.Settings {
 		env = append(env, k+"="+v)
@@ -299,6 +314,9 @@ func (s *Stack) Close() error {
 	}
 	if s.temporal != nil {
 		errs = append(errs, s.temporal.Stop())
+	}
+	if s.OpenStack != nil {
+		errs = append(errs, s.OpenStack.Remove(context.Background()))
 	}
 	if s.reserved != nil {
 		errs = append(errs, s.reserved.Close())

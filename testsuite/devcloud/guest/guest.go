@@ -35,7 +35,10 @@ type Server struct {
 	// empty when the server has no private interface.
 	Private []netip.Addr
 	// Public says whether the server has a public interface.
-	Public   bool
+	Public bool
+	// NAT says that it has none, but that the cloud may translate a public address for it. The guest does not know that address, so
+	// its certificates lack it, as in Talos' platform openstack with a config drive. Nobody outside the cloud knows Loopback then.
+	NAT      bool
 	UserData []byte
 	Image    Image
 	// Platform is the Talos platform, whose metadata service the machine finds; empty means

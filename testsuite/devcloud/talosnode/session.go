@@ -262,7 +262,7 @@ func (s *session) permitted(port uint16, source netip.Addr) bool {
 	}
 
 	identities := s.fleet.opts.Network.Identities(source)
-	if !s.node.server.Public && !private(s.fleet.opts.Network, source, identities) {
+	if !s.node.server.Public && !s.node.server.NAT && !private(s.fleet.opts.Network, source, identities) {
 		return false
 	}
 

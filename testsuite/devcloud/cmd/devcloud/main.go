@@ -22,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	"github.com/ichor-project/ichor/testsuite/devcloud/machines"
 	"github.com/ichor-project/ichor/testsuite/devcloud/vm"
+	"github.com/ichor-project/ichor/testsuite/openstack"
 	"github.com/ichor-project/ichor/testsuite/proc"
 )
 
@@ -61,6 +62,12 @@ func parse(args []string, stderr io.Writer) (settings, error) {
 		func(v string) (err error) {
 			s.options.Routed, err = netip.ParsePrefix(v)
 			return errors.Join(err, proc.Isolated())
+		})
+	fs.Func("openstack-project", "ID of a project in the OpenStack of "+openstack.Variable+": serve its APIs, and run machines on its servers",
+		func(id string) error {
+			c, err := openstack.Attach("")
+			s.options.OpenStack = &devcloud.OpenStack{Cloud: c, Project: id}
+			return err
 		})
 	fs.Float64Var(&s.options.Speed, "speed", 1, "how many times faster than real time the cloud runs")
 	fs.StringVar(&s.options.LoopbackPrefix, "loopback-prefix", "127.77", "first two octets of the public addresses")
