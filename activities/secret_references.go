@@ -6,15 +6,46 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// CheckSecret fails if the reference of a Secret cannot be read, or is new and names a file that another tool has encrypted. One that is
+// SecretValues reads the values of the Secrets of one cluster's spec.
+type SecretValues struct {
+	Secrets secrets.Resolver
+	Clouds  Clouds
+	Ref     cluster.Ref
+	Spec    cluster.Spec
+}
+
+// Of returns the value of a Secret. Errors: those of its reference, or of the cloud that writes it.
+func (v SecretValues) Of(ctx context.Context, s cluster.KubeSecret) (secrets.Value, error) {
+	credentials, ok := s.CloudCredentials()
+	if !ok {
+		return v.Secrets.Resolve(ctx, secrets.Ref(s.From))
+	}
+	account := v.Spec.Cloud
+	account.Credentials = credentials
+	p, _, err := OpenAs[cloud.ControllerConfigurer](ctx, v.Clouds, account, "has no files for its controllers")
+	if err != nil {
+		return secrets.Value{}, err
+	}
+	spec := cloud.ControllerSpec{Cluster: v.Ref, Network: v.Spec.Network}
+	if lb := v.Spec.Endpoint.LoadBalancer; lb != nil {
+		spec.LoadBalancerProvider = lb.Provider
+	}
+	return p.ControllerFile(ctx, s.Key, spec)
+}
+
+// Check fails if the reference of a Secret cannot be read, or is new and names a file that another tool has encrypted. One that is
 // in use passes, so that it stops neither another change nor a recovery.
-func CheckSecret(ctx context.Context, from secrets.Resolver, s cluster.KubeSecret, inUse []cluster.KubeSecret) error {
-	value, err := from.Resolve(ctx, RefOf(s))
+func (v SecretValues) Check(ctx context.Context, s cluster.KubeSecret, inUse []cluster.KubeSecret) error {
+	if s.From == cluster.FromCloud+v.Spec.Cloud.Credentials {
+		return nil // the check of the account reports these problems, with the fields that people have written
+	}
+	value, err := v.Of(ctx, s)
 	if err != nil || !isFromFile(s) || slices.Contains(inUse, s) {
 		return err
 	}
@@ -26,7 +57,7 @@ func CheckSecret(ctx context.Context, from secrets.Resolver, s cluster.KubeSecre
 
 func isFromFile(s cluster.KubeSecret) bool { return strings.HasPrefix(s.From, "file:") }
 
-// SecretsInUse returns the Secrets of a cluster that is ready or is being recovered, if CheckSecret needs them for a spec. Errors: those of the store.
+// SecretsInUse returns the Secrets of a cluster that is ready or is being recovered, if Check needs them for a spec. Errors: those of the store.
 func SecretsInUse(ctx context.Context, store Store, name string, spec cluster.Spec) ([]cluster.KubeSecret, error) {
 	if !slices.ContainsFunc(spec.Secrets, isFromFile) {
 		return nil, nil
@@ -43,6 +74,3 @@ func SecretsInUse(ctx context.Context, store Store, name string, spec cluster.Sp
 
 // SecretName names a key of a Secret as "namespace/name#key".
 func SecretName(s cluster.KubeSecret) string { return s.Namespace + "/" + s.Name + "#" + s.Key }
-
-// RefOf returns the reference from which a Secret of a spec gets its value.
-func RefOf(s cluster.KubeSecret) secrets.Ref { return secrets.Ref(s.From) }

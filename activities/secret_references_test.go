@@ -2,10 +2,12 @@ package activities_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
@@ -31,8 +33,43 @@ func TestOnlyNewReferencesToEncryptedFilesAreRefused(t *testing.T) {
 		"a file in use":   {secret: file, value: encrypted, inUse: []cluster.KubeSecret{file}},
 		"from a variable": {secret: env, value: encrypted},
 	} {
-		if err := activities.CheckSecret(t.Context(), tc.value, tc.secret, tc.inUse); fault.Is(err, fault.Invalid) != tc.refused {
+		if err := (activities.SecretValues{Secrets: tc.value}).Check(t.Context(), tc.secret, tc.inUse); fault.Is(err, fault.Invalid) != tc.refused {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// writingCloud is an account that writes what it is asked for.
+type writingCloud struct {
+	cloud.Provider
+	account cluster.Cloud
+}
+
+func (writingCloud) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, string, error) {
+	if c.Credentials == "env:WRONG" {
+		return nil, "", fault.New(fault.Unauthorized, "open", "there are no such credentials")
+	}
+	return writingCloud{account: c}, "", nil
+}
+
+func (writingCloud) Capabilities() cloud.Capabilities { return cloud.Capabilities{} }
+
+func (c writingCloud) ControllerFile(_ context.Context, name string, s cloud.ControllerSpec) (secrets.Value, error) {
+	text := fmt.Appendln(nil, name, c.account.Credentials, c.account.Region, s.Cluster.UID, s.Network.PublicNetwork, s.LoadBalancerProvider)
+	return secrets.NewValue(text), nil
+}
+
+func TestTheCloudWritesSecretsOfItsControllers(t *testing.T) {
+	values := activities.SecretValues{Clouds: writingCloud{}, Ref: cluster.Ref{UID: "u1"}, Spec: cluster.Spec{
+		Cloud:    cluster.Cloud{Credentials: "chain:", Region: "one"},
+		Network:  cluster.Network{PublicNetwork: "public"},
+		Endpoint: cluster.Endpoint{LoadBalancer: &cluster.LoadBalancer{Provider: "ovn"}},
+	}}
+	got, err := values.Of(t.Context(), cluster.KubeSecret{Key: "a.conf", From: "cloud:env:OTHER"})
+	if want := "a.conf env:OTHER one u1 public ovn"; err != nil || got.RevealString() != want {
+		t.Errorf("got %q, %v; want %q", got.RevealString(), err, want)
+	}
+	if err := values.Check(t.Context(), cluster.KubeSecret{From: "cloud:env:WRONG"}, nil); !fault.Is(err, fault.Unauthorized) {
+		t.Errorf("wrong credentials of a controller: %v", err)
 	}
 }

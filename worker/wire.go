@@ -95,7 +95,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		},
 		Etcd:      etcd,
 		Kube:      &kubeact.Kube{Clients: kube, Clouds: accounts, Timing: c.Timing},
-		Manifests: &manifestact.Manifests{Store: kept, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs, Timing: c.Timing},
+		Manifests: &manifestact.Manifests{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Machines: machines, Configs: configs, Timing: c.Timing},
 		Addons:    &addons.Addons{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Timing: c.Timing},
 		Drift:     &drift.Drift{Store: kept, Clouds: accounts, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs},
 		Snapshots: &backup.Snapshots{Store: kept, Machines: machines, Databases: databases, Settings: c.snapshots()},

@@ -126,7 +126,8 @@ type installation struct {
 func (i *installation) prepare(ctx context.Context) {
 	defer attempt.Heartbeat(ctx, "applying namespaces and definitions")()
 	if i.in.Begin && !i.in.NoHooks {
-		_, _ = manifestact.SetSecrets(ctx, i.Secrets, i.api, i.rec.Spec, i.rec.Spec.Secrets)
+		values := activities.SecretValues{Secrets: i.Secrets, Clouds: i.Clouds, Ref: i.rec.Ref, Spec: i.rec.Spec}
+		_, _ = manifestact.SetSecrets(ctx, values, i.api, i.rec.Spec.Secrets)
 		_, _ = manifestact.ApplyManifests(ctx, i.Store, i.api, i.rec, i.rec.Spec.Manifests)
 	}
 	for _, a := range i.left {

@@ -96,8 +96,9 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 		out = append(out, activities.LackOf("spec.talos", unresolved))
 	}
 	inUse, _ := activities.SecretsInUse(ctx, c.Store, in.Name, spec) // without the record, all are checked as new
+	values := activities.SecretValues{Secrets: c.Secrets, Clouds: c.Clouds, Spec: spec}
 	for i, s := range spec.Secrets {
-		if err := activities.CheckSecret(ctx, c.Secrets, s, inUse); err != nil {
+		if err := values.Check(ctx, s, inUse); err != nil {
 			out = append(out, activities.LackOf(fmt.Sprintf("spec.secrets[%d].from", i), err))
 		}
 	}

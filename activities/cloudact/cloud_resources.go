@@ -50,8 +50,9 @@ func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (Resolve
 	if err != nil {
 		return out, err
 	}
+	values := activities.SecretValues{Secrets: c.Secrets, Clouds: c.Clouds, Spec: in.Spec}
 	for i, s := range in.Spec.Secrets {
-		if err := activities.CheckSecret(ctx, c.Secrets, s, inUse); err != nil {
+		if err := values.Check(ctx, s, inUse); err != nil {
 			return out, fault.New(fault.KindOf(err), "check secrets", "spec.secrets[%d].from: %v", i, err)
 		}
 	}
@@ -81,6 +82,8 @@ func InfrastructureSpec(ref cluster.Ref, spec cluster.Spec) cloud.Infrastructure
 	is := cloud.InfrastructureSpec{
 		Owner: cloud.Owner{Cluster: ref}, Zone: spec.Cloud.Zone,
 		CIDR: spec.Network.CIDR, Existing: spec.Network.Existing, PrivateNodes: spec.Network.PrivateNodes, AllowedCIDRs: spec.Network.AdminCIDRs,
+		PublicNetwork: spec.Network.PublicNetwork, NameServers: spec.Network.NameServers, VolumeType: spec.Cloud.VolumeType,
+		DirectAddresses: spec.Network.PublicAddresses == cluster.PublicAddressesDirect,
 	}
 	for _, z := range zonesOf(spec) {
 		if !slices.Contains(is.Zones, z) {

@@ -17,6 +17,8 @@ type Manifests struct {
 	Store   activities.Store
 	Kube    *activities.KubeClients
 	Secrets secrets.Resolver
+	// Clouds is for the Secrets that a cloud's provider writes.
+	Clouds activities.Clouds
 	// Machines and Configs are for the manifests that control planes render.
 	Machines activities.Machines
 	Configs  activities.MachineConfigs
@@ -49,7 +51,7 @@ func (a *Manifests) ApplyAddons(ctx context.Context, in ApplyAddonsInput) (Apply
 		return out, err
 	}
 	defer attempt.Heartbeat(ctx, "applying secrets and manifests")()
-	set, err := SetSecrets(ctx, a.Secrets, api, rec.Spec, rec.Spec.Secrets)
+	set, err := SetSecrets(ctx, a.secretValues(rec), api, rec.Spec.Secrets)
 	if out.Secrets = len(set); err != nil {
 		return out, err
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
-	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // SetKubeSecretsInput names a cluster whose spec has changed.
@@ -34,17 +33,21 @@ func (a *Manifests) SetKubeSecrets(ctx context.Context, in SetKubeSecretsInput) 
 	if err != nil {
 		return out, err
 	}
-	out.Set, err = SetSecrets(ctx, a.Secrets, api, rec.Spec, plan.ChangedSecrets(in.Before, rec.Spec.Secrets))
+	out.Set, err = SetSecrets(ctx, a.secretValues(rec), api, plan.ChangedSecrets(in.Before, rec.Spec.Secrets))
 	return out, err
 }
 
+func (a *Manifests) secretValues(rec cluster.Record) activities.SecretValues {
+	return activities.SecretValues{Secrets: a.Secrets, Clouds: a.Clouds, Ref: rec.Ref, Spec: rec.Spec}
+}
+
 // SetSecrets sets some Secrets of a spec, and returns their names.
-func SetSecrets(ctx context.Context, from secrets.Resolver, api activities.KubeAPI, spec cluster.Spec, list []cluster.KubeSecret) ([]string, error) {
+func SetSecrets(ctx context.Context, from activities.SecretValues, api activities.KubeAPI, list []cluster.KubeSecret) ([]string, error) {
 	var out []string
 	for _, s := range list {
-		value, err := from.Resolve(ctx, activities.RefOf(s))
+		value, err := from.Of(ctx, s)
 		if err != nil {
-			return out, fault.New(fault.KindOf(err), "resolve secret", "spec.secrets[%d].from: %v", slices.Index(spec.Secrets, s), err)
+			return out, fault.New(fault.KindOf(err), "resolve secret", "spec.secrets[%d].from: %v", slices.Index(from.Spec.Secrets, s), err)
 		}
 		if err := api.EnsureSecret(ctx, s.Namespace, s.Name, s.Key, value); err != nil {
 			return out, err

@@ -95,7 +95,7 @@ func (v *Versions) unresolved(ctx context.Context, was, want cluster.Spec) (acti
 		if slices.Contains(was.Secrets, s) {
 			continue
 		}
-		err := activities.CheckSecret(ctx, v.Secrets, s, nil)
+		err := activities.SecretValues{Secrets: v.Secrets, Clouds: v.Clouds, Spec: want}.Check(ctx, s, nil)
 		switch {
 		case fault.Is(err, fault.Unavailable, fault.RateLimited):
 			return nil, err

@@ -89,7 +89,10 @@ func (l *cloudLists) start(groups []*groupState, older time.Duration) []chan str
 	return begun
 }
 
-func accountOf(v *groupState) string { return v.facts.Cloud.Provider + " " + v.facts.Cloud.Credentials }
+func accountOf(v *groupState) string {
+	c := v.facts.Cloud
+	return strings.TrimSpace(c.Provider + " " + c.Credentials + " " + c.Region)
+}
 
 func (l *cloudLists) list(ctx context.Context, a *account, c cluster.Cloud, refs []cluster.Ref, done chan struct{}) {
 	ctx, stop := context.WithTimeout(ctx, listTimeout)

@@ -28,9 +28,9 @@ type group struct {
 
 // settings is a checked file, with the field names of Ichor.
 type settings struct {
-	name, cloud, credentials, kubeconfig string
-	groups                               []group
-	prices                               map[string]float64
+	name, cloud, region, credentials, kubeconfig string
+	groups                                       []group
+	prices                                       map[string]float64
 	// clusterTag is on all servers, if not empty.
 	clusterTag string
 	notes      []string
@@ -63,6 +63,9 @@ func (f File) resolve() (settings, cluster.Problems) {
 		p.Add("cloud", "cannot be %s: a machine of a pool needs a config of its own, which Ichor renders only for its own clusters; "+
 			"write a cluster spec with spec.cloud.pool", known.Name)
 		return s, p
+	}
+	if s.region = f.Region; ok && s.region != "" && !known.Has(catalog.FieldRegion) {
+		p.Add("region", "is not for %s, where the region follows from the zone; remove it", known.Name)
 	}
 	s.credentials = f.credentials(known, &p)
 	if s.kubeconfig != KubeconfigNone && s.kubeconfig != KubeconfigInCluster {
@@ -171,6 +174,11 @@ func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p
 	zoneAt := field + ".zone"
 	if g.Zone == "" && f.Zone != "" {
 		zoneAt = "zone"
+	}
+	for _, key := range slices.Sorted(maps.Keys(g.Tags)) {
+		if why := known.RefuseTag(key); why != "" && !cluster.ReservedTag(key) {
+			p.Add(cluster.JoinField(field+".tags", key), "%s", why)
+		}
 	}
 	checkZone(zoneAt, r.Zone, known, p)
 	for i, a := range g.Alternatives {

@@ -137,7 +137,8 @@ func (o StartOptions) apply(e *runningGroup, message *commonpb.Payloads) {
 // keepIdentity keeps the cluster's uid of a running group, with which its machines are tagged, also if
 // the store that had it is lost. In another account the group has no machines.
 func (e runningGroup) keepIdentity(want api.GroupInput) api.GroupInput {
-	if e.started.Cluster.Name != want.Cluster.Name || e.started.Cloud.Provider != want.Cloud.Provider || e.started.Cloud.Credentials != want.Cloud.Credentials {
+	a, b := e.started.Cloud, want.Cloud
+	if e.started.Cluster.Name != want.Cluster.Name || a.Provider != b.Provider || a.Region != b.Region || a.Credentials != b.Credentials {
 		return want
 	}
 	s := *want.Standalone
@@ -148,7 +149,7 @@ func (e runningGroup) keepIdentity(want api.GroupInput) api.GroupInput {
 // refuse returns an error with the fields that a running workflow cannot change.
 func (e runningGroup) refuse(id string, want api.GroupInput) error {
 	fixed := []string{
-		"cloud", "credentials", "cluster", // where the machines are, and whose
+		"cloud", "region", "credentials", "cluster", // where the machines are, and whose
 		"tag", // machines are taken over once, at the start
 	}
 	changed := slices.DeleteFunc(differences(e.started, want), func(f string) bool { return !slices.Contains(fixed, f) })
@@ -180,6 +181,7 @@ func differences(have, want api.GroupInput) []string {
 		have, want any
 	}{
 		{"cloud", have.Cloud.Provider, want.Cloud.Provider},
+		{"region", have.Cloud.Region, want.Cloud.Region},
 		{"credentials", have.Cloud.Credentials, want.Cloud.Credentials},
 		{"cluster", have.Cluster, want.Cluster},
 		{"zone", have.Zone, want.Zone},
@@ -206,8 +208,8 @@ func differences(have, want api.GroupInput) []string {
 			out = append(out, f.field)
 		}
 	}
-	// Another uid is a consequence of other credentials, or of another cloud.
-	if slices.Contains(out, "credentials") || slices.Contains(out, "cloud") {
+	// Another uid is a consequence of other credentials, or of another cloud or region.
+	if slices.Contains(out, "credentials") || slices.Contains(out, "region") || slices.Contains(out, "cloud") {
 		out = slices.DeleteFunc(out, func(s string) bool { return s == "cluster" || s == "kubeconfig" })
 	}
 	return out

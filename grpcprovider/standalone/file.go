@@ -17,6 +17,8 @@ type File struct {
 	Cluster string `json:"cluster"`
 	// Cloud is the name of a registered cloud; default "cloudscale".
 	Cloud string `json:"cloud"`
+	// Region selects one of the regions of the credentials, on OpenStack.
+	Region string `json:"region"`
 	// Zone is the default zone of the groups.
 	Zone string `json:"zone"`
 	// Credentials is a reference (env:, file:, kube:, store:) that the worker

@@ -72,7 +72,7 @@ func Load(ctx context.Context, path string, st Store) (Setup, error) {
 	if err := unclaimed(ctx, st, s.name); err != nil {
 		return Setup{}, err
 	}
-	uid, err := identify(ctx, st, s.cloud, s.credentials, s.name)
+	uid, err := identify(ctx, st, strings.TrimSpace(s.cloud+" "+s.region), s.credentials, s.name)
 	if err != nil {
 		return Setup{}, err
 	}
@@ -184,7 +184,7 @@ func (s settings) setup(uid string, userData []wire.UserData) Setup {
 	for i, g := range s.groups {
 		out.Groups = append(out.Groups, api.GroupInput{
 			Cluster: ref, Group: g.Name, Role: cluster.RoleWorker,
-			Cloud:  cluster.Cloud{Provider: s.cloud, Zone: g.Zone, Credentials: s.credentials},
+			Cloud:  cluster.Cloud{Provider: s.cloud, Region: s.region, Zone: g.Zone, Credentials: s.credentials},
 			Zone:   g.Zone,
 			Flavor: g.Flavor, DiskGiB: g.DiskGiB, ImageID: g.Image,
 			Subnets: g.subnets, Networks: g.Networks, Tags: sorted(g.Tags), Params: sorted(g.params),

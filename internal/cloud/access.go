@@ -10,7 +10,7 @@ import (
 
 // Access is what opens one account of a cloud.
 type Access struct {
-	// Region is empty if the account is for all regions.
+	// Region is empty if the account is for all regions, or if the credentials select one.
 	Region string
 	// Credentials are empty if the provider finds them in its environment. Profile selects one of several there.
 	Credentials secrets.Value

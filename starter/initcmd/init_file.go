@@ -69,7 +69,7 @@ func (s *setup) render() []byte {
 	line("", "  talos: {version: %s%s}", cli.YAMLScalar(spec.Talos.Version), image)
 	line("", "  kubernetes: {version: %s}", cli.YAMLScalar(spec.Kubernetes.Version))
 	line("", "  # Who may reach the Talos and Kubernetes APIs of the nodes. This must include the machine of Ichor's worker.")
-	if s.cloud.OpenEndpoint {
+	if s.cloud.IsOpen(spec.Endpoint.LoadBalancer) {
 		line("", "  # The load balancer of the Kubernetes API accepts connections from any address.")
 	}
 	line("", "  network: {adminCIDRs: %s%s}", yamlList(spec.Network.AdminCIDRs), yamlField("cidr", spec.Network.CIDR))

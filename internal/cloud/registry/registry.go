@@ -163,6 +163,9 @@ func (r *Registry) account(ctx context.Context, known catalog.Cloud, spec cluste
 	if known.Pool {
 		return a, nil
 	}
+	if known.Has(catalog.FieldRegion) {
+		a.Region = spec.Region
+	}
 	if known.Regional {
 		if why := known.RefuseZone(spec.Zone); why != "" {
 			return a, fault.New(fault.Invalid, op, "spec.cloud.zone: %s", why)

@@ -25,7 +25,7 @@ type Cloud struct {
 	ZoneForm *regexp.Regexp
 	// RegionOf returns the region of a zone as the cloud's controller writes it to
 	// topology.kubernetes.io/region, or "" for a name that has none. It is nil where the
-	// controller writes no regions.
+	// controller writes no regions, or where they do not follow from zones.
 	RegionOf func(zone string) string
 	// VolumeZoneLabel is the label in which the cloud's driver for volumes writes the zone of a node, or empty.
 	VolumeZoneLabel string
@@ -73,10 +73,16 @@ type Cloud struct {
 	// OpenEndpoint says that the load balancer accepts connections from any address, whatever
 	// spec.network.adminCIDRs has.
 	OpenEndpoint bool
+	// Transparent are the providers of load balancers that keep the addresses of clients, and cannot filter them.
+	Transparent []string
+	// OwnFields are the fields of the spec that it has, of those that only some clouds have.
+	OwnFields []string
 	// PrivateNodes says that machines and the load balancer can be without public addresses.
 	PrivateNodes bool
 	// Translates says that a machine may be dialled at an address of which Talos does not learn, so that its config has to name it.
 	Translates bool
+	// TagKey matches each character that the keys of machines' tags may have; nil matches all.
+	TagKey *regexp.Regexp
 	// Spot says that the cloud has spot machines.
 	Spot bool
 	// Unbootable are prefixes of flavors on which Talos does not boot.
@@ -146,6 +152,16 @@ func (k Cloud) RefuseZone(zone string) string {
 	return ""
 }
 
+// RefuseTag returns the reason why machines cannot have a tag with a key, "" if they can.
+func (k Cloud) RefuseTag(key string) string {
+	for _, r := range key {
+		if k.TagKey != nil && !k.TagKey.MatchString(string(r)) {
+			return fmt.Sprintf("key has %q, which %s does not allow in tags; write _ instead", r, k.Name)
+		}
+	}
+	return ""
+}
+
 // GuestMemoryMiB returns the least memory that the kernel of a machine finds, of that of its flavor.
 func (k Cloud) GuestMemoryMiB(flavor int) int {
 	return max(flavor-k.HypervisorMiB-flavor*k.HypervisorPercent/100, 0)
@@ -168,10 +184,13 @@ func (k Cloud) Serves(runs, recorded string) bool {
 // NodeLabels returns the labels that the cloud's controller and its driver for volumes give to every node in a zone,
 // sorted by key. The driver may be installed by any means, and without it no volume asks for its label.
 func (k Cloud) NodeLabels(zone string) []cluster.Tag {
-	if k.RegionOf == nil || k.RegionOf(zone) == "" {
-		return nil
+	var out []cluster.Tag
+	if k.RegionOf != nil {
+		if k.RegionOf(zone) == "" {
+			return nil
+		}
+		out = append(out, cluster.Tag{Key: "topology.kubernetes.io/region", Value: k.RegionOf(zone)})
 	}
-	out := []cluster.Tag{{Key: "topology.kubernetes.io/region", Value: k.RegionOf(zone)}}
 	if k.VolumeZoneLabel != "" {
 		out = append(out, cluster.Tag{Key: k.VolumeZoneLabel, Value: zone})
 	}

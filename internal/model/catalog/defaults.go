@@ -21,6 +21,8 @@ type Controller struct {
 	Releases []Release
 	// Secret is where it reads the cloud's credentials, without From. It is zero if it needs none.
 	Secret cluster.KubeSecret
+	// Files are the keys of Secret, if it needs more than the credentials as they are. The provider writes them, as a cloud.ControllerConfigurer.
+	Files []string
 	// Check says what to check if it does not initialise a node; it may be empty.
 	Check string
 }

@@ -16,6 +16,9 @@ func TestControllerFitsKubernetes(t *testing.T) {
 		{"aws", "v1.37", "v1.37."},
 		{"cloudscale", "v1.31", "1."},
 		{"cloudscale", "v1.37", "1."},
+		{"openstack", "v1.31", "v1.31."},
+		{"openstack", "v1.36", "v1.36."},
+		{"openstack", "v1.37", "v1.37."},
 	} {
 		k, _ := Named(tc.cloud)
 		if !strings.Contains(string(k.Defaults.Controller.For(tc.kubernetes)), "cloud-controller-manager:"+tc.tag) {

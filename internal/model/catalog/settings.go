@@ -8,6 +8,8 @@ type Environment struct {
 	OpensStores bool
 	// Identity are variables that are replaced together, as soon as one of IdentityKeys is set: a saved session token would override a new key.
 	Identity, IdentityKeys []string
+	// Paths are variables that name files. ichor up makes them absolute, since the worker runs in another folder.
+	Paths []string
 	// Region are the variables from which ichor init takes a region.
 	Region []string
 	// Settings are flags of the worker, each with its variable ICHOR_NAME. The provider finds their values in cloud.Access.

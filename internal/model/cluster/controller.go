@@ -1,6 +1,9 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Values of Spec.CloudControllerManager.
 const (
@@ -39,3 +42,10 @@ func (s Spec) validateController(p *Problems) {
 		}
 	}
 }
+
+// FromCloud begins the reference of a Secret that the cloud's provider writes for its controllers. A reference to credentials follows, so
+// that other credentials change the Secret, too.
+const FromCloud = "cloud:"
+
+// CloudCredentials returns the reference that follows FromCloud. For another Secret it returns From and false.
+func (s KubeSecret) CloudCredentials() (string, bool) { return strings.CutPrefix(s.From, FromCloud) }

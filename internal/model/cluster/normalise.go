@@ -67,6 +67,10 @@ func (n Network) normalise() Network {
 		slices.SortStableFunc(e.Subnets, func(a, b ZoneSubnet) int { return cmp.Compare(a.Zone, b.Zone) })
 		n.Existing = &e
 	}
+	if n.PublicAddresses == PublicAddressesFloating { // the default, which other clouds do not have
+		n.PublicAddresses = ""
+	}
+	n.NameServers = copyList(n.NameServers) // their order counts
 	n.AdminCIDRs = copyList(n.AdminCIDRs)
 	for i := range n.AdminCIDRs {
 		n.AdminCIDRs[i] = canonicalCIDR(n.AdminCIDRs[i])

@@ -351,7 +351,9 @@ type KubeSecret struct {
 	Name string `json:"name"`
 	// Key in the Secret.
 	Key string `json:"key"`
-	// From is a reference (env:, file:, kube:, store:) that the worker resolves.
+	// From is a reference (env:, file:, kube:, store:) that the worker resolves. On
+	// OpenStack, "cloud:" before a reference to credentials gives the file with the
+	// name Key for the cloud's controllers.
 	From string `json:"from"`
 }
 

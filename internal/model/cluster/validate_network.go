@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 )
 
 // A range with a shorter prefix than these counts as the whole internet: no organisation has more than an
@@ -86,6 +87,10 @@ func (n Network) validate(machines int, pool bool, p *Problems) {
 			machines)
 	}
 
+	if a := n.PublicAddresses; a != "" && a != PublicAddressesFloating && a != PublicAddressesDirect {
+		p.Add("spec.network.publicAddresses", "must be floating or direct")
+	}
+	n.validateNameServers(p)
 	admins := n.validateAdmins(p)
 	pods := n.validatePods(machines, p)
 	services := n.validateServices(p)
@@ -95,6 +100,24 @@ func (n Network) validate(machines int, pool bool, p *Problems) {
 	for _, a := range admins {
 		disjoint(p, a.field, a.prefix, "spec.network.podCIDR", pods)
 		disjoint(p, a.field, a.prefix, "spec.network.serviceCIDR", services)
+	}
+}
+
+func (n Network) validateNameServers(p *Problems) {
+	const list = "spec.network.nameServers"
+	if n.Existing != nil && len(n.NameServers) > 0 {
+		p.Add(list, "cannot be combined with existing, since Ichor does not change that subnet; set its DNS servers in the cloud, and remove this field")
+		return
+	}
+	for i, s := range n.NameServers {
+		switch a, err := netip.ParseAddr(s); {
+		case err != nil || !a.Is4():
+			p.Add(Indexed(list, i), "must be one IPv4 address without a port or a prefix length, for example 9.9.9.9")
+		case a.IsLoopback() || a.IsUnspecified() || a.IsMulticast():
+			p.Add(Indexed(list, i), "is %s, at which nodes cannot reach a DNS server; write the server's address in the network, for example 9.9.9.9", a)
+		case slices.Index(n.NameServers, s) < i:
+			p.Add(Indexed(list, i), "is listed twice, first as %s", Indexed(list, slices.Index(n.NameServers, s)))
+		}
 	}
 }
 

@@ -49,6 +49,8 @@ const (
 var fieldRules = map[string]fieldRule{
 	"cloud.provider":    {effect: EffectRefused, note: setAtCreation},
 	"cloud.zone":        {effect: EffectRefused, note: setAtCreation},
+	"cloud.region":      {effect: EffectRefused, note: setAtCreation},
+	"cloud.volumeType":  {effect: EffectRefused, note: setAtCreation},
 	"cloud.credentials": {effect: EffectNow, seen: by(CheckRecord), note: "keep the previous ones valid until the run has ended"},
 	"cloud.pool":        {effect: EffectNow, seen: by(CheckConfig)},
 
@@ -61,13 +63,16 @@ var fieldRules = map[string]fieldRule{
 
 	"kubernetes.version": {effect: EffectConfig, seen: by(CheckKubernetes), staged: true},
 
-	"network.cidr":         {effect: EffectRefused, note: networkIsSet},
-	"network.existing":     {effect: EffectRefused, note: networkIsSet},
-	"network.privateNodes": {effect: EffectRefused, note: networkIsSet},
-	"network.adminCIDRs":   {effect: EffectConfig, seen: by(CheckConfig, CheckNetwork)},
-	"network.allowWorld":   {effect: EffectNow, seen: by(CheckRecord)},
-	"network.podCIDR":      {effect: EffectRefused, note: "running pods have addresses in it" + secondCluster},
-	"network.serviceCIDR":  {effect: EffectRefused, note: "existing services have addresses in it" + secondCluster},
+	"network.cidr":            {effect: EffectRefused, note: networkIsSet},
+	"network.existing":        {effect: EffectRefused, note: networkIsSet},
+	"network.privateNodes":    {effect: EffectRefused, note: networkIsSet},
+	"network.publicNetwork":   {effect: EffectRefused, note: networkIsSet},
+	"network.publicAddresses": {effect: EffectRefused, note: networkIsSet},
+	"network.nameServers":     {effect: EffectRefused, note: "the network is set when the cluster is created; set other DNS servers with a config patch"},
+	"network.adminCIDRs":      {effect: EffectConfig, seen: by(CheckConfig, CheckNetwork)},
+	"network.allowWorld":      {effect: EffectNow, seen: by(CheckRecord)},
+	"network.podCIDR":         {effect: EffectRefused, note: "running pods have addresses in it" + secondCluster},
+	"network.serviceCIDR":     {effect: EffectRefused, note: "existing services have addresses in it" + secondCluster},
 
 	"endpoint":  {effect: EffectRefused, note: "it is part of certificates and of every kubeconfig" + secondCluster},
 	"datastore": {effect: EffectRefused, note: "objects do not move between datastores" + secondCluster},

@@ -3,6 +3,7 @@ package local
 import (
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ var (
 	// reserved matches the variables that only concern commands, or that Config has a field for.
 	reserved = regexp.MustCompile(`^(TEMPORAL_.*|ICHOR_(CONFIG|OUTPUT|LOCAL_DIR|STORE|STORE_KEY|TASK_QUEUE|CODEC_KEYS))$`)
 	// reference matches a secret reference in a setting, or in a spec as JSON.
-	reference = regexp.MustCompile(`(?:^|[", =])env:([A-Za-z_][A-Za-z0-9_]*)`)
+	reference = regexp.MustCompile(`(?:^|[", =])(?:cloud:)?env:([A-Za-z_][A-Za-z0-9_]*)`)
 
 	// inherited describe the session. They are passed on and not saved, so a difference between two shells restarts nothing.
 	inherited = []string{"HOME", "PATH", "USER", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_DATA_HOME", "GOGC", "GOMEMLIMIT"}
@@ -49,10 +50,20 @@ func Shell() Env {
 	shell := Env{}
 	for _, pair := range os.Environ() {
 		if name, value, _ := strings.Cut(pair, "="); value != "" && !reserved.MatchString(name) {
-			shell[name] = value
+			shell[name] = absolute(name, value)
 		}
 	}
 	return shell
+}
+
+// absolute returns the value of a variable, as an absolute path if it names a file of a cloud.
+func absolute(name, value string) string {
+	if e, _ := cloudOf(name); slices.Contains(e.Paths, name) && !strings.HasPrefix(value, "~/") {
+		if path, err := filepath.Abs(value); err == nil {
+			return path
+		}
+	}
+	return value
 }
 
 // Referenced returns the names in the env: references of a text.

@@ -137,7 +137,7 @@ func TestBadSpecs(t *testing.T) {
 		},
 		{
 			name: "unknown provider", edit: []string{"provider: cloudscale", "provider: nimbus"},
-			want: cluster.Problems{problem("spec.cloud.provider", "is not a cloud that this Ichor knows; it knows aws, cloudscale, machines")},
+			want: cluster.Problems{problem("spec.cloud.provider", "is not a cloud that this Ichor knows; it knows aws, cloudscale, machines, openstack")},
 		},
 		{
 			name: "zone without a region", edit: []string{"provider: cloudscale", "provider: aws"},

@@ -39,14 +39,16 @@ func checkCloudLimits(c cluster.Cluster, opt Options, p *cluster.Problems) {
 		}
 		return
 	}
-	if known.Pool {
-		return // it has no limits, and withPoolRules refuses the settings of clouds
-	}
 	k := cloudLimits{known}
+	k.ownFields(s, p)
+	if known.Pool {
+		return // it has no limits, and withPoolRules refuses the other settings of clouds
+	}
 	k.zones(s, p)
 	k.network(s, p)
 	k.subnets(s, p)
 	k.machines(s, p)
+	k.tags(s, p)
 	k.userData(s, opt.Bodies, p)
 	if k.NeedsController && s.CloudControllerManager != cluster.ControllerNone && len(s.Manifests) == 0 && !hasPatches(s) {
 		p.Add("spec.manifests", needsController, k.Name)

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/catalog"
@@ -15,7 +16,8 @@ type reference struct{ field, ref string }
 func references(s cluster.Spec) []reference {
 	out := []reference{{"spec.cloud.credentials", s.Cloud.Credentials}, {cluster.KineURLField, s.Kine.URL}, {cluster.KineCAField, s.Kine.CA}}
 	for i, k := range s.Secrets {
-		out = append(out, reference{at("spec.secrets", i) + ".from", k.From})
+		from, _ := k.CloudCredentials()
+		out = append(out, reference{at("spec.secrets", i) + ".from", from})
 	}
 	for i, r := range s.Notify {
 		out = append(out, reference{at("spec.notify", i) + ".url", r.URL}, reference{at("spec.notify", i) + ".key", r.Key})
@@ -64,16 +66,34 @@ func reviewReference(r secrets.Ref) (problem, ifNew string) {
 	return "", ""
 }
 
+// IsChain reports whether a reference to credentials lets the provider of a cloud find them in its environment.
+func IsChain(k catalog.Cloud, ref string) bool {
+	return k.Chain && secrets.Ref(ref).Scheme() == "chain"
+}
+
 // References checks the references to secrets. It is part of Review.
 func References(s cluster.Spec, opt Options) cluster.Review {
 	var out cluster.Review
-	list := references(s)
-	if k, _ := catalog.In(opt.clouds(), s.Cloud.Provider); k.Chain && secrets.Ref(s.Cloud.Credentials).Scheme() == "chain" {
-		list = list[1:]
+	k, _ := catalog.In(opt.clouds(), s.Cloud.Provider)
+	credentials := map[string]bool{"spec.cloud.credentials": true}
+	for i, secret := range s.Secrets {
+		field, files := at("spec.secrets", i), k.Defaults.Controller.Files
+		from, ok := secret.CloudCredentials()
+		credentials[field+".from"] = ok
+		switch {
+		case !ok:
+		case len(files) == 0:
+			out.Problems.Add(field+".from", "begins with %s, but Ichor writes no files for the controllers of this cloud; remove that prefix", cluster.FromCloud)
+		case from == "":
+			out.Problems.Add(field+".from", "needs a reference to credentials after it, for example %s", cluster.FromCloud+k.Defaults.Credentials)
+		case !slices.Contains(files, secret.Key):
+			out.Problems.Add(field+".key", "is not a file that Ichor writes on %s; write one of %s", k.Name, strings.Join(files, ", "))
+		}
 	}
-	for _, r := range list {
+	for _, r := range references(s) {
 		switch problem, ifNew := reviewReference(secrets.Ref(r.ref)); {
 		case r.ref == "": // optional, or reported as missing
+		case credentials[r.field] && IsChain(k, r.ref):
 		case problem != "":
 			out.Problems.Add(r.field, "%s", problem)
 		case ifNew != "":

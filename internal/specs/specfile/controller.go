@@ -41,7 +41,7 @@ func (r Reader) controller(ctx context.Context, l *Loaded) error {
 		}
 		i, s.Manifests = len(s.Manifests), append(slices.Clip(s.Manifests), cluster.Manifest{Name: cluster.ControllerManifest})
 	}
-	addSecret(s, k.Secret)
+	addSecrets(s, known)
 	minor := cmp.Or(cluster.MinorOf(s.Kubernetes.Version), "v1.0") // a wrong version is a problem of its own
 	if m := s.Manifests[i]; m.BuiltinFor == minor && m.Source != (cluster.Source{}) {
 		return nil // it is published
@@ -56,15 +56,24 @@ func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	return err
 }
 
-// addSecret fills the controller's Secret from the cloud's credentials, unless the spec fills it. This needs no policy of its own: a
-// spec that may name the credentials may also name them in spec.secrets.
-func addSecret(s *cluster.Spec, secret cluster.KubeSecret) {
-	same := func(o cluster.KubeSecret) bool {
-		return o.Namespace == secret.Namespace && o.Name == secret.Name && o.Key == secret.Key
+// addSecrets fills the controller's Secret from the cloud's credentials, except for the keys that the spec fills. This needs no policy of
+// its own: a spec that may name the credentials may also name them in spec.secrets.
+func addSecrets(s *cluster.Spec, known catalog.Cloud) {
+	k, from := known.Defaults.Controller, s.Cloud.Credentials
+	keys, usable := []string{k.Secret.Key}, check.UsableReference(from)
+	if len(k.Files) > 0 {
+		keys, usable, from = k.Files, usable || check.IsChain(known, from), cluster.FromCloud+from
 	}
-	secret.From = s.Cloud.Credentials
-	if secret.Name != "" && !slices.ContainsFunc(s.Secrets, same) && check.UsableReference(secret.From) {
-		s.Secrets = append(slices.Clip(s.Secrets), secret)
+	if k.Secret.Name == "" || !usable {
+		return
+	}
+	for _, key := range keys {
+		same := func(o cluster.KubeSecret) bool {
+			return o.Namespace == k.Secret.Namespace && o.Name == k.Secret.Name && o.Key == key
+		}
+		if !slices.ContainsFunc(s.Secrets, same) {
+			s.Secrets = append(slices.Clip(s.Secrets), cluster.KubeSecret{Namespace: k.Secret.Namespace, Name: k.Secret.Name, Key: key, From: from})
+		}
 	}
 }
 

@@ -36,7 +36,8 @@ func (p *Policy) check(c cluster.Cluster) cluster.Problems {
 	reference(cluster.KineURLField, c.Spec.Kine.URL)
 	reference(cluster.KineCAField, c.Spec.Kine.CA)
 	for i, s := range c.Spec.Secrets {
-		reference(fmt.Sprintf("spec.secrets[%d].from", i), s.From)
+		from, _ := s.CloudCredentials()
+		reference(fmt.Sprintf("spec.secrets[%d].from", i), from)
 	}
 	for i, r := range c.Spec.Notify {
 		reference(fmt.Sprintf("spec.notify[%d].url", i), r.URL)

@@ -338,7 +338,7 @@ spec:
                     description: 'Credentials is a reference (env:, file:, kube:,
                       store:) that the worker resolves, never the credential itself.
                       Default: env:CLOUDSCALE_API_TOKEN on cloudscale.ch, "chain:"
-                      on AWS.'
+                      on AWS and OpenStack.'
                     type: string
                   pool:
                     description: Pool is the file that lists the machines, for the
@@ -378,6 +378,17 @@ spec:
                   provider:
                     description: Provider is the name of a registered cloud, for example
                       "cloudscale".
+                    type: string
+                  region:
+                    description: 'Region selects one of the regions of the credentials,
+                      on OpenStack. Default: the one that the credentials name, or
+                      the only one.'
+                    type: string
+                  volumeType:
+                    description: VolumeType is the type of the volumes from which
+                      machines boot, on OpenStack. With it, every machine boots from
+                      a volume; without it, only those whose flavor's disk is smaller
+                      than diskGiB.
                     type: string
                   zone:
                     description: Zone is the default zone of every machine, for example
@@ -514,6 +525,11 @@ spec:
                         description: Private gives the load balancer no public address.
                           It needs private nodes.
                         type: boolean
+                      provider:
+                        description: Provider is one of the providers of load balancers
+                          on OpenStack, such as "amphora" or "ovn". It defaults to
+                          the cloud's own default.
+                        type: string
                       subnets:
                         description: Subnets are public subnets, one for each zone,
                           for the public load balancer of private nodes on AWS.
@@ -688,6 +704,13 @@ spec:
                     - network
                     - cidr
                     type: object
+                  nameServers:
+                    description: 'NameServers are the addresses of the DNS servers
+                      of the subnet that Ichor creates, on OpenStack. Default: those
+                      of the cloud.'
+                    items:
+                      type: string
+                    type: array
                   podCIDR:
                     description: PodCIDR is the range of pod addresses, a /24 of it
                       per node; default 10.244.0.0/16.
@@ -696,6 +719,19 @@ spec:
                     description: PrivateNodes gives machines no public address. It
                       needs Existing, with NAT and a route from the Ichor worker.
                     type: boolean
+                  publicAddresses:
+                    description: 'PublicAddresses says how machines and the load balancer
+                      get theirs on OpenStack: as "floating" IPs (default), or "direct"
+                      by a port in a shared network.'
+                    enum:
+                    - floating
+                    - direct
+                    type: string
+                  publicNetwork:
+                    description: PublicNetwork is the name or id of the network that
+                      has the public addresses, on OpenStack. It is required if the
+                      project has several.
+                    type: string
                   serviceCIDR:
                     description: ServiceCIDR is the range of service addresses; default
                       10.96.0.0/12.
@@ -957,7 +993,9 @@ spec:
                   properties:
                     from:
                       description: From is a reference (env:, file:, kube:, store:)
-                        that the worker resolves.
+                        that the worker resolves. On OpenStack, "cloud:" before a
+                        reference to credentials gives the file with the name Key
+                        for the cloud's controllers.
                       type: string
                     key:
                       description: Key in the Secret.

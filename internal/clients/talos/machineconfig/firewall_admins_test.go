@@ -76,3 +76,27 @@ func TestReadmit(t *testing.T) {
 		t.Errorf("no base: %v", err)
 	}
 }
+
+// Behind a public load balancer that keeps the addresses of clients, nodes come from public addresses.
+func TestFirewallBehindTransparentBalancer(t *testing.T) {
+	const everywhere = "0.0.0.0/0"
+	for _, tc := range []struct {
+		balancer cluster.LoadBalancer
+		open     bool
+	}{
+		{cluster.LoadBalancer{Provider: "ovn"}, true},
+		{cluster.LoadBalancer{Provider: "ovn", Private: true}, false},
+		{cluster.LoadBalancer{Provider: "amphora"}, false},
+	} {
+		req := testRequest(t, versions[0], cluster.RoleControlPlane)
+		req.Spec.Cloud.Provider, req.Spec.Endpoint.LoadBalancer = "openstack", &tc.balancer
+		base, err := RenderBase(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		kubernetes, talos := sourcesOf(t, base, ruleKubernetesAPI), sourcesOf(t, base, ruleMachineAPI)
+		if slices.Contains(kubernetes, everywhere) != tc.open || slices.Contains(talos, everywhere) {
+			t.Errorf("%+v: the Kubernetes API admits %v, the machine API %v", tc.balancer, kubernetes, talos)
+		}
+	}
+}

@@ -297,6 +297,9 @@ func (req RenderRequest) network() (network, error) {
 			*list.into = append(*list.into, prefix.Masked())
 		}
 	}
+	if k, _ := catalog.Named(req.Spec.Cloud.Provider); k.OpensNodes(req.Spec.Endpoint.LoadBalancer) {
+		out.balancers = append(out.balancers, netip.PrefixFrom(netip.IPv4Unspecified(), 0))
+	}
 	return out, nil
 }
 

@@ -28,6 +28,8 @@ type Credentials struct {
 	// TLS is nil for the default. CA has the certificates of its RootCAs in PEM.
 	TLS *tls.Config
 	CA  []byte
+	// ImageFormat is the image_format of a clouds.yaml in lower case, or empty.
+	ImageFormat string
 	// Source says where they were found, for messages.
 	Source string
 }

@@ -69,6 +69,7 @@ func outcome(t *testing.T, c credentials.Credentials, err error) string {
 	add("password", a.Password)
 	add("credential", a.ApplicationCredentialID+a.ApplicationCredentialName)
 	add("secret", a.ApplicationCredentialSecret)
+	add("images", c.ImageFormat)
 	if s := a.Scope; s != nil {
 		add("projectID", s.ProjectID)
 		add("project", s.ProjectName)
@@ -130,6 +131,7 @@ func TestCloudsYAML(t *testing.T) {
 		{"auth: {" + user + "}, regions: [a, {name: b, values: {auth: {" + url + "}}}]", "b", "https://k.example/v3/ region=b" + login},
 		{"auth: {" + url + ", " + user + "}, regions: {a: b}", "", "regions must be a list of names"},
 		{"auth: {" + url + ", " + user + "}, endpoint_type: internalURL, verify: no", "", "interface=internal" + login + " insecure=true"},
+		{"auth: {" + url + ", " + user + "}, image_format: RAW", "", " images=raw "},
 		{"auth: {" + url + ", " + user + "}, interface: private", "", "interface must be public, internal or admin"},
 		{"auth: {" + url + ", " + user + "}, verify: /ca.pem", "", "verify must be true or false"},
 		{"auth: {" + url + ", " + user + "}, cacert: /nowhere/ca.pem", "", "cacert names a file that cannot be read (file does not exist)"},
@@ -184,6 +186,7 @@ func TestOpenRC(t *testing.T) {
 		"OS_PASSWORD=`pass s3cret`":                                       "has a character that means something to a shell",
 		"OS_PASSWORD=s3cret&x":                                            "has a character that means something to a shell",
 		"OS_PASSWORD=s3cret pass":                                         "has a space or a semicolon outside quotes",
+		"OS_PASSWORD=s3cret\nexport\u00a0OS_REGION_NAME=a":                "line 5: OS_REGION_NAME has something before it",
 		"OS_PASSWORD='s3cret":                                             "has a quote that does not end",
 		"if true; then\n OS_PASSWORD=s3cret\nfi":                          "line 5: OS_PASSWORD is set under a condition",
 		"if true; then\n unset OS_USER_ID\nfi\nOS_PASSWORD=s3cret":        "userID=u password=s3cret ",

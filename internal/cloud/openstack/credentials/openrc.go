@@ -7,6 +7,8 @@ import (
 
 var (
 	assignment = regexp.MustCompile(`^(?:export[ \t]+)?([A-Za-z_][A-Za-z0-9_]*)=`)
+	// anyAssignment finds those that follow a command or a character that cannot be seen.
+	anyAssignment = regexp.MustCompile(`(OS_[A-Z_]+)=`)
 	// expansion matches $NAME, ${NAME} and ${NAME:-default}.
 	expansion  = regexp.MustCompile(`^\$(?:([A-Za-z_][A-Za-z0-9_]*)|\{([A-Za-z_][A-Za-z0-9_]*)(:?[-=]"?([^}"$\\'` + "`" + `]*)"?)?\})`)
 	blockStart = regexp.MustCompile(`^(?:if|case|for|while|until)\s`)
@@ -41,6 +43,11 @@ func readOpenRC(source, text string) settings {
 		}
 		if strings.HasPrefix(line, "#") {
 			continue
+		}
+		for _, m := range anyAssignment.FindAllStringSubmatch(line, -1) {
+			if !vars[m[1]].isSet() {
+				vars[m[1]] = setting{name: m[1], source: source, line: i + 1, unknown: "has something before it; begin the line with export and an ordinary space"}
+			}
 		}
 		if names, ok := strings.CutPrefix(line, "unset "); ok && depth == 0 {
 			for name := range strings.FieldsSeq(names) {

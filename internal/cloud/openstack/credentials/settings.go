@@ -94,7 +94,7 @@ func (s settings) credentials(region string) (Credentials, error) {
 			overlay(s.values, values)
 		}
 	}
-	c := Credentials{Source: s.source}
+	c := Credentials{Source: s.source, ImageFormat: strings.ToLower(s.text("image_format"))}
 	address, err := s.identityEndpoint(region)
 	if err != nil {
 		return Credentials{}, err
