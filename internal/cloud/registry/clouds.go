@@ -3,6 +3,7 @@ package registry
 import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudscale"
+	"github.com/ichor-project/ichor/internal/cloud/openstack"
 )
 
 // Clouds returns what opens each cloud of the catalog, by its name.
@@ -11,5 +12,6 @@ func Clouds() map[string]cloud.Open {
 		"aws":        openAWS,
 		"cloudscale": cloudscale.Open,
 		"machines":   openMachines,
+		"openstack":  openstack.Open,
 	}
 }

@@ -1,0 +1,211 @@
+package openstack
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/inventory"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+var floatingIPs = collection[floatingIP]{of: neutron, what: "floating IP", path: "floatingips", one: "floatingip", many: "floatingips"}
+
+// floatingIP is a public address that a router translates.
+type floatingIP struct {
+	record
+	Address string `json:"floating_ip_address"`
+	Port    string `json:"port_id"`
+	Fixed   string `json:"fixed_ip_address"`
+}
+
+// ofRouting lists the project's routers or floating IPs. A cloud without the extension for routers has none.
+func ofRouting[T interface{ id() string }](ctx context.Context, c *client, k collection[T]) ([]T, error) {
+	all, err := k.own(ctx, c)
+	if codeOf(err) == codeNoPath {
+		return nil, nil
+	}
+	return all, err
+}
+
+// addressTags are the identity of a machine's floating IP.
+func addressTags(ref cloud.MachineRef) map[string]string {
+	tags := ref.Owner.Tags()
+	tags[cluster.TagKey], tags[cluster.TagMachine] = "address/"+ref.ID, ref.ID
+	return tags
+}
+
+// addressesOf returns the floating IPs of a machine, the oldest first.
+func (m *machines) addressesOf(ctx context.Context, ref cloud.MachineRef) ([]floatingIP, error) {
+	all, err := cloud.OncePerBatch(ctx, "floating IPs", func() ([]floatingIP, error) { return ofRouting(ctx, m.client, floatingIPs) })
+	var found []floatingIP
+	for _, f := range all {
+		if strings.Contains(f.Description, ref.ID) && ref.Named(f.tags()) {
+			found = append(found, f)
+		}
+	}
+	slices.SortFunc(found, olderAddress)
+	return found, err
+}
+
+func olderAddress(a, b floatingIP) int {
+	return cmp.Or(a.CreatedAt.Compare(b.CreatedAt.Time), strings.Compare(a.ID, b.ID))
+}
+
+// allocateAddress returns the floating IP for a machine that has no server: one of an earlier attempt, or a new one.
+func (m *machines) allocateAddress(ctx context.Context, ref cloud.MachineRef, network string, sendBy time.Time) (string, error) {
+	description := sentence(addressTags(ref))
+	have, err := floatingIPs.list(ctx, m.client, url.Values{"description": {description}})
+	if err != nil {
+		return "", err
+	}
+	if have = where(have, func(f floatingIP) bool { return f.Description == description }); len(have) > 0 {
+		return slices.MinFunc(have, olderAddress).Address, nil
+	}
+	made, err := floatingIPs.create(ctx, m.client, "for machine "+ref.ID, object{"floating_network_id": network, "description": description}, sendBy)
+	if err == nil && made.Address == "" {
+		err = fault.New(fault.Ambiguous, "create floating IP", "the answer has no address")
+	}
+	return made.Address, err
+}
+
+// releaseAddresses deletes the floating IPs of a machine except one.
+func (m *machines) releaseAddresses(ctx context.Context, ref cloud.MachineRef, except string) error {
+	have, err := m.addressesOf(ctx, ref)
+	for _, f := range have {
+		if f.Address != except {
+			err = cmp.Or(err, floatingIPs.remove(ctx, m.client, f.ID, ""))
+		}
+	}
+	return err
+}
+
+// abandonAddress releases the floating IP of a machine whose create was refused, unless another process has made a server for it. What
+// stays is used by the next attempt, or deleted with the node group.
+func (m *machines) abandonAddress(ctx context.Context, ref cloud.MachineRef) {
+	found, err := m.serversNamed(ctx, ref)
+	if err == nil && len(found) == 0 {
+		err = m.releaseAddresses(ctx, ref, "")
+	}
+	if err != nil {
+		m.log.WarnContext(ctx, "the floating IP of a refused server could not be deleted yet", "machine", ref.ID, "error", err)
+	}
+}
+
+// allocated returns the floating IPs by their addresses, if one of the servers waits for its own. Nova learns of an association from a
+// notification, and without one much later, so Neutron is asked.
+func (m *machines) allocated(ctx context.Context, all []server) (map[string]floatingIP, error) {
+	out := map[string]floatingIP{}
+	if !slices.ContainsFunc(all, func(s server) bool { return s.awaitsAddress() }) {
+		return out, nil
+	}
+	have, err := floatingIPs.own(ctx, m.client)
+	for _, f := range have {
+		out[f.Address] = f
+	}
+	return out, err
+}
+
+// machinesOf converts servers. One that its floating IP does not lead to is still being created.
+func (m *machines) machinesOf(ctx context.Context, all []server) ([]cloud.Machine, error) {
+	addresses, err := m.allocated(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]cloud.Machine, len(all))
+	for i, s := range all {
+		out[i] = s.machine()
+		switch f, it := addresses[out[i].Public], &out[i]; {
+		case m.accepted.Has(s.ID):
+			it.State = cloud.MachineDeleting
+		case !s.awaitsAddress():
+		case !it.Ref.Named(f.tags()):
+			it.State, it.Note = cloud.MachineUnknown, "its floating IP "+it.Public+" was deleted; "+string(remedy.Replace(it.Ref.Owner.Cluster.Name, it.Name))
+		case f.Port == "" || f.Fixed != it.Private:
+			it.State, it.Note = cloud.MachineCreating, "its floating IP "+it.Public+" is not associated with it"
+		}
+	}
+	return out, nil
+}
+
+// ConnectMachines implements cloud.Connector. It associates floating IPs, and lets the machines through to the endpoint. A server gets
+// other ports when Nova tries another host, so only those of a running one are used.
+func (m *machines) ConnectMachines(ctx context.Context, owner cloud.Owner) error {
+	all, err := m.serversOf(ctx, owner)
+	if err != nil {
+		return err
+	}
+	addresses, err := m.allocated(ctx, all)
+	if err != nil {
+		return err
+	}
+	// Duplicates may share an address, which belongs to the one that is kept.
+	slices.SortFunc(all, keptFirst)
+	taken := map[string]bool{}
+	var due []server
+	for _, s := range all {
+		f, it := addresses[s.tag(tagAddress)], s.machine()
+		if !taken[it.Ref.ID] && s.awaitsAddress() && it.Private != "" && it.Ref.Named(f.tags()) && (f.Port == "" || f.Fixed != it.Private) {
+			due = append(due, s)
+		}
+		taken[it.Ref.ID] = true
+	}
+	return cloud.EachRead(cloud.WithReadsAtOnce(ctx), len(due)+1, func(i int) error {
+		if i == len(due) {
+			return m.endpoint.admitNodes(ctx, owner)
+		}
+		return m.associate(ctx, addresses[due[i].tag(tagAddress)], due[i])
+	})
+}
+
+func (m *machines) associate(ctx context.Context, f floatingIP, s server) error {
+	_, _, private := s.addresses()
+	have, err := ports.list(ctx, m.client, url.Values{"device_id": {s.ID}})
+	for _, p := range have {
+		if p.Device == s.ID && slices.ContainsFunc(p.Fixed, func(a fixedIP) bool { return a.Address == private }) {
+			return floatingIPs.update(ctx, m.client, f.ID, object{"port_id": p.ID, "fixed_ip_address": private})
+		}
+	}
+	return err // without a port it is being deleted
+}
+
+// floatingIPs are the address of the load balancer, and those of machines that no server has. The others are deleted with their machines.
+func (c *client) floatingIPs() kind {
+	convert := func(f floatingIP) item {
+		it := f.item()
+		if it.Name = f.Address; it.Tags[cluster.TagKey] == keyAddress {
+			it.Attributes, it.Detail.port = []cluster.Tag{tag(inventory.AttrAddress, f.Address)}, f.Port
+		}
+		return it
+	}
+	k := kindOf(c, kindFloatingIP, floatingIPs, convert)
+	k.Deletion = &cloud.Deletion{Machines: true}
+	k.List = func(ctx context.Context, _ cloud.Owner) ([]item, error) {
+		all, err := ofRouting(ctx, c, floatingIPs)
+		return items(where(all, func(f floatingIP) bool { return f.Port == "" || f.tags()[cluster.TagMachine] == "" }), convert), err
+	}
+	k.Create = func(ctx context.Context, req cloud.EnsureResourceRequest, tags map[string]string, sendBy time.Time) (item, error) {
+		public, err := c.publicNetwork(ctx, req.Step.Param(paramPublic))
+		if err != nil {
+			return item{}, err
+		}
+		made, err := floatingIPs.create(ctx, c, "for "+req.Step.Name, object{"floating_network_id": public.ID, "description": sentence(tags)}, sendBy)
+		return convert(made), err
+	}
+	k.Compare = func(_ context.Context, req cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
+		if port := attributeOf(req.Have, kindLoadBalancer, attrPort); port != "" && port != i.Detail.port {
+			return []cloud.Deviation{{Text: "does not lead to the load balancer"}}, nil
+		}
+		return nil, nil
+	}
+	k.Reconcile = whenDeviating(k, func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
+		return floatingIPs.update(ctx, c, i.ID, object{"port_id": attributeOf(req.Have, kindLoadBalancer, attrPort)})
+	})
+	return k
+}

@@ -1,0 +1,170 @@
+package openstack
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/inventory"
+)
+
+var listeners = collection[listener]{of: octavia, what: "listener", path: "lbaas/listeners", one: "listener", many: "listeners"}
+
+// listener accepts the connections to the Kubernetes API. Nodes connect from their public addresses, so it admits these, too.
+type listener struct {
+	part
+	// Allowed is empty if it admits every address.
+	Allowed []string `json:"allowed_cidrs"`
+}
+
+// nodeTag, followed by a range, says that a listener admits it for a node. Such a range goes with its node, and no other is touched.
+const nodeTag = "node:"
+
+// idleMilliseconds replaces Octavia's 50 seconds, which would end quiet watches and sessions of kubectl exec. A watch lasts an hour at most.
+const idleMilliseconds = 3_600_000
+
+// admitting returns the listener with these ranges and nodes, and without former ranges and other nodes.
+func (l listener) admitting(ranges, former, nodes []string) listener {
+	var tags, ofNodes []string
+	for _, t := range l.Tags {
+		if cidr, ok := strings.CutPrefix(t, nodeTag); ok {
+			ofNodes = append(ofNodes, cidr)
+		} else {
+			tags = append(tags, t)
+		}
+	}
+	allowed := append(where(l.Allowed, func(c string) bool { return !slices.Contains(ofNodes, c) && !slices.Contains(former, c) }), ranges...)
+	others := len(allowed)
+	for _, cidr := range nodes {
+		if !slices.ContainsFunc(allowed[:others], func(c string) bool { return inventory.Covers(c, cidr) }) {
+			allowed, tags = append(allowed, cidr), append(tags, nodeTag+cidr)
+		}
+	}
+	l.Allowed, l.Tags = sortedSet(allowed), sortedSet(tags)
+	return l
+}
+
+func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
+
+// rangesV4 returns the IPv4 ranges as Octavia shows them. It refuses others for an IPv4 address.
+func rangesV4(all []string) (out []string) {
+	for _, c := range all {
+		if p, err := netip.ParsePrefix(c); err == nil && p.Addr().Is4() {
+			out = append(out, p.Masked().String())
+		}
+	}
+	return out
+}
+
+// ranges returns what the listener of a step admits beside the nodes; nothing if it admits every address.
+func (e *endpoint) ranges(ctx context.Context, req cloud.EnsureResourceRequest) ([]string, error) {
+	out := listIn(req.Step, paramAllowed)
+	if len(out) == 0 || attributeOf(req.Have, kindLoadBalancer, attrProvider) == providerOVN {
+		return nil, nil
+	}
+	out = append(out, attributeOf(req.Have, kindSubnet, inventory.AttrCIDR))
+	if network := req.Step.Param(paramNAT); network != "" {
+		all, err := e.routersOf(ctx, network)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range all {
+			for _, f := range r.Gateway.Fixed {
+				out = append(out, f.Address+"/32")
+			}
+		}
+	}
+	return sortedSet(rangesV4(out)), nil
+}
+
+// nodeRanges returns the public addresses of a cluster's machines, as ranges.
+func (e *endpoint) nodeRanges(ctx context.Context, o cloud.Owner) ([]string, error) {
+	all, err := e.serversOf(ctx, cloud.Owner{Cluster: o.Cluster})
+	var out []string
+	for _, s := range all {
+		if m := s.machine(); m.Public != "" && m.State != cloud.MachineDeleting && m.Refusal.Kind == "" {
+			out = append(out, m.Public+"/32")
+		}
+	}
+	return sortedSet(out), err
+}
+
+// setRanges changes a listener to admit the ranges and the present nodes. The error is Conflict while the load balancer is changing.
+func (e *endpoint) setRanges(ctx context.Context, o cloud.Owner, l listener, ranges, former []string) error {
+	nodes, err := e.nodeRanges(ctx, o)
+	want := l.admitting(ranges, former, nodes)
+	// No range would admit every address.
+	if err != nil || len(want.Allowed) == 0 || slices.Equal(want.Allowed, sortedSet(l.Allowed)) && slices.Equal(want.Tags, sortedSet(l.Tags)) {
+		return err
+	}
+	return listeners.update(ctx, e.client, l.ID, object{"allowed_cidrs": want.Allowed, "tags": want.Tags})
+}
+
+// filtering returns the listeners of a cluster that do not admit every address.
+func (e *endpoint) filtering(ctx context.Context, o cloud.Owner) ([]listener, error) {
+	o.Group = ""
+	all, err := tagged(ctx, e.client, listeners, o)
+	return where(all, func(l listener) bool { return o.Has(tagsIn(l.Tags)) && len(l.Allowed) > 0 }), err
+}
+
+// admitNodes makes a cluster's listener admit its machines, and no former ones.
+func (e *endpoint) admitNodes(ctx context.Context, o cloud.Owner) error {
+	all, err := e.filtering(ctx, o)
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	return e.setRanges(ctx, o, all[0], nil, nil)
+}
+
+func (e *endpoint) listeners() kind {
+	k := partKind(e.client, kindListener, kindLoadBalancer, listeners, func(l listener) item {
+		it := l.within(l.Balancers)
+		it.Detail.listener = l
+		return it
+	}, func(ctx context.Context, req cloud.EnsureResourceRequest, _ map[string]string) (object, error) {
+		id, err := req.Need(kindLoadBalancer)
+		if err != nil {
+			return nil, err
+		}
+		if attributeOf(req.Have, kindLoadBalancer, attrProvider) == providerOVN && req.Step.Param(paramProvider) == "" {
+			return nil, unnamedOVN()
+		}
+		fields := object{
+			"loadbalancer_id": id, "protocol": "TCP", "protocol_port": apiPort, "timeout_client_data": idleMilliseconds, "timeout_member_data": idleMilliseconds,
+		}
+		ranges, err := e.ranges(ctx, req)
+		if len(ranges) > 0 {
+			fields["allowed_cidrs"] = ranges
+		}
+		return fields, err
+	})
+	k.Compare = e.compareRanges
+	k.Reconcile = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
+		if i.Fresh { // Octavia would refuse a change now
+			return nil
+		}
+		ranges, err := e.ranges(ctx, req)
+		if err != nil || len(ranges) == 0 {
+			return err
+		}
+		return e.setRanges(ctx, req.Owner, i.Detail.listener, ranges, rangesV4(listIn(req.Step, paramFormer)))
+	}
+	return k
+}
+
+// compareRanges returns those of a step that a listener does not admit. Others may be there: they are of nodes, or were added by hand.
+func (e *endpoint) compareRanges(ctx context.Context, req cloud.EnsureResourceRequest, i *item) (out []cloud.Deviation, _ error) {
+	ranges, err := e.ranges(ctx, req)
+	have := i.Detail.listener.Allowed
+	if len(ranges) > 0 && len(have) == 0 {
+		return []cloud.Deviation{{Text: "admits every address"}}, nil
+	}
+	for _, c := range ranges {
+		if !slices.Contains(have, c) {
+			out = append(out, cloud.Deviation{Text: "does not admit " + c + " to the Kubernetes API"})
+		}
+	}
+	return out, err
+}
