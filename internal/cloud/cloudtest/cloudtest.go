@@ -50,6 +50,15 @@ const (
 	WrongZone Effect = "wrong zone"
 )
 
+// Effects that occur only on a Cloud that lists them as Possible.
+const (
+	// PartialOutage: the cloud cannot read its running machines, but lists succeed without them or with only their ids.
+	PartialOutage Effect = "partial outage"
+	// LateQuotaFull and LateOutOfStock: the cloud accepts a create, and then does not start the machine.
+	LateQuotaFull  Effect = "late quota full"
+	LateOutOfStock Effect = "late out of stock"
+)
+
 // Call is a type of request to which faults apply.
 type Call string
 
@@ -59,6 +68,8 @@ const (
 	ListMachines  Call = "list machines"
 	ReadMachine   Call = "read machine"
 	DeleteMachine Call = "delete machine"
+	// PrepareMachine is a create that precedes that of a machine on a Preparer.
+	PrepareMachine Call = "prepare machine"
 	// CreateResource is any create of infrastructure, CreateImage any import.
 	CreateResource Call = "create resource"
 	CreateImage    Call = "create image"
@@ -112,6 +123,17 @@ type Impossible interface {
 	Impossible() []Effect
 }
 
+// Possible is implemented by a Cloud with effects that most clouds lack.
+type Possible interface {
+	Possible() []Effect
+}
+
+// Preparer is implemented by a Cloud on which the provider creates other resources before each machine, such as its address.
+type Preparer interface {
+	// Prepared returns their number for one machine. ResourceCounts includes them.
+	Prepared() int
+}
+
 // Publisher is implemented by a Cloud with public images, which are used without an import.
 type Publisher interface {
 	// Published returns such an image.
@@ -155,7 +177,9 @@ func Run(t *testing.T, h Harness) {
 		{"RunTwiceAtOnce", testTwice},
 		{"ToldApartByCluster", testToldApart},
 		{"KindsOfCreateErrors", testCreateErrors},
+		{"LateRefusals", testLateRefusals},
 		{"ReadErrorsAreNeverAbsence", testReadErrors},
+		{"PartialOutageIsNoAbsence", testPartialOutage},
 		{"ListIsCompleteOrAnError", testList},
 		{"NotFoundIsProof", testNotFound},
 		{"DeleteUntilGone", testDelete},

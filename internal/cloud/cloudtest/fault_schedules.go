@@ -14,8 +14,20 @@ import (
 
 // possible reports whether an effect can occur on the cloud.
 func possible(w Cloud, e Effect) bool {
+	if e == PartialOutage || e == LateQuotaFull || e == LateOutOfStock {
+		p, ok := w.(Possible)
+		return ok && slices.Contains(p.Possible(), e)
+	}
 	i, ok := w.(Impossible)
 	return !ok || !slices.Contains(i.Impossible(), e)
+}
+
+// prepared returns the number of resources that the provider creates before a machine.
+func prepared(w Cloud) int {
+	if p, ok := w.(Preparer); ok {
+		return p.Prepared()
+	}
+	return 0
 }
 
 // among returns those of some effects that can occur on the cloud.
@@ -31,11 +43,16 @@ func machineFaults(w Cloud) []Fault {
 	} {
 		out = append(out, Fault{On: CreateMachine, Effect: e})
 	}
-	for _, e := range []Effect{LostReply, Dropped, Throttled, ThrottledPage, Maintenance, ServerError, Unauthorized, Stale} {
+	for _, e := range []Effect{LostReply, Dropped, Throttled, ThrottledPage, Maintenance, ServerError, Unauthorized, Stale, PartialOutage} {
 		out = append(out, Fault{On: ListMachines, Effect: e})
 	}
 	for _, e := range []Effect{LostReply, Dropped, Throttled, Maintenance, ServerError, Busy} {
 		out = append(out, Fault{On: DeleteMachine, Effect: e})
+	}
+	if prepared(w) > 0 {
+		for _, e := range []Effect{LostReply, Dropped, Late, Throttled, ServerError} {
+			out = append(out, Fault{On: PrepareMachine, Effect: e})
+		}
 	}
 	return slices.DeleteFunc(out, func(f Fault) bool { return !possible(w, f.Effect) })
 }
@@ -118,6 +135,7 @@ func endsWithOne(t *testing.T, w Cloud, id string, kills int) {
 	c := settings(t, w)
 	time.Sleep(c.Settle)
 	wantCount(t, w, "u-"+id, "machine", 1)
+	wantPrepared(t, w, "u-"+id, 1)
 	if got := w.Zone(m.Ref.Cloud); got != spec.Zone {
 		t.Errorf("machine %s: the reported one is in zone %q", id, got)
 	}
@@ -127,4 +145,13 @@ func endsWithNone(t *testing.T, w Cloud, id string) {
 	t.Helper()
 	remove(t, w.Open(t), cloud.MachineRef{Owner: owner("u-" + id), ID: id})
 	wantCount(t, w, "u-"+id, "machine", 0)
+	wantPrepared(t, w, "u-"+id, 0)
+}
+
+// wantPrepared checks that a cluster has nothing but a number of machines and what was prepared for them.
+func wantPrepared(t *testing.T, w Cloud, uid string, machines int) {
+	t.Helper()
+	if have, want := w.ResourceCounts(uid), machines*(1+prepared(w)); total(have) != want {
+		t.Errorf("the cloud has %v of %s, want %d resources", have, uid, want)
+	}
 }

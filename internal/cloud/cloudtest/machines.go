@@ -135,7 +135,7 @@ func testOneRequest(t *testing.T, w Cloud) {
 		if err == nil {
 			t.Errorf("%s: no error", e)
 		}
-		if n := w.WriteRequests() - before; n != 1 {
+		if n := w.WriteRequests() - before - prepared(w); n != 1 {
 			t.Errorf("%s: %d create requests in one call", e, n)
 		}
 		w.Heal()
