@@ -183,9 +183,6 @@ func (n nova) create(q *request) answer {
 	if in["config_drive"] == true {
 		s["config_drive"] = "True"
 	}
-	if q.WrongZone {
-		s["OS-EXT-AZ:availability_zone"] = "elsewhere"
-	}
 	n.setState(s, "BUILD", "building", "scheduling")
 	if !q.Stuck || q.StuckFor > 0 {
 		n.step(s, Scheduler, stepTime+q.StuckFor, func() { n.schedule(s, q.State) })
