@@ -73,7 +73,7 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 		}
 		out.ConfigSHA256 = req.Spec.UserDataSHA256
 		req.UserDataFor = func(address string) (secrets.Value, error) {
-			data, err := c.userDataFor(req, p.Capabilities(), address, in.UserData != nil)
+			data, err := userDataFor(c.Configs, req, p.Capabilities(), address, in.UserData != nil)
 			out.ConfigSHA256 = cluster.Digest(data.Reveal())
 			return data, err
 		}
@@ -129,8 +129,8 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 
 // userDataFor adds to the user data of a request the address at which its machine is dialled. User data that people have given need
 // not be a machine config, and then stays as it is. Errors: Invalid when the result is too large for the cloud.
-func (c *Cloud) userDataFor(req cloud.EnsureMachineRequest, caps cloud.Capabilities, address string, given bool) (secrets.Value, error) {
-	data, err := c.Configs.WithAddress(req.UserData, address)
+func userDataFor(configs activities.MachineConfigs, req cloud.EnsureMachineRequest, caps cloud.Capabilities, address string, given bool) (secrets.Value, error) {
+	data, err := configs.WithAddress(req.UserData, address)
 	switch {
 	case err != nil && given:
 		return req.UserData, nil
