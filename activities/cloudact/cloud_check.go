@@ -38,7 +38,15 @@ func (c *Cloud) lacks(ctx context.Context, in wire.CheckAccountInput) (wire.Chec
 		return out, err
 	}
 	out.Account = account
-	flavors, err := p.Flavors(ctx)
+	survey, err := surveyOf(ctx, p, in.Offer)
+	if survey != nil && survey.Region == "" && len(survey.Regions) > 0 {
+		out.Offer = &wire.Offer{Survey: survey}
+		return out, nil
+	}
+	var flavors []cloud.Flavor
+	if err == nil {
+		flavors, err = p.Flavors(ctx)
+	}
 	if fault.ReasonOf(err) == fault.NoCredentials { // a person waits, and retries are unlikely to help
 		return out, &fault.Error{Kind: fault.Unauthorized, Err: err}
 	}
@@ -46,7 +54,7 @@ func (c *Cloud) lacks(ctx context.Context, in wire.CheckAccountInput) (wire.Chec
 		out.Lacks = append(out.Lacks, clockLack(t.Ahead()))
 	}
 	if err == nil && in.Offer {
-		out.Offer, err = offerOf(ctx, p, flavors, c.Releases)
+		out.Offer, err = offerOf(ctx, p, flavors, survey, c.Releases)
 	}
 	if err == nil {
 		out.Prices = pricesOf(ctx, p, in.PricesOf)

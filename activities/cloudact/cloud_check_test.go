@@ -1,6 +1,7 @@
 package cloudact_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/fixture"
 )
@@ -124,4 +126,41 @@ func TestSynchronisedClockIsAccepted(t *testing.T) {
 			return ""
 		},
 	}, "ahead of the cloud's", remedy.SyncClock())
+}
+
+// surveying is a cloud whose regions differ between accounts.
+type surveying struct {
+	*fixture.Group
+	offer cloud.Offer
+	err   error
+}
+
+func (p surveying) Open(context.Context, cluster.Cloud) (cloud.Provider, string, error) {
+	return p, "", nil
+}
+
+func (p surveying) Survey(context.Context) (cloud.Offer, error) { return p.offer, p.err }
+
+func (surveying) Rules(context.Context) (plan.VersionRules, error) { return plan.VersionRules{}, nil }
+
+func TestOfferHasTheSurvey(t *testing.T) {
+	open, selected := cloud.Offer{Regions: []string{"one", "two"}}, cloud.Offer{Regions: []string{"one", "two"}, Region: "two", Zones: []string{"nova"}}
+	for name, tc := range map[string]struct {
+		cloud surveying
+		want  *wire.Offer
+		kind  fault.Kind
+	}{
+		"a region":       {cloud: surveying{offer: selected}, want: &wire.Offer{Survey: &selected, Flavors: fixture.MixedFlavors}},
+		"none selected":  {cloud: surveying{offer: open}, want: &wire.Offer{Survey: &open}},
+		"no credentials": {cloud: surveying{err: &fault.Error{Kind: fault.Unavailable, Reason: fault.NoCredentials}}, kind: fault.Unauthorized},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tc.cloud.Group = &fixture.Group{Offered: fixture.MixedFlavors}
+			in := wire.CheckAccountInput{Spec: cluster.Spec{Cloud: cluster.Cloud{Provider: "x"}}, Offer: true}
+			got, err := cloudact.Lacks(&cloudact.Cloud{Clouds: tc.cloud, Releases: tc.cloud}, t.Context(), in)
+			if diff := cmp.Diff(tc.want, got.Offer); diff != "" || fault.KindOf(err) != tc.kind {
+				t.Errorf("error %v, offer (-want +got):\n%s", err, diff)
+			}
+		})
+	}
 }

@@ -13,14 +13,27 @@ import (
 )
 
 // offerOf returns the offer of an account with these flavors. Errors are those of the Image Factory.
-func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, releases activities.Releases) (*wire.Offer, error) {
+func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, survey *cloud.Offer, releases activities.Releases) (*wire.Offer, error) {
 	rules, err := releases.Rules(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := &wire.Offer{Flavors: flavors, Versions: rules, NoRole: hasNoRole(ctx, p)}
+	out := &wire.Offer{Flavors: flavors, Versions: rules, Survey: survey, NoRole: hasNoRole(ctx, p)}
 	_, out.Priced = p.(cloud.Priced)
 	return out, nil
+}
+
+// surveyOf returns nil unless a survey is wanted, and the cloud has one.
+func surveyOf(ctx context.Context, p cloud.Provider, wanted bool) (*cloud.Offer, error) {
+	s, ok := p.(cloud.Surveyor)
+	if !ok || !wanted {
+		return nil, nil
+	}
+	out, err := s.Survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &out, nil
 }
 
 // hasNoRole reports whether it is certain that machines need a role in a cloud, and get none.

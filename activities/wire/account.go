@@ -40,6 +40,8 @@ type CheckAccountResult struct {
 type Offer struct {
 	Flavors  []cloud.Flavor    `json:"flavors"`
 	Versions plan.VersionRules `json:"versions"`
+	// Survey is set on a cloud whose regions and networks differ between accounts. While a region has to be selected, nothing else is.
+	Survey *cloud.Offer `json:"survey,omitempty"`
 	// Priced says that the cloud has a price list.
 	Priced bool `json:"priced,omitempty"`
 	// NoRole says that machines need a role in this cloud, and that the worker's settings name none that exists.

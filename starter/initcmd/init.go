@@ -42,6 +42,10 @@ Every question has a flag. With --yes or without a terminal, omitted flags take 
 defaults. You must still specify --cloud and, on ` + words.Regional + `, a region. With --cloud machines, init
 reads your own machines instead, needs no worker, and also writes pool.yaml.
 
+Where regions and networks differ between accounts, init reads them, too. It then asks for
+a region or a public network only if there are several, and for an endpoint only if the
+account cannot create load balancers. These questions have no defaults.
+
 init ends with the checks of ichor doctor -f and ichor plan, and names the next command.
 
 With the datastores kine and sqlite, the spec gets a reference to a URL, never the URL.
@@ -89,8 +93,9 @@ func addInitFlags(f *pflag.FlagSet) {
 	words := cli.CloudWordsOf(catalog.Clouds())
 	f.String("cloud", "", "cloud provider: "+words.Names)
 	f.String("credentials", "", "reference to the cloud credentials (default: "+words.Credentials+")")
-	f.String("region", "", "region on "+words.Regional+" (default: that of --zone, "+words.RegionVariables+")")
+	f.String("region", "", "region (default on "+words.Regional+": that of --zone, "+words.RegionVariables+"; elsewhere that of the credentials)")
 	f.String("zone", "", "zone of the machines (default: the account's first zone)")
+	f.String("public-network", "", "network of the public addresses, if the account has several")
 	f.String("control-planes", "", "number of control planes: 1, 3 or 5 (default: 1; with three or more own machines, 3)")
 	f.String("control-plane-flavor", "", "flavor of the control planes (default: the smallest suitable one)")
 	f.String("nodes", "", "number of worker nodes (default: 1)")
@@ -111,9 +116,10 @@ func addInitFlags(f *pflag.FlagSet) {
 	f.StringArray("erase", nil, "ADDRESS=DISK: install Talos over the data on this disk; repeatable")
 	f.String("cidr", "", "network of your machines (default: the one that they share)")
 	f.String("vip", "", "unused address in that network, which the control planes share for the Kubernetes API")
-	f.String("endpoint", "", "your own address or host name for the Kubernetes API, instead of --vip (default: with one machine, its address)")
+	f.String("endpoint", "", "your own address or host name for the Kubernetes API, instead of --vip or a load balancer (default: with one own machine, its address)")
 	f.String("gateway", "", "router of your machines; makes their present addresses static (default: they keep DHCP)")
-	f.StringSlice("nameservers", nil, "IP addresses of DNS servers; required with --gateway")
+	f.StringSlice("nameservers", nil,
+		"IP addresses of DNS servers; required with --gateway (default in a cloud that needs them: those of its public network, or else those of Talos)")
 	f.BoolP("yes", "y", false, "ask nothing, and take the defaults")
 }
 

@@ -72,7 +72,9 @@ func (s *setup) render() []byte {
 	if s.cloud.IsOpen(spec.Endpoint.LoadBalancer) {
 		line("", "  # The load balancer of the Kubernetes API accepts connections from any address.")
 	}
-	line("", "  network: {adminCIDRs: %s%s}", yamlList(spec.Network.AdminCIDRs), yamlField("cidr", spec.Network.CIDR))
+	n := spec.Network
+	public := yamlField("publicNetwork", n.PublicNetwork) + yamlField("publicAddresses", n.PublicAddresses)
+	line("", "  network: {adminCIDRs: %s%s%s%s}", yamlList(n.AdminCIDRs), yamlField("cidr", n.CIDR), public, optional("nameServers", n.NameServers))
 	if endpoint := yamlField("vip", spec.Endpoint.VIP) + yamlField("address", spec.Endpoint.Address); endpoint != "" {
 		line("of the Kubernetes API; it can never change", "  endpoint: {%s}", strings.TrimPrefix(endpoint, ", "))
 	}
@@ -119,13 +121,14 @@ func renderAddons(addons []cluster.Addon, line func(comment, format string, args
 // cloudFields returns the fields of spec.cloud that follow the provider.
 func (s *setup) cloudFields() string {
 	c := s.spec.Cloud
+	place := "zone: " + cli.YAMLScalar(c.Zone) + yamlField("region", c.Region)
 	switch {
 	case s.pool != nil:
 		return "pool: {file: " + cli.YAMLScalar(c.Pool.File) + "}"
 	case c.Credentials != s.cloud.Defaults.Credentials:
-		return "zone: " + cli.YAMLScalar(c.Zone) + yamlField("credentials", c.Credentials)
+		return place + yamlField("credentials", c.Credentials)
 	}
-	return "zone: " + cli.YAMLScalar(c.Zone)
+	return place
 }
 
 // yamlField is a further field of a mapping in braces, or nothing for an empty value.

@@ -45,7 +45,11 @@ func flavorSize(f cloud.Flavor) string {
 
 // zonesOf returns the zones of a flavor in which Ichor creates machines. A flavor that names none is in all.
 func (s *setup) zonesOf(f cloud.Flavor) []string {
-	if len(f.Zones) == 0 {
+	switch {
+	case len(f.Zones) > 0:
+	case s.offer.Survey != nil:
+		return s.offer.Survey.Zones
+	default:
 		return s.cloud.Zones
 	}
 	return slices.DeleteFunc(slices.Clone(f.Zones), func(zone string) bool { return s.cloud.RefuseZone(zone) != "" })

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -116,9 +117,17 @@ func (v *interview) repeat(ctx context.Context, q initQuestion, accept func(line
 func (v *interview) take(q initQuestion, answer string) error {
 	err := q.accept(answer)
 	if err == nil {
-		v.answers = append(v.answers, "--"+q.flag, strings.ReplaceAll(answer, ", ", ","))
+		v.remember(q.flag, answer)
 	}
 	return err
+}
+
+// remember keeps the last answer to a question.
+func (v *interview) remember(flag, answer string) {
+	if i := slices.Index(v.answers, "--"+flag); i >= 0 {
+		v.answers = slices.Delete(v.answers, i, i+2)
+	}
+	v.answers = append(v.answers, "--"+flag, strings.ReplaceAll(answer, ", ", ","))
 }
 
 func (v *interview) list(q initQuestion) error {
@@ -165,7 +174,7 @@ func (v *interview) prompt(ctx context.Context, label, fallback string) (string,
 
 // byNumbers replaces the numbers of options in an answer by their values.
 func (q initQuestion) byNumbers(answer string) string {
-	if len(q.options) == 0 {
+	if len(q.options) == 0 || slices.ContainsFunc(q.options, func(o initOption) bool { return o.value == answer }) { // names may have spaces, or be numbers
 		return answer
 	}
 	words := cli.AnswerWords(answer)

@@ -29,8 +29,8 @@ type poolSetup struct {
 
 // Flags that only clouds use, and that only pools use.
 var (
-	cloudFlags = []string{"credentials", "region", "zone", "control-plane-flavor", "nodes", "node-flavor"}
-	poolFlags  = []string{"machines", "disk", "erase", "cidr", "vip", "endpoint", "gateway", "nameservers"}
+	cloudFlags = []string{"credentials", "region", "zone", "control-plane-flavor", "nodes", "node-flavor", "public-network"}
+	poolFlags  = []string{"machines", "disk", "erase", "cidr", "vip", "gateway"}
 )
 
 // refuseFlags returns an error for a flag that the chosen provider would ignore.

@@ -61,12 +61,14 @@ func (s *setup) questions(ctx context.Context) error {
 	if err := s.askCloud(ctx); err != nil {
 		return err
 	}
-	unused, steps := poolFlags, []func(context.Context) error{
-		s.askCredentials, s.askRegion, s.readOffer, s.askZone, s.askControlPlanes, s.askNodes, s.askVersions, s.askAdmins, s.askAddons,
-	}
-	if s.cloud.Pool {
+	shared := []func(context.Context) error{s.askZone, s.askControlPlanes, s.askNodes, s.askVersions, s.askAdmins, s.askAddons}
+	unused, steps := slices.Concat(poolFlags, surveyFlags), slices.Insert(slices.Clone(shared), 0, s.askCredentials, s.askRegion, s.readOffer)
+	switch {
+	case s.cloud.Pool:
 		s.pool = &poolSetup{setup: s}
 		unused, steps = cloudFlags, s.pool.steps()
+	case s.needsSurvey():
+		unused, steps = poolFlags, slices.Insert(shared, 0, s.surveyAccount, s.askPublicNetwork, s.askNameServers, s.askOwnEndpoint)
 	}
 	if err := s.refuseFlags(unused); err != nil {
 		return err
@@ -159,6 +161,13 @@ func (s *setup) askRegion(ctx context.Context) error {
 const opOffer = "list what the cloud account offers"
 
 func (s *setup) readOffer(ctx context.Context) error {
+	if err := s.requestOffer(ctx); err != nil {
+		return err
+	}
+	return s.checkOffer()
+}
+
+func (s *setup) requestOffer(ctx context.Context) error {
 	if s.interactive {
 		fmt.Fprintln(s.out, "\nReading the account's zones and flavors…")
 	}
@@ -168,10 +177,15 @@ func (s *setup) readOffer(ctx context.Context) error {
 		return fmt.Errorf("%w\n%s", err, phrase.Sentence(string(plancmd.CredentialsRemedy(s.spec.Cloud.Credentials))))
 	case err != nil:
 		return err
-	case answer.Offer == nil:
+	case answer.Offer == nil || s.needsSurvey() && answer.Offer.Survey == nil:
 		return fault.New(fault.Unavailable, opOffer, "the worker is older than this command; upgrade ichor-worker")
 	}
-	switch s.offer = *answer.Offer; {
+	s.offer = *answer.Offer
+	return nil
+}
+
+func (s *setup) checkOffer() error {
+	switch {
 	case len(s.zones()) == 0:
 		return fault.New(fault.Unavailable, opOffer, "the cloud lists no flavor that is suitable for a control plane")
 	case len(s.talosVersions()) == 0:
@@ -182,6 +196,9 @@ func (s *setup) readOffer(ctx context.Context) error {
 
 func (s *setup) askZone(ctx context.Context) error {
 	zones := s.zones()
+	if s.needsSurvey() && len(zones) == 1 {
+		return s.choose(ctx, "zone", "Zone", zones, &s.spec.Cloud.Zone)
+	}
 	return s.ask(ctx, initQuestion{
 		flag: "zone", title: "Zone", options: initOptions(zones), fallback: zones[0],
 		accept: func(answer string) error {

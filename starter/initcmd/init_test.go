@@ -178,8 +178,8 @@ spec:
 func TestInitAsksAgainAfterBadAnswers(t *testing.T) {
 	var r initTrial
 	dialogue := [][2]string{ // an answer, and why it is refused
-		{"", "enter aws, cloudscale or machines"},
-		{"gcp", "must be aws, cloudscale or machines"},
+		{"", "enter aws, cloudscale, machines or openstack"},
+		{"gcp", "must be aws, cloudscale, machines or openstack"},
 		{"1"},
 		{"canary-secret", "✘"},
 		{"chain:prod"},
@@ -249,7 +249,7 @@ func TestInitAsksAgainAfterBadAnswers(t *testing.T) {
 func TestInitRefusesBadFlags(t *testing.T) {
 	const cs = "--cloud cloudscale "
 	for flags, want := range map[string]string{
-		"":                                   "--cloud needs a value: aws, cloudscale or machines",
+		"":                                   "--cloud needs a value: aws, cloudscale, machines or openstack",
 		"--cloud aws":                        "--region needs a value",
 		"--cloud aws --zone eu-west-1":       "--zone: ",
 		"--cloud aws --zone eu-west-1f":      "--zone: the account has no zone",
