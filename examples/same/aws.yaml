@@ -1,4 +1,4 @@
-# One of three files that ask for the same cluster; cloudscale.yaml, beside
+# One of four files that ask for the same cluster; cloudscale.yaml, beside
 # machines.yaml, says more.
 # yaml-language-server: $schema=../../docs/reference/cluster.schema.json
 apiVersion: ichor.dev/v1alpha1

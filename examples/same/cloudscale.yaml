@@ -1,4 +1,4 @@
-# One of three files that ask for the same cluster, with aws.yaml and machines.yaml.
+# One of four files that ask for the same cluster, with aws.yaml, openstack.yaml and machines.yaml.
 # Copy and change two, and see that they still do:
 #
 #   ichor compare examples/same/cloudscale.yaml examples/same/aws.yaml

@@ -1,4 +1,4 @@
-# One of three files that ask for the same cluster; cloudscale.yaml says more. The
+# One of four files that ask for the same cluster; cloudscale.yaml says more. The
 # machines are in pool.yaml.
 # yaml-language-server: $schema=../../docs/reference/cluster.schema.json
 apiVersion: ichor.dev/v1alpha1

@@ -44,10 +44,7 @@ func Cloudscale() Cloud {
 			Platform: "openstack", ProviderID: "cloudscale://UUID",
 			Controllers: []string{"cloudscale-cloud-controller-manager", "cloudscale-csi-plugin"},
 			Secrets:     []string{"kube-system/cloudscale"},
-			Fields: []SpecificField{{
-				"NetworkRuleConfig[ichor-kubernetes-api].ingress", ValueEndpoint,
-				"if the load balancer has a fixed IP, the rule admits that IP; otherwise, traffic comes from the node network",
-			}},
+			Fields:      []SpecificField{fixedEndpoint},
 		},
 		Defaults: Defaults{Credentials: cloudscaleReference, CIDR: "10.200.0.0/24", Controller: Controller{
 			Manifest: cloudscaleController, Releases: []Release{{"v1.31", "1.3.0"}},

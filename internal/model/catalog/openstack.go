@@ -42,6 +42,7 @@ func OpenStack() Cloud {
 			Platform: "openstack", ProviderID: "openstack:///UUID",
 			Controllers: []string{"openstack-cloud-controller-manager", "cinder-csi-plugin"},
 			Secrets:     []string{"kube-system/cloud-config"},
+			Fields:      []SpecificField{fixedEndpoint},
 		},
 		Defaults: Defaults{Credentials: "chain:", CIDR: "10.200.0.0/24", Controller: Controller{
 			Manifest: openstackController,

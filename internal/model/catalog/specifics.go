@@ -58,6 +58,14 @@ const (
 	ValueWhole Value = "whole"
 )
 
+// APIRule is the field with the addresses that the firewall of a control plane admits to the Kubernetes API.
+const APIRule = "NetworkRuleConfig[ichor-kubernetes-api].ingress"
+
+// fixedEndpoint is a field of clouds whose load balancers have an address.
+var fixedEndpoint = SpecificField{
+	APIRule, ValueEndpoint, "if the load balancer has a fixed IP, the rule admits that IP; otherwise, traffic comes from the node network",
+}
+
 // commonFields are the fields that depend on every cloud. Paths that begin with the kind of a
 // document are those of the config contract v1.14, the others those of v1.13.
 func commonFields() []SpecificField {

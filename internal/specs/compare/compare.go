@@ -260,6 +260,9 @@ func forced(a, b scenario, path string, was, is *value) cause {
 			return cause{class: Forced, why: f.Why}
 		}
 	}
+	if path == catalog.APIRule && a.cloud.OpensNodes(a.spec.Endpoint.LoadBalancer) != b.cloud.OpensNodes(b.spec.Endpoint.LoadBalancer) {
+		return cause{class: Forced, why: "the load balancer keeps the addresses of its clients, and those of nodes are not known in advance"}
+	}
 	return cause{class: Unexplained, why: "nothing but the cloud differs, and neither cloud declares it"}
 }
 
@@ -318,28 +321,31 @@ func facts(a, b scenario) []Difference {
 	}
 	encoding := map[bool]string{true: "gzip", false: "plain"}
 	admitted := map[bool]string{true: "everybody", false: "adminCIDRs and the nodes"}
+	named := map[bool]string{true: "named", false: "not needed"}
 	var out []Difference
-	add := func(field, why string, of func(catalog.Cloud) string) {
-		if left, right := of(a.cloud), of(b.cloud); left != right {
+	add := func(field, why string, of func(scenario) string) {
+		if left, right := of(a), of(b); left != right {
 			out = append(out, Difference{Class: Forced, Field: field, A: &left, B: &right, Why: []string{why}})
 		}
 	}
 	if a.spec.Endpoint.Address == "" && b.spec.Endpoint.Address == "" {
 		add("load balancer: allowed sources",
 			"the load balancers of some clouds cannot filter addresses without locking out nodes; certificates protect the API in any case",
-			func(k catalog.Cloud) string { return admitted[k.OpenEndpoint] })
+			func(w scenario) string { return admitted[w.cloud.IsOpen(w.spec.Endpoint.LoadBalancer)] })
 	}
 	add("machines of a group on hosts of their own", "placement groups have the size that the cloud gives them; large groups get several",
-		func(k catalog.Cloud) string {
-			if k.NoPlacement {
+		func(w scenario) string {
+			if w.cloud.NoPlacement {
 				return "as you have placed them"
 			}
-			return "up to " + strconv.Itoa(k.SpreadLimit) + " together"
+			return "up to " + strconv.Itoa(w.cloud.SpreadLimit) + " together"
 		})
+	add("machine.certSANs: the node's own address", "a machine does not learn its floating IP, so its config names it",
+		func(w scenario) string { return named[w.namesAddresses()] })
 	add("node.spec.providerID", "each cloud's controller has its own format for provider IDs",
-		func(k catalog.Cloud) string { return k.Specifics.ProviderID })
+		func(w scenario) string { return w.cloud.Specifics.ProviderID })
 	add("user data", "the same config, compressed where the cloud takes few bytes",
-		func(k catalog.Cloud) string { return encoding[k.UserDataGzip] })
+		func(w scenario) string { return encoding[w.cloud.UserDataGzip] })
 	return out
 }
 

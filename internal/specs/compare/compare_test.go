@@ -403,3 +403,37 @@ func TestPublished(t *testing.T) {
 		t.Errorf("another document (-want +got):\n%s", diff)
 	}
 }
+
+func TestForcedByCloudscaleAndOpenStack(t *testing.T) {
+	const own = "machine.certSANs: the node's own address"
+	r := mustCompare(t, load(t, "cloudscale"), load(t, "openstack"))
+	var got strings.Builder
+	for _, d := range r.Differences {
+		fmt.Fprintf(&got, "%s\n  - %s\n  + %s\n  %s\n", d.Field, text(d.A), text(d.B), strings.Join(d.Why, "; "))
+	}
+	for _, c := range r.Compared {
+		fmt.Fprintf(&got, "%s: %d of %d fields are the same\n", c.Nodes, c.Same, c.Fields)
+	}
+	golden(t, "openstack.golden", got.String())
+
+	choices := load(t, "openstack", "zone: nova", "zone: nova\n    volumeType: fast", "publicNetwork: public", "publicAddresses: direct",
+		"loadBalancer: {}", "loadBalancer: {provider: amphora}")
+	for name, tc := range map[string]struct {
+		a, b     File
+		asked    int
+		hasNames bool
+	}{
+		"cloudscale.ch":          {a: load(t, "cloudscale"), b: load(t, "openstack"), hasNames: true},
+		"AWS":                    {a: load(t, "openstack"), b: load(t, "aws"), hasNames: true},
+		"a pool":                 {a: load(t, "openstack"), b: load(t, "machines"), hasNames: true},
+		"OVN opens the firewall": {a: load(t, "cloudscale"), b: load(t, "openstack", "loadBalancer: {}", "loadBalancer: {provider: ovn}"), asked: 1, hasNames: true},
+		"the other choices":      {a: load(t, "cloudscale"), b: choices},
+		"two on this one cloud":  {a: load(t, "openstack"), b: load(t, "openstack", "RegionOne", "RegionTwo"), asked: 1},
+	} {
+		r := mustCompare(t, tc.a, tc.b)
+		hasNames := slices.ContainsFunc(r.Differences, func(d Difference) bool { return d.Field == own })
+		if r.Count(Asked) != tc.asked || r.Count(Unexplained) > 0 || hasNames != tc.hasNames {
+			t.Errorf("%s: the files ask for %q, %d differences are unexplained, addresses are named: %t", name, asked(r), r.Count(Unexplained), hasNames)
+		}
+	}
+}

@@ -63,6 +63,11 @@ func (w scenario) endpoint() string {
 	return endpointAddress
 }
 
+// namesAddresses reports whether the config of each node has its public address.
+func (w scenario) namesAddresses() bool {
+	return w.cloud.Translates && !w.spec.Network.PrivateNodes && w.spec.Network.PublicAddresses != cluster.PublicAddressesDirect
+}
+
 // namePlaceholders replaces the placeholder of the endpoint in a text by a name that says what it is.
 func (w scenario) namePlaceholders(text *string) *string {
 	if text == nil || w.spec.Endpoint.Address != "" {

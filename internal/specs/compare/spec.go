@@ -34,6 +34,8 @@ const (
 	ownSecret     = "the cloud's own controllers need it"
 )
 
+const balancerField = "spec.endpoint.loadBalancer"
+
 // specDifferences are the fields of the specs that are not the same. Names of the
 // clusters are left out: two clusters of one installation have two.
 func specDifferences(a, b scenario) []Difference {
@@ -41,6 +43,10 @@ func specDifferences(a, b scenario) []Difference {
 	both := common(a.spec, b.spec)
 	left.collapseGroups(a.spec, both)
 	right.collapseGroups(b.spec, both)
+	if a.spec.Endpoint.LoadBalancer != nil && b.spec.Endpoint.LoadBalancer != nil { // one without settings is a field by itself
+		delete(left, balancerField)
+		delete(right, balancerField)
+	}
 	var out []Difference
 	for _, path := range keys(left, right) {
 		if !differ(left, right, path) {
@@ -91,6 +97,9 @@ func (w scenario) cloudReason(other scenario, path string, d Difference) string 
 		return "a pool takes the place of a cloud's credentials"
 	case within(path, "spec.endpoint") && endpointsFollowClouds(w.spec, other.spec):
 		return "a pool has no load balancer, so the control planes share a virtual IP address"
+	}
+	if w.cloud.Has(path) != other.cloud.Has(path) {
+		return "only one of the clouds has this setting"
 	}
 	zonal := w.cloud.ZonalNetworks || other.cloud.ZonalNetworks
 	for _, word := range cloudTerms {
