@@ -45,6 +45,9 @@ var badFiles = []struct {
 	want      []string // "field (line): beginning of the reason"
 }{
 	{"minimal", minimal, nil},
+	{"a region", minimal + "cloud: openstack\nregion: one\n", nil},
+	{"a region elsewhere", minimal + "region: one\n", []string{"region (line 11): is not for cloudscale"}},
+	{"a tag that the cloud refuses", withGroup("  tags: {a/b: c}\n") + "cloud: openstack\n", []string{"nodeGroups[0].tags.a/b (line 11): key has '/'"}},
 	{"empty", "", []string{"the document is empty"}},
 	{"nothing", "{}", []string{"cluster: is required", "credentials: is required", "nodeGroups: needs at least one"}},
 	{"unknown field", withGroup("  userdata: " + canary + "\n"), []string{"nodeGroups[0].userdata (line 11): unknown field; did you mean userData?"}},

@@ -183,6 +183,7 @@ func TestStartRefusesWhatAGroupCannotBeTold(t *testing.T) {
 		stays  bool // no advice to terminate
 	}{
 		{name: "cloud", change: func(g *api.GroupInput) { g.Cloud.Provider, g.Cluster.UID = "other", "other" }, want: "in its cloud,", stays: true},
+		{name: "region", change: func(g *api.GroupInput) { g.Cloud.Region, g.Cluster.UID = "other", "other" }, want: "in its region,", stays: true},
 		{name: "credentials", change: func(g *api.GroupInput) {
 			g.Cloud.Credentials, g.Cluster.UID, g.Standalone.Kube.Ref.UID = "env:B", "other", "other"
 		}, want: "in its credentials,", stays: true},
