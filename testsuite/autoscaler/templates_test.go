@@ -60,7 +60,8 @@ func TestTemplates(t *testing.T) {
 // nodes or gives them resources. Tests reach no repository, so the charts themselves are not installed.
 var nodePlugins = map[string]string{
 	"aws-ebs-csi-driver": "public.ecr.aws/ebs-csi-driver/aws-ebs-csi-driver:v1", "csi-cloudscale": "quay.io/cloudscalech/cloudscale-csi-plugin:v4",
-	"argo-cd": "", "aws-load-balancer-controller": "", "cert-manager": "", "cilium": "", "external-dns": "", "flux": "", "gateway-api": "",
+	"csi-cinder": "registry.k8s.io/provider-os/cinder-csi-plugin:v1",
+	"argo-cd":    "", "aws-load-balancer-controller": "", "cert-manager": "", "cilium": "", "external-dns": "", "flux": "", "gateway-api": "",
 	"kube-prometheus-stack": "", "kubelet-csr-approver": "", "metrics-server": "", "snapshot-controller": "", "traefik": "",
 }
 

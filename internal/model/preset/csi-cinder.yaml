@@ -1,0 +1,26 @@
+summary: OpenStack volumes, with a default storage class
+clouds: [openstack]
+addon:
+  namespace: kube-system
+  chart:
+    repository: https://kubernetes.github.io/cloud-provider-openstack
+    name: openstack-cinder-csi
+    version: 2.36.0
+    sha256: be7006784e647493fb91c722926e2c61b5b29741ec26b58540def409e77bc11f
+  values:
+    # The driver shares the Secret of the cloud controller manager. The chart's other folder, /etc/cacert, is not on Talos.
+    - inline: |
+        secret: {enabled: true, hostMount: false, create: false, name: cloud-config}
+        storageClass: {delete: {isDefault: true}}
+        csi:
+          plugin:
+            volumes: []
+            volumeMounts: [{name: cloud-config, mountPath: /etc/config, readOnly: true}]
+    # Volumes are marked with the cluster's uid. It is not known when the chart is rendered, so a second flag overrides clusterID.
+    - inline: |
+        csi:
+          plugin:
+            extraEnv: [{name: ICHOR_UID, valueFrom: {secretKeyRef: {name: cloud-config, key: cluster-name}}}]
+            controllerPlugin: {extraArgs: '- "--cluster=$(ICHOR_UID)"'}
+with: [snapshot-controller]
+needs: the Secret cloud-config in kube-system, which Ichor fills for its built-in cloud controller manager
