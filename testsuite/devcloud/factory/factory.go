@@ -4,6 +4,7 @@
 package factory
 
 import (
+	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -180,7 +181,7 @@ func (f *Factory) image(rw http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	f.built[r.URL.Path] = true
 	f.mu.Unlock()
-	magic := map[string]string{".xz": "\xfd7zXZ\x00", ".gz": "\x1f\x8b", ".zst": "\x28\xb5\x2f\xfd"}[m[4]]
+	magic := map[string]string{".xz": "\xfd7zXZ\x00", ".zst": "\x28\xb5\x2f\xfd"}[m[4]]
 	if magic == "" && m[3] == "qcow2" {
 		magic = "QFI\xfb"
 	}
@@ -191,7 +192,13 @@ func (f *Factory) image(rw http.ResponseWriter, r *http.Request) {
 	case isDisk && m[4] == "":
 		d := f.Disk(id, version, m[2])
 		http.ServeContent(rw, r, "", time.Time{}, io.NewSectionReader(d, 0, d.Size()))
-	case !isDisk || m[4] != ".gz":
+	case !isDisk && m[4] == ".gz": // providers unpack it
+		z := gzip.NewWriter(rw)
+		fmt.Fprint(z, body)
+		if err := z.Close(); err != nil {
+			f.log.Debug("answer not delivered", "error", err)
+		}
+	case m[4] != ".gz":
 		http.ServeContent(rw, r, "", time.Time{}, strings.NewReader(body))
 	case r.Method != http.MethodHead:
 		if err := f.Disk(id, version, m[2]).writeGzip(rw); err != nil {
