@@ -65,7 +65,7 @@ func testAdoptForeign(t *testing.T, w Cloud) {
 	theirs := w.Machine(owner("u2"), "m1")
 	theirs.Tags = []cluster.Tag{req.Tag}
 	other := create(t, w, theirs)
-	own := create(t, w, w.Machine(req.Owner, "m2"))
+	own := runs(t, w, create(t, w, w.Machine(req.Owner, "m2")).Ref) // before, its addresses may change
 
 	before := w.WriteRequests()
 	first := adoptAll(t, w, req)
