@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -45,6 +46,7 @@ type client struct {
 	calls, uploads *httpcall.Caller
 	log            *slog.Logger
 	servers        *httpcall.Batcher[server]
+	addresses      *httpcall.Batcher[floatingIP]
 }
 
 const uploadTimeout = time.Hour
@@ -55,8 +57,14 @@ func newClient(l *login, limiter *httpcall.RateLimiter, waits cloud.Waits, log *
 	}
 	l.calls = caller(changeTimeout, classifyLogin)
 	c := &client{login: l, calls: caller(changeTimeout, classify), uploads: caller(uploadTimeout, classify), log: log}
-	c.servers = newServerList(c)
+	c.servers = sharedList(c.listServers)
+	c.addresses = sharedList(func(ctx context.Context) ([]floatingIP, error) { return ofRouting(ctx, c, floatingIPs) })
 	return c
+}
+
+// sharedList returns what has a whole list under the key "". Calls at the same time share one.
+func sharedList[T any](list func(context.Context) ([]T, error)) *httpcall.Batcher[T] {
+	return httpcall.NewBatcher(math.MaxInt, func(*T) string { return "" }, func(ctx context.Context, _ []string) ([]T, error) { return list(ctx) })
 }
 
 // request is one call of a service.

@@ -17,6 +17,8 @@ import (
 
 var floatingIPs = collection[floatingIP]{of: neutron, what: "floating IP", path: "floatingips", one: "floatingip", many: "floatingips"}
 
+const listAddresses = "list floating IPs"
+
 // floatingIP is a public address that a router translates.
 type floatingIP struct {
 	record
@@ -43,32 +45,30 @@ func addressTags(ref cloud.MachineRef) map[string]string {
 
 // addressesOf returns the floating IPs of a machine, the oldest first.
 func (m *machines) addressesOf(ctx context.Context, ref cloud.MachineRef) ([]floatingIP, error) {
-	all, err := cloud.OncePerBatch(ctx, "floating IPs", func() ([]floatingIP, error) { return ofRouting(ctx, m.client, floatingIPs) })
+	all, err := cloud.OncePerBatch(ctx, "floating IPs", func() ([]floatingIP, error) { return m.addresses.Get(ctx, listAddresses, "") })
 	var found []floatingIP
 	for _, f := range all {
 		if strings.Contains(f.Description, ref.ID) && ref.Named(f.tags()) {
 			found = append(found, f)
 		}
 	}
-	slices.SortFunc(found, olderAddress)
+	slices.SortFunc(found, func(a, b floatingIP) int {
+		return cmp.Or(a.CreatedAt.Compare(b.CreatedAt.Time), strings.Compare(a.ID, b.ID))
+	})
 	return found, err
-}
-
-func olderAddress(a, b floatingIP) int {
-	return cmp.Or(a.CreatedAt.Compare(b.CreatedAt.Time), strings.Compare(a.ID, b.ID))
 }
 
 // allocateAddress returns the floating IP for a machine that has no server: one of an earlier attempt, or a new one.
 func (m *machines) allocateAddress(ctx context.Context, ref cloud.MachineRef, network string, sendBy time.Time) (string, error) {
-	description := sentence(addressTags(ref))
-	have, err := floatingIPs.list(ctx, m.client, url.Values{"description": {description}})
+	have, err := m.addressesOf(ctx, ref)
 	if err != nil {
 		return "", err
 	}
-	if have = where(have, func(f floatingIP) bool { return f.Description == description }); len(have) > 0 {
-		return slices.MinFunc(have, olderAddress).Address, nil
+	if len(have) > 0 {
+		return have[0].Address, nil
 	}
-	made, err := floatingIPs.create(ctx, m.client, "for machine "+ref.ID, object{"floating_network_id": network, "description": description}, sendBy)
+	made, err := floatingIPs.create(ctx, m.client, "for machine "+ref.ID,
+		object{"floating_network_id": network, "description": sentence(addressTags(ref))}, sendBy)
 	if err == nil && made.Address == "" {
 		err = fault.New(fault.Ambiguous, "create floating IP", "the answer has no address")
 	}
@@ -105,7 +105,7 @@ func (m *machines) allocated(ctx context.Context, all []server) (map[string]floa
 	if !slices.ContainsFunc(all, func(s server) bool { return s.awaitsAddress() }) {
 		return out, nil
 	}
-	have, err := floatingIPs.own(ctx, m.client)
+	have, err := m.addresses.Get(ctx, listAddresses, "")
 	for _, f := range have {
 		out[f.Address] = f
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -57,22 +55,19 @@ func (s *server) readable(op string) error {
 	return nil
 }
 
-// newServerList returns what lists all servers of the project under the key "". Calls at the same time share a list.
-//
-// While the database of a cell does not answer, a list with a filter, a limit or a marker succeeds without the cell's servers. Only the first
-// page of a plain list shows that they exist. So the list is never filtered, and its first page is read again after others.
-func newServerList(c *client) *httpcall.Batcher[server] {
-	return httpcall.NewBatcher(math.MaxInt, func(*server) string { return "" }, func(ctx context.Context, _ []string) ([]server, error) {
-		all, pages, err := servers.pages(ctx, c, nil)
-		var again []server
-		if err == nil && pages > 1 && !slices.ContainsFunc(all, func(s server) bool { return s.Metadata == nil }) {
-			again, _, err = servers.page(ctx, c, nil)
-		}
-		for _, s := range slices.Concat(all, again) {
-			err = cmp.Or(err, s.readable("list servers"))
-		}
-		return all, err
-	})
+// listServers returns all of the project. While the database of a cell does not answer, a list with a filter, a limit or a marker succeeds
+// without the cell's servers. Only the first page of a plain list shows that they exist. So the list is never filtered, and its first page
+// is read again after others.
+func (c *client) listServers(ctx context.Context) ([]server, error) {
+	all, pages, err := servers.pages(ctx, c, nil)
+	var again []server
+	if err == nil && pages > 1 && !slices.ContainsFunc(all, func(s server) bool { return s.Metadata == nil }) {
+		again, _, err = servers.page(ctx, c, nil)
+	}
+	for _, s := range slices.Concat(all, again) {
+		err = cmp.Or(err, s.readable("list servers"))
+	}
+	return all, err
 }
 
 // allServers returns a complete list, which callers must not change.

@@ -44,7 +44,7 @@ var (
 var neutronKinds = map[string]neutronKind{
 	"networks": {"Network", named.with(Record{"mtu": 1450, "shared": false, "router:external": false, "port_security_enabled": true}), nil, neutron.clearNetwork},
 	"subnets": {"Subnet", neutronFields.with(Record{
-		"name": "", "network_id": "", "cidr": "", "ip_version": 4, "enable_dhcp": true, "gateway_ip": nil, "allocation_pools": nil,
+		"name": "", "network_id": "", "cidr": "", "ip_version": 4, "enable_dhcp": true, "gateway_ip": "", "allocation_pools": nil,
 		"dns_nameservers": []string{}, "host_routes": []Record{},
 	}), neutron.checkSubnet, neutron.clearSubnet},
 	"routers": {"Router", named.with(Record{"external_gateway_info": nil}), neutron.checkRouter, neutron.clearRouter},

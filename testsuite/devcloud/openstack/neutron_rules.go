@@ -43,7 +43,9 @@ func (n neutron) checkSubnet(r Record) answer {
 	for bit := cidr.Bits(); bit < 32; bit++ {
 		broadcast[bit/8] |= 0x80 >> (bit % 8)
 	}
-	r["gateway_ip"] = cmp.Or(r.Text("gateway_ip"), gateway.String())
+	if r["gateway_ip"] == "" { // null asks for none
+		r["gateway_ip"] = gateway.String()
+	}
 	if r["allocation_pools"] == nil {
 		r["allocation_pools"] = []Record{{"start": gateway.Next().String(), "end": netip.AddrFrom4(broadcast).Prev().String()}}
 	}
@@ -61,8 +63,10 @@ func (n neutron) clearSubnet(r Record) answer {
 func (n neutron) allocate(network, wanted string) Record {
 	for _, subnet := range n.where("subnets", "network_id", network) {
 		taken := map[string]bool{}
-		for _, r := range append(n.where("ports", "_subnet", subnet.ID()), n.where("floatingips", "_subnet", subnet.ID())...) {
-			taken[r.Text("_address")] = true
+		for _, r := range slices.Concat(n.tables["ports"], n.tables["floatingips"], n.tables["routers"]) {
+			if r["_subnet"] == subnet.ID() {
+				taken[r.Text("_address")] = true
+			}
 		}
 		pool := first(subnet.Records("allocation_pools"))
 		if wanted != "" {
@@ -144,7 +148,12 @@ func (n neutron) checkRouter(r Record) answer {
 		return neutronError(http.StatusForbidden, "PolicyNotAuthorized", "rule:create_router:external_gateway_info:enable_snat is disallowed by policy")
 	}
 	gateway["enable_snat"] = true
-	return n.checkExternal(gateway.Text("network_id"))
+	if a := n.checkExternal(gateway.Text("network_id")); a.failed() || gateway["external_fixed_ips"] != nil {
+		return a
+	}
+	maps.Copy(r, n.allocate(gateway.Text("network_id"), ""))
+	gateway["external_fixed_ips"] = []Record{{"subnet_id": r["_subnet"], "ip_address": r["_address"]}}
+	return pass
 }
 
 func (n neutron) clearRouter(r Record) answer {
