@@ -20,7 +20,7 @@ var _ cloud.ControllerConfigurer = (*Provider)(nil)
 // ControllerFile implements cloud.ControllerConfigurer, for the cloud controller manager and Cinder's driver of
 // kubernetes/cloud-provider-openstack. The keys of cloud.conf are those of its packages client and openstack.
 func (p *Provider) ControllerFile(ctx context.Context, name string, spec cloud.ControllerSpec) (secrets.Value, error) {
-	found, err := p.credentials()
+	found, err := p.login.find()
 	switch {
 	case err != nil:
 		return secrets.Value{}, err
@@ -61,16 +61,16 @@ func (p *Provider) ControllerFile(ctx context.Context, name string, spec cloud.C
 
 // controllerNetwork returns the network with the public addresses of Services. If the spec names none and the project has not exactly one,
 // it is the one of the cluster's machines. Private nodes need none; it is zero then.
-func (c *client) controllerNetwork(ctx context.Context, spec cloud.ControllerSpec) (network, error) {
+func (p *Provider) controllerNetwork(ctx context.Context, spec cloud.ControllerSpec) (network, error) {
 	addresses := cmp.Or(spec.Network.PublicAddresses, cluster.PublicAddressesFloating)
-	found, err := c.networkFor(ctx, addresses, spec.Network.PublicNetwork)
+	found, err := p.networkFor(ctx, addresses, spec.Network.PublicNetwork)
 	if spec.Network.PublicNetwork != "" || !fault.Is(err, fault.Invalid) {
 		return found, err
 	}
-	groups, err := securityGroups.own(ctx, c)
+	groups, err := securityGroups.own(ctx, p.client)
 	for _, g := range groups {
 		if tags := g.tags(); controlled(spec).Has(tags) && tags[tagFloating]+tags[tagPublic] != "" {
-			return c.networkFor(ctx, addresses, tags[tagFloating]+tags[tagPublic])
+			return p.networkFor(ctx, addresses, tags[tagFloating]+tags[tagPublic])
 		}
 	}
 	return network{}, err
@@ -79,7 +79,7 @@ func (c *client) controllerNetwork(ctx context.Context, spec cloud.ControllerSpe
 func controlled(spec cloud.ControllerSpec) cloud.Owner { return cloud.Owner{Cluster: spec.Cluster} }
 
 // configureBalancers makes the load balancers of Services like that of the endpoint.
-func (c *client) configureBalancers(ctx context.Context, f *configFile, spec cloud.ControllerSpec, public network) error {
+func (p *Provider) configureBalancers(ctx context.Context, f *configFile, spec cloud.ControllerSpec, public network) error {
 	// The controller's own default is amphora, which not every cloud has under that name. An empty value selects the cloud's.
 	fmt.Fprintf(f, "lb-provider=\"%s\"\n", escapes.Replace(spec.LoadBalancerProvider))
 	f.set("create-monitor", "true") // for externalTrafficPolicy Local, and for nodes that fail
@@ -98,7 +98,7 @@ func (c *client) configureBalancers(ctx context.Context, f *configFile, spec clo
 		f.set("member-subnet-id", e.Subnet)
 		return nil
 	}
-	all, err := subnets.own(ctx, c)
+	all, err := subnets.own(ctx, p.client)
 	if own := where(all, func(s subnet) bool { return controlled(spec).Has(s.tags()) }); len(own) > 0 {
 		f.set("member-subnet-id", own[0].ID)
 	}

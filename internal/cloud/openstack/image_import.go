@@ -24,7 +24,7 @@ func (s *images) createImage(ctx context.Context, req cloud.EnsureImageRequest, 
 	if !ok || !s.factory.Has(spec.URL) {
 		return image{}, fault.New(fault.Invalid, op, "its URL is not that of a .qcow2 of the Image Factory")
 	}
-	found, err := s.credentials()
+	found, err := s.login.find()
 	if err != nil {
 		return image{}, err
 	}

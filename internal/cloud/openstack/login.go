@@ -201,9 +201,6 @@ func (s *session) clientOf(of service) *gophercloud.ServiceClient {
 	return nil
 }
 
-// credentials reads them as they are now.
-func (c *client) credentials() (credentials.Credentials, error) { return c.login.find() }
-
 // Account implements cloud.Identified. Nova answers 404 for the servers of other projects and regions, as for those that are deleted.
 func (c *client) Account(ctx context.Context) (string, error) {
 	s, err := c.login.session(ctx)
