@@ -71,7 +71,7 @@ func TestCommandsKnowIt(t *testing.T) {
 	}{
 		{"plan -f - --offline", smallSpec, 0, []string{"10.200.0.0/24", "kube-system/nimbus", "env:NIMBUS_TOKEN", cluster.ControllerManifest}},
 		{"validate -f -", strings.Replace(smallSpec, "north", "east", 1), 3, []string{"nimbus has no such zone; it has north, south"}},
-		{"init --help", "", 0, []string{"aws, cloudscale, nimbus, or machines", `"env:NIMBUS_TOKEN" on Nimbus`}},
+		{"init --help", "", 0, []string{"aws, cloudscale, nimbus, openstack, or machines", `"env:NIMBUS_TOKEN" on Nimbus`}},
 		{"up --help", "", 0, []string{"NIMBUS_*"}},
 	} {
 		var out strings.Builder

@@ -18,6 +18,11 @@ import (
 func TestCatalogCloudsOpen(t *testing.T) {
 	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+	for name, value := range map[string]string{
+		"OS_CLOUD": "", "OS_AUTH_URL": "https://keystone.invalid", "OS_AUTH_TYPE": "", "OS_APPLICATION_CREDENTIAL_ID": "a", "OS_APPLICATION_CREDENTIAL_SECRET": "b",
+	} {
+		t.Setenv(name, value)
+	}
 	accounts := New(Options{Secrets: values{"env:TOKEN": "a-token"}})
 	names := []string{}
 	for _, k := range catalog.Clouds() {
@@ -33,6 +38,9 @@ func TestCatalogCloudsOpen(t *testing.T) {
 		}
 		if _, adopts := p.(cloud.Adopter); adopts != k.Adopts {
 			t.Errorf("%s: the provider adopts machines: %t, the catalog says %t", k.Name, adopts, k.Adopts)
+		}
+		if _, writes := p.(cloud.ControllerConfigurer); writes != (len(k.Defaults.Controller.Files) > 0) {
+			t.Errorf("%s: the provider writes files for controllers: %t, the catalog has %v", k.Name, writes, k.Defaults.Controller.Files)
 		}
 	}
 	if diff := cmp.Diff(names, slices.Sorted(maps.Keys(Clouds()))); diff != "" {

@@ -96,11 +96,18 @@ func columns(t *testing.T) []column {
 			t.Fatalf("no demo.yaml among the examples is for %s", k.Name)
 		}
 		c := column{limits: k, zone: s.Cloud.Zone, requests: requests}
+		s.Spec = s.WithDefaults(k.Defaults.Credentials, k.Defaults.CIDR)
 		var err error
 		if c.provider, _, err = accounts.Open(t.Context(), s.Cloud); err != nil {
 			t.Fatal(err)
 		}
 		c.caps = c.provider.Capabilities()
+		if _, err := c.provider.ListMachines(t.Context(), owner); err != nil { // a login is not counted later
+			t.Fatal(err)
+		}
+		if found := controllerImage.FindSubmatch(k.Defaults.Controller.For(cluster.MinorOf(s.Kubernetes.Version))); found != nil {
+			c.controller = string(found[1])
+		}
 		for _, m := range s.Manifests {
 			text, err := os.ReadFile(filepath.Join(s.dir, m.File))
 			if err != nil {

@@ -127,3 +127,22 @@ func TestAccountIsWhatTheCloudSays(t *testing.T) {
 		t.Errorf("an account without an id is called %q", got)
 	}
 }
+
+func TestRegionsOfAProjectAreAccountsOfTheirOwn(t *testing.T) {
+	var regions []string
+	r := New(Options{Secrets: values{"env:A": "a"}, Clouds: map[string]cloud.Open{"openstack": func(_ context.Context, a cloud.Access) (cloud.Provider, error) {
+		regions = append(regions, a.Region)
+		return struct{ cloud.Provider }{}, nil
+	}}})
+	names := map[string]bool{}
+	for _, region := range []string{"one", "two", "one", ""} {
+		_, name, err := r.Open(t.Context(), cluster.Cloud{Provider: "openstack", Zone: "nova", Region: region, Credentials: "env:A"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		names[name] = true
+	}
+	if got := strings.Join(regions, ","); got != "one,two," || len(names) != 3 {
+		t.Errorf("opened the regions %q as %v", got, names)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/testsuite/devcloud/openstack"
 )
 
 // counter is a server for all APIs. It answers that there are no resources, and counts the
@@ -42,12 +45,21 @@ func newCounter(t *testing.T) *counter {
 	return c
 }
 
-// accounts returns a registry whose accounts send their requests to the counter.
+// accounts returns a registry whose accounts send their requests to the counter, or to a simulator where they have to log in.
 func (c *counter) accounts(t *testing.T) *registry.Registry {
 	t.Helper()
 	t.Setenv("AWS_ENDPOINT_URL", c.URL)
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKIAEXAMPLE")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	sim := openstack.New(openstack.Options{})
+	server, file := httptest.NewServer(sim), filepath.Join(t.TempDir(), "clouds.yaml")
+	t.Cleanup(server.Close)
+	if err := os.WriteFile(file, sim.CloudsYAML(server.URL), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("OS_CLIENT_CONFIG_FILE", file)
+	t.Setenv("OS_CLOUD", "sim")
+	t.Setenv("OS_REGION_NAME", "")
 	return registry.New(registry.Options{
 		Secrets: anything{}, Settings: registry.Settings{catalog.CloudscaleURL: &c.URL}, Rate: 1000,
 		Observe: func(string) httpcall.Observe { return func(string, string, int, time.Duration) { c.n.Add(1) } },

@@ -42,6 +42,9 @@ var sections = []section{{"In the spec", []row{
 		if c.limits.Regional {
 			return "any in one region (`" + c.zone + "` is in `" + c.limits.RegionOf(c.zone) + "`)"
 		}
+		if len(c.limits.Zones) == 0 {
+			return "any that the project has"
+		}
 		return words(c.limits.Zones)
 	}},
 	{"ZonalNetworks", "Machines of one cluster", "a private network is limited to these zones", func(_ *testing.T, c column) string {
@@ -56,6 +59,13 @@ var sections = []section{{"In the spec", []row{
 			return references(c.limits.Chain)
 		},
 	},
+	{"OwnFields", "Fields that only this cloud has", "refused elsewhere", func(_ *testing.T, c column) string { return words(c.limits.OwnFields) }},
+	{"TagKey", "Characters in the keys of `tags`", "", func(_ *testing.T, c column) string {
+		if c.limits.TagKey == nil {
+			return "any"
+		}
+		return "`" + c.limits.TagKey.String() + "`"
+	}},
 	{"NetworkBits", "`spec.network.cidr`", "for a network that Ichor creates", func(_ *testing.T, c column) string { return c.ranges() }},
 	{"NetworkTaken", "… reserved addresses", "", func(_ *testing.T, c column) string {
 		if c.limits.NetworkTaken == 0 {
@@ -163,13 +173,19 @@ var sections = []section{{"In the spec", []row{
 	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare fallback flavors", func(_ *testing.T, c column) string {
 		return yes(c.limits.SizeOf != nil)
 	}},
-	{"VolumeZoneLabel", "Labels by zone", "added to the autoscaler's node template for empty groups", func(_ *testing.T, c column) string {
-		labels, ok := c.provider.(cloud.NodeLabels)
-		if !ok {
-			return "none"
+	{"VolumeZoneLabel", "Labels by zone", "added to the autoscaler's node template for empty groups", func(t *testing.T, c column) string {
+		var labels []cluster.Tag
+		var err error
+		switch p := c.provider.(type) {
+		case cloud.NodeLabels:
+			labels = p.NodeLabels(c.zone)
+		case cloud.AccountLabels:
+			if labels, err = p.AccountLabels(t.Context(), c.zone); err != nil {
+				t.Fatal(err)
+			}
 		}
 		var out []string
-		for _, l := range labels.NodeLabels(c.zone) {
+		for _, l := range labels {
 			out = append(out, l.Key+"="+l.Value)
 		}
 		return words(out)
@@ -215,9 +231,15 @@ var sections = []section{{"In the spec", []row{
 	{"PrivateNodes", "Private nodes and endpoint", "[without public addresses](../guides/private.md)", func(_ *testing.T, c column) string {
 		return yes(c.limits.PrivateNodes)
 	}},
-	{"OpenEndpoint", "The load balancer admits", "the Kubernetes API always requires authentication", func(_ *testing.T, c column) string {
+	{"Translates", "Public addresses can be floating IPs", "Ichor then names each in its node's certificate", func(_ *testing.T, c column) string {
+		return yes(c.limits.Translates)
+	}},
+	{"OpenEndpoint Transparent", "The load balancer admits", "the Kubernetes API always requires authentication", func(_ *testing.T, c column) string {
 		if c.limits.OpenEndpoint {
 			return "any address"
+		}
+		if len(c.limits.Transparent) > 0 {
+			return "`spec.network.adminCIDRs` and the nodes; any address with the provider " + words(c.limits.Transparent)
 		}
 		return "`spec.network.adminCIDRs` and the nodes"
 	}},

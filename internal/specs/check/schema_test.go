@@ -198,7 +198,7 @@ func TestExamples(t *testing.T) {
 		files = append(files, filepath.Join("../../../examples", "aws", name+".yaml"))
 	}
 	files = append(files, "../../../examples/machines/demo.yaml", "../../../examples/same/machines.yaml")
-	files = append(files, "../../../examples/openstack/small.yaml", "../../../examples/same/openstack.yaml")
+	files = append(files, "../../../examples/same/openstack.yaml")
 	// Values of Helm charts are no specs.
 	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "-values.yaml") })
 	if err != nil || len(files) < 2 {
