@@ -3,6 +3,7 @@ package openstack
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -43,9 +44,14 @@ func addressTags(ref cloud.MachineRef) map[string]string {
 	return tags
 }
 
+// allAddresses returns the floating IPs of the project, which callers must not change.
+func (m *machines) allAddresses(ctx context.Context) ([]floatingIP, error) {
+	return cloud.OncePerBatch(ctx, listAddresses, func() ([]floatingIP, error) { return m.addresses.Get(ctx, listAddresses, "") })
+}
+
 // addressesOf returns the floating IPs of a machine, the oldest first.
 func (m *machines) addressesOf(ctx context.Context, ref cloud.MachineRef) ([]floatingIP, error) {
-	all, err := cloud.OncePerBatch(ctx, "floating IPs", func() ([]floatingIP, error) { return m.addresses.Get(ctx, listAddresses, "") })
+	all, err := m.allAddresses(ctx)
 	var found []floatingIP
 	for _, f := range all {
 		if strings.Contains(f.Description, ref.ID) && ref.Named(f.tags()) {
@@ -58,14 +64,17 @@ func (m *machines) addressesOf(ctx context.Context, ref cloud.MachineRef) ([]flo
 	return found, err
 }
 
+// A floating IP without a server is used by creates for reusedFor, and deleted after orphanAge. The time between them allows for clocks that differ.
+const reusedFor, orphanAge = 15 * time.Minute, time.Hour
+
 // allocateAddress returns the floating IP for a machine that has no server: one of an earlier attempt, or a new one.
 func (m *machines) allocateAddress(ctx context.Context, ref cloud.MachineRef, network string, sendBy time.Time) (string, error) {
 	have, err := m.addressesOf(ctx, ref)
 	if err != nil {
 		return "", err
 	}
-	if len(have) > 0 {
-		return have[0].Address, nil
+	if i := slices.IndexFunc(have, func(f floatingIP) bool { return time.Since(f.CreatedAt.Time) < reusedFor }); i >= 0 {
+		return have[i].Address, nil
 	}
 	made, err := floatingIPs.create(ctx, m.client, "for machine "+ref.ID,
 		object{"floating_network_id": network, "description": sentence(addressTags(ref))}, sendBy)
@@ -86,8 +95,29 @@ func (m *machines) releaseAddresses(ctx context.Context, ref cloud.MachineRef, e
 	return err
 }
 
+// releaseOrphans deletes the old floating IPs of a cluster's machines that have no server. A node group forgets a machine whose create was
+// interrupted, if it is not wanted any more.
+func (m *machines) releaseOrphans(ctx context.Context, owner cloud.Owner, all []floatingIP) error {
+	owner.Group = ""
+	old := where(all, func(f floatingIP) bool {
+		return f.Port == "" && !f.CreatedAt.IsZero() && time.Since(f.CreatedAt.Time) > orphanAge && owner.Has(f.tags()) && f.tags()[cluster.TagMachine] != ""
+	})
+	if len(old) == 0 {
+		return nil
+	}
+	// A server may have lost the tags of its machine.
+	have, err := m.allServers(ctx)
+	for _, f := range old {
+		if err == nil && !slices.ContainsFunc(have, func(s server) bool { return s.tag(tagAddress) == f.Address }) {
+			m.log.WarnContext(ctx, "removing a floating IP without a server", "address", f.Address, "cluster", owner.Cluster.Name)
+			err = floatingIPs.remove(ctx, m.client, f.ID, "")
+		}
+	}
+	return err
+}
+
 // abandonAddress releases the floating IP of a machine whose create was refused, unless another process has made a server for it. What
-// stays is used by the next attempt, or deleted with the node group.
+// stays is used by the next attempt, or becomes an orphan.
 func (m *machines) abandonAddress(ctx context.Context, ref cloud.MachineRef) {
 	found, err := m.serversNamed(ctx, ref)
 	if err == nil && len(found) == 0 {
@@ -158,7 +188,7 @@ func (m *machines) ConnectMachines(ctx context.Context, owner cloud.Owner) error
 	}
 	return cloud.EachRead(cloud.WithReadsAtOnce(ctx), len(due)+1, func(i int) error {
 		if i == len(due) {
-			return m.endpoint.admitNodes(ctx, owner)
+			return cmp.Or(m.endpoint.admitNodes(ctx, owner), m.releaseOrphans(ctx, owner, slices.Collect(maps.Values(addresses))))
 		}
 		return m.associate(ctx, addresses[due[i].tag(tagAddress)], due[i])
 	})

@@ -147,16 +147,17 @@ func (m *machines) DeleteMachine(ctx context.Context, ref cloud.MachineRef) (boo
 	if err := m.releaseAddresses(ctx, ref, ""); err != nil {
 		return false, err
 	}
-	m.expel(ctx, ref.Owner)
+	m.tidy(ctx, ref.Owner)
 	return len(found) == 0, nil
 }
 
-// expel takes the addresses of deleted machines from the endpoint. A failure does not hold up a deletion: the endpoint also demands a
-// client certificate, and the next change of machines tries again.
-func (m *machines) expel(ctx context.Context, owner cloud.Owner) {
-	_, _ = cloud.OncePerBatch(ctx, "expel "+owner.Cluster.UID, func() ([]struct{}, error) {
-		if err := m.endpoint.admitNodes(ctx, owner); err != nil && !fault.Is(err, fault.Conflict) {
-			m.log.WarnContext(ctx, "the endpoint may still admit the address of a deleted server", "cluster", owner.Cluster.Name, "error", err)
+// tidy takes the addresses of deleted machines from the endpoint, and releases orphans. A failure does not hold up a deletion: the endpoint
+// also demands a client certificate, and the next change of machines tries again.
+func (m *machines) tidy(ctx context.Context, owner cloud.Owner) {
+	_, _ = cloud.OncePerBatch(ctx, "tidy "+owner.Cluster.UID, func() ([]struct{}, error) {
+		all, err := m.allAddresses(ctx)
+		if err = cmp.Or(err, m.releaseOrphans(ctx, owner, all), m.endpoint.admitNodes(ctx, owner)); err != nil && !fault.Is(err, fault.Conflict) {
+			m.log.WarnContext(ctx, "the addresses of deleted servers could not be removed yet", "cluster", owner.Cluster.Name, "error", err)
 		}
 		return nil, nil
 	})

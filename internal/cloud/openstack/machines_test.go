@@ -51,6 +51,22 @@ func TestFloatingIPsAreNeitherDoubledNorLeft(t *testing.T) {
 		w.only("floatingips")
 		w.tearDown()
 	})
+	inProject(t, "the machine is forgotten without a server", sim.Options{}, func(t *testing.T, w *project) {
+		w.withoutEndpoint()
+		w.inject(faults.Fault{Route: createServer, Effect: faults.DropBeforeCommit})
+		_, err := w.p.EnsureMachine(t.Context(), w.request("a1"))
+		wantError(t, err, fault.Ambiguous)
+		unconnected := w.create(w.request("a2"))
+		w.delete(w.create(w.request("a3")))
+		if n := len(w.List("floatingips")); n != 2 {
+			t.Errorf("%d floating IPs, while a create may still use that of a1", n)
+		}
+		time.Sleep(2 * time.Hour)
+		w.delete(w.create(w.request("a4")))
+		if m := w.settled(unconnected); w.only("floatingips").Text("floating_ip_address") != m.Public {
+			t.Errorf("%+v has lost its address", m)
+		}
+	})
 	inProject(t, "the server is refused", sim.Options{Quotas: map[string]int{"instances": 0}}, func(t *testing.T, w *project) {
 		w.withoutEndpoint()
 		_, err := w.p.EnsureMachine(t.Context(), w.request("a1"))
