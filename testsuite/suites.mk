@@ -257,8 +257,8 @@ test-install: $(newest_release) ## Clusters made by the commands as people insta
 histories: build $(TEST_TOOLS) ## Record the histories that the replay test keeps, after a version gate
 	$(GO) run ./testsuite/replay/record
 
-# The section "loop" compares with the provider of this commit; testsuite/bench names it, too.
-bench: $(TOOLBIN)/weed $(BIN)/released/31e08832/ichor-grpcprovider
+# The sections "loop" and "scale-up" compare with these commits; testsuite/bench names them, too.
+bench: $(TOOLBIN)/weed $(BIN)/released/31e08832/ichor-grpcprovider $(addprefix $(BIN)/released/e5e22c8a/,ichor-worker ichor-grpcprovider)
 bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
 	$(if $(ONLY),,$(MAKE) bench-console)
 	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md

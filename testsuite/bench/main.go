@@ -22,12 +22,14 @@ func main() { stack.Main("bench", run) }
 
 // settings are the command's flags.
 type settings struct {
-	out    string
-	only   []string
-	runs   int
-	bin    string
-	keep   string
-	prefix string
+	out  string
+	only []string
+	runs int
+	bin  string
+	// product is the folder of ichor and ichor-worker, if it is not bin.
+	product string
+	keep    string
+	prefix  string
 
 	shapes []shape
 	speed  float64

@@ -137,8 +137,8 @@ func TestTexts(t *testing.T) {
 				[]variant{{title: "Spread", runs: []burst{run(9 * sec), run(4 * sec), run(5 * sec)}}, {title: "Not spread", runs: []burst{run(2 * sec)}}}),
 			[]string{
 				"-only scale-up -burst 10 -runs 1 -out", "| **Time until the last create call** | 5.00 s | 2.00 s |",
-				"| API calls up to the last create call, divided by the rate limit | 2.00 s | 2.00 s |",
-				"| Time until all machines run | 35.00 s | 32.00 s |", "| Temporal actions per machine | 2.3 | 2.3 |", "| API calls per machine | 2.5 | 2.5 |",
+				"| – API calls per machine until then | 2.00 | 2.00 |", "| – API calls per machine until then | 2.50 | 2.50 |",
+				"| Time until all machines run | 35.00 s | 32.00 s |", "| – Temporal actions per machine | 2.30 | 2.30 |",
 			},
 		},
 		// 100 groups that were compared with the cloud three times are so four times an hour by default.

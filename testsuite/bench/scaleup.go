@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "github.com/ichor-project/ichor/internal/externalgrpc"
+	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 )
 
 const (
@@ -18,54 +19,68 @@ const (
 	// requestRate is the worker's default, in requests per second and account.
 	requestRate = 10
 	scaledGroup = "burst/worker"
+	// scaleUpBaseline is the released commit with whose commands a scale-up is compared. make bench builds them.
+	scaleUpBaseline = "e5e22c8a"
 )
 
-// burst is one scale-up from zero. Its times begin with the request.
+// burst is one scale-up from zero, and the way back. Its times begin with each request.
 type burst struct {
-	lastCreate, running time.Duration
-	// callsBefore is the number of API calls up to the last create of a server.
-	callsBefore int
-	spent       spending
+	lastCreate, running, gone time.Duration
+	// callsBefore is the number of API calls up to the last create of a server, and callsDown that of the way back.
+	callsBefore, callsDown int
+	spent                  spending
 }
 
 // variant is a scale-up with or without anti-affinity.
 type variant struct {
 	title  string
 	spread bool
-	runs   []burst
+	// product is the folder of the commands.
+	product string
+	runs    []burst
 }
 
 // scaleUp measures scale-ups of one group, with its machines spread over hosts and without.
 func scaleUp(ctx context.Context, s settings) (string, error) {
+	released := filepath.Join(s.bin, "released", scaleUpBaseline)
+	if _, err := os.Stat(filepath.Join(released, "ichor-grpcprovider")); err != nil {
+		return "", fmt.Errorf("%w; make bench ONLY=scale-up builds it", err)
+	}
 	host := watchHost()
-	all := []variant{{title: "Spread over hosts (default)", spread: true}, {title: "Not spread"}}
-	for i := range all {
-		for run := range s.runs {
-			one, err := s.measureScaleUp(ctx, all[i].spread, run+1)
+	all := []variant{
+		{title: "Spread over hosts (default)", spread: true, product: s.bin},
+		{title: "– with " + scaleUpBaseline, spread: true, product: released},
+		{title: "Not spread", product: s.bin},
+		{title: "– with " + scaleUpBaseline, product: released},
+	}
+	for run := range s.runs {
+		for i := range all {
+			one, err := s.measureScaleUp(ctx, all[i], fmt.Sprintf("scale-up-%d-%d", i+1, run+1))
 			if err != nil {
 				return "", fmt.Errorf("run %d: %w", run+1, err)
 			}
-			fmt.Fprintf(os.Stderr, "scale-up of %d, spread %t, run %d of %d: last create after %s, all run after %s\n",
-				s.burst, all[i].spread, run+1, s.runs, seconds(one.lastCreate), seconds(one.running))
+			fmt.Fprintf(os.Stderr, "scale-up of %d, %s, run %d of %d: last create after %s, all run after %s; calls up to the last create: %v\n",
+				s.burst, all[i].title, run+1, s.runs, seconds(one.lastCreate), seconds(one.running), one.routes())
 			all[i].runs = append(all[i].runs, one)
 		}
 	}
 	return scaleUpText(s, host(), all), nil
 }
 
-func (s settings) measureScaleUp(ctx context.Context, spread bool, run int) (out burst, err error) {
+func (s settings) measureScaleUp(ctx context.Context, v variant, name string) (out burst, err error) {
 	ctx, cancel := context.WithTimeout(ctx, scaleUpTimeout)
 	defer cancel()
-	sys, err := s.begin(ctx, fmt.Sprintf("scale-up-%t-%d", spread, run), 1, nil)
+	s.product = v.product
+	sys, err := s.begin(ctx, name, 1, nil)
 	if err != nil {
 		return out, err
 	}
 	defer func() { err = errors.Join(sys.explain(err), sys.end()) }()
 	file := filepath.Join(sys.dir, "groups.yaml")
-	if err := os.WriteFile(file, []byte(groupFile(s.burst, spread)), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(groupFile(s.burst, v.spread)), 0o600); err != nil {
 		return out, err
 	}
-	provider, err := sys.serve(ctx, s.bin, "--config", file)
+	provider, err := sys.serve(ctx, v.product, "--config", file)
 	if err != nil {
 		return out, err
 	}
@@ -104,7 +119,53 @@ func (s settings) measureScaleUp(ctx context.Context, spread bool, run int) (out
 	if n := out.findCreates(meter.began); n != s.burst {
 		return out, fmt.Errorf("%d create requests for %d machines", n, s.burst)
 	}
-	return out, nil
+	return out, out.scaleDown(ctx, sys, provider)
+}
+
+// scaleDown deletes all machines by one call, as the autoscaler does with empty nodes.
+func (b *burst) scaleDown(ctx context.Context, sys *system, provider *serving) error {
+	nodes, err := provider.NodeGroupNodes(ctx, &pb.NodeGroupNodesRequest{Id: scaledGroup})
+	if err != nil {
+		return err
+	}
+	req := &pb.NodeGroupDeleteNodesRequest{Id: scaledGroup}
+	for _, i := range nodes.GetInstances() {
+		req.Nodes = append(req.Nodes, &pb.ExternalGrpcNode{ProviderID: i.GetId()})
+	}
+	meter, err := sys.startMeter(ctx)
+	if err != nil {
+		return err
+	}
+	if _, err := provider.NodeGroupDeleteNodes(ctx, req); err != nil {
+		return err
+	}
+	err = until(ctx, 250*time.Millisecond, "all machines are gone", func(ctx context.Context) (bool, error) {
+		if _, err := provider.Refresh(ctx, &pb.RefreshRequest{}); err != nil {
+			return false, err
+		}
+		nodes, err := provider.NodeGroupNodes(ctx, &pb.NodeGroupNodesRequest{Id: scaledGroup})
+		if err != nil || len(nodes.GetInstances()) > 0 {
+			return false, err
+		}
+		account, err := sys.Account(ctx)
+		return len(account.Machines()) == 0, err
+	})
+	if err != nil {
+		return err
+	}
+	b.gone = time.Since(meter.began)
+	spent, err := meter.read(ctx)
+	b.callsDown = len(spent.requests)
+	return err
+}
+
+// routes counts the calls up to the last create by their method and path.
+func (b *burst) routes() map[string]int {
+	out := map[string]int{}
+	for _, r := range b.spent.requests[:b.callsBefore] {
+		out[faults.RouteOf(r.Method, r.Path)]++
+	}
+	return out
 }
 
 // groupFile is a stand-alone group without a kubeconfig: a machine that runs is ready.
@@ -140,17 +201,18 @@ func scaleUpText(s settings, host string, all []variant) string {
 	row := func(name string, f func(burst) time.Duration) {
 		t.row(name, func(v variant) string { return seconds(f(v.middle())) })
 	}
-	perMachine := func(name string, f func(spending) int) {
-		t.row(name, func(v variant) string { return fmt.Sprintf("%.1f", float64(f(v.middle().spent))/float64(s.burst)) })
+	perMachine := func(name string, f func(burst) int) {
+		t.row(name, func(v variant) string { return fmt.Sprintf("%.2f", float64(f(v.middle()))/float64(s.burst)) })
 	}
 	row("**Time until the last create call**", func(b burst) time.Duration { return b.lastCreate })
-	row("API calls up to the last create call, divided by the rate limit", func(b burst) time.Duration {
-		return time.Duration(b.callsBefore) * time.Second / requestRate
-	})
+	perMachine("– API calls per machine until then", func(b burst) int { return b.callsBefore })
 	row("Time until all machines run", func(b burst) time.Duration { return b.running })
-	perMachine("Temporal actions per machine", func(u spending) int { return u.actions })
-	perMachine("API calls per machine", func(u spending) int { return len(u.requests) })
+	perMachine("– API calls per machine until then", func(b burst) int { return len(b.spent.requests) })
+	perMachine("– Temporal actions per machine", func(b burst) int { return b.spent.actions })
+	row("Time until all machines are deleted", func(b burst) time.Duration { return b.gone })
+	perMachine("– API calls per machine", func(b burst) int { return b.callsDown })
 	return introduction(fmt.Sprintf("Scale-up by %d machines", s.burst), fmt.Sprintf("-only scale-up -burst %d -runs %d", s.burst, s.runs), host,
-		fmt.Sprintf("One `IncreaseSize` call scales up an empty group in real time, at the default rate limit of %d API calls per second.", requestRate)) +
+		fmt.Sprintf("One `IncreaseSize` call scales up an empty group on cloudscale.ch in real time, at the default rate limit of %d API calls per second.\n"+
+			"One `DeleteNodes` call then empties it. Runs alternate between the current commands and those of a released commit.", requestRate)) +
 		t.String()
 }

@@ -50,6 +50,7 @@ func (s settings) begin(ctx context.Context, name string, speed float64, worker 
 	if err != nil {
 		return nil, errors.Join(err, out.end())
 	}
+	out.Use(s.product)
 	if out.temporal, err = out.Dial(ctx); err != nil {
 		return nil, errors.Join(err, out.end())
 	}
