@@ -68,7 +68,7 @@ func (s *setup) questions(ctx context.Context) error {
 		s.pool = &poolSetup{setup: s}
 		unused, steps = cloudFlags, s.pool.steps()
 	case s.needsSurvey():
-		unused, steps = poolFlags, slices.Insert(shared, 0, s.surveyAccount, s.askPublicNetwork, s.askNameServers, s.askOwnEndpoint)
+		unused, steps = poolFlags, append(surveySetup{s}.steps(), shared...)
 	}
 	if err := s.refuseFlags(unused); err != nil {
 		return err

@@ -23,9 +23,16 @@ var surveyFlags = []string{"public-network", "nameservers", "endpoint"}
 // needsSurvey reports whether only the account knows its regions, zones and networks (cloud.Surveyor).
 func (s *setup) needsSurvey() bool { return s.cloud.Has(catalog.FieldPublicNetwork) }
 
+// surveySetup has the questions of such a cloud.
+type surveySetup struct{ *setup }
+
+func (s surveySetup) steps() []func(context.Context) error {
+	return []func(context.Context) error{s.surveyAccount, s.askPublicNetwork, s.askNameServers, s.askOwnEndpoint}
+}
+
 // surveyAccount reads the offer. A person is asked for credentials only after the default ones have failed, and for a region only if the
 // credentials have several and select none.
-func (s *setup) surveyAccount(ctx context.Context) error {
+func (s surveySetup) surveyAccount(ctx context.Context) error {
 	c := &s.spec.Cloud
 	c.Zone, c.Credentials = s.cloud.Zone, s.cloud.Defaults.Credentials // the zone is provisional
 	if !s.asks("credentials") {
@@ -61,7 +68,7 @@ func (s *setup) surveyAccount(ctx context.Context) error {
 }
 
 // choose gets one of the account's values. Only a single one needs no answer.
-func (s *setup) choose(ctx context.Context, flag, title string, offered []string, value *string) error {
+func (v *interview) choose(ctx context.Context, flag, title string, offered []string, value *string) error {
 	all := phrase.Printable(strings.Join(offered, ", "))
 	q := initQuestion{flag: flag, title: title, options: initOptions(offered), hint: "one of " + all, accept: func(answer string) error {
 		if !slices.Contains(offered, answer) {
@@ -70,14 +77,14 @@ func (s *setup) choose(ctx context.Context, flag, title string, offered []string
 		*value = answer
 		return nil
 	}}
-	if len(offered) == 1 && !s.flags.Changed(flag) {
-		return s.take(q, offered[0])
+	if len(offered) == 1 && !v.flags.Changed(flag) {
+		return v.take(q, offered[0])
 	}
-	return s.ask(ctx, q)
+	return v.ask(ctx, q)
 }
 
 // askPublicNetwork offers a shared network only if none has floating addresses, or a flag names it: many of them are not public.
-func (s *setup) askPublicNetwork(ctx context.Context) error {
+func (s surveySetup) askPublicNetwork(ctx context.Context) error {
 	const flag = "public-network"
 	found, n := s.offer.Survey, &s.spec.Network
 	offered := found.PublicNetworks
@@ -99,11 +106,11 @@ func (s *setup) askPublicNetwork(ctx context.Context) error {
 const cloudsOwn = "none"
 
 // askNameServers takes those of the public networks. Without any, it proposes those that Talos uses when it is given none.
-func (s *setup) askNameServers(ctx context.Context) error {
+func (s surveySetup) askNameServers(ctx context.Context) error {
 	q := initQuestion{
 		flag: "nameservers", fallback: constants.DefaultPrimaryResolver + "," + constants.DefaultSecondaryResolver, hint: "IP addresses, or " + cloudsOwn,
 		title: "DNS servers of the nodes, separated by commas. The cloud names none, and a new subnet may resolve nothing.\n" +
-			"Enter " + cloudsOwn + " if you know that it does.",
+			"Enter " + cloudsOwn + " to rely on the cloud. This can never change",
 		accept: func(answer string) error {
 			if s.spec.Network.NameServers = nil; answer != cloudsOwn {
 				s.spec.Network.NameServers = cli.AnswerWords(answer)
@@ -117,7 +124,7 @@ func (s *setup) askNameServers(ctx context.Context) error {
 	return s.ask(ctx, q)
 }
 
-func (s *setup) askOwnEndpoint(ctx context.Context) error {
+func (s surveySetup) askOwnEndpoint(ctx context.Context) error {
 	if s.offer.Survey.LoadBalancers && !s.flags.Changed("endpoint") {
 		return nil
 	}
