@@ -60,6 +60,9 @@ type Provider struct {
 	*endpoint
 	*images
 	*machines
+
+	// first are the credentials with which it was opened.
+	first credentials.Credentials
 }
 
 var (
@@ -82,7 +85,8 @@ var (
 // New returns a Provider. It reads the credentials, and makes no call.
 func New(o Options) (*Provider, error) {
 	find := func() (credentials.Credentials, error) { return credentials.Find(o.Credentials, o.Profile, o.Region) }
-	if _, err := find(); err != nil {
+	first, err := find()
+	if err != nil {
 		return nil, err
 	}
 	log := cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
@@ -98,7 +102,7 @@ func New(o Options) (*Provider, error) {
 				e.monitors(), e.pools(), e.listeners(), e.balancers(), c.floatingIPs(), c.serverGroups(), c.securityGroups(), c.routers(), c.subnets(), c.networks(),
 			},
 		},
-		Clock: clock, client: c, endpoint: e, machines: newMachines(c, e),
+		Clock: clock, client: c, endpoint: e, machines: newMachines(c, e), first: first,
 		images: &images{client: c, factory: httpcall.Factory{URL: o.FactoryURL, Transport: base}},
 	}, nil
 }
@@ -109,6 +113,13 @@ func Open(_ context.Context, a cloud.Access) (cloud.Provider, error) {
 		Credentials: a.Credentials, Profile: a.Profile, Region: a.Region,
 		Rate: a.Rate, Waits: a.Waits, FactoryURL: a.FactoryURL, Logger: a.Logger, Observe: a.Observe,
 	})
+}
+
+// Outdated reports whether the files of the credentials have changed. Every download of a clouds.yaml has the same name and the same
+// cloud, so it may now be that of another project, while the token is still that of the first.
+func (p *Provider) Outdated() bool {
+	now, err := p.login.find()
+	return err != nil || !now.Equal(p.first)
 }
 
 // Capabilities implements cloud.Provider. Nova checks a server group's policy again on the host, so that its servers can be created at once.

@@ -109,12 +109,20 @@ func (r *Registry) Open(ctx context.Context, spec cluster.Cloud) (cloud.Provider
 	return o.provider, o.name(ctx, r.o.Identify), nil
 }
 
-// once returns an account, and opens it if it is not open.
+// renewable is a provider whose credentials are in files that people replace, perhaps by those of another account.
+type renewable interface {
+	// Outdated reports whether the files no longer have the credentials with which it was opened.
+	Outdated() bool
+}
+
+// once returns an account, and opens it if it is not open or outdated.
 func (r *Registry) once(key [sha256.Size]byte, open func() (*opened, error)) (*opened, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if o, ok := r.open[key]; ok {
-		return o, nil
+		if p, ok := o.provider.(renewable); !ok || !p.Outdated() {
+			return o, nil
+		}
 	}
 	o, err := open()
 	if err == nil {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -144,5 +146,33 @@ func TestRegionsOfAProjectAreAccountsOfTheirOwn(t *testing.T) {
 	}
 	if got := strings.Join(regions, ","); got != "one,two," || len(names) != 3 {
 		t.Errorf("opened the regions %q as %v", got, names)
+	}
+}
+
+// The token and the name of the first project must not serve for the file of a second one.
+func TestReplacedCloudsFileIsOpenedAgain(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "clouds.yaml")
+	t.Setenv("OS_CLIENT_CONFIG_FILE", file)
+	r := New(Options{})
+	open := func(id string) (cloud.Provider, error) {
+		text := "clouds: {one: {auth: {auth_url: 'https://keystone.example', application_credential_id: '" + id + "', application_credential_secret: s}}}"
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p, _, err := r.Open(t.Context(), cluster.Cloud{Provider: "openstack", Zone: "nova", Credentials: "chain:one"})
+		return p, err
+	}
+	first, err := open("a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := open("a"); err != nil || again != first {
+		t.Errorf("the same credentials were opened again: %v", err)
+	}
+	if second, err := open("b"); err != nil || second == first {
+		t.Errorf("other credentials were not opened: %v", err)
+	}
+	if _, err := open(""); !fault.Is(err, fault.Unauthorized) {
+		t.Errorf("a file without credentials gives %v", err)
 	}
 }

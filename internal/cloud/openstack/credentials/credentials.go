@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -32,6 +33,14 @@ type Credentials struct {
 	ImageFormat string
 	// Source says where they were found, for messages.
 	Source string
+}
+
+// Equal reports whether two credentials log in and connect in the same way.
+func (c Credentials) Equal(other Credentials) bool {
+	verifies := func(c Credentials) bool { return c.TLS == nil || !c.TLS.InsecureSkipVerify }
+	same := verifies(c) == verifies(other)
+	c.TLS, c.Source, other.TLS, other.Source = nil, "", nil, ""
+	return same && reflect.DeepEqual(c, other)
 }
 
 // Format prints the source, whatever the verb.
