@@ -13,11 +13,16 @@ func testPartialOutage(t *testing.T, w Cloud) {
 	if !possible(w, PartialOutage) {
 		return
 	}
-	const machines = 7 // more than a page of a simulator
 	var refs []cloud.MachineRef
-	for i := range machines {
+	for i := range 7 { // from one page of a simulator's list to two
 		refs = append(refs, runs(t, w, create(t, w, w.Machine(owner("u1"), fmt.Sprint("m", i))).Ref).Ref)
+		surviveOutage(t, w, refs)
 	}
+}
+
+func surviveOutage(t *testing.T, w Cloud, refs []cloud.MachineRef) {
+	t.Helper()
+	machines := len(refs)
 	for nth := range 3 { // the outage may begin between two pages
 		w.Inject(t, Fault{On: ListMachines, Nth: nth + 1, Count: -1, Effect: PartialOutage})
 		if list, err := w.Open(t).ListMachines(t.Context(), owner("u1")); err != nil {

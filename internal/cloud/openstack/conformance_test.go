@@ -86,7 +86,8 @@ func (c *testCloud) addBase(t testing.TB) {
 	t.Helper()
 	public := c.sim.List("networks")
 	network := c.do(t, "POST /network/v2.0/networks", simulator.Record{"network": simulator.Record{"name": "base"}}).Sub("network").ID()
-	c.subnet = c.do(t, "POST /network/v2.0/subnets", simulator.Record{"subnet": simulator.Record{"network_id": network, "cidr": "10.99.0.0/24"}}).Sub("subnet").ID()
+	subnet := simulator.Record{"network_id": network, "cidr": "10.99.0.0/24"}
+	c.subnet = c.do(t, "POST /network/v2.0/subnets", simulator.Record{"subnet": subnet}).Sub("subnet").ID()
 	if len(public) == 0 {
 		return
 	}

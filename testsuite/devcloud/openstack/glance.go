@@ -74,7 +74,8 @@ func (g glance) list(q *request) answer {
 func (g glance) create(q *request) answer {
 	switch in := q.body; {
 	case in["disk_format"] != nil && !slices.Contains(g.formats(), any(in.Text("disk_format"))):
-		return glanceError(http.StatusBadRequest, fmt.Sprintf("Provided object does not match schema 'image': '%v' is not one of %v", in["disk_format"], g.formats()))
+		return glanceError(http.StatusBadRequest,
+			fmt.Sprintf("Provided object does not match schema 'image': '%v' is not one of %v", in["disk_format"], g.formats()))
 	case len(in.Text("name")) > maxText:
 		return glanceError(http.StatusBadRequest, "Provided object does not match schema 'image': '"+in.Text("name")+"' is too long")
 	case g.get("images", in.ID()) != nil || g.deleted[in.ID()]:

@@ -42,7 +42,9 @@ var (
 )
 
 var neutronKinds = map[string]neutronKind{
-	"networks": {"Network", named.with(Record{"mtu": 1450, "shared": false, "router:external": false, "port_security_enabled": true}), nil, neutron.clearNetwork},
+	"networks": {
+		"Network", named.with(Record{"mtu": 1450, "shared": false, "router:external": false, "port_security_enabled": true}), nil, neutron.clearNetwork,
+	},
 	"subnets": {"Subnet", neutronFields.with(Record{
 		"name": "", "network_id": "", "cidr": "", "ip_version": 4, "enable_dhcp": true, "gateway_ip": "", "allocation_pools": nil,
 		"dns_nameservers": []string{}, "host_routes": []Record{},
@@ -69,7 +71,9 @@ func notFound(title, id string) answer {
 func (n neutron) start() {
 	for _, o := range n.options.Networks {
 		theirs := Record{"name": o.Name, "project_id": operator, "tenant_id": operator}
-		network := n.insert("networks", neutronKinds["networks"].fields.with(theirs).with(Record{"shared": o.Shared, "router:external": o.External, "mtu": 1500}))
+		network := n.insert("networks", neutronKinds["networks"].fields.with(theirs).with(Record{
+			"shared": o.Shared, "router:external": o.External, "mtu": 1500,
+		}))
 		subnet := neutronKinds["subnets"].fields.with(theirs).with(Record{
 			"network_id": network.ID(), "cidr": o.CIDR, "enable_dhcp": false, "dns_nameservers": append([]string{}, o.NameServers...), "_hidden": !o.Shared,
 		})
@@ -106,7 +110,9 @@ func (n neutron) insert(table string, r Record) Record {
 		r["status"] = "DOWN"
 	case "security-groups":
 		for _, family := range []string{"IPv4", "IPv6"} {
-			n.insert("security-group-rules", ruleFields.with(Record{"security_group_id": r.ID(), "direction": "egress", "ethertype": family, "description": nil}))
+			n.insert("security-group-rules", ruleFields.with(Record{
+				"security_group_id": r.ID(), "direction": "egress", "ethertype": family, "description": nil,
+			}))
 		}
 	}
 	return r

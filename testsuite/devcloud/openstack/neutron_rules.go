@@ -215,11 +215,13 @@ func (n neutron) checkFloatingIP(r Record) answer {
 	}
 	if r["router_id"] == nil {
 		return neutronError(http.StatusNotFound, "ExternalGatewayForFloatingIPNotFound",
-			"External network %s is not reachable from subnet %s.  Therefore, cannot associate Port %s with a Floating IP.", network, port["_subnet"], port.ID())
+			"External network %s is not reachable from subnet %s.  Therefore, cannot associate Port %s with a Floating IP.",
+			network, port["_subnet"], port.ID())
 	}
 	if other := first(n.where("floatingips", "port_id", port.ID())); other != nil && other.ID() != r.ID() {
 		return conflict("FloatingIPPortAlreadyAssociated",
-			"Cannot associate floating IP %s with port %s, as that fixed IP already has a floating IP on external network %s.", r["_address"], port.ID(), network)
+			"Cannot associate floating IP %s with port %s, as that fixed IP already has a floating IP on external network %s.",
+			r["_address"], port.ID(), network)
 	}
 	return pass
 }

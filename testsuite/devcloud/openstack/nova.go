@@ -54,7 +54,8 @@ func (n nova) start() {
 	} {
 		n.handle(novaPath, route, func(q *request) answer {
 			if v := microversion(q); v > n.options.Microversion {
-				return novaError(http.StatusNotAcceptable, fmt.Sprintf("Version 2.%d is not supported by the API. Minimum is 2.1 and maximum is %s.", v, newest))
+				return novaError(http.StatusNotAcceptable,
+					fmt.Sprintf("Version 2.%d is not supported by the API. Minimum is 2.1 and maximum is %s.", v, newest))
 			}
 			return f(q)
 		})

@@ -43,7 +43,8 @@ var octaviaKinds = map[string]octaviaKind{
 	}), octavia.checkListener},
 	"pools": {"Pool", described.with(Record{"loadbalancer_id": nil, "listener_id": nil, "protocol": "", "lb_algorithm": ""}), octavia.checkPool},
 	"healthmonitors": {"Health Monitor", octaviaFields.with(Record{
-		"pool_id": nil, "type": "", "delay": 0, "timeout": 0, "max_retries": 0, "max_retries_down": 3, "http_method": nil, "url_path": nil, "expected_codes": nil,
+		"pool_id": nil, "type": "", "delay": 0, "timeout": 0, "max_retries": 0, "max_retries_down": 3,
+		"http_method": nil, "url_path": nil, "expected_codes": nil,
 	}), octavia.checkMonitor},
 }
 
