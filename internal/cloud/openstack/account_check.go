@@ -161,7 +161,7 @@ func (p *Provider) checkMachines(ctx context.Context, n cloud.Needs) (out proble
 			continue
 		}
 		switch i, err := glanceImages.get(ctx, p.client, m.Image); {
-		case fault.Is(err, fault.NotFound, fault.Invalid), err == nil && i.Status != "active":
+		case !uuid.MatchString(m.Image), fault.Is(err, fault.NotFound, fault.Invalid), err == nil && i.Status != "active":
 			out = append(out, cloud.AccountProblem{
 				Field: m.Field + ".image", Problem: fmt.Sprintf("the project has no active image with the id %q", m.Image), Remedy: remedy.ListImages(),
 			})

@@ -150,6 +150,8 @@ func safe(text string) string {
 }
 
 // refusalOf reads the fault of a server that has never run.
+//
+// Vendor text: a fault has only a message.
 func refusalOf(message string) cloud.Refusal {
 	r := cloud.Refusal{Kind: fault.Internal, Message: cmp.Or(safe(message), "the cloud gives no reason")}
 	switch {

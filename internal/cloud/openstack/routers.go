@@ -56,17 +56,20 @@ func (c *client) routersOf(ctx context.Context, network string) (out []router, _
 	return out, nil
 }
 
+// routing manages the router of a cluster.
+type routing struct{ *client }
+
 // routers connect the cluster's subnet to the public network. The interface is one of their settings.
-func (c *client) routers() kind {
+func (c routing) routers() kind {
 	convert := func(r router) item {
 		it := r.item()
 		it.Detail.outside = r.Gateway.Network != ""
 		return it
 	}
-	k := kindOf(c, kindRouter, routers, convert)
+	k := kindOf(c.client, kindRouter, routers, convert)
 	k.Deletion = &cloud.Deletion{Machines: true, After: []string{kindFloatingIP}}
 	k.List = func(ctx context.Context, _ cloud.Owner) ([]item, error) {
-		all, err := ofRouting(ctx, c, routers)
+		all, err := ofRouting(ctx, c.client, routers)
 		return items(all, convert), err
 	}
 	k.Create = func(ctx context.Context, req cloud.EnsureResourceRequest, tags map[string]string, sendBy time.Time) (item, error) {
@@ -74,7 +77,7 @@ func (c *client) routers() kind {
 		if err != nil {
 			return item{}, err
 		}
-		made, err := routers.create(ctx, c, req.Step.Name,
+		made, err := routers.create(ctx, c.client, req.Step.Name,
 			object{"name": req.Step.Name, "description": sentence(tags), "external_gateway_info": object{"network_id": public.ID}}, sendBy)
 		return convert(made), err
 	}
@@ -94,7 +97,7 @@ func (c *client) routers() kind {
 }
 
 // unrouted returns the id of the cluster's subnet if a router has no interface there.
-func (c *client) unrouted(ctx context.Context, req cloud.EnsureResourceRequest, i *item) (string, error) {
+func (c routing) unrouted(ctx context.Context, req cloud.EnsureResourceRequest, i *item) (string, error) {
 	subnet := cloud.IDOf(req.Have, kindSubnet)
 	if i.Fresh {
 		return subnet, nil
@@ -106,11 +109,11 @@ func (c *client) unrouted(ctx context.Context, req cloud.EnsureResourceRequest, 
 	return subnet, nil
 }
 
-func (c *client) connectRouter(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
+func (c routing) connectRouter(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
 	if !i.Detail.outside {
 		public, err := c.publicNetwork(ctx, req.Step.Param(paramPublic))
 		if err == nil {
-			err = routers.update(ctx, c, i.ID, object{"external_gateway_info": object{"network_id": public.ID}})
+			err = routers.update(ctx, c.client, i.ID, object{"external_gateway_info": object{"network_id": public.ID}})
 		}
 		if err != nil {
 			return err
@@ -130,7 +133,7 @@ func (c *client) connectRouter(ctx context.Context, req cloud.EnsureResourceRequ
 }
 
 // removeRouter takes a router from its subnets, without which Neutron refuses its deletion.
-func (c *client) removeRouter(ctx context.Context, i *item) error {
+func (c routing) removeRouter(ctx context.Context, i *item) error {
 	have, err := c.interfaces(ctx, "device_id", i.ID)
 	for _, p := range have {
 		refused := c.change(ctx, "disconnect router "+i.Name, neutron, http.MethodPut, "routers/"+i.ID+"/remove_router_interface", object{"port_id": p.ID})
@@ -141,5 +144,5 @@ func (c *client) removeRouter(ctx context.Context, i *item) error {
 	if err != nil {
 		return err
 	}
-	return routers.remove(ctx, c, i.ID, "")
+	return routers.remove(ctx, c.client, i.ID, "")
 }
