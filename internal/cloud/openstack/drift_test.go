@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 	sim "github.com/ichor-project/ichor/testsuite/devcloud/openstack"
@@ -59,6 +60,11 @@ func TestDriftIsFoundAndCorrected(t *testing.T) {
 			}
 		},
 		"does not forward to the control plane shop-a1": func(w *project) { w.Set("members", w.only("members").ID(), sim.Record{"admin_state_up": false}) },
+		"is disabled": func(w *project) {
+			for table, kind := range map[string]string{"loadbalancers": "load-balancer", "listeners": "listener", "pools": "pool"} {
+				set(table, kind, sim.Record{"admin_state_up": false})(w)
+			}
+		},
 		"the address of a former node": func(w *project) {
 			w.Do(http.MethodDelete, "/compute/v2.1/servers/"+w.start("a2").Ref.Cloud, nil)
 			w.Finish()
@@ -85,6 +91,69 @@ func TestDriftIsFoundAndCorrected(t *testing.T) {
 			w.wantAdmitted(adminRange, w.spec.CIDR, m.Public+"/32")
 		})
 	}
+}
+
+// correct does what one apply does: it compares, and then ensures only the steps that differ, and the members if they do.
+func (w *project) correct(members []cloud.Member) {
+	w.t.Helper()
+	ctx := w.t.Context()
+	have, err := w.p.ListResources(ctx, shop)
+	w.must(err)
+	stale, err := w.p.CompareMembers(ctx, cloud.SyncMembersRequest{Owner: shop, Have: have, Members: members})
+	w.must(err)
+	due := slices.DeleteFunc(slices.Clone(w.steps), func(s cloud.Step) bool {
+		i := slices.IndexFunc(have, func(r cloud.Resource) bool { return r.Key == s.Key })
+		if i < 0 {
+			return false
+		}
+		found, err := w.p.CompareResource(ctx, cloud.EnsureResourceRequest{Owner: shop, Step: s, Have: have}, have[i])
+		w.must(err)
+		return len(found) == 0
+	})
+	for _, s := range due {
+		result, err := w.p.EnsureResource(ctx, cloud.EnsureResourceRequest{Owner: shop, Step: s, Have: have, Create: true})
+		w.must(err)
+		w.Finish()
+		have = append(have, *result.Resource)
+	}
+	if w.have = have; len(stale) > 0 {
+		w.sync(members)
+	}
+}
+
+func TestOneCorrectionRestoresTheEndpoint(t *testing.T) {
+	for kind, table := range map[string]string{"load-balancer": "loadbalancers", "listener": "listeners", "pool": "pools"} {
+		inProject(t, kind, sim.Options{}, func(t *testing.T, w *project) {
+			w.build()
+			m := w.start("a1")
+			members := []cloud.Member{{Name: m.Name, Address: m.Private}}
+			w.sync(members)
+			w.Do(http.MethodDelete, "/load-balancer/v2.0/lbaas/"+table+"/"+cloud.IDOf(w.have, kind)+"?cascade=true", nil)
+			w.Finish()
+			w.correct(members)
+			w.wantAdmitted(adminRange, w.spec.CIDR, m.Public+"/32")
+			if l := w.only("listeners"); l.Text("default_pool_id") != w.only("pools").ID() || w.only("members").Text("address") != m.Private {
+				t.Errorf("the listener does not forward to the control plane: %v", l)
+			}
+			port := w.only("loadbalancers").Text("vip_port_id")
+			if !slices.ContainsFunc(w.List("floatingips"), func(f sim.Record) bool { return f.Text("port_id") == port }) {
+				t.Error("the endpoint's address does not lead to the load balancer")
+			}
+		})
+	}
+}
+
+func TestALoadBalancerThatFailsLater(t *testing.T) {
+	inProject(t, "is named", sim.Options{}, func(t *testing.T, w *project) {
+		w.build()
+		id := cloud.IDOf(w.have, "load-balancer")
+		w.Set("loadbalancers", id, sim.Record{"provisioning_status": "ERROR"})
+		if got := w.deviations(nil); !slices.Equal(got, []string{"is in the state ERROR"}) {
+			t.Errorf("got %q", got)
+		}
+		_, err := w.p.SyncMembers(t.Context(), cloud.SyncMembersRequest{Owner: shop, Have: w.have, Members: []cloud.Member{{Name: "new", Address: "10.200.0.12"}}})
+		wantError(t, err, fault.Conflict, "state ERROR", id)
+	})
 }
 
 func TestOtherAdministrators(t *testing.T) {

@@ -229,12 +229,15 @@ func (c *client) floatingIPs() kind {
 		return convert(made), err
 	}
 	k.Compare = func(_ context.Context, req cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
-		if port := attributeOf(req.Have, kindLoadBalancer, attrPort); port != "" && port != i.Detail.port {
+		if port := attributeOf(req.Have, kindLoadBalancer, attrPort); i.Detail.port == "" || port != "" && port != i.Detail.port {
 			return []cloud.Deviation{{Text: "does not lead to the load balancer"}}, nil
 		}
 		return nil, nil
 	}
 	k.Reconcile = whenDeviating(k, func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
+		if _, err := req.Need(kindLoadBalancer); err != nil {
+			return err
+		}
 		return floatingIPs.update(ctx, c, i.ID, object{"port_id": attributeOf(req.Have, kindLoadBalancer, attrPort)})
 	})
 	return k

@@ -149,6 +149,8 @@ func (p *Provider) PlacementStep(owner cloud.Owner, _ string, shard int) (cloud.
 }
 
 // EndpointHost implements cloud.Infrastructure.
-func (p *Provider) EndpointHost(have []cloud.Resource) string {
+func (p *Provider) EndpointHost(have []cloud.Resource) string { return endpointHost(have) }
+
+func endpointHost(have []cloud.Resource) string {
 	return cmp.Or(inventory.EndpointHost(have, kindFloatingIP), inventory.EndpointHost(have, kindLoadBalancer))
 }

@@ -33,12 +33,15 @@ type settings struct {
 	outside  bool
 	rules    []rule
 	listener listener
+	// part is set for the resources of Octavia.
+	part part
 }
 
 type (
 	item = inventory.Item[settings]
 	kind = inventory.Kind[settings]
-	// correction is the type of kind.Reconcile.
+	// comparison is the type of kind.Compare, and correction that of kind.Reconcile.
+	comparison = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error)
 	correction = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error
 )
 

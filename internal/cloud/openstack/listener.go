@@ -140,18 +140,13 @@ func (e *endpoint) listeners() kind {
 		}
 		return fields, err
 	})
-	k.Compare = e.compareRanges
-	k.Reconcile = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
-		if i.Fresh { // Octavia would refuse a change now
-			return nil
-		}
+	return withSetting(k, e.compareRanges, func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
 		ranges, err := e.ranges(ctx, req)
 		if err != nil || len(ranges) == 0 {
 			return err
 		}
 		return e.setRanges(ctx, req.Owner, i.Detail.listener, ranges, rangesV4(listIn(req.Step, paramFormer)))
-	}
-	return k
+	})
 }
 
 // compareRanges returns those of a step that a listener does not admit. Others may be there: they are of nodes, or were added by hand.

@@ -29,7 +29,9 @@ type part struct {
 	record
 	Tags      []string `json:"tags"`
 	State     string   `json:"provisioning_status"`
+	Enabled   bool     `json:"admin_state_up"`
 	Balancers []record `json:"loadbalancers"`
+	Listeners []record `json:"listeners"`
 	Pools     []record `json:"pools"`
 }
 
@@ -55,7 +57,7 @@ func unnamedOVN() error {
 // within converts a part that belongs to the first of some parents.
 func (p part) within(parents []record) item {
 	it := item{ID: p.ID, Name: p.Name, State: p.State, Tags: tagsIn(p.Tags), CreatedAt: p.CreatedAt.Time, Ready: p.State == stateActive}
-	if len(parents) > 0 {
+	if it.Detail.part = p; len(parents) > 0 {
 		it.Parent = parents[0].ID
 	}
 	return it
@@ -95,6 +97,41 @@ func partKind[T interface{ id() string }](
 		want["name"], want["tags"] = req.Step.Name, words(tags)
 		made, err := k.create(ctx, c, req.Step.Name, want, sendBy)
 		return convert(made), err
+	}
+	out.Compare = func(_ context.Context, _ cloud.EnsureResourceRequest, i *item) (found []cloud.Deviation, _ error) {
+		if i.State == stateError {
+			found = append(found, cloud.Deviation{Text: "is in the state ERROR", ByHand: remedy.AskOperator(i.ID)})
+		}
+		if !i.Detail.part.Enabled {
+			found = append(found, cloud.Deviation{Text: "is disabled"})
+		}
+		return found, nil
+	}
+	out.Reconcile = func(ctx context.Context, _ cloud.EnsureResourceRequest, i *item) error {
+		if i.Fresh || i.Detail.part.Enabled {
+			return nil
+		}
+		return k.update(ctx, c, i.ID, object{"admin_state_up": true})
+	}
+	return out
+}
+
+// withSetting returns a kind that compares and corrects a further setting. Octavia would refuse a change of what it has just created.
+func withSetting(k kind, compare comparison, correct correction) kind {
+	out := k
+	out.Compare = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
+		first, err := k.Compare(ctx, req, i)
+		if err != nil {
+			return nil, err
+		}
+		more, err := compare(ctx, req, i)
+		return append(first, more...), err
+	}
+	out.Reconcile = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
+		if err := k.Reconcile(ctx, req, i); err != nil || i.Fresh {
+			return err
+		}
+		return correct(ctx, req, i)
 	}
 	return out
 }
@@ -168,8 +205,9 @@ func oneOfOrNone(values []string) remedy.Remedy {
 	return remedy.WriteOneOf(values...)
 }
 
+// pools outlive their listener, and a new one has none.
 func (e *endpoint) pools() kind {
-	return partKind(e.client, kindPool, kindLoadBalancer, pools, func(p part) item { return p.within(p.Balancers) },
+	k := partKind(e.client, kindPool, kindLoadBalancer, pools, func(p part) item { return p.within(p.Balancers) },
 		func(_ context.Context, req cloud.EnsureResourceRequest, _ map[string]string) (object, error) {
 			algorithm := "ROUND_ROBIN"
 			if attributeOf(req.Have, kindLoadBalancer, attrProvider) == providerOVN {
@@ -178,6 +216,18 @@ func (e *endpoint) pools() kind {
 			id, err := req.Need(kindListener)
 			return object{"listener_id": id, "protocol": "TCP", "lb_algorithm": algorithm}, err
 		})
+	return withSetting(k, func(_ context.Context, _ cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
+		if len(i.Detail.part.Listeners) == 0 {
+			return []cloud.Deviation{{Text: "belongs to no listener"}}, nil
+		}
+		return nil, nil
+	}, func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
+		id, err := req.Need(kindListener)
+		if err != nil || len(i.Detail.part.Listeners) > 0 {
+			return err
+		}
+		return listeners.update(ctx, e.client, id, object{"default_pool_id": i.ID})
+	})
 }
 
 // monitors connect to the port: Talos' API server answers no request without a certificate. Times are in seconds.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 )
@@ -17,7 +18,6 @@ type member struct {
 	part
 	Address string `json:"address"`
 	Port    int    `json:"protocol_port"`
-	Enabled bool   `json:"admin_state_up"`
 	Health  string `json:"operating_status"`
 }
 
@@ -74,9 +74,24 @@ func (e *endpoint) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest
 			return cloud.MembersStatus{Total: len(have), Healthy: len(healthy)}, nil
 		}
 		if !fault.Is(err, fault.Conflict) || time.Now().After(until) || httpcall.Pause(ctx, e.calls.Waits.Poll/4) != nil {
-			return cloud.MembersStatus{}, err
+			return cloud.MembersStatus{}, e.explained(ctx, req, err)
 		}
 	}
+}
+
+// explained says why a load balancer refuses changes, if it has failed. Octavia's answer is the same as for one that is only busy.
+func (e *endpoint) explained(ctx context.Context, req cloud.SyncMembersRequest, refusal error) error {
+	if !fault.Is(refusal, fault.Conflict) {
+		return refusal
+	}
+	b, err := balancers.get(ctx, e.client, cloud.IDOf(req.Have, kindLoadBalancer))
+	if err != nil || b.State != stateError {
+		return refusal
+	}
+	return fault.Refine(refusal, func(f *fault.Error) {
+		f.Remedy = remedy.AskOperator(b.ID)
+		f.Message = "the cloud has put it into the state ERROR; " + string(f.Remedy)
+	})
 }
 
 // approach makes the next change towards the wanted members. The error is Conflict until the pool has exactly these.
@@ -127,14 +142,16 @@ func (e *endpoint) memberSubnet(ctx context.Context, req cloud.SyncMembersReques
 }
 
 // CompareMembers implements cloud.Comparer. The members are the control planes, and the nodes that may connect.
-func (e *endpoint) CompareMembers(ctx context.Context, req cloud.SyncMembersRequest) (out []cloud.Deviation, _ error) {
-	pool := cloud.IDOf(req.Have, kindPool)
-	if pool == "" {
+func (e *endpoint) CompareMembers(ctx context.Context, req cloud.SyncMembersRequest) (out []cloud.Deviation, err error) {
+	if endpointHost(req.Have) == "" { // no correction brings it back
 		return nil, nil
 	}
-	have, err := e.members(ctx, pool)
-	if err != nil {
-		return nil, err
+	// A pool that is made again has no members, and such a listener admits no nodes.
+	var have []member
+	if pool := cloud.IDOf(req.Have, kindPool); pool != "" && cloud.IDOf(req.Have, kindListener) != "" {
+		if have, err = e.members(ctx, pool); err != nil {
+			return nil, err
+		}
 	}
 	missing, stale := differences(have, req.Members)
 	for _, w := range missing {
