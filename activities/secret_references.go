@@ -16,8 +16,10 @@ import (
 type SecretValues struct {
 	Secrets secrets.Resolver
 	Clouds  Clouds
-	Ref     cluster.Ref
-	Spec    cluster.Spec
+	// Store and Ref are not needed for Check.
+	Store Store
+	Ref   cluster.Ref
+	Spec  cluster.Spec
 }
 
 // Of returns the value of a Secret. Errors: those of its reference, or of the cloud that writes it.
@@ -26,17 +28,36 @@ func (v SecretValues) Of(ctx context.Context, s cluster.KubeSecret) (secrets.Val
 	if !ok {
 		return v.Secrets.Resolve(ctx, secrets.Ref(s.From))
 	}
-	account := v.Spec.Cloud
-	account.Credentials = credentials
-	p, _, err := OpenAs[cloud.ControllerConfigurer](ctx, v.Clouds, account, "has no files for its controllers")
+	access := v.Spec.Cloud
+	access.Credentials = credentials
+	p, account, err := v.Clouds.Open(ctx, access)
 	if err != nil {
+		return secrets.Value{}, err
+	}
+	files, ok := p.(cloud.ControllerConfigurer)
+	if !ok {
+		return secrets.Value{}, fault.New(fault.Invalid, "open cloud", "cloud %q has no files for its controllers", access.Provider)
+	}
+	if err := v.ownAccount(ctx, p, account); err != nil {
 		return secrets.Value{}, err
 	}
 	spec := cloud.ControllerSpec{Cluster: v.Ref, Network: v.Spec.Network}
 	if lb := v.Spec.Endpoint.LoadBalancer; lb != nil {
 		spec.LoadBalancerProvider = lb.Provider
 	}
-	return p.ControllerFile(ctx, s.Key, spec)
+	return files.ControllerFile(ctx, s.Key, spec)
+}
+
+// ownAccount refuses another account than the cluster's. A controller finds no machine there, and deletes the Nodes that are not ready.
+func (v SecretValues) ownAccount(ctx context.Context, p cloud.Provider, account string) error {
+	if v.Store != nil {
+		return Accounts{Store: v.Store}.Prove(ctx, v.Ref, p, account)
+	}
+	_, own, err := v.Clouds.Open(ctx, v.Spec.Cloud)
+	if err == nil && own != account && !cloud.IsUnproven(own) && !cloud.IsUnproven(account) {
+		return fault.New(fault.Invalid, "", "these credentials are of another account than spec.cloud.credentials, so the controllers would find no machine")
+	}
+	return err
 }
 
 // Check fails if the reference of a Secret cannot be read, or is new and names a file that another tool has encrypted. One that is

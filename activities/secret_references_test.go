@@ -49,7 +49,39 @@ func (writingCloud) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, st
 	if c.Credentials == "env:WRONG" {
 		return nil, "", fault.New(fault.Unauthorized, "open", "there are no such credentials")
 	}
-	return writingCloud{account: c}, "", nil
+	if c.Credentials == "env:FOREIGN" {
+		return writingCloud{account: c}, "foreign", nil
+	}
+	return writingCloud{account: c}, "own", nil
+}
+
+func (writingCloud) ListMachines(context.Context, cloud.Owner) ([]cloud.Machine, error) {
+	return nil, nil
+}
+
+// oneRecord is a store with one cluster.
+type oneRecord struct {
+	activities.Store
+	rec cluster.Record
+}
+
+func (s oneRecord) Record(context.Context, string) (cluster.Record, int64, error) {
+	return s.rec, 1, nil
+}
+
+func TestControllersGetNoCredentialsOfAnotherAccount(t *testing.T) {
+	foreign := cluster.KubeSecret{From: "cloud:env:FOREIGN"}
+	values := activities.SecretValues{Clouds: writingCloud{}, Spec: cluster.Spec{Cloud: cluster.Cloud{Credentials: "chain:"}}}
+	if err := values.Check(t.Context(), foreign, nil); !fault.Is(err, fault.Invalid) {
+		t.Errorf("in a spec: %v", err)
+	}
+	values.Spec.Cloud.Credentials, values.Store = "env:FOREIGN", oneRecord{rec: cluster.Record{Accounts: []string{"own"}}}
+	if _, err := values.Of(t.Context(), foreign); !fault.Is(err, fault.Unauthorized) {
+		t.Errorf("after the cluster's credentials were replaced: %v", err)
+	}
+	if _, err := values.Of(t.Context(), cluster.KubeSecret{From: "cloud:env:RENEWED"}); err != nil {
+		t.Errorf("renewed credentials: %v", err)
+	}
 }
 
 func (writingCloud) Capabilities() cloud.Capabilities { return cloud.Capabilities{} }

@@ -145,7 +145,7 @@ func (c *objectComparison) objects(of string, base driftplan.Difference, changes
 // reference is needed for a change, not to keep the cluster.
 func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 	object := map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]string{"namespace": s.Namespace, "name": s.Name}}
-	value, err := activities.SecretValues{Secrets: c.Secrets, Clouds: c.Clouds, Ref: c.rec.Ref, Spec: c.rec.Spec}.Of(ctx, s)
+	value, err := activities.SecretValues{Secrets: c.Secrets, Clouds: c.Clouds, Store: c.Store, Ref: c.rec.Ref, Spec: c.rec.Spec}.Of(ctx, s)
 	switch {
 	case fault.Is(err, fault.Unavailable, fault.RateLimited):
 		c.unknown("Secret "+activities.SecretName(s), err)

@@ -38,7 +38,7 @@ func (a *Manifests) SetKubeSecrets(ctx context.Context, in SetKubeSecretsInput) 
 }
 
 func (a *Manifests) secretValues(rec cluster.Record) activities.SecretValues {
-	return activities.SecretValues{Secrets: a.Secrets, Clouds: a.Clouds, Ref: rec.Ref, Spec: rec.Spec}
+	return activities.SecretValues{Secrets: a.Secrets, Clouds: a.Clouds, Store: a.Store, Ref: rec.Ref, Spec: rec.Spec}
 }
 
 // SetSecrets sets some Secrets of a spec, and returns their names.
