@@ -18,6 +18,9 @@ import (
 // identityVersion matches what people copy with the address of Keystone.
 var identityVersion = regexp.MustCompile(`(?:/v[23](?:\.[0-9]+)?(?:/auth/tokens)?)?/*$`)
 
+// hostLabel matches the regions that cannot lead an auth_url, and with it the secret, to another domain. A spec chooses the region.
+var hostLabel = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+
 // identityEndpoint returns the address of Keystone v3. As in openstacksdk, it may depend on the region.
 func (s settings) identityEndpoint(region string) (string, error) {
 	const placeholder = "{region_name}"
@@ -34,6 +37,8 @@ func (s settings) identityEndpoint(region string) (string, error) {
 		return "", s.missing(fault.Invalid, "auth_url", "add the address of the cloud's identity service")
 	case region == "" && strings.Contains(v.text, placeholder):
 		return "", v.invalid("depends on the region; set spec.cloud.region")
+	case strings.Contains(v.text, placeholder) && !hostLabel.MatchString(region):
+		return "", v.invalid("depends on the region, so spec.cloud.region may have only letters, digits, hyphens and underscores")
 	}
 	u, err := url.Parse(strings.ReplaceAll(strings.TrimSpace(v.text), placeholder, region))
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || u.RawQuery+u.Fragment != "" {

@@ -128,6 +128,7 @@ func TestCloudsYAML(t *testing.T) {
 		{"auth: {auth_url: 'https://k.example/id/v3/auth/tokens', " + user + "}", "", "https://k.example/id/v3/" + login},
 		{"auth: {auth_url: 'https://{region_name}.example', " + user + "}, regions: [kna1]", "", "https://kna1.example/v3/ region=kna1" + login},
 		{"auth: {auth_url: 'https://{region_name}.example', " + user + "}, regions: [b, a]", "", "set spec.cloud.region to one of a, b"},
+		{"auth: {auth_url: 'https://{region_name}.example', " + user + "}", "other.example/", "may have only letters"},
 		{"auth: {" + user + "}, regions: [a, {name: b, values: {auth: {" + url + "}}}]", "b", "https://k.example/v3/ region=b" + login},
 		{"auth: {" + url + ", " + user + "}, regions: {a: b}", "", "regions must be a list of names"},
 		{"auth: {" + url + ", " + user + "}, endpoint_type: internalURL, verify: no", "", "interface=internal" + login + " insecure=true"},
