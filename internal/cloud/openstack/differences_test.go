@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -163,6 +164,28 @@ func TestImageImports(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAStalledImageIsReplaced(t *testing.T) {
+	inProject(t, "Glance has ended during an upload", sim.Options{NoWebDownload: true}, func(t *testing.T, w *project) {
+		ensure := func() string {
+			spec := cloud.ImageSpec{Name: "talos", Arch: "amd64", URL: w.options.FactoryURL + "/image/talos.qcow2"}
+			result, err := w.p.EnsureImage(t.Context(), cloud.EnsureImageRequest{Spec: spec, User: shop, Create: true})
+			w.must(err)
+			return result.Image.ID
+		}
+		first := ensure()
+		w.Set("images", first, sim.Record{"status": "saving"})
+		if time.Sleep(time.Hour); ensure() != first {
+			t.Error("an upload that may still run is given up")
+		}
+		if time.Sleep(3 * time.Hour); ensure() == first {
+			t.Error("the image is still waited for")
+		}
+		if ensure(); slices.ContainsFunc(w.List("images"), func(i sim.Record) bool { return i.ID() == first }) {
+			t.Error("it is left")
+		}
+	})
 }
 
 func TestLoadBalancers(t *testing.T) {

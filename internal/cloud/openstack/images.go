@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -19,9 +20,10 @@ var glanceImages = collection[image]{of: glance, what: "image", path: "images", 
 // image is one of Glance. It has a tag for each cluster that uses it.
 type image struct {
 	record
-	Owner  string   `json:"owner"`
-	Tags   []string `json:"tags"`
-	Format string   `json:"disk_format"`
+	Owner   string   `json:"owner"`
+	Tags    []string `json:"tags"`
+	Format  string   `json:"disk_format"`
+	Changed moment   `json:"updated_at"`
 	// Identity and URL are properties that Ichor sets.
 	Identity string `json:"ichor_image"`
 	URL      string `json:"ichor_url"`
@@ -32,6 +34,12 @@ type image struct {
 
 // failedTag marks an image that cannot be filled. Glance itself returns such a one to the status of a new image.
 const failedTag = plainPrefix + "failed"
+
+// stalledAfter is longer than any transfer. An image keeps its status if the process of Glance ends that was filling it.
+const stalledAfter = 3 * uploadTimeout
+
+// idle reports whether an image is empty, and Glance is not fetching it.
+func (i image) idle() bool { return i.Status == "queued" && i.Task+i.Stores == "" }
 
 func userTag(o cloud.Owner) string { return plainKey(cluster.TagImageUser + o.Cluster.UID) }
 
@@ -44,6 +52,8 @@ func (i image) convert() cloud.Image {
 		out.State, out.Message = cloud.ImageFailed, "neither the cloud nor the Ichor worker could fetch and store it"
 	case !slices.Contains([]string{"queued", "saving", "uploading", "importing"}, i.Status):
 		out.State, out.Message = cloud.ImageFailed, "its status is "+i.Status
+	case !i.idle() && !i.Changed.IsZero() && time.Since(i.Changed.Time) > stalledAfter:
+		out.State, out.Message = cloud.ImageFailed, "its status has been "+i.Status+" for hours"
 	}
 	return out
 }
@@ -134,7 +144,7 @@ func (s *images) GetImage(ctx context.Context, id string) (cloud.Image, error) {
 		return cloud.Image{}, err
 	}
 	out := i.convert()
-	if out.State != cloud.ImageImporting || i.Status != "queued" || i.URL == "" || i.Task+i.Stores != "" {
+	if out.State != cloud.ImageImporting || !i.idle() || i.URL == "" {
 		return out, nil
 	}
 	failure := s.upload(ctx, i)
