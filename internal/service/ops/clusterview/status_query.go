@@ -99,7 +99,7 @@ func (s *ClusterStatus) queryRun(ctx context.Context, t client.Client, l runs.Li
 	} else {
 		s.Unknown = append(s.Unknown, err.Error())
 	}
-	if l.RunsAs() != api.TypeRollingUpgrade || !l.Running {
+	if l.RunsAs() != api.TypeRollingUpgrade || !l.Running || p.Kind == api.TypeApplyCluster { // which has not begun its upgrade yet
 		return
 	}
 	u, err := runs.UpgradeOf(ctx, t, s.Cluster.Name, "")
