@@ -112,7 +112,7 @@ func (p *Provider) checkBalancer(ctx context.Context, n cloud.Needs) (problems, 
 		return nil, nil
 	}
 	providers, err := p.balancerProviders(ctx)
-	switch {
+	switch onlyOVN := slices.Equal(providers, []string{providerOVN}); {
 	case codeOf(err) == codeNoService:
 		return nil, lacks("spec.endpoint", remedy.SetEndpointAddress(), "the region has no service for load balancers")
 	case withheld(err):
@@ -122,7 +122,9 @@ func (p *Provider) checkBalancer(ctx context.Context, n cloud.Needs) (problems, 
 		return nil, err
 	case want.Provider != "" && !slices.Contains(providers, want.Provider):
 		return nil, lacks(field+".provider", oneOfOrNone(providers), "the cloud has no provider of load balancers "+want.Provider)
-	case want.Provider == "" && slices.Equal(providers, []string{providerOVN}):
+	case (want.Provider == providerOVN || onlyOVN) && n.Infrastructure.DirectAddresses && !want.Private:
+		return nil, lacks(field, remedy.SetEndpointAddress(), "ovn reaches the control planes only through a router, and with direct addresses there is none")
+	case want.Provider == "" && onlyOVN:
 		return nil, unnamedOVN()
 	case want.Flavor != "":
 		_, err = p.balancerFlavor(ctx, want.Flavor)

@@ -36,6 +36,10 @@ func TestCheckAccount(t *testing.T) {
 		{options: sim.Options{NoOctavia: true}, change: func(w *project, _ *cloud.MachineNeeds) { w.spec.LoadBalancer = nil }},
 		{options: sim.Options{NoBalancerRole: true}, want: "the role load-balancer_member"},
 		{options: sim.Options{BalancerProviders: []string{"ovn"}}, want: "write ovn"},
+		{
+			options: sim.Options{BalancerProviders: []string{"ovn"}, Networks: []sim.Network{shared}},
+			change:  func(w *project, _ *cloud.MachineNeeds) { w.spec.DirectAddresses = true }, want: "only through a router",
+		},
 		{change: func(w *project, _ *cloud.MachineNeeds) { w.spec.LoadBalancer.Provider = "ovn" }, want: "write amphora"},
 		{options: sim.Options{Zones: []string{"a", "b"}}, want: `spec.cloud.zone: the region has no zone "nova"; write one of a, b`},
 		{options: sim.Options{Networks: []sim.Network{shared}}, want: "spec.network.publicAddresses: the project has no external network; write direct"},
