@@ -15,7 +15,7 @@ import (
 type problems = []cloud.AccountProblem
 
 // CheckAccount implements cloud.AccountChecker. It only reads. No API shows whether hosts have room.
-func (p *Provider) CheckAccount(ctx context.Context, n cloud.Needs) (problems, error) {
+func (p *Provider) CheckAccount(ctx context.Context, n cloud.Needs) ([]cloud.AccountProblem, error) {
 	checks := []func(context.Context, cloud.Needs) (problems, error){p.checkVolumeType, p.checkPublicNetwork, p.checkSubnet, p.checkBalancer}
 	if n.Exists {
 		checks = nil

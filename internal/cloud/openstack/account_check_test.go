@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	sim "github.com/ichor-project/ichor/testsuite/devcloud/openstack"
 )
 
@@ -52,7 +51,8 @@ func TestCheckAccount(t *testing.T) {
 		{
 			change: func(w *project, _ *cloud.MachineNeeds) {
 				w.existing()
-				w.Do(http.MethodPut, "/network/v2.0/routers/"+w.only("routers").ID()+"/remove_router_interface", sim.Record{"subnet_id": w.spec.Existing.Subnet})
+				w.Do(http.MethodPut, "/network/v2.0/routers/"+w.only("routers").ID()+"/remove_router_interface",
+					sim.Record{"subnet_id": w.spec.Existing.Subnet})
 			},
 			want: "openstack router add subnet",
 		},
@@ -69,7 +69,8 @@ func TestCheckAccount(t *testing.T) {
 		},
 	} {
 		inProject(t, tc.want, tc.options, func(t *testing.T, w *project) {
-			m := cloud.MachineNeeds{Field: "spec.controlPlane", Role: cluster.RoleControlPlane, Zones: []string{"nova"}, Flavor: "small", DiskGiB: 20, Now: 3, Max: 5}
+			m := *threePlanes()
+			m.Max = 5
 			if tc.change != nil {
 				tc.change(w, &m)
 			}

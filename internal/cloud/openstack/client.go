@@ -222,7 +222,8 @@ func (k collection[T]) create(ctx context.Context, c *client, name string, field
 		fields = object{k.one: fields}
 	}
 	return k.unwrap(ctx, c, request{
-		Request: httpcall.Request{Op: "create " + k.what + " " + name, Verb: httpcall.Create, SendBy: sendBy}, method: http.MethodPost, path: k.path, in: fields,
+		Request: httpcall.Request{Op: "create " + k.what + " " + name, Verb: httpcall.Create, SendBy: sendBy},
+		method:  http.MethodPost, path: k.path, in: fields,
 	})
 }
 

@@ -47,15 +47,18 @@ func TestControllersGetTheNetworksOfTheCluster(t *testing.T) {
 		// pinned is the network of the cluster's machines.
 		pinned, want string
 	}{
-		"the only network":    {want: balancers + ` floating-network-id="public"`},
-		"a named one":         {cloud: several, spec: cloud.ControllerSpec{Network: cluster.Network{PublicNetwork: "b"}}, want: balancers + ` floating-network-id="b"`},
+		"the only network": {want: balancers + ` floating-network-id="public"`},
+		"a named one": {
+			cloud: several, spec: cloud.ControllerSpec{Network: cluster.Network{PublicNetwork: "b"}}, want: balancers + ` floating-network-id="b"`,
+		},
 		"another has come":    {cloud: several, pinned: "b", want: balancers + ` floating-network-id="b"`},
 		"private, in several": {cloud: several, want: balancers},
 		"a wrong name":        {spec: cloud.ControllerSpec{Network: cluster.Network{PublicNetwork: "b"}}, want: string(fault.Invalid)},
 		"no Octavia":          {cloud: simulator.Options{NoOctavia: true}, want: `[LoadBalancer] enabled="false"`},
 		"OVN": {
 			spec: cloud.ControllerSpec{LoadBalancerProvider: "ovn"},
-			want: `[LoadBalancer] lb-provider="ovn" create-monitor="true" lb-method="SOURCE_IP_PORT" manage-security-groups="true" floating-network-id="public"`,
+			want: `[LoadBalancer] lb-provider="ovn" create-monitor="true" lb-method="SOURCE_IP_PORT" ` +
+				`manage-security-groups="true" floating-network-id="public"`,
 		},
 		"direct addresses": {
 			cloud: several, spec: cloud.ControllerSpec{Network: cluster.Network{PublicAddresses: cluster.PublicAddressesDirect}},
@@ -105,8 +108,8 @@ func TestControllersGetTheCredentials(t *testing.T) {
 		return text
 	}
 	type global struct {
-		Auth_URL, Region, OS_Endpoint_Type, Username, Password     string //nolint:revive,staticcheck // gcfg maps hyphens to these names
-		User_Domain_Name, Tenant_Name, Tenant_Domain_Name, CA_File string //nolint:revive,staticcheck // as above
+		Auth_URL, Region, OS_Endpoint_Type, Username, Password     string //nolint:revive // gcfg maps hyphens to these names
+		User_Domain_Name, Tenant_Name, Tenant_Domain_Name, CA_File string //nolint:revive // as above
 	}
 	var got struct{ Global global }
 	if err := gcfg.FatalOnly(gcfg.ReadStringInto(&got, read(catalog.OpenStackConfig))); err != nil {

@@ -159,7 +159,8 @@ func TestImageImports(t *testing.T) {
 			})
 			all := w.List("images")
 			made := all[len(all)-1]
-			if n := w.requests(http.MethodPut, "/file"); n != tc.uploads || made.Text("disk_format") != tc.format || tc.format == "raw" && made.Int("size") != rawBytes {
+			n := w.requests(http.MethodPut, "/file")
+			if n != tc.uploads || made.Text("disk_format") != tc.format || tc.format == "raw" && made.Int("size") != rawBytes {
 				t.Errorf("after %d uploads the image is %v", n, made)
 			}
 		})

@@ -151,7 +151,8 @@ func TestALoadBalancerThatFailsLater(t *testing.T) {
 		if got := w.deviations(nil); !slices.Equal(got, []string{"is in the state ERROR"}) {
 			t.Errorf("got %q", got)
 		}
-		_, err := w.p.SyncMembers(t.Context(), cloud.SyncMembersRequest{Owner: shop, Have: w.have, Members: []cloud.Member{{Name: "new", Address: "10.200.0.12"}}})
+		next := []cloud.Member{{Name: "new", Address: "10.200.0.12"}}
+		_, err := w.p.SyncMembers(t.Context(), cloud.SyncMembersRequest{Owner: shop, Have: w.have, Members: next})
 		wantError(t, err, fault.Conflict, "state ERROR", id)
 	})
 }
@@ -184,7 +185,8 @@ func TestNewMembersComeFirst(t *testing.T) {
 		w.sync([]cloud.Member{{Name: "old", Address: "10.200.0.11"}})
 		w.inject(faults.Fault{Route: "PUT /load-balancer/v2.0/lbaas/pools/*/members", Nth: 2, Effect: faults.DropBeforeCommit})
 		next := []cloud.Member{{Name: "new", Address: "10.200.0.12"}}
-		if _, err := w.p.SyncMembers(t.Context(), cloud.SyncMembersRequest{Owner: shop, Have: w.have, Members: next}); err == nil || len(w.List("members")) != 2 {
+		_, err := w.p.SyncMembers(t.Context(), cloud.SyncMembersRequest{Owner: shop, Have: w.have, Members: next})
+		if err == nil || len(w.List("members")) != 2 {
 			t.Errorf("after the first request: %v, %v", w.List("members"), err)
 		}
 		if w.sync(next); w.only("members").Text("name") != "new" {

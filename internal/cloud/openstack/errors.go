@@ -131,8 +131,10 @@ func (a answer) kind(v httpcall.Verb, status int) fault.Kind {
 // Vendor text: Nova and Octavia answer 403 for a quota as for a missing permission, and the fault of a server has no type. The
 // sentences are those of the exceptions of Nova, Cinder and Octavia.
 var (
-	quota       = regexp.MustCompile(`(?i)quota (exceeded|has been met)|ExceedsAvailableQuota|VolumeLimitExceeded|Maximum number of \w+( allowed \(\d+\))? exceeded`)
-	noRoom      = regexp.MustCompile(`No valid host|Exhausted all hosts|Exceeded max scheduling attempts|No fixed IP addresses available|No more available networks`)
+	quota = regexp.MustCompile(`(?i)quota (exceeded|has been met)|ExceedsAvailableQuota|VolumeLimitExceeded|` +
+		`Maximum number of \w+( allowed \(\d+\))? exceeded`)
+	noRoom = regexp.MustCompile(`No valid host|Exhausted all hosts|Exceeded max scheduling attempts|` +
+		`No fixed IP addresses available|No more available networks`)
 	unsuitable  = regexp.MustCompile(`Invalid input received|is unacceptable|too small for requested image|smaller than the minimum size`)
 	absentImage = regexp.MustCompile(`Can not find requested image|failed to get image|Image \S+ (is not active|could not be found)`)
 )

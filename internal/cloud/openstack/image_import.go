@@ -59,7 +59,7 @@ func (s *images) upload(ctx context.Context, i image) error {
 	if err != nil {
 		return err
 	}
-	defer disk.Close() //nolint:errcheck // only read from
+	defer disk.Close()
 	body := &watchedReader{from: disk}
 	err = s.change(ctx, op, glance, http.MethodPut, "images/"+i.ID+"/file", body)
 	if unread := body.failed.Load(); unread != nil {
@@ -76,7 +76,7 @@ type watchedReader struct {
 
 func (r *watchedReader) Read(p []byte) (int, error) {
 	n, err := r.from.Read(p)
-	if err != nil && err != io.EOF { //nolint:errorlint // a reader returns it as it is
+	if err != nil && err != io.EOF {
 		r.failed.Store(&err)
 	}
 	return n, err

@@ -132,7 +132,8 @@ func (e *endpoint) listeners() kind {
 			return nil, unnamedOVN()
 		}
 		fields := object{
-			"loadbalancer_id": id, "protocol": "TCP", "protocol_port": apiPort, "timeout_client_data": idleMilliseconds, "timeout_member_data": idleMilliseconds,
+			"loadbalancer_id": id, "protocol": "TCP", "protocol_port": apiPort,
+			"timeout_client_data": idleMilliseconds, "timeout_member_data": idleMilliseconds,
 		}
 		ranges, err := e.ranges(ctx, req)
 		if len(ranges) > 0 {

@@ -118,7 +118,8 @@ func TestAMachineRunsWhenItsAddressLeadsToIt(t *testing.T) {
 		ref := w.create(w.request("a1"))
 		w.Finish()
 		listed, err := w.p.ListMachines(t.Context(), workers)
-		if err != nil || listed[0].State != cloud.MachineCreating || !strings.Contains(listed[0].Note, "not associated") || w.only("floatingips").Text("port_id") != "" {
+		if err != nil || listed[0].State != cloud.MachineCreating || !strings.Contains(listed[0].Note, "not associated") ||
+			w.only("floatingips").Text("port_id") != "" {
 			t.Errorf("ListMachines = %+v, %v", listed, err)
 		}
 		w.settled(ref)

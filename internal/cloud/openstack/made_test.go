@@ -21,7 +21,8 @@ func TestBalancersOfServices(t *testing.T) {
 		inside, public := cloud.IDOf(w.have, cloud.KindSubnet), w.List("networks")[0].ID()
 		req := cloud.FindBalancersRequest{Owner: shop}
 		balancer := func(name, subnet string, listed bool, tags ...string) sim.Record {
-			b := w.post("/load-balancer/v2.0/lbaas/loadbalancers", "loadbalancer", sim.Record{"name": name, "vip_subnet_id": subnet, "tags": append(tags, name)})
+			b := w.post("/load-balancer/v2.0/lbaas/loadbalancers", "loadbalancer",
+				sim.Record{"name": name, "vip_subnet_id": subnet, "tags": append(tags, name)})
 			if listed {
 				req.Listed = append(req.Listed, cluster.MadeBalancer{Object: name, ID: b.ID()})
 			}

@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -119,7 +118,10 @@ func (c *client) quotas(ctx context.Context) (map[string]allowance, error) {
 		Quota map[string]allowance `json:"quota"`
 	}
 	var balancing struct {
-		Quota map[string]json.RawMessage `json:"quota"`
+		Quota struct {
+			// Balancers is null for the default, which is none unless the operator has set one.
+			Balancers *int `json:"load_balancer"`
+		} `json:"quota"`
 	}
 	for _, r := range []request{
 		{to: nova, path: "limits", out: &compute},
@@ -147,11 +149,11 @@ func (c *client) quotas(ctx context.Context) (map[string]allowance, error) {
 			}
 		}
 	}
-	limit := -1 // null stands for the default, which is none unless the operator has set one
-	if json.Unmarshal(balancing.Quota["load_balancer"], &limit) != nil || limit < 0 {
+	limit := balancing.Quota.Balancers
+	if limit == nil || *limit < 0 {
 		return out, nil
 	}
 	all, err := balancers.own(ctx, c)
-	out["load_balancer"] = allowance{Limit: limit, Used: len(all)}
+	out["load_balancer"] = allowance{Limit: *limit, Used: len(all)}
 	return out, err
 }

@@ -17,7 +17,9 @@ import (
 )
 
 func threePlanes() *cloud.MachineNeeds {
-	return &cloud.MachineNeeds{Field: "spec.controlPlane", Role: cluster.RoleControlPlane, Zones: []string{"nova"}, Flavor: "small", DiskGiB: 20, Now: 3, Max: 3}
+	return &cloud.MachineNeeds{
+		Field: "spec.controlPlane", Role: cluster.RoleControlPlane, Zones: []string{"nova"}, Flavor: "small", DiskGiB: 20, Now: 3, Max: 3,
+	}
 }
 
 // checking returns a person who reads the check of the account, and carries out an instruction with do. It must leave no problem.

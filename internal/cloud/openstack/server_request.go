@@ -57,7 +57,8 @@ func (m *machines) postServer(ctx context.Context, spec cloud.MachineSpec, field
 		body["os:scheduler_hints"] = object{"group": spec.PlacementGroup}
 	}
 	made, err := servers.unwrap(ctx, m.client, request{
-		Request: httpcall.Request{Op: "create server " + spec.Name, Verb: httpcall.Create, SendBy: sendBy}, method: http.MethodPost, path: servers.path, in: body,
+		Request: httpcall.Request{Op: "create server " + spec.Name, Verb: httpcall.Create, SendBy: sendBy},
+		method:  http.MethodPost, path: servers.path, in: body,
 	})
 	return made.ID, err
 }
