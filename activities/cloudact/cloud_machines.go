@@ -129,8 +129,8 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 
 // userDataFor adds to the user data of a request the address at which its machine is dialled. User data that people have given need
 // not be a machine config, and then stays as it is. Errors: Invalid when the result is too large for the cloud.
-func userDataFor(configs activities.MachineConfigs, req cloud.EnsureMachineRequest, caps cloud.Capabilities, address string, given bool) (secrets.Value, error) {
-	data, err := configs.WithAddress(req.UserData, address)
+func userDataFor(c activities.MachineConfigs, req cloud.EnsureMachineRequest, caps cloud.Capabilities, address string, given bool) (secrets.Value, error) {
+	data, err := c.WithAddress(req.UserData, address)
 	switch {
 	case err != nil && given:
 		return req.UserData, nil

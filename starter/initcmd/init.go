@@ -116,7 +116,8 @@ func addInitFlags(f *pflag.FlagSet) {
 	f.StringArray("erase", nil, "ADDRESS=DISK: install Talos over the data on this disk; repeatable")
 	f.String("cidr", "", "network of your machines (default: the one that they share)")
 	f.String("vip", "", "unused address in that network, which the control planes share for the Kubernetes API")
-	f.String("endpoint", "", "your own address or host name for the Kubernetes API, instead of --vip or a load balancer (default: with one own machine, its address)")
+	f.String("endpoint", "",
+		"your own address or host name for the Kubernetes API, instead of --vip or a load balancer (default: with one own machine, its address)")
 	f.String("gateway", "", "router of your machines; makes their present addresses static (default: they keep DHCP)")
 	f.StringSlice("nameservers", nil,
 		"IP addresses of DNS servers; required with --gateway (default in a cloud that needs them: those of its public network, or else those of Talos)")

@@ -60,7 +60,9 @@ func TestInitAsksOnlyWhatTheSurveyLeavesOpen(t *testing.T) {
 			required: "--region needs a value: one of one, two",
 		},
 		"the region of the credentials": {account: func(o *cloud.Offer) { o.Regions = []string{"one", "two"} }, want: []string{"region: one}"}},
-		"another region":                {account: func(o *cloud.Offer) { o.Regions = []string{"one", "two"} }, flags: "--region two", want: []string{"region: two}"}},
+		"another region": {
+			account: func(o *cloud.Offer) { o.Regions = []string{"one", "two"} }, flags: "--region two", want: []string{"region: two}"},
+		},
 		"zones that are numbers": {
 			account: func(o *cloud.Offer) { o.Zones = []string{"2", "3"} }, dialogue: [][2]string{{"zone [2]", "2"}}, want: []string{`zone: "2"`},
 		},
