@@ -21,6 +21,8 @@ type machines struct {
 	flavors  flavorCache
 	// known has the subnets and networks of earlier creates by their ids.
 	known sync.Map
+	// turns has the ids of the server groups for which a create is being sent.
+	turns sync.Map
 }
 
 func newMachines(c *client, e *endpoint) *machines { return &machines{client: c, endpoint: e} }

@@ -52,6 +52,11 @@ func (m *machines) createServer(ctx context.Context, req cloud.EnsureMachineRequ
 }
 
 func (m *machines) postServer(ctx context.Context, spec cloud.MachineSpec, fields object, sendBy time.Time) (string, error) {
+	done, err := m.awaitTurn(ctx, spec, sendBy)
+	if err != nil {
+		return "", err
+	}
+	defer done()
 	body := object{"server": fields}
 	if spec.PlacementGroup != "" {
 		body["os:scheduler_hints"] = object{"group": spec.PlacementGroup}

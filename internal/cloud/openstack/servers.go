@@ -24,6 +24,7 @@ type server struct {
 	// Metadata is nil if the database of the server's cell does not answer.
 	Metadata map[string]string `json:"metadata"`
 	Zone     string            `json:"OS-EXT-AZ:availability_zone"`
+	Host     string            `json:"hostId"`
 	Task     string            `json:"OS-EXT-STS:task_state"`
 	Launched string            `json:"OS-SRV-USG:launched_at"`
 	Flavor   struct {
