@@ -105,8 +105,8 @@ func TestDownloadedFiles(t *testing.T) {
 			"project=PCP-ABC in=default"},
 		{"regions-clouds.yaml", "", "", "Invalid: spec.cloud.credentials: has the clouds PCP-ABC-dc3-a, PCP-ABC-dc4-a; remove the others from the file, " +
 			"or set spec.cloud.region to a region that only one of them has"},
-		{"horizon-openrc.sh", "", "", "Unauthorized: spec.cloud.credentials, line 15: OS_PASSWORD is read from the terminal, and Ichor does not run the file; " +
-			"write the value itself, in single quotes"},
+		{"horizon-openrc.sh", "", "", "Unauthorized: spec.cloud.credentials, line 15: OS_PASSWORD is read from the terminal, and Ichor does not run the " +
+			"file; write the value itself, in single quotes"},
 		{"horizon-openrc.sh", "export OS_PASSWORD='s3cret pass'", "", horizon},
 		{"tenant-openrc.sh", "", "", tenant},
 		{"tenant-openrc.sh", "", "SBG5", strings.Replace(tenant, "GRA11", "SBG5", 1)},
@@ -142,7 +142,8 @@ func TestCloudsYAML(t *testing.T) {
 		{"auth: {" + url + ", username: u, password: 0123, project_name: 1e3, user_domain_name: D}", "", "password=0123 project=1e3 in=D"},
 		{"auth: {" + url + ", application_credential_id: i, application_credential_secret: s3cret, " + user + "}", "", "/ credential=i secret=s3cret"},
 		{"auth: {" + url + ", application_credential_name: n, application_credential_secret: s3cret, user_id: i}", "", "/ userID=i credential=n secret=s3cret"},
-		{"auth: {" + url + ", application_credential_id: i}", "", "Unauthorized: spec.cloud.credentials (cloud c): auth.application_credential_secret is missing"},
+		{"auth: {" + url + ", application_credential_id: i}", "", "Unauthorized: spec.cloud.credentials (cloud c): " +
+			"auth.application_credential_secret is missing"},
 		{"auth: {" + url + ", username: u, password: '', project_id: p}", "", "Unauthorized: spec.cloud.credentials (cloud c): auth.password is missing"},
 		{"auth: {" + url + ", username: u, password: [s3cret], project_id: p}", "", "line 1: auth.password is not a text"},
 		{"auth: {" + url + ", username: u, password: !s3cret , project_id: p}", "", "line 1: auth.password is not a text"},
@@ -219,9 +220,10 @@ func TestChain(t *testing.T) {
 		"OS_CLOUD":              {files: set{"clouds.yaml": several}, env: set{"OS_CLOUD": "PCP-ABC-dc3-a"}, want: "region=dc3-a"},
 		"a profile":             {files: set{"clouds.yaml": several}, env: set{"OS_CLOUD": "PCP-ABC-dc3-a"}, profile: "PCP-ABC-dc4-a", want: "region=dc4-a"},
 		"a wrong profile":       {files: set{"clouds.yaml": one}, env: variables, profile: "x", want: `has no cloud "x"; write one of openstack`},
-		"variables":             {files: set{"clouds.yaml": one}, env: variables, want: "https://env.example/v3/ region=r userID=u password=s3cret projectID=p"},
-		"OS_PASSWORD":           {files: set{"clouds.yaml": bare}, env: set{"OS_PASSWORD": "s3cret pass", "OS_REGION_NAME": "ZH"}, want: horizon},
-		"another's password":    {files: set{"clouds.yaml": bare}, env: variables, profile: "openstack", want: "auth.password is missing"},
+		"variables": {files: set{"clouds.yaml": one}, env: variables, want: "https://env.example/v3/ region=r userID=u " +
+			"password=s3cret projectID=p"},
+		"OS_PASSWORD":        {files: set{"clouds.yaml": bare}, env: set{"OS_PASSWORD": "s3cret pass", "OS_REGION_NAME": "ZH"}, want: horizon},
+		"another's password": {files: set{"clouds.yaml": bare}, env: variables, profile: "openstack", want: "auth.password is missing"},
 		"secure.yaml": {
 			files: set{"a/b.yaml": bare, "a/secure.yaml": "clouds: {openstack: {region_name: ZH, auth: {password: s3cret pass}}}"},
 			env:   set{"OS_CLIENT_CONFIG_FILE": "a/b.yaml"}, want: horizon,

@@ -46,7 +46,8 @@ func readOpenRC(source, text string) settings {
 		}
 		for _, m := range anyAssignment.FindAllStringSubmatch(line, -1) {
 			if !vars[m[1]].isSet() {
-				vars[m[1]] = setting{name: m[1], source: source, line: i + 1, unknown: "has something before it; begin the line with export and an ordinary space"}
+				const why = "has something before it; begin the line with export and an ordinary space"
+				vars[m[1]] = setting{name: m[1], source: source, line: i + 1, unknown: why}
 			}
 		}
 		if names, ok := strings.CutPrefix(line, "unset "); ok && depth == 0 {
