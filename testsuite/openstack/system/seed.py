@@ -59,6 +59,8 @@ def offers():
     flavors = {name: make(NOVA + "/flavors", "flavor", name=name, vcpus=vcpus, ram=gib * 1024, disk=disk)["id"] for name, (vcpus, gib, disk) in sizes.items()}
     send(admin, f"{NOVA}/flavors/{flavors['sold-out']}/os-extra_specs", {"extra_specs": {"trait:HW_CPU_X86_AVX512F": "required"}})
 
+    # The policies of all projects count for the admin's.
+    send(admin, f"{NEUTRON}/quotas/{about['project']['id']}", {"quota": {"rbac_policy": -1}}, "PUT")
     # The addresses are on loopback, so that simulated nodes can listen on them. Neutron allows that only without DHCP.
     for name, cidr in ("public", "127.64.0.0/16"), ("shared", "127.65.0.0/16"), ("shared-external", "127.66.0.0/16"):
         network = make(NEUTRON + "/networks", "network", name=name, **{"provider:network_type": "flat", "provider:physical_network": name})["id"]
