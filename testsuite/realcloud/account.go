@@ -38,7 +38,7 @@ func factory() imagefactory.Factory {
 
 // withDefaults returns the spec with the credentials and the network that ichor init leaves out.
 func withDefaults(c cluster.Cluster) cluster.Spec {
-	known, _ := catalog.Named(c.Spec.Cloud.Provider) // both clouds have some
+	known, _ := catalog.Named(c.Spec.Cloud.Provider) // each of the clouds has some
 	c.Spec.Cloud.Credentials = cmp.Or(c.Spec.Cloud.Credentials, known.Defaults.Credentials)
 	c.Spec.Network.CIDR = cmp.Or(c.Spec.Network.CIDR, known.Defaults.CIDR)
 	return c.Spec
@@ -67,7 +67,8 @@ func (r *run) open(ctx context.Context, identify bool, observe httpcall.Observe)
 func (r *run) identify(ctx context.Context) (sweep.Provider, string, error) {
 	p, account, err := r.open(ctx, true, nil)
 	if err == nil && cloud.IsUnproven(account) {
-		err = errors.New("the cloud did not say to which account the credentials belong; check them with: aws sts get-caller-identity")
+		check := map[string]string{"aws": "aws sts get-caller-identity", "openstack": "openstack token issue"}[r.Cloud.Provider]
+		err = errors.New("the cloud did not say to which account the credentials belong; check them with: " + check)
 	}
 	return p, account, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/sweep"
@@ -86,7 +87,8 @@ func (r *run) deleteCluster(ctx context.Context) error {
 		return err
 	}
 	up := []string{"up"}
-	for _, variable := range []string{"AWS_ACCESS_KEY_ID", "AWS_PROFILE"} {
+	known, _ := catalog.Named(r.Cloud.Provider)
+	for _, variable := range known.Environment.IdentityKeys {
 		if os.Getenv(variable) != "" {
 			up = append(up, "--env", variable)
 		}

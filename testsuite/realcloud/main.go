@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
 )
 
@@ -22,8 +23,8 @@ const (
 
 // options are the flags. The variables of make have their names.
 type options struct {
-	cloud, zone, flavor, adminCIDRs, only, dir string
-	yes                                        bool
+	cloud, zone, flavor, adminCIDRs, initFlags, only, dir string
+	yes                                                   bool
 }
 
 func (o options) has(part string) bool { return o.only == "" || o.only == part }
@@ -35,10 +36,11 @@ func main() {
 		contractMain(os.Args[2])
 	}
 	var o options
-	flag.StringVar(&o.cloud, "cloud", "", "cloudscale or aws")
+	flag.StringVar(&o.cloud, "cloud", "", "cloudscale, aws or openstack")
 	flag.StringVar(&o.zone, "zone", "", "zone of all resources (default: that of ichor init)")
 	flag.StringVar(&o.flavor, "flavor", "", "flavor of all machines (default: that of ichor init)")
 	flag.StringVar(&o.adminCIDRs, "admin-cidrs", "", "ranges that may reach the nodes (default: ichor init looks up this machine's address)")
+	flag.StringVar(&o.initFlags, "init", "", "further flags of ichor init, separated by spaces")
 	flag.StringVar(&o.only, "only", "", "run one part: contract or cluster")
 	flag.StringVar(&o.dir, "dir", ".real-cloud", "folder for the state of a run, and for reports")
 	flag.BoolVar(&o.yes, "yes", false, "create resources without asking")
@@ -74,12 +76,15 @@ func interruptible() context.Context {
 // run cleans up after an earlier run, if one has left its folder, and then makes a new one.
 func (o options) run(ctx context.Context) (err error) {
 	switch {
-	case o.cloud != "cloudscale" && o.cloud != "aws":
-		return errors.New("CLOUD must be cloudscale or aws")
+	case !slices.Contains([]string{"cloudscale", "aws", "openstack"}, o.cloud):
+		return errors.New("CLOUD must be cloudscale, aws or openstack")
 	case !o.has(partContract) && !o.has(partCluster):
 		return errors.New("ONLY must be contract or cluster")
 	}
 	if o.dir, err = filepath.Abs(o.dir); err != nil {
+		return err
+	}
+	if err := pinOpenStackFiles(); err != nil {
 		return err
 	}
 	lock, err := lockFolder(o.dir)

@@ -82,7 +82,7 @@ func (r *run) prepare(ctx context.Context, o options) error {
 	}
 	r.Plan = describe(o, c, r.To, written, planned)
 	account := "the project of the token in CLOUDSCALE_API_TOKEN"
-	if o.cloud == "aws" {
+	if o.cloud != "cloudscale" {
 		account, _, _ = strings.Cut(r.Account, ".")
 	}
 	fmt.Printf("\nAccount: %s\n%s\n", account, r.Plan)
@@ -99,6 +99,7 @@ func (r *run) prepare(ctx context.Context, o options) error {
 // before them. It adds an extension and room for a second worker node.
 func (r *run) writeSpec(ctx context.Context, name string, o options) (c cluster.Cluster, result initResult, err error) {
 	args := []string{"init", name, "--yes", "--cloud", o.cloud, "--control-planes", "1", "--nodes", "1"}
+	args = append(args, strings.Fields(o.initFlags)...)
 	for _, f := range [][2]string{{"--zone", o.zone}, {"--control-plane-flavor", o.flavor}} {
 		if f[1] != "" {
 			args = append(args, f[:]...)

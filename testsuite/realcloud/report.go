@@ -13,10 +13,10 @@ import (
 // secretVariable matches the names of variables with credentials.
 var secretVariable = regexp.MustCompile(`TOKEN|SECRET|KEY|PASSWORD`)
 
-// withoutSecrets hides the credentials of the environment, which an answer of a cloud or of a proxy may repeat. Ichor's
+// withoutSecrets hides the credentials of the environment and of its clouds.yaml, which an answer of a cloud or of a proxy may repeat. Ichor's
 // commands print no secrets of a cluster, and a run never asks for a kubeconfig or a talosconfig.
 func withoutSecrets(text string) string {
-	for _, pair := range os.Environ() {
+	for _, pair := range append(os.Environ(), openStackSecrets()...) {
 		name, value, _ := strings.Cut(pair, "=")
 		if value = strings.TrimSpace(value); len(value) >= 8 && secretVariable.MatchString(name) {
 			text = strings.ReplaceAll(text, value, "["+name+"]")

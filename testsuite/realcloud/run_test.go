@@ -126,13 +126,34 @@ func TestStepHidesCredentials(t *testing.T) {
 	}
 }
 
+func TestCloudsYAMLIsFoundFromAnotherFolder(t *testing.T) {
+	for _, variable := range []string{"OS_CLIENT_CONFIG_FILE", "OS_CLIENT_SECURE_FILE", "OS_CLOUD", "OS_AUTH_URL", "OS_CACERT"} {
+		t.Setenv(variable, "")
+	}
+	t.Chdir(t.TempDir())
+	const clouds = `clouds:
+  one:
+    auth_type: v3applicationcredential
+    auth: {auth_url: "https://keystone.invalid/v3", application_credential_id: a1, application_credential_secret: canary-91c4}
+`
+	if err := errors.Join(os.WriteFile("clouds.yaml", []byte(clouds), 0o600), pinOpenStackFiles()); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	if got := withoutSecrets("not canary-91c4"); got != "not [OS_APPLICATION_CREDENTIAL_SECRET]" {
+		t.Error(got)
+	}
+}
+
 // TestMakeRefuses runs make without executing a recipe.
 func TestMakeRefuses(t *testing.T) {
 	t.Parallel()
 	const token, keys = "CLOUDSCALE_API_TOKEN=x ", "AWS_PROFILE=x AWS_REGION=x ICHOR_AWS_INSTANCE_PROFILE=x "
 	for _, tc := range []struct{ env, args, refusal, command string }{
 		{env: token, refusal: "Name the cloud"},
-		{env: token, args: "CLOUD=gcp", refusal: "must be cloudscale or aws"},
+		{env: token, args: "CLOUD=gcp", refusal: "must be cloudscale, aws or openstack"},
+		{env: token, args: "CLOUD=openstack", refusal: "export OS_CLIENT_CONFIG_FILE=…"},
+		{env: "OS_CLOUD=x", args: "CLOUD=openstack INIT=--region=one", command: `-cloud openstack .*-init '--region=one' `},
 		{env: keys, args: "CLOUD=cloudscale", refusal: "export CLOUDSCALE_API_TOKEN=…"},
 		{env: token, args: "CLOUD=aws", refusal: "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… AWS_REGION=… ICHOR_AWS_INSTANCE_PROFILE=…"},
 		{env: keys + "CONFIRM=yes", args: "CLOUD=aws", command: `-cloud aws .*-only '' *\n`},
