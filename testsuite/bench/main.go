@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ichor-project/ichor/testsuite/openstack"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
@@ -54,6 +55,9 @@ type settings struct {
 	upgraded []int
 
 	pools, imports, fleets []int
+
+	// project is that of each system in a real OpenStack, or nil.
+	project *openstack.ProjectOptions
 
 	peer      peerSettings
 	datastore datastoreSettings
@@ -129,7 +133,7 @@ func each[T any](list string, parse func(string) (T, error)) (out []T, err error
 
 func parse(args []string) (s settings, err error) {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
-	only := fs.String("only", strings.Join(usual(), ","), "sections to measure, comma-separated; also "+peersName)
+	only := fs.String("only", strings.Join(usual(), ","), "sections to measure, comma-separated; also "+peersName+" and "+openStackName)
 	shapes := fs.String("shapes", "3+10,3+50", "control planes + workers of the clusters, comma-separated")
 	sizes := fs.String("sizes", "20x50,20x250", "groups x machines in each that the provider serves, comma-separated")
 	fs.StringVar(&s.out, "out", "", "page whose sections are replaced; standard output without it")

@@ -172,12 +172,7 @@ func deletion(o observed) ([]step, error) {
 
 // machines returns the control planes and the workers in the order of their creation.
 func (o observed) machines() (control, workers []server, err error) {
-	for _, a := range o.timeline {
-		if a.Name != o.on.machine.created {
-			continue
-		}
-		fields := strings.Fields(a.Message)
-		s := server{id: a.Subject, name: cmp.Or(o.names[a.Subject], fields[len(fields)-1]), created: a.Time, running: o.when(o.on.machine.running, a.Subject)}
+	for _, s := range o.servers() {
 		if isControlPlane(s.name) {
 			control = append(control, s)
 		} else {
@@ -190,10 +185,25 @@ func (o observed) machines() (control, workers []server, err error) {
 	return control, workers, nil
 }
 
-// asked is a step of the first successful POST to a path, which may have wildcards.
+// servers are all machines in the order of their creation.
+func (o observed) servers() (all []server) {
+	for _, a := range o.timeline {
+		if a.Name == o.on.machine.created {
+			fields := strings.Fields(a.Message)
+			name := cmp.Or(o.names[a.Subject], fields[len(fields)-1])
+			all = append(all, server{id: a.Subject, name: name, created: a.Time, running: o.when(o.on.machine.running, a.Subject)})
+		}
+	}
+	return all
+}
+
+// asked is a step of the first successful request for a path, which may have wildcards, and follows the method unless that is POST.
 func (o observed) asked(name, pattern string, needs ...string) step {
-	s := step{name: name, needs: needs}
-	if i := slices.IndexFunc(o.requests, func(r request) bool { return r.succeeded(http.MethodPost, pattern) }); i >= 0 {
+	s, method := step{name: name, needs: needs}, http.MethodPost
+	if before, after, ok := strings.Cut(pattern, " "); ok {
+		method, pattern = before, after
+	}
+	if i := slices.IndexFunc(o.requests, func(r request) bool { return r.succeeded(method, pattern) }); i >= 0 {
 		s.begun, s.done = o.requests[i].Time, o.requests[i].Time.Add(o.requests[i].took())
 	}
 	return s

@@ -22,6 +22,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/devcloud/quorum"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // pollInterval is the pause between two reads of consoles and APIs.
@@ -86,12 +87,12 @@ const consoleRunning = "[talos] booting as"
 // watchConsoles reads the consoles of all machines until their machine APIs run.
 func (w *observer) watchConsoles(ctx context.Context) error {
 	return until(ctx, pollInterval, "the machines boot", func(ctx context.Context) (bool, error) {
-		a, err := w.Account(ctx)
+		running, err := w.running(ctx)
 		if err != nil {
 			return false, err
 		}
-		for _, m := range a.Machines() {
-			if m.Address == "" || m.State != machineRuns || !w.machineAPI[m.ID].IsZero() {
+		for _, m := range running {
+			if !w.machineAPI[m.ID].IsZero() {
 				continue
 			}
 			lines, err := w.Console(ctx, m)
@@ -108,6 +109,15 @@ func (w *observer) watchConsoles(ctx context.Context) error {
 
 // machineRuns is the state of a machine that is turned on, in both clouds.
 const machineRuns = "running"
+
+// running returns the machines that are turned on.
+func (s *system) running(ctx context.Context) ([]stack.Resource, error) {
+	if s.OpenStack != nil {
+		return s.runningServers(ctx)
+	}
+	a, err := s.Account(ctx)
+	return slices.DeleteFunc(a.Machines(), func(m stack.Resource) bool { return m.Address == "" || m.State != machineRuns }), err
+}
 
 // watchCluster asks the API at control planes and at the endpoint until both answer. It watches the objects of
 // the cluster from the first answer on.
@@ -156,6 +166,10 @@ func (s *system) kubeconfig(ctx context.Context) (*rest.Config, error) {
 
 // controlPlanes are the API servers themselves, without the load balancer.
 func (w *observer) controlPlanes(ctx context.Context, config *rest.Config) ([]*rest.Config, error) {
+	if w.OpenStack != nil {
+		own, err := w.devcloudConfig(ctx)
+		return []*rest.Config{own}, err
+	}
 	endpoint, err := url.Parse(config.Host)
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ var sections = []section{
 	{"aws", clusters(onAWS)},
 	{"machines", ownMachines},
 	{peersName, peers},
+	{openStackName, peersOnOpenStack},
 	{"provider", provider},
 	{"loop", loop},
 	{"scale-up", scaleUp},
@@ -35,17 +36,20 @@ var sections = []section{
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
 	return []string{
-		"provisioning", "aws", "machines", peersName, "provider", "loop", "scale-up", "idle", "quiet", "fleet", "size", "upgrade", "upgrade-size",
-		"backup", "datastore",
+		"provisioning", "aws", "machines", peersName, openStackName, "provider", "loop", "scale-up", "idle", "quiet", "fleet", "size", "upgrade",
+		"upgrade-size", "backup", "datastore",
 	}
 }
 
-// peersName is the section that needs OpenTofu.
-const peersName = "peers"
+// The sections that need OpenTofu.
+const (
+	peersName     = "peers"
+	openStackName = "openstack"
+)
 
 // usual are the sections that are measured if none is named.
 func usual() []string {
-	return slices.DeleteFunc(names(), func(name string) bool { return name == peersName })
+	return slices.DeleteFunc(names(), func(name string) bool { return name == peersName || name == openStackName })
 }
 
 const head = `# Benchmarks

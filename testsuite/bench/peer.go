@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ichor-project/ichor/internal/clients/talos/imagefactory"
@@ -66,7 +67,7 @@ func (p *peerSettings) flags(fs *flag.FlagSet) {
 		p.until, err = oneOf("phases", phases)(phase)
 		return err
 	})
-	fs.Func("providers", "folder with terraform-provider-cloudscale_vVERSION and terraform-provider-talos_vVERSION; without it `tofu init` installs them",
+	fs.Func("providers", "folder with terraform-provider-NAME_vVERSION for cloudscale and talos, or for openstack; without it `tofu init` installs them",
 		func(dir string) (err error) {
 			p.providers, err = filepath.Abs(dir)
 			return err
@@ -76,6 +77,14 @@ func (p *peerSettings) flags(fs *flag.FlagSet) {
 // complete says whether all phases of Ichor and OpenTofu are measured.
 func (p *peerSettings) complete() bool {
 	return p.until == phaseDestroy && slices.Contains(p.tools, toolIchor) && slices.Contains(p.tools, toolTofu)
+}
+
+// cloud is that of the comparison.
+func (s settings) cloud() cloudModel {
+	if s.project != nil {
+		return onOpenStack
+	}
+	return onCloudscale
 }
 
 // runsOf is how often a tool runs.
@@ -99,6 +108,8 @@ type lap struct {
 	Reached time.Duration
 	// Ended is when the command ended.
 	Ended time.Duration
+	// Critical is the critical path, for Ichor on OpenStack.
+	Critical time.Duration
 }
 
 // peerRun is one cluster of one tool.
@@ -165,6 +176,9 @@ func peers(ctx context.Context, s settings) (text string, err error) {
 // peerResult returns what an earlier comparison measured, or measures it. A run that failed is repeated.
 func (s settings) peerResult(ctx context.Context, tool string, number int) (run peerRun, err error) {
 	name := fmt.Sprintf("%s-%d", tool, number)
+	if s.project != nil {
+		name = openStackName + "-" + name
+	}
 	file := filepath.Join(s.keep, name+".json")
 	if data, err := os.ReadFile(file); err == nil {
 		err = json.Unmarshal(data, &run)
@@ -191,12 +205,12 @@ func (s settings) peerResult(ctx context.Context, tool string, number int) (run 
 func (s settings) measurePeer(ctx context.Context, tool, name string) (run peerRun, err error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
-	sys, err := s.begin(ctx, name, s.speed, waits(s.speed, onCloudscale))
+	sys, err := s.begin(ctx, name, s.speed, waits(s.speed, s.cloud()))
 	if err != nil {
 		return run, err
 	}
 	defer func() { err = errors.Join(sys.explain(err), sys.end()) }()
-	spec, err := peerSpec()
+	spec, err := peerSpec(s.cloud())
 	if err != nil {
 		return run, err
 	}
@@ -204,22 +218,34 @@ func (s settings) measurePeer(ctx context.Context, tool, name string) (run peerR
 		return run, err
 	}
 	var t peerTool = ichor{sys, spec}
-	if tool != toolIchor {
-		if t, run.Versions, err = sys.startTofu(ctx, s.peer.providers, spec, tool == toolTuned); err != nil {
-			return run, err
-		}
+	switch tuned := tool == toolTuned; {
+	case tool == toolIchor:
+	case s.project != nil:
+		t, run.Versions, err = s.startTofuOnOpenStack(ctx, sys, spec, tuned)
+	default:
+		t, run.Versions, err = sys.startTofu(ctx, s.peer.providers, "peer", tuned, tofuVariables(spec, sys.FactoryURL, !tuned))
+	}
+	if err != nil {
+		return run, err
 	}
 	run.Laps = map[string]lap{}
 	grown := shape{peerShape.controlPlanes, peerShape.workers + peerGrowth}
 	for _, p := range []struct {
 		name             string
+		shape            shape
 		command, reached func(context.Context) error
 	}{
-		{phaseCreate, t.create, sys.whenReady(peerShape)},
-		{phaseGrow, func(ctx context.Context) error { return t.grow(ctx, grown.workers) }, sys.whenReady(grown)},
-		{phaseDestroy, t.destroy, sys.whenEmpty},
+		{phaseCreate, peerShape, t.create, sys.whenReady(peerShape)},
+		{phaseGrow, grown, func(ctx context.Context) error { return t.grow(ctx, grown.workers) }, sys.whenReady(grown)},
+		{phaseDestroy, shape{}, t.destroy, sys.whenEmpty},
 	} {
-		if run.Laps[p.name], err = takeLap(ctx, p.command, p.reached); err != nil {
+		take := func() (lap, error) { return takeLap(ctx, p.command, p.reached) }
+		if s.project != nil && tool == toolIchor {
+			run.Laps[p.name], err = sys.withCriticalPath(ctx, p.name, p.shape, take)
+		} else {
+			run.Laps[p.name], err = take()
+		}
+		if err != nil {
 			return run, fmt.Errorf("%s: %w", p.name, err)
 		}
 		if p.name == s.peer.until {
@@ -229,6 +255,8 @@ func (s settings) measurePeer(ctx context.Context, tool, name string) (run peerR
 	return run, nil
 }
 
+var peerImage = imagefactory.Target{Platform: "openstack", Arch: "amd64", Format: "qcow2"}
+
 // buildImage has the factory build the image, as it has for every later cluster. Ichor does that itself before an
 // import; OpenTofu's first import fails.
 func (s *system) buildImage(ctx context.Context, c cluster.Cluster) error {
@@ -237,8 +265,7 @@ func (s *system) buildImage(ctx context.Context, c cluster.Cluster) error {
 	if err != nil {
 		return err
 	}
-	return factory.BuildImage(ctx,
-		factory.AssetURL(schematic, c.Spec.Talos.Version, imagefactory.Target{Platform: "openstack", Arch: "amd64", Format: "qcow2"}))
+	return factory.BuildImage(ctx, factory.AssetURL(schematic, c.Spec.Talos.Version, peerImage))
 }
 
 // takeLap runs a command and waits for its effect, which may come before or after its end.
@@ -261,19 +288,23 @@ func takeLap(ctx context.Context, command, reached func(context.Context) error) 
 	return l, err
 }
 
-// whenReady returns when as many nodes are ready as a shape has. It uses devcloud's own credentials, which exist for
-// every tool from the start of the first API server on.
+// devcloudConfig waits for devcloud's own credentials, which exist for every tool from the start of the first API server on.
+func (s *system) devcloudConfig(ctx context.Context) (*rest.Config, error) {
+	var files []string
+	err := until(ctx, pollInterval, "the cluster has an API server", func(context.Context) (found bool, err error) {
+		files, err = filepath.Glob(filepath.Join(s.dir, "devcloud", "etcd-*", "kubeconfig"))
+		return len(files) > 0, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return clientcmd.BuildConfigFromFlags("", files[0])
+}
+
+// whenReady returns when as many nodes are ready as a shape has.
 func (s *system) whenReady(sh shape) func(context.Context) error {
 	return func(ctx context.Context) error {
-		var files []string
-		err := until(ctx, pollInterval, "the cluster has an API server", func(context.Context) (found bool, err error) {
-			files, err = filepath.Glob(filepath.Join(s.dir, "devcloud", "etcd-*", "kubeconfig"))
-			return len(files) > 0, err
-		})
-		if err != nil {
-			return err
-		}
-		config, err := clientcmd.BuildConfigFromFlags("", files[0])
+		config, err := s.devcloudConfig(ctx)
 		if err != nil {
 			return err
 		}
@@ -288,6 +319,9 @@ func (s *system) whenReady(sh shape) func(context.Context) error {
 
 // whenEmpty returns when nothing is left in the account.
 func (s *system) whenEmpty(ctx context.Context) error {
+	if s.OpenStack != nil {
+		return s.whenProjectEmpty(ctx)
+	}
 	return until(ctx, pollInterval, "the account is empty", func(ctx context.Context) (bool, error) {
 		var state struct{ Count int }
 		err := s.Cloud(ctx, http.MethodGet, "/_devcloud/state", nil, &state)
@@ -296,12 +330,16 @@ func (s *system) whenEmpty(ctx context.Context) error {
 }
 
 // peerSpec is the cluster that both tools make.
-func peerSpec() (c cluster.Cluster, err error) {
+func peerSpec(on cloudModel) (c cluster.Cluster, err error) {
 	root, err := stack.Root()
 	if err != nil {
 		return c, err
 	}
-	if c, err = stack.Spec(root, clusterName); err != nil {
+	example, err := stack.Named(on.provider)
+	if err != nil {
+		return c, err
+	}
+	if c, err = example.Spec(root, clusterName); err != nil {
 		return c, err
 	}
 	c = shaped(c, peerShape)
@@ -361,10 +399,6 @@ const tunedNote = " Tuned, it runs everything at once (`%s`) and does not wait."
 
 // peersText is the section of the page.
 func peersText(s settings, host string, c comparison) string {
-	speed := "The cloud runs in real time"
-	if s.speed != 1 {
-		speed = fmt.Sprintf("The cloud and Ichor's waits run %g times faster than real time, OpenTofu's waits do not", s.speed)
-	}
 	titles := map[string]string{toolIchor: "Ichor", toolTofu: "OpenTofu", toolTuned: "OpenTofu, tuned"}
 	// A column is a tool, or Ichor's ratio to one.
 	type column struct {
@@ -400,6 +434,14 @@ func peersText(s settings, host string, c comparison) string {
 	} {
 		row(p.name, p.phase, func(l lap) time.Duration { return l.Reached })
 		row("– the command exits", p.phase, func(l lap) time.Duration { return l.Ended })
+		if critical := c.figure(toolIchor, p.phase, func(l lap) time.Duration { return l.Critical }); critical > 0 {
+			t.row("– as a multiple of the critical path, "+seconds(critical), func(col column) string {
+				if col.ratio {
+					return ""
+				}
+				return fmt.Sprintf("%.2f", c.figure(col.tool, p.phase, func(l lap) time.Duration { return l.Reached }).Seconds()/critical.Seconds())
+			})
+		}
 		if p.phase == s.peer.until {
 			break
 		}
@@ -410,11 +452,23 @@ func peersText(s settings, host string, c comparison) string {
 		}
 		return strconv.Itoa(len(c[col.tool]))
 	})
+	return peersIntroduction(s, host, c) + t.String()
+}
+
+func peersIntroduction(s settings, host string, c comparison) string {
+	section, title, notes := peersName, "Compared with OpenTofu", peersNotes
+	if s.project != nil {
+		section, title, notes = onOpenStack.section, onOpenStack.title, openStackNotes
+	}
+	speed := "The cloud runs in real time"
+	if s.speed != 1 {
+		speed = fmt.Sprintf("The cloud and Ichor's waits run %g times faster than real time, OpenTofu's waits do not", s.speed)
+	}
 	versions := "OpenTofu"
 	for _, r := range slices.Concat(c[toolTofu], c[toolTuned]) {
 		versions = r.Versions
 	}
-	args := fmt.Sprintf("-only %s -runs %d -speed %g", peersName, s.runs, s.speed)
+	args := fmt.Sprintf("-only %s -runs %d -speed %g", section, s.runs, s.speed)
 	if s.peer.tuned > 0 {
 		args += fmt.Sprintf(" -tuned %d", s.peer.tuned)
 	}
@@ -424,5 +478,5 @@ func peersText(s settings, host string, c comparison) string {
 	} else {
 		args += " -tools " + strings.Join(s.peer.tools, ",")
 	}
-	return introduction("Compared with OpenTofu", args, host, fmt.Sprintf(peersNotes, speed, versions, tuned)) + t.String()
+	return introduction(title, args, host, fmt.Sprintf(notes, speed, versions, tuned))
 }

@@ -98,7 +98,7 @@ func TestTofuVariables(t *testing.T) {
 		declared = append(declared, m[1])
 	}
 	slices.Sort(declared)
-	spec, err := peerSpec()
+	spec, err := peerSpec(onCloudscale)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestTofuVariables(t *testing.T) {
 // A comparison continues with the runs that the folder does not have.
 func TestContinue(t *testing.T) {
 	s := settings{keep: t.TempDir(), peer: peerSettings{until: phaseCreate}}
-	want := peerRun{map[string]lap{phaseCreate: {time.Minute, time.Second}}, "OpenTofu 1"}
+	want := peerRun{map[string]lap{phaseCreate: {Reached: time.Minute, Ended: time.Second}}, "OpenTofu 1"}
 	data, err := json.Marshal(want)
 	if err != nil {
 		t.Fatal(err)

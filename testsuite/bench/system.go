@@ -44,7 +44,7 @@ func (s settings) begin(ctx context.Context, name string, speed float64, worker 
 	}
 	out := &system{dir: dir, undo: []func() error{forget}}
 	out.Stack, err = stack.Start(ctx, stack.Options{
-		Bin: s.bin, Dir: dir, Speed: speed, LoopbackPrefix: s.prefix, UIPort: -1, Settings: worker,
+		Bin: s.bin, Dir: dir, Speed: speed, LoopbackPrefix: s.prefix, UIPort: -1, Settings: worker, OpenStack: s.project,
 	})
 	out.undo = append(out.undo, out.Close)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 
 // tofuFiles are the configuration of the cluster for OpenTofu.
 //
-//go:embed peer/*.tf
+//go:embed peer
 var tofuFiles embed.FS
 
 // tofuParallel is how many operations a tuned OpenTofu runs at once. With the default of 10, machines wait for each other.
@@ -35,11 +35,11 @@ type tofu struct {
 	options []string
 }
 
-// startTofu writes the configuration, and returns the versions of OpenTofu and of the providers, too. By default OpenTofu
-// is used as most people do. If it is tuned, nothing but the cloud limits it.
-func (s *system) startTofu(ctx context.Context, providers string, spec cluster.Cluster, tuned bool) (t tofu, versions string, err error) {
+// startTofu writes the configuration of a folder of tofuFiles with its values, and returns the versions of OpenTofu and of the providers, too.
+// By default OpenTofu is used as most people do. If it is tuned, nothing but the cloud limits it.
+func (s *system) startTofu(ctx context.Context, providers, folder string, tuned bool, variables object) (t tofu, versions string, err error) {
 	base := filepath.Join(s.dir, "tofu")
-	t = tofu{system: s, dir: filepath.Join(base, "peer")}
+	t = tofu{system: s, dir: filepath.Join(base, folder)}
 	t.options = []string{"-auto-approve", "-input=false", "-no-color"}
 	if tuned {
 		t.options = append(t.options, tofuParallel)
@@ -48,11 +48,11 @@ func (s *system) startTofu(ctx context.Context, providers string, spec cluster.C
 	if err := os.CopyFS(base, tofuFiles); err != nil {
 		return t, "", err
 	}
-	values, err := json.MarshalIndent(tofuVariables(spec, s.FactoryURL, !tuned), "", "  ")
+	values, err := json.MarshalIndent(variables, "", "  ")
 	if err != nil {
 		return t, "", err
 	}
-	for file, text := range map[string]string{"peer/terraform.tfvars.json": string(values), "tofu.rc": tofuConfig(providers)} {
+	for file, text := range map[string]string{folder + "/terraform.tfvars.json": string(values), "tofu.rc": tofuConfig(providers)} {
 		if err := os.WriteFile(filepath.Join(base, file), []byte(text), 0o600); err != nil {
 			return t, "", err
 		}
@@ -111,8 +111,9 @@ func tofuConfig(providers string) string {
 	}
 	return fmt.Sprintf(`provider_installation {
   dev_overrides {
-    "cloudscale-ch/cloudscale" = %[1]q
-    "siderolabs/talos"         = %[1]q
+    "cloudscale-ch/cloudscale"               = %[1]q
+    "siderolabs/talos"                       = %[1]q
+    "terraform-provider-openstack/openstack" = %[1]q
   }
   direct {}
 }

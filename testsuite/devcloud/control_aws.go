@@ -33,11 +33,16 @@ func (d *Devcloud) State() State {
 	return s
 }
 
-// timeline merges the events of both clouds.
+// timeline merges the events of all clouds.
 func (d *Devcloud) timeline() []project.Action {
 	all := d.cloudscale.Timeline()
 	for _, e := range d.AWS().Timeline() {
 		all = append(all, project.Action{Time: e.Time, Name: e.Name, Subject: e.Subject, Message: strings.TrimSpace(e.Name + " " + e.Subject + " " + e.Label)})
+	}
+	if d.plane != nil {
+		for _, e := range d.plane.Timeline() {
+			all = append(all, project.Action{Time: e.Time, Name: e.Name, Subject: e.Subject, Message: e.Name + " " + e.Subject})
+		}
 	}
 	slices.SortStableFunc(all, func(a, b project.Action) int { return a.Time.Compare(b.Time) })
 	return all

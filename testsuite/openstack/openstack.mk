@@ -17,5 +17,12 @@ openstack: openstack-system $(BIN)/local-openstack ## Run that OpenStack until C
 # One package at a time, since some tests break the database or pause a service.
 ON_OPENSTACK ?= openstack/... e2e/openstack
 test-openstack: $(if $(filter e2e/%,$(ON_OPENSTACK)),$(PROGRAMS))
+test-openstack: $(if $(filter openstack/... openstack/realcloud,$(ON_OPENSTACK)),$(SYSTEM) $(DEMO_TOOLS) $(BIN)/real-cloud)
 test-openstack: $(OPENSTACK) $(RUNNER) ## The provider on the real OpenStack, or some suites as ON_OPENSTACK=openstack/live
 	$(call suite,-count=1 -p 1 $(call below,$(ON_OPENSTACK)),$(with_openstack))
+
+# Pages have the size that Nova has by default. PROVIDERS is that of bench-peers.
+.PHONY: bench-openstack
+bench-openstack: $(OPENSTACK) $(SYSTEM) $(DEMO_TOOLS) $(TOOLBIN)/talosctl $(TOOLBIN)/tofu ## Compare Ichor with OpenTofu and the critical path on the real OpenStack; PROVIDERS=folder
+	$(with_openstack) $(if $(with_openstack),-page-size 1000) \
+		$(GO) run ./testsuite/bench -only openstack $(if $(PROVIDERS),-providers $(PROVIDERS)) -out docs/reference/benchmarks.md

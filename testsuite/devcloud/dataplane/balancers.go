@@ -88,6 +88,12 @@ func (p *Plane) readBalancers(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	for _, b := range all {
+		if b.Status != "PENDING_CREATE" {
+			p.note("load_balancer_is_running", b.ID)
+		}
+	}
+	p.noteGone("load_balancer", func(id string) bool { return slices.ContainsFunc(all, func(b loadBalancer) bool { return b.ID == id }) })
 	if slices.ContainsFunc(all, func(b loadBalancer) bool { return strings.HasPrefix(b.Status, "PENDING_") }) {
 		return false, nil
 	}

@@ -47,6 +47,7 @@ type Plane struct {
 	machines  map[string]*machine  // by the id of the server; those of deleted servers stay
 	balancers map[string]*balancer // by id
 	health    map[string]string    // the operating status of members, by id
+	timeline  []Event
 }
 
 // New returns a plane that does nothing before Start.

@@ -102,6 +102,7 @@ func (p *Plane) readServers(ctx context.Context) (bool, error) {
 			m.PowerOff()
 		}
 	}
+	p.noteGone("server", func(id string) bool { return slices.ContainsFunc(all, func(s server) bool { return s.ID == id }) })
 	return settled, errors.Join(p.destroyMissing(ctx, all), p.bootAll(ctx, fresh))
 }
 
@@ -141,6 +142,7 @@ func (p *Plane) bootAll(ctx context.Context, fresh []server) error {
 			m.loopback = described.Loopback
 			p.mu.Unlock()
 			p.opts.Log.Info("OpenStack: boot", "server", s.Name, "address", described.Loopback)
+			p.note("server_is_running", s.ID)
 			return p.booter.Boot(described)
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -131,10 +132,16 @@ func (p *Plane) Observe(apis http.Handler) http.Handler {
 		}
 		answer := &statusWriter{ResponseWriter: rw}
 		apis.ServeHTTP(answer, r)
+		var created struct{ Server reference }
 		var action struct{ Reboot json.RawMessage }
 		switch {
 		case ofServer && sub == "" && r.Method == http.MethodDelete && answer.status == http.StatusNoContent:
+			p.note("server_delete", id)
 			p.destroy(id)
+		case r.URL.Path == servers && answer.status == http.StatusAccepted && json.Unmarshal(answer.body, &created) == nil:
+			p.note("server_create", created.Server.ID)
+		case r.Method == http.MethodDelete && answer.status == http.StatusNoContent && path.Base(path.Dir(r.URL.Path)) == "loadbalancers":
+			p.note("load_balancer_delete", path.Base(r.URL.Path))
 		case answer.status == http.StatusAccepted && json.Unmarshal(body.Bytes(), &action) == nil && action.Reboot != nil:
 			p.machine(id).Reboot()
 		}
@@ -142,10 +149,16 @@ func (p *Plane) Observe(apis http.Handler) http.Handler {
 	})
 }
 
-// statusWriter remembers the status of an answer.
+// statusWriter remembers the status and the body of an answer.
 type statusWriter struct {
 	http.ResponseWriter
 	status int
+	body   []byte
+}
+
+func (w *statusWriter) Write(b []byte) (int, error) {
+	w.body = append(w.body, b...)
+	return w.ResponseWriter.Write(b)
 }
 
 func (w *statusWriter) WriteHeader(status int) {
