@@ -171,8 +171,11 @@ func launch(root, state string, o Options) (*proc.Process, error) {
 	}
 	return proc.Start(proc.Spec{
 		Name: "OpenStack", Path: unshare, Log: filepath.Join(state, "start.log"),
-		Args: []string{"--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "bash", filepath.Join(state, "system", "enter.sh"), root, state},
-		Env:  append([]string{"HOSTS=" + strconv.Itoa(cmp.Or(o.Hosts, 4)), "PAGE_SIZE=" + strconv.Itoa(cmp.Or(o.PageSize, 5))}, environment...),
+		Args: []string{
+			"--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child",
+			"bash", filepath.Join(state, "system", "enter.sh"), root, state,
+		},
+		Env: append([]string{"HOSTS=" + strconv.Itoa(cmp.Or(o.Hosts, 4)), "PAGE_SIZE=" + strconv.Itoa(cmp.Or(o.PageSize, 5))}, environment...),
 	})
 }
 

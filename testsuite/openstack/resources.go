@@ -102,7 +102,8 @@ func (p *Project) empty(ctx context.Context, k kind) error {
 		for _, i := range items {
 			switch {
 			case i.DeviceOwner == "network:router_interface":
-				err = errors.Join(err, p.cloud.admin.Do(ctx, http.MethodPut, "/network/v2.0/routers/"+i.DeviceID+"/remove_router_interface", object{"port_id": i.ID}, nil))
+				path := "/network/v2.0/routers/" + i.DeviceID + "/remove_router_interface"
+				err = errors.Join(err, p.cloud.admin.Do(ctx, http.MethodPut, path, object{"port_id": i.ID}, nil))
 			case k.name == "load-balancer":
 				err = errors.Join(err, p.delete(ctx, k.path+"/"+i.ID+"?cascade=true"))
 			default:

@@ -41,7 +41,8 @@ func TestContract(t *testing.T) {
 			images, image := serveImage(t, c)
 			open := func(t testing.TB) cloud.Provider {
 				p, err := registry.Clouds()["openstack"](t.Context(), cloud.Access{
-					Credentials: secrets.NewValue(tc.credentials(project, api)), Rate: 50, Waits: waits, FactoryURL: images, Logger: slog.New(slog.DiscardHandler),
+					Credentials: secrets.NewValue(tc.credentials(project, api)), Rate: 50, Waits: waits, FactoryURL: images,
+					Logger: slog.New(slog.DiscardHandler),
 				})
 				if err != nil {
 					t.Fatal(err)

@@ -41,7 +41,8 @@ func TestClusterInAProjectWithDefaultQuotas(t *testing.T) {
 	t.Cleanup(func() { _, _ = input.Close(), down.Wait() })
 
 	var out strings.Builder
-	run := exec.CommandContext(t.Context(), s.Program("real-cloud"), "-cloud", "openstack", "-only", "cluster", "-yes", "-admin-cidrs", "127.0.0.0/8", "-dir", dir)
+	run := exec.CommandContext(t.Context(), s.Program("real-cloud"),
+		"-cloud", "openstack", "-only", "cluster", "-yes", "-admin-cidrs", "127.0.0.0/8", "-dir", dir)
 	// A request for any host but this one fails at the proxy.
 	run.Env, run.Stdout, run.Stderr = append(s.Env(), "HTTPS_PROXY=http://"+proc.Refusing(t)), &out, &out
 	if err := proc.Run(run); err != nil || !strings.Contains(out.String(), "Account: "+s.OpenStack.ID) {
