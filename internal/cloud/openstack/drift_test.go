@@ -143,6 +143,20 @@ func TestOneCorrectionRestoresTheEndpoint(t *testing.T) {
 	}
 }
 
+func TestALoadBalancerWithoutTags(t *testing.T) {
+	inProject(t, "is gone only if it was being deleted", sim.Options{}, func(t *testing.T, w *project) {
+		w.build()
+		b := w.have[slices.IndexFunc(w.have, func(r cloud.Resource) bool { return r.Kind == "load-balancer" })]
+		w.Set("loadbalancers", b.ID, sim.Record{"tags": []string{}})
+		_, err := w.p.DeleteResource(t.Context(), b)
+		wantError(t, err, fault.Unsafe, b.ID)
+		w.Set("loadbalancers", b.ID, sim.Record{"provisioning_status": "PENDING_DELETE"})
+		if gone, err := w.p.DeleteResource(t.Context(), b); !gone || err != nil {
+			t.Errorf("at the end of its deletion: %t, %v", gone, err)
+		}
+	})
+}
+
 func TestALoadBalancerThatFailsLater(t *testing.T) {
 	inProject(t, "is named", sim.Options{}, func(t *testing.T, w *project) {
 		w.build()

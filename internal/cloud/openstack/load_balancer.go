@@ -145,6 +145,15 @@ func (e *endpoint) balancers() kind {
 		it.Attributes = append(it.Attributes, tag(attrPort, b.Port), tag(attrProvider, b.Provider))
 		return it
 	}, e.balancerFields)
+	get := k.Get
+	k.Get = func(ctx context.Context, id string) (item, error) {
+		found, err := get(ctx, id)
+		// If a deletion ends while Octavia (Zed) reads the load balancer, the answer has the old state, but no tags.
+		if err == nil && found.State == "PENDING_DELETE" && len(found.Tags) == 0 {
+			err = fault.New(fault.NotFound, "read load balancer", "%s is deleted", id)
+		}
+		return found, err
+	}
 	k.Remove = func(ctx context.Context, i *item) error { return balancers.remove(ctx, e.client, i.ID, cascade) }
 	return k
 }
