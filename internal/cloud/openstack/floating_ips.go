@@ -150,6 +150,9 @@ func (m *machines) machinesOf(ctx context.Context, all []server) ([]cloud.Machin
 	}
 	out := make([]cloud.Machine, len(all))
 	for i, s := range all {
+		if s, err = m.explained(ctx, s); err != nil {
+			return nil, err
+		}
 		out[i] = s.machine()
 		switch f, it := addresses[out[i].Public], &out[i]; {
 		case m.accepted.Has(s.ID):

@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -185,4 +187,23 @@ func (s *server) machine() cloud.Machine {
 		m.Refusal = why
 	}
 	return m
+}
+
+// explained returns a failed server with its fault. A list has only the faults in the database of Nova's API process (fill_faults), and
+// so never that of a server without a host. Nova also records the status a moment before the fault.
+func (m *machines) explained(ctx context.Context, s server) (server, error) {
+	for n := 0; n < 2 && s.state() == cloud.MachineFailed && s.Launched == "" && s.Fault.Message == ""; n++ {
+		if err := httpcall.Pause(ctx, time.Duration(n)*m.calls.Waits.Poll); err != nil {
+			return s, err
+		}
+		read, err := servers.get(ctx, m.client, s.ID)
+		if fault.Is(err, fault.NotFound) {
+			break
+		}
+		if err != nil || read.Metadata == nil {
+			return s, cmp.Or(err, read.readable("read server"))
+		}
+		s = read
+	}
+	return s, nil
 }

@@ -97,7 +97,9 @@ func (n nova) list(q *request) answer {
 				list = append(list, partial(s))
 			}
 		case tagged && strings.Contains(s.Text("name"), q.query.Get("name")):
-			list = append(list, n.view(s))
+			listed := n.view(s)
+			delete(listed, "fault") // a list looks for faults in one database, which need not be that of the server
+			list = append(list, listed)
 		}
 	}
 	return n.linked(q, "servers", list, true)
