@@ -155,7 +155,8 @@ type EnsureMachineRequest struct {
 	Spec     MachineSpec
 	UserData secrets.Value
 	// UserDataFor returns UserData for a machine that is reached at an address which it cannot see. A provider that gives a machine
-	// such an address calls it before the create, and sends its result instead. It may be nil.
+	// such an address calls it before the create, and sends its result instead. The machine is MachineCreating until the address leads
+	// to it. UserDataFor may be nil.
 	UserDataFor func(address string) (secrets.Value, error)
 	// Target takes the place of UserData for a Pool.
 	Target Target
@@ -206,9 +207,6 @@ type Machine struct {
 	Public    string    `json:"public,omitempty"`
 	Private   string    `json:"private,omitempty"`
 	CreatedAt time.Time `json:"createdAt"`
-	// Translated says that the machine cannot see Public, so that its certificates have to name it. Such a machine is
-	// MachineCreating until the address leads to it.
-	Translated bool `json:"translated,omitempty"`
 	// Note says what a machine waits for that does not run, if the provider knows.
 	Note string `json:"note,omitempty"`
 	// Refusal is set for a MachineFailed that has never run, if the cloud says so.

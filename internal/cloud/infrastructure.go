@@ -75,6 +75,8 @@ type Step struct {
 	// Needs are the keys of the earlier steps whose resources this one needs. Steps that do not need each other are
 	// created at the same time. If no step of a plan has any, each needs all before it.
 	Needs []string `json:"needs,omitempty"`
+	// Later says that neither machines nor EndpointHost need the resource, so that machines are created beside it.
+	Later bool `json:"later,omitempty"`
 }
 
 // After returns the step with the keys of those that it needs.

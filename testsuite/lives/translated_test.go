@@ -3,6 +3,7 @@ package lives
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -59,6 +60,33 @@ func TestTranslatedAddresses(t *testing.T) {
 	if !t.Failed() {
 		t.Run("real talosctl", func(t *testing.T) { whole.wantRegenerated(t, 7) }) // with a new node of each group
 	}
+}
+
+// Machines need only the address of the endpoint, and boot while the cloud makes the rest of the load balancer.
+func TestMachinesBesideTheLoadBalancer(t *testing.T) {
+	begin := func(l *life) {
+		l.world.Set(world.SlowListener, true)
+		l.file = file{planes: 3, max: 3, translated: true}
+		l.ichor("apply", "-f", "-", "--yes", "--detach")
+		time.Sleep(3 * time.Minute)
+		if n := len(l.world.Machines()); n != 5 || !l.busy() {
+			l.t.Fatalf("%d machines without the listener; the run goes on: %t", n, l.busy())
+		}
+	}
+	beforeCreation(t, "it becomes ready", func(l *life) {
+		begin(l)
+		l.world.Set(world.SlowListener, false)
+		l.await("the run ends", func() bool { return !l.busy() })
+		l.wantWhole()
+	})
+	beforeCreation(t, "it fails", func(l *life) {
+		begin(l)
+		l.world.Set(world.FailedListener, true)
+		l.await("the run ends", func() bool { return !l.busy() })
+		if why := l.failure(l.latest()); !strings.Contains(why, "given it up") || len(l.world.Machines())+len(l.world.Resources()) > 0 {
+			l.t.Errorf("after %q the cloud has %v and %v", why, l.world.Machines(), l.world.Resources())
+		}
+	})
 }
 
 // On such a cloud, machines may also have their public addresses on an interface.

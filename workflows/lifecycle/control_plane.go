@@ -76,8 +76,8 @@ func (c *controlPlane) canAsk() bool {
 // connects to each as soon as it answers.
 func (c *controlPlane) canSyncMembers() bool {
 	all := c.members()
-	return c.After(stepControl)() || c.After(stepInfra)() && len(all) >= c.Spec.ControlPlane.Replicas &&
-		!slices.ContainsFunc(all, func(m api.MemberStatus) bool { return m.Private == "" })
+	return c.After(stepInfra)() && (c.After(stepControl)() ||
+		len(all) >= c.Spec.ControlPlane.Replicas && !slices.ContainsFunc(all, func(m api.MemberStatus) bool { return m.Private == "" }))
 }
 
 func (c *controlPlane) endpointMembers(ctx workflow.Context) error {

@@ -13,7 +13,8 @@ import (
 )
 
 // infrastructure creates the cloud's resources, each as soon as those are ready that it needs. After an error it
-// begins no other one, and returns when all creates have ended.
+// begins no other one, and returns when all creates have ended. It records the endpoint as soon as only resources are
+// missing that machines do not need.
 func (p *provision) infrastructure(ctx workflow.Context) error {
 	steps, begun, failed := p.resourceSteps, 0, false
 	made := make([][]cloud.Resource, len(steps)) // one of each step that is ready
@@ -30,11 +31,31 @@ func (p *provision) infrastructure(ctx workflow.Context) error {
 		}
 		made[i] = []cloud.Resource{r}
 		p.resources = slices.Concat(made...) // in the order of the plan
-		return nil
+		if steps[i].Later || !onlyLaterAreMissing(steps, made) {
+			return nil
+		}
+		err = p.recordEndpoint(ctx)
+		failed, p.machinesCanBegin = failed || err != nil, err == nil
+		return err
 	})
-	if err != nil {
+	if err != nil || p.machinesCanBegin {
 		return err
 	}
+	return p.recordEndpoint(ctx)
+}
+
+// onlyLaterAreMissing reports whether some resources do not exist yet, and machines need none of them.
+func onlyLaterAreMissing(steps []cloud.Step, made [][]cloud.Resource) (some bool) {
+	for i, s := range steps {
+		if made[i] == nil && !s.Later {
+			return false
+		}
+		some = some || made[i] == nil
+	}
+	return some
+}
+
+func (p *provision) recordEndpoint(ctx workflow.Context) (err error) {
 	host := p.Spec.Endpoint.Address
 	if host == "" {
 		host, err = runbook.Call(ctx, &p.Caller, p.Short("find the endpoint's address"), runbook.ACloud.GetEndpointHost,

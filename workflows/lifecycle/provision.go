@@ -74,11 +74,11 @@ func (p *provision) steps() [][]runbook.Phase {
 		{{Name: "check spec, open record", Do: p.openRecord}},
 		{{Name: "resolve cloud, versions and image", Do: p.resolve}},
 		{{Name: stepSecrets, Do: p.secrets}, {Name: stepImage, Do: p.image}, {Name: stepInfra, Do: p.infrastructure}},
-		{{Name: stepConfigs, Do: p.baseConfigs, When: p.After(stepSecrets, stepInfra)}},
+		{{Name: stepConfigs, Do: p.baseConfigs, When: p.canRender}},
 		{{Name: stepControl, Do: c.machines, When: p.After(stepImage, stepConfigs)}},
 		{{Name: stepEndpoint, Do: c.endpointMembers, When: c.canSyncMembers}, {Name: stepMachineAPI, Do: c.machineAPI, When: c.canAsk}},
 		{{Name: stepBootstrap, Do: c.bootstrap, When: c.canBootstrap}},
-		{{Name: stepAPI, Do: c.kubernetesAPI, When: p.After(stepBootstrap)}},
+		{{Name: stepAPI, Do: c.kubernetesAPI, When: p.After(stepBootstrap, stepInfra)}},
 		{
 			{Name: "etcd voters", Do: c.voters, When: p.After(stepControl, stepMachineAPI, stepBootstrap)},
 			{Name: "secrets and manifests", Do: c.addons, When: p.After(stepBootstrap)},
@@ -109,7 +109,9 @@ type provision struct {
 	pinned        cluster.Pinned
 	resourceSteps []cloud.Step
 	resources     []cloud.Resource
-	control       *controlPlane
+	// machinesCanBegin says that the endpoint is recorded, while resources that machines do not need are still being created.
+	machinesCanBegin bool
+	control          *controlPlane
 	// groups are the names of the groups that this run has started.
 	groups []string
 	// appliedAddons are the names of those that this run has applied.
@@ -216,6 +218,11 @@ func (p *provision) image(ctx workflow.Context) error {
 		p.pinned = p.pinned.WithImageID(f.Image, out.ID)
 	}
 	return p.save(ctx, activities.RecordChange{Pinned: &p.pinned})
+}
+
+// canRender reports whether all is known that machine configs name.
+func (p *provision) canRender() bool {
+	return p.After(stepSecrets)() && (p.machinesCanBegin || p.After(stepInfra)())
 }
 
 func (p *provision) baseConfigs(ctx workflow.Context) error {

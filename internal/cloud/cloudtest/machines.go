@@ -67,7 +67,7 @@ func testAdopt(t *testing.T, w Cloud) {
 		Ref:  cloud.MachineRef{Owner: spec.Owner, ID: spec.ID, Cloud: m.Ref.Cloud},
 		Name: spec.Name, ProviderID: m.ProviderID, Role: spec.Role,
 		Zone: spec.Zone, Flavor: spec.Flavor, ImageID: spec.ImageID,
-		State: m.State, Public: m.Public, Private: m.Private, CreatedAt: m.CreatedAt, Translated: m.Translated,
+		State: m.State, Public: m.Public, Private: m.Private, CreatedAt: m.CreatedAt,
 		Details: cloud.MachineDetails{Known: m.Details.Known, Networks: m.Details.Networks},
 	}
 	if m.Details.DiskGiB != 0 {

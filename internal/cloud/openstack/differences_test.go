@@ -24,7 +24,7 @@ func TestPublicAddresses(t *testing.T) {
 	inProject(t, "floating IPs", sim.Options{}, func(t *testing.T, w *project) {
 		w.build()
 		m := w.start("a1")
-		if got := w.only("servers").Text("_user_data"); !m.Translated || m.State != cloud.MachineRunning || got != "a config for "+m.Public {
+		if got := w.only("servers").Text("_user_data"); m.State != cloud.MachineRunning || got != "a config for "+m.Public {
 			t.Errorf("%+v has the user data %q", m, got)
 		}
 		addresses := w.List("floatingips")
@@ -42,8 +42,8 @@ func TestPublicAddresses(t *testing.T) {
 		w.spec.DirectAddresses = true
 		w.build()
 		m := w.start("a1")
-		if m.Translated || !strings.HasPrefix(m.Public, "192.0.2.") || !strings.HasPrefix(m.Private, "10.200.0.") ||
-			!strings.HasPrefix(w.p.EndpointHost(w.have), "192.0.2.") {
+		if w.only("servers").Text("_user_data") != "a config" || !strings.HasPrefix(m.Public, "192.0.2.") ||
+			!strings.HasPrefix(m.Private, "10.200.0.") || !strings.HasPrefix(w.p.EndpointHost(w.have), "192.0.2.") {
 			t.Errorf("the endpoint is %s and the machine %+v", w.p.EndpointHost(w.have), m)
 		}
 		if own := w.List("subnets")[1]; own.Text("gateway_ip") != "" || len(w.List("routers"))+len(w.List("floatingips")) > 0 {

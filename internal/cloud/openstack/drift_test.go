@@ -49,7 +49,7 @@ func TestDriftIsFoundAndCorrected(t *testing.T) {
 		"admits every address": set("listeners", "listener", sim.Record{"allowed_cidrs": nil}),
 		"does not admit " + adminRange + " to the Kubernetes API": set("listeners", "listener", sim.Record{"allowed_cidrs": []string{"10.200.0.0/24"}}),
 		"does not have the name servers 192.0.2.53":               set("subnets", cloud.KindSubnet, sim.Record{"dns_nameservers": []string{}}),
-		"does not lead to the load balancer": func(w *project) {
+		"is not reached at the endpoint's floating IP": func(w *project) {
 			w.Do(http.MethodPut, "/network/v2.0/floatingips/"+cloud.IDOf(w.have, "floating-ip"), sim.Record{"floatingip": sim.Record{"port_id": nil}})
 		},
 		"does not admit " + adminRange + " to the Talos API": func(w *project) {

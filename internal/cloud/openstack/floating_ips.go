@@ -213,7 +213,7 @@ func (c *client) floatingIPs() kind {
 	convert := func(f floatingIP) item {
 		it := f.item()
 		if it.Name = f.Address; it.Tags[cluster.TagKey] == keyAddress {
-			it.Attributes, it.Detail.port = []cluster.Tag{tag(inventory.AttrAddress, f.Address)}, f.Port
+			it.Attributes = []cluster.Tag{tag(inventory.AttrAddress, f.Address)}
 		}
 		return it
 	}
@@ -231,17 +231,40 @@ func (c *client) floatingIPs() kind {
 		made, err := floatingIPs.create(ctx, c, "for "+req.Step.Name, object{"floating_network_id": public.ID, "description": sentence(tags)}, sendBy)
 		return convert(made), err
 	}
-	k.Compare = func(_ context.Context, req cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
-		if port := attributeOf(req.Have, kindLoadBalancer, attrPort); i.Detail.port == "" || port != "" && port != i.Detail.port {
-			return []cloud.Deviation{{Text: "does not lead to the load balancer"}}, nil
+	return k
+}
+
+// withAddress returns the kind of listeners, with the association of the endpoint's floating IP as a further setting.
+func (e *endpoint) withAddress(k kind) kind {
+	astray := func(ctx context.Context, req cloud.EnsureResourceRequest) (id, port string, _ error) {
+		i := slices.IndexFunc(req.Have, func(r cloud.Resource) bool { return r.Key == keyAddress })
+		if port = attributeOf(req.Have, kindLoadBalancer, attrPort); i < 0 || port == "" {
+			return "", "", nil
 		}
-		return nil, nil
+		f, err := floatingIPs.get(ctx, e.client, req.Have[i].ID)
+		if err != nil || f.Port == port {
+			return "", "", err
+		}
+		return f.ID, port, nil
 	}
-	k.Reconcile = whenDeviating(k, func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
-		if _, err := req.Need(kindLoadBalancer); err != nil {
+	out := k
+	out.Compare = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) ([]cloud.Deviation, error) {
+		found, err := k.Compare(ctx, req, i)
+		id, _, unread := astray(ctx, req)
+		if id != "" {
+			found = append(found, cloud.Deviation{Text: "is not reached at the endpoint's floating IP"})
+		}
+		return found, cmp.Or(err, unread)
+	}
+	out.Reconcile = func(ctx context.Context, req cloud.EnsureResourceRequest, i *item) error {
+		id, port, err := astray(ctx, req)
+		if id != "" {
+			err = floatingIPs.update(ctx, e.client, id, object{"port_id": port})
+		}
+		if err != nil {
 			return err
 		}
-		return floatingIPs.update(ctx, c, i.ID, object{"port_id": attributeOf(req.Have, kindLoadBalancer, attrPort)})
-	})
-	return k
+		return k.Reconcile(ctx, req, i)
+	}
+	return out
 }

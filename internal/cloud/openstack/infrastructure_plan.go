@@ -125,18 +125,24 @@ func endpointSteps(spec cloud.InfrastructureSpec) []cloud.Step {
 			admits = append(admits, tag(paramNAT, spec.Existing.Network))
 		}
 	}
-	steps := []cloud.Step{step(kindLoadBalancer, keyBalancer, name, "load balancer "+name, params...).After(keySubnet)}
-	if !want.Private && !spec.DirectAddresses {
-		address := step(kindFloatingIP, keyAddress, name, "floating IP of "+name, tag(paramPublic, spec.PublicNetwork)).After(keyBalancer)
-		if spec.Existing == nil {
-			address = address.After(keyBalancer, keyRouter)
-		}
-		steps = append(steps, address)
-	}
-	return append(steps,
+	lb := step(kindLoadBalancer, keyBalancer, name, "load balancer "+name, params...).After(keySubnet)
+	parts := []cloud.Step{
 		step(kindListener, keyListener, name, "listener "+name, admits...).After(keyBalancer),
 		step(kindPool, keyPool, name, "pool "+name).After(keyListener),
-		step(kindMonitor, "monitor", name, "health monitor "+name).After(keyPool))
+		step(kindMonitor, "monitor", name, "health monitor "+name).After(keyPool),
+	}
+	for i := range parts {
+		parts[i].Later = true
+	}
+	if want.Private || spec.DirectAddresses {
+		return append([]cloud.Step{lb}, parts...)
+	}
+	// Machines need only the address, and an amphora takes as long to boot as they do. The listener's step associates the address.
+	lb.Later, parts[0].Needs = true, []string{keyBalancer, keyAddress}
+	if spec.Existing == nil {
+		parts[0].Needs = append(parts[0].Needs, keyRouter)
+	}
+	return append([]cloud.Step{step(kindFloatingIP, keyAddress, name, "floating IP of "+name, tag(paramPublic, spec.PublicNetwork)), lb}, parts...)
 }
 
 // PlacementStep implements cloud.Infrastructure. Control planes must not share a host. Worker nodes may, if the cloud has too few.

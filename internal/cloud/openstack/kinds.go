@@ -28,8 +28,7 @@ const attrPort, attrProvider = "port", "provider"
 // settings are those of a resource that Ichor corrects.
 type settings struct {
 	nameServers []string
-	// port is the one to which a floating IP leads, and outside says that a router has a gateway.
-	port     string
+	// outside says that a router has a gateway.
 	outside  bool
 	rules    []rule
 	listener listener

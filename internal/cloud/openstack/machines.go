@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -38,6 +39,10 @@ func (m *machines) EnsureMachine(ctx context.Context, req cloud.EnsureMachineReq
 	result, err := m.findMachine(ctx, cloud.MachineRef{Owner: req.Spec.Owner, ID: req.Spec.ID})
 	if err != nil || result.Machine != nil || !req.Create {
 		return result, err
+	}
+	if time.Now().After(sendBy) {
+		return result, fault.New(fault.Unavailable, "create server "+req.Spec.Name,
+			"not sent: the list of the project's servers took more than %s; if it always does, raise the worker's --post-window", m.calls.Waits.PostWindow)
 	}
 	made, err := m.createServer(ctx, req, sendBy)
 	if err != nil {

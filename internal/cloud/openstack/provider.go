@@ -99,7 +99,7 @@ func New(o Options) (*Provider, error) {
 			Cloud: facts.Title, Tags: resourceTags, SendBy: c.calls.SendBy, PlausibleID: plausibleID, Log: log,
 			Fits: func(want, has string) bool { return want == has },
 			Kinds: []kind{
-				e.monitors(), e.pools(), e.listeners(), e.balancers(), c.floatingIPs(), c.serverGroups(), c.securityGroups(),
+				e.monitors(), e.pools(), e.withAddress(e.listeners()), e.balancers(), c.floatingIPs(), c.serverGroups(), c.securityGroups(),
 				routing{c}.routers(), c.subnets(), c.networks(),
 			},
 		},

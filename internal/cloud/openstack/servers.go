@@ -169,7 +169,7 @@ func (s *server) machine() cloud.Machine {
 	m := cloud.Machine{
 		Ref: cloud.RefOf(tags, s.ID), Name: s.Name, ProviderID: facts.Specifics.ProviderIDPrefix() + s.ID, Role: cluster.Role(tags[cluster.TagRole]),
 		Zone: cmp.Or(s.Zone, tags[tagZone]), Flavor: s.Flavor.Name, ImageID: tags[cluster.TagImage], State: s.state(), CreatedAt: s.Created.Time,
-		Public: cmp.Or(tags[tagAddress], public), Private: private, Translated: tags[tagAddress] != "",
+		Public: cmp.Or(tags[tagAddress], public), Private: private,
 	}
 	if tags[cluster.TagImage] == "" { // adopted
 		m.Public = cmp.Or(floating, public)

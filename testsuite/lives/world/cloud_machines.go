@@ -233,8 +233,9 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 		Machine: cloud.Machine{
 			Ref: cloud.MachineRef{Owner: s.Owner, ID: s.ID, Cloud: id}, Name: s.Name, ProviderID: a.Capabilities().ProviderIDPrefix + id,
 			Role: s.Role, Zone: s.Zone, Flavor: s.Flavor, ImageID: s.ImageID, State: cloud.MachineCreating, CreatedAt: time.Now(),
-			Public: public, Private: fmt.Sprintf("10.0.%d.%d", n/254, 1+n%254), Translated: translated,
+			Public: public, Private: fmt.Sprintf("10.0.%d.%d", n/254, 1+n%254),
 		},
+		translated: translated,
 		built: Built{
 			DiskGiB: s.DiskGiB, Spot: s.Spot, Placed: s.PlacementGroup != "" && !a.w.faults[PlacementIgnored],
 			Networks: strings.Join(s.Networks, " "), Tags: fmt.Sprint(s.Tags),

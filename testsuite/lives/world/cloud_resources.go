@@ -39,7 +39,11 @@ var existingSubnet = &resource{Kind: cloud.KindSubnet, item: item{
 }}
 
 func (a account) PlanInfrastructure(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
-	return a.vendor.PlanInfrastructure(spec)
+	steps, err := a.vendor.PlanInfrastructure(spec)
+	for i, s := range steps { // as on OpenStack, machines do not wait for the parts of a load balancer
+		steps[i].Later = a.translates && !slices.Contains([]string{kindNetwork, cloud.KindSubnet}, s.Kind) && s.Key != endpointKey
+	}
+	return steps, err
 }
 
 func (a account) PlacementStep(owner cloud.Owner, zone string, shard int) (cloud.Step, error) {
@@ -121,7 +125,16 @@ func (k resourceKind) with(ctx context.Context, by func(context.Context, func() 
 }
 
 func (k resourceKind) get(ctx context.Context, id string) (out item, err error) {
-	err = k.with(ctx, k.a.read, id, func(r *resource) { out = r.item })
+	err = k.with(ctx, k.a.read, id, func(r *resource) {
+		r.Ready = r.Ready || !k.a.w.faults[SlowListener]
+		if out = r.item; !r.Ready && k.a.w.faults[FailedListener] {
+			k.a.w.faults[FailedListener] = false // its rollback can read it
+			out.State = "failed"
+		}
+	})
+	if out.State == "failed" {
+		return out, fault.New(fault.Invalid, "create "+k.name, "the cloud has given it up")
+	}
 	return out, err
 }
 
@@ -139,7 +152,7 @@ func (k resourceKind) create(ctx context.Context, req cloud.EnsureResourceReques
 			return fault.New(fault.Invalid, op, "there is no %s %s", k.within, out.Parent)
 		}
 		n := w.next()
-		out.ID = fmt.Sprintf("resource-%d", n)
+		out.ID, out.Ready = fmt.Sprintf("resource-%d", n), k.name != kindListener || !w.faults[SlowListener]
 		switch {
 		case s.Key == endpointKey:
 			out.Attributes = []cluster.Tag{{Key: inventory.AttrAddress, Value: fmt.Sprintf("198.51.100.%d", 1+n%254)}}

@@ -25,6 +25,9 @@ const (
 	NoRoute Fault = "the worker has no route to the private network"
 	// SharedPublicNetwork gives new machines their public addresses on an interface, also on a cloud that can translate them.
 	SharedPublicNetwork Fault = "the public network is shared"
+	// SlowListener keeps a new listener from becoming ready, and FailedListener makes the cloud give it up.
+	SlowListener   Fault = "the listener is not ready"
+	FailedListener Fault = "the listener has failed"
 	// OnlyEndpoint keeps the worker from port 6443 of control planes.
 	OnlyEndpoint Fault = "the worker reaches Kubernetes only through the endpoint"
 	// LeasesRefused keeps controller managers and schedulers from leading. They stay ready.

@@ -27,6 +27,8 @@ type machine struct {
 	gone bool
 	// built has the settings that the cloud has given it beyond those of Machine.
 	built Built
+	// translated says that it cannot see its public address.
+	translated bool
 	// hidesDisk says that lists lack the size of its disk, as DescribeInstances does.
 	hidesDisk bool
 	// box is set for a machine of a pool. No controller knows such a one.

@@ -46,7 +46,7 @@ func (a machineAPI) call(
 			switch {
 			case !m.certified || !a.w.reaches(m, address):
 			case address == a.w.unrouted && callerOf(ctx).Activity != "":
-			case m.Translated && address == m.Public && !slices.Contains(m.active.provider.Machine().Security().CertSANs(), address):
+			case m.translated && address == m.Public && !slices.Contains(m.active.provider.Machine().Security().CertSANs(), address):
 				return fault.New(fault.Unauthorized, op, "the certificate of %s is not valid for %s", m.Name, address)
 			case !m.active.talosCAs.admit(client.talosCAs):
 				return fault.New(fault.Unauthorized, op, "%s has another certificate authority", address)
