@@ -28,6 +28,11 @@ type floatingIP struct {
 	Fixed   string `json:"fixed_ip_address"`
 }
 
+// usedWord ends the description of a machine's floating IP from its association on. No create waits for such an address.
+const usedWord = " used"
+
+func (f floatingIP) used() bool { return strings.HasSuffix(f.Description, usedWord) }
+
 // ofRouting lists the project's routers or floating IPs. A cloud without the extension for routers has none.
 func ofRouting[T interface{ id() string }](ctx context.Context, c *client, k collection[T]) ([]T, error) {
 	all, err := k.own(ctx, c)
@@ -49,10 +54,8 @@ func (m *machines) allAddresses(ctx context.Context) ([]floatingIP, error) {
 	return cloud.OncePerBatch(ctx, listAddresses, func() ([]floatingIP, error) { return m.addresses.Get(ctx, listAddresses, "") })
 }
 
-// addressesOf returns the floating IPs of a machine, the oldest first.
-func (m *machines) addressesOf(ctx context.Context, ref cloud.MachineRef) ([]floatingIP, error) {
-	all, err := m.allAddresses(ctx)
-	var found []floatingIP
+// floatingIPsOf returns the floating IPs of a machine, the oldest first.
+func floatingIPsOf(all []floatingIP, ref cloud.MachineRef) (found []floatingIP) {
 	for _, f := range all {
 		if strings.Contains(f.Description, ref.ID) && ref.Named(f.tags()) {
 			found = append(found, f)
@@ -61,7 +64,7 @@ func (m *machines) addressesOf(ctx context.Context, ref cloud.MachineRef) ([]flo
 	slices.SortFunc(found, func(a, b floatingIP) int {
 		return cmp.Or(a.CreatedAt.Compare(b.CreatedAt.Time), strings.Compare(a.ID, b.ID))
 	})
-	return found, err
+	return found
 }
 
 // A floating IP without a server is used by creates for reusedFor, and deleted after orphanAge. The time between them allows for clocks that differ.
@@ -69,12 +72,17 @@ const reusedFor, orphanAge = 15 * time.Minute, time.Hour
 
 // allocateAddress returns the floating IP for a machine that has no server: one of an earlier attempt, or a new one.
 func (m *machines) allocateAddress(ctx context.Context, ref cloud.MachineRef, network string, sendBy time.Time) (string, error) {
-	have, err := m.addressesOf(ctx, ref)
+	all, err := m.allAddresses(ctx)
 	if err != nil {
 		return "", err
 	}
-	if i := slices.IndexFunc(have, func(f floatingIP) bool { return time.Since(f.CreatedAt.Time) < reusedFor }); i >= 0 {
+	have := floatingIPsOf(all, ref)
+	if i := slices.IndexFunc(have, func(f floatingIP) bool { return !f.used() && time.Since(f.CreatedAt.Time) < reusedFor }); i >= 0 {
 		return have[i].Address, nil
+	}
+	// After a loss of servers their addresses may fill the quota.
+	if err := m.releaseOrphans(ctx, ref.Owner, all); err != nil {
+		return "", err
 	}
 	made, err := floatingIPs.create(ctx, m.client, "for machine "+ref.ID,
 		object{"floating_network_id": network, "description": sentence(addressTags(ref))}, sendBy)
@@ -86,8 +94,8 @@ func (m *machines) allocateAddress(ctx context.Context, ref cloud.MachineRef, ne
 
 // releaseAddresses deletes the floating IPs of a machine except one.
 func (m *machines) releaseAddresses(ctx context.Context, ref cloud.MachineRef, except string) error {
-	have, err := m.addressesOf(ctx, ref)
-	for _, f := range have {
+	all, err := m.allAddresses(ctx)
+	for _, f := range floatingIPsOf(all, ref) {
 		if f.Address != except {
 			err = cmp.Or(err, floatingIPs.remove(ctx, m.client, f.ID, ""))
 		}
@@ -95,12 +103,13 @@ func (m *machines) releaseAddresses(ctx context.Context, ref cloud.MachineRef, e
 	return err
 }
 
-// releaseOrphans deletes the old floating IPs of a cluster's machines that have no server. A node group forgets a machine whose create was
-// interrupted, if it is not wanted any more.
+// releaseOrphans deletes the used or old floating IPs of a cluster's machines that have no server. A recovery forgets the lost machines, and a
+// node group one whose create was interrupted, if it is not wanted any more.
 func (m *machines) releaseOrphans(ctx context.Context, owner cloud.Owner, all []floatingIP) error {
 	owner.Group = ""
 	old := where(all, func(f floatingIP) bool {
-		return f.Port == "" && !f.CreatedAt.IsZero() && time.Since(f.CreatedAt.Time) > orphanAge && owner.Has(f.tags()) && f.tags()[cluster.TagMachine] != ""
+		spent := f.used() || !f.CreatedAt.IsZero() && time.Since(f.CreatedAt.Time) > orphanAge
+		return f.Port == "" && spent && owner.Has(f.tags()) && f.tags()[cluster.TagMachine] != ""
 	})
 	if len(old) == 0 {
 		return nil
@@ -202,7 +211,8 @@ func (m *machines) associate(ctx context.Context, f floatingIP, s server) error 
 	have, err := ports.list(ctx, m.client, url.Values{"device_id": {s.ID}})
 	for _, p := range have {
 		if p.Device == s.ID && slices.ContainsFunc(p.Fixed, func(a fixedIP) bool { return a.Address == private }) {
-			return floatingIPs.update(ctx, m.client, f.ID, object{"port_id": p.ID, "fixed_ip_address": private})
+			description := strings.TrimSuffix(f.Description, usedWord) + usedWord
+			return floatingIPs.update(ctx, m.client, f.ID, object{"port_id": p.ID, "fixed_ip_address": private, "description": description})
 		}
 	}
 	return err // without a port it is being deleted

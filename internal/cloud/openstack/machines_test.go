@@ -67,6 +67,14 @@ func TestFloatingIPsAreNeitherDoubledNorLeft(t *testing.T) {
 			t.Errorf("%+v has lost its address", m)
 		}
 	})
+	inProject(t, "a lost server's address fills the quota", sim.Options{Quotas: map[string]int{"floatingip": 1}}, func(t *testing.T, w *project) {
+		w.withoutEndpoint()
+		w.Do(http.MethodDelete, "/compute/v2.1/servers/"+w.start("a1").Ref.Cloud, nil)
+		w.Finish()
+		if m := w.start("a2"); w.only("floatingips").Text("floating_ip_address") != m.Public {
+			t.Errorf("%+v does not have the only floating IP", m)
+		}
+	})
 	inProject(t, "the server is refused", sim.Options{Quotas: map[string]int{"instances": 0}}, func(t *testing.T, w *project) {
 		w.withoutEndpoint()
 		_, err := w.p.EnsureMachine(t.Context(), w.request("a1"))
