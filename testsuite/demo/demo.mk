@@ -14,7 +14,8 @@ demo_rest  := $(cloud_tools) $(TOOLBIN)/kine $(KUBE)
 demo_up     = $(BIN)/ichor-demo up --cloud $(CLOUD) --worker $(demo_worker) $(if $(SPEED),--speed $(SPEED))
 
 .PHONY: demo demo-down screenshots screenshots-console
-demo: ## A cluster from nothing on this machine; CLOUD=aws or machines, SPEED=n times real time
+demo: ## A cluster from nothing on this machine; CLOUD=aws, machines or openstack, SPEED=n times real time
+demo: $(if $(filter openstack,$(CLOUD)),$(filter openstack-system,$(OPENSTACK)))
 ifeq ($(filter-out $(wildcard $(demo_first) $(demo_rest)),$(demo_first) $(demo_rest)),)
 demo: $(demo_first) $(demo_rest)
 	$(demo_up)

@@ -22,8 +22,7 @@ func main() { stack.Main("demo", run) }
 // demo has the settings of a demonstration and the system that it runs on.
 type demo struct {
 	daemon
-	cloud string
-	spec  string
+	spec string
 	// scarce is the type of machines for which one zone has no capacity, or empty.
 	scarce string
 }
@@ -36,6 +35,7 @@ var examples = map[string]map[string]string{
 	"aws": {
 		"up": "aws/demo.yaml", "autoscale": "aws/autoscale.yaml", "upgrade": "aws/upgrade.yaml", "apply": "aws/upgrade.yaml", "disaster": "aws/upgrade.yaml",
 	},
+	"openstack": {"up": "openstack/demo.yaml"},
 }
 
 const usage = "usage: ichor-demo up|autoscale|upgrade|apply|disaster|fleet|kill-worker|down|serve [flags]; ichor-demo up --help lists the flags"
@@ -51,7 +51,7 @@ func run(ctx context.Context, args []string) error {
 	d := demo{daemon: daemon{root: root, dir: filepath.Join(root, ".demo")}}
 	fs := flag.NewFlagSet("ichor-demo "+args[0], flag.ContinueOnError)
 	fs.Float64Var(&d.speed, "speed", 20, "how many times faster than real time the cloud runs")
-	fs.StringVar(&d.cloud, "cloud", "cloudscale", "the provider of the cluster: cloudscale, aws, or with up also machines")
+	fs.StringVar(&d.cloud, "cloud", "cloudscale", "the provider of the cluster: cloudscale, aws, or with up also machines or openstack")
 	fs.StringVar(&d.spec, "spec", "", "the cluster to provision; by default the example for the cloud")
 	bins := cmp.Or(os.Getenv("ICHOR_BIN"), filepath.Join(root, "bin"))
 	fs.StringVar(&d.bins, "bin", bins, "folder with the programs")
@@ -66,8 +66,9 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	shown, ok := examples[d.cloud]
-	if !ok && (d.cloud != ownMachines || args[0] != "up" || d.spec != "") {
-		return fmt.Errorf("this demonstration runs on cloudscale and aws, not on %q; make demo also takes CLOUD=%s", d.cloud, ownMachines)
+	onlyUp := d.cloud == stack.OpenStack.Name || d.cloud == ownMachines && d.spec == ""
+	if !ok && !onlyUp || onlyUp && args[0] != "up" && args[0] != "serve" {
+		return fmt.Errorf("this demonstration runs on cloudscale and aws, not on %q; make demo also takes CLOUD=%s and CLOUD=openstack", d.cloud, ownMachines)
 	}
 	if d.cloud == "aws" {
 		d.scarce = scarce[args[0]]
@@ -93,6 +94,9 @@ func run(ctx context.Context, args []string) error {
 	case "down":
 		return d.down()
 	case "serve":
+		if d.cloud == stack.OpenStack.Name {
+			return d.besideOpenStack(ctx, d.serve)
+		}
 		return d.serve(ctx)
 	}
 	return fmt.Errorf("unknown command %q; %s", args[0], usage)
@@ -102,6 +106,9 @@ func run(ctx context.Context, args []string) error {
 // everything. Otherwise it returns and leaves the system running.
 func (d demo) up(ctx context.Context) error {
 	started := time.Now()
+	if d.cloud == stack.OpenStack.Name {
+		fmt.Println("OpenStack is the real one: it takes about two minutes to start, and only its machines follow the speed factor.")
+	}
 	sys, err := d.start(ctx)
 	if errors.Is(err, errRuns) {
 		return err

@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ichor-project/ichor/internal/process/local"
+	"github.com/ichor-project/ichor/testsuite/openstack"
 	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -39,6 +40,7 @@ type daemon struct {
 	// there.
 	building bool
 	speed    float64
+	cloud    string
 	// tied says that the system ends with this process, also if that is killed.
 	tied bool
 }
@@ -81,7 +83,7 @@ func (d daemon) start(ctx context.Context) (sys *system, err error) {
 	server, err := proc.Start(proc.Spec{
 		Name: "the system", Path: self, Dir: d.root, Log: d.path("logs/demo.log"), Detached: !d.tied, Grace: time.Minute,
 		Args: []string{
-			"serve", "-dir", d.dir, "-bin", d.bins, "-worker", d.worker,
+			"serve", "-dir", d.dir, "-bin", d.bins, "-worker", d.worker, "-cloud", d.cloud,
 			"-speed", strconv.FormatFloat(d.speed, 'f', -1, 64),
 			"-building=" + strconv.FormatBool(d.building),
 		},
@@ -100,7 +102,10 @@ func (d daemon) start(ctx context.Context) (sys *system, err error) {
 
 // serve runs the system until a signal ends it.
 func (d daemon) serve(ctx context.Context) error {
-	settings := stack.Scaled(d.speed)
+	settings, project := stack.Scaled(d.speed), (*openstack.ProjectOptions)(nil)
+	if d.cloud == stack.OpenStack.Name {
+		settings, project = stack.OpenStack.Scaled(d.speed), &openstack.ProjectOptions{}
+	}
 	settings[local.FolderVariable] = d.dir
 	if d.building {
 		for _, deadline := range []string{"BOOTSTRAP", "JOINED", "PROVISION"} {
@@ -109,6 +114,7 @@ func (d daemon) serve(ctx context.Context) error {
 	}
 	s, err := stack.Start(ctx, stack.Options{
 		Bin: d.bins, Dir: d.dir, Speed: d.speed, CloudOnly: true, CloudPort: preferred(8899), FactoryPort: preferred(8898), Settings: settings,
+		OpenStack: project,
 	})
 	if err == nil {
 		err = d.runIchor(ctx, s)
@@ -261,7 +267,7 @@ func (d daemon) stop() error {
 	if err := syscall.Kill(s.PID, syscall.SIGTERM); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(time.Minute); alive(s.PID); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(3 * time.Minute); alive(s.PID); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("process %d does not end", s.PID)
 		}
