@@ -65,16 +65,8 @@ func run(ctx context.Context, args []string) error {
 	if d.dir, err = filepath.Abs(d.dir); err != nil {
 		return err
 	}
-	shown, ok := examples[d.cloud]
-	onlyUp := d.cloud == stack.OpenStack.Name || d.cloud == ownMachines && d.spec == ""
-	if !ok && !onlyUp || onlyUp && args[0] != "up" && args[0] != "serve" {
-		return fmt.Errorf("this demonstration runs on cloudscale and aws, not on %q; make demo also takes CLOUD=%s and CLOUD=openstack", d.cloud, ownMachines)
-	}
-	if d.cloud == "aws" {
-		d.scarce = scarce[args[0]]
-	}
-	if d.spec == "" {
-		d.spec = filepath.Join("examples", filepath.FromSlash(shown[args[0]]))
+	if err := d.choose(args[0]); err != nil {
+		return err
 	}
 	switch args[0] {
 	case "up":
@@ -100,6 +92,22 @@ func run(ctx context.Context, args []string) error {
 		return d.serve(ctx)
 	}
 	return fmt.Errorf("unknown command %q; %s", args[0], usage)
+}
+
+// choose completes the settings for a command on the cloud, or refuses it.
+func (d *demo) choose(command string) error {
+	shown, ok := examples[d.cloud]
+	onlyUp := d.cloud == stack.OpenStack.Name || d.cloud == ownMachines && d.spec == ""
+	if !ok && !onlyUp || onlyUp && command != "up" && command != "serve" {
+		return fmt.Errorf("this demonstration runs on cloudscale and aws, not on %q; make demo also takes CLOUD=%s and CLOUD=openstack", d.cloud, ownMachines)
+	}
+	if d.cloud == "aws" {
+		d.scarce = scarce[command]
+	}
+	if d.spec == "" {
+		d.spec = filepath.Join("examples", filepath.FromSlash(shown[command]))
+	}
+	return nil
 }
 
 // up provisions the demo cluster. On a terminal, or if the system is tied to it, it waits for a signal and then stops

@@ -23,7 +23,8 @@ var OpenStack = Cloud{
 	},
 	// It does not follow the speed, and shares the processor with all else. The heartbeat also limits how long a group waits for a list.
 	settings: map[string]string{
-		"ICHOR_POLL": "2s", "ICHOR_CLOUD_POLL": "2s", "ICHOR_HEARTBEAT": "30s", "ICHOR_REQUEST_RATE": "10", "ICHOR_SETTLE": "10s", "ICHOR_ABSENCE_WINDOW": "10s",
+		"ICHOR_POLL": "2s", "ICHOR_CLOUD_POLL": "2s", "ICHOR_HEARTBEAT": "30s", "ICHOR_REQUEST_RATE": "10",
+		"ICHOR_SETTLE": "10s", "ICHOR_ABSENCE_WINDOW": "10s",
 	},
 
 	providerID: func(m Resource) string { return "openstack:///" + m.ID },

@@ -25,10 +25,14 @@ func project(t *testing.T) *Plane {
 	p := New(Options{})
 	n := &p.network
 	if err := errors.Join(json.Unmarshal([]byte(`[
-		{"id": "p1", "device_id": "floating", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.11"}], "port_security_enabled": true, "security_groups": ["g"]},
-		{"id": "p2", "device_id": "hidden", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.12"}], "port_security_enabled": true, "security_groups": ["g"]},
-		{"id": "p3", "device_id": "direct", "fixed_ips": [{"subnet_id": "o", "ip_address": "127.65.0.9"}], "port_security_enabled": true, "security_groups": ["h"]},
-		{"id": "p4", "device_id": "direct", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.13"}], "port_security_enabled": true, "security_groups": ["h"]},
+		{"id": "p1", "device_id": "floating", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.11"}],
+			"port_security_enabled": true, "security_groups": ["g"]},
+		{"id": "p2", "device_id": "hidden", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.12"}],
+			"port_security_enabled": true, "security_groups": ["g"]},
+		{"id": "p3", "device_id": "direct", "fixed_ips": [{"subnet_id": "o", "ip_address": "127.65.0.9"}],
+			"port_security_enabled": true, "security_groups": ["h"]},
+		{"id": "p4", "device_id": "direct", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.13"}],
+			"port_security_enabled": true, "security_groups": ["h"]},
 		{"id": "p5", "device_id": "r", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.1"}]}]`), &n.ports),
 		json.Unmarshal([]byte(`[{"floating_ip_address": "127.64.0.5", "port_id": "p1"}, {"floating_ip_address": "127.64.0.6", "port_id": null}]`), &n.floating),
 		json.Unmarshal([]byte(`[{"id": "r", "external_gateway_info": {"external_fixed_ips": [{"ip_address": "127.64.0.2"}]}}]`), &n.routers),
