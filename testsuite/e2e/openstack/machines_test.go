@@ -95,7 +95,7 @@ func TestMachines(t *testing.T) {
 		if err != nil {
 			return nil
 		}
-		defer c.Close()
+		defer func() { _ = c.Close() }() // nothing is written to it
 		return c.(*tls.Conn).ConnectionState().PeerCertificates[0].IPAddresses
 	}
 	logged("maintenance true", 1)
