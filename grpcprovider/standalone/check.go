@@ -64,10 +64,7 @@ func (f File) resolve() (settings, cluster.Problems) {
 			"write a cluster spec with spec.cloud.pool", known.Name)
 		return s, p
 	}
-	if s.region = f.Region; ok && s.region != "" && !known.Has(catalog.FieldRegion) {
-		p.Add("region", "is not for %s, where the region follows from the zone; remove it", known.Name)
-	}
-	s.credentials = f.credentials(known, &p)
+	s.region, s.credentials = f.region(known, &p), f.credentials(known, &p)
 	if s.kubeconfig != KubeconfigNone && s.kubeconfig != KubeconfigInCluster {
 		if err := secrets.Ref(s.kubeconfig).Validate(); err != nil {
 			p.Add("kubeconfig", "%v; or write %s or %s", err, KubeconfigInCluster, KubeconfigNone)
@@ -105,6 +102,13 @@ func (f File) resolve() (settings, cluster.Problems) {
 	}
 	s.checkPrices(&p)
 	return s, p
+}
+
+func (f File) region(known catalog.Cloud, p *cluster.Problems) string {
+	if f.Region != "" && known.Name != "" && !known.Has(catalog.FieldRegion) {
+		p.Add("region", "is not for %s, where the region follows from the zone; remove it", known.Name)
+	}
+	return f.Region
 }
 
 var variable = regexp.MustCompile(`^\$(?:\{([A-Za-z_][A-Za-z0-9_]*)\}|([A-Za-z_][A-Za-z0-9_]*))$`)
@@ -175,11 +179,7 @@ func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p
 	if g.Zone == "" && f.Zone != "" {
 		zoneAt = "zone"
 	}
-	for _, key := range slices.Sorted(maps.Keys(g.Tags)) {
-		if why := known.RefuseTag(key); why != "" && !cluster.ReservedTag(key) {
-			p.Add(cluster.JoinField(field+".tags", key), "%s", why)
-		}
-	}
+	checkTagKeys(field+".tags", g.Tags, known, p)
 	checkZone(zoneAt, r.Zone, known, p)
 	for i, a := range g.Alternatives {
 		if a.Zone != "" {
@@ -210,6 +210,14 @@ func (g Group) resolve(f File, field string, known catalog.Cloud, s *settings, p
 		p.Add(field+".sshKeys", "is not supported: Talos has no SSH, and others take keys in their user data")
 	}
 	return r
+}
+
+func checkTagKeys(field string, tags map[string]string, known catalog.Cloud, p *cluster.Problems) {
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		if why := known.RefuseTag(key); why != "" && !cluster.ReservedTag(key) {
+			p.Add(cluster.JoinField(field, key), "%s", why)
+		}
+	}
 }
 
 func checkZone(field, zone string, known catalog.Cloud, p *cluster.Problems) {

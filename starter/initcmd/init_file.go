@@ -89,7 +89,13 @@ func (s *setup) render() []byte {
 	if zones := spec.ControlPlane.Zones; len(zones) > 0 {
 		line("", "    zones: %s", yamlList(zones))
 	}
-	for i, nodes := range spec.NodeGroups {
+	renderGroups(spec.NodeGroups, size, line)
+	renderAddons(spec.Addons, line)
+	return []byte(b.String())
+}
+
+func renderGroups(groups []cluster.NodeGroup, size func(flavor string) string, line func(comment, format string, args ...any)) {
+	for i, nodes := range groups {
 		if i == 0 {
 			line("", "  nodeGroups:")
 		}
@@ -98,8 +104,6 @@ func (s *setup) render() []byte {
 		line("", "      min: %d", nodes.Min)
 		line("the limit for ichor scale and the autoscaler", "      max: %d", nodes.Max)
 	}
-	renderAddons(spec.Addons, line)
-	return []byte(b.String())
 }
 
 func renderAddons(addons []cluster.Addon, line func(comment, format string, args ...any)) {

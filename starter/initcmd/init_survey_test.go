@@ -52,7 +52,8 @@ func TestInitAsksOnlyWhatTheSurveyLeavesOpen(t *testing.T) {
 		required string
 	}{
 		"nothing": {account: func(*cloud.Offer) {}, want: []string{
-			"cloud: {provider: openstack, zone: nova, region: one}", "network: {adminCIDRs: [192.0.2.1/32], publicNetwork: public, nameServers: [\"192.0.2.53\"]}",
+			"cloud: {provider: openstack, zone: nova, region: one}",
+			"network: {adminCIDRs: [192.0.2.1/32], publicNetwork: public, nameServers: [\"192.0.2.53\"]}",
 		}},
 		"regions": {
 			account:  func(o *cloud.Offer) { o.Regions, o.Region = []string{"one", "two"}, "" },
@@ -73,7 +74,8 @@ func TestInitAsksOnlyWhatTheSurveyLeavesOpen(t *testing.T) {
 		},
 		"a shared network beside it": {account: func(o *cloud.Offer) { o.SharedNetworks = []string{"storage"} }, want: []string{"publicNetwork: public, name"}},
 		"only a shared network": {
-			account: func(o *cloud.Offer) { o.PublicNetworks, o.SharedNetworks = nil, []string{"ext"} }, want: []string{"publicNetwork: ext, publicAddresses: direct"},
+			account: func(o *cloud.Offer) { o.PublicNetworks, o.SharedNetworks = nil, []string{"ext"} },
+			want:    []string{"publicNetwork: ext, publicAddresses: direct"},
 		},
 		"a shared network by its flag": {
 			account: func(o *cloud.Offer) { o.SharedNetworks = []string{"ext"} }, flags: "--public-network ext", want: []string{"ext, publicAddresses: direct"},
@@ -86,7 +88,8 @@ func TestInitAsksOnlyWhatTheSurveyLeavesOpen(t *testing.T) {
 		"the cloud's own name servers": {account: func(*cloud.Offer) {}, flags: "--nameservers none", want: []string{"publicNetwork: public}"}},
 		"no load balancers": {
 			account:  func(o *cloud.Offer) { o.LoadBalancers = false },
-			dialogue: [][2]string{{"endpoint", "api.example.com:6443"}, {"endpoint", "api.example.com"}}, want: []string{"endpoint: {address: api.example.com}"},
+			dialogue: [][2]string{{"endpoint", "api.example.com:6443"}, {"endpoint", "api.example.com"}},
+			want:     []string{"endpoint: {address: api.example.com}"},
 			required: "--endpoint needs a value",
 		},
 		"an endpoint in spite of them": {account: func(*cloud.Offer) {}, flags: "--endpoint 192.0.2.9", want: []string{`endpoint: {address: "192.0.2.9"}`}},

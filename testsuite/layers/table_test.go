@@ -231,7 +231,9 @@ var table = []layer{
 			"internal/process/installation",
 			"internal/model/catalog", "internal/model/plan/...", "internal/model/preview", "internal/secrets/store",
 		},
-		never: []string{"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/", "github.com/gophercloud/"},
+		never: []string{
+			"github.com/spf13/", "golang.org/x/term", "github.com/aws/aws-sdk-go-v2/service/ec2", "github.com/cloudscale-ch/", "github.com/gophercloud/",
+		},
 	},
 	{
 		path: "internal/service/inspect", may: append([]string{"internal/secrets/store", "internal/clients/kube", "internal/clients/talos/..."}, below...),

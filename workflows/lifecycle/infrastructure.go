@@ -12,10 +12,13 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// infrastructure creates the cloud's resources, each as soon as those are ready that it needs. After an error it
+// infrastructure is the step of a creation that makes the network and the endpoint.
+type infrastructure struct{ *provision }
+
+// create creates the cloud's resources, each as soon as those are ready that it needs. After an error it
 // begins no other one, and returns when all creates have ended. It records the endpoint as soon as only resources are
 // missing that machines do not need.
-func (p *provision) infrastructure(ctx workflow.Context) error {
+func (p infrastructure) create(ctx workflow.Context) error {
 	steps, begun, failed := p.resourceSteps, 0, false
 	made := make([][]cloud.Resource, len(steps)) // one of each step that is ready
 	err := runbook.ForEach(ctx, "create resource", len(steps), indexes(steps), func(ctx workflow.Context, i int) error {
@@ -55,7 +58,7 @@ func onlyLaterAreMissing(steps []cloud.Step, made [][]cloud.Resource) (some bool
 	return some
 }
 
-func (p *provision) recordEndpoint(ctx workflow.Context) (err error) {
+func (p infrastructure) recordEndpoint(ctx workflow.Context) (err error) {
 	host := p.Spec.Endpoint.Address
 	if host == "" {
 		host, err = runbook.Call(ctx, &p.Caller, p.Short("find the endpoint's address"), runbook.ACloud.GetEndpointHost,
@@ -90,7 +93,7 @@ func indexes[T any](of []T) []int {
 }
 
 // createResource creates the resource of a step and waits until it is ready.
-func (p *provision) createResource(ctx workflow.Context, step cloud.Step) (cloud.Resource, error) {
+func (p infrastructure) createResource(ctx workflow.Context, step cloud.Step) (cloud.Resource, error) {
 	req := cloud.EnsureResourceRequest{Owner: p.Owner(), Step: step, Have: p.resources}
 	ev := &plan.CreateAttempt{Unanswered: p.resumed, SentAt: workflow.Now(ctx)} // of creates of an earlier run
 	p.creates = append(p.creates, ev)

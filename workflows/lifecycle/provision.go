@@ -73,7 +73,7 @@ func (p *provision) steps() [][]runbook.Phase {
 	lines := [][]runbook.Phase{
 		{{Name: "check spec, open record", Do: p.openRecord}},
 		{{Name: "resolve cloud, versions and image", Do: p.resolve}},
-		{{Name: stepSecrets, Do: p.secrets}, {Name: stepImage, Do: p.image}, {Name: stepInfra, Do: p.infrastructure}},
+		{{Name: stepSecrets, Do: p.secrets}, {Name: stepImage, Do: p.image}, {Name: stepInfra, Do: infrastructure{p}.create}},
 		{{Name: stepConfigs, Do: p.baseConfigs, When: p.canRender}},
 		{{Name: stepControl, Do: c.machines, When: p.After(stepImage, stepConfigs)}},
 		{{Name: stepEndpoint, Do: c.endpointMembers, When: c.canSyncMembers}, {Name: stepMachineAPI, Do: c.machineAPI, When: c.canAsk}},

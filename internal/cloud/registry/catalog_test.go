@@ -19,7 +19,8 @@ func TestCatalogCloudsOpen(t *testing.T) {
 	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	for name, value := range map[string]string{
-		"OS_CLOUD": "", "OS_AUTH_URL": "https://keystone.invalid", "OS_AUTH_TYPE": "", "OS_APPLICATION_CREDENTIAL_ID": "a", "OS_APPLICATION_CREDENTIAL_SECRET": "b",
+		"OS_CLOUD": "", "OS_AUTH_URL": "https://keystone.invalid", "OS_AUTH_TYPE": "",
+		"OS_APPLICATION_CREDENTIAL_ID": "a", "OS_APPLICATION_CREDENTIAL_SECRET": "b",
 	} {
 		t.Setenv(name, value)
 	}

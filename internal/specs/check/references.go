@@ -83,7 +83,8 @@ func References(s cluster.Spec, opt Options) cluster.Review {
 		switch {
 		case !ok:
 		case len(files) == 0:
-			out.Problems.Add(field+".from", "begins with %s, but Ichor writes no files for the controllers of this cloud; remove that prefix", cluster.FromCloud)
+			out.Problems.Add(field+".from", "begins with %s, but Ichor writes no files for the controllers of this cloud; remove that prefix",
+				cluster.FromCloud)
 		case from == "":
 			out.Problems.Add(field+".from", "needs a reference to credentials after it, for example %s", cluster.FromCloud+k.Defaults.Credentials)
 		case !slices.Contains(files, secret.Key):

@@ -423,12 +423,14 @@ func TestForcedByCloudscaleAndOpenStack(t *testing.T) {
 		asked    int
 		hasNames bool
 	}{
-		"cloudscale.ch":          {a: load(t, "cloudscale"), b: load(t, "openstack"), hasNames: true},
-		"AWS":                    {a: load(t, "openstack"), b: load(t, "aws"), hasNames: true},
-		"a pool":                 {a: load(t, "openstack"), b: load(t, "machines"), hasNames: true},
-		"OVN opens the firewall": {a: load(t, "cloudscale"), b: load(t, "openstack", "loadBalancer: {}", "loadBalancer: {provider: ovn}"), asked: 1, hasNames: true},
-		"the other choices":      {a: load(t, "cloudscale"), b: choices},
-		"two on this one cloud":  {a: load(t, "openstack"), b: load(t, "openstack", "RegionOne", "RegionTwo"), asked: 1},
+		"cloudscale.ch": {a: load(t, "cloudscale"), b: load(t, "openstack"), hasNames: true},
+		"AWS":           {a: load(t, "openstack"), b: load(t, "aws"), hasNames: true},
+		"a pool":        {a: load(t, "openstack"), b: load(t, "machines"), hasNames: true},
+		"OVN opens the firewall": {
+			a: load(t, "cloudscale"), b: load(t, "openstack", "loadBalancer: {}", "loadBalancer: {provider: ovn}"), asked: 1, hasNames: true,
+		},
+		"the other choices":     {a: load(t, "cloudscale"), b: choices},
+		"two on this one cloud": {a: load(t, "openstack"), b: load(t, "openstack", "RegionOne", "RegionTwo"), asked: 1},
 	} {
 		r := mustCompare(t, tc.a, tc.b)
 		hasNames := slices.ContainsFunc(r.Differences, func(d Difference) bool { return d.Field == own })

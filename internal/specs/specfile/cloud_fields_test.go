@@ -37,7 +37,10 @@ func TestFieldsOfSomeClouds(t *testing.T) {
 		{openStack, "nameServers: ['9.9.9.9:53'], ", "", "spec.network.nameServers[0] (line 8): must be one IPv4 address"},
 		{openStack, "nameServers: [127.0.0.53], ", "", "spec.network.nameServers[0] (line 8): is 127.0.0.53, at which nodes cannot reach a DNS server"},
 		{openStack, "nameServers: [9.9.9.9, 9.9.9.9], ", "", "spec.network.nameServers[1] (line 8): is listed twice"},
-		{openStack, "nameServers: [9.9.9.9], existing: {network: n, subnet: s, cidr: 10.0.0.0/24}, ", "", "nameServers (line 8): cannot be combined with existing"},
+		{
+			openStack, "nameServers: [9.9.9.9], existing: {network: n, subnet: s, cidr: 10.0.0.0/24}, ", "",
+			"nameServers (line 8): cannot be combined with existing",
+		},
 		{openStack + ", region: $OS_REGION_NAME", "", "", "spec.cloud.region (line 5): is a placeholder"},
 		{openStack, "", secret + "key: config, from: 'cloud:chain:'}]\n", "spec.secrets[0].key (line 10): is not a file that Ichor writes on openstack"},
 		{openStack, "", secret + "key: cloud.conf, from: 'cloud:'}]\n", "spec.secrets[0].from (line 10): needs a reference to credentials after it"},

@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
-const useApplicationCredential = "create an application credential in the cloud's dashboard, and use its file"
+const useApplicationCredential = "create an application credential in the cloud's dashboard, and use its file" //nolint:gosec // advice
 
 // login returns exactly the fields that one method needs. Keystone and gophercloud refuse the others, which downloaded files have.
 func (s settings) login() (gophercloud.AuthOptions, error) {

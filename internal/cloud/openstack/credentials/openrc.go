@@ -25,22 +25,7 @@ type script map[string]setting
 func readOpenRC(source, text string) settings {
 	vars, depth := script{}, 0
 	for i, line := range strings.Split(text, "\n") {
-		line = strings.TrimSpace(line)
-		for m := assignment.FindStringSubmatch(line); m != nil; m = assignment.FindStringSubmatch(line) {
-			v := setting{name: m[1], source: source, line: i + 1}
-			v.text, line, v.unknown = vars.word(line[len(m[0]):])
-			line = strings.TrimLeft(line, " \t;")
-			switch {
-			case v.unknown == "" && depth > 0:
-				v.unknown = "is set under a condition, and Ichor does not run the file; set it at the end of the file"
-			case v.unknown == "" && line != "" && line[0] != '#' && !assignment.MatchString(line) && !strings.HasPrefix(line, "export "):
-				v.unknown = "has a space or a semicolon outside quotes" + writeValue
-			}
-			if v.unknown != "" {
-				v.text = ""
-			}
-			vars[m[1]] = v
-		}
+		line = vars.assign(strings.TrimSpace(line), setting{source: source, line: i + 1}, depth > 0)
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
@@ -70,6 +55,27 @@ func readOpenRC(source, text string) settings {
 		s.values[keyOf(name)] = v
 	}
 	return s
+}
+
+// assign reads the assignments with which a line begins, and returns the rest. at says where the line is.
+func (vars script) assign(line string, at setting, conditional bool) string {
+	for m := assignment.FindStringSubmatch(line); m != nil; m = assignment.FindStringSubmatch(line) {
+		v := at
+		v.name = m[1]
+		v.text, line, v.unknown = vars.word(line[len(m[0]):])
+		line = strings.TrimLeft(line, " \t;")
+		switch {
+		case v.unknown == "" && conditional:
+			v.unknown = "is set under a condition, and Ichor does not run the file; set it at the end of the file"
+		case v.unknown == "" && line != "" && line[0] != '#' && !assignment.MatchString(line) && !strings.HasPrefix(line, "export "):
+			v.unknown = "has a space or a semicolon outside quotes" + writeValue
+		}
+		if v.unknown != "" {
+			v.text = ""
+		}
+		vars[m[1]] = v
+	}
+	return line
 }
 
 // word reads one word as a POSIX shell does, and returns the rest of the line. Unknown says why its value cannot be known.
