@@ -49,9 +49,9 @@ func scaleUp(ctx context.Context, s settings) (string, error) {
 	host := watchHost()
 	all := []variant{
 		{title: "Spread over hosts (default)", spread: true, product: s.bin},
-		{title: "– with " + scaleUpBaseline, spread: true, product: released},
+		{title: "– as released", spread: true, product: released},
 		{title: "Not spread", product: s.bin},
-		{title: "– with " + scaleUpBaseline, product: released},
+		{title: "– as released", product: released},
 	}
 	for run := range s.runs {
 		for i := range all {
