@@ -23,6 +23,15 @@ func Poll(ctx context.Context, op string, every time.Duration, check Condition) 
 	return PollAt(ctx, op, func(int) time.Duration { return every }, check)
 }
 
+// Together returns pauses that end at multiples of an interval. Activities that began at different times then check at the same
+// time, so that one list of the cloud serves all of them.
+func Together(every time.Duration) func(int) time.Duration {
+	return func(int) time.Duration {
+		now := time.Now()
+		return now.Truncate(every).Add(every).Sub(now)
+	}
+}
+
 // pauseOf returns the time until the next check, which leaves time for heartbeats.
 func pauseOf(pause time.Duration, err error, beat time.Duration) time.Duration {
 	if pause <= 0 {

@@ -97,3 +97,20 @@ func TestLongCheckSendsHeartbeats(t *testing.T) {
 		}
 	})
 }
+
+func TestPollsThatBeganApartCheckTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const every = 2 * time.Second
+		pause := attempt.Together(every)
+		want := time.Now().Add(every)
+		for range 8 {
+			if got := time.Now().Add(pause(1)); !got.Equal(want) {
+				t.Errorf("a check at %s is followed by one at %s, want %s", time.Now(), got, want)
+			}
+			time.Sleep(every / 8)
+		}
+		if got := pause(2); got != every {
+			t.Errorf("the pause after a common check is %s, want %s", got, every)
+		}
+	})
+}

@@ -210,7 +210,7 @@ func (c *Cloud) DeleteMachine(ctx context.Context, in DeleteMachineInput) error 
 		return err
 	}
 	seen := false
-	return attempt.Poll(ctx, "delete machine "+in.Ref.ID, p.Capabilities().Poll, func(ctx context.Context) (bool, string, error) {
+	return attempt.PollAt(ctx, "delete machine "+in.Ref.ID, attempt.Together(p.Capabilities().Poll), func(ctx context.Context) (bool, string, error) {
 		gone, err := p.DeleteMachine(ctx, in.Ref)
 		if err == nil && gone && !seen {
 			err = activities.Accounts{Store: c.Store, Known: in.Account}.Prove(ctx, in.Ref.Owner.Cluster, p, account)
