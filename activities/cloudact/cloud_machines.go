@@ -104,7 +104,7 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 		case err != nil && !fault.Is(err, fault.NotFound):
 			return req, err
 		}
-		req.Spec.UserDataSHA256 = u.SHA256
+		req.Spec.UserDataSHA256, req.Standalone = u.SHA256, true
 		req.UserData, err = c.Store.Body(ctx, owner, u.Ref, u.SHA256)
 		return req, err
 	}

@@ -49,6 +49,9 @@ func TestConfigsOfTheRecordOnly(t *testing.T) {
 			if refused := tc.want != ""; refused != (len(s.Created) == 0) || refused != (len(s.Rendered) == 0) {
 				t.Errorf("%d machines, %d configs", len(s.Created), len(s.Rendered))
 			}
+			if len(s.Created) > 0 && s.Created[0].Standalone {
+				t.Error("the machine is not admitted to its cluster's endpoint")
+			}
 		})
 	}
 }

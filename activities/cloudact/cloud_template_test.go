@@ -29,7 +29,7 @@ func TestGivenUserData(t *testing.T) {
 	})
 	fixture.WantType(t, err, "")
 	if len(s.Created) != 1 || s.Created[0].UserData.RevealString() != "prepared" || s.Created[0].Spec.UserDataSHA256 != "sum" || out.ConfigSHA256 != "sum" ||
-		len(s.Rendered) > 0 {
+		len(s.Rendered) > 0 || !s.Created[0].Standalone {
 		t.Errorf("created %d machines, %d configs rendered, result %+v", len(s.Created), len(s.Rendered), out)
 	}
 	in.UserData.SHA256 = "other"

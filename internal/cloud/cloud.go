@@ -162,6 +162,8 @@ type EnsureMachineRequest struct {
 	Target Target
 	// Create is set only when no earlier create of this machine can still take effect.
 	Create bool
+	// Standalone says that Ichor did not create the machine's cluster, so there is no endpoint to which it has to be admitted.
+	Standalone bool
 }
 
 // MachineResult is the result of EnsureMachine.

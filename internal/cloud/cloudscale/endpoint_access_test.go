@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -18,11 +20,9 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 )
 
-// Nodes connect to the endpoint from public addresses that no range of the spec contains. Each
-// address is allowed while its node exists, also when many nodes are created at once.
-func TestNodesReachTheEndpoint(t *testing.T) { synctest.Test(t, testNodesReachTheEndpoint) }
-
-func testNodesReachTheEndpoint(t *testing.T) {
+// restrictedEndpoint creates the infrastructure of a cluster whose endpoint allows one range.
+func restrictedEndpoint(t *testing.T, owner cloud.Owner) (*testCloud, *cloudscale.Provider, []cloud.Resource) {
+	t.Helper()
 	c, ok := newCloud(t).(*testCloud)
 	if !ok {
 		t.Fatal("another cloud")
@@ -31,7 +31,6 @@ func testNodesReachTheEndpoint(t *testing.T) {
 	if !ok {
 		t.Fatal("another provider")
 	}
-	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "u1"}, Group: "workers"}
 	spec := c.Infrastructure(owner)
 	spec.AllowedCIDRs = []string{"192.0.2.0/24"}
 	steps, err := p.PlanInfrastructure(spec)
@@ -50,6 +49,53 @@ func testNodesReachTheEndpoint(t *testing.T) {
 		}
 		have = append(have, r)
 	}
+	return c, p, have
+}
+
+// A change of the ranges has a lookup before and after it.
+func TestLookupsOfTheListener(t *testing.T) {
+	for name, tc := range map[string]struct {
+		prefix        string
+		standalone    bool
+		reads, ranges int
+	}{
+		"today's keys":        {prefix: "ichor_", reads: 2, ranges: 2},
+		"older keys":          {prefix: cluster.TagPrefix, reads: 4, ranges: 2},
+		"a stand-alone group": {prefix: "ichor_", standalone: true, ranges: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, p, _ := restrictedEndpoint(t, batchOwner)
+				listeners, tags := c.Cloudscale().Listeners, map[string]string{}
+				for k, v := range listeners.List()[0].Tags {
+					tags[strings.Replace(k, "ichor_", tc.prefix, 1)] = v
+				}
+				time.Sleep(time.Minute) // until the load balancer accepts changes
+				if err := listeners.Update(listeners.List()[0].UUID, project.ListenerSpec{MetaPatch: project.MetaPatch{Tags: tags}}); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				isRead := func(r faults.Request) bool { return r.Method == http.MethodGet && strings.Contains(r.Path, "/listeners") }
+				before := c.Count(isRead)
+				req := cloud.EnsureMachineRequest{Spec: c.Machine(batchOwner, "m1"), UserData: c.UserData(), Create: true, Standalone: tc.standalone}
+				if _, err := p.EnsureMachine(t.Context(), req); err != nil {
+					t.Fatal(err)
+				}
+				if reads, allowed := c.Count(isRead)-before, listeners.List()[0].Allowed; reads != tc.reads || len(allowed) != tc.ranges {
+					t.Errorf("%d reads, and %v are allowed; want %d reads and %d ranges", reads, allowed, tc.reads, tc.ranges)
+				}
+			})
+		})
+	}
+}
+
+// Nodes connect to the endpoint from public addresses that no range of the spec contains. Each
+// address is allowed while its node exists, also when many nodes are created at once.
+func TestNodesReachTheEndpoint(t *testing.T) { synctest.Test(t, testNodesReachTheEndpoint) }
+
+func testNodesReachTheEndpoint(t *testing.T) {
+	owner := cloud.Owner{Cluster: cluster.Ref{Name: "demo", UID: "u1"}, Group: "workers"}
+	c, p, have := restrictedEndpoint(t, owner)
 	allowed := func() []string {
 		t.Helper()
 		ls := c.Cloudscale().Listeners.List()

@@ -63,9 +63,9 @@ func TestNodesShareChangesOfTheListener(t *testing.T) {
 	address := func(i int) string { return fmt.Sprint("203.0.113.", 100+i) }
 	for name, tc := range map[string]struct {
 		before []string
-		calls  []string // each read is a list by the older key of tags and one by today's
+		calls  []string // without a listener by today's key of tags, the older key is asked for
 	}{
-		"restricted": {[]string{"192.0.2.0/24"}, []string{"GET", "GET", "PATCH", "GET", "GET"}},
+		"restricted": {[]string{"192.0.2.0/24"}, []string{"GET", "PATCH", "GET"}},
 		"open":       {nil, []string{"GET", "GET"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -131,6 +131,9 @@ func (m *machines) createMachine(ctx context.Context, req cloud.EnsureMachineReq
 		return cloud.MachineResult{}, fault.New(fault.Internal, op, "the cloud did not create what was requested: %s", cmp.Or(problem, "it has no id"))
 	}
 	made := machineOf(s)
+	if req.Standalone {
+		return cloud.MachineResult{Machine: &made, Created: true}, nil
+	}
 	if err := m.endpoint.admit(ctx, spec.Owner, made.Public); err != nil {
 		// The server exists, so the next call has to find it before it creates another one.
 		return cloud.MachineResult{}, fault.New(fault.Ambiguous, op, "server %s was created, but: %v", s.UUID, err)
