@@ -56,6 +56,7 @@ updates:
       - /tools/crds
       - /tools/gofumpt
       - /tools/golangci-lint
+      - /tools/openstack-provider
       - /tools/opentofu
       - /tools/protoc
       - /tools/workflowcheck

@@ -257,11 +257,14 @@ test-install: $(newest_release) ## Clusters made by the commands as people insta
 histories: build $(TEST_TOOLS) ## Record the histories that the replay test keeps, after a version gate
 	$(GO) run ./testsuite/replay/record
 
-# The sections "loop" and "scale-up" compare with these commits; testsuite/bench names them, too.
+bench = $(GO) run ./testsuite/bench $(BENCH_FLAGS) -out docs/reference/benchmarks.md
+
+# The real OpenStack comes last, since it needs root on Debian 12. The sections "loop" and "scale-up" compare with these commits; testsuite/bench names them, too.
 bench: $(TOOLBIN)/weed $(BIN)/released/31e08832/ichor-grpcprovider $(addprefix $(BIN)/released/e5e22c8a/,ichor-worker ichor-grpcprovider)
-bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups and datastores into docs/reference/benchmarks.md; ONLY=section
+bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups, datastores and OpenStack into docs/reference/benchmarks.md; ONLY=section, BENCH_FLAGS='-runs 1'
 	$(if $(ONLY),,$(MAKE) bench-console)
-	$(GO) run ./testsuite/bench $(if $(ONLY),-only $(ONLY)) -out docs/reference/benchmarks.md
+	$(if $(filter openstack,$(ONLY)),,$(bench) $(if $(ONLY),-only $(ONLY)))
+	$(if $(filter-out openstack,$(ONLY)),,$(MAKE) bench-openstack)
 
 .PHONY: bench-console
 bench-console: ## Measure the console's overview of 200 clusters; fails above 200 ms
@@ -272,4 +275,4 @@ bench-console: ## Measure the console's overview of 200 clusters; fails above 20
 PROVIDERS ?=
 .PHONY: bench-peers
 bench-peers: $(SYSTEM) $(DEMO_TOOLS) $(TOOLBIN)/tofu ## Create, grow and destroy a cluster with Ichor and with OpenTofu; PROVIDERS=folder
-	$(GO) run ./testsuite/bench -only peers $(if $(PROVIDERS),-providers $(PROVIDERS)) -out docs/reference/benchmarks.md
+	$(bench) -only peers $(if $(PROVIDERS),-providers $(PROVIDERS))

@@ -48,10 +48,12 @@ conda_kubernetes-client  := 1.34.3=h6950dcc_0
 sha256_kubernetes-client := 2b517868691cbf8eb1d628969c6233f8d82ea30397e9ccac92d5cf680e8ea83a kubectl
 conda_seaweedfs  := 4.18=hfc2019e_0
 sha256_seaweedfs := a2493e2560472d9ff5db5b1f46f6ce1ebbd3ac6fd9341a4e541b5da903ca4817 weed
+conda_opentofu  := 1.11.5=ha770c72_0
+sha256_opentofu := 3134ad6622c0075c5b2a85f1a329b55c843a21c7f7686b5f05aec829e8cf741a tofu
 
 # The file is missing afterwards if the package could not be had.
 conda_packages := $(patsubst %,$(TOOLBIN)/conda/%/checked,temporalio-cli kubernetes-server kubernetes-client)
-$(conda_packages) $(TOOLBIN)/conda/seaweedfs/checked: $(TOOLBIN)/conda/%/checked: tools/tools.mk
+$(conda_packages) $(patsubst %,$(TOOLBIN)/conda/%/checked,seaweedfs opentofu): $(TOOLBIN)/conda/%/checked: tools/tools.mk
 	@mkdir -p $(TOOLBIN) && rm -f $@
 	@printf '%s\n' '  fetch   $*'
 	@timeout 300 micromamba create --yes --quiet --root-prefix $(TOOLBIN)/conda --prefix $(@D) \
@@ -197,9 +199,20 @@ $(ETCDS): %utl: %
 accepted: ## Generate the flags and feature gates that etcd and Kubernetes accept, from their source
 	@GOWORK=off $(GO) run -C tools/accepted . $(CURDIR)/internal/model/program/accepted.txt
 
-# OpenTofu, for make bench-peers alone.
-$(TOOLBIN)/tofu: tools/opentofu/go.mod
+# OpenTofu and its provider of OpenStack, for the benchmarks alone. OpenTofu finds a provider's version in its name.
+ifeq ($(SERVERS),conda)
+$(TOOLBIN)/tofu: $(call conda-for,opentofu,$(TOOLBIN)/tofu)
+	$(call from-conda,opentofu,$@)
+else
+$(TOOLBIN)/tofu: tools/opentofu/go.mod $(call linked,$(TOOLBIN)/tofu)
 	$(call build-tool,opentofu,github.com/opentofu/opentofu/cmd/tofu,-X github.com/opentofu/opentofu/version.dev=no)
+endif
+
+openstack_provider := github.com/terraform-provider-openstack/terraform-provider-openstack/v3
+OPENSTACK_PROVIDER := $(TOOLBIN)/providers/terraform-provider-openstack_$(shell awk '$$1 == "$(openstack_provider)" { print $$2 }' tools/openstack-provider/go.mod)
+$(OPENSTACK_PROVIDER): tools/openstack-provider/go.mod
+	@rm -rf $(@D)
+	$(call build-tool,openstack-provider,$(openstack_provider))
 
 # A module of its own, with dependencies that the product does not have.
 $(TOOLBIN)/ichor-image: $(wildcard deploy/image/*.go deploy/image/go.*)

@@ -46,7 +46,7 @@ var onOpenStack = cloudModel{
 
 const openStackNotes = `%s. Runs alternate between Ichor and %s.
 Each tool creates the same cluster in an empty project of [a real OpenStack](../../testsuite/openstack/README.md) on the same host, with simulated machines.
-Times are medians, measured from the start of a command. To reproduce them, run ` + "`make bench-openstack`" + `.
+Times are medians, measured from the start of a command. To reproduce them, run ` + "`make bench ONLY=openstack`" + `.
 
 OpenTofu uses [this configuration](../../testsuite/bench/peer/openstack/cluster.tf), with at most ten operations at once. ` + "`talosctl`" + ` generates
 the machine configs and bootstraps etcd, and the command does not wait for the nodes.%s

@@ -21,8 +21,7 @@ test-openstack: $(if $(filter openstack/... openstack/realcloud,$(ON_OPENSTACK))
 test-openstack: $(OPENSTACK) $(RUNNER) ## The provider on the real OpenStack, or some suites as ON_OPENSTACK=openstack/live
 	$(call suite,-count=1 -p 1 $(call below,$(ON_OPENSTACK)),$(with_openstack))
 
-# Pages have the size that Nova has by default. PROVIDERS is that of bench-peers.
+# Pages have the size that Nova has by default.
 .PHONY: bench-openstack
-bench-openstack: $(OPENSTACK) $(SYSTEM) $(DEMO_TOOLS) $(TOOLBIN)/talosctl $(TOOLBIN)/tofu ## Compare Ichor with OpenTofu and the critical path on the real OpenStack; PROVIDERS=folder
-	$(with_openstack) $(if $(with_openstack),-page-size 1000) \
-		$(GO) run ./testsuite/bench -only openstack $(if $(PROVIDERS),-providers $(PROVIDERS)) -out docs/reference/benchmarks.md
+bench-openstack: $(OPENSTACK) $(SYSTEM) $(DEMO_TOOLS) $(TOOLBIN)/talosctl $(TOOLBIN)/tofu $(OPENSTACK_PROVIDER)
+	$(with_openstack) $(if $(with_openstack),-page-size 1000) $(bench) -only openstack -providers $(abspath $(dir $(OPENSTACK_PROVIDER)))
