@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -19,6 +20,7 @@ func (m *machines) awaitTurn(ctx context.Context, spec cloud.MachineSpec, sendBy
 	if spec.PlacementGroup == "" || spec.Role != cluster.RoleControlPlane {
 		return func() {}, nil
 	}
+	waited := false
 	for time.Now().Before(sendBy) {
 		if _, taken := m.turns.LoadOrStore(spec.PlacementGroup, true); !taken {
 			done = func() { m.turns.Delete(spec.PlacementGroup) }
@@ -35,6 +37,10 @@ func (m *machines) awaitTurn(ctx context.Context, spec cloud.MachineSpec, sendBy
 		if err := httpcall.Pause(ctx, m.calls.Waits.Poll/2); err != nil {
 			return nil, err
 		}
+		waited = true
+	}
+	if waited {
+		return nil, fault.New(fault.Unavailable, "create server "+spec.Name, "not sent yet: the cloud has not chosen a host for another control plane")
 	}
 	return func() {}, nil
 }

@@ -1,6 +1,7 @@
 package openstack_test
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -27,7 +28,8 @@ func TestControlPlanesAreScheduledOneAtATime(t *testing.T) {
 				req := w.request(id)
 				req.Spec.Owner, req.Spec.Role, req.Spec.PlacementGroup = owner, cluster.RoleControlPlane, placement.Resource.ID
 				together.Go(func() {
-					if _, err := w.p.EnsureMachine(t.Context(), req); err != nil && !fault.Is(err, fault.Unavailable) {
+					_, err := w.p.EnsureMachine(t.Context(), req)
+					if err != nil && (!fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "host")) {
 						t.Error(err)
 					}
 				})
