@@ -80,12 +80,13 @@ func (m *machines) allocateAddress(ctx context.Context, ref cloud.MachineRef, ne
 	if i := slices.IndexFunc(have, func(f floatingIP) bool { return !f.used() && time.Since(f.CreatedAt.Time) < reusedFor }); i >= 0 {
 		return have[i].Address, nil
 	}
-	// After a loss of servers their addresses may fill the quota.
-	if err := m.releaseOrphans(ctx, ref.Owner, all); err != nil {
-		return "", err
-	}
+	// After a loss of servers their addresses may fill the quota. One that stays matters only then.
+	unreleased := m.releaseOrphans(ctx, ref.Owner, all)
 	made, err := floatingIPs.create(ctx, m.client, "for machine "+ref.ID,
 		object{"floating_network_id": network, "description": sentence(addressTags(ref))}, sendBy)
+	if fault.Is(err, fault.Quota, fault.Capacity) {
+		return "", cmp.Or(unreleased, err)
+	}
 	if err == nil && made.Address == "" {
 		err = fault.New(fault.Ambiguous, "create floating IP", "the answer has no address")
 	}
@@ -114,6 +115,18 @@ func (m *machines) releaseOrphans(ctx context.Context, owner cloud.Owner, all []
 	if len(old) == 0 {
 		return nil
 	}
+	mine := &release{done: make(chan struct{})}
+	stored, _ := m.releases.LoadOrStore(owner.Cluster.UID, mine)
+	if first, ok := stored.(*release); ok && first != mine {
+		select {
+		case <-first.done:
+			return first.err
+		case <-ctx.Done():
+			return &fault.Error{Kind: fault.Unavailable, Op: "delete floating IPs", Message: "no answer in time", Err: ctx.Err()}
+		}
+	}
+	defer close(mine.done)
+	defer m.releases.Delete(owner.Cluster.UID)
 	// A server may have lost the tags of its machine.
 	have, err := m.allServers(ctx)
 	for _, f := range old {
@@ -122,7 +135,14 @@ func (m *machines) releaseOrphans(ctx context.Context, owner cloud.Owner, all []
 			err = floatingIPs.remove(ctx, m.client, f.ID, "")
 		}
 	}
+	mine.err = err
 	return err
+}
+
+// release is one call of releaseOrphans. Calls at the same time share it, since each would send the same deletions.
+type release struct {
+	done chan struct{}
+	err  error
 }
 
 // abandonAddress releases the floating IP of a machine whose create was refused, unless another process has made a server for it. What

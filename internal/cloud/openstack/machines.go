@@ -24,6 +24,8 @@ type machines struct {
 	known sync.Map
 	// turns has the ids of the server groups for which a create is being sent.
 	turns sync.Map
+	// releases has a *release by the uid of each cluster whose orphaned floating IPs are being deleted.
+	releases sync.Map
 }
 
 func newMachines(c *client, e *endpoint) *machines { return &machines{client: c, endpoint: e} }

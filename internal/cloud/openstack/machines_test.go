@@ -75,6 +75,40 @@ func TestFloatingIPsAreNeitherDoubledNorLeft(t *testing.T) {
 			t.Errorf("%+v does not have the only floating IP", m)
 		}
 	})
+	for quota, want := range map[int]fault.Kind{1: fault.Conflict, 2: ""} {
+		inProject(t, "a lost server's address stays, quota "+strconv.Itoa(quota), sim.Options{Quotas: map[string]int{"floatingip": quota}},
+			func(t *testing.T, w *project) {
+				w.withoutEndpoint()
+				w.Do(http.MethodDelete, "/compute/v2.1/servers/"+w.start("a1").Ref.Cloud, nil)
+				w.Finish()
+				w.inject(faults.Fault{Route: "DELETE /network/v2.0/floatingips/*", Effect: faults.Status, Status: http.StatusConflict})
+				if _, err := w.p.EnsureMachine(t.Context(), w.request("a2")); fault.KindOf(err) != want {
+					t.Errorf("got %v, want the kind %q", err, want)
+				}
+			})
+	}
+	const lost = 15
+	inProject(t, "many creates meet many lost servers", sim.Options{Quotas: map[string]int{"floatingip": lost}}, func(t *testing.T, w *project) {
+		w.withoutEndpoint()
+		for i := range lost {
+			w.start("a" + strconv.Itoa(i))
+		}
+		for _, s := range w.List("servers") {
+			w.Do(http.MethodDelete, "/compute/v2.1/servers/"+s.ID(), nil)
+		}
+		w.Finish()
+		var all sync.WaitGroup
+		for i := range lost {
+			all.Go(func() {
+				if _, err := w.p.EnsureMachine(t.Context(), w.request("b"+strconv.Itoa(i))); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		if all.Wait(); w.requests(http.MethodDelete, "") != lost {
+			t.Errorf("%d requests delete %d floating IPs", w.requests(http.MethodDelete, ""), lost)
+		}
+	})
 	inProject(t, "the server is refused", sim.Options{Quotas: map[string]int{"instances": 0}}, func(t *testing.T, w *project) {
 		w.withoutEndpoint()
 		_, err := w.p.EnsureMachine(t.Context(), w.request("a1"))
