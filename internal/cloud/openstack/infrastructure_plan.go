@@ -15,7 +15,7 @@ import (
 
 // Parameters of steps. Lists have commas.
 const (
-	paramAllowed, paramFormer  = "allowedCIDRs", "formerCIDRs"
+	paramAllowed               = "allowedCIDRs"
 	paramFlavor, paramProvider = "flavor", "provider"
 	paramNameServers           = "nameServers"
 	// paramPublic is spec.network.publicNetwork. paramAddresses says how the resource, or the machines of a security group, get public
@@ -118,7 +118,7 @@ func networkSteps(spec cloud.InfrastructureSpec) ([]cloud.Step, error) {
 func endpointSteps(spec cloud.InfrastructureSpec) []cloud.Step {
 	name, want := spec.Owner.Cluster.Name+"-api", spec.LoadBalancer
 	params := []cluster.Tag{tag(paramFlavor, want.Flavor), tag(paramProvider, want.Provider)}
-	admits := []cluster.Tag{listParam(paramAllowed, spec.AllowedCIDRs), listParam(paramFormer, spec.FormerCIDRs), tag(paramProvider, want.Provider)}
+	admits := []cluster.Tag{listParam(paramAllowed, spec.AllowedCIDRs), tag(paramProvider, want.Provider)}
 	if !want.Private {
 		params = append(params, tag(paramAddresses, addressesOf(spec)), tag(paramPublic, spec.PublicNetwork))
 		if spec.PrivateNodes && spec.Existing != nil {

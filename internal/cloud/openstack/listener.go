@@ -19,23 +19,43 @@ type listener struct {
 	Allowed []string `json:"allowed_cidrs"`
 }
 
-// nodeTag, followed by a range, says that a listener admits it for a node. Such a range goes with its node, and no other is touched.
-const nodeTag = "node:"
+// nodeTag or specTag, followed by a range, says why a listener admits it. Only such ranges are ever removed. One request writes tags and
+// ranges, so a range that a late request has written back still has its tag.
+const nodeTag, specTag = "node:", "spec:"
+
+// rangesTagged returns the ranges that the listener has a tag with a prefix for.
+func (l listener) rangesTagged(prefix string) (out []string) {
+	for _, t := range l.Tags {
+		if cidr, ok := strings.CutPrefix(t, prefix); ok {
+			out = append(out, cidr)
+		}
+	}
+	return out
+}
+
+// without returns the listener without the tags with a prefix, and without their ranges.
+func (l listener) without(prefix string) listener {
+	gone := l.rangesTagged(prefix)
+	l.Allowed = where(l.Allowed, func(c string) bool { return !slices.Contains(gone, c) })
+	l.Tags = where(l.Tags, func(t string) bool { return !strings.HasPrefix(t, prefix) })
+	return l
+}
+
+// specTags returns the tags for the ranges that a step has from the spec.
+func specTags(step cloud.Step) (out []string) {
+	for _, cidr := range sortedSet(rangesV4(listIn(step, paramAllowed))) {
+		out = append(out, specTag+cidr)
+	}
+	return out
+}
 
 // idleMilliseconds replaces Octavia's 50 seconds, which would end quiet watches and sessions of kubectl exec. A watch lasts an hour at most.
 const idleMilliseconds = 3_600_000
 
-// admitting returns the listener with these ranges and nodes, and without former ranges and other nodes.
-func (l listener) admitting(ranges, former, nodes []string) listener {
-	var tags, ofNodes []string
-	for _, t := range l.Tags {
-		if cidr, ok := strings.CutPrefix(t, nodeTag); ok {
-			ofNodes = append(ofNodes, cidr)
-		} else {
-			tags = append(tags, t)
-		}
-	}
-	allowed := append(where(l.Allowed, func(c string) bool { return !slices.Contains(ofNodes, c) && !slices.Contains(former, c) }), ranges...)
+// admitting returns the listener with these nodes, and without others.
+func (l listener) admitting(nodes []string) listener {
+	l = l.without(nodeTag)
+	allowed, tags := l.Allowed, l.Tags
 	others := len(allowed)
 	for _, cidr := range nodes {
 		if !slices.ContainsFunc(allowed[:others], func(c string) bool { return inventory.Covers(c, cidr) }) {
@@ -91,10 +111,10 @@ func (e *endpoint) nodeRanges(ctx context.Context, o cloud.Owner) ([]string, err
 	return sortedSet(out), err
 }
 
-// setRanges changes a listener to admit the ranges and the present nodes. The error is Conflict while the load balancer is changing.
-func (e *endpoint) setRanges(ctx context.Context, o cloud.Owner, l listener, ranges, former []string) error {
+// setRanges changes a listener to admit the wanted ranges and the present nodes. The error is Conflict while the load balancer is changing.
+func (e *endpoint) setRanges(ctx context.Context, o cloud.Owner, l, want listener) error {
 	nodes, err := e.nodeRanges(ctx, o)
-	want := l.admitting(ranges, former, nodes)
+	want = want.admitting(nodes)
 	// No range would admit every address.
 	if err != nil || len(want.Allowed) == 0 || slices.Equal(want.Allowed, sortedSet(l.Allowed)) && slices.Equal(want.Tags, sortedSet(l.Tags)) {
 		return err
@@ -115,7 +135,7 @@ func (e *endpoint) admitNodes(ctx context.Context, o cloud.Owner) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	return e.setRanges(ctx, o, all[0], nil, nil)
+	return e.setRanges(ctx, o, all[0], all[0])
 }
 
 func (e *endpoint) listeners() kind {
@@ -137,7 +157,7 @@ func (e *endpoint) listeners() kind {
 		}
 		ranges, err := e.ranges(ctx, req)
 		if len(ranges) > 0 {
-			fields["allowed_cidrs"] = ranges
+			fields["allowed_cidrs"], fields["tags"] = ranges, specTags(req.Step)
 		}
 		return fields, err
 	})
@@ -146,11 +166,14 @@ func (e *endpoint) listeners() kind {
 		if err != nil || len(ranges) == 0 {
 			return err
 		}
-		return e.setRanges(ctx, req.Owner, i.Detail.listener, ranges, rangesV4(listIn(req.Step, paramFormer)))
+		want := i.Detail.listener.without(nodeTag).without(specTag)
+		want.Allowed, want.Tags = append(want.Allowed, ranges...), append(want.Tags, specTags(req.Step)...)
+		return e.setRanges(ctx, req.Owner, i.Detail.listener, want)
 	})
 }
 
-// compareRanges returns those of a step that a listener does not admit. Others may be there: they are of nodes, or were added by hand.
+// compareRanges returns those of a step that a listener does not admit, and those of earlier specs. Others may be there: they are of nodes,
+// or were added by hand.
 func (e *endpoint) compareRanges(ctx context.Context, req cloud.EnsureResourceRequest, i *item) (out []cloud.Deviation, _ error) {
 	ranges, err := e.ranges(ctx, req)
 	have := i.Detail.listener.Allowed
@@ -160,6 +183,11 @@ func (e *endpoint) compareRanges(ctx context.Context, req cloud.EnsureResourceRe
 	for _, c := range ranges {
 		if !slices.Contains(have, c) {
 			out = append(out, cloud.Deviation{Text: "does not admit " + c + " to the Kubernetes API"})
+		}
+	}
+	for _, c := range i.Detail.listener.rangesTagged(specTag) {
+		if len(ranges) > 0 && slices.Contains(have, c) && !slices.Contains(ranges, c) {
+			out = append(out, cloud.Deviation{Text: "still admits " + c + " to the Kubernetes API"})
 		}
 	}
 	return out, err

@@ -94,7 +94,8 @@ func partKind[T interface{ id() string }](
 		if err != nil {
 			return item{}, err
 		}
-		want["name"], want["tags"] = req.Step.Name, words(tags)
+		further, _ := want["tags"].([]string)
+		want["name"], want["tags"] = req.Step.Name, append(words(tags), further...)
 		made, err := k.create(ctx, c, req.Step.Name, want, sendBy)
 		return convert(made), err
 	}

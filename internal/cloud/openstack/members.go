@@ -168,7 +168,7 @@ func (e *endpoint) CompareMembers(ctx context.Context, req cloud.SyncMembersRequ
 	if err != nil {
 		return out, err
 	}
-	want := all[0].admitting(nil, nil, nodes).Allowed
+	want := all[0].admitting(nodes).Allowed
 	for _, c := range where(want, func(c string) bool { return !slices.Contains(all[0].Allowed, c) }) {
 		out = append(out, cloud.Deviation{Text: "does not admit the node at " + strings.TrimSuffix(c, "/32") + " to the Kubernetes API"})
 	}

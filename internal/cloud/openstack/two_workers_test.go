@@ -2,6 +2,7 @@ package openstack_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -55,6 +56,25 @@ func TestTwoWorkersAdmitNodes(t *testing.T) {
 		w.must(w.overtaken("/listeners/", func() { w.delete(old.Ref) }).ConnectMachines(t.Context(), workers))
 		w.Finish()
 		w.wantAdmitted(adminRange, w.spec.CIDR, w.settled(ref).Public+"/32")
+	})
+}
+
+func TestRemovedRangeThatWasWrittenBack(t *testing.T) {
+	inProject(t, "is drift, and goes again", sim.Options{}, func(t *testing.T, w *project) {
+		const next = "198.18.0.0/24"
+		w.build()
+		ref := w.create(w.request("a1"))
+		w.must(w.overtaken("/listeners/", func() {
+			w.spec.AllowedCIDRs = []string{next}
+			w.build()
+			w.Finish()
+		}).ConnectMachines(t.Context(), workers))
+		w.Finish()
+		if found := w.deviations(nil); !slices.Contains(found, "still admits "+adminRange+" to the Kubernetes API") {
+			t.Errorf("the deviations are %q", found)
+		}
+		w.build()
+		w.wantAdmitted(next, w.spec.CIDR, w.settled(ref).Public+"/32")
 	})
 }
 
