@@ -50,7 +50,8 @@ Times are medians, measured from the start of a command. To reproduce them, run 
 
 OpenTofu uses [this configuration](../../testsuite/bench/peer/openstack/cluster.tf), with at most ten operations at once. ` + "`talosctl`" + ` generates
 the machine configs and bootstraps etcd, and the command does not wait for the nodes.%s
-The critical path is that of Ichor's runs. It leaves out the router and the floating IPs of machines, except for the router's interface in a deletion.`
+The critical path is that of Ichor's runs. It leaves out the router and the floating IPs of machines, except for the router's interface in a deletion.
+Floating IPs are most of the difference: on this host Neutron needs about a second for each, and handles one at a time.`
 
 // peersOnOpenStack is the comparison on the OpenStack that openstack.Variable names.
 func peersOnOpenStack(ctx context.Context, s settings) (string, error) {

@@ -212,7 +212,7 @@ func scaleUpText(s settings, host string, all []variant) string {
 	row("Time until all machines are deleted", func(b burst) time.Duration { return b.gone })
 	perMachine("– API calls per machine", func(b burst) int { return b.callsDown })
 	return introduction(fmt.Sprintf("Scale-up by %d machines", s.burst), fmt.Sprintf("-only scale-up -burst %d -runs %d", s.burst, s.runs), host,
-		fmt.Sprintf("One `IncreaseSize` call scales up an empty group on cloudscale.ch in real time, at the default rate limit of %d API calls per second.\n"+
+		fmt.Sprintf("One `IncreaseSize` call scales up an empty stand-alone group on cloudscale.ch in real time, at the default rate limit of %d API calls per second.\n"+
 			"One `DeleteNodes` call then empties it. Runs alternate between the current commands and those of a released commit.", requestRate)) +
 		t.String()
 }
