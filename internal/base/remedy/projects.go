@@ -1,6 +1,9 @@
 package remedy
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // The instructions of this file end what a project of OpenStack lacks for a spec.
 
@@ -61,3 +64,13 @@ func ChooseFlavorWithDisk(gib int) Remedy {
 
 // ListImages finds the id of an image.
 func ListImages() Remedy { return "write an id of: openstack image list --status active" }
+
+// DeletePorts frees a network of what others have left in it.
+func DeletePorts(ids ...string) Remedy {
+	return Remedy("if nothing needs them, run: openstack port delete " + strings.Join(ids, " "))
+}
+
+// KeepImage takes an image from a cluster, so that its deletion leaves it.
+func KeepImage(id, tag string) Remedy {
+	return Remedy("delete those disks, or keep the image: openstack image unset --tag " + tag + " " + id)
+}

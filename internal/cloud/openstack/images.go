@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -159,7 +160,7 @@ func (s *images) GetImage(ctx context.Context, id string) (cloud.Image, error) {
 }
 
 // ReleaseImage implements cloud.Images. Where disks are clones of their image, as on Ceph, Glance refuses the deletion while such
-// machines exist. The image then keeps its tag, and goes with the cluster.
+// machines exist. The image then keeps its tag, and goes with the cluster. The error is Conflict if that has no machine any more.
 func (s *images) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cloud.Owner) (bool, error) {
 	have, err := s.named(ctx, spec.Name)
 	if err != nil {
@@ -170,6 +171,12 @@ func (s *images) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cl
 		if len(i.convert().Users) > 1 {
 			err = s.change(ctx, "untag image "+i.Name, glance, http.MethodDelete, "images/"+i.ID+"/tags/"+url.PathEscape(userTag(user)), nil)
 		} else if err = glanceImages.remove(ctx, s.client, i.ID, ""); fault.HTTPStatusOf(err) == http.StatusConflict {
+			if own, unread := s.serversOf(ctx, cloud.Owner{Cluster: user.Cluster}); unread != nil || len(own) == 0 {
+				way := remedy.KeepImage(i.ID, userTag(user))
+				return false, cmp.Or[error](unread, &fault.Error{
+					Kind: fault.Conflict, Op: "delete image " + i.Name, Remedy: way, Message: "disks outside the cluster are based on it; " + string(way),
+				})
+			}
 			s.log.InfoContext(ctx, "an image stays while disks are based on it", "image", i.Name, "cluster", user.Cluster.Name)
 			continue
 		}

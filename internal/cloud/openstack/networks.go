@@ -120,7 +120,30 @@ func (c *client) networks() kind {
 		made, err := networks.create(ctx, c, req.Step.Name, object{"name": req.Step.Name, "description": sentence(tags)}, sendBy)
 		return made.item(), err
 	}
+	remove := k.Remove
+	k.Remove = func(ctx context.Context, i *item) error { return c.namingPorts(ctx, i, remove(ctx, i)) }
 	return k
+}
+
+// namingPorts adds to the refused deletion of a network the ports that keep it. Those of Neutron itself go with their router or network.
+func (c *client) namingPorts(ctx context.Context, i *item, refused error) error {
+	if !fault.Is(refused, fault.Conflict) {
+		return refused
+	}
+	all, err := ports.list(ctx, c, url.Values{"network_id": {i.ID}})
+	var ids []string
+	for _, p := range all {
+		if !strings.HasPrefix(p.Owner, "network:") && idForm.MatchString(p.ID) {
+			ids = append(ids, p.ID)
+		}
+	}
+	if err != nil || len(ids) == 0 {
+		return refused
+	}
+	return fault.Refine(refused, func(f *fault.Error) {
+		f.Remedy = remedy.DeletePorts(ids...)
+		f.Message = "it still has ports; " + string(f.Remedy)
+	})
 }
 
 // subnets have DHCP, from which alone machines learn the MTU.

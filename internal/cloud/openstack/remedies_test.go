@@ -3,6 +3,7 @@ package openstack_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,5 +129,46 @@ func TestAdviceForFailures(t *testing.T) {
 				return ""
 			},
 		}, "the state ERROR", remedy.AskOperator(id))
+	})
+}
+
+func TestAdviceForDeletions(t *testing.T) {
+	inProject(t, "a port keeps the network", sim.Options{}, func(t *testing.T, w *project) {
+		steps, err := w.p.PlanInfrastructure(w.spec)
+		w.must(err)
+		step := steps[slices.IndexFunc(steps, func(s cloud.Step) bool { return s.Kind == "network" })]
+		made, err := w.p.EnsureResource(t.Context(), cloud.EnsureResourceRequest{Owner: shop, Step: step, Create: true})
+		w.must(err)
+		w.post("/network/v2.0/subnets", "subnet", sim.Record{"network_id": made.Resource.ID, "cidr": "10.8.0.0/24", "ip_version": 4})
+		port := w.post("/network/v2.0/ports", "port", sim.Record{"network_id": made.Resource.ID})
+		deletion := func() string {
+			_, err := w.p.DeleteResource(t.Context(), *made.Resource)
+			return fmt.Sprint(err)
+		}
+		advice.Follow(t, advice.Person{Sees: deletion, Types: func([]string) string {
+			w.Do(http.MethodDelete, "/network/v2.0/ports/"+port.ID(), nil)
+			return ""
+		}}, "still has ports", remedy.DeletePorts(port.ID()))
+	})
+	inProject(t, "a disk keeps the image", sim.Options{}, func(t *testing.T, w *project) {
+		w.withoutEndpoint()
+		spec := cloud.ImageSpec{Name: "talos", Arch: "amd64", URL: w.options.FactoryURL + "/image/talos.qcow2"}
+		made, err := w.p.EnsureImage(t.Context(), cloud.EnsureImageRequest{Spec: spec, User: shop, Create: true})
+		w.must(err)
+		w.inject(faults.Fault{Route: "DELETE /image/v2/images/*", Effect: faults.Status, Status: http.StatusConflict, Count: -1})
+		release := func() string { return fmt.Sprint(w.p.ReleaseImage(t.Context(), spec, shop)) }
+		own := w.start("a1")
+		if got := release(); got != "true <nil>" {
+			t.Errorf("while the cluster has a machine: %s", got)
+		}
+		w.delete(own.Ref)
+		tag := "ichor_" + strings.TrimPrefix(cluster.TagImageUser, cluster.TagPrefix) + shop.Cluster.UID
+		advice.Follow(t, advice.Person{Sees: release, Types: func([]string) string {
+			w.Do(http.MethodDelete, "/image/v2/images/"+made.Image.ID+"/tags/"+tag, nil)
+			return ""
+		}}, "disks outside the cluster", remedy.KeepImage(made.Image.ID, tag))
+		if left, err := w.p.ListImages(t.Context(), shop); len(left) > 0 || err != nil {
+			t.Errorf("the cluster has %v, %v", left, err)
+		}
 	})
 }
