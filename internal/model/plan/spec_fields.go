@@ -51,7 +51,7 @@ var fieldRules = map[string]fieldRule{
 	"cloud.zone":        {effect: EffectRefused, note: setAtCreation},
 	"cloud.region":      {effect: EffectRefused, note: setAtCreation},
 	"cloud.volumeType":  {effect: EffectRefused, note: setAtCreation},
-	"cloud.credentials": {effect: EffectNow, seen: by(CheckRecord), note: "keep the previous ones valid until the run has ended"},
+	"cloud.credentials": {effect: EffectNow, seen: by(CheckRecord), note: "keep the previous ones valid until the run has ended and no pod uses them"},
 	"cloud.pool":        {effect: EffectNow, seen: by(CheckConfig)},
 
 	"talos.version":    {effect: EffectReboot, seen: by(CheckTalos), staged: true},
