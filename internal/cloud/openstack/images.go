@@ -174,7 +174,7 @@ func (s *images) ReleaseImage(ctx context.Context, spec cloud.ImageSpec, user cl
 			if own, unread := s.serversOf(ctx, cloud.Owner{Cluster: user.Cluster}); unread != nil || len(own) == 0 {
 				way := remedy.KeepImage(i.ID, userTag(user))
 				return false, cmp.Or[error](unread, &fault.Error{
-					Kind: fault.Conflict, Op: "delete image " + i.Name, Remedy: way, Message: "disks outside the cluster are based on it; " + string(way),
+					Kind: fault.Conflict, Op: "delete image " + i.Name, Remedy: way, Message: "disks are still based on it; " + string(way),
 				})
 			}
 			s.log.InfoContext(ctx, "an image stays while disks are based on it", "image", i.Name, "cluster", user.Cluster.Name)

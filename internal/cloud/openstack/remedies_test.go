@@ -166,7 +166,7 @@ func TestAdviceForDeletions(t *testing.T) {
 		advice.Follow(t, advice.Person{Sees: release, Types: func([]string) string {
 			w.Do(http.MethodDelete, "/image/v2/images/"+made.Image.ID+"/tags/"+tag, nil)
 			return ""
-		}}, "disks outside the cluster", remedy.KeepImage(made.Image.ID, tag))
+		}}, "still based on it", remedy.KeepImage(made.Image.ID, tag))
 		if left, err := w.p.ListImages(t.Context(), shop); len(left) > 0 || err != nil {
 			t.Errorf("the cluster has %v, %v", left, err)
 		}
