@@ -75,7 +75,9 @@ func TestLookupsOfTheListener(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
-				isRead := func(r faults.Request) bool { return r.Method == http.MethodGet && strings.Contains(r.Path, "/listeners") }
+				isRead := func(r faults.Request) bool {
+					return r.Method == http.MethodGet && strings.Contains(r.Path, "/listeners")
+				}
 				before := c.Count(isRead)
 				req := cloud.EnsureMachineRequest{Spec: c.Machine(batchOwner, "m1"), UserData: c.UserData(), Create: true, Standalone: tc.standalone}
 				if _, err := p.EnsureMachine(t.Context(), req); err != nil {
