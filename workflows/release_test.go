@@ -49,7 +49,7 @@ func TestEndlessWorkflowsTakeUpTheRelease(t *testing.T) {
 						return newest
 					}
 					env.OnGetVersion(mock.Anything, workflow.Version(1), workflow.Version(1)).Return(answer).Maybe()
-					for newest := range workflow.Version(runbook.Release2) {
+					for newest := range workflow.Version(runbook.Release3) {
 						env.OnGetVersion(mock.Anything, workflow.DefaultVersion, newest+1).Return(answer).Maybe()
 					}
 				}

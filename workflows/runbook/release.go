@@ -17,11 +17,13 @@ type Release workflow.Version
 const (
 	// Release1 is e5e22c8a, the first release after 31e08832.
 	Release1 Release = 1
-	// Release2 is the first release after e5e22c8a.
+	// Release2 is 677e4566, the first release after e5e22c8a.
 	Release2 Release = 2
+	// Release3 is the first release after 677e4566.
+	Release3 Release = 3
 
 	// thisRelease is the one that new runs follow.
-	thisRelease = Release2
+	thisRelease = Release3
 )
 
 // Since reports whether a run follows the order of a release, or of a later one: that of the worker which began it. The answer is

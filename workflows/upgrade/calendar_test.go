@@ -31,7 +31,7 @@ func TestCalendarGoesByTheHistory(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
-			env.OnGetVersion("release", workflow.DefaultVersion, workflow.Version(runbook.Release2)).Return(c.release).Maybe()
+			env.OnGetVersion("release", workflow.DefaultVersion, workflow.Version(runbook.Release3)).Return(c.release).Maybe()
 			for _, hour := range c.recorded {
 				env.OnSideEffect().Return(upgradeplan.Opening{From: at(hour), Until: at(hour + 2)}).Once()
 			}
