@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 )
 
 // Decode splits a manifest into its objects; lists are taken apart, empty
@@ -28,6 +29,7 @@ import (
 func Decode(name string, manifest []byte) ([]*unstructured.Unstructured, error) {
 	op := "read manifest " + name
 	var out []*unstructured.Unstructured
+	var meter decode.Meter
 	reader := yamlutil.NewYAMLReader(bufio.NewReader(bytes.NewReader(manifest)))
 	for i := 1; ; i++ {
 		doc, err := reader.Read()
@@ -36,6 +38,9 @@ func Decode(name string, manifest []byte) ([]*unstructured.Unstructured, error) 
 		}
 		if err != nil {
 			return nil, fault.New(fault.Invalid, op, "document %d cannot be read", i)
+		}
+		if p := meter.Text(doc); p != nil {
+			return nil, fault.New(fault.Invalid, op, "document %d: %s", i, p)
 		}
 		var content map[string]any
 		if err := yaml.Unmarshal(doc, &content); err != nil {

@@ -25,6 +25,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -69,6 +70,9 @@ type Client struct {
 func New(kubeconfig secrets.Value, opts Options) (*Client, error) {
 	const op = "read kubeconfig"
 	invalid := fault.New(fault.Invalid, op, "it is not a kubeconfig with inline credentials (its content is not repeated here)")
+	if p := decode.Expansion(kubeconfig.Reveal()); p != nil {
+		return nil, fault.New(fault.Invalid, op, "%s", p)
+	}
 	cfg, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig.Reveal())
 	if err != nil || cfg.Host == "" || cfg.ExecProvider != nil || cfg.AuthProvider != nil {
 		return nil, invalid

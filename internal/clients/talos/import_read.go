@@ -27,6 +27,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -43,6 +44,9 @@ type Login struct {
 // when its certificate has expired or lacks the role os:admin.
 func ReadTalosconfig(file secrets.Value, name string, now time.Time) (Login, error) {
 	const op = "read the talosconfig"
+	if p := decode.Expansion(file.Reveal()); p != nil {
+		return Login{}, fault.New(fault.Invalid, op, "%s", p)
+	}
 	cfg, err := clientconfig.FromBytes(file.Reveal())
 	if err != nil || len(cfg.Contexts) == 0 {
 		return Login{}, fault.New(fault.Invalid, op, "the file is not a talosconfig (its content is not repeated here)")

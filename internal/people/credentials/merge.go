@@ -21,7 +21,9 @@ import (
 	v1 "k8s.io/client-go/tools/clientcmd/api/v1"
 	kubeyaml "sigs.k8s.io/yaml"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -38,8 +40,11 @@ type Merged struct {
 }
 
 // MergeKubeconfig adds the only context of a kubeconfig to a file, and makes it the current one. It replaces only credentials that Ichor
-// has issued, and keeps the namespace and the proxy that were set for them. Errors: ErrOtherFile.
+// has issued, and keeps the namespace and the proxy that were set for them. Errors: ErrOtherFile; Invalid for a decode.Expansion.
 func MergeKubeconfig(file, added secrets.Value) (Merged, error) {
+	if p := decode.Expansion(file.Reveal()); p != nil {
+		return Merged{}, fault.New(fault.Invalid, "read the kubeconfig", "%s", p)
+	}
 	all, err := clientcmd.Load(file.Reveal())
 	var fields map[string]any
 	if err != nil || kubeyaml.Unmarshal(file.Reveal(), &fields) != nil {
@@ -117,6 +122,9 @@ func isOwnUser(u *kubeconfig.AuthInfo) bool {
 // MergeTalosconfig is MergeKubeconfig for a talosconfig, and keeps the default nodes. It also replaces an administrator's certificate of the
 // same CA without a name, as releases before 0.8.0 have issued.
 func MergeTalosconfig(file, added secrets.Value) (Merged, error) {
+	if p := decode.Expansion(file.Reveal()); p != nil {
+		return Merged{}, fault.New(fault.Invalid, "read the talosconfig", "%s", p)
+	}
 	var all clientconfig.Config
 	err := yaml.NewDecoder(bytes.NewReader(file.Reveal())).Decode(&all) // FromBytes panics on an empty context
 	strict := yaml.NewDecoder(bytes.NewReader(file.Reveal()))

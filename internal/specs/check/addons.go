@@ -15,7 +15,7 @@ func checkValues(field string, body []byte, p *cluster.Problems) {
 	docs, err := documents(body)
 	switch {
 	case err != nil:
-		p.Add(field, "is not YAML: %s", err)
+		p.Add(field, "%s", err)
 	case len(docs) > 1:
 		p.Add(field, "has %d documents; values of a chart are one", len(docs))
 	case len(docs) == 1 && docs[0].Kind != yaml.MappingNode:

@@ -53,7 +53,7 @@ func checkManifest(field string, body []byte, p *cluster.Problems) {
 	docs, err := documents(body)
 	switch {
 	case err != nil:
-		p.Add(field, "is not YAML: %s", err)
+		p.Add(field, "%s", err)
 		return
 	case len(docs) == 0:
 		p.Add(field, "has no object")
@@ -104,10 +104,11 @@ func objectsIn(n *yaml.Node) []cluster.ObjectChange {
 	return out
 }
 
-// documents parses the documents of a file, without empty ones. The error has line and cause and quotes
-// nothing.
+// documents parses the documents of a file, without empty ones. The error is the reason of a problem, with line and cause,
+// and quotes nothing.
 func documents(body []byte) ([]*yaml.Node, error) {
 	var docs []*yaml.Node
+	var meter decode.Meter
 	for dec := yaml.NewDecoder(bytes.NewReader(body)); ; {
 		var doc yaml.Node
 		err := dec.Decode(&doc)
@@ -115,7 +116,10 @@ func documents(body []byte) ([]*yaml.Node, error) {
 			return docs, nil
 		}
 		if err != nil {
-			return docs, errors.New(decode.SyntaxProblem(body, err).String())
+			return docs, errors.New("is not YAML: " + decode.SyntaxProblem(body, err).String())
+		}
+		if p := meter.Node(&doc); p != nil {
+			return docs, errors.New("in the document, " + p.String())
 		}
 		root := &doc
 		if doc.Kind == yaml.DocumentNode && len(doc.Content) > 0 {

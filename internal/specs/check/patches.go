@@ -20,7 +20,7 @@ func checkPatch(s cluster.NamedSource, body []byte, spec cluster.Spec, p, ifNew 
 	docs, err := documents(body)
 	switch {
 	case err != nil:
-		p.Add(s.Field, "is not YAML: %s", err)
+		p.Add(s.Field, "%s", err)
 	case len(docs) == 0:
 		p.Add(s.Field, "has no document")
 	}

@@ -99,6 +99,9 @@ func (r Reader) document(ctx context.Context, s cluster.Source) (body []byte, er
 	if bad != nil {
 		return nil, errors.New(cmp.Or(decode.ForeignFile(raw), "the document cannot be read: "+bad.String()))
 	}
+	if p := decode.Expansion(body); p != nil {
+		return nil, errors.New("in the document, " + p.String())
+	}
 	return body, nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -30,8 +31,8 @@ import (
 // the same release of Ichor only.
 //
 // The digest tells nothing about the secrets of the config: its keys and tokens
-// cannot be guessed. Error: Internal, without content, when the config cannot be
-// read.
+// cannot be guessed. Errors, without content: Internal when the config cannot be
+// read; Invalid when it has a decode.Expansion.
 func Digest(config secrets.Value) (string, error) {
 	cfg, err := ReadConfig(config.Reveal())
 	if err != nil {
@@ -45,7 +46,10 @@ func ReadConfig(data []byte) (coreconfig.Provider, error) {
 	const op = "read machine config"
 	raw, err := PlainConfig(data)
 	if err != nil {
-		return nil, fault.New(fault.Internal, op, "the machine config cannot be decompressed")
+		return nil, fault.New(fault.Internal, op, "the machine config cannot be decompressed: %v", err)
+	}
+	if p := decode.Expansion(raw); p != nil {
+		return nil, fault.New(fault.Invalid, op, "%s", p)
 	}
 	cfg, err := configloader.NewFromBytes(raw)
 	if err != nil {

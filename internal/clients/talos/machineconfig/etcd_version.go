@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/internal/model/program"
 )
@@ -40,7 +41,7 @@ func etcdVersion(image, talos string) string {
 func EtcdOfSpec(spec cluster.Spec, bodies map[string][]byte) (version, field string) {
 	for _, s := range slices.Backward(spec.PatchesOf(cluster.RoleControlPlane, "")) {
 		body, ok := bodies[s.Field]
-		if !ok {
+		if !ok || decode.Expansion(body) != nil {
 			return "", ""
 		}
 		patch, err := configloader.NewFromBytes(body, configloader.WithAllowPatchDelete(), configloader.WithNoValidation())

@@ -116,7 +116,10 @@ func PlainConfig(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := io.ReadAll(io.LimitReader(r, maxConfig))
+	raw, err := io.ReadAll(io.LimitReader(r, maxConfig+1))
+	if len(raw) > maxConfig {
+		return nil, fmt.Errorf("it has more than %d MiB", maxConfig>>20)
+	}
 	return raw, errors.Join(err, r.Close())
 }
 

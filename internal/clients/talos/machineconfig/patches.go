@@ -21,6 +21,7 @@ import (
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
 	"github.com/ichor-project/ichor/internal/clients/talos/talosversion"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 )
 
 // Problem is something wrong with a field of the spec. Its message never holds
@@ -140,10 +141,10 @@ func wrongField(op, field, format string, args ...any) error {
 // patch is blamed for an invalid result if the config was valid before it and
 // never again after it.
 func assemble(base config.Provider, patches []cluster.Patch, id identity, talos semver.Version) (config.Provider, *Problem) {
-	cfg := base
+	cfg, meter := base, new(decode.Meter)
 	stages := make([]config.Provider, 0, len(patches))
 	for _, p := range patches {
-		next, problem := applyPatch(cfg, p, talos)
+		next, problem := applyPatch(cfg, p, talos, meter)
 		if problem != nil {
 			return nil, problem
 		}
@@ -191,12 +192,16 @@ func (id identity) complete(cfg config.Provider) (config.Provider, string) {
 	return whole, validateIn(runtimeMode{metal: id.pool != nil}, whole)
 }
 
-func applyPatch(cfg config.Provider, p cluster.Patch, talos semver.Version) (config.Provider, *Problem) {
+// applyPatch merges a patch into a config. All patches of that config share the meter.
+func applyPatch(cfg config.Provider, p cluster.Patch, talos semver.Version, meter *decode.Meter) (config.Provider, *Problem) {
 	fail := func(format string, args ...any) *Problem {
 		return &Problem{Field: p.Field, Message: fmt.Sprintf(format, args...)}
 	}
 	if trimmed := bytes.TrimSpace(p.Body); bytes.HasPrefix(trimmed, []byte("[")) || bytes.HasPrefix(trimmed, []byte("- ")) {
 		return nil, fail("is a list; JSON patches cannot change configs of several documents, write a strategic merge patch")
+	}
+	if large := meter.Text(p.Body); large != nil {
+		return nil, fail("in the document, %s", large)
 	}
 	patch, err := configloader.NewFromBytes(p.Body, configloader.WithAllowPatchDelete(), configloader.WithNoValidation())
 	if errors.Is(err, configloader.ErrNoConfig) {

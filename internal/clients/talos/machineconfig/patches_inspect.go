@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/program"
 )
@@ -27,9 +28,10 @@ func (req RenderRequest) inspectPatches(base coreconfig.Provider, talos semver.V
 		return n.found
 	}
 	cfg, found := base, inspect(base, "")
+	meter := new(decode.Meter)
 	for _, p := range req.Patches {
 		var problem *Problem
-		if cfg, problem = applyPatch(cfg, p, talos); problem != nil {
+		if cfg, problem = applyPatch(cfg, p, talos, meter); problem != nil {
 			return cluster.Review{}, wrongField("inspect the machine config", problem.Field, "%s", problem.Message)
 		}
 		now := inspect(cfg, p.Field)

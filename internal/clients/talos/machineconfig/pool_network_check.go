@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 )
 
 // networkCheck holds the network of each machine of a pool against its entry, the other machines and the virtual IP address. A first
@@ -87,9 +88,10 @@ func (k *networkCheck) kind(req RenderRequest, base coreconfig.Provider, talos s
 		return
 	}
 	n := machineNetwork{networkCheck: k, LinkSettings: LinkSettingsOf(base), cfg: base, subnet: ranges.subnet}
+	meter := new(decode.Meter)
 	for _, p := range req.Patches {
 		var problem *Problem
-		if n.cfg, problem = applyPatch(n.cfg, p, talos); problem != nil {
+		if n.cfg, problem = applyPatch(n.cfg, p, talos, meter); problem != nil {
 			return
 		}
 		n.LinkSettings = LinkSettingsOf(n.cfg)

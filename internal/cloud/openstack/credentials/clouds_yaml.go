@@ -21,6 +21,9 @@ func readClouds(source string, text []byte) (clouds, error) {
 		p := decode.SyntaxProblem(text, err)
 		return nil, invalid(source, p.Line, "%s", p.Reason)
 	}
+	if p := new(decode.Meter).Node(&root); p != nil {
+		return nil, invalid(source, p.Line, "%s %s", p.Field, p.Reason)
+	}
 	out := clouds{}
 	if len(root.Content) == 0 || root.Content[0].Kind != yaml.MappingNode {
 		return out, nil

@@ -158,7 +158,7 @@ func TestProblemsOfBases(t *testing.T) {
 		{"bases: [nested.yaml]", "bases (nested.yaml:3): cannot be in a base"},
 		{"bases: [empty.yaml]", "empty.yaml: the document is empty"},
 		{"bases: [large.yaml]", "large.yaml: the document has"},
-		{"bases: [loop.yaml]", "spec (loop.yaml:3): the document is too large"},
+		{"bases: [loop.yaml]", "spec.<< (loop.yaml:3): is an alias within its own anchor"},
 		{"bases: [whole.yaml]", "bases[0] (line 3): is not a base"},
 		{"bases: [patch.yaml]", "bases[0] (line 3): is not a base"},
 		{`bases: [..\a.yaml]`, `bases[0] (line 3): cannot be read: file does not exist; write / instead of \`},

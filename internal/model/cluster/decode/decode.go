@@ -93,6 +93,11 @@ func decodeText(text []byte, out reflect.Value, stored bool) *decoder {
 	d := newDecoder()
 	d.kind, d.stored = out.Type(), stored
 	root, extra, err := parse(text)
+	if root != nil {
+		if p := new(Meter).Node(root); p != nil {
+			root, extra = nil, append(extra, *p)
+		}
+	}
 	if d.root = root; root != nil {
 		if !stored {
 			d.slips.text = text

@@ -14,32 +14,25 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// maxContentNodes limits the nodes of a manifest or patch, with aliases expanded.
-const maxContentNodes = 4_000_000
-
 // ContentDigest returns a digest of the content of a manifest or config patch. Comments, the order of
 // keys, quotes, indentation and empty documents do not change it. Numbers count as they are written,
-// since a field for text may tell 1.10 from 1.1. ok is false when the document is not YAML.
+// since a field for text may tell 1.10 from 1.1. ok is false when the document is not YAML, or has an Expansion.
 func ContentDigest(body []byte) (digest string, ok bool) {
 	text, bad := cluster.Text(body)
 	if bad != nil {
 		return "", false
 	}
-	sum, budget := sha256.New(), maxContentNodes
+	sum, meter := sha256.New(), new(Meter)
 	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		err := dec.Decode(&doc)
 		if errors.Is(err, io.EOF) {
 			return hex.EncodeToString(sum.Sum(nil)), true
 		}
-		if err != nil {
+		if err != nil || meter.Node(&doc) != nil {
 			return "", false
 		}
-		content := contentOf(&doc, &budget)
-		if budget < 0 {
-			return "", false
-		}
-		if !bytes.Equal(content, emptyContent) {
+		if content := contentOf(&doc); !bytes.Equal(content, emptyContent) {
 			_, _ = sum.Write(content) // a hash never fails to write
 		}
 	}
@@ -48,16 +41,13 @@ func ContentDigest(body []byte) (digest string, ok bool) {
 // emptyContent is the encoding of an empty document.
 var emptyContent = encodePart("!!null", nil)
 
-// contentOf encodes a node without its style. The result is nil once the budget is spent.
-func contentOf(n *yaml.Node, budget *int) []byte {
-	if *budget--; *budget < 0 {
-		return nil
-	}
+// contentOf encodes a node without its style.
+func contentOf(n *yaml.Node) []byte {
 	switch {
 	case n.Kind == yaml.DocumentNode && len(n.Content) > 0:
-		return contentOf(n.Content[0], budget)
+		return contentOf(n.Content[0])
 	case n.Kind == yaml.AliasNode && n.Alias != nil:
-		return contentOf(n.Alias, budget)
+		return contentOf(n.Alias)
 	case n.Kind == 0 || n.Kind == yaml.DocumentNode || isNull(n):
 		return emptyContent
 	case n.Kind == yaml.ScalarNode:
@@ -68,10 +58,10 @@ func contentOf(n *yaml.Node, budget *int) []byte {
 		step = 2
 	}
 	var parts [][]byte
-	for i := 0; i+step <= len(n.Content) && *budget >= 0; i += step {
-		item := contentOf(n.Content[i], budget)
+	for i := 0; i+step <= len(n.Content); i += step {
+		item := contentOf(n.Content[i])
 		if step == 2 {
-			item = slices.Concat(item, contentOf(n.Content[i+1], budget))
+			item = slices.Concat(item, contentOf(n.Content[i+1]))
 		}
 		parts = append(parts, item)
 	}
