@@ -40,6 +40,10 @@ type LeaseAPI interface {
 	APIServerLease(ctx context.Context, node string) (cluster.Lease, error)
 	// RevokeLease makes a leader step down before another one starts. If the Lease has another holder, that is success.
 	RevokeLease(ctx context.Context, name cluster.LeaseName, holder string) error
+	// OwnerMark reads which installation manages the cluster; zero if the cluster does not say.
+	OwnerMark(ctx context.Context) (cluster.OwnerMark, error)
+	// SetOwnerMark replaces that.
+	SetOwnerMark(ctx context.Context, mark cluster.OwnerMark) error
 }
 
 // Clouds opens cloud accounts. Each account is opened once per process, so that all callers share

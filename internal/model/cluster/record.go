@@ -105,7 +105,7 @@ type Record struct {
 	Restoring Restoring `json:"restoring,omitzero"`
 	// Replica counts the generations of the replica, if the datastore has one.
 	Replica Replica `json:"replica,omitzero"`
-	// Temporal is the namespace whose workers alone may work on the cluster, since it was recovered or taken over there. It is zero for any.
+	// Temporal is the namespace whose workers alone may work on the cluster. It is zero until one has claimed the cluster.
 	Temporal TemporalNamespace `json:"temporal,omitzero"`
 	// Epoch counts the changes of the cluster's secrets and of its replica's generation, and its moves to another namespace. It tells a store that was
 	// restored from an old archive.
@@ -128,22 +128,6 @@ type Record struct {
 	Failure   string    `json:"failure,omitempty"`
 	CreatedAt time.Time `json:"createdAt"`
 	UpdatedAt time.Time `json:"updatedAt"`
-}
-
-// TemporalNamespace is a namespace that manages a cluster, and since when.
-type TemporalNamespace struct {
-	ID    string    `json:"id"`
-	Since time.Time `json:"since"`
-}
-
-// MoveTo makes a Temporal namespace the only one that manages the cluster, and reports whether it was not.
-func (r *Record) MoveTo(namespace string, now time.Time) bool {
-	if r.Temporal.ID == namespace {
-		return false
-	}
-	r.Temporal = TemporalNamespace{ID: namespace, Since: now.UTC()}
-	r.Epoch++
-	return true
 }
 
 // RolePolicy is a policy that a role of machines has for an addon, as cloud.Roles names them.

@@ -23,6 +23,7 @@ type kubeState struct {
 	newest string
 	// disrupted is when the successor of the last evicted pod is ready.
 	disrupted time.Time
+	owner     cluster.OwnerMark
 }
 
 // nodeObject is a Node with its pods.
@@ -42,7 +43,7 @@ func newKubeState() *kubeState {
 }
 
 func (s *kubeState) clone() *kubeState {
-	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), tokens: s.tokens, newest: s.newest}
+	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), tokens: s.tokens, newest: s.newest, owner: s.owner}
 	for name, n := range s.nodes {
 		out.nodes[name] = new(*n)
 	}
