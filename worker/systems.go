@@ -83,16 +83,18 @@ func New(ctx context.Context, flags []string, st *store.Store, sys Systems, temp
 }
 
 func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, log *slog.Logger) worker.Worker {
+	acts := newActivities(c, st, sys, from, temporal)
+	fresh := newFreshAddresses(activities.Addresses{Store: acts.Cloud.Store, Clouds: acts.Cloud.Clouds, Groups: groups{temporal}})
 	w := worker.New(temporal, c.TaskQueue, worker.Options{
 		BackgroundActivityContext:          ctx,
 		MaxConcurrentActivityExecutionSize: c.Activities + 1, // the monitor of nodes keeps one
 		WorkerStopTimeout:                  10 * time.Second,
 		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
 		Interceptors: []interceptor.WorkerInterceptor{
-			&sys.Boundary, newResetRuns(temporal.WorkflowService()), &attempt.Waits{Signal: signalWait(temporal)}, &ownSignals{},
+			&sys.Boundary, newResetRuns(temporal.WorkflowService()), &attempt.Waits{Signal: signalWait(temporal)}, &ownSignals{}, fresh,
 		},
 	})
-	workflows.Register(w, newActivities(c, st, sys, from, temporal))
+	workflows.Register(w, acts)
 	life, end := context.WithCancel(ctx)
 	return &keepingMonitor{Worker: w, groups: newMonitored(temporal, sys, c.TaskQueue), timing: c.Timing, log: log, life: life, end: end}
 }

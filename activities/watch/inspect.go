@@ -57,7 +57,8 @@ func (r InspectGroupResult) Agrees() bool {
 }
 
 // InspectGroup compares the known members of a node group with the cloud and with Kubernetes,
-// once. It changes nothing but what ReconcilePool does. When the Kubernetes API cannot be read, the result has the reason
+// once. It changes nothing but what ReconcilePool does, and the recorded addresses of control planes.
+// When the Kubernetes API cannot be read, the result has the reason
 // and the differences from the cloud. Errors: those of the cloud; Unauthorized when machines are
 // missing and the account may be another one than the cluster's.
 func (w *Watch) InspectGroup(ctx context.Context, in InspectGroupInput) (InspectGroupResult, error) {
@@ -94,20 +95,24 @@ func (w *Watch) inspect(ctx context.Context, in InspectGroupInput) (InspectGroup
 			}
 			continue
 		}
+		known := cluster.NodeAddress{MachineID: f.ID, Name: f.Name, Address: f.Public, Private: f.Private}
+		out.Moved = append(out.Moved, cloud.Moved([]cluster.NodeAddress{known}, machines[at:at+1])...)
 		switch machines[at].State {
 		case cloud.MachineStopped, cloud.MachineFailed, cloud.MachineDeleting:
 			out.Stopped = append(out.Stopped, f.ID)
 		case cloud.MachineRunning:
 			f.ProviderID = machines[at].ProviderID
 			running = append(running, f)
-			if m := machines[at]; f.Private != "" && (f.Public != m.Public || f.Private != m.Private) {
-				out.Moved = append(out.Moved, cluster.NodeAddress{MachineID: f.ID, Name: f.Name, Address: m.Address(), Private: m.Private})
-			}
 		case cloud.MachineCreating, cloud.MachineUnknown: // the next comparison decides
 		}
 	}
 	if len(out.Missing) > 0 {
 		if err := (activities.Accounts{Store: w.Kube.Store, Known: in.Account}).Prove(ctx, in.Owner.Cluster, p, account); err != nil {
+			return InspectGroupResult{}, err
+		}
+	}
+	if in.Owner.Group == cluster.ControlPlaneGroup {
+		if err := activities.RecordMoved(ctx, w.Kube.Store, in.Owner.Cluster, out.Moved); err != nil {
 			return InspectGroupResult{}, err
 		}
 	}

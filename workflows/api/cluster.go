@@ -302,6 +302,8 @@ type GroupMessage struct {
 	Cluster cluster.Ref `json:"cluster"`
 	// Down are, with SignalAttach, the ids of adopted machines that were nodes before a recovery and do not answer now.
 	Down []string `json:"down,omitempty"`
+	// Moved are the members that have new addresses in the cloud.
+	Moved []cluster.NodeAddress `json:"moved,omitempty"`
 }
 
 // EndGroup tells a group to delete its machines and to end.

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -42,11 +43,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 	workflow.GoNamed(c.tasks.untilNewRun, "inspect", func(ctx workflow.Context) {
 		defer func() { c.comparing, c.dirty = false, true }()
 		known := c.memberFacts(func(m *api.Member) wire.MemberFact {
-			f := wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true}
-			if c.creator.pool.isUsed() {
-				f.Public, f.Private = m.Address, m.Private
-			}
-			return f
+			return wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true, Public: m.Address, Private: m.Private}
 		}, api.MemberReady)
 		members := slices.Clone(c.state.Members)
 		began := agreement{generation: c.state.Generation, inspected: now, input: watch.InspectGroupInput{
@@ -73,7 +70,7 @@ func (c *comparison) deletedSince(members []*api.Member, machine cloud.Machine) 
 // unknown ones.
 func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGroupResult, looked time.Time) {
 	c.replacer.replaceMissing(workflow.Now(ctx), out.Missing, looked)
-	c.creator.pool.followMoved(out.Moved)
+	c.followMoved(out.Moved)
 	c.updateNotReady(ctx, out)
 	c.forgetSpared(looked)
 	if out.Unseen == "" && looked.After(c.state.Read) {
@@ -99,6 +96,15 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 	c.template.renewOldTemplate(out)
 	for _, ref := range out.Duplicates {
 		c.removeDuplicate(ctx, ref)
+	}
+}
+
+// followMoved gives members their new addresses.
+func (c *comparison) followMoved(moved []cluster.NodeAddress) {
+	for _, n := range moved {
+		if m := c.member(n.MachineID); m != nil {
+			m.Address, m.Private, c.dirty, c.agreed = n.Address, n.Private, true, nil
+		}
 	}
 }
 

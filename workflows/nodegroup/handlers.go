@@ -116,6 +116,7 @@ func (r *run) receiveSignals(ctx workflow.Context) {
 				r.limits.retryFailedMembers(workflow.Now(ctx), "")
 				r.readiness.markDown(ctx, m.Down)
 			}
+			r.comparison.followMoved(m.Moved)
 			r.state.Detached = false
 			r.fullReportDue, r.dirty = true, true
 		})

@@ -8,7 +8,6 @@ import (
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -46,15 +45,6 @@ func (p *pool) givesBack() bool {
 // there is no Kubernetes API until one has.
 func (p *pool) leavesNode(m *api.Member) bool {
 	return p.isUsed() && (m.Reason == plan.ForRestore || p.findMember(func(o *api.Member) bool { return o != m && o.Name == m.Name && !o.Leaving() }) != nil)
-}
-
-// followMoved gives members their new addresses.
-func (p *pool) followMoved(moved []cluster.NodeAddress) {
-	for _, n := range moved {
-		if m := p.member(n.MachineID); m != nil {
-			m.Address, m.Private, p.dirty = n.Address, n.Private, true
-		}
-	}
 }
 
 // installMachines starts the installation of each machine that needs one.

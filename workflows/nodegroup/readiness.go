@@ -151,6 +151,7 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesIn
 		log.Warn("the Kubernetes API cannot be read", "cluster", w.in.Cluster.Name, "group", w.in.Group)
 	case !out.Silent && !w.state.Silent.IsZero():
 		w.state.Silent = time.Time{}
+		w.compareAfterReturn(ctx)
 		log.Info("the Kubernetes API can be read again", "cluster", w.in.Cluster.Name, "group", w.in.Group)
 	}
 	if out.Silent {
@@ -169,7 +170,15 @@ func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesIn
 			w.compareSoon(now)
 		case was && !is:
 			w.clearNotReady(ctx, m)
+			w.compareAfterReturn(ctx)
 		}
+	}
+}
+
+// compareAfterReturn requests a comparison with the cloud for machines that are back: those that were stopped may have new addresses.
+func (w *readiness) compareAfterReturn(ctx workflow.Context) {
+	if runbook.Since(ctx, runbook.Release3) {
+		w.compareSoon(workflow.Now(ctx))
 	}
 }
 

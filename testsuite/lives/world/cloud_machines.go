@@ -214,7 +214,7 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 	}
 	n := a.w.next()
 	id := fmt.Sprintf("00000000-0000-4000-8000-%012d", n)
-	public := fmt.Sprintf("192.0.%d.%d", 2+n/254, 1+n%254)
+	public := publicAddress(n)
 	if s.Private {
 		public = ""
 	}
@@ -241,6 +241,7 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 			Networks: strings.Join(s.Networks, " "), Tags: fmt.Sprint(s.Tags),
 		},
 		hidesDisk: a.vendor.isAWS,
+		ephemeral: a.vendor.isAWS && public != "",
 		node:      node{system: image.system, first: first, booted: first, active: first, saved: first, pulled: map[string]bool{}},
 	}, nil
 }

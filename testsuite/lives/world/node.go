@@ -29,6 +29,8 @@ type machine struct {
 	built Built
 	// translated says that it cannot see its public address.
 	translated bool
+	// ephemeral says that it loses its public address when it is stopped.
+	ephemeral bool
 	// hidesDisk says that lists lack the size of its disk, as DescribeInstances does.
 	hidesDisk bool
 	// box is set for a machine of a pool. No controller knows such a one.

@@ -54,6 +54,9 @@ func (a machineAPI) call(
 				return f(m)
 			}
 		}
+		if a.w.isStrangers(address) {
+			return fault.New(fault.Unauthorized, op, "%s presents another cluster's certificate", address)
+		}
 		return errSilent
 	})
 	if errors.Is(err, errSilent) {

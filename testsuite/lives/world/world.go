@@ -50,6 +50,8 @@ type World struct {
 	// pinned are the claims of local volumes, by node.
 	pinned  map[string][]string
 	daemons storageDaemons
+	// released are the public addresses that the cloud has taken back.
+	released []string
 	// oldToken is the Secret of AddOldToken.
 	oldToken string
 	// givenUp are the nodes whose volumes may be lost.
@@ -104,6 +106,7 @@ func (w *World) change(f func()) {
 	w.removeParts()
 	w.bucket.replicate()
 	for _, m := range w.machines {
+		w.runAddress(m)
 		w.runTrustd(m)
 		w.runEtcd(m)
 	}
