@@ -70,9 +70,13 @@ func TestInstanceLives(t *testing.T) {
 	if stopped.PreviousState.Name != "running" || stopped.CurrentState.Name != "stopping" {
 		t.Errorf("stop: %s, then %s", stopped.PreviousState.Name, stopped.CurrentState.Name)
 	}
-	c.reaches(t, id, "stopped")
+	if off := c.reaches(t, id, "stopped"); off.PublicIpAddress != nil {
+		t.Errorf("the stopped instance has the address %s", *off.PublicIpAddress)
+	}
 	must(c.StartInstances(t.Context(), &ec2.StartInstancesInput{InstanceIds: []string{id}}))(t)
-	c.reaches(t, id, "running")
+	if on := c.reaches(t, id, "running"); *on.PublicIpAddress == *i.PublicIpAddress || *on.PrivateIpAddress != *i.PrivateIpAddress {
+		t.Errorf("after a start, it has %s and %s; before, %s and %s", *on.PublicIpAddress, *on.PrivateIpAddress, *i.PublicIpAddress, *i.PrivateIpAddress)
+	}
 	until(t, "start", func() bool { return slices.Equal(c.fakeBooter.story(id), []string{"boot", "off", "on"}) })
 
 	ended := must(c.TerminateInstances(t.Context(), &ec2.TerminateInstancesInput{InstanceIds: []string{id}}))(t).TerminatingInstances[0]

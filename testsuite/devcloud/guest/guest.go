@@ -85,6 +85,11 @@ type Guest interface {
 	Log() []string
 }
 
+// Movable is implemented by guests that can take another loopback address. Move boots the guest with it.
+type Movable interface {
+	Move(to netip.Addr)
+}
+
 // Firewalled is implemented by guests that filter packets. An emulated filter can only accept
 // a connection and send nothing, which a load balancer's health check would take for a running
 // program. The load balancer therefore calls Admits.

@@ -1,6 +1,9 @@
 package guest
 
-import "sync"
+import (
+	"net/netip"
+	"sync"
+)
 
 // Machine holds the guest of a server and runs its power operations one after the other. They
 // must not be called under a lock that Network needs: guests use the network while they stop.
@@ -13,12 +16,17 @@ type Machine struct {
 }
 
 // PowerOn boots the machine for the first time with start, later from its disk.
-func (m *Machine) PowerOn(start func() Guest) {
+func (m *Machine) PowerOn(start func() Guest) { m.PowerOnAt(netip.Addr{}, start) }
+
+// PowerOnAt is PowerOn for a machine that may have been given another loopback address while it was off.
+func (m *Machine) PowerOnAt(loopback netip.Addr, start func() Guest) {
 	m.op.Lock()
 	defer m.op.Unlock()
 	g, gone := m.Current()
-	switch {
+	switch movable, ok := g.(Movable); {
 	case gone:
+	case ok && loopback.IsValid():
+		movable.Move(loopback)
 	case g != nil:
 		g.PowerOn()
 	default:

@@ -133,10 +133,10 @@ func (is *Instances) shown(i *Instance) Instance {
 	return c
 }
 
-// Public returns the public address, empty without one.
+// Public returns the public address, empty without one. EC2 takes it from a stopped instance.
 func (i *Instance) Public() string {
 	for _, n := range i.Interfaces {
-		if n.Public {
+		if n.Public && i.State != Stopped {
 			return n.Loopback.String()
 		}
 	}

@@ -99,6 +99,19 @@ func (n *Network) dropInterface(i *Interface) {
 	n.giveBack(i)
 }
 
+// renewPublic gives the public interfaces of an instance other addresses, as EC2 does at a start. Without a free one, they keep theirs.
+func (n *Network) renewPublic(instance string) {
+	for _, i := range n.a.interfaces.all() {
+		if i.Instance != instance || !i.Public {
+			continue
+		}
+		if next, err := n.a.opts.Addresses.TakeAddress(); err == nil {
+			n.giveBack(i)
+			i.Loopback = next
+		}
+	}
+}
+
 // giveBack returns the loopback address, unless another interface shares it.
 func (n *Network) giveBack(i *Interface) {
 	if !slices.ContainsFunc(n.a.interfaces.all(), func(o *Interface) bool { return o.ID != i.ID && o.Loopback == i.Loopback }) {

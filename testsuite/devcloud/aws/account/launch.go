@@ -229,7 +229,7 @@ func (v View) boot(i *Instance) {
 		spec := a.Instances.guestSpec(i)
 		a.mu.Unlock()
 		if booter != nil {
-			i.machine.PowerOn(func() guest.Guest { return booter.Boot(spec) })
+			i.machine.PowerOnAt(spec.Loopback, func() guest.Guest { return booter.Boot(spec) })
 		}
 	})
 }

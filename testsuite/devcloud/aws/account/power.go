@@ -138,6 +138,7 @@ func (v View) Start(ids []string) ([]Change, error) {
 		v.a.Instances.takeCapacity(i.Type.Name, i.Zone)
 		i.State, i.Reason, i.Launched = Pending, Reason{}, time.Now().UTC()
 		v.a.note(v.Action, i.ID)
+		v.a.Network.renewPublic(i.ID)
 		v.boot(i)
 	})
 }
