@@ -340,6 +340,13 @@ func (c *testCloud) Vanish(t testing.TB, id string) {
 	}
 }
 
+func (c *testCloud) Stop(t testing.TB, id string) {
+	t.Helper()
+	if _, err := c.account.Consistent().Stop([]string{id}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (c *testCloud) Infrastructure(owner cloud.Owner) cloud.InfrastructureSpec {
 	return cloud.InfrastructureSpec{
 		Owner: owner, Zone: zone, Zones: []string{zone, "eu-central-1b"}, CIDR: "10.100.0.0/16",

@@ -162,6 +162,14 @@ func testPolicy(t *testing.T) {
 	if err := p.RestartMachine(t.Context(), made.Ref); err != nil {
 		t.Error(err)
 	}
+	eventually(t, "the instance is stopped", func() (bool, error) {
+		err := c.account.Instances.Stop(made.Ref.Cloud)
+		i, _ := c.account.Instances.Get(made.Ref.Cloud) // Stop has the same error
+		return i.State == account.Stopped, err
+	})
+	if err := p.StartMachine(t.Context(), made.Ref); err != nil {
+		t.Error(err)
+	}
 	c.createOrphanVolume(t, have)
 	if i, err := c.account.Instances.Get(made.Ref.Cloud); err != nil || i.Metadata.Tokens != "required" || i.Metadata.HopLimit != 3 {
 		t.Errorf("metadata %+v, %v", i.Metadata, err)

@@ -177,6 +177,13 @@ func (c *testCloud) Vanish(t testing.TB, id string) {
 	}
 }
 
+func (c *testCloud) Stop(t testing.TB, id string) {
+	t.Helper()
+	if err := c.Cloudscale().Servers.Stop(id); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (c *testCloud) Infrastructure(owner cloud.Owner) cloud.InfrastructureSpec {
 	return cloud.InfrastructureSpec{
 		Owner: owner, Zone: "lpg1", CIDR: "10.100.0.0/24", LoadBalancer: &cluster.LoadBalancer{}, AllowedCIDRs: []string{"127.0.0.0/8"},

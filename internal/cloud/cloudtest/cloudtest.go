@@ -134,6 +134,12 @@ type Preparer interface {
 	Prepared() int
 }
 
+// Stopper is implemented by the Cloud of a cloud.Starter.
+type Stopper interface {
+	// Stop switches a machine off without a request of the provider.
+	Stop(t testing.TB, cloudID string)
+}
+
 // Publisher is implemented by a Cloud with public images, which are used without an import.
 type Publisher interface {
 	// Published returns such an image.
@@ -188,6 +194,7 @@ func Run(t *testing.T, h Harness) {
 		{"DeleteNeverTouchesOthers", testDeleteForeign},
 		{"DeletedByHand", testVanished},
 		{"NobodysIsNoAbsence", testWithoutOwner},
+		{"StartsAStoppedMachine", testStart},
 		{"WrongZone", testWrongZone},
 		{"AdoptForeignMachines", testAdoptForeign},
 		{"AdoptionSurvivesFaults", testAdoptionFaults},

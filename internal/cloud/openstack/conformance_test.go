@@ -233,6 +233,12 @@ func (c *testCloud) Vanish(t testing.TB, id string) {
 	c.sim.Finish()
 }
 
+func (c *testCloud) Stop(t testing.TB, id string) {
+	t.Helper()
+	c.do(t, "POST /compute/v2.1/servers/"+id+"/action", simulator.Record{"os-stop": nil})
+	c.sim.Finish()
+}
+
 func (c *testCloud) Infrastructure(owner cloud.Owner) cloud.InfrastructureSpec {
 	return cloud.InfrastructureSpec{
 		Owner: owner, Zone: "nova", CIDR: "10.100.0.0/24", LoadBalancer: &cluster.LoadBalancer{}, AllowedCIDRs: []string{"192.0.2.0/24"},

@@ -181,6 +181,15 @@ func (m *machines) RestartMachine(ctx context.Context, ref cloud.MachineRef) err
 	return m.change(ctx, "reboot server "+s.Name, nova, http.MethodPost, "servers/"+s.ID+"/action", object{"reboot": object{"type": "HARD"}})
 }
 
+// StartMachine implements cloud.Starter. Nova refuses it for a server that is paused, suspended, shelved or in rescue.
+func (m *machines) StartMachine(ctx context.Context, ref cloud.MachineRef) error {
+	s, err := m.serverOf(ctx, "start server", ref)
+	if err != nil || s.state() != cloud.MachineStopped || s.Task == "powering-on" {
+		return err
+	}
+	return m.change(ctx, "start server "+s.Name, nova, http.MethodPost, "servers/"+s.ID+"/action", object{"os-start": nil})
+}
+
 // AdoptMachines implements cloud.Adopter. One request adds all identity tags to a server's metadata, and leaves the others.
 func (m *machines) AdoptMachines(ctx context.Context, req cloud.AdoptRequest) ([]cloud.Machine, error) {
 	const op = "adopt servers"

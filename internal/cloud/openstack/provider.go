@@ -78,6 +78,7 @@ var (
 	_ cloud.DiskSizer      = (*Provider)(nil)
 	_ cloud.Identified     = (*Provider)(nil)
 	_ cloud.Restarter      = (*Provider)(nil)
+	_ cloud.Starter        = (*Provider)(nil)
 	_ cloud.Surveyor       = (*Provider)(nil)
 	_ cloud.TagSpeller     = (*Provider)(nil)
 )

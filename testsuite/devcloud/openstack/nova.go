@@ -47,7 +47,7 @@ func (n nova) start() {
 	n.mux.HandleFunc("GET "+n.prefix+novaPath+"/{$}", version)
 	for route, f := range map[string]func(*request) answer{
 		"GET /servers/detail": n.list, "GET /servers/{id}": n.show, "POST /servers": n.create,
-		"DELETE /servers/{id}": n.on(n.delete), "POST /servers/{id}/action": n.on(n.reboot), "POST /servers/{id}/metadata": n.on(n.setMetadata),
+		"DELETE /servers/{id}": n.on(n.delete), "POST /servers/{id}/action": n.on(n.action), "POST /servers/{id}/metadata": n.on(n.setMetadata),
 		"GET /flavors/detail": n.flavors, "GET /os-availability-zone": n.zones, "GET /limits": n.limits,
 		"GET /os-server-groups": n.groups, "POST /os-server-groups": n.createGroup,
 		"GET /os-server-groups/{id}": n.group, "DELETE /os-server-groups/{id}": n.group,
@@ -170,6 +170,26 @@ func (n nova) setState(s Record, status, vmState string, task any) {
 
 func wrongState(action string, s Record) answer {
 	return novaError(http.StatusConflict, fmt.Sprintf("Cannot '%s' instance %s while it is in vm_state %s", action, s.ID(), s["OS-EXT-STS:vm_state"]))
+}
+
+func (n nova) action(q *request, s Record) answer {
+	if _, has := q.body["os-start"]; has {
+		return n.power(s, "start", "stopped", "powering-on", func() { n.setState(s, "ACTIVE", "active", nil) })
+	}
+	if _, has := q.body["os-stop"]; has {
+		return n.power(s, "stop", "active", "powering-off", func() { n.setState(s, "SHUTOFF", "stopped", nil) })
+	}
+	return n.reboot(q, s)
+}
+
+// power begins a task of an idle server in a state. Its status changes when the task has ended.
+func (n nova) power(s Record, action, from, task string, end func()) answer {
+	if s["OS-EXT-STS:vm_state"] != from || s["OS-EXT-STS:task_state"] != nil {
+		return wrongState(action, s)
+	}
+	n.setState(s, s.Text("status"), from, task)
+	n.step(s, Compute, stepTime, end)
+	return answer{status: http.StatusAccepted}
 }
 
 func (n nova) reboot(q *request, s Record) answer {

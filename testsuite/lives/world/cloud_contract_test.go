@@ -121,6 +121,12 @@ func (c *testCloud) Vanish(_ testing.TB, id string) {
 	c.w.change(func() { c.w.byCloudID(id).gone = true })
 }
 
+func (c *testCloud) Stop(_ testing.TB, id string) {
+	var name string
+	c.w.change(func() { name = c.w.byCloudID(id).Name })
+	c.w.SwitchOff(name)
+}
+
 func (c *testCloud) Zone(id string) (zone string) {
 	c.w.change(func() {
 		if m := c.w.byCloudID(id); m != nil {

@@ -63,3 +63,20 @@ func (a account) RestartMachine(ctx context.Context, ref cloud.MachineRef) error
 		return nil
 	})
 }
+
+// StartMachine implements cloud.Starter.
+func (a account) StartMachine(ctx context.Context, ref cloud.MachineRef) error {
+	found, err := a.GetMachine(ctx, ref)
+	if err != nil || found.State != cloud.MachineStopped {
+		return err
+	}
+	accepted := false
+	err = a.write(ctx, func() error {
+		accepted = true
+		return nil
+	})
+	if accepted {
+		a.w.SwitchOn(found.Name)
+	}
+	return err
+}
