@@ -19,5 +19,11 @@ func openStore(ctx context.Context, c config, logger *slog.Logger) (*store.Store
 	if made {
 		logger.InfoContext(ctx, "made a new store; back up its key", "store", st.Location())
 	}
-	return st, err
+	if err != nil {
+		return nil, err
+	}
+	if err := st.Upkeep().EnsureCopies(ctx); err != nil {
+		logger.WarnContext(ctx, "some objects of the store have no copy", "error", err)
+	}
+	return st, nil
 }

@@ -171,5 +171,8 @@ func (s *Sources) ownsCluster(ctx context.Context, src gitops.GitSource, c gitop
 	if fault.Is(err, fault.NotFound) {
 		return false, nil
 	}
+	if fault.Is(err, fault.Invalid) { // a damaged record stops no other cluster, and its own is not forgotten
+		return true, nil
+	}
 	return err == nil && rec.Phase.Managed() && src.Owns(rec, c), err
 }

@@ -43,7 +43,7 @@ func relabelAll(ctx context.Context, st SourceStore, src gitops.GitSource, all [
 func relabel(ctx context.Context, st SourceStore, src gitops.GitSource, c gitops.FollowedCluster) error {
 	for attempt := 1; ; attempt++ {
 		rec, rev, err := st.Record(ctx, c.Name)
-		if fault.Is(err, fault.NotFound) {
+		if fault.Is(err, fault.NotFound, fault.Invalid) { // restoreLabels follows its creation or repair
 			return nil
 		}
 		if err != nil || !rec.Phase.Managed() || !src.Owns(rec, c) || !rec.Relabel(c.Labels) {

@@ -20,7 +20,7 @@ func findRecovered(ctx context.Context, store SourceStore, src gitops.GitSource,
 		}
 		rec, _, err := store.Record(ctx, c.Name)
 		switch {
-		case err != nil && !fault.Is(err, fault.NotFound):
+		case err != nil && !fault.Is(err, fault.NotFound, fault.Invalid):
 			return err
 		case rec.Ref.UID != c.UID, rec.Phase != cluster.PhaseReady && (rec.Phase != cluster.PhaseCreating || rec.Recovery == nil):
 		case c.Applied == c.Digest && rec.SpecDigest == c.Digest:

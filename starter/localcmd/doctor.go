@@ -53,7 +53,7 @@ func NewDoctor(a *cli.App) *cobra.Command {
 		Long: `doctor checks Temporal, Ichor workers, the store, clocks and every cluster's cloud
 credentials or pool, and its database with kine. With -f it also checks the cloud account or
 the machines against the spec, and shows the same warnings as ichor plan does for a new
-cluster.
+cluster. It tests a write to the store, and names damaged objects.
 
 If it finds problems, it prints remedies and exits with 1. Warnings do not affect the exit code.
 
@@ -161,6 +161,7 @@ func (e *doctor) store(ctx context.Context) *store.Store {
 		return nil
 	}
 	e.ok("store", "%s opens with its key", st.Location())
+	e.storeHealth(ctx, st)
 	return st
 }
 

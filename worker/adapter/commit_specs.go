@@ -132,7 +132,7 @@ func (c *commitSpecs) kept(ctx context.Context, st *specStore, name string) (non
 	var rec cluster.Record
 	if was.Cluster != "" {
 		if rec, _, err = st.Record(ctx, was.Cluster); err != nil && !fault.Is(err, fault.NotFound) {
-			return none, false, err
+			return none, false, unlessMissing(err)
 		}
 	}
 	var out specResult

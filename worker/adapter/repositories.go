@@ -152,11 +152,17 @@ func (c specChecker) spec(ctx context.Context, st *specStore, files fs.FS, name 
 		}
 		return f, nil
 	}
-	if err != nil {
-		return f, err
+	var rec cluster.Record
+	if err == nil {
+		if rec, _, err = st.Record(ctx, l.Cluster.Metadata.Name); fault.Is(err, fault.NotFound) {
+			err = nil
+		}
 	}
-	rec, _, err := st.Record(ctx, l.Cluster.Metadata.Name)
-	if err != nil && !fault.Is(err, fault.NotFound) {
+	if fault.Is(err, fault.Invalid) { // what the store has of this cluster is damaged, which stops no other
+		f.Spec.Metadata.Name, f.Problem, f.Unread = l.Cluster.Metadata.Name, err.Error(), true
+		return f, nil
+	}
+	if err != nil {
 		return f, err
 	}
 	f.Warnings = l.Warnings

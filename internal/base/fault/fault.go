@@ -103,6 +103,8 @@ const (
 	Unidentified Reason = "Unidentified"
 	// RenderLimit says that the templates of a chart have exceeded the time or memory of a rendering.
 	RenderLimit Reason = "RenderLimit"
+	// Damaged says that an object of the store does not open, although the key is the right one.
+	Damaged Reason = "Damaged"
 	// DamagedReplica says that the replica of a SQLite database is empty, incomplete, unreadable or that of another cluster.
 	DamagedReplica Reason = "DamagedReplica"
 	// NoWrites says that a database answers, but confirms no write.

@@ -53,8 +53,8 @@ func (s Backups) Ended(ctx context.Context) ([]EndedBackups, error) {
 	var out []EndedBackups
 	for _, key := range keys {
 		e, err := s.ended(ctx, key)
-		if fault.Is(err, fault.NotFound) {
-			continue // deleted since it was listed
+		if fault.Is(err, fault.NotFound) || isDamage(err) {
+			continue // deleted since it was listed, or its backups stay
 		}
 		if err != nil {
 			return nil, err

@@ -286,5 +286,6 @@ func TestDamageHidesNoOthers(t *testing.T) {
 		cut := func(b []byte) []byte { return b[:len(b)/2] }
 		edit(t, copies[len(copies)-1-i], cut)
 		edit(t, filepath.Join(dir, folder, want), cut)
+		edit(t, filepath.Join(dir, "copies", folder, want), cut)
 	}
 }

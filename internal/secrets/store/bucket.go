@@ -63,7 +63,9 @@ func (s *bucket) get(ctx context.Context, key string) ([]byte, error) {
 		case sum == "" || sum == cluster.Digest(body):
 			return body, nil
 		case try == attempts:
-			return nil, fault.New(fault.Invalid, op, "its bytes do not have the SHA-256 that was written with them, in %d reads", attempts)
+			damaged := fault.New(fault.Invalid, op, "its bytes do not have the SHA-256 that was written with them, in %d reads", attempts)
+			damaged.Reason = fault.Damaged
+			return nil, damaged
 		}
 	}
 }

@@ -9,20 +9,34 @@ import (
 	"strings"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// GetObject reads an object. NotFound is proof of absence.
+// GetObject reads an object, or its copy if it is damaged. NotFound is proof of absence.
 func (s *Store) GetObject(ctx context.Context, key string) (secrets.Value, error) {
 	if err := validKey(key); err != nil {
 		return secrets.Value{}, err
 	}
-	sealed, err := s.back.get(ctx, key)
-	if err != nil {
-		return secrets.Value{}, err
+	_, v, err := s.read(ctx, key, key)
+	if !isDamage(err) || !isIn(key, checkedFolders) {
+		return v, err
 	}
-	return open(ctx, s.key, key, sealed)
+	if _, v, ofCopy := s.read(ctx, copiesFolder+key, key); !fault.Is(ofCopy, fault.NotFound) && !isDamage(ofCopy) {
+		return v, ofCopy
+	}
+	damaged := fault.New(fault.Invalid, "", "%v; put it back with: %s", err, remedy.RepairStore())
+	damaged.Reason = fault.Damaged
+	return v, damaged
+}
+
+// read opens the bytes under a key as the object with a name. They differ for a copy.
+func (s *Store) read(ctx context.Context, key, name string) (sealed []byte, v secrets.Value, err error) {
+	if sealed, err = s.back.get(ctx, key); err == nil {
+		v, err = open(ctx, s.key, name, sealed)
+	}
+	return sealed, v, err
 }
 
 // PutObject writes an object, in place of an older one, and returns the SHA-256
@@ -210,6 +224,8 @@ func (s *Store) EnsureBundle(ctx context.Context, ref cluster.Ref, generate func
 	return key, created && err == nil, err
 }
 
+const probePrefix = "probe-"
+
 // Probe proves that objects below a prefix can be written, read and removed.
 func (s *Store) Probe(ctx context.Context, prefix string) error {
 	folder, err := asFolder(prefix)
@@ -219,7 +235,7 @@ func (s *Store) Probe(ctx context.Context, prefix string) error {
 	var id [8]byte
 	// Reading random bytes never fails (crypto/rand).
 	_, _ = rand.Read(id[:])
-	key, text := folder+"probe-"+hex.EncodeToString(id[:]), hex.EncodeToString(id[:])
+	key, text := folder+probePrefix+hex.EncodeToString(id[:]), hex.EncodeToString(id[:])
 	if _, err := s.PutObject(ctx, key, secrets.NewValue([]byte(text))); err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func seal(ctx context.Context, w *wrapper, name string, plain []byte) ([]byte, e
 }
 
 func open(ctx context.Context, w *wrapper, name string, sealed []byte) (secrets.Value, error) {
-	damaged := fault.New(fault.Invalid, "open "+name, "it is damaged, or was not written under this name")
+	damaged := &fault.Error{Kind: fault.Invalid, Reason: fault.Damaged, Op: "open " + name, Message: "it is damaged, or was not written under this name"}
 	prefix := len(magic) + 4
 	if len(sealed) > maxSealed || len(sealed) < prefix || !bytes.HasPrefix(sealed, []byte(magic)) {
 		return secrets.Value{}, damaged
@@ -88,6 +88,9 @@ func open(ctx context.Context, w *wrapper, name string, sealed []byte) (secrets.
 		return secrets.Value{}, damaged
 	}
 	dataKey, err := w.unwrap(ctx, head.KeyID, head.DataKey)
+	if fault.Is(err, fault.Invalid) {
+		return secrets.Value{}, damaged
+	}
 	if err != nil {
 		return secrets.Value{}, fault.Wrap(fault.KindOf(err), "open "+name, err)
 	}

@@ -86,6 +86,8 @@ func fileURL(path string) string {
 // keys are in use in one store.
 const markerKey = "store/key-check"
 
+var markerContent = secrets.NewValue([]byte("ok"))
+
 // Open opens a store that exists and proves that the key fits. It makes nothing:
 // where there is no store, because the URL is mistyped or a volume is not mounted,
 // it fails with ErrNoStore. Close the store after use.
@@ -132,7 +134,7 @@ func openStore(ctx context.Context, o Options, create bool) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{back: &markerGuard{back, locationOf(u)}, location: locationOf(u), now: time.Now, pruneAge: time.Hour}
+	s := &Store{back: &markerGuard{copying{back}, locationOf(u)}, location: locationOf(u), now: time.Now, pruneAge: time.Hour}
 	if o.Key == "" && u.Scheme == "file" {
 		o.Key = fileURL(o.KeyFile())
 	}
@@ -190,24 +192,27 @@ func (s *Store) unlock(ctx context.Context, key string, create bool) error {
 }
 
 func (s *Store) checkKey(ctx context.Context, create bool) error {
-	_, err := s.GetObject(ctx, markerKey)
-	if !create || !errors.Is(err, ErrNoStore) {
+	if err := s.Ready(ctx); !create || !errors.Is(err, ErrNoStore) {
 		return err
 	}
-	// A store that has lost its marker only is still opened by its own key alone.
-	have, err := s.back.list(ctx, "clusters/")
-	if err != nil && !errors.Is(err, ErrNoStore) {
+	if err := s.opensClusters(ctx); err != nil {
 		return err
+	}
+	if err := s.CreateObject(ctx, markerKey, markerContent); err != nil && !fault.Is(err, fault.Conflict) {
+		return err
+	}
+	return s.Ready(ctx)
+}
+
+// opensClusters checks the key without the marker: a store that has lost that is still opened by its own key alone.
+func (s *Store) opensClusters(ctx context.Context) error {
+	have, err := s.back.list(ctx, "clusters/")
+	if errors.Is(err, ErrNoStore) {
+		return nil
 	}
 	if len(have) > 0 {
-		if _, err := s.GetObject(ctx, have[0].key); err != nil {
-			return err
-		}
+		_, err = s.GetObject(ctx, have[0].key)
 	}
-	if err := s.CreateObject(ctx, markerKey, secrets.NewValue([]byte("ok"))); err != nil && !fault.Is(err, fault.Conflict) {
-		return err
-	}
-	_, err = s.GetObject(ctx, markerKey)
 	return err
 }
 
@@ -217,6 +222,9 @@ func (s *Store) Location() string { return s.location }
 // Ready reports whether the store can be read and the key opens it.
 func (s *Store) Ready(ctx context.Context) error {
 	_, err := s.GetObject(ctx, markerKey)
+	if isDamage(err) {
+		return s.opensClusters(ctx)
+	}
 	return err
 }
 

@@ -232,7 +232,7 @@ func TestNothingIsReadableWithoutTheKey(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || files != 5 { // three objects, the marker, the key
+	if err != nil || files != 8 { // three objects with their copies, the marker, the key
 		t.Errorf("%d files, %v", files, err)
 	}
 }

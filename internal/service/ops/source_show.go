@@ -62,7 +62,9 @@ func (a sources) ListSources(ctx context.Context, _ SourcesQuery) (SourceList, e
 		if fault.Is(err, fault.NotFound) {
 			continue // removed in between
 		}
-		if err != nil {
+		if fault.Is(err, fault.Invalid) { // it hides no other source
+			v.Source.Name, v.Status.Refused = name, err.Error()
+		} else if err != nil {
 			return SourceList{}, err
 		}
 		views = append(views, v)

@@ -210,6 +210,9 @@ func ExitCode(err error) int {
 	if errors.As(err, &unavailable) || errors.As(err, &denied) || errors.As(err, &namespace) {
 		return ExitUnavailable
 	}
+	if fault.ReasonOf(err) == fault.Damaged {
+		return ExitFailed
+	}
 	if fault.Is(err, fault.Invalid) {
 		return ExitUsage // not the spec: a setting, such as the store's URL
 	}

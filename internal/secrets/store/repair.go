@@ -1,0 +1,168 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
+)
+
+// lossless are the folders whose objects can be deleted without harm: workers write them again, people sign in again or get another token,
+// and backups without a note of their end do not expire.
+var lossless = []string{"versions/", "sign-ins/", "tokens/", endedFolder}
+
+// checkedFolders leaves out backups, which have checks of their own, the audit trail, and what expires within a day.
+var checkedFolders = slices.Concat([]string{"store/"}, copiedFolders, lossless)
+
+func isDamage(err error) bool { return fault.ReasonOf(err) == fault.Damaged }
+
+// Damage is an object that does not open with the right key.
+type Damage struct {
+	Key string `json:"key"`
+	// Copied says that its copy is intact, and is read in its place.
+	Copied bool `json:"-"`
+	// Done says what Repair has done, and Failed why it could do nothing.
+	Done   string `json:"done,omitempty"`
+	Failed string `json:"failed,omitempty"`
+}
+
+// Check reads the current objects, and returns those that are damaged. It writes nothing.
+func (s Upkeep) Check(ctx context.Context) ([]Damage, error) {
+	all, err := s.current(ctx, checkedFolders)
+	found, errs := make([]Damage, len(all)), make([]error, len(all))
+	readAll(len(all), func(i int) {
+		key := all[i].key
+		switch _, _, err := s.read(ctx, key, key); {
+		case isDamage(err):
+			_, _, err = s.read(ctx, copiesFolder+key, key)
+			if found[i] = (Damage{Key: key, Copied: err == nil}); !isDamage(err) {
+				errs[i] = unlessAbsent(err)
+			}
+		default:
+			errs[i] = unlessAbsent(err)
+		}
+	})
+	return slices.DeleteFunc(found, func(d Damage) bool { return d.Key == "" }), cmp.Or(err, cmp.Or(errs...))
+}
+
+// OpenBackups returns the store with the backups of a cluster, whose record names where. That is empty for this store, or without a record.
+type OpenBackups func(ctx context.Context, where string) (*Store, error)
+
+// Repair puts each damaged object back: from its copy, or else from the newest that the cluster's backups or the record's versions have.
+// An object that fails does not stop the others. Safe to repeat.
+func (s Upkeep) Repair(ctx context.Context, backups OpenBackups) ([]Damage, error) {
+	found, err := s.Check(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, records := range []bool{true, false} { // records name the stores of backups
+		for i, d := range found {
+			if (recordOf(d.Key) != "") != records {
+				continue
+			}
+			if done, err := s.repair(ctx, d, backups); err != nil {
+				found[i].Failed = err.Error()
+			} else {
+				found[i].Done = done
+			}
+		}
+	}
+	return found, s.EnsureCopies(ctx)
+}
+
+func (s Upkeep) repair(ctx context.Context, d Damage, backups OpenBackups) (done string, _ error) {
+	switch key := d.Key; {
+	case d.Copied:
+		sealed, _, err := s.read(ctx, copiesFolder+key, key)
+		if err != nil {
+			return "", err
+		}
+		return "put back from its copy", s.back.put(ctx, key, sealed)
+	case key == markerKey:
+		return "written again", s.put(ctx, key, markerContent)
+	case isIn(key, lossless) || isDisposable(key):
+		return "deleted, since Ichor works without it", s.DeleteObject(ctx, key)
+	case recordOf(key) != "":
+		return s.repairRecord(ctx, recordOf(key), revisionOf(key), backups)
+	case strings.HasPrefix(key, "clusters/"):
+		return s.repairOfCluster(ctx, key, backups)
+	}
+	return "", errNoCopy
+}
+
+var errNoCopy = fault.New(fault.NotFound, "", "it has no intact copy; restore this one file from a backup of the store")
+
+// copyInBackups returns what the last backup of a cluster has copied, which is empty if there is none. The record may be empty.
+func copyInBackups(ctx context.Context, backups OpenBackups, name string, rec cluster.Record) (ClusterCopy, error) {
+	other, err := backups(ctx, rec.RestoresFrom())
+	if err != nil {
+		return ClusterCopy{}, err
+	}
+	c, err := other.Backups().CopiedCluster(ctx, name, "")
+	if isDamage(err) {
+		return c, nil
+	}
+	return c, unlessAbsent(err)
+}
+
+// repairRecord adds a version after the damaged one, so that of two repairs one counts.
+func (s Upkeep) repairRecord(ctx context.Context, name string, damaged Revision, backups OpenBackups) (string, error) {
+	var rec cluster.Record
+	var body secrets.Value
+	from := "its last intact version"
+	for rev := damaged - 1; rev > 0; rev-- {
+		v, err := s.GetObject(ctx, recordKey(name, rev))
+		if isDamage(err) {
+			continue
+		}
+		if body = v; err == nil {
+			rec, err = decodeRecord(name, v)
+		}
+		if unlessAbsent(err) != nil {
+			return "", err
+		}
+		break
+	}
+	copied, err := copyInBackups(ctx, backups, name, rec)
+	if err != nil {
+		return "", err
+	}
+	if copied.Record.UpdatedAt.After(rec.UpdatedAt) {
+		text, err := json.Marshal(copied.Record)
+		if err != nil {
+			return "", fault.Wrap(fault.Internal, "encode the record", err)
+		}
+		rec, body, from = copied.Record, secrets.NewValue(text), "the cluster's backups"
+	}
+	if body.Empty() {
+		return "", errNoCopy
+	}
+	done := fmt.Sprintf("put back from %s, as it was at %s; what was recorded later is lost", from, rec.UpdatedAt.UTC().Format(time.RFC3339))
+	return done, s.CreateObject(ctx, recordKey(name, damaged+1), body)
+}
+
+// repairOfCluster puts back keys, configs and documents, whose contents never change.
+func (s Upkeep) repairOfCluster(ctx context.Context, key string, backups OpenBackups) (string, error) {
+	name := strings.Split(key, "/")[1]
+	rec, _, err := s.Record(ctx, name)
+	if unlessAbsent(err) != nil {
+		return "", err
+	}
+	copied, err := copyInBackups(ctx, backups, name, rec)
+	switch body, has := copied.Objects[key]; {
+	case err != nil:
+		return "", err
+	case has:
+		return "put back from the cluster's backups", s.put(ctx, key, secrets.NewValue(body))
+	case strings.HasPrefix(key, cluster.BodyPrefix(name)):
+		return "deleted; applying a spec with this document stores it again", s.DeleteObject(ctx, key)
+	}
+	return "", errNoCopy
+}
