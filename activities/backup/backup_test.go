@@ -227,7 +227,7 @@ func TestBackupAtEveryMoment(t *testing.T) {
 		t.Helper()
 		backups, _ := stores.Open(t.Context(), "")
 		all, err := backups.Backups(t.Context(), fixture.Ref)
-		if err != nil || len(all) != 2 || !all[0].At.Equal(at(1)) || !all[1].At.Equal(at(2)) || !all[1].Proven() {
+		if err != nil || len(all) != 2 || !all[0].At.Equal(at(1)) || !all[1].Requested.Equal(at(2)) || !all[1].Proven() {
 			t.Errorf("left are %+v, %v", all, err)
 		}
 	})

@@ -47,10 +47,8 @@ type ensureSnapshot func(name string, write func(io.Writer) error) error
 func (g *snapshotSources) take(ctx context.Context, op, name string, ensure ensureSnapshot) (node string, noLeader bool, err error) {
 	if g.rec.Spec.HasDatabase() { // Talos' snapshot has no objects
 		return "", false, ensure(name, func(w io.Writer) error {
-			if !g.mayLag {
-				if err := g.databases.AwaitReplica(ctx, g.rec); err != nil {
-					return err
-				}
+			if err := g.prepare(ctx); err != nil {
+				return err
 			}
 			return g.databases.WriteObjects(ctx, g.rec, &countingWriter{w: w, report: g.report})
 		})
@@ -63,6 +61,18 @@ func (g *snapshotSources) take(ctx context.Context, op, name string, ensure ensu
 		err = fault.New(fault.Unavailable, op, "no control plane could provide a snapshot: %s", strings.Join(g.why, "; "))
 	}
 	return node, noLeader, err
+}
+
+// prepare does once what may take time before a snapshot begins: it asks the control planes, or waits for the replica.
+func (g *snapshotSources) prepare(ctx context.Context) (err error) {
+	switch {
+	case !g.rec.Spec.HasDatabase():
+		g.ask(ctx)
+	case !g.mayLag && !g.asked:
+		err = g.databases.AwaitReplica(ctx, g.rec)
+		g.asked = err == nil
+	}
+	return err
 }
 
 // store is take for one list of control planes. Errors: errNoneLeft.

@@ -82,7 +82,7 @@ func (p *fakeStores) Open(_ context.Context, where string) (BackupStore, error) 
 		return nil, fault.New(fault.Unavailable, "open the store", "no answer")
 	}
 	if p.stores[where] == nil {
-		p.stores[where] = &fakeStore{all: p, bodies: map[string]string{}, proofs: map[string]cluster.BackupProof{}}
+		p.stores[where] = &fakeStore{all: p, bodies: map[string]string{}, proofs: map[string]cluster.BackupProof{}, requests: map[string]time.Time{}}
 	}
 	return p.stores[where], nil
 }
@@ -133,12 +133,16 @@ type fakeStore struct {
 	all    *fakeStores
 	bodies map[string]string
 	proofs map[string]cluster.BackupProof
-	copies []cluster.Record
+	// requests are the times of StoredBackup.Requested.
+	requests map[string]time.Time
+	copies   []cluster.Record
 	// copied are the objects of each copy.
 	copied map[string]secrets.Value
 }
 
-func (p *fakeStore) EnsureBackup(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error) {
+func (p *fakeStore) EnsureBackup(
+	ctx context.Context, ref cluster.Ref, name string, requested time.Time, write func(io.Writer) error,
+) (cluster.StoredBackup, error) {
 	key := backupPrefix(ref) + "etcd/" + name
 	p.all.Mu.Lock()
 	_, ok := p.bodies[key]
@@ -150,7 +154,7 @@ func (p *fakeStore) EnsureBackup(ctx context.Context, ref cluster.Ref, name stri
 		}
 		if err := p.all.Write("put backup", name, func() error {
 			if _, ok := p.bodies[key]; !ok {
-				p.bodies[key] = b.String()
+				p.bodies[key], p.requests[key] = b.String(), requested
 			}
 			return nil
 		}); err != nil {
@@ -169,7 +173,7 @@ func (p *fakeStore) Backup(_ context.Context, key string) (cluster.StoredBackup,
 	}
 	name := key[strings.LastIndex(key, "/")+1:]
 	at, err := time.Parse(wire.SnapshotTime, strings.Split(name, "-")[1])
-	out := cluster.StoredBackup{Name: name, At: at, Key: key, SHA256: cluster.Digest([]byte(body)), Bytes: int64(len(body))}
+	out := cluster.StoredBackup{Name: name, At: at, Requested: p.requests[key], Key: key, SHA256: cluster.Digest([]byte(body)), Bytes: int64(len(body))}
 	if proof, ok := p.proofs[key]; ok {
 		out.Proof = &proof
 	}

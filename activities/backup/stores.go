@@ -60,7 +60,7 @@ type BackupStores interface {
 type BackupStore interface {
 	// EnsureBackup stores what write writes, unless there is a backup with this name. All callers get the
 	// same one, and incomplete ones are not visible.
-	EnsureBackup(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error)
+	EnsureBackup(ctx context.Context, ref cluster.Ref, name string, requested time.Time, write func(io.Writer) error) (cluster.StoredBackup, error)
 	// Backup returns a backup by its key. Errors: NotFound.
 	Backup(ctx context.Context, key string) (cluster.StoredBackup, error)
 	// Backups lists the backups of a cluster, oldest first.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -14,13 +15,15 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// TakeBackupInput names a backup by its cluster and time.
+// TakeBackupInput requests a backup of a cluster.
 type TakeBackupInput struct {
 	Ref cluster.Ref `json:"ref"`
-	// At identifies the backup, and orders the backups of a cluster.
+	// At is the time of the request, which identifies it. The backup has the time of its snapshot, which may be hours later.
 	At time.Time `json:"at"`
 	// Scheduled backups are deleted when newer ones replace them, others after the cluster.
 	Scheduled bool `json:"scheduled,omitempty"`
+	// BeforeRestore says that a restore is about to replace etcd.
+	BeforeRestore bool `json:"beforeRestore,omitempty"`
 	// Without are names of control planes that have given a damaged one.
 	Without []string `json:"without,omitempty"`
 }
@@ -48,6 +51,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 			return TakeBackupResult{}, err
 		}
 	}
+	read := b.notBefore(in.At) // orders the copies of the record
 	rec, bundle, err := activities.OpenCluster(ctx, b.Store, in.Ref)
 	if err != nil {
 		return TakeBackupResult{}, err
@@ -66,27 +70,65 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		b.newest.Prolong(b.gauge(rec)) // an alert must not end because the store does not answer
 		return TakeBackupResult{}, err
 	}
-	kind := wire.AskedSnapshot
-	if in.Scheduled {
-		kind = wire.ScheduledSnapshot
-	}
-	name := strings.TrimPrefix(kind, etcdFolder) + in.At.UTC().Format(wire.SnapshotTime)
 	planes := slices.DeleteFunc(activities.ControlPlanes(rec.ControlPlanes),
 		func(t wire.UpgradeTarget) bool { return slices.Contains(in.Without, t.Node.Name) })
-	from := snapshotSources{rec: rec, databases: b.Databases, machines: b.Machines, bundle: bundle, report: report, planes: planes}
+	from := &snapshotSources{rec: rec, databases: b.Databases, machines: b.Machines, bundle: bundle, report: report, planes: planes}
 	from.mayLag = in.At.Equal(rec.Restoring.Since) // a restore has asked before it keeps what there is
-	var out TakeBackupResult
-	out.Node, out.Leaderless, err = from.take(ctx, "take a backup", name, func(name string, write func(io.Writer) error) (err error) {
-		out.Backup, err = backups.EnsureBackup(ctx, in.Ref, name, write)
-		return err
-	})
+	out, err := b.ensure(ctx, backups, in, from)
 	if err == nil {
 		err = b.endAbandonedRestore(ctx, rec, bundle)
 	}
 	if err != nil {
 		return TakeBackupResult{}, err
 	}
-	return out, b.copyRecord(ctx, backups, in.At, rec, bundle)
+	return out, b.copyRecord(ctx, backups, read, rec, bundle)
+}
+
+// ensure returns the first backup of a request, and takes it if there is none. Its name has the time at which its source is asked for the
+// snapshot, so attempts that overlap may store one each.
+func (b *Backups) ensure(ctx context.Context, backups BackupStore, in TakeBackupInput, from *snapshotSources) (out TakeBackupResult, err error) {
+	all, err := backups.Backups(ctx, in.Ref)
+	if err != nil {
+		return out, err
+	}
+	kind := strings.TrimPrefix(in.kind(), etcdFolder)
+	for _, s := range all {
+		// Older releases have the time of the request in the name.
+		if strings.HasPrefix(s.Name, kind) && cmp.Or(s.Requested, s.At).UnixMilli() == in.At.UnixMilli() {
+			return TakeBackupResult{Backup: s, Leaderless: s.Leaderless()}, nil
+		}
+	}
+	if err := from.prepare(ctx); err != nil {
+		return out, err
+	}
+	out.Node, out.Leaderless, err = from.take(ctx, "take a backup", "", func(suffix string, write func(io.Writer) error) (err error) {
+		at := b.notBefore(in.At).Truncate(time.Millisecond)
+		for slices.ContainsFunc(all, func(s cluster.StoredBackup) bool { return s.At.Equal(at) }) { // that of another request
+			at = at.Add(time.Millisecond)
+		}
+		out.Backup, err = backups.EnsureBackup(ctx, in.Ref, kind+at.UTC().Format(wire.SnapshotTime)+suffix, in.At, write)
+		return err
+	})
+	return out, err
+}
+
+// kind begins the name of the backup.
+func (in TakeBackupInput) kind() string {
+	switch {
+	case in.Scheduled:
+		return wire.ScheduledSnapshot
+	case in.BeforeRestore:
+		return wire.RestoreSnapshot
+	}
+	return wire.AskedSnapshot
+}
+
+// notBefore is the present time, unless this worker's clock is behind that of a request.
+func (b *Backups) notBefore(requested time.Time) time.Time {
+	if now := b.Now(); now.After(requested) {
+		return now
+	}
+	return requested
 }
 
 // awaitCreated waits for the end of a cluster's creation. Its schedule begins just before, and the copy of the record has to be that

@@ -30,6 +30,7 @@ type StoreSnapshotResult struct {
 const (
 	ScheduledSnapshot = "etcd/scheduled-"
 	AskedSnapshot     = "etcd/asked-"
+	RestoreSnapshot   = "etcd/" + cluster.BeforeRestore
 	SnapshotTime      = "20060102T150405.000Z"
 	Leaderless        = cluster.Leaderless
 )

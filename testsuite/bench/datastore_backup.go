@@ -157,7 +157,8 @@ func (r stepRequest) do(ctx context.Context, backups adapter.Backups) error {
 	if r.Name == replicaStep {
 		return copyReplica(ctx, db, databases.Files)
 	}
-	stored, err := backups.EnsureBackup(ctx, kineOwner, "bench", func(w io.Writer) error { return databases.Snapshot(ctx, db, kineOwner, w) })
+	stored, err := backups.EnsureBackup(ctx, kineOwner, "bench", time.Time{},
+		func(w io.Writer) error { return databases.Snapshot(ctx, db, kineOwner, w) })
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,10 @@ import (
 type Backups struct{ Store store.Backups }
 
 // EnsureBackup implements backup.BackupStore.
-func (b Backups) EnsureBackup(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error) {
-	return b.Store.Ensure(ctx, ref, name, write)
+func (b Backups) EnsureBackup(
+	ctx context.Context, ref cluster.Ref, name string, requested time.Time, write func(io.Writer) error,
+) (cluster.StoredBackup, error) {
+	return b.Store.For(requested).Ensure(ctx, ref, name, write)
 }
 
 // Backup implements backup.BackupStore.

@@ -151,8 +151,11 @@ func (b *Backup) validate(p *Problems) {
 // StoredBackup is a backup of etcd in a store.
 type StoredBackup struct {
 	// Name orders the backups of a cluster by time.
-	Name string    `json:"name"`
-	At   time.Time `json:"at"`
+	Name string `json:"name"`
+	// At is when its snapshot began. For backups of 0.8.0 and before, it is when that was requested.
+	At time.Time `json:"at"`
+	// Requested is the time of the request, by which a repetition finds the backup.
+	Requested time.Time `json:"requested,omitzero"`
 	// Key, SHA256 and Bytes are those of the stored, compressed data.
 	Key    string `json:"key"`
 	SHA256 string `json:"sha256,omitempty"`
@@ -214,6 +217,9 @@ const Leaderless = "-leaderless"
 // Leaderless reports whether the backup is of a member without a leader, whose data may have any age.
 func (b StoredBackup) Leaderless() bool { return strings.HasSuffix(b.Key, Leaderless) }
 
+// BeforeRestore begins the name of the backup that a restore takes of the etcd that it replaces.
+const BeforeRestore = "before-restore-"
+
 // Corrupt reports whether etcd had found that its members have different data. This may be the wrong one.
 func (b StoredBackup) Corrupt() bool {
 	return b.Proof != nil && slices.Contains(b.Proof.Alarms, AlarmCorrupt)
@@ -253,7 +259,7 @@ func (r Record) RestoresFrom() string {
 	return r.Spec.Backup.Store()
 }
 
-// TakenBy returns the latest time of the data in a backup. That of its name is when it was asked for, and attempts may have failed first.
+// TakenBy returns the latest time of the data in a backup. Older releases named it after the request, and attempts may have failed first.
 func (b StoredBackup) TakenBy() time.Time {
 	if b.At.IsZero() {
 		return b.At

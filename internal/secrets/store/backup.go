@@ -31,10 +31,16 @@ const (
 )
 
 // Backups are the backups of etcd in a store, with the results of their checks and the copies of records that a recovery needs.
-type Backups struct{ store *Store }
+type Backups struct {
+	store     *Store
+	requested time.Time
+}
 
 // Backups returns the backups in the store.
-func (s *Store) Backups() Backups { return Backups{s} }
+func (s *Store) Backups() Backups { return Backups{store: s} }
+
+// For returns the same backups, whose Ensure notes the time of a request.
+func (s Backups) For(requested time.Time) Backups { return Backups{s.store, requested} }
 
 // BackupPrefix is the folder of the backups of a cluster.
 func BackupPrefix(ref cluster.Ref) string { return backupsOf(ref.Name) + ref.UID + "/" }
@@ -63,7 +69,7 @@ func BackupOf(key string) (cluster.Ref, bool) {
 // Ensure stores what write writes, compressed, unless there is a backup with this name already. Concurrent
 // callers get the same one.
 func (s Backups) Ensure(ctx context.Context, ref cluster.Ref, name string, write func(io.Writer) error) (cluster.StoredBackup, error) {
-	st, err := s.store.Streams().Ensure(ctx, BackupKey(ref, name), func(w io.Writer) error {
+	st, err := s.store.Streams().ensure(ctx, BackupKey(ref, name), s.requested, func(w io.Writer) error {
 		zip, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
 		if err != nil {
 			return fault.Wrap(fault.Internal, "compress a backup", err)
@@ -89,7 +95,7 @@ func (s Backups) Get(ctx context.Context, key string) (cluster.StoredBackup, err
 		return cluster.StoredBackup{}, err
 	}
 	name := path.Base(key)
-	out := cluster.StoredBackup{Name: name, At: timeOf(name, head.At), Key: key, SHA256: head.SHA256, Bytes: head.Bytes}
+	out := cluster.StoredBackup{Name: name, At: timeOf(name, head.At), Requested: head.Requested, Key: key, SHA256: head.SHA256, Bytes: head.Bytes}
 	out.Proof, err = s.proof(ctx, key)
 	if fault.Is(err, fault.Invalid) { // the data may be whole, and another check replaces this result
 		out.Proof, err = &cluster.BackupProof{Damage: err.Error()}, nil

@@ -45,6 +45,8 @@ type streamHead struct {
 	Bytes  int64  `json:"bytes"`
 	// At is when the stream was completed, by the clock of the process that wrote it.
 	At time.Time `json:"at,omitzero"`
+	// Requested is that of cluster.StoredBackup.
+	Requested time.Time `json:"requested,omitzero"`
 }
 
 // Get returns what is kept under a key. NotFound is proof of absence.
@@ -81,6 +83,10 @@ func partsOf(key string) string { return key + partsSuffix }
 // write that fails leaves nothing that is seen, and its error is returned. What earlier ones
 // have left in the folder of the key is deleted first: it may be why there is no room.
 func (s Streams) Ensure(ctx context.Context, key string, write func(io.Writer) error) (Stream, error) {
+	return s.ensure(ctx, key, time.Time{}, write)
+}
+
+func (s Streams) ensure(ctx context.Context, key string, requested time.Time, write func(io.Writer) error) (Stream, error) {
 	have, err := s.Get(ctx, key)
 	if !fault.Is(err, fault.NotFound) {
 		return have, err
@@ -95,6 +101,7 @@ func (s Streams) Ensure(ctx context.Context, key string, write func(io.Writer) e
 		return Stream{}, err
 	}
 	head := streamHead{Folder: w.folder, Parts: w.parts, SHA256: hex.EncodeToString(w.whole.Sum(nil)), Bytes: w.bytes, At: s.store.now().UTC()}
+	head.Requested = requested.UTC()
 	body, err := json.Marshal(head)
 	if err != nil {
 		return Stream{}, fault.Wrap(fault.Internal, "keep "+key, err)
