@@ -17,7 +17,7 @@ import (
 )
 
 // TestCancelAtEachStep cancels a provisioning in each of its steps, at each create, and at the first call of each other
-// activity. No resource, schedule or workflow is left.
+// activity. Before the bootstrap no resource, schedule or workflow is left. After it, the API of fakeWorld serves, so all stays.
 func TestCancelAtEachStep(t *testing.T) {
 	whole := &canceler{}
 	if err := whole.provision(t, newFakeWorld()); err != nil {
@@ -38,12 +38,23 @@ func TestCancelAtEachStep(t *testing.T) {
 			if !temporal.IsCanceledError(err) {
 				t.Errorf("the run ended with %v", err)
 			}
+			served := false
 			w.change(func() {
+				if served = w.objects["etcd"] != ""; served && w.record.Phase != cluster.PhaseDeleted {
+					if w.record.Phase != cluster.PhaseFailed || w.calls["delete machine"] > 0 {
+						t.Errorf("phase %s, %d machines were deleted", w.record.Phase, w.calls["delete machine"])
+					}
+					return
+				}
+				// A bootstrap that is under way may take effect after the run has asked the API.
+				if served = false; slices.Contains(c.points, "WaitKubernetesAPI of "+api.TypeProvisionCluster) {
+					t.Error("a cluster that has served is deleted")
+				}
 				if len(w.machines)+len(w.resources)+len(w.images) != 0 || w.objects["schedule"] != "" || w.record.Phase != cluster.PhaseDeleted {
 					t.Errorf("phase %s, left: %v %v %v, schedule %q", w.record.Phase, w.machines, w.resources, w.images, w.objects["schedule"])
 				}
 			})
-			if c.groups != 0 {
+			if !served && c.groups != 0 {
 				t.Errorf("%d groups still run", c.groups)
 			}
 		})

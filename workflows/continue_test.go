@@ -91,6 +91,7 @@ func startWorker(t *testing.T, c client.Client, world *fakeWorld) worker.Worker 
 		DeadlockDetectionTimeout: time.Minute,
 	})
 	Register(w, world.activities())
+	registerBackups(w)
 	if err := w.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -331,6 +331,9 @@ func (k fakeKube) Ready(context.Context) error {
 	k.w.mu.Lock()
 	defer k.w.mu.Unlock()
 	before, _ := k.w.enter("ready")
+	if before == nil && k.w.record.Phase == cluster.PhaseCreating && k.w.objects["etcd"] == "" {
+		before = fault.New(fault.Unavailable, "ready", "etcd is not bootstrapped")
+	}
 	if before == nil && k.node == "" && k.w.lags && k.w.objects["applied"] == "" {
 		before = fault.New(fault.Unavailable, "ready", "no member is healthy")
 	}

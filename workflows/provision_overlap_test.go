@@ -63,7 +63,7 @@ func (w *fakeWorld) failsOnceAllExist(op string) func(string, int) (error, error
 func TestRollbackWhileWorkersBoot(t *testing.T) {
 	for _, op := range []string{"bootstrap", "ready"} {
 		w := newFakeWorld()
-		w.inject = w.failsOnceAllExist(op)
+		w.inject, w.mute = w.failsOnceAllExist(op), true
 		env := provisionDemo(t, w, nil)
 		if err := env.GetWorkflowError(); runbook.KindOf(err) != fault.Invalid {
 			t.Errorf("%s: %v", op, err)
@@ -136,6 +136,12 @@ func TestFirstWorkerThatFails(t *testing.T) {
 				first = m.Ref.ID
 			}
 			return m.Ref.ID == first || all && m.Role == cluster.RoleWorker
+		}
+		w.inject = func(op string, _ int) (error, error) {
+			if all && op == "bootstrap" { // a cluster that serves is not rolled back
+				return fault.New(fault.NotYet, op, "wait for the workers"), nil
+			}
+			return nil, nil
 		}
 		env := provisionDemo(t, w, nil)
 		if err := env.GetWorkflowError(); (err != nil) != all {

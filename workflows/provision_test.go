@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/mock"
+	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/interceptor"
@@ -47,6 +48,7 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 	env.SetTestTimeout(time.Minute)
 	env.SetDetachedChildWait(false) // groups outlive the workflow that starts them
 	Register(env, w.activities())
+	registerBackups(env)
 	for _, r := range register { // before the first mock
 		r(env)
 	}
@@ -67,6 +69,12 @@ func newEnv(t *testing.T, w *fakeWorld, id string, register ...func(*testsuite.T
 	env.OnSignalExternalWorkflow(mock.Anything, mock.Anything, mock.Anything, mock.Anything, mock.Anything).
 		Return(&temporal.UnknownExternalWorkflowExecutionError{}).Maybe() // no other workflow runs here
 	return env
+}
+
+// registerBackups lets every backup succeed.
+func registerBackups(r worker.ActivityRegistry) {
+	r.RegisterActivityWithOptions(anyBackup, activity.RegisterOptions{Name: "TakeBackup", DisableAlreadyRegisteredCheck: true})
+	r.RegisterActivityWithOptions(soundBackup, activity.RegisterOptions{Name: "CheckBackup", DisableAlreadyRegisteredCheck: true})
 }
 
 // believeInput lets a workflow take its input as if a parent had started it, which the test environment cannot say.
@@ -189,7 +197,11 @@ func TestRollbackLeavesNothing(t *testing.T) {
 	for _, op := range []string{"create image", "create network", "create lb", "create machine", "create placement", "sync members", "probe", "bootstrap"} {
 		t.Run(strings.ReplaceAll(op, " ", "-"), func(t *testing.T) {
 			w := newFakeWorld()
+			w.mute = true
 			w.inject = func(o string, n int) (error, error) {
+				if o == "ready" { // a cluster that serves is not rolled back
+					return fault.New(fault.NotYet, o, "never"), nil
+				}
 				if o == op && (op != "create machine" || n == 2) {
 					return fault.New(fault.Quota, op, "limit reached"), nil
 				}
@@ -241,6 +253,7 @@ func TestKeepNamesWhatRemains(t *testing.T) {
 
 func TestCancelRollsBack(t *testing.T) {
 	w := newFakeWorld()
+	w.mute = true
 	var cancel func()
 	w.inject = func(o string, n int) (error, error) {
 		if o != "ready" {
@@ -314,41 +327,6 @@ func TestResumedRunKeepsTheRecordWithoutAnAccount(t *testing.T) {
 	}
 }
 
-// A group reports before the record is read, and the run fails before it has attached the group. The rollback waits for its end.
-func TestResumedRollbackWaitsForAGroupThatReportedEarly(t *testing.T) {
-	w := newFakeWorld()
-	provisionDemo(t, w, nil)
-	w.change(func() {
-		w.record.Phase, w.record.Ref.UID = cluster.PhaseCreating, "earlier"
-		next := w.calls["flavors"] + 1 // the rollback can open the account
-		w.inject = func(op string, n int) (error, error) {
-			if op == "flavors" && n == next {
-				return fault.New(fault.Invalid, op, "flavor withdrawn"), nil
-			}
-			return nil, nil
-		}
-	})
-	report, ended := api.GroupReport{Cluster: w.record.Ref, Group: "worker"}, false
-	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
-		env := newEnv(t, w, cluster.LifecycleID("demo"), func(env *testsuite.TestWorkflowEnvironment) {
-			env.OnSignalExternalWorkflow(mock.Anything, cluster.GroupID("demo", "worker"), mock.Anything, api.SignalEnd, mock.Anything).Return(
-				func(_, _, _, _ string, _ any) error {
-					env.RegisterDelayedCallback(func() {
-						ended, report.Ended = true, true
-						env.SignalWorkflow(api.SignalReport, report)
-					}, 4*time.Minute)
-					return nil
-				})
-		})
-		env.RegisterDelayedCallback(func() { env.SignalWorkflow(api.SignalReport, report) }, 0)
-		env.ExecuteWorkflow(lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: demoSpec()})
-		return env
-	})
-	if err := env.GetWorkflowError(); err == nil || !ended {
-		t.Errorf("the group has ended: %v; error: %v", ended, err)
-	}
-}
-
 // If the groups of a ready cluster cannot be started again, the cluster is not rolled back.
 func TestFailedRestartOfGroupsDeletesNothing(t *testing.T) {
 	w := newFakeWorld()
@@ -370,8 +348,8 @@ func TestFailedRestartOfGroupsDeletesNothing(t *testing.T) {
 	}
 }
 
-// The rollback of a second run also deletes the resources of the first.
-func TestResumedRollbackEmptiesTheAccount(t *testing.T) {
+// A second run cannot know what the cluster has done since the first.
+func TestResumedRunDeletesNothing(t *testing.T) {
 	w := newFakeWorld()
 	provisionDemo(t, w, nil)
 	w.change(func() {
@@ -383,9 +361,9 @@ func TestResumedRollbackEmptiesTheAccount(t *testing.T) {
 			return nil, nil
 		}
 	})
-	provisionDemo(t, w, nil)
-	if len(w.machines)+len(w.resources)+len(w.images) != 0 || w.record.Phase != cluster.PhaseDeleted {
-		t.Errorf("phase %s, left: %v %v %v", w.record.Phase, w.machines, w.resources, w.images)
+	err := provisionDemo(t, w, nil).GetWorkflowError()
+	if len(w.machines) != 5 || w.record.Phase != cluster.PhaseFailed || runbook.RemedyOf(err).Subcommand() != "apply" {
+		t.Errorf("phase %s, %d machines: %v", w.record.Phase, len(w.machines), err)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned", "MonitorGroups",
 		"ObserveNodes", "OpenAccount", "OpenImport",
 		"OpenRecord", "PlanNetworkChange", "PlanRotation", "PrepareDatabase", "PrepareEtcdRemoval", "PrepareReplacement",
-		"ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
+		"ProbeCluster", "ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadFormerRun", "ReadGroup",
 		"ReadSource", "RebootNode",
 		"RecordDatabase",

@@ -138,6 +138,7 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
 			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
 			"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
+			"ProbeCluster": silentCluster, "TakeBackup": anyBackup, "CheckBackup": soundBackup,
 			"RenewRestoredTokens": noTokens, "ListMachines": r.ListMachines, "ReadGroup": r.ReadGroup,
 			"RestoreNodes": r.RestoreNodes, "DeleteLostNodes": r.DeleteLostNodes, "SyncBootstrapManifests": r.SyncBootstrapManifests,
 		} {
@@ -157,6 +158,16 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 		}
 	}
 	return out, err
+}
+
+func silentCluster(context.Context, kubeact.ProbeClusterInput) (bool, error) { return false, nil }
+
+func anyBackup(context.Context, backup.TakeBackupInput) (backup.TakeBackupResult, error) {
+	return backup.TakeBackupResult{}, nil
+}
+
+func soundBackup(context.Context, backup.CheckBackupInput) (backup.CheckBackupResult, error) {
+	return backup.CheckBackupResult{}, nil
 }
 
 func noTokens(context.Context, rotate.RevokeAgainInput) ([]string, error) { return nil, nil }

@@ -11,7 +11,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/advice"
+	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -174,17 +176,19 @@ func TestPoolRepairKeepsLockedVolume(t *testing.T) {
 	})
 }
 
-// The volumes of a cluster that has never been ready need no consent, and do not stand in the way of the next one.
+// The volumes of a cluster that has never served need no consent, and do not stand in the way of the next one.
 func TestPoolRollbackWipesLockedVolumes(t *testing.T) {
 	withDataDisks(t, poolCluster{planes: 1}, 1, func(p *pool) {
 		p.does("delete " + demo + " --yes")
 		p.cluster.morePlanes = userVolume("data", lockedVolume)
+		p.world.SetExits(components.Exit{Component: upgradeplan.ComponentAPIServer})
 		p.does(applyFile + " --detach")
 		for !p.world.Volume("node1", dataVolume).Mounted || p.claim("node1").State != cluster.ClaimMember {
 			time.Sleep(time.Second)
 		}
 		p.run("cancel", demo)
 		p.until("node1 is free", func() bool { return p.claim("node1").Free() && p.idle() })
+		p.world.SetExits()
 		p.does(applyFile)
 		p.wantVolume("node1", dataVolume, world.VolumeState{Mounted: true, Encrypted: true})
 	})

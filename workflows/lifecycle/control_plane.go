@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -29,8 +30,10 @@ type controlPlane struct {
 	answered []cluster.NodeAddress
 	// bootstrapped is the address of the node on which etcd was bootstrapped.
 	bootstrapped string
-	// bootstraps says that the bootstrap has begun, and replacing that a silent control plane is being replaced.
-	bootstraps, replacing bool
+	// bootstrapAt is when the bootstrap has begun, if it has.
+	bootstrapAt time.Time
+	// replacing says that a silent control plane is being replaced.
+	replacing bool
 }
 
 // machines starts the control plane's group and waits until all its machines
@@ -154,7 +157,7 @@ func (c *controlPlane) replaceSilent(ctx workflow.Context, m api.MemberStatus) (
 	if rec.BootstrapMachine == m.ID {
 		return m, runbook.Fail(fault.Unavailable, "%s, and etcd was started on it. %s", runbook.SilentText(m), runbook.SilenceCauses)
 	}
-	if m, err = c.planes().ReplaceSilent(ctx, m, c.bootstraps || rec.BootstrapMachine != ""); err != nil {
+	if m, err = c.planes().ReplaceSilent(ctx, m, !c.bootstrapAt.IsZero() || rec.BootstrapMachine != ""); err != nil {
 		return m, err
 	}
 	return m, c.planes().Publish(ctx)
@@ -170,7 +173,7 @@ func (c *controlPlane) canBootstrap() bool {
 // repetitions. The others that answer must say that they run no etcd. If the record names a node, all of
 // them must answer.
 func (c *controlPlane) bootstrap(ctx workflow.Context) error {
-	c.bootstraps = true
+	c.bootstrapAt = workflow.Now(ctx)
 	out, err := runbook.Call(ctx, &c.Caller, c.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: c.Ref().Name})
 	if err != nil {
 		return err
@@ -213,7 +216,7 @@ func (c *controlPlane) voters(ctx workflow.Context) error {
 }
 
 func (c *controlPlane) addons(ctx workflow.Context) error {
-	_, err := runbook.Call(ctx, &c.Caller, c.Waiting("secrets and manifests", c.Timing().Bootstrap+c.Timing().Joined), runbook.AManifests.ApplyAddons,
+	_, err := runbook.Call(ctx, &c.Caller, c.Waiting(stepManifests, c.Timing().Bootstrap+c.Timing().Joined), runbook.AManifests.ApplyAddons,
 		manifestact.ApplyAddonsInput{Ref: c.Ref(), Node: c.bootstrapped})
 	return err
 }

@@ -31,13 +31,15 @@ const (
 	stepMachineAPI = "machine API"
 	stepBootstrap  = "bootstrap etcd"
 	stepAPI        = "Kubernetes API"
+	stepManifests  = "secrets and manifests"
 	stepGroups     = "node groups"
 	stepReady      = "nodes ready"
 )
 
 // ProvisionCluster creates the cluster of a spec, or finds that it exists. It runs under
 // cluster.LifecycleID, the lock of the cluster. After a failure or a cancellation it deletes the
-// cluster as DeleteCluster does, or keeps its resources, as the spec says. Worker nodes that never join are no failure.
+// cluster as DeleteCluster does, if the spec says so and the Kubernetes API has never served, and else keeps its resources.
+// Worker nodes that never join are no failure.
 func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.ProvisionResult, error) {
 	if in.Problem != "" {
 		return api.ProvisionResult{}, runbook.Fail(fault.Invalid, "the input is not a cluster spec: %s", in.Problem)
@@ -81,7 +83,7 @@ func (p *provision) steps() [][]runbook.Phase {
 		{{Name: stepAPI, Do: c.kubernetesAPI, When: p.After(stepBootstrap, stepInfra)}},
 		{
 			{Name: "etcd voters", Do: c.voters, When: p.After(stepControl, stepMachineAPI, stepBootstrap)},
-			{Name: "secrets and manifests", Do: c.addons, When: p.After(stepBootstrap)},
+			{Name: stepManifests, Do: c.addons, When: p.After(stepBootstrap)},
 			{Name: stepGroups, Do: p.nodeGroups, When: func() bool { return c.started }},
 		},
 		{{Name: stepReady, Do: p.nodesReady, When: p.After(stepGroups)}},
@@ -124,6 +126,8 @@ type provision struct {
 	// creates are the attempts for the infrastructure. rolledBack is the outcome of a rollback, if the list of resources does not tell it.
 	creates    []*plan.CreateAttempt
 	rolledBack runbook.Advised
+	// keeps says that the failure deletes nothing.
+	keeps bool
 }
 
 // openRecord checks the spec and creates the record. If the cluster is ready with the same spec,
@@ -154,7 +158,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	}
 	p.recorded = true
 	if p.resumed {
-		// This run also rolls back the resources of an earlier one.
+		// A run from before runbook.Release3 also rolls back the resources of an earlier one.
 		p.BlocksOnRefusal, p.CreatesPending, p.tables.claimed = true, true, true
 		if p.pinned.Image != "" {
 			p.onRollback("clean up the image", p.releaseImage)
@@ -272,13 +276,19 @@ func (p *provision) recover(ctx workflow.Context, err error) error {
 	if !p.recorded {
 		return err // nothing was created
 	}
-	end := p.rollback
-	if p.Spec.OnFailure == cluster.OnFailureKeep {
+	end, why := p.rollback, ""
+	if p.Spec.OnFailure != cluster.OnFailureKeep && runbook.Since(ctx, runbook.Release3) {
+		why = p.mayHaveServed(detached)
+	}
+	if p.keeps = why != "" || p.Spec.OnFailure == cluster.OnFailureKeep; p.keeps {
 		end = p.keep
 	}
 	refusal := end(detached, err)
 	outcome := p.outcome()
 	outcome.Text += p.tables.left
+	if why != "" {
+		outcome.Text = "the cluster is not rolled back, because " + why + "; " + outcome.Text
+	}
 	if refusal != nil {
 		outcome = p.leave(detached, refusal)
 	}

@@ -206,7 +206,7 @@ func (p *provision) outcome() runbook.Advised {
 		return runbook.Advised{Text: allRemoved}
 	case len(p.Progress.Remaining) == 0:
 		return runbook.Advised{Text: "no resources remain in the account"}
-	case p.Spec.OnFailure == cluster.OnFailureKeep:
+	case p.keeps:
 		return runbook.Advise("%d resources remain (listed in the progress); fix the cause and continue with: %s; or remove them with: %s",
 			len(p.Progress.Remaining), remedy.ContinueApply(remedy.File), remedy.Delete(p.Ref().Name))
 	}

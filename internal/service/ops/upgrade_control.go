@@ -128,7 +128,7 @@ var toContinue = "; to continue, " + remedy.Repeat()
 // CancelEffects describes what a run does after its cancellation.
 var CancelEffects = map[string]remedy.Remedy{
 	api.TypeRollingUpgrade:   "no other node is started; a node that was not rebooted yet keeps its system, a rebooted one is finished",
-	api.TypeProvisionCluster: "it stops at the next safe point and rolls back or keeps its resources, as the spec says",
+	api.TypeProvisionCluster: "it stops at the next safe point and rolls back or keeps its resources; it keeps them once the Kubernetes API has served",
 	api.TypeApplyCluster:     "it stops at the next safe point" + toContinue,
 	api.TypeDeleteCluster:    "it stops at the next safe point" + toContinue,
 	api.TypeReleaseCluster:   "it stops if it has not stopped the node groups yet, and finishes otherwise",

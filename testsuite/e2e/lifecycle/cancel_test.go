@@ -13,7 +13,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// TestCancel cancels a provisioning that a fault holds at a step, and requires that no resource is left.
+// TestCancel cancels a provisioning that a fault holds at a step, and requires that no resource is left. A cluster
+// whose API has served stays until it is deleted.
 // TestCancelAtEachStep of package workflows does that at every step.
 func TestCancel(t *testing.T) {
 	t.Parallel()
@@ -25,15 +26,17 @@ func TestCancel(t *testing.T) {
 		// hold, if set, adds a fault of the cloud.
 		hold  func()
 		reach func(name string)
+		// served says that the Kubernetes API has answered by then.
+		served bool
 	}{
 		{"a create has no answer", s.HoldCreation, func(string) {
 			s.Until("the load balancer exists", func() bool { return len(s.Account().Kind(stack.LoadBalancers)) > 0 })
-		}},
-		{"the control plane does not boot", nil, func(name string) { untilStep(s, name, "machine API", api.StepDoing) }},
+		}, false},
+		{"the control plane does not boot", nil, func(name string) { untilStep(s, name, "machine API", api.StepDoing) }, false},
 		{"the worker does not join", nil, func(name string) {
 			untilStep(s, name, "secrets and manifests", api.StepDone)
 			untilStep(s, name, "nodes ready", api.StepDoing)
-		}},
+		}, true},
 	} {
 		stack.Step(t, tc.what, func(t *testing.T) {
 			s, name := s.On(t), fmt.Sprintf("cancel-%d", i)
@@ -49,6 +52,12 @@ func TestCancel(t *testing.T) {
 			s.ClearFaults()
 			if err := s.RunError(id, ""); !temporal.IsCanceledError(err) {
 				t.Errorf("the run ended with %v", err)
+			}
+			if tc.served {
+				if got := s.Status(name).Phase; got != cluster.PhaseFailed {
+					t.Errorf("phase %q of a cluster that has served", got)
+				}
+				s.Ichor(e2e.OK, nil, "delete", name, "--yes")
 			}
 			s.WantEmpty()
 			s.WantNothingRuns(name)
