@@ -25,10 +25,11 @@ func newDelete(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a cluster and its cloud resources",
-		Long: `delete cancels any running operation, deletes every cloud resource with the cluster's tags,
-and verifies that none is left. It is safe to repeat, and also works after a failed creation
-or the loss of Temporal's database. Machines of a pool are reset, but not their data disks;
-delete waits for dirty ones until they return or are forgotten.
+		Long: `delete cancels any running operation, and takes a last backup if the cluster answers. Then it
+deletes every cloud resource with the cluster's tags, and verifies that none is left. It is
+safe to repeat, and also works after a failed creation or the loss of Temporal's database.
+Machines of a pool are reset, but not their data disks; delete waits for dirty ones until
+they return or are forgotten.
 
 Volumes are kept unless you pass --delete-volumes, which also works after the cluster is
 deleted.
@@ -51,6 +52,7 @@ frees its name. Its machines and backups stay.`,
 	volumes := c.Flags().Bool("delete-volumes", false, "also delete persistent volumes, except those with reclaim policy Retain")
 	forget := c.Flags().Bool("forget", false, "remove an unmanaged cluster from the store; delete no machine")
 	imported := c.Flags().Bool("reset-imported", false, "reset the machines of an imported cluster, too")
+	skip := c.Flags().Bool("skip-failed-backup", false, "delete the cluster even if its last backup fails")
 	c.MarkFlagsMutuallyExclusive("forget", "delete-volumes")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
@@ -60,7 +62,7 @@ frees its name. Its machines and backups stay.`,
 		if *forget {
 			return exportcmd.ForgetCluster(ctx, a, name, *yes)
 		}
-		r := ops.DeleteRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, DeleteVolumes: *volumes, ResetImported: *imported}
+		r := ops.DeleteRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, DeleteVolumes: *volumes, ResetImported: *imported, SkipFailedBackup: *skip}
 		p, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().DescribeDeletion, r) // before the question, which may stay open for long
 		if err != nil {
 			return err
@@ -91,6 +93,7 @@ frees its name. Its machines and backups stay.`,
 			return a.PrintResult(result)
 		}
 		fmt.Fprintln(a.Out)
+		show.PrintLastBackup(a.Out, result)
 		show.PrintMessage(a.Out,
 			fmt.Sprintf("%s (%s, %s)", result.Message, phrase.Count(result.Machines, "machine"), phrase.Count(result.Resources, "resource")))
 		if !pool {

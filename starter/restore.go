@@ -17,7 +17,8 @@ func newRestore(a *cli.App) *cobra.Command {
 		Short: "Replace all control planes after quorum is lost, or return to a backup",
 		Long: `restore is for a cluster that has permanently lost etcd quorum. It replaces all control
 planes and restores etcd from the latest backup, or from --snapshot. Kubernetes changes
-since that snapshot are lost.
+since that snapshot are lost. What a control plane still has of etcd is backed up first, and
+never counts as the latest backup.
 
 With the datastore kine, the objects stay as they are in the database, and no backup is
 needed. Only --snapshot replaces them, after a backup of the present ones. That also works
@@ -43,6 +44,7 @@ and can be taken again.`,
 	}
 	snapshot := c.Flags().String("snapshot", "", "key of a backup or snapshot, or \"latest\", which is the default with the datastore etcd")
 	unreachable := c.Flags().Bool("unreachable-is-lost", false, "treat running but unreachable control planes as lost")
+	skip := c.Flags().Bool("skip-failed-backup", false, "restore even if the present objects cannot be backed up")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	file := newPoolFlag(c)
@@ -52,7 +54,7 @@ and can be taken again.`,
 			return cli.UsageError{Err: errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
 		via := a.Runs.Operations()
-		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable}
+		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable, SkipFailedBackup: *skip}
 		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRestore, r)
 		if err != nil {
 			return err

@@ -50,8 +50,8 @@ func keptIn(ctx context.Context, ref cluster.Ref, where string, open func(contex
 }
 
 // PruneBackups deletes the scheduled backups that newer, proven ones replace, also in the stores that earlier specs have named. Others
-// stay, and so does the one that tells when an etcd was last started for a test. Safe to repeat and to run at the same time, since the
-// choice depends on the backups and their age alone.
+// stay, and so do the source of an unfinished restore, and the one that tells when an etcd was last started for a test. Safe to repeat and to
+// run at the same time, since the choice depends on the backups and their age alone.
 func (b *Backups) PruneBackups(ctx context.Context, in PruneBackupsInput) (PruneBackupsResult, error) {
 	defer attempt.Heartbeat(ctx, "deleting expired backups")()
 	var out PruneBackupsResult
@@ -72,14 +72,18 @@ func (b *Backups) PruneBackups(ctx context.Context, in PruneBackupsInput) (Prune
 		}
 		stores = append(stores, former)
 	}
-	if err := b.prune(ctx, stores, rec.Spec, lastStarted(own.all, b.Now()), &out); err != nil {
+	needed := []string{lastStarted(own.all, b.Now()), rec.Restoring.Key}
+	if rec.Recovers() {
+		needed = append(needed, rec.Recovery.Key)
+	}
+	if err := b.prune(ctx, stores, rec.Spec, needed, &out); err != nil {
 		return out, err
 	}
 	return out, b.forgetEmpty(ctx, in.Ref, stores[1:])
 }
 
-// prune deletes the backups that others replace, wherever those are, except for the one with the key started.
-func (b *Backups) prune(ctx context.Context, stores []*keptBackups, spec cluster.Spec, started string, out *PruneBackupsResult) error {
+// prune deletes the backups that others replace, wherever those are, except for those with needed keys.
+func (b *Backups) prune(ctx context.Context, stores []*keptBackups, spec cluster.Spec, needed []string, out *PruneBackupsResult) error {
 	in := map[string]*keptBackups{} // by key
 	var ages []backupplan.BackupAge
 	for _, p := range stores {
@@ -96,7 +100,7 @@ func (b *Backups) prune(ctx context.Context, stores []*keptBackups, spec cluster
 		}
 	}
 	for _, key := range backupplan.ExpiredBackups(ages, spec.Backup.Kept(b.Settings.Keep)) {
-		if key == started {
+		if slices.Contains(needed, key) {
 			continue
 		}
 		switch err := in[key].DeleteBackup(ctx, key); {

@@ -21,6 +21,7 @@ func TestPruneBackups(t *testing.T) {
 	for name, tc := range map[string]struct {
 		newest    string // the result of its check
 		protected bool
+		restoring string
 		left      []string
 		kept      int
 	}{
@@ -28,6 +29,10 @@ func TestPruneBackups(t *testing.T) {
 		"the newest is not read": {left: []string{"asked-" + at(0), "scheduled-" + at(2), "scheduled-" + at(3), "scheduled-" + at(4)}},
 		"the newest is damaged": {
 			newest: "damaged", left: []string{"asked-" + at(0), "scheduled-" + at(2), "scheduled-" + at(3), "scheduled-" + at(4)},
+		},
+		"a restore loads one": {
+			newest: "proven", restoring: "scheduled-" + at(1),
+			left: []string{"asked-" + at(0), "scheduled-" + at(1), "scheduled-" + at(3), "scheduled-" + at(4)},
 		},
 		"the store protects them": {
 			newest: "proven", protected: true,
@@ -37,7 +42,7 @@ func TestPruneBackups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
 			stores := newStores(s)
-			stores.protected = tc.protected
+			stores.protected, s.Rec.Restoring.Key = tc.protected, backupPrefix(fixture.Ref)+"etcd/"+tc.restoring
 			open, _ := stores.Open(t.Context(), "")
 			backups := open.(*fakeStore)
 			for _, n := range []string{"asked-" + at(0), "scheduled-" + at(1), "scheduled-" + at(2), "scheduled-" + at(3), "scheduled-" + at(4)} {

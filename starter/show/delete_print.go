@@ -40,6 +40,16 @@ func PrintMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
 	fmt.Fprintln(w, "Resources are deleted only if the cloud confirms that they belong to the cluster.")
 }
 
+// PrintLastBackup names the backup that a deletion has taken, or says why there is none.
+func PrintLastBackup(w io.Writer, r api.DeleteResult) {
+	switch {
+	case r.Backup != "":
+		fmt.Fprintf(w, "The last backup is %s\n", phrase.Printable(r.Backup))
+	case r.NoBackup != "":
+		fmt.Fprintf(w, "No last backup was taken, because %s\n", phrase.Printable(r.NoBackup))
+	}
+}
+
 // PrintKept says what a deletion has left in the cloud, and what it may not have known of.
 func PrintKept(w io.Writer, r api.DeleteResult, now time.Time) {
 	if s := r.StoredList; s != nil && s.ListedAt.IsZero() {

@@ -116,7 +116,7 @@ func TestSQLiteRecovery(t *testing.T) {
 		s.serves()
 
 		s.world.Bucket().SetAway(true)
-		s.does("delete demo --yes", "It may lack the last writes")
+		s.does("delete demo --yes --skip-failed-backup", "No last backup was taken", "It may lack the last writes")
 	})
 }
 
@@ -234,7 +234,7 @@ func TestSQLiteRestoreMeetsObstacles(t *testing.T) {
 			s.exits(1, restore, "its config breaks it")
 			began := s.record().Restoring.Since
 			s.exits(exitConflict, applyFile)
-			s.does(restore, "the backup of "+began.Format(time.RFC3339), "from before this run back")
+			s.does(restore, "the first backup since "+began.Format(time.RFC3339), "from before this run back")
 		},
 		"the failed machine is dead": func(s *replicated) {
 			s.failRestoreByPatch()

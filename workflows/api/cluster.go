@@ -131,6 +131,8 @@ type DeleteInput struct {
 	DeleteVolumes bool `json:"deleteVolumes,omitempty"`
 	// ResetImported is the consent to delete an imported cluster, whose machines Ichor has not installed.
 	ResetImported bool `json:"resetImported,omitempty"`
+	// SkipFailedBackup is the consent to go on if the last backup fails.
+	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 }
 
 // DeleteResult says what was removed.
@@ -140,6 +142,9 @@ type DeleteResult struct {
 	// Resources counts infrastructure resources, and those that the cluster's controllers made.
 	Resources int    `json:"resources"`
 	Message   string `json:"message"`
+	// Backup is the key of the last backup. NoBackup says why that could not be taken.
+	Backup   string `json:"backup,omitempty"`
+	NoBackup string `json:"noBackup,omitempty"`
 	// Kept are the load balancers and volumes that stay in the cloud, each with the reason.
 	Kept []cluster.MadeResource `json:"kept,omitempty"`
 	// StoredList is set if the Kubernetes API did not answer.

@@ -88,6 +88,8 @@ type RestoreInput struct {
 	// UnreachableIsLost treats control planes as lost that do not answer although the cloud says
 	// that their machines run.
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
+	// SkipFailedBackup is the consent to go on if the backup of what the restore replaces fails.
+	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted. With kine, only an empty
 	// database then gets the objects of the snapshot.
 	OnlyIfGone bool `json:"onlyIfGone,omitempty"`

@@ -23,17 +23,20 @@ import (
 // stepResources is a step of DeleteCluster that shows how far it is.
 const stepResources = "delete network and endpoint"
 
-// DeleteCluster deletes all resources with the cluster's tags and the load balancers that its controllers made, and lists them
-// afterwards to prove that none is left. It also works for an incomplete cluster, after a loss of the Temporal database, and
-// when run twice.
+// DeleteCluster takes a last backup if the cluster answers. Then it deletes all resources with the cluster's tags and the load balancers
+// that its controllers made, and lists them afterwards to prove that none is left. It also works for an incomplete cluster, after a loss
+// of the Temporal database, and when run twice.
 func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, error) {
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Name), api.TypeDeleteCluster); err != nil {
 		return api.DeleteResult{}, err
 	}
 	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, made: madeDeletion{volumes: in.DeleteVolumes}}
-	d.BlocksOnRefusal, d.resetsImported = true, in.ResetImported
+	d.BlocksOnRefusal, d.resetsImported, d.skipsFailedBackup = true, in.ResetImported, in.SkipFailedBackup
 	find := []runbook.Phase{{Name: "find the cluster", Do: d.find}}
 	list, remove, end := d.steps()
+	if d.opensLater(ctx) {
+		list = slices.Insert(list, 0, runbook.Phase{Name: stepLastBackup, Do: d.lastBackup}, runbook.Phase{Name: "open the cloud account", Do: d.open})
+	}
 	if err := d.Begin(ctx, api.TypeDeleteCluster, cluster.Ref{Name: in.Name}, cluster.PhaseDeleting, slices.Concat(find, list, remove, end)); err != nil {
 		return api.DeleteResult{}, err
 	}
@@ -96,6 +99,8 @@ type deletion struct {
 	result api.DeleteResult
 	// resetsImported is the consent to delete an imported cluster.
 	resetsImported bool
+	// skipsFailedBackup is the consent to delete a cluster whose last backup fails.
+	skipsFailedBackup bool
 	// ended says that no group creates machines any more, and cleared that the cloud has accepted the
 	// deletion of all machines, or stuck why not.
 	ended, cleared bool
@@ -114,7 +119,7 @@ func (d *deletion) deleteAll(ctx workflow.Context, steps []runbook.Phase) error 
 	})
 }
 
-// find reads the record and opens the cloud account.
+// find reads the record and opens the cloud account, unless that comes later.
 func (d *deletion) find(ctx workflow.Context) error {
 	rec, err := runbook.Call(ctx, &d.Caller, d.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: d.Ref().Name})
 	if runbook.KindOf(err) == fault.NotFound {
@@ -143,7 +148,9 @@ func (d *deletion) find(ctx workflow.Context) error {
 		return err
 	}
 	d.Phase(ctx, cluster.PhaseDeleting)
-	d.CreatesPending = rec.Phase != cluster.PhaseReady
+	if d.CreatesPending = rec.Phase != cluster.PhaseReady; d.opensLater(ctx) {
+		return nil
+	}
 	return d.open(ctx)
 }
 

@@ -91,10 +91,13 @@ func (s *restoration) run(ctx workflow.Context, steps []runbook.Phase) error {
 	case s.in.Snapshot.Key == "":
 		return unnamed
 	}
+	if runbook.Since(ctx, runbook.Release3) {
+		steps = append(steps, runbook.Phase{Name: stepSaveAgain, Do: s.saveAgain})
+	}
 	if err := s.Sequential(ctx, steps[1:]); err != nil {
 		return err
 	}
-	s.result.Message = s.restoredText() + s.leftText()
+	s.result.Message = s.restoredText() + s.undo + s.leftText()
 	return nil
 }
 
@@ -126,6 +129,8 @@ type restoration struct {
 	missing []string
 	// rotations is what the result says about secrets that are newer than the data of etcd.
 	rotations string
+	// undo is what the result says about the objects that were replaced.
+	undo string
 }
 
 // withOldMachines adds the kept old control planes to an error.

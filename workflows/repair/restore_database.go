@@ -42,8 +42,6 @@ type kineRestoration struct {
 	supersedes bool
 	// unused is the key of the backup that a recovery has named and does not need.
 	unused string
-	// undo is what the result says about the objects that were replaced.
-	undo string
 }
 
 // run checks the database, and then takes those of the steps for etcd that are needed, and its own.
@@ -209,13 +207,13 @@ func (k *kineRestoration) recordRestoring(ctx workflow.Context, restoring cluste
 	return err
 }
 
-// save backs up the objects that are about to be replaced, under one name for all runs. If the database may have got others since, these get a
+// save backs up the objects that are about to be replaced, by one request for all runs. If the database may have got others since, these get a
 // backup of their own: only the database knows whether they are the restored ones.
 func (k *kineRestoration) save(ctx workflow.Context) error {
 	began := k.record.Restoring
 	if began.Undoable {
 		saved, err := k.saveAt(ctx, began.Since, "the restore")
-		if err == nil && !saved { // else a repetition would store the restored objects under that name
+		if err == nil && !saved { // else a repetition would store the restored objects for that request
 			began.Undoable = false
 			err = k.recordRestoring(ctx, began)
 		}
@@ -238,14 +236,16 @@ func (k *kineRestoration) saveAt(ctx workflow.Context, at time.Time, before stri
 		key, err = k.backUp(ctx, at)
 		return err
 	}
-	if err = k.RetryWhenResumed(ctx, "backup", try); runbook.KindOf(err) == fault.Invalid {
+	if k.in.SkipFailedBackup { // no run of an older release has it
+		err = try(ctx)
+	} else if err = k.RetryWhenResumed(ctx, "backup", try); runbook.KindOf(err) == fault.Invalid {
 		if err := k.awaitConsent(ctx, before, err); err != nil {
 			return false, err
 		}
 		err = k.RetryWhenResumed(ctx, "backup", try) // the cause may be removed
 	}
 	switch {
-	case runbook.KindOf(err) == fault.Invalid:
+	case runbook.KindOf(err) == fault.Invalid, k.in.SkipFailedBackup && err != nil && ctx.Err() == nil:
 		k.undo += ". The objects from before " + before + " could not be backed up: " + runbook.MessageOf(err)
 		return false, nil
 	case err != nil:
@@ -272,29 +272,6 @@ func (k *kineRestoration) ask(ctx workflow.Context, question string) error {
 	k.Blocked = ""
 	k.Details(ctx)
 	return err
-}
-
-// saveAgain keeps "latest" from meaning the objects that were replaced. The cluster is back by then, so a failure is only noted.
-func (k *kineRestoration) saveAgain(ctx workflow.Context) error {
-	if _, err := k.backUp(ctx, workflow.Now(ctx)); err != nil && ctx.Err() == nil {
-		k.undo += fmt.Sprintf(". The latest backup is from before the restore (%s); run: %s", runbook.MessageOf(err), remedy.Backup(k.in.Cluster))
-	}
-	return ctx.Err()
-}
-
-// backUp stores and verifies the backup of a time, and returns its key. Errors: Invalid if it is damaged.
-func (k *kineRestoration) backUp(ctx workflow.Context, at time.Time) (string, error) {
-	taken, err := runbook.Call(ctx, &k.Caller, k.Transferring("take a backup", reapplyWithin), runbook.ABackups.TakeBackup,
-		backup.TakeBackupInput{Ref: k.Ref(), At: at})
-	if err != nil {
-		return "", err
-	}
-	checked, err := runbook.Call(ctx, &k.Caller, k.Transferring("verify the backup", reapplyWithin), runbook.ABackups.CheckBackup,
-		backup.CheckBackupInput{Ref: k.Ref(), Key: taken.Backup.Key})
-	if err == nil && checked.Backup.Damaged() {
-		err = runbook.Fail(fault.Invalid, "the backup is damaged: %s", checked.Backup.Proof.Damage)
-	}
-	return taken.Backup.Key, err
 }
 
 func (k *kineRestoration) restoreObjects(ctx workflow.Context) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// proveLost fails unless each old control plane has lost etcd. It ends an etcd that runs with corrupt data.
+// proveLost fails unless each old control plane has lost etcd. It backs up what is left of it, and ends one that runs with corrupt data.
 func (s *restoration) proveLost(ctx workflow.Context) error {
 	in, err := s.lossInput(ctx)
 	if err != nil {
@@ -21,7 +21,10 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 	}
 	in.MayBeCorrupt = runbook.Since(ctx, runbook.Release2)
 	loss, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
-	if err != nil || !loss.Corrupt {
+	if err != nil {
+		return err
+	}
+	if err := s.saveEtcd(ctx); err != nil || !loss.Corrupt {
 		return err
 	}
 	return s.endEtcd(ctx)

@@ -100,7 +100,7 @@ func (r *replicaRestoration) find(ctx workflow.Context) (err error) {
 	unused := r.found.Position == 1 && !r.record.BootstrapsSuccessor() // one may serve without uploading
 	usable := r.found.Holds && !r.found.Closed && r.found.Generation == r.record.Replica.Generation && (unused || r.disk != "")
 	if r.continues = follows && r.loads() && began.Key == r.in.Snapshot.Key; r.continues {
-		r.undo = ". If the objects from before the restore could be read, they are in the backup of " + began.Since.Format(time.RFC3339) + ": " +
+		r.undo = ". If the objects from before the restore could be read, they are in the first backup since " + began.Since.Format(time.RFC3339) + ": " +
 			string(remedy.ListBackups(r.in.Cluster))
 	}
 	if !follows || !usable || r.supersedes || r.loads() && !r.continues {

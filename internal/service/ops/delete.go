@@ -22,6 +22,8 @@ type DeleteRequest struct {
 	ClusterRequest
 	DeleteVolumes bool `json:"deleteVolumes,omitempty"`
 	ResetImported bool `json:"resetImported,omitempty"`
+	// SkipFailedBackup goes on if the last backup fails.
+	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 	// WasGone says that the uid that was seen, if any, is that of a deleted cluster. The request is then also for one that is being created.
 	WasGone bool `json:"wasGone,omitempty"`
 	// Stopped says that the run of a Deletion with Stopping has ended. No other one is canceled.
@@ -30,7 +32,7 @@ type DeleteRequest struct {
 
 func (r *DeleteRequest) subject() Subject {
 	return ofCluster(&r.ClusterRequest, partIf("with its volumes", r.DeleteVolumes), partIf("reset imported machines", r.ResetImported),
-		partIf("after its operation has stopped", r.Stopped))
+		partIf("even without a last backup", r.SkipFailedBackup), partIf("after its operation has stopped", r.Stopped))
 }
 
 // DeletionPreview has what a deletion would remove.
@@ -85,7 +87,7 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 	}
 	run, err := a.queue.StartFor(ctx, t, r.ID, name, api.TypeDeleteCluster, name+": delete", "",
 		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseDeleting))},
-		api.DeleteInput{Name: name, UID: r.Seen.UID, DeleteVolumes: r.DeleteVolumes, ResetImported: r.ResetImported})
+		api.DeleteInput{Name: name, UID: r.Seen.UID, DeleteVolumes: r.DeleteVolumes, ResetImported: r.ResetImported, SkipFailedBackup: r.SkipFailedBackup})
 	if err == nil {
 		out.Run = Run{Cluster: name, Type: api.TypeDeleteCluster, RunID: run.GetRunID()}
 	}

@@ -24,7 +24,7 @@ func restoreText(name string, rec cluster.Record, from backupfind.Chosen) string
 		text = fmt.Sprintf("This replaces the control plane of cluster %q, and the Kubernetes API is down until the new one runs. ", name) + fromReplica
 		if r := rec.Restoring; r.Key != "" {
 			text += fmt.Sprintf(" An unfinished restore may have loaded %s into the replica. This one does not undo that. If the objects from before "+
-				"could be read, they are in the backup of %s (%s).", r.Key, r.Since.UTC().Format(time.RFC3339), remedy.ListBackups(name))
+				"could be read, they are in the first backup since %s (%s).", r.Key, r.Since.UTC().Format(time.RFC3339), remedy.ListBackups(name))
 		}
 	case from.Key == "":
 		text += ". " + objectsStay
@@ -49,12 +49,15 @@ type RestoreRequest struct {
 	// Snapshot is a key or "latest". Without one it is the newest, and with kine none.
 	Snapshot          string `json:"snapshot,omitempty"`
 	UnreachableIsLost bool   `json:"unreachableIsLost,omitempty"`
+	// SkipFailedBackup goes on if what the restore replaces cannot be backed up.
+	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 	// Pool is a stored pool that replaces the recorded one.
 	Pool cluster.Source `json:"pool,omitzero"`
 }
 
 func (r *RestoreRequest) subject() Subject {
-	s := ofCluster(&r.ClusterRequest, Part("snapshot", r.Snapshot), partIf("unreachable is lost", r.UnreachableIsLost))
+	s := ofCluster(&r.ClusterRequest, Part("snapshot", r.Snapshot), partIf("unreachable is lost", r.UnreachableIsLost),
+		partIf("even without a last backup", r.SkipFailedBackup))
 	s.OnlyDirect = onlyDirect(r.Pool != cluster.Source{}, "--file", "restore", r.Cluster)
 	return s
 }
@@ -81,7 +84,8 @@ func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, err
 	if err != nil {
 		return Started{}, err
 	}
-	return a.restore(ctx, r.ClusterRequest, api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, Pool: r.Pool}, found)
+	in := api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, SkipFailedBackup: r.SkipFailedBackup, Pool: r.Pool}
+	return a.restore(ctx, r.ClusterRequest, in, found)
 }
 
 // restore starts RestoreCluster with a snapshot, or with none.

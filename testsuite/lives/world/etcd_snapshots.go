@@ -13,12 +13,18 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
+// SnapshotsFail is a fault of all control planes.
+const SnapshotsFail Fault = "snapshots of etcd break off"
+
 // Snapshot writes a description of the data, whose revision is its place in the world's list of snapshots.
 func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address string, to io.Writer) error {
 	var s cluster.EtcdSnapshot
 	if err := a.read(ctx, bundle, address, func(m *machine) error {
 		if m.etcd == nil || !m.etcd.has(m) {
 			return fault.New(fault.Unavailable, "take a snapshot", "%s runs no etcd", address)
+		}
+		if a.w.faults[SnapshotsFail] {
+			return fault.New(fault.Unavailable, "take a snapshot", "%s", SnapshotsFail)
 		}
 		state := m.etcd.state
 		if m.active.kine != nil { // the objects are in the database

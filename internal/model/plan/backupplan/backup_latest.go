@@ -2,13 +2,14 @@ package backupplan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // LatestBackup returns the backup with the newest data, of backups that are sorted oldest first; nil if all are damaged. That is the
 // proven one with the highest revision, since a member of etcd may be far behind. One that was not checked, or has the alarm CORRUPT,
-// is chosen only if there is no other.
+// is chosen only if there is no other. What a restore has saved before it began is never chosen, so that its repetition keeps its source.
 //
 // Revisions tell nothing across a restore by hand or by an older release, which may set them back. So time decides if members with a
 // leader show that this has happened: by other names, or by a lower revision twice in a row.
@@ -17,7 +18,7 @@ func LatestBackup(all []cluster.StoredBackup) *cluster.StoredBackup {
 	lower := false // whether the last one with a leader had a lower revision than best
 	for i := range all {
 		switch b := &all[i]; {
-		case b.Proof != nil && !b.Proven():
+		case b.Damaged(), strings.HasPrefix(b.Name, cluster.BeforeRestore):
 		case b.Proof == nil || b.Corrupt():
 			unconfirmed = b
 		case best == nil || b.Proof.Revision > best.Proof.Revision:
