@@ -23,7 +23,10 @@ type KubeClients struct {
 	Runs Runs
 	// Resets is needed for pools only.
 	Resets *Resets
-	// Groups are needed for the gates of waves only.
+	// Volumes and Configs tell the user volumes of nodes. Without them no node has any.
+	Volumes NodeVolumes
+	Configs MachineConfigs
+	// Groups are needed for the gates of waves, and for the addresses of nodes.
 	Groups GroupStates
 	// Databases are needed for kine only.
 	Databases *DatabaseClients

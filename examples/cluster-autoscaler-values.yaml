@@ -54,9 +54,8 @@ extraArgs:
   node-info-cache-expire-time: 10m
   # While Temporal cannot be read every loop fails; a restart would forget these times.
   max-failing-time: 1h
-  # Nodes with CoreDNS or an emptyDir are removed, too; budgets still hold.
+  # Nodes with CoreDNS are removed, too; budgets still hold.
   skip-nodes-with-system-pods: false
-  skip-nodes-with-local-storage: false
   cordon-node-before-terminating: true
 
   v: 2

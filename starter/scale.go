@@ -27,8 +27,7 @@ func newScale(a *cli.App) *cobra.Command {
 		Use:   "scale CLUSTER/GROUP",
 		Short: "Change the size of a node group",
 		Long: `scale resizes a node group or deletes specific nodes. Pass exactly one of --to, --by and
---delete. Scaling down skips nodes with local volumes. With --delete or --force, Ichor
-deletes even those nodes and their data.
+--delete. A node with local volumes stays, unless --delete names it and --lose its volumes.
 
 Exit codes: 1 if machines fail during --wait; 3 for an unknown node or a size outside min
 and max; 4 if the group is paused or being deleted, or keeps nodes that it should delete.
@@ -50,7 +49,8 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 	by := c.Flags().String("by", "", "number of machines to add, such as +2")
 	nodes := c.Flags().StringSlice("delete", nil,
 		"nodes to delete, by name, provider ID or machine id; the group shrinks")
-	force := c.Flags().Bool("force", false, "skip the drain and the check for local volumes")
+	force := c.Flags().Bool("force", false, "skip the drain")
+	lose := c.Flags().StringSlice("lose", nil, cli.LoseUsage)
 	wait := c.Flags().Bool("wait", false, "wait until the group reaches its size or fails")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		g, err := runs.ParseGroup(args[0])
@@ -61,7 +61,7 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 		if err != nil {
 			return err
 		}
-		req := ops.ScaleRequest{GroupRequest: ops.GroupRequest{Request: base, Group: args[0]}, Force: *force}
+		req := ops.ScaleRequest{GroupRequest: ops.GroupRequest{Request: base, Group: args[0]}, Force: *force, Lose: *lose}
 		if cmd.Flags().Changed("to") {
 			req.To = to
 		}
@@ -77,6 +77,11 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 		res, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Scale, req)
 		if err != nil {
 			return err
+		}
+		if req.Delete != nil && !*wait {
+			if err := awaitCheck(cmd.Context(), a, g, res.Target); err != nil {
+				return err
+			}
 		}
 		if err := printGroupReply(a.Terminal, args[0], res, *wait); err != nil || !*wait {
 			return err
@@ -149,6 +154,24 @@ func withKept(g runs.GroupName, s api.GroupStatus, requested int, err error) err
 		return &report.RunError{Kind: cmp.Or(other.Kind, fault.Unsafe), Message: other.Message + "; " + kept, Remedy: other.Remedy}
 	}
 	return err
+}
+
+// checkTimeout is how long a deletion without --wait waits for the check of its nodes.
+const checkTimeout = 15 * time.Second
+
+// awaitCheck fails if a group keeps nodes that it was asked to delete, for their local volumes. Without an answer the request stands.
+func awaitCheck(ctx context.Context, a *cli.App, g runs.GroupName, requested int) error {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	for {
+		now, _ := a.Runs.Operations().GroupProgress(ctx, ops.GroupQuery{Group: g.String()})
+		if now.Group == nil {
+			return nil
+		}
+		if !slices.ContainsFunc(now.Group.Members, func(m api.GroupMember) bool { return m.Checking }) || !runs.Sleep(ctx, runs.PollEvery) {
+			return withKept(g, *now.Group, requested, nil)
+		}
+	}
 }
 
 // steerGroup pauses or resumes a group.

@@ -136,12 +136,26 @@ func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (
 		}
 		out := source.RunOutcome{Kind: kind, Message: app.Message()}
 		_ = app.Details(&out.Reason) // most errors have none
+		if out.Reason == fault.LocalVolumes {
+			out.Loses = r.losses(ctx, clusterName, runID)
+		}
 		return out, nil
 	}
 	if temporal.IsTimeoutError(err) {
 		return source.RunOutcome{Kind: fault.Internal, Message: "its run timed out"}, nil
 	}
 	return source.RunOutcome{}, connect.Worker.Fault(op, err)
+}
+
+// losses returns the local volumes for which a run was refused. Without an answer there are none, and the run has just failed.
+func (r lifecycleRuns) losses(ctx context.Context, clusterName, runID string) (out []string) {
+	var s api.UpgradeStatus
+	if v, err := r.temporal.QueryWorkflow(ctx, cluster.LifecycleID(clusterName), runID, api.QueryUpgrade); err == nil && v.Get(&s) == nil {
+		for _, refusal := range s.Plan.Refusals {
+			out = append(out, strings.Fields(refusal.Lose)...)
+		}
+	}
+	return out
 }
 
 // afterTermination returns the outcome of the run that has taken a terminated one over, if one has.

@@ -33,6 +33,7 @@ type Systems struct {
 	Machines interface {
 		activities.Machines
 		activities.Completer
+		activities.NodeVolumes
 		registry.PoolNodes
 	}
 	Kube interface {

@@ -68,6 +68,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Databases: sys.Databases, Replicas: sys.Replicas, Store: kept, StoreURL: c.Store, Secrets: resolver, Configs: adapter.Kine{},
 	}
 	kube.Databases, kube.Resets = databases, &activities.Resets{Store: kept, Clouds: accounts}
+	kube.Volumes, kube.Configs = machines, configs
 	notices := newNotices(c, st, sys, temporal)
 	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &backup.Backups{
@@ -112,7 +113,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		},
 		Groups: &temporalact.Groups{
 			Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Paused: runs{temporal}.changeIsPaused, Timing: c.Timing,
-			Resets: kube.Resets,
+			Resets: kube.Resets, Kube: kube,
 		},
 		Locks: &temporalact.Locks{
 			Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal},

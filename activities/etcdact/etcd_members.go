@@ -26,6 +26,8 @@ type RemoveEtcdMemberInput struct {
 	Alive bool `json:"alive,omitempty"`
 	// New means that it may never have joined, and that etcd may still be starting. The others need no quorum to spare unless it has.
 	New bool `json:"new,omitempty"`
+	// Volumes is the check that its node has to pass first; nil for none.
+	Volumes *activities.VolumeCheck `json:"volumes,omitempty"`
 }
 
 // EtcdRemoval is the state of an etcd that can spare a member.
@@ -50,15 +52,21 @@ func (e *Etcd) PrepareEtcdRemoval(ctx context.Context, in RemoveEtcdMemberInput)
 			err = e.Kube.Resets.Refuse(ctx, in.Ref, t.Node.MachineID)
 		}
 	}
-	return out, err
+	if err != nil {
+		return out, err
+	}
+	return out, e.Kube.Data().RefuseLoss(ctx, wire.KubeTarget{Ref: in.Ref}, in.Name, in.Volumes)
 }
 
 // RemoveEtcdMember removes the member of a control plane from etcd, and disarms its alarm. A voter that still answers
 // is asked to leave, another one is removed by its id through a healthy control plane. An
 // absent member is success. Errors: Unsafe when the others have had no quorum or no correct data for a while; then
-// etcd has to be restored from a snapshot. Unsafe, at once, for a working voter during an alarm, unless it is the corrupt one.
+// etcd has to be restored from a snapshot. Unsafe, at once, for a working voter during an alarm, unless it is the corrupt one. Those of RefuseLoss.
 func (e *Etcd) RemoveEtcdMember(ctx context.Context, in RemoveEtcdMemberInput) error {
 	defer attempt.Heartbeat(ctx, "removing "+in.Name+" from etcd")()
+	if err := e.Kube.Data().RefuseLoss(ctx, wire.KubeTarget{Ref: in.Ref}, in.Name, in.Volumes); err != nil {
+		return err
+	}
 	return e.whileSpared(ctx, in, func(ctx context.Context, bundle secrets.Value, v EtcdState) (bool, string, error) {
 		peer, id, found := v.peer(in.Name)
 		switch {

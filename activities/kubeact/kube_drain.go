@@ -28,7 +28,7 @@ type DrainNodeInput struct {
 	// Replacement is that of CordonNodeInput. It is held again while the drain lasts, since another holder may have released it.
 	Replacement string `json:"replacement,omitempty"`
 	// Volumes is that of CordonNodeInput. It is checked again at the end: a pod that came just before the cordon gets its volume later.
-	Volumes *VolumeCheck `json:"volumes,omitempty"`
+	Volumes *activities.VolumeCheck `json:"volumes,omitempty"`
 }
 
 // DrainResult says how a drain has ended.

@@ -102,10 +102,10 @@ type CordonNodeInput struct {
 	Replacement string `json:"replacement,omitempty"`
 	// Removal says that a spec lacks the node, so that RestoreNodes can uncordon it for another spec.
 	Removal bool `json:"removal,omitempty"`
-	// Volumes is nil if a person has named the node, or its disk is lost in any case.
-	Volumes *VolumeCheck `json:"volumes,omitempty"`
+	// Volumes is nil if its disk is lost in any case.
+	Volumes *activities.VolumeCheck `json:"volumes,omitempty"`
 	// Reset is set if its machine is one of a pool, and its removal can still be taken back. Volumes implies it.
-	Reset *VolumeCheck `json:"reset,omitempty"`
+	Reset *activities.VolumeCheck `json:"reset,omitempty"`
 }
 
 // CordonNodeResult identifies the cordoned Node object.

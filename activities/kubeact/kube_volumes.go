@@ -3,13 +3,13 @@ package kubeact
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -22,6 +22,8 @@ type FindLocalVolumesInput struct {
 	// Nodes has the group of each node. Groups lose all of theirs.
 	Nodes  map[string]string `json:"nodes,omitempty"`
 	Groups []string          `json:"groups,omitempty"`
+	// Lose is the consent of the change.
+	Lose cluster.Lose `json:"lose,omitempty"`
 	// Resets are the machines of a pool that it resets, also those that may lose local volumes.
 	Resets cloud.ResetQuery `json:"resets,omitzero"`
 }
@@ -29,13 +31,13 @@ type FindLocalVolumesInput struct {
 // FindLocalVolumesResult has a refusal for each node with local volumes, and for each that must not be reset.
 type FindLocalVolumesResult struct {
 	Refusals []plan.Refusal `json:"refusals,omitempty"`
-	// Losses are the volumes that resets destroy with a consent.
+	// Losses are the volumes that are destroyed with a consent.
 	Losses []plan.Refusal `json:"losses,omitempty"`
 	// Unseen is the reason why the volumes could not be read.
 	Unseen string `json:"unseen,omitempty"`
 }
 
-// FindLocalVolumes finds the claims whose data may be only on the disks of some nodes. It reads only, and once.
+// FindLocalVolumes finds the data that may be only on the disks of some nodes. It reads only, and once.
 func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (FindLocalVolumesResult, error) {
 	defer attempt.Heartbeat(ctx, "checking for local volumes")()
 	var out FindLocalVolumesResult
@@ -50,68 +52,75 @@ func (k *Kube) FindLocalVolumes(ctx context.Context, in FindLocalVolumesInput) (
 			out.Losses = append(out.Losses, plan.Refusal{Field: v.Node, Reason: v.Loss})
 		}
 	}
-	groupOf := map[string]string{}
-	maps.Copy(groupOf, in.Nodes)
-	if len(in.Groups) > 0 {
-		var all map[string]cluster.KubeNode
-		all, out.Unseen = k.Clients.NodeObjects(ctx, in.Ref)
-		rec, _, err := activities.ReadRecord(ctx, k.Clients.Store, in.Ref) // after the nodes, so that it has each of them
-		if err != nil {
-			out.Unseen = err.Error()
-		}
-		for name := range all {
-			if group := rec.GroupOfNode(name); slices.Contains(in.Groups, group) {
-				groupOf[name] = group
-			}
-		}
-	}
-	claims, err := k.Clients.LocalVolumes(ctx, wire.KubeTarget{Ref: in.Ref}, plan.SortedKeys(groupOf))
-	if err != nil {
+	nodes, unseen := k.deletedNodes(ctx, in)
+	volumes, err := k.Clients.Data().LocalVolumes(ctx, wire.KubeTarget{Ref: in.Ref}, nodes)
+	if out.Unseen = cmp.Or(unseen, out.Unseen); err != nil {
 		out.Unseen = err.Error()
 	}
-	for _, node := range plan.SortedKeys(claims) {
-		out.Refusals = append(out.Refusals, plan.Refusal{Field: node, Reason: repairplan.LocalVolumesRefusal(groupOf[node], claims[node])})
+	all := in.Lose
+	for node, held := range volumes {
+		all = all.With(cluster.LossNames(in.Lose.Lacks(node, held)))
+	}
+	for _, n := range nodes {
+		switch lacks := in.Lose.Lacks(n.Name, volumes[n.Name]); {
+		case len(lacks) > 0:
+			r := plan.Refusal{Field: n.Name, Lose: strings.Join(cluster.LossesOn(n.Name, lacks), " ")}
+			var accept remedy.Remedy
+			if r.Lose != "" {
+				accept = remedy.Losing(remedy.ApplyEdited(remedy.File), all...)
+			}
+			r.Reason = repairplan.LocalVolumesRefusal(n.Group, lacks, accept)
+			out.Refusals = append(out.Refusals, r)
+		case len(volumes[n.Name]) > 0:
+			out.Losses = append(out.Losses, plan.Refusal{Field: n.Name, Reason: "loses " + repairplan.DescribeClaims(volumes[n.Name])})
+		}
 	}
 	return out, ctx.Err()
 }
 
-// VolumeCheck keeps a node with local volumes from being deleted.
-type VolumeCheck struct {
-	// Group is the node's. Its settings in the record apply, unless Drain has others.
-	Group string                 `json:"group"`
-	Drain *cluster.DrainSettings `json:"drain,omitempty"`
-	// Autoscaler says that the Cluster Autoscaler has asked for the deletion, and would ask again.
-	Autoscaler bool `json:"autoscaler,omitempty"`
-	// Removal says that a spec lacks the node, so that it stays cordoned.
-	Removal bool `json:"removal,omitempty"`
-	// Survivor is that of GroupMember.
-	Survivor bool `json:"survivor,omitempty"`
+// deletedNodes returns the nodes of the input, sorted, and why some may be missing. Those of a group are its Node objects and its members:
+// a stopped machine may have lost its Node object, and a group its workflow.
+func (k *Kube) deletedNodes(ctx context.Context, in FindLocalVolumesInput) (nodes []activities.CheckedNode, unseen string) {
+	found := map[string]activities.CheckedNode{}
+	for name, group := range in.Nodes {
+		found[name] = activities.CheckedNode{Name: name, Group: group}
+	}
+	if len(in.Groups) > 0 {
+		var all map[string]cluster.KubeNode
+		all, unseen = k.Clients.NodeObjects(ctx, in.Ref)
+		rec, _, err := activities.ReadRecord(ctx, k.Clients.Store, in.Ref) // after the nodes, so that it has each of them
+		if err != nil {
+			unseen = err.Error()
+		}
+		for _, group := range in.Groups {
+			for name := range all {
+				if rec.GroupOfNode(name) == group {
+					found[name] = activities.CheckedNode{Name: name, Group: group, Joined: true}
+				}
+			}
+			for _, m := range k.Clients.Data().MembersOf(ctx, in.Ref, group) {
+				found[m.Name] = m
+			}
+		}
+	}
+	for _, name := range plan.SortedKeys(found) {
+		nodes = append(nodes, found[name])
+	}
+	return nodes, unseen
 }
 
 // spare refuses the deletion of a node with local volumes. Unless a spec lacks the node, it also lets it run pods again.
-// Errors: Unsafe, with the reason LocalVolumes.
-func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check *VolumeCheck) error {
-	if check == nil || t.None {
-		return nil
-	}
-	_, rec, err := k.Clients.OpenWithRecord(ctx, t)
-	if err != nil || check.Drain.Over(rec.DrainOf(check.Group)).DeleteLocalVolumes {
+// Errors: those of RefuseLoss.
+func (k *Kube) spare(ctx context.Context, t wire.KubeTarget, name string, check *activities.VolumeCheck) error {
+	err := k.Clients.Data().RefuseLoss(ctx, t, name, check)
+	if fault.ReasonOf(err) != fault.LocalVolumes {
 		return err
 	}
-	found, err := k.Clients.LocalVolumes(ctx, t, []string{name})
-	claims := found[name]
-	if check.Survivor && rec.Survivors.Since.IsZero() {
-		claims = append(claims, repairplan.UnlistedClaims)
-	}
-	if err != nil || len(claims) == 0 {
-		return err
-	}
-	return k.keep(ctx, t, name, *check,
-		&fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: name + " " + repairplan.LocalVolumesRefusal(check.Group, claims)})
+	return k.keep(ctx, t, name, *check, err)
 }
 
 // spareFromReset is spare for a node of a pool that must not be reset. Errors: Unsafe, with the reason ResetRefused.
-func (k *Kube) spareFromReset(ctx context.Context, t wire.KubeTarget, name string, check *VolumeCheck) error {
+func (k *Kube) spareFromReset(ctx context.Context, t wire.KubeTarget, name string, check *activities.VolumeCheck) error {
 	if check == nil || t.Kubeconfig != "" || t.None { // a stand-alone group has no pool
 		return nil
 	}
@@ -123,7 +132,7 @@ func (k *Kube) spareFromReset(ctx context.Context, t wire.KubeTarget, name strin
 }
 
 // keep undoes what the removal of a node has begun, and returns the refusal.
-func (k *Kube) keep(ctx context.Context, t wire.KubeTarget, name string, check VolumeCheck, refusal error) (err error) {
+func (k *Kube) keep(ctx context.Context, t wire.KubeTarget, name string, check activities.VolumeCheck, refusal error) (err error) {
 	if check.Autoscaler {
 		err = k.Clients.ChangeHold(ctx, t, name, func(ctx context.Context, api activities.KubeAPI) error {
 			return api.HoldNode(ctx, name, cluster.VolumesHolder, false)

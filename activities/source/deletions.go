@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
@@ -12,6 +13,28 @@ import (
 // AsksForSize reports whether a cluster waits for the approval of fewer machines. Its groups may become smaller without it.
 func AsksForSize(c gitops.FollowedCluster) bool {
 	return c.State == gitops.FollowApproval && preview.ParseRemovals(c.Removes).Has(preview.AboveMax)
+}
+
+// unapproved returns those of some losses that no operator has approved.
+func (f *follower) unapproved(losses []string) []string {
+	return slices.DeleteFunc(slices.Clone(losses), func(loss string) bool { return slices.Contains(f.c.Approved, loss) })
+}
+
+// approvedLosses returns the local volumes among the approved deletions.
+func (f *follower) approvedLosses() cluster.Lose {
+	return slices.DeleteFunc(slices.Clone(f.c.Approved), func(name string) bool { return !cluster.IsLossOn(name) })
+}
+
+// describeRemovals lists deletions for the person who approves them.
+func describeRemovals(names []string) string {
+	var out []string
+	for _, name := range names {
+		if node, volume, ok := strings.Cut(name, "="); ok {
+			name = "the local volume " + volume + " with the machine of " + node
+		}
+		out = append(out, name)
+	}
+	return strings.Join(out, ", ")
 }
 
 // sizes asks the groups for the sizes on which the removals of a spec depend. Errors: those of Size, for a group whose max is lowered.

@@ -118,7 +118,7 @@ func (s *Sources) compareFile(ctx context.Context, src gitops.GitSource, commit 
 			return err
 		}
 		c.Commit, c.Digest, c.Failures, c.Retry = commit, digest, 0, time.Time{}
-		c.Removes, c.Approved = nil, nil // an approval is for one spec
+		c.Removes, c.Approved, c.Loses = nil, nil, nil // an approval is for one spec
 		c.Held, c.Reported, c.LastRun = gitops.HeldState{}, "", ""
 	}
 	c.Changed = commit

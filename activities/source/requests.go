@@ -72,7 +72,7 @@ func (s *Sources) resumeEnded(ctx context.Context, c *gitops.FollowedCluster) er
 // recheck lets it be decided again whether a cluster may get its spec.
 func recheck(c *gitops.FollowedCluster) {
 	if c.State == gitops.FollowRefused || c.State == gitops.FollowApproval {
-		c.State = gitops.FollowWaiting
+		c.State, c.Loses = gitops.FollowWaiting, nil // the next run finds those that are left
 	}
 }
 

@@ -129,6 +129,8 @@ type RunOutcome struct {
 	Kind    fault.Kind
 	Reason  fault.Reason
 	Message string
+	// Loses are the local volumes for which it was refused, as NODE=VOLUME.
+	Loses []string
 	// Stopped says that an operator has cancelled or terminated it.
 	Stopped bool
 }

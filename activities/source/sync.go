@@ -52,8 +52,10 @@ type SourceChange struct {
 	Shrink       bool     `json:"shrink,omitempty"`
 	ShrinkGroups []string `json:"shrinkGroups,omitempty"`
 	RemoveAddons []string `json:"removeAddons,omitempty"`
-	Repository   string   `json:"repository"`
-	Commit       string   `json:"commit"`
+	// Lose names the local volumes whose loss is approved.
+	Lose       cluster.Lose `json:"lose,omitempty"`
+	Repository string       `json:"repository"`
+	Commit     string       `json:"commit"`
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
@@ -218,6 +220,9 @@ func (f *follower) readOutcome(ctx context.Context) error {
 		f.set(gitops.FollowApplied, "%s", out.Message)
 	case out.Stopped:
 		f.set(gitops.FollowStopped, "%s%s", out.Message, f.resume())
+	case len(f.unapproved(out.Loses)) > 0: // begin asks for the approval
+		c.Loses = out.Loses
+		f.set(gitops.FollowWaiting, "")
 	case passes(out) && c.Failures < maxRetries:
 		c.Retry = f.Now().UTC().Add(retryPause(c.Failures))
 		c.Failures, c.LastRun, c.Left = c.Failures+1, run, f.rec.SpecDigest
@@ -299,7 +304,10 @@ func (f *follower) permitted(ctx context.Context) (removed preview.Removals, ok 
 	for _, d := range p.Refused() {
 		refused = append(refused, d.String()+": "+d.Note)
 	}
-	ask := p.Removals.Without(c.Approved).Strings()
+	ask := f.unapproved(c.Loses) // no setting of the source names them
+	if !f.src.Removals {
+		ask = append(p.Removals.Without(c.Approved).Strings(), ask...)
+	}
 	switch {
 	case len(refused) > 0:
 		f.set(gitops.FollowRefused, "%s", strings.Join(refused, "; "))
@@ -307,10 +315,10 @@ func (f *follower) permitted(ctx context.Context) (removed preview.Removals, ok 
 	case unknown != nil:
 		f.set(gitops.FollowWaiting, "it is not known yet whether the file deletes machines: %s", unknown)
 		return nil, false, nil
-	case len(ask) > 0 && !f.src.Removals:
-		c.Removes = p.Removals.Strings()
+	case len(ask) > 0:
+		c.Removes = append(p.Removals.Strings(), f.approvedLosses().With(c.Loses)...)
 		f.set(gitops.FollowApproval, "the file deletes parts of the cluster: %s; to approve that: %s",
-			strings.Join(ask, ", "), remedy.ApproveCommit(c.Name, gitops.GitCommit{ID: c.Commit}.Short()))
+			describeRemovals(ask), remedy.ApproveCommit(c.Name, gitops.GitCommit{ID: c.Commit}.Short()))
 		return nil, false, nil
 	}
 	return p.Removals, true, nil
@@ -330,10 +338,10 @@ func (f *follower) change(ctx context.Context, remove preview.Removals) (*Source
 	if err != nil {
 		return nil, err
 	}
-	approved := preview.ParseRemovals(f.c.Approved)
+	approved := preview.ParseRemovals(slices.DeleteFunc(slices.Clone(f.c.Approved), cluster.IsLossOn))
 	out := &SourceChange{
 		Spec: spec, RemoveGroups: remove.Names(preview.Group), RemoveAddons: approved.Names(preview.Addon), Removals: f.src.Removals,
-		Repository: f.src.Repository, Commit: f.c.Commit,
+		Repository: f.src.Repository, Commit: f.c.Commit, Lose: f.approvedLosses(),
 	}
 	if !f.src.Removals {
 		out.Shrink, out.ShrinkGroups = approved.Has(preview.AboveMax), approved.Names(preview.AboveMax)

@@ -186,10 +186,13 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 // spare returns the orphans that may be deleted, and says of the others why they stay.
 func (s *Sweeps) spare(ctx context.Context, rec cluster.Record, orphans []cloud.Machine) (rest []cloud.Machine, spared []string) {
 	var names []string
+	var nodes []activities.CheckedNode
 	for _, m := range orphans {
 		names = append(names, m.Name)
+		stopped := m.State == cloud.MachineStopped // it cannot register its Node object again
+		nodes = append(nodes, activities.CheckedNode{Name: m.Name, Group: m.Ref.Owner.Group, Address: m.Address(), Silent: stopped, Joined: stopped})
 	}
-	claims, err := s.Kube.LocalVolumes(ctx, wire.KubeTarget{Ref: rec.Ref}, names)
+	claims, err := s.Kube.Data().LocalVolumes(ctx, wire.KubeTarget{Ref: rec.Ref}, nodes)
 	refused, _ := s.Kube.Resets.Refusals(ctx, rec.Ref, names) // the pool checks again
 	for _, m := range orphans {
 		switch {

@@ -25,6 +25,8 @@ type Groups struct {
 	States       activities.GroupStates
 	// Resets is needed for pools only.
 	Resets *activities.Resets
+	// Kube finds local volumes. It may be nil where no member is replaced.
+	Kube *activities.KubeClients
 	// Paused is that of Locks, and may be nil, too.
 	Paused func(ctx context.Context, workflowID string) (bool, error)
 	Timing wire.Timing
@@ -55,8 +57,10 @@ type ReplaceInput struct {
 	ResetsDrain bool `json:"resetsDrain,omitempty"`
 	// Reason decides which limits bind the removal of the old machine.
 	Reason plan.DisruptionReason `json:"reason,omitempty"`
-	// Named means that a person has named the node, so that its local volumes may be lost.
+	// Named means that a person has named the node.
 	Named bool `json:"named,omitempty"`
+	// Lose names the local volumes that may be lost.
+	Lose cluster.Lose `json:"lose,omitempty"`
 	// InPlace means that a worker node is drained and gives its machine back first, and that its replacement takes that one.
 	InPlace bool `json:"inPlace,omitempty"`
 	// By is the name of the new machine, for a wait that must fail if the group loses that one, too.
@@ -128,15 +132,46 @@ type GroupReplacements interface {
 
 // ReplaceMember requests a new machine that replaces a member of a group. Safe to repeat. Errors:
 // NotFound; Conflict when the group is paused or being deleted; Invalid for a member without a machine
-// when the group has reached its max; Unsafe for a control plane that is still a member of etcd, and for a machine that must not be reset.
+// when the group has reached its max; Unsafe for a control plane that is still a member of etcd, for a machine that must not be reset,
+// and for a worker node with local volumes.
 func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceResult, error) {
 	defer attempt.Heartbeat(ctx, "asking for a replacement of "+in.Machine)()
 	if !in.Out { // a control plane was checked before it left etcd
 		if err := g.Resets.Refuse(ctx, in.Ref, in.Machine); err != nil {
 			return ReplaceResult{}, err
 		}
+		if err := g.refuseLoss(ctx, in); fault.ReasonOf(err) == fault.LocalVolumes {
+			return ReplaceResult{}, err
+		}
 	}
 	return g.Replacements.Replace(ctx, in)
+}
+
+// refuseLoss checks a worker node before a machine is created in vain. Its group checks it again, and waits for a Kubernetes API that does not answer.
+func (g *Groups) refuseLoss(ctx context.Context, in ReplaceInput) error {
+	if g.Kube == nil || in.Group == cluster.ControlPlaneGroup {
+		return nil
+	}
+	state, err := g.States.GroupState(ctx, in.Ref, in.Group)
+	i := slices.IndexFunc(state.Members, func(m activities.GroupMember) bool { return m.ID == in.Machine && m.IsReady() })
+	if i < 0 {
+		return err
+	}
+	m := state.Members[i]
+	return g.Kube.Data().RefuseLoss(ctx, wire.KubeTarget{Ref: in.Ref}, m.Name, &activities.VolumeCheck{
+		Group: in.Group, Drain: in.Drain, Lose: in.Lose, Command: in.Command(m.Name), Address: m.Address, Joined: true, Named: in.Named,
+	})
+}
+
+// Command returns the one that makes the request for the node with a name. A name of a machine's own may be that of a later node by then.
+func (in ReplaceInput) Command(node string) remedy.Remedy {
+	if in.Reason == plan.ForChange {
+		return remedy.ApplyEdited(remedy.File)
+	}
+	if !cluster.GeneratedFor(node, in.Ref.Name, in.Machine) {
+		node = in.Machine
+	}
+	return remedy.Replace(in.Ref.Name, node)
 }
 
 // WaitReplaced returns when the member is gone and, if it is replaced, the new machine has joined. It reads only.

@@ -14,7 +14,7 @@ const mostHolds = 20
 func (w *Watch) seeHolds(ctx context.Context, in WatchNodesInput, all []cluster.KubeNode) []cluster.LeftHold {
 	var out []cluster.LeftHold
 	var forVolumes []string
-	defer func() { w.Kube.ReleaseEmptied(ctx, in.Kube, forVolumes) }()
+	defer func() { w.Kube.Data().ReleaseEmptied(ctx, in.Kube, in.Group, forVolumes) }()
 	for _, n := range all {
 		if n.Holder == "" && !n.Deleting || len(out) == mostHolds || !in.watches(n.Name) {
 			continue

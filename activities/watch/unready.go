@@ -90,18 +90,19 @@ func (w *Watch) FindUnreadyNodes(ctx context.Context, in FindUnreadyInput) (Find
 
 // findVolumes adds the local volumes of the nodes that are not ready, except in groups that may lose them.
 func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []repairplan.RepairGroup) error {
-	var names, replaced []string
+	var nodes []activities.CheckedNode
+	var replaced []string
 	for _, g := range groups {
 		for _, n := range g.NotReady {
 			if !g.Reboots {
 				replaced = append(replaced, n.Name)
 			}
 			if !rec.DrainOf(g.Name).DeleteLocalVolumes {
-				names = append(names, n.Name)
+				nodes = append(nodes, activities.CheckedNode{Name: n.Name, Group: g.Name, Silent: true, Joined: true})
 			}
 		}
 	}
-	claims, err := w.Kube.LocalVolumes(ctx, wire.KubeTarget{Ref: rec.Ref}, names)
+	claims, err := w.Kube.Data().LocalVolumes(ctx, wire.KubeTarget{Ref: rec.Ref}, nodes)
 	refused, _ := w.Kube.Resets.Refusals(ctx, rec.Ref, replaced) // the request for the replacement checks again
 	for _, g := range groups {
 		for i, n := range g.NotReady {
@@ -109,6 +110,7 @@ func (w *Watch) findVolumes(ctx context.Context, rec cluster.Record, groups []re
 				n.Volumes = cmp.Or(n.Volumes, "its machine")
 			}
 			g.NotReady[i].Volumes = cmp.Or(repairplan.DescribeClaims(claims[n.Name]), n.Volumes)
+			g.NotReady[i].Lose = strings.Join(cluster.LossNames(claims[n.Name]), " ")
 		}
 	}
 	return err
@@ -151,7 +153,7 @@ func (w *Watch) repairGroup(
 		g.Held = "is blocked"
 	}
 	for _, m := range state.Members {
-		if m.Phase != phaseReady || m.Surge || m.Kept {
+		if !m.IsReady() || m.Surge || m.Kept {
 			continue
 		}
 		g.Size++
@@ -175,9 +177,6 @@ func (w *Watch) repairGroup(
 	}
 	return g
 }
-
-// phaseReady is api.MemberReady.
-const phaseReady = "ready"
 
 func hasTaint(n cluster.KubeNode, key string) bool {
 	for _, t := range n.Taints {

@@ -46,7 +46,7 @@ func (f unreadyFixture) Holder(_ context.Context, id string) (string, string, er
 
 func unreadyGroups() unreadyFixture {
 	member := func(t wire.UpgradeTarget) activities.GroupMember {
-		return activities.GroupMember{ID: t.Node.MachineID, Name: t.Node.Name, Role: t.Role, Phase: phaseReady, Address: t.Node.Address}
+		return activities.GroupMember{ID: t.Node.MachineID, Name: t.Node.Name, Role: t.Role, Phase: "ready", Address: t.Node.Address}
 	}
 	f := unreadyFixture{groups: map[string]activities.GroupState{}}
 	for _, t := range fixture.All {
@@ -57,7 +57,7 @@ func unreadyGroups() unreadyFixture {
 	g := f.groups["worker"]
 	g.Members = append(g.Members,
 		activities.GroupMember{ID: "w8", Name: "demo-worker-8", Phase: "booting"}, activities.GroupMember{
-			ID: "w9", Name: "demo-worker-9", Phase: phaseReady, Surge: true,
+			ID: "w9", Name: "demo-worker-9", Phase: "ready", Surge: true,
 		})
 	f.groups["worker"] = g
 	return f
@@ -90,7 +90,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			},
 		},
 		{
-			name: "pinned volumes", want: with(func(n *repairplan.RepairNode) { n.Volumes = "a/1, a/2, a/3 and 1 more" }),
+			name: "pinned volumes", want: with(func(n *repairplan.RepairNode) { n.Volumes, n.Lose = "a/1, a/2, a/3 and 1 more", "a/1 a/2 a/3 a/4" }),
 			change: func(s *fixture.Cluster, _ *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready, s.Pinned = false, map[string][]string{n.Name: {"a/1", "a/2", "a/3", "a/4"}}
 			},

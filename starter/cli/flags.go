@@ -27,3 +27,6 @@ func OlderFlag(c *cobra.Command, name, successor string) {
 	f.Name, f.Shorthand, f.Hidden, f.Annotations = name, "", true, map[string][]string{NewerName: {successor}}
 	c.Flags().AddFlag(&f)
 }
+
+// LoseUsage is the help of the flag --lose.
+const LoseUsage = "a local volume whose data may be lost, such as db/data-0, u-data or longhorn; repeatable"

@@ -24,7 +24,7 @@ type StrategyFlags struct {
 	canary, single, replace            bool
 	soak, drain                        time.Duration
 	budget                             int
-	windows                            []string
+	windows, lose                      []string
 	changed                            func(flag string) bool
 }
 
@@ -41,6 +41,7 @@ func (s *StrategyFlags) AddStrategyFlags(c *cobra.Command) {
 	f.IntVar(&s.budget, "failure-budget", 0, "number of failed nodes to tolerate before the rollout stops")
 	f.DurationVar(&s.drain, "drain-timeout", 0, "how long a drain may take before the operation blocks (default 10m)")
 	f.StringArrayVar(&s.windows, "window", nil, `maintenance window, such as "sat,sun 22:00 6h Europe/Zurich" or "22:00 6h" (UTC); repeatable`)
+	f.StringSliceVar(&s.lose, "lose", nil, cli.LoseUsage)
 	s.changed = f.Changed
 }
 
@@ -61,7 +62,7 @@ func (s *StrategyFlags) Strategy(a *cli.App, spec cluster.Spec, recorded func() 
 	if len(out.Groups) > 0 {
 		rec = recorded()
 	}
-	merged := upgradeplan.StrategyOverride{Strategy: out, Cleared: upgradeplan.ClearedFields(out, written), Replace: s.replace}
+	merged := upgradeplan.StrategyOverride{Strategy: out, Cleared: upgradeplan.ClearedFields(out, written), Replace: s.replace, Lose: s.lose}
 	merged.Strategy = merged.Over(spec, rec) // older workers do not merge
 	names := make([]string, 0, len(spec.NodeGroups))
 	for _, g := range spec.NodeGroups {

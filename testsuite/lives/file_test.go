@@ -50,6 +50,8 @@ type file struct {
 	repairsPlanes bool
 	// onlyReboots gives the worker nodes repair: reboot.
 	onlyReboots bool
+	// stores is the group whose nodes have the user volume u-store.
+	stores string
 	// private makes nodes and endpoint private.
 	private bool
 	// translated puts the cluster on a cloud whose machines cannot see their public addresses.
@@ -153,6 +155,9 @@ func (f file) patches(group string) string {
 	}
 	if f.volumeKey != "" {
 		out = append(out, "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: data, "+strings.Replace(lockedVolume, lockedKey, f.volumeKey, 1)+"}")
+	}
+	if f.stores == group {
+		out = append(out, "{apiVersion: v1alpha1, kind: UserVolumeConfig, name: store, volumeType: directory}")
 	}
 	if size := f.ephemeralOf(group); size != "" {
 		out = append(out, "{apiVersion: v1alpha1, kind: VolumeConfig, name: EPHEMERAL, provisioning: {"+size+"}}")

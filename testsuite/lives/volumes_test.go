@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -21,9 +22,9 @@ func TestRepairKeepsLocalVolumes(t *testing.T) {
 			l.wantEvents(since, world.Created, 0)
 			l.wantEvents(since, world.Deleted, 0)
 			l.says("db/data-0", "status", demo)
-			l.says("ichor replace demo "+node, "status", demo)
+			l.refusesForVolumes("replace", demo, node)
 			l.world.GiveUp(node)
-			l.ichor("replace", demo, node)
+			l.follow(claim, remedy.Losing(remedy.Replace(demo, node), claim))
 			l.wantEvents(since, world.Deleted, 1)
 		})
 	}
@@ -86,8 +87,12 @@ func TestScaleDownKeepsLocalVolumes(t *testing.T) {
 		l.wantEvents(since, world.Evicted, 0)
 
 		l.floor[workers] = 1
+		l.refusesForVolumes("scale", group, "--delete", all[0])
+		l.refusesForVolumes("scale", group, "--delete", all[0], "--force", "--lose", "db/other", "--wait")
+		l.refusesForVolumes("scale", group, "--to", "1", "--force", "--wait")
+		l.wantServing(workers, all...)
 		l.world.GiveUp(all[0])
-		l.ichor("scale", group, "--delete", all[0], "--wait")
+		l.ichor("scale", group, "--delete", all[0], "--lose", claim, "--wait")
 		l.wantServing(workers, all[1])
 	})
 

@@ -57,6 +57,8 @@ type Removals struct {
 	Prune bool `json:"prune,omitempty"`
 	// RemoveAddons are addons that the spec lacks and whose removal is confirmed. Without it, or Prune, their objects stay.
 	RemoveAddons []string `json:"removeAddons,omitempty"`
+	// Lose names the local volumes that may be lost with the machines that the change deletes.
+	Lose cluster.Lose `json:"lose,omitempty"`
 }
 
 // SpecOrigin names the file and the commit of a spec. Every field may be empty.

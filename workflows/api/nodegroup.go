@@ -59,8 +59,10 @@ type ScaleRequest struct {
 	Target *int `json:"target,omitempty"`
 	// Nodes are names of nodes, provider IDs, machine ids or placeholder instance ids.
 	Nodes []string `json:"nodes,omitempty"`
-	// Force deletes without draining, and without a check for local volumes.
+	// Force deletes without draining.
 	Force bool `json:"force,omitempty"`
+	// Lose names the local volumes that may be lost.
+	Lose cluster.Lose `json:"lose,omitempty"`
 	// Drain overrides drain options of the group in the recorded spec.
 	Drain *cluster.DrainRequest `json:"drain,omitempty"`
 	// Cancel is the id of the request to cancel.
@@ -117,6 +119,10 @@ type GroupMember struct {
 	Retakes string `json:"retakes,omitempty"`
 	// Spared says why the last removal of this one was taken back: it names its local volumes.
 	Spared string `json:"spared,omitempty"`
+	// Checking says that a person has named it for its deletion, and that its first check for local volumes has not ended.
+	Checking bool `json:"checking,omitempty"`
+	// Holds is repairplan.RepairNode.Lose. Only the status of a cluster has it.
+	Holds string `json:"holds,omitempty"`
 	// Adopted says that the group did not create the machine, and that its node has not been ready
 	// yet. It has no deadline.
 	Adopted bool `json:"adopted,omitempty"`

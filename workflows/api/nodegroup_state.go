@@ -217,6 +217,8 @@ type Member struct {
 	ReplacesWith *cluster.DrainSettings `json:"replacesWith,omitempty"`
 	// Named says of a surge machine that a person has named the node that it replaces.
 	Named bool `json:"named,omitempty"`
+	// Lose is the consent of the requests that remove the member. A surge machine has that for the member which it replaces.
+	Lose cluster.Lose `json:"lose,omitempty"`
 	// Unchecked is set from the removal of a member until its node is known to have no local volumes.
 	Unchecked *Removal `json:"unchecked,omitempty"`
 	// Unreset is the same on a pool, for the check before the reset of its machine. Force does not waive that one.

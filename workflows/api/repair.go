@@ -56,6 +56,8 @@ type ReplaceNodeInput struct {
 	Cluster string `json:"cluster"`
 	// Node is the name or the machine id of a node. Its machine may be deleted already.
 	Node string `json:"node"`
+	// Lose names the local volumes that may be lost.
+	Lose cluster.Lose `json:"lose,omitempty"`
 
 	Problem string `json:"-"`
 }

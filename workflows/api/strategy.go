@@ -38,6 +38,7 @@ func clearedIn(input []byte) []string {
 // SetStrategy is the reverse of Override.
 func (in *UpgradeInput) SetStrategy(o upgradeplan.StrategyOverride) {
 	in.Strategy, in.Merging = o.Strategy, Merging{ReplaceStrategy: o.Replace, Cleared: o.Cleared}
+	in.Lose = o.Lose
 }
 
 // MarshalJSON also writes the cleared fields of the strategy.

@@ -155,6 +155,8 @@ type UpgradeRequest struct {
 	// Node is the name or the machine id of a node. For approve it may be empty, which approves the
 	// current question.
 	Node string `json:"node,omitempty"`
+	// Lose is that of ReplaceNodeInput.
+	Lose cluster.Lose `json:"lose,omitempty"`
 	// Asks is UpgradeStatus.Asks as the sender of an approval has read it. If it is set, no other step is approved.
 	Asks   *string `json:"asks,omitempty"`
 	Reason string  `json:"reason,omitempty"`
@@ -195,6 +197,7 @@ type UpgradeStatus struct {
 // NodeReplacement is a request SignalReplaceNode. It is in progress until it has a result or a failure.
 type NodeReplacement struct {
 	Node    string             `json:"node"`
+	Lose    cluster.Lose       `json:"lose,omitempty"`
 	Result  *ReplaceNodeResult `json:"result,omitempty"`
 	Failure *Failure           `json:"failure,omitempty"`
 	// Blocked is the failure after which it waits for a resume, or for the same request.
@@ -282,6 +285,8 @@ type NodeUpgradeInput struct {
 	Last bool `json:"last,omitempty"`
 	// InPlace lets WorkReplace reinstall the node on its own machine if the pool has no free one.
 	InPlace bool `json:"inPlace,omitempty"`
+	// Lose names the local volumes that WorkReplace may lose.
+	Lose cluster.Lose `json:"lose,omitempty"`
 	// Damage is set on a way back.
 	Damage Damage `json:"damage,omitzero"`
 }

@@ -41,14 +41,15 @@ type change struct {
 func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow.Context, *api.UpgradeState) error) *change {
 	book := &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return ctx.Err() != nil }}}
 	known, course, state, strategy, out := &upgrade.Cluster{Book: book}, &upgrade.Course{}, &api.UpgradeState{}, &in.Strategy, &outcome{}
+	known.Lose = in.Lose
 	if in.State != nil { // an earlier run left it
 		*state = *in.State
 	}
 	control := &upgrade.Control{
 		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, PlanOnly: in.PlanOnly, Continued: in.State != nil,
 		NextRun: nextRun,
-		Replace: func(ctx workflow.Context, node string) (api.ReplaceNodeResult, bool, error) {
-			return repair.ReplaceWithin(ctx, book, known.ReportingGroups(), node)
+		Replace: func(ctx workflow.Context, node string, lose cluster.Lose) (api.ReplaceNodeResult, bool, error) {
+			return repair.ReplaceWithin(ctx, book, known.ReportingGroups(), node, lose)
 		},
 	}
 	drain := &drains{book: book, cluster: known, strategy: strategy, warnings: &out.warnings}

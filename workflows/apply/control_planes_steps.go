@@ -96,8 +96,11 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 	}
 	// Even if its node is not ready, it may be a healthy member of etcd, and one of two then has to agree to leave.
 	leaves := func(these runbook.ControlPlanes) error {
-		return these.RemoveFromEtcd(ctx, x, "remove "+member.Name+" from etcd", id,
-			etcdact.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true})
+		in := etcdact.RemoveEtcdMemberInput{Ref: m.book.Ref(), Nodes: these.Targets(), Name: member.Name, Alive: true}
+		if !member.HasNoMachine() && len(these.Without) == 0 {
+			in.Volumes = m.drains.volumeCheck(cluster.ControlPlaneGroup) // one that is not drained has had no check yet
+		}
+		return these.RemoveFromEtcd(ctx, x, "remove "+member.Name+" from etcd", id, in)
 	}
 	all := m.members()
 	all.NeedsHealthy = serves && !m.cluster.FindObserved(id).LeftEtcd

@@ -3,8 +3,10 @@ package apply
 import (
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -43,6 +45,6 @@ func (d *drains) cordon(ctx workflow.Context, x *runbook.Disruption, group, node
 	})
 }
 
-func (d *drains) volumeCheck(group string) *kubeact.VolumeCheck {
-	return &kubeact.VolumeCheck{Group: group, Drain: d.override(group), Removal: true}
+func (d *drains) volumeCheck(group string) *activities.VolumeCheck {
+	return &activities.VolumeCheck{Group: group, Drain: d.override(group), Lose: d.cluster.Lose, Command: remedy.ApplyEdited(remedy.File), Removal: true}
 }

@@ -39,7 +39,7 @@ func (p *planner) checkVolumes(ctx workflow.Context) error {
 // deletedNodes returns the nodes whose machines the change deletes, without the groups that may lose local volumes. A group that is
 // reduced chooses its nodes itself.
 func (p *planner) deletedNodes() kubeact.FindLocalVolumesInput {
-	out := kubeact.FindLocalVolumesInput{Ref: p.book.Ref(), Nodes: map[string]string{}}
+	out := kubeact.FindLocalVolumesInput{Ref: p.book.Ref(), Nodes: map[string]string{}, Lose: p.cluster.Lose}
 	mayLose := func(group string) bool {
 		if _, named := p.strategy.Of(group); !named && !p.cluster.IsWanted(group) {
 			return p.cluster.Resolved.Record.DrainOf(group).DeleteLocalVolumes

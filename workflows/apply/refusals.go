@@ -58,8 +58,11 @@ func (p *planner) isAboutHealth(r plan.Refusal) bool {
 // refuse returns the error for the refusals of the plan, after a text.
 func (p *planner) refuse(text string) error {
 	reason := fault.Unhealthy
-	if slices.ContainsFunc(p.course.Plan.Refusals, func(r plan.Refusal) bool { return !p.isAboutHealth(r) }) {
+	switch others := slices.DeleteFunc(slices.Clone(p.course.Plan.Refusals), p.isAboutHealth); {
+	case slices.ContainsFunc(others, func(r plan.Refusal) bool { return r.Lose == "" }):
 		reason = ""
+	case len(others) > 0:
+		reason = fault.LocalVolumes // a source asks for the consent
 	}
 	return runbook.FailFor(fault.Unsafe, reason, "%s%s", text, Refusals(p.course.Plan.Refusals))
 }

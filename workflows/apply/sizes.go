@@ -170,7 +170,7 @@ func (s *sizes) setTarget(ctx workflow.Context, x *runbook.Disruption, g cluster
 	err := x.Signal(ctx, cluster.GroupID(s.book.Ref().Name, g.Name), api.SignalSetTarget, api.ScaleRequest{
 		RequestID: fmt.Sprintf("%s-size-%s-%d", workflow.GetInfo(ctx).WorkflowExecution.RunID, g.Name, s.requests),
 		Cluster:   s.book.Ref(), Target: new(g.Max), Reason: fmt.Sprintf("the spec allows at most %s", phrase.Count(g.Max, "machine")),
-		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name).Request(), Removal: true,
+		Drain: s.strategy.DrainOverride(s.book.Spec, g.Name).Request(), Removal: true, Lose: s.cluster.Lose,
 	})
 	if runbook.IsNotRunning(err) {
 		return runbook.Fail(fault.NotFound, "group %s does not run; start it with: %s", g.Name, remedy.StartGroups(remedy.File))

@@ -15,12 +15,12 @@ import (
 )
 
 // leavesFor sets why a member leaves, and waives the drain and the check for local volumes if they do not bind that reason.
-func leavesFor(m *api.Member, reason plan.DisruptionReason) {
+func (g *group) leavesFor(m *api.Member, reason plan.DisruptionReason) {
 	binding := reason.Limits()
 	m.Reason, m.Drain = reason, m.Drain && binding.Budgets
-	if !binding.LocalVolumes {
+	if !binding.LocalVolumes || reason.IsByHand() && !g.asksConsent {
 		m.Unchecked = nil
-		if reason != plan.ForForce && reason != plan.ForCommand { // nothing takes the other removals back
+		if !reason.IsByHand() { // nothing takes the other removals back
 			m.Unreset = nil
 		}
 	}

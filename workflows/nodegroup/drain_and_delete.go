@@ -42,10 +42,11 @@ func (r *remover) deleteUntilGone(ctx workflow.Context, id string) error {
 			r.takeBack(workflow.Now(ctx), m, runbook.MessageOf(err))
 			return nil
 		}
-		r.setPhase(workflow.Now(ctx), id, m.Phase, runbook.MessageOf(err))
+		r.setPhase(workflow.Now(ctx), id, m.Phase, runbook.MessageOf(err)+r.uncheckedAdvice(m))
+		consents := len(m.Lose)
 		seen, drains, pausable := r.Resumed, m.Drain, m.Reason == plan.ForChange && runbook.Since(ctx, runbook.Release1)
 		_, err = runbook.Await(ctx, r.retryDelay(failures), "try again to delete "+m.Name, func() bool {
-			return r.Resumed > seen || drains && !m.Drain || pausable && m.Reason != plan.ForChange
+			return r.Resumed > seen || drains && !m.Drain || pausable && m.Reason != plan.ForChange || len(m.Lose) > consents
 		})
 		if err != nil || r.state.Paused != nil {
 			return err
@@ -128,7 +129,7 @@ func (r *remover) cordon(ctx workflow.Context, m *api.Member) (string, error) {
 		kubeact.CordonNodeInput{
 			Kube: r.kubeTarget(), Name: m.Name, Machines: m.Machines(), Replacement: m.Replacement, Volumes: r.volumeCheck(m), Reset: resetCheck(m),
 		})
-	if err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(m, err)) {
+	if m.Checking = false; err != nil && (m.Drain || ctx.Err() != nil || awaitsCheck(m, err)) {
 		return "", err
 	}
 	return out.UID, nil
@@ -209,7 +210,7 @@ func (r *remover) deleteMachines(ctx workflow.Context, x *runbook.Disruption, me
 // have joined since.
 func (g *group) removeMember(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool) {
 	m.Failure, m.Beyond, m.Drain = nil, false, drain
-	leavesFor(m, reason)
+	g.leavesFor(m, reason)
 	if m.CloudID == "" && !m.Evidence.Unanswered && !g.inProgress[m.ID] {
 		g.forgetMember(m)
 		return

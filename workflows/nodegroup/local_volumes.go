@@ -5,8 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -30,24 +32,44 @@ func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, reason plan.Di
 }
 
 // volumeCheck returns the check that a member has to pass; nil for none.
-func (g *group) volumeCheck(m *api.Member) *kubeact.VolumeCheck {
+func (r *remover) volumeCheck(m *api.Member) *activities.VolumeCheck {
 	if m.Unchecked == nil {
 		return nil
 	}
-	return &kubeact.VolumeCheck{Group: g.in.Group, Drain: m.DrainWith, Autoscaler: m.Unchecked.Autoscaler, Survivor: m.Survivor}
+	return &activities.VolumeCheck{
+		Group: r.in.Group, Drain: m.DrainWith, Lose: m.Lose, Command: r.removalCommand(m), Address: m.Address,
+		Joined: m.Unchecked.WasReady || m.Found || m.Adopted, Autoscaler: m.Unchecked.Autoscaler, Survivor: m.Survivor,
+		Named: m.Reason.IsByHand() && !m.Unchecked.Any,
+	}
+}
+
+// removalCommand returns the command that removes a member as its request does.
+func (r *remover) removalCommand(m *api.Member) remedy.Remedy {
+	if m.Unchecked.Successor != "" || r.isVacated(m) {
+		return temporalact.ReplaceInput{Ref: r.in.Cluster, Group: r.in.Group, Machine: m.ID, Reason: m.Reason}.Command(m.Name)
+	}
+	return remedy.RemoveDead(r.in.Cluster.Name, r.in.Group, m.ID)
+}
+
+// uncheckedAdvice follows the error of a removal that waits for nothing but the check.
+func (r *remover) uncheckedAdvice(m *api.Member) string {
+	if m.Unchecked == nil || m.Drain || !m.Reason.IsByHand() {
+		return ""
+	}
+	return "; to delete it without a check for local volumes: " + string(remedy.Losing(r.removalCommand(m), cluster.UnknownVolumes))
 }
 
 // resetCheck returns the check that a member of a pool has to pass; nil for none.
-func resetCheck(m *api.Member) *kubeact.VolumeCheck {
+func resetCheck(m *api.Member) *activities.VolumeCheck {
 	if m.Unreset == nil {
 		return nil
 	}
-	return &kubeact.VolumeCheck{Autoscaler: m.Unreset.Autoscaler}
+	return &activities.VolumeCheck{Autoscaler: m.Unreset.Autoscaler}
 }
 
 // awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.
 func awaitsCheck(m *api.Member, err error) bool {
-	return hasVolumes(m, err) || m.Unchecked != nil
+	return hasVolumes(m, err) || m.Unchecked != nil && !slices.Contains(m.Lose, cluster.UnknownVolumes)
 }
 
 func hasVolumes(m *api.Member, err error) bool {
@@ -73,7 +95,8 @@ func (g *group) forgetSpared(now time.Time) {
 // The last ready node does not go for one that is not ready.
 func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	how, settings, reason := *cmp.Or(m.Unchecked, m.Unreset), m.DrainWith, cmp.Or(m.Reason, plan.ForScaleDown)
-	m.Reason, m.Unreset = "", nil
+	lose := m.Lose
+	m.Reason, m.Unreset, m.Lose = "", nil, nil
 	m.Spared, m.Unchecked, m.Drain, m.DrainWith, m.Replacement, m.Surge, m.For = why, nil, false, nil, "", false, ""
 	phase := api.MemberReady
 	if !how.WasReady {
@@ -99,7 +122,7 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	}
 	if other != nil {
 		why += "; " + other.Name + " is deleted instead"
-		other.DrainWith = settings
+		other.DrainWith, other.Lose = settings, lose
 		g.removeUnlessVolumes(now, other, reason, true, api.Removal{Any: how.Any})
 	}
 	g.applyOnce(now, api.OpKeepNode, "", func(string) (string, error) { return why, nil })

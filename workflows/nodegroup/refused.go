@@ -50,6 +50,7 @@ func (r *replacer) addSuccessor(now time.Time, refused *api.Member) *api.Member 
 	m.Slot, refused.Slot, refused.Successor = was.Slot, m.Slot, m.ID
 	m.Choice, m.Replaces, m.Aliases = was.Choice, was.Replaces, m.Aliases[max(0, len(m.Aliases)-maxAliases):]
 	m.Surge, m.For, m.Reason, m.Named, m.ReplacesWith = was.Surge, was.For, was.Reason, was.Named, was.ReplacesWith
+	m.Lose = was.Lose
 	m.Boot.Follows, m.BootNote = was.Boot.Follows, was.BootNote
 	if was.Adopted {
 		m.Accepted = now // it had no deadline

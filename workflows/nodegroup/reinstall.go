@@ -56,12 +56,13 @@ func (r *run) vacate(ctx workflow.Context, id string) error {
 		s := r.replacementOf(id)
 		reason := replacementReason(s)
 		m.Drain, m.DrainWith, m.Unchecked, m.Unreset = true, s.ReplacesWith, &api.Removal{}, &api.Removal{}
-		leavesFor(m, reason)
+		m.Lose = s.Lose
+		r.leavesFor(m, reason)
 		err := r.remover.drainAhead(ctx, m)
 		if m.Leaving() {
 			return nil // another request removes it, with settings of its own
 		}
-		m.Drain, m.DrainWith, m.Unchecked, m.Unreset, m.Reason = false, nil, nil, nil, ""
+		m.Drain, m.DrainWith, m.Unchecked, m.Unreset, m.Reason, m.Lose = false, nil, nil, nil, "", nil
 		now, seen := workflow.Now(ctx), r.Resumed
 		switch {
 		case ctx.Err() != nil || !r.isVacated(m):

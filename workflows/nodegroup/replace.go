@@ -177,7 +177,7 @@ func (r *replacer) replaceMember(ctx workflow.Context, in temporalact.ReplaceInp
 	case r.in.Role != cluster.RoleWorker:
 		return r.replaceControlPlane(ctx, in)
 	case m != nil && m.Leaving():
-		amendRemoval(m, in)
+		r.amendRemoval(m, in)
 		fallthrough
 	case m == nil && r.wasDeleted(in.Machine):
 		return r.replaceRemoved(workflow.Now(ctx), in.Machine), nil
@@ -208,7 +208,7 @@ func (r *replacer) replaceRemoved(now time.Time, name string) temporalact.Replac
 // replaceWorker is replaceMember for a worker node that may be replaced.
 func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in temporalact.ReplaceInput) (out temporalact.ReplaceResult, err error) {
 	if s := r.replacementOf(m.ID); s != nil {
-		s.ReplacesWith, s.Named = drainAfter(in, s.ReplacesWith), s.Named || in.Named
+		s.ReplacesWith, s.Named, s.Lose = drainAfter(in, s.ReplacesWith), s.Named || in.Named, s.Lose.With(in.Lose)
 		if !reasonOf(in).Limits().Pause { // a paused change does not hold up a repair
 			s.Reason = reasonOf(in)
 		}
@@ -225,7 +225,7 @@ func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in tempora
 			m.Name, r.in.Group, r.in.Max)
 	}
 	s := r.addSurgeMachine(workflow.Now(ctx), m)
-	s.ReplacesWith, s.Named, s.Reason = in.Drain, in.Named, reasonOf(in)
+	s.ReplacesWith, s.Named, s.Reason, s.Lose = in.Drain, in.Named, reasonOf(in), in.Lose
 	if inPlace {
 		s.Retakes, s.Note = m.ID, "will get the machine of "+m.Name+", which is reinstalled in place"
 	}
@@ -233,12 +233,12 @@ func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in tempora
 }
 
 // amendRemoval applies a request for a replacement to the next attempt to delete a member that has left the target.
-func amendRemoval(m *api.Member, in temporalact.ReplaceInput) {
+func (r *replacer) amendRemoval(m *api.Member, in temporalact.ReplaceInput) {
 	if m.Replacement != "" { // else its options are those of another request
 		m.DrainWith = drainAfter(in, m.DrainWith)
 	}
-	if in.Named {
-		leavesFor(m, plan.ForCommand)
+	if m.Lose = m.Lose.With(in.Lose); in.Named {
+		r.leavesFor(m, plan.ForCommand)
 	}
 }
 
@@ -278,6 +278,7 @@ func (r *replacer) finishReplacement(now time.Time, s *api.Member) {
 	}
 	old.Instance, old.Aliases = "", nil
 	old.DrainWith, s.ReplacesWith = s.ReplacesWith, nil
+	old.Lose, s.Lose = s.Lose, nil
 	if old.Node && old.CloudID != "" { // else it has no pods, or its deletion may end without DeleteNode
 		old.Replacement = s.Name
 	}

@@ -259,7 +259,7 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 
 // remove takes a member out of the target, as a request says.
 func (q *requests) remove(now time.Time, m *api.Member, req api.ScaleRequest, how api.Removal) {
-	m.DrainWith, m.Spared = req.Drain.Settings(), ""
+	m.DrainWith, m.Spared, m.Lose = req.Drain.Settings(), "", req.Lose
 	reason := plan.ForScaleDown
 	switch {
 	case req.Force:
@@ -288,18 +288,19 @@ func (q *requests) deleteNodes(now time.Time, req api.ScaleRequest) string {
 		m := q.memberByName(n)
 		switch {
 		case m != nil && m.Counted():
-			q.remove(now, m, req, api.Removal{Autoscaler: true})
+			q.remove(now, m, req, api.Removal{Autoscaler: req.Origin == api.OriginAutoscaler})
+			m.Checking = q.asksConsent && req.Origin != api.OriginAutoscaler
 			deleted++
 		case m != nil || q.wasDeleted(n):
-			if m != nil && req.Force {
-				m.Drain = false
+			if m != nil {
+				m.Drain, m.Lose = m.Drain && !req.Force, m.Lose.With(req.Lose)
 			}
 			before++
 		default:
 			unknown++
 		}
 		if m != nil && req.Origin != api.OriginAutoscaler && m.Reason != plan.ForForce {
-			leavesFor(m, plan.ForCommand) // a person has named it
+			q.leavesFor(m, plan.ForCommand) // a person has named it
 		}
 	}
 	s := fmt.Sprintf("deleting %d; the target is %d", deleted, q.targetSize())

@@ -50,7 +50,7 @@ func (w *readiness) replaceEnding(now time.Time, nodes []string) []string {
 		names = append(names, m.Name)
 		if s := w.replacementOf(m.ID); s != nil {
 			w.joins.replacer.finishReplacement(now, s) // it is on its way
-			leavesFor(m, plan.ForFailure)              // the cloud deletes its disk in any case
+			w.leavesFor(m, plan.ForFailure)            // the cloud deletes its disk in any case
 			continue
 		}
 		replacement := w.joins.replacer.createReplacement(now, m, true)

@@ -25,7 +25,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	r := newRun(ctx, in)
 	runbook.BarOlderWorkers(ctx, changeScaling)
 	workflow.GetVersion(ctx, changeOldest, 1, 1)
-	r.mindsSilence = runbook.Since(ctx, runbook.Release1)
+	r.mindsSilence, r.asksConsent = runbook.Since(ctx, runbook.Release1), runbook.Since(ctx, runbook.Release3)
 	if err := r.registerHandlers(ctx); err != nil {
 		return err
 	}

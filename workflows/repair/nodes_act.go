@@ -105,6 +105,10 @@ func (r *nodeRepairs) replace(ctx workflow.Context, step repairplan.RepairStep) 
 		runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
 			Ref: r.in.Cluster, Group: step.Group, Machine: step.Node.ID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, InPlace: source.InPlace,
 		})
+	if runbook.ReasonOf(err) == fault.LocalVolumes { // the node has one that its spec lacks
+		r.state = r.state.Failed(step, workflow.Now(ctx), runbook.MessageOf(err))
+		return nil
+	}
 	if err != nil || out.By == "" { // it is removed already
 		return err
 	}

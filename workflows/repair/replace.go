@@ -48,8 +48,9 @@ func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNode
 
 // ReplaceWithin is ReplaceNode for a workflow that holds the lock of the cluster, and has opened its account. The node is in one of
 // the groups with these workflow ids. begun says that a control plane is out of etcd, also after an error.
-func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string) (out api.ReplaceNodeResult, begun bool, err error) {
-	p := &replacement{repair: repair{Runbook: book}, in: api.ReplaceNodeInput{Cluster: book.Ref().Name, Node: node}}
+func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string, lose cluster.Lose,
+) (out api.ReplaceNodeResult, begun bool, err error) {
+	p := &replacement{repair: repair{Runbook: book}, in: api.ReplaceNodeInput{Cluster: book.Ref().Name, Node: node, Lose: lose}}
 	p.record, err = runbook.Call(ctx, &p.Caller, p.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: p.in.Cluster})
 	if err != nil {
 		return out, false, err
@@ -201,7 +202,7 @@ func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) e
 	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
 		runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
 			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost, InPlace: p.source.InPlace,
-			RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
+			Lose: p.in.Lose, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 		})
 	p.result.By, p.source.InPlace = res.By, res.InPlace
 	return err

@@ -5,20 +5,27 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/drift"
 	"github.com/ichor-project/ichor/activities/etcdact"
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// drainIfWritable fails if etcd cannot spare the old control plane, and otherwise drains it. While etcd has an alarm, the Kubernetes API can neither
-// cordon nor evict: then the drain is postponed until the removal of the member has ended the alarm.
+// drainIfWritable fails if etcd cannot spare the old control plane or it has local volumes, and otherwise drains it.
+// While etcd has an alarm, the Kubernetes API can neither cordon nor evict: then the drain is postponed until the removal of the
+// member has ended the alarm.
 func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruption, in etcdact.RemoveEtcdMemberInput) (postponed bool, err error) {
+	if m, _ := p.FindMember(p.old.MachineID); p.isMember && !m.HasNoMachine() {
+		in.Volumes = p.volumeCheck(m)
+	}
 	if runbook.Since(ctx, runbook.Release2) {
 		etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.AEtcd.PrepareEtcdRemoval, in)
 		if err != nil || etcd.ReadOnly {
@@ -57,12 +64,20 @@ func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disrupt
 	}
 	p.cordoned = true
 	if _, err := runbook.CallDisruptive(ctx, x, p.Short("cordon "+m.Name), runbook.AKube.CordonNode,
-		kubeact.CordonNodeInput{Kube: kube, Name: m.Name, Machines: machines, Removal: true}); err != nil {
+		kubeact.CordonNodeInput{Kube: kube, Name: m.Name, Machines: machines, Removal: true, Volumes: p.volumeCheck(m)}); err != nil {
 		return err
 	}
 	_, err = runbook.CallDisruptive(ctx, x, p.Waiting("drain "+m.Name, p.Timing().Drain), runbook.AKube.DrainNode,
-		kubeact.DrainNodeInput{Kube: kube, Name: m.Name, Machines: machines, Group: p.group})
+		kubeact.DrainNodeInput{Kube: kube, Name: m.Name, Machines: machines, Group: p.group, Volumes: p.volumeCheck(m)})
 	return err
+}
+
+// volumeCheck is the check of the old control plane for local volumes.
+func (p *replacement) volumeCheck(m api.MemberStatus) *activities.VolumeCheck {
+	return &activities.VolumeCheck{
+		Group: p.group, Lose: p.in.Lose, Command: remedy.Replace(p.in.Cluster, p.record.UniqueName(p.group, p.old)),
+		Address: m.Address, Joined: m.Phase == api.MemberReady, Removal: true,
+	}
 }
 
 // handOver keeps a leader whose work the others that answer cannot take over. Its replacement would be like them, and with a newer etcd on

@@ -114,7 +114,7 @@ func (x *Disruption) call(ctx workflow.Context, opts workflow.ActivityOptions, a
 		return err
 	}
 	if request, ok := in.(temporalact.ReplaceInput); ok { // the group does the rest, within the same limits
-		request.Reason, request.Named = x.reason, !x.reason.Limits().LocalVolumes
+		request.Reason, request.Named = x.reason, x.reason.IsByHand() || !x.reason.Limits().LocalVolumes
 		in = request
 	}
 	if err := x.caller.call(ctx, opts, activity, in, out); err != nil {

@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -33,7 +34,7 @@ func (l *trace) Await(workflow.Context, plan.DisruptionLimits) error {
 
 // do takes one step. Those that are no activity change the limits, the first time only.
 func (l *trace) do(ctx workflow.Context, x *Disruption, step string) (err error) {
-	opts, check := x.caller.Short(step), &kubeact.VolumeCheck{}
+	opts, check := x.caller.Short(step), &activities.VolumeCheck{}
 	switch step {
 	case "pause", "close":
 		if !slices.Contains(l.steps, "wait") {
@@ -70,7 +71,8 @@ func TestDisruptionAppliesTheLimitsOfItsReason(t *testing.T) {
 		"a repair is not paused":            {reason: plan.ForRepair, steps: "pause cordon drain delete", want: "cordon drain delete"},
 		"a scale-down checks local volumes": {reason: plan.ForScaleDown, steps: "unchecked", fails: fault.Internal},
 		"and drains":                        {reason: plan.ForScaleDown, steps: "cordon delete", want: "cordon", fails: fault.Internal},
-		"force does neither":                {reason: plan.ForForce, steps: "unchecked delete", want: "unchecked delete"},
+		"force does not drain":              {reason: plan.ForForce, steps: "cordon delete", want: "cordon delete"},
+		"but checks":                        {reason: plan.ForForce, steps: "unchecked", fails: fault.Internal},
 		"a change has to know its limits":   {reason: plan.ForChange, steps: "cordon", unaware: true, fails: fault.Internal},
 	} {
 		t.Run(name, func(t *testing.T) {

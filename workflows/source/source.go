@@ -145,6 +145,7 @@ func apply(ctx workflow.Context, source string, c gitops.FollowedCluster, change
 		Cluster: change.Spec, From: change.From, RemoveGroups: change.RemoveGroups, Origin: origin, DriftOnly: corrects,
 		Removals: api.Removals{
 			Shrink: change.Removals || change.Shrink, ShrinkGroups: change.ShrinkGroups, Prune: change.Removals, RemoveAddons: change.RemoveAddons,
+			Lose: change.Lose,
 		},
 	})
 	var run workflow.Execution

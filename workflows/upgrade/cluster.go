@@ -34,6 +34,8 @@ type Cluster struct {
 	NewControlPlanes []string
 	// Ended are wanted groups whose workflows the record names, although their removal has ended them.
 	Ended []string
+	// Lose names the local volumes that the change may lose.
+	Lose cluster.Lose
 
 	// gone are the ids of machines that are known to be deleted, also if their groups still report them.
 	gone []string

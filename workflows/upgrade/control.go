@@ -31,7 +31,7 @@ type Control struct {
 	// PlanOnly says that the run changes nothing, and Continued that it continues an earlier one.
 	PlanOnly, Continued bool
 	// Replace does the work of ReplaceNode. begun says that a control plane is out of etcd, also after an error.
-	Replace func(ctx workflow.Context, node string) (out api.ReplaceNodeResult, begun bool, err error)
+	Replace func(ctx workflow.Context, node string, lose cluster.Lose) (out api.ReplaceNodeResult, begun bool, err error)
 	// Unreplaced is the node whose replacement a cancellation has stopped.
 	Unreplaced string
 	// NextRun returns the error with which the workflow continues as new, with a state.
@@ -225,7 +225,7 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 	case api.SignalSkipNode:
 		return c.skipper().skip(req.Node), nil
 	case api.SignalReplaceNode:
-		return c.requestReplacement(req.Node), nil
+		return c.requestReplacement(req.Node, req.Lose), nil
 	}
 	return "", runbook.Fail(fault.Invalid, "an upgrade has no request %q", op)
 }

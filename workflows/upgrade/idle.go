@@ -67,12 +67,13 @@ func (c *Control) isInRemovedGroup(node string) bool {
 }
 
 // requestReplacement leaves the work to handleReplacements. A repeated request retries a replacement that is blocked.
-func (c *Control) requestReplacement(node string) string {
+func (c *Control) requestReplacement(node string, lose cluster.Lose) string {
 	if c.replacing() == "" {
 		c.replacements = append(c.replacements[max(0, len(c.replacements)+1-maxReplacements):], api.NodeReplacement{Node: node})
 		c.Book.Progress.Replacing = node
 	}
-	c.replacements[len(c.replacements)-1].Blocked = nil
+	last := &c.replacements[len(c.replacements)-1]
+	last.Blocked, last.Lose = nil, last.Lose.With(lose)
 	c.Book.Retried++
 	return node + " is being replaced"
 }
@@ -110,13 +111,13 @@ func (c *Control) removeReplacementSteps() {
 
 // replace does the work of a request. Once a control plane is out of etcd, a failure blocks the upgrade.
 func (c *Control) replace(ctx workflow.Context, r *api.NodeReplacement) (api.ReplaceNodeResult, error) {
-	out, begun, err := c.Replace(ctx, r.Node)
+	out, begun, err := c.Replace(ctx, r.Node, r.Lose)
 	name, unique := out.Node, cmp.Or(out.UniqueName, out.Node) // a deleted machine is known by its name, not by its id
 	for begun && err != nil && ctx.Err() == nil {
 		c.stale, r.Blocked = true, runbook.FailureOf(err)
 		err = c.Book.AwaitResume(ctx, "replace "+name, r.Blocked.Message)
 		if r.Blocked = nil; err == nil {
-			out, _, err = c.Replace(ctx, unique)
+			out, _, err = c.Replace(ctx, unique, r.Lose)
 		}
 	}
 	return out, err

@@ -202,7 +202,7 @@ func (n *nodeUpgrade) activate(ctx workflow.Context, out talosact.ApplyConfigRes
 func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 	in := temporalact.ReplaceInput{
 		Ref: n.in.Ref, Group: n.in.Target.Group, Machine: n.in.Target.Node.MachineID, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
-		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group), ResetsDrain: true,
+		Drain: n.in.Strategy.DrainOverride(n.in.Stage.Spec, n.in.Target.Group), ResetsDrain: true, Lose: n.in.Lose,
 	}
 	if err := n.step(ctx, "request a new machine", func(ctx workflow.Context) error {
 		if n.in.InPlace {

@@ -302,7 +302,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 			Ref: r.book.Ref(), Target: targets[at], Work: does, Stage: want, Seen: n.observed, ControlPlanes: r.cluster.ControlPlanes(),
 			Strategy: *r.strategy, CloudContext: r.book.CloudContext, Roll: cluster.LifecycleID(r.book.Ref().Name),
 			Components: upgradeplan.ComponentVersions(n.observed, string(work), want.Pinned.KubernetesVersion), Last: r.isLastControlPlane(n),
-			InPlace: work == api.WorkReplace && slices.Contains(r.cluster.Resolved.InPlace, n.Group),
+			InPlace: work == api.WorkReplace && slices.Contains(r.cluster.Resolved.InPlace, n.Group), Lose: r.cluster.Lose,
 		})
 	}
 	return nil

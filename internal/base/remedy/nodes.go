@@ -3,6 +3,14 @@ package remedy
 // Replace replaces a node that does not come back, with the loss of its disk.
 func Replace(cluster, node string) Remedy { return ichor("replace", cluster, node) }
 
+// Losing is a command that deletes machines, with the consent to the loss of some local volumes.
+func Losing(deletion Remedy, volumes ...string) Remedy {
+	for _, v := range volumes {
+		deletion += " " + command("--lose", v)
+	}
+	return deletion
+}
+
 // ReplaceMember replaces a control plane whose member of etcd is missing or broken.
 func ReplaceMember(cluster, node string) Remedy { return ichor("replace", cluster, node) }
 

@@ -138,7 +138,7 @@ func open(cfg *rest.Config, opts Options, invalid error) (*Client, error) {
 	}
 	cached := memory.NewMemCacheClient(disc)
 	manifests := &Manifests{core: all.CoreV1(), dynamic: dyn, mapper: restmapper.NewDeferredDiscoveryRESTMapper(cached)}
-	nodes := &NodeObjects{core: all.CoreV1()}
+	nodes := &NodeObjects{core: all.CoreV1(), apps: all.AppsV1(), dynamic: dyn}
 	return &Client{
 		Manifests:     manifests,
 		NodeObjects:   nodes,

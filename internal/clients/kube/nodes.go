@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -22,7 +24,9 @@ const uninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
 
 // NodeObjects reads and changes the Node objects of a cluster: their cordons, holds, taints and labels.
 type NodeObjects struct {
-	core coreclient.CoreV1Interface
+	core    coreclient.CoreV1Interface
+	apps    appsclient.AppsV1Interface
+	dynamic dynamic.Interface
 }
 
 // Nodes lists all nodes, sorted by name.

@@ -15,7 +15,21 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/machineconfig"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
+
+// Volumes returns the volumes of a node's config that exist and may have data. Errors as of Machines.Config.
+func (Machines) Volumes(ctx context.Context, bundle secrets.Value, address string) ([]cluster.Volume, error) {
+	n, err := Dial(ctx, bundle, address)
+	if err != nil {
+		return nil, err
+	}
+	r := hardwareReader{node: n.system}
+	if err := closeAfter(n, r.readVolumes(ctx)); err != nil {
+		return nil, err
+	}
+	return r.out.Volumes, nil
+}
 
 // readVolumes reads what depends on the config of a node: its volumes and its addresses. The status of a volume tells only of the key
 // that has opened it, so the others are taken from the config.

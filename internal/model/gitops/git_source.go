@@ -185,9 +185,11 @@ type FollowedCluster struct {
 	Failures int       `json:"failures,omitempty"`
 	Retry    time.Time `json:"retry,omitzero"`
 	// Removes is what the file deletes: node groups, ControlPlaneGroup for some control planes, GROUP/max for machines above its
-	// max, and addon/NAME. Approved is what of it an operator has approved.
+	// max, addon/NAME, and NODE=VOLUME. Approved is what of it an operator has approved.
 	Removes  []string `json:"removes,omitempty"`
 	Approved []string `json:"approved,omitempty"`
+	// Loses are the local volumes for which the last run was refused, as NODE=VOLUME.
+	Loses []string `json:"loses,omitempty"`
 	// Reported is the last state and message that the webhook got.
 	Reported string `json:"reported,omitempty"`
 	// Changed is the commit in which the file got its meaning, broke or vanished. The status of the cluster goes there.

@@ -20,13 +20,16 @@ const (
 	ForDeletion  DisruptionReason = "deletion"
 )
 
+// IsByHand reports whether a person has named the machines, or has forced their deletion.
+func (r DisruptionReason) IsByHand() bool { return r == ForCommand || r == ForForce }
+
 // DisruptionLimits is a set of the limits that people put on disruptions.
 type DisruptionLimits struct {
 	// Pause is that of the cluster's operation. Window and Approval are those of the strategy.
 	Pause, Window, Approval bool
 	// Budgets says that a node which may have pods is drained, and workloads are restarted, within their PodDisruptionBudgets.
 	Budgets bool
-	// LocalVolumes says that a machine with local volumes is not deleted.
+	// LocalVolumes says that a machine with local volumes is not deleted without a consent to their loss.
 	LocalVolumes bool
 }
 
@@ -52,9 +55,9 @@ func DisruptionRules() []DisruptionRule {
 		{ForScaleDown, DisruptionLimits{Budgets: true, LocalVolumes: true}},
 		{ForRepair, DisruptionLimits{Budgets: true, LocalVolumes: true}},
 		{ForOrphan, DisruptionLimits{LocalVolumes: true}},
-		{ForCommand, DisruptionLimits{Budgets: true}},
+		{ForCommand, DisruptionLimits{Budgets: true, LocalVolumes: true}},
 		{ForFailure, DisruptionLimits{Budgets: true}},
-		{ForForce, DisruptionLimits{}},
+		{ForForce, DisruptionLimits{LocalVolumes: true}},
 		{ForRestore, DisruptionLimits{}},
 		{ForDeletion, DisruptionLimits{}},
 	}

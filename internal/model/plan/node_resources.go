@@ -188,4 +188,6 @@ type NodeSettings struct {
 	// KubeletDigest and VolumesDigest cover all settings of the kubelet but labels and taints, and all of volumes. So they
 	// also change with those whose effect on the size of a node is not estimated.
 	KubeletDigest, VolumesDigest string
+	// Volumes are the ids of the user and raw volumes.
+	Volumes []string
 }

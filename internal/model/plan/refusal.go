@@ -7,6 +7,8 @@ type Refusal struct {
 	Reason string `json:"reason"`
 	// Kind tells refusals apart where a program decides by them.
 	Kind RefusalKind `json:"kind,omitempty"`
+	// Lose is the consent that ends a refusal for local volumes: cluster.LossesOn, separated by spaces.
+	Lose string `json:"lose,omitempty"`
 }
 
 // StuckBudget is a disruption budget that allows no eviction even while all its pods are healthy.

@@ -60,7 +60,7 @@ type Operator interface {
 	Scale(ctx context.Context, r ScaleRequest) (GroupReply, error)
 	PauseGroup(ctx context.Context, r GroupRequest) (GroupReply, error)
 	ResumeGroup(ctx context.Context, r GroupRequest) (GroupReply, error)
-	Replace(ctx context.Context, r NodeRequest) (Started, error)
+	Replace(ctx context.Context, r ReplaceRequest) (Started, error)
 	Backup(ctx context.Context, r ClusterRequest) (Started, error)
 }
 

@@ -171,7 +171,7 @@ func (a handledOperator) ResumeGroup(ctx context.Context, r GroupRequest) (Group
 	return handle(ctx, a.h, "ResumeGroup", API.ResumeGroup, r)
 }
 
-func (a handledOperator) Replace(ctx context.Context, r NodeRequest) (Started, error) {
+func (a handledOperator) Replace(ctx context.Context, r ReplaceRequest) (Started, error) {
 	return handle(ctx, a.h, "Replace", API.Replace, r)
 }
 

@@ -73,8 +73,19 @@ func (r *RotateRequest) subject() Subject {
 	return s
 }
 
-func (a operator) Replace(ctx context.Context, r NodeRequest) (Started, error) {
-	return a.repair(ctx, r, api.TypeReplaceNode, "replace "+r.Node, api.ReplaceNodeInput{Cluster: r.Cluster, Node: r.Node})
+// ReplaceRequest replaces the machine of a node.
+type ReplaceRequest struct {
+	NodeRequest
+	// Lose names the local volumes that may be lost.
+	Lose []string `json:"lose,omitempty"`
+}
+
+func (r *ReplaceRequest) subject() Subject {
+	return ofCluster(&r.ClusterRequest, Part("node", r.Node), Part("lose", strings.Join(r.Lose, " ")))
+}
+
+func (a operator) Replace(ctx context.Context, r ReplaceRequest) (Started, error) {
+	return a.repair(ctx, r.NodeRequest, api.TypeReplaceNode, "replace "+r.Node, api.ReplaceNodeInput{Cluster: r.Cluster, Node: r.Node, Lose: r.Lose})
 }
 
 func (a lifecycler) Rollback(ctx context.Context, r RollbackRequest) (Started, error) {
@@ -108,9 +119,9 @@ func (a direct) repair(ctx context.Context, r NodeRequest, kind, summary string,
 		return out, err
 	}
 	a.tellOwner(ctx, name, afterRepair, &out.Warned)
-	if kind == api.TypeReplaceNode {
+	if replace, ok := in.(api.ReplaceNodeInput); ok {
 		if l := waitingChange(ctx, t, name, r.Node); l != nil {
-			err = a.replaceThrough(ctx, t, l, r, &out)
+			err = a.replaceThrough(ctx, t, l, ReplaceRequest{r, replace.Lose}, &out)
 			return out, err
 		}
 	}

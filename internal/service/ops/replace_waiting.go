@@ -29,8 +29,8 @@ func waitingChange(ctx context.Context, t client.Client, name, node string) *run
 }
 
 // replaceThrough has a change that waits replace a node.
-func (a direct) replaceThrough(ctx context.Context, t client.Client, l *runs.Lifecycle, r NodeRequest, out *Started) error {
-	name, req := r.Cluster, api.UpgradeRequest{RequestID: r.ID, Node: r.Node, Reason: r.Reason, By: a.by}
+func (a direct) replaceThrough(ctx context.Context, t client.Client, l *runs.Lifecycle, r ReplaceRequest, out *Started) error {
+	name, req := r.Cluster, api.UpgradeRequest{RequestID: r.ID, Node: r.Node, Lose: r.Lose, Reason: r.Reason, By: a.by}
 	_, err := requestUpgrade(ctx, requester{a.queue, &out.Warned}, t, name, l.RunID, api.SignalReplaceNode, req, r.wait())
 	if _, silent := errors.AsType[report.Unanswered](err); silent {
 		return fault.New(fault.Unavailable, "replace "+r.Node, "no answer within %s; check the workers with: %s; then run the command again",

@@ -34,8 +34,10 @@ type ScaleRequest struct {
 	By int  `json:"by,omitempty"`
 	// Delete has names of nodes, provider IDs or machine ids.
 	Delete []string `json:"delete,omitzero"`
-	// Force skips the drain and the check for local volumes.
+	// Force skips the drain.
 	Force bool `json:"force,omitempty"`
+	// Lose names the local volumes of the nodes in Delete that may be lost.
+	Lose []string `json:"lose,omitempty"`
 }
 
 func (r *ScaleRequest) subject() Subject {
@@ -43,7 +45,8 @@ func (r *ScaleRequest) subject() Subject {
 	if r.To != nil {
 		to = fmt.Sprint("to ", *r.To)
 	}
-	return ofGroup(r.Group, &r.Request, to, Part("by", r.By), Part("delete", strings.Join(r.Delete, " ")), partIf("force", r.Force))
+	return ofGroup(r.Group, &r.Request, to, Part("by", r.By), Part("delete", strings.Join(r.Delete, " ")), partIf("force", r.Force),
+		Part("lose", strings.Join(r.Lose, " ")))
 }
 
 // GroupReply is the answer of a node group.
@@ -72,8 +75,10 @@ func (a operator) Scale(ctx context.Context, r ScaleRequest) (GroupReply, error)
 		wrong = "give exactly one of --to, --by and --delete"
 	case r.Force && r.By != 0:
 		wrong = "--force cannot be combined with --by, which deletes nothing"
+	case len(r.Lose) > 0 && r.Delete == nil:
+		wrong = "--lose needs --delete, which names the nodes"
 	default:
-		req := api.ScaleRequest{Target: r.To, Delta: r.By, Nodes: r.Delete, Force: r.Force}
+		req := api.ScaleRequest{Target: r.To, Delta: r.By, Nodes: r.Delete, Force: r.Force, Lose: r.Lose}
 		if r.To != nil && r.Seen.Target != nil && *r.To >= *r.Seen.Target { // the group may grow beyond that size after checkGroup
 			req.Drain = &cluster.DrainRequest{DeleteLocalVolumes: new(false)}
 		}

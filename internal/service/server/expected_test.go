@@ -126,7 +126,7 @@ var expected = []expectation{
 	{"POST /api/v1/unprotect", aCluster, admins},
 	{"POST /api/v1/replace", aNode, admins},
 	{"POST /api/v1/scale", `{"group": "NAME/worker", "to": 0, "force": true}`, admins},
-	{"POST /api/v1/scale", `{"group": "NAME/worker", "delete": ["n1"]}`, admins},
+	{"POST /api/v1/scale", `{"group": "NAME/worker", "delete": ["n1"], "lose": ["u-data"]}`, admins},
 
 	{"GET /static/{file}", "", anybody},
 	{"GET /{$}", "", members},

@@ -21,7 +21,7 @@ func (g *guard) checkLoss(ctx context.Context, rt route, request any, on target)
 		return need(access.Delete, "canceling a creation deletes the cluster")
 	case !scales:
 	case r.Force || r.Delete != nil:
-		return need(access.DeleteNodes, "--force and --delete also delete local volumes")
+		return need(access.DeleteNodes, "--force and --delete can destroy data")
 	case r.To != nil && on.record.DrainOf(path.Base(r.Group)).DeleteLocalVolumes:
 		if err := need(access.DeleteNodes, "a smaller size deletes local volumes in this group; --by only adds machines"); err != nil && !g.keepsNodes(ctx, r) {
 			return err

@@ -42,7 +42,13 @@ func (w *World) stops(ctx context.Context, kind Kind, m *machine) {
 // keepsData lets a machine with local volumes be deleted only with its cluster, or after people have given them up.
 func (w *World) keepsData(ctx context.Context, m *machine) {
 	by := Event{Cluster: m.cluster(), By: callerOf(ctx)}
-	if claims := w.pinned[m.Name]; len(claims) > 0 && !w.givenUp[m.Name] && w.inService(by) {
+	claims := slices.Clone(w.pinned[m.Name])
+	if m.box == nil && w.nodeObject(m) != nil {
+		for _, v := range m.active.volumes() {
+			claims = append(claims, v.id)
+		}
+	}
+	if len(claims) > 0 && !w.givenUp[m.Name] && w.inService(by) {
 		w.violate(m, "%s deletes it with the volumes of %s", by.By.WorkflowType, claims)
 	}
 }

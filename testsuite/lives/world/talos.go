@@ -17,6 +17,7 @@ import (
 
 // Talos is the machine API of all nodes, as of Talos 1.13 and 1.14. Of older versions it has only the upgrade.
 type Talos interface {
+	activities.NodeVolumes
 	activities.Machines
 	activities.Completer
 	registry.PoolNodes

@@ -70,13 +70,19 @@ func nodeSettings(cfg coreconfig.Provider) (plan.NodeSettings, error) {
 // settings are those of a node while its config is read.
 type settings struct{ plan.NodeSettings }
 
-// hardware reads what the config takes away of memory and disk.
+// hardware reads what the config takes away of memory and disk, and the volumes that it declares.
 func (n *settings) hardware(cfg coreconfig.Provider) {
 	n.Kubelet.Further = hugePages(cfg)
 	volume, _ := cfg.Volumes().ByName(constants.EphemeralPartitionLabel)
 	p := volume.Provisioning()
 	n.Kubelet.Ephemeral = plan.VolumeLimit{
 		Bytes: int64(min(p.MaxSize().ValueOrZero(), 1<<62)), Percent: int64(min(p.RelativeMaxSize().ValueOrZero(), 100)), Spare: p.MaxSizeNegative(),
+	}
+	for _, v := range cfg.UserVolumeConfigs() {
+		n.Volumes = append(n.Volumes, constants.UserVolumePrefix+v.Name())
+	}
+	for _, v := range cfg.RawVolumeConfigs() {
+		n.Volumes = append(n.Volumes, constants.RawVolumePrefix+v.Name())
 	}
 }
 

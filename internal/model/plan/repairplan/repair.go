@@ -89,7 +89,7 @@ func (s *RepairState) choose(v RepairView, at time.Time, step *RepairStep) (meas
 		return cmp.Or(a.rank()-b.rank(), a.record.Since.Compare(b.record.Since), strings.Compare(a.node.Name, b.node.Name))
 	})
 	for _, c := range all {
-		note := RepairNote{Group: c.group.Name, Node: c.node.Name}
+		note := RepairNote{Group: c.group.Name, Node: c.node.Name, Lose: c.node.Lose}
 		why, do := c.sparedOrPinned()
 		if c.needsHold() {
 			step.Hold = append(step.Hold, RepairStep{Group: c.group.Name, Node: c.node})
@@ -201,7 +201,7 @@ func (c repairCase) needsHold() bool {
 }
 
 func (c repairCase) replaceCommand() remedy.Remedy {
-	return remedy.Replace(c.view.Cluster, c.node.Name)
+	return remedy.Losing(remedy.Replace(c.view.Cluster, c.node.Name), strings.Fields(c.node.Lose)...)
 }
 
 // forecast says what happens to a node that has still time.

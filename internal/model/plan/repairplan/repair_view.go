@@ -56,8 +56,10 @@ type RepairNode struct {
 	Held string `json:"held,omitempty"`
 	// Off says that its machine is stopped, so that it cannot be rebooted.
 	Off bool `json:"off,omitempty"`
-	// Volumes names the claims whose data may be only on its disk. Such a node is not replaced unasked.
+	// Volumes names the data that may be only on its disk. Such a node is not replaced unasked.
 	Volumes string `json:"volumes,omitempty"`
+	// Lose has the names by which a person gives them up, separated by spaces.
+	Lose string `json:"lose,omitempty"`
 }
 
 // mostClaims limits the claims that RepairNode.Volumes names.
@@ -72,9 +74,14 @@ func DescribeClaims(claims []string) string {
 }
 
 // LocalVolumesRefusal says why the machine of a node in a group is not deleted, and what allows it. It follows the name of the node.
-func LocalVolumesRefusal(group string, claims []string) string {
-	return fmt.Sprintf("has local volumes (%s), which would be lost with its machine; move their data and delete the claims, "+
-		"or set deleteLocalVolumes for group %s in spec.updates.groups", DescribeClaims(claims), group)
+// accept is the command with the consent, if there is one.
+func LocalVolumesRefusal(group string, volumes []string, accept remedy.Remedy) string {
+	text := fmt.Sprintf("has local volumes (%s), which would be lost with its machine; move their data and delete them, "+
+		"or set deleteLocalVolumes for group %s in spec.updates.groups", DescribeClaims(volumes), group)
+	if accept != "" {
+		text += ", or accept the loss with: " + string(accept)
+	}
+	return text
 }
 
 // RepairProgress is the state of a replacement. Of Gone, Draining and Failed at most one is set.
@@ -141,6 +148,8 @@ type RepairNote struct {
 	Text  string `json:"text"`
 	// Do is a command for a person, if nothing happens without one.
 	Do remedy.Remedy `json:"do,omitempty"`
+	// Lose is that of the node.
+	Lose string `json:"lose,omitempty"`
 	// Extent is that of the group, if the node is left alone.
 	Extent RepairExtent `json:"extent,omitempty"`
 }

@@ -16,6 +16,8 @@ type StrategyOverride struct {
 	Cleared []string
 	// Replace ignores the spec's updates.
 	Replace bool
+	// Lose is the consent to the loss of local volumes, which no spec has.
+	Lose []string
 }
 
 // Complete is the override for a strategy that was merged already. One that says nothing is the spec's.

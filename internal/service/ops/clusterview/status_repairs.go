@@ -40,7 +40,7 @@ func noteRepairs(groups []api.GroupStatus, notes []repairplan.RepairNote) {
 			m := &g.Members[i]
 			at := slices.IndexFunc(notes, func(n repairplan.RepairNote) bool { return n.Node == m.Name })
 			if at >= 0 && m.Degraded() {
-				m.Note += "; " + notes[at].Text
+				m.Note, m.Holds = m.Note+"; "+notes[at].Text, notes[at].Lose
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	switch {
 	case s.Standalone:
 	case s.Role != cluster.RoleControlPlane:
-		last = "replace it: " + remedy.Replace(s.Cluster.Name, m.Name)
+		last = replaceAdvice(s, m)
 	default:
 		last = controlPlaneAdvice(s, m)
 	}
@@ -54,12 +54,16 @@ func recoveryAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	return "if it does not come back, " + last
 }
 
+func replaceAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
+	return "replace it: " + remedy.Losing(remedy.Replace(s.Cluster.Name, m.Name), strings.Fields(m.Holds)...)
+}
+
 // controlPlaneAdvice is the remedy for a control plane that does not come back. A replacement needs the quorum of the others, and a restore
 // needs proof that it is lost, which only the cloud gives. The only control plane has neither while its machine runs, unless it has a replica.
 func controlPlaneAdvice(s api.GroupStatus, m api.GroupMember) remedy.Remedy {
 	return map[report.ActionKind]remedy.Remedy{
 		report.ActionRestore: "restore the cluster (with the datastore etcd, changes since the last backup are lost): " + remedy.Restore(s.Cluster.Name),
-		report.ActionReplace: "replace it: " + remedy.Replace(s.Cluster.Name, m.Name),
+		report.ActionReplace: replaceAdvice(s, m),
 	}[controlPlaneAction(s, m)]
 }
 

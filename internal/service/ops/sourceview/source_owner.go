@@ -28,6 +28,8 @@ type Owner struct {
 	OpenRun string `json:"-"`
 	// message explains State. wavesProblem is that of a file of waves which the source has read; only ichor status sets it.
 	message, wavesProblem string
+	// commit is the short id of the one with the wanted spec; empty for a Cluster object, which an annotation approves.
+	commit string
 }
 
 func (o Owner) String() string {
@@ -53,9 +55,13 @@ func OwnerIn(f gitops.Following, rec cluster.Record) *Owner {
 		return nil
 	}
 	c := f.Cluster
+	commit := gitops.GitCommit{ID: c.Commit}.Short()
+	if _, object := rec.Owner.Object(); object {
+		commit = ""
+	}
 	return &Owner{
 		Owner: rec.Owner, File: c.File, State: c.State, Paused: f.Source.Pauses(c.Name), Actions: SourceActions(f.Source, c), GitSource: f.Source,
-		OpenRun: c.RunID, message: c.Message,
+		OpenRun: c.RunID, message: c.Message, commit: commit,
 	}
 }
 
@@ -66,6 +72,8 @@ func (o *Owner) Continue(name string) remedy.Remedy {
 	case o == nil:
 	case o.Paused || o.State == gitops.FollowStopped || o.State == gitops.FollowFailed:
 		return remedy.Remedy("correct or revert "+o.File+" in Git, or continue with the same commit: ") + remedy.ResumeSourceCluster(o.GitSource.Name, name)
+	case o.State == gitops.FollowApproval && o.commit != "":
+		return remedy.Remedy("revert "+o.File+" in Git, or approve what it deletes: ") + remedy.ApproveCommit(name, o.commit)
 	case o.State != gitops.FollowApplied && o.State != gitops.FollowMissing && o.State != gitops.FollowDeleted:
 		return "it goes on from Git; see what its source waits for: " + remedy.ShowSource(o.GitSource.Name)
 	}
