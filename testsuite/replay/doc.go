@@ -21,10 +21,11 @@
 //	release2-pool  nodes of a pool that are reinstalled in place, and changes while a machine is dead
 //	release2-launches
 //	               a creation in which the cloud accepts machines, and then does not start them
+//	release2-*     the other scenarios in the name, with the released commit 677e4566
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:
 //
-//	go run ./testsuite/replay/record -what SCENARIO -out testsuite/replay/histories/release2-SCENARIO
+//	go run ./testsuite/replay/record -what SCENARIO -out testsuite/replay/histories/release3-SCENARIO
 //
 // Until the release, a later change may outdate these folders: record them again. Those of released commits never change.
 // The scenarios are apply, drift, upgrade, phases, repair, rotate, nodes, max, typos, ahead, elsewhere and launches (with ICHOR_TEST_CLOUD=aws),
@@ -36,5 +37,5 @@
 //
 // The scenario update begins with those programs, and ends with the current ones:
 //
-//	go run ./testsuite/replay/record -what update -programs bin/released/e5e22c8a -out testsuite/replay/histories/release2
+//	go run ./testsuite/replay/record -what update -programs bin/released/677e4566 -out testsuite/replay/histories/release3
 package replay

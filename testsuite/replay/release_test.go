@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/converter"
+
+	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // TestUpdateIsRecorded requires a run of a released commit that continues as new because a newer worker runs it, and runs that
@@ -51,4 +53,13 @@ func (h history) markers(t *testing.T) []string {
 		}
 	}
 	return out
+}
+
+// release returns the release that a history follows.
+func (h history) release() runbook.Release {
+	newest := runbook.ReleaseIn(nil)
+	for _, e := range h.GetEvents() {
+		newest = max(newest, runbook.ReleaseIn(e.GetUpsertWorkflowSearchAttributesEventAttributes().GetSearchAttributes()))
+	}
+	return newest
 }

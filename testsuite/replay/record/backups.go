@@ -9,7 +9,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// backups records a backup by schedule and one by request, the deletion of expired ones, and a deleted cluster that returns.
+// backups records a backup by schedule and one by request, a snapshot, a check of the account, the deletion of expired backups, and a
+// deleted cluster that returns.
 func (r *recorder) backups(ctx context.Context) error {
 	const name = "saved"
 	c, err := r.spec(name)
@@ -27,6 +28,9 @@ func (r *recorder) backups(ctx context.Context) error {
 		func(ctx context.Context) error { return r.keepLatest(ctx, "backup-scheduled", api.TypeBackupCluster) },
 		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "backup", name) },
 		r.saving("backup-asked", cluster.SnapshotID(name)),
+		r.executing("snapshot", cluster.SnapshotID(name), api.TypeSnapshotCluster, api.SnapshotClusterInput{Cluster: name}),
+		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "doctor") },
+		func(ctx context.Context) error { return r.keepLatest(ctx, "account-checked", api.TypeCheckAccount) },
 		trigger(api.ExpireBackupsID),
 		func(ctx context.Context) error { return r.keepLatest(ctx, "backups-expired", api.TypeExpireBackups) },
 		r.deleting(name),
@@ -34,4 +38,16 @@ func (r *recorder) backups(ctx context.Context) error {
 		r.saving("recovered", cluster.LifecycleID(name)),
 		r.deleting(name),
 	)
+}
+
+// executing runs a workflow to its end, and keeps the run.
+func (r *recorder) executing(file, id, kind string, in any) func(context.Context) error {
+	return func(ctx context.Context) error {
+		run, err := r.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: id, TaskQueue: api.TaskQueue}, kind, in)
+		if err != nil {
+			return err
+		}
+		r.keeps = append(r.keeps, kept{file, id, run.GetRunID()})
+		return run.Get(ctx, nil)
+	}
 }

@@ -26,7 +26,7 @@ func main() { stack.Main("record", record) }
 
 func record(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("record", flag.ContinueOnError)
-	out := flags.String("out", "testsuite/replay/histories/release2-upgrade", "where the histories go, below the repository's root")
+	out := flags.String("out", "testsuite/replay/histories/release3-upgrade", "where the histories go, below the repository's root")
 	what := flags.String("what", "upgrade", "which scenarios: one of "+strings.Join(whats, ", ")+"; life has all others")
 	keep := flags.String("keep", "", "a folder for the store and Temporal's database as they are at the end")
 	prefix := flags.String("loopback-prefix", "127.98", "first two octets of the emulated public addresses")
