@@ -94,7 +94,7 @@ export ICHOR_SCALE_SEED = $(SEED)
 export ICHOR_SCALE_OPERATIONS = $(OPERATIONS)
 
 # The released commits, the newest last. RELEASES=c9df9038 tests one alone.
-RELEASES := f8892d5 885e331 7cfed41 c9df9038 7630e8e9 31e08832 e5e22c8a
+RELEASES := f8892d5 885e331 7cfed41 c9df9038 7630e8e9 31e08832 e5e22c8a 677e4566
 export ICHOR_TEST_RELEASES = $(RELEASES)
 newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
 # e2e/datastore runs the last worker that does not know kine.

@@ -7,7 +7,7 @@ import (
 )
 
 // Source is the version that this source code has once it is released. tools/version reads this line.
-const Source = "0.8.0"
+const Source = "0.9.0"
 
 // releases are the versions before Source with their commits, the newest last.
 var releases = []struct{ version, commit string }{
@@ -18,6 +18,7 @@ var releases = []struct{ version, commit string }{
 	{"0.5.0", "7630e8e908ac48f8cc383f6c90bacca67d9d1a6c"},
 	{"0.6.0", "31e08832c9679332d92537872f9d8e775b765cf5"},
 	{"0.7.0", "e5e22c8a04f79b0f45042c9c4be2594803131694"},
+	{"0.8.0", "677e45669e36bb676771f90ab6e1f2ce9f1c5b95"},
 }
 
 // namedCommit finds the commit in a version that names one: alone or after "-g", as git describe does; after "-dev.g", as Version does; or

@@ -49,6 +49,9 @@ func TestReleasesAgree(t *testing.T) {
 		slices.Reverse(found)
 		return found
 	}
+	const heading = `^## (\d+\.\d+\.\d+)$`
+	sections := slices.Concat(matches(t, "CHANGELOG.md", heading), matches(t, page, heading))
+	slices.Reverse(sections)
 	for _, tc := range []struct {
 		place     string
 		got, want []string
@@ -58,7 +61,7 @@ func TestReleasesAgree(t *testing.T) {
 		{"appVersion in " + chart, matches(t, chart, `^appVersion: "(.*)"`), []string{Source}},
 		{"the versions in the table of " + page, inPage(`^\| (\d+\.\d+\.\d+) \|`), all},
 		{"the commits in the table of " + page, numbers(inPage("^\\| [\\d.]+ \\| `(\\w+)` \\|")), versions},
-		{"the sections of " + page, inPage(`^## (\d+\.\d+\.\d+)$`), all[1:]},
+		{"the sections of the changelog and " + page, sections, versions[1:]},
 	} {
 		if diff := cmp.Diff(tc.want, tc.got); diff != "" {
 			t.Errorf("%s (-table +there):\n%s", tc.place, diff)
