@@ -111,7 +111,8 @@ func newPause(a *cli.App) *cobra.Command {
 		Long: `pause NAME pauses a cluster's upgrade, apply or rotation. It drains no further node and deletes
 no machine; nodes that are being upgraded in place finish. The pause of a change belongs to
 the cluster: after a new commit, apply or cancel, the next change starts paused. You can also
-pause a cluster before a change begins. Autoscaling and repair continue.
+pause a cluster before a change begins. Autoscaling and repair continue, but repair leaves
+stopped machines alone.
 
 pause CLUSTER/GROUP stops a node group from creating, replacing and deleting machines.
 

@@ -56,7 +56,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"ResolveUpgrade", "RestartClients", "RestartKine", "RestartSilentMachine",
 		"RestoreEtcd", "RestoreNodes", "RestoreObjects", "RevokeAgain", "RevokeSecret", "RollbackNode",
 		"SendNotice", "SetKubeSecrets",
-		"SettleRecord", "SnapshotEtcd", "StopControlPlanes", "StopWorkflows",
+		"SettleRecord", "SnapshotEtcd", "StartStoppedMachine", "StopControlPlanes", "StopWorkflows",
 		"StoreSnapshot", "SyncBootstrapManifests", "SyncEndpoint", "TakeBackup", "UpdateRecord",
 		"UpgradeTalosWhole", "WaitAddons", "WaitBooted", "WaitComponent", "WaitDatabaseLost", "WaitDeleted", "WaitEtcd", "WaitEtcdGate", "WaitGates",
 		"WaitImage", "WaitKine",

@@ -10,6 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/repairplan"
 )
@@ -162,6 +163,7 @@ func (w *Watch) repairGroup(
 			continue
 		}
 		down := repairplan.RepairNode{ID: m.ID, Name: m.Name, Address: m.Address, Private: m.Private, Off: m.Stopped}
+		down.Starts = m.Stopped && !catalog.Of(rec.Spec.Cloud).NoPowerControl
 		if (m.Survivor && rec.Survivors.Since.IsZero() || lossy && !exists) && !rec.DrainOf(name).DeleteLocalVolumes {
 			down.Volumes = repairplan.UnlistedClaims
 		}
@@ -172,6 +174,8 @@ func (w *Watch) repairGroup(
 			down.Held = "the Cluster Autoscaler is removing it"
 		case n.Cordoned:
 			down.Held = "it is cordoned, so it may be under manual maintenance"
+		case m.Stopped && rec.Pause.Active() && !rec.Pause.OfHalt():
+			down.Held = "the cluster is paused, so it may have been stopped on purpose"
 		}
 		g.NotReady = append(g.NotReady, down)
 	}

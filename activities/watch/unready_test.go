@@ -113,7 +113,7 @@ func TestFindUnreadyNodes(t *testing.T) {
 			},
 		},
 		{
-			name: "stopped", want: with(func(n *repairplan.RepairNode) { n.Off = true }),
+			name: "stopped", want: with(func(n *repairplan.RepairNode) { n.Off, n.Starts = true, true }),
 			change: func(_ *fixture.Cluster, f *unreadyFixture, n *cluster.KubeNode) {
 				n.Ready = false
 				member(f, func(m *activities.GroupMember) { m.Stopped = true })

@@ -39,7 +39,7 @@ type broken struct {
 var repairs = []broken{
 	{name: "cut", size: 2, nodes: 1, faults: map[string]any{"isolated": true}, want: replaced},
 	{name: "frozen", size: 2, nodes: 1, faults: map[string]any{"kubeletHangs": true}, want: rebooted},
-	{name: "halted", size: 2, nodes: 1, stops: true, want: replaced},
+	{name: "halted", size: 2, nodes: 1, stops: true, want: rebooted},
 	{name: "killed", size: 2, nodes: 1, faults: map[string]any{"hangs": true}, pods: true, want: replaced},
 	{name: "flapping", size: 2, nodes: 1, faults: map[string]any{"kubeletHangs": true}, flaps: true, want: leftAlone},
 	{name: "fifth", size: 3, nodes: 2, faults: map[string]any{"isolated": true}, want: leftAlone},

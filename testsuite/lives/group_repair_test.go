@@ -12,9 +12,9 @@ import (
 
 func TestGroupOfControlPlanesIsRepaired(t *testing.T) {
 	byHand(t, file{planes: 3, max: 3, repairsPlanes: true}, func(l *life) {
-		l.say("A control plane is turned off, and Ichor replaces it without a command.")
+		l.say("A control plane hangs, and Ichor replaces it without a command.")
 		lost := l.names(planes)[0]
-		l.dies(lost, l.world.SwitchOff)
+		l.dies(lost, l.world.Kill)
 		l.await("it is replaced", func() bool {
 			run := l.latest()
 			return run.Type == api.TypeReplaceNode && run.Status == enumspb.WORKFLOW_EXECUTION_STATUS_COMPLETED
@@ -55,7 +55,7 @@ func (l *life) repairGroupsWhileAnUpgradeWaits() {
 	waits(1)
 
 	lost := l.names(planes)[0]
-	l.dies(lost, l.world.SwitchOff)
+	l.dies(lost, l.world.Kill)
 	if nodes := waits(2).Nodes; len(nodes) == 0 || slices.ContainsFunc(nodes, func(n api.NodeRoll) bool { return n.Name == lost }) {
 		l.t.Fatalf("after the repair of %s the upgrade has the nodes %+v", lost, nodes)
 	}

@@ -2,6 +2,7 @@ package lives
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
@@ -43,6 +44,11 @@ func (l *life) approveDeletions() {
 	l.say("The deletions of a commit are approved.")
 	_, c := l.source()
 	l.consent(l.commits[c.Commit])
+	for _, name := range c.Removes {
+		if node, _, isLoss := strings.Cut(name, "="); isLoss {
+			l.world.GiveUp(node)
+		}
+	}
 	if l.try("approve", demo, "--commit", c.Commit) {
 		l.within(readEvery, l.busy)
 	}

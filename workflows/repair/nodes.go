@@ -82,6 +82,11 @@ func (r *nodeRepairs) observe(ctx workflow.Context) (step repairplan.RepairStep,
 		return step, view.Ended, nil
 	}
 	r.pool = view.Pool
+	for _, g := range view.Groups {
+		for i := range g.NotReady {
+			g.NotReady[i].Starts = g.NotReady[i].Starts && runbook.Since(ctx, runbook.Release3)
+		}
+	}
 	r.state, step = repairplan.NextRepair(r.state, view.RepairView, began, r.times)
 	r.show(ctx, view.Unknown, step.Notes)
 	// People must get to know the end, too, so the run does not end before that.
@@ -129,6 +134,8 @@ func (r *nodeRepairs) act(ctx workflow.Context, step repairplan.RepairStep) {
 	}
 	var err error
 	switch step.Do {
+	case repairplan.RepairStart:
+		r.start(ctx, step)
 	case repairplan.RepairReboot:
 		err = r.reboot(ctx, step)
 	case repairplan.RepairReplace:

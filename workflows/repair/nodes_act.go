@@ -32,6 +32,17 @@ func (r *nodeRepairs) request(summary string) workflow.ActivityOptions {
 	return opts
 }
 
+// start starts a stopped machine. If the cloud has no room for it, that counts as its start, since a new machine may find some. After any
+// other error it is tried again, and the machine stays.
+func (r *nodeRepairs) start(ctx workflow.Context, step repairplan.RepairStep) {
+	err := runbook.Do(ctx, &r.Caller, r.request("start "+step.Node.Name), runbook.ATalos.StartStoppedMachine, r.work(ctx, step))
+	if err == nil || runbook.KindOf(err) == fault.Capacity {
+		r.state = r.state.Started(step, workflow.Now(ctx))
+	} else {
+		r.state = r.state.NotStarted(step, workflow.Now(ctx), runbook.MessageOf(err))
+	}
+}
+
 // reboot reboots a worker node. Its lease keeps upgrades away meanwhile. A machine API that gives no answer is asked again by the
 // next looks. One that refuses to say what runs there takes no command either, so that machine is replaced, unless it is kept.
 func (r *nodeRepairs) reboot(ctx workflow.Context, step repairplan.RepairStep) error {

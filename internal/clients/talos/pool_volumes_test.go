@@ -37,6 +37,9 @@ func TestVolumesOfANode(t *testing.T) {
 	}, h.Volumes); diff != "" {
 		t.Error(diff)
 	}
+	if alone, err := machineAPI.Volumes(t.Context(), m.bundle, m.address); err != nil || !cmp.Equal(alone, h.Volumes) {
+		t.Errorf("the volumes alone: %+v, %v", alone, err)
+	}
 	if diff := cmp.Diff([]cluster.FailedVolume{
 		{ID: "u-data", Error: "no key opens it", Located: true, Undecrypted: true},
 		{ID: "u-nowhere", Error: "no disk suits it"},

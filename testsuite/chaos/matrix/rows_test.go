@@ -66,6 +66,8 @@ var notHere = map[string]string{
 
 	"RestartSilentMachine": "for machines whose first boot hangs, see TestFirstBootHangs of testsuite/lives",
 
+	"StartStoppedMachine": "for machines that people have stopped, see TestRepairStartsStoppedMachines of testsuite/lives",
+
 	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",
 
 	"FindDeparted": "for worker nodes whose change fails or takes long, see TestNodesLeaveDuringAnUpgrade of testsuite/lives",

@@ -15,7 +15,7 @@ import (
 
 const repaired = "repair"
 
-// TestAutomaticRepair turns off control planes of a cluster whose spec lets Ichor repair them.
+// TestAutomaticRepair hangs control planes of a cluster whose spec lets Ichor repair them.
 func TestAutomaticRepair(t *testing.T) {
 	t.Parallel()
 	s := e2e.Start(t, e2e.Options{Settings: map[string]string{"ICHOR_NODE_INTERVAL": "1s", "ICHOR_RECONCILE_INTERVAL": "15s", "ICHOR_REPAIR_AFTER": "2s"}})
@@ -29,10 +29,18 @@ func TestAutomaticRepair(t *testing.T) {
 	s.WantEmpty()
 }
 
+// hang makes a machine hang. Repair would start one that is turned off.
+func hang(s *e2e.System, node string) {
+	s.T.Helper()
+	if err := s.Break(s.T.Context(), s.MachinesOf(repaired)[node], map[string]any{"hangs": true}); err != nil {
+		s.T.Fatal(err)
+	}
+}
+
 // whileIdle has the repair start a replacement of its own.
 func whileIdle(s *e2e.System) {
 	lost := s.NodesOf(repaired, cluster.ControlPlaneGroup)[0]
-	s.ByHand(repaired, lost, stack.PowerOff)
+	hang(s, lost)
 	s.Until("Ichor has replaced "+lost, func() bool {
 		run, err := s.Temporal.DescribeWorkflowExecution(s.T.Context(), cluster.LifecycleID(repaired), "")
 		info := run.GetWorkflowExecutionInfo()
@@ -52,7 +60,7 @@ func whileAnUpgradeWaits(s *e2e.System, group string) {
 	s.UntilUpgrade(repaired, "a new run waits", func(st api.UpgradeStatus) bool { return st.TakesReplacement && len(st.Replacements) == 0 })
 
 	lost := s.NodesOf(repaired, cluster.ControlPlaneGroup)[0]
-	s.ByHand(repaired, lost, stack.PowerOff)
+	hang(s, lost)
 	s.UntilUpgrade(repaired, "it has replaced "+lost, func(st api.UpgradeStatus) bool {
 		planned := func(n api.NodeRoll) bool { return n.Name == lost }
 		return st.TakesReplacement && len(st.Nodes) > 0 && !slices.ContainsFunc(st.Nodes, planned)

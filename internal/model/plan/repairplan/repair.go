@@ -33,7 +33,7 @@ type RepairTimes struct{ Every, Drain time.Duration }
 
 // NextRepair returns what to do after a look at the nodes of a cluster that began at a time. At most one node is under
 // repair: it is rebooted, gets the same time again, and is replaced. Nothing happens while the cause may be another
-// than the node, or while an operation or a person works on it.
+// than the node, or while an operation or a person works on it. A stopped machine is started instead of rebooted, however many there are.
 func NextRepair(s RepairState, v RepairView, at time.Time, t RepairTimes) (RepairState, RepairStep) {
 	step := RepairStep{Pause: t.Every}
 	s.Nodes = slices.Clone(s.Nodes)
@@ -97,6 +97,13 @@ func (s *RepairState) choose(v RepairView, at time.Time, step *RepairStep) (meas
 		switch {
 		case s.Work != nil && s.Work.Node.Name == c.node.Name:
 			note.Text = "is being replaced by " + s.Work.By
+		case c.starts() && (!c.due() || step.Do != ""):
+			measures = true
+			note.Text, note.Do = c.startForecast()
+		case c.starts():
+			current = cmp.Or(current, c.node.Name)
+			step.Do, step.Group, step.Node = RepairStart, c.group.Name, c.node
+			note.Text = "Ichor starts its machine"
 		case !c.due():
 			measures = true
 			note.Text = c.forecast(why)
@@ -131,6 +138,21 @@ func (s *RepairState) current(v RepairView) string {
 }
 
 func (c repairCase) rebooted() bool { return !c.record.Rebooted.IsZero() }
+
+// starts reports whether the machine of the node is started when it is due. That destroys nothing, so only people and operations hold it up.
+func (c repairCase) starts() bool {
+	g := c.group
+	return c.node.Starts && !c.record.Started && (!g.Manual || g.Reboots) && c.node.Held+g.Held+c.view.Busy == ""
+}
+
+// startForecast says when a stopped machine is started. If that has failed, a person may want to replace it.
+func (c repairCase) startForecast() (text string, do remedy.Remedy) {
+	text = "Ichor starts its machine at " + c.record.Since.Add(c.group.After).UTC().Format("15:04 UTC")
+	if c.record.Unstarted == "" {
+		return text + ", unless the node is cordoned", ""
+	}
+	return "its machine could not be started: " + c.record.Unstarted + "; " + text, c.replaceCommand()
+}
 
 // kept reports whether only a person may replace the node.
 func (c repairCase) kept() bool { return c.node.Volumes != "" || c.group.Reboots }
@@ -207,17 +229,22 @@ func (c repairCase) replaceCommand() remedy.Remedy {
 // forecast says what happens to a node that has still time.
 func (c repairCase) forecast(spared string) string {
 	when := c.record.Since.Add(c.group.After).UTC().Format("15:04 UTC")
+	tried := "rebooted at "
+	if c.record.Started {
+		tried = "started at "
+	}
+	tried += c.record.Rebooted.UTC().Format("15:04 UTC")
 	switch {
 	case spared != "":
 		return ""
 	case c.rebooted() && c.kept():
-		return fmt.Sprintf("rebooted at %s; needs manual action if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
+		return tried + "; needs manual action if it is not ready by " + when
 	case c.node.Volumes != "" && (c.node.Off || c.group.ControlPlanes):
 		return "it has local volumes, and needs manual action if it is not ready by " + when
 	case c.node.Off && c.kept():
 		return "it needs manual action if it is not ready by " + when
 	case c.rebooted():
-		return fmt.Sprintf("rebooted at %s, and replaced if it is not ready by %s", c.record.Rebooted.UTC().Format("15:04 UTC"), when)
+		return tried + ", and replaced if it is not ready by " + when
 	}
 	return "Ichor repairs it if it is not ready by " + when
 }

@@ -53,7 +53,7 @@ func repairViews(draw *rand.Rand, sick map[string]bool) RepairView {
 			name := fmt.Sprintf("%s-%02d", g.Name, n)
 			sick[name] = sick[name] && draw.IntN(40) > 0 || draw.IntN(300) == 0
 			if sick[name] {
-				node := RepairNode{ID: name, Name: name, Off: n == 1}
+				node := RepairNode{ID: name, Name: name, Off: n == 1, Starts: n == 1}
 				if n == 2 && !g.ControlPlanes {
 					node.Volumes = "db/data"
 				}
@@ -87,11 +87,17 @@ func TestRepairIsSafe(t *testing.T) {
 			working := s.Work != nil && left > 0
 			var step RepairStep
 			s, step = NextRepair(s, v, at, repairTimes)
-			if step.Do != "" {
+			if step.Do != "" && step.Do != RepairStart {
 				did[step.Do]++
 				allowed(t, v, step, reads.since[step.Node.Name], at, working)
 			}
 			switch step.Do {
+			case RepairStart:
+				if !step.Node.Off || step.Node.Held+v.Busy+v.group(step.Group).Held != "" || at.Sub(reads.since[step.Node.Name]) < 10*time.Minute {
+					t.Fatalf("started too early, or against people: %+v", step)
+				}
+				rebooted[step.Node.Name], reads.since[step.Node.Name] = true, at
+				s = s.Started(step, at)
 			case RepairReboot:
 				if step.Node.Off {
 					t.Fatalf("a stopped machine is rebooted: %+v", step)
@@ -105,8 +111,8 @@ func TestRepairIsSafe(t *testing.T) {
 				reads.since[step.Node.Name] = at
 				s = s.Rebooted(step, at)
 			case RepairReplace:
-				if !rebooted[step.Node.Name] && !step.Node.Off && unanswered[step.Node.Name] < silentReads {
-					t.Fatalf("replaced without a reboot: %+v", step)
+				if !rebooted[step.Node.Name] && unanswered[step.Node.Name] < silentReads {
+					t.Fatalf("replaced without a reboot or a start: %+v", step)
 				}
 				s, left = s.Replacing(step, at, step.Node.Name+"x"), 1+draw.IntN(10)
 				sick[step.Node.Name] = false // its place is taken by a new node, which has the same name here

@@ -28,6 +28,9 @@ type RepairRecord struct {
 	// is not ready.
 	Rebooted time.Time `json:"rebooted,omitzero"`
 	Answers  bool      `json:"answers,omitempty"`
+	// Started says that this was the start of its stopped machine. Unstarted is why the last start has failed.
+	Started   bool   `json:"started,omitempty"`
+	Unstarted string `json:"unstarted,omitempty"`
 	// Silent counts the reads in a row that its machine API has not answered.
 	Silent int `json:"silent,omitempty"`
 	// Held says that the autoscaler is kept from removing it.
@@ -96,7 +99,7 @@ func (s *RepairState) observe(v RepairView, at time.Time) {
 		case slices.Contains(v.Silent, r.Group) && !r.Since.IsZero():
 			r.Since = at // nothing is known of it, so its time starts anew
 		default:
-			r.Since, r.Answers, r.Silent = time.Time{}, false, 0
+			r.Since, r.Answers, r.Silent, r.Unstarted = time.Time{}, false, 0, ""
 		}
 		if g := v.group(r.Group); r.Attempts > 0 && g != nil && len(g.NotReady) > 0 {
 			r.Until = at.Add(repairMemory * g.After) // one fault may take node after node
@@ -168,6 +171,16 @@ func (s RepairState) Holding(step RepairStep) RepairState {
 // Rebooted notes that the node of a step was rebooted. It gets the same time again to become ready.
 func (s RepairState) Rebooted(step RepairStep, at time.Time) RepairState {
 	return s.change(step, func(r *RepairRecord) { r.Since, r.Rebooted = at, at })
+}
+
+// Started notes that the stopped machine of a step was started, which counts as its reboot.
+func (s RepairState) Started(step RepairStep, at time.Time) RepairState {
+	return s.change(step, func(r *RepairRecord) { r.Since, r.Rebooted, r.Started, r.Unstarted = at, at, true, "" })
+}
+
+// NotStarted notes why a stopped machine was not started. That is tried again after the whole time.
+func (s RepairState) NotStarted(step RepairStep, at time.Time, why string) RepairState {
+	return s.change(step, func(r *RepairRecord) { r.Since, r.Unstarted = at, why })
 }
 
 // Answering notes that the machine API of a control plane answers, so that it is not lost.

@@ -94,6 +94,10 @@ func (w *repairWorld) run(minutes int) ([]string, []RepairNote) {
 			s, done = s.Replacing(step, at, fmt.Sprintf("new%d", w.made)), m+replacementMinutes
 		case step.Do == RepairControlPlane:
 			s = s.Failed(step, at, "etcd has no quorum")
+		case step.Do == RepairStart && w.fails:
+			s = s.NotStarted(step, at, "the cloud refuses")
+		case step.Do == RepairStart:
+			s = s.Started(step, at)
 		case step.Do != "" && w.deaf:
 			s = s.Unanswered(step)
 		case step.Do == RepairAsk:
@@ -120,6 +124,12 @@ func planes(size int) []RepairGroup {
 // from is down from a minute on, whatever is done.
 func from(minute int, nodes ...string) func(string, int, []int) bool {
 	return func(n string, m int, _ []int) bool { return m >= minute && slices.Contains(nodes, n) }
+}
+
+func stopAll(v *RepairView, _ int) {
+	for i := range v.Groups[0].NotReady {
+		v.Groups[0].NotReady[i].Off, v.Groups[0].NotReady[i].Starts = true, true
+	}
 }
 
 func pinAll(v *RepairView, _ int) {
@@ -169,12 +179,27 @@ func TestNextRepair(t *testing.T) {
 			world: repairWorld{groups: workers(5), down: from(3, "w1"), deaf: true},
 		},
 		{
-			name: "stopped: replaced without a reboot", minutes: 60, want: []string{"13 replace w1"},
-			world: repairWorld{groups: workers(5), down: from(3, "w1"), change: func(v *RepairView, _ int) {
-				for i := range v.Groups[0].NotReady {
-					v.Groups[0].NotReady[i].Off = true
-				}
+			name: "stopped: started once, then replaced", minutes: 60, want: []string{"13 start w1", "23 replace w1"},
+			world: repairWorld{groups: workers(5), down: from(3, "w1"), change: stopAll},
+		},
+		{
+			name: "all are stopped", minutes: 60, want: []string{"13 start w1", "14 start w2"}, note: "all 2 nodes", do: "ichor group demo/w",
+			world: repairWorld{groups: workers(2), down: from(3, "w1", "w2"), change: stopAll},
+		},
+		{
+			name: "the start fails: it stays", minutes: 30, want: []string{"13 start w1", "23 start w1"}, note: "the cloud refuses", do: "ichor replace demo w1",
+			world: repairWorld{groups: workers(5), down: from(3, "w1"), change: stopAll, fails: true},
+		},
+		{
+			name: "stopped and cordoned", minutes: 30, note: "it is cordoned",
+			world: repairWorld{groups: workers(5), down: from(0, "w1"), change: func(v *RepairView, m int) {
+				stopAll(v, m)
+				v.Groups[0].NotReady[0].Held = "it is cordoned"
 			}},
+		},
+		{
+			name: "stopped without repair", minutes: 30, note: "repair is off", do: "ichor replace demo w1",
+			world: repairWorld{groups: manual, down: from(0, "w1"), change: stopAll},
 		},
 		{
 			name: "flapping: never not ready for long enough", minutes: 120,

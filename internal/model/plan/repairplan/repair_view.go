@@ -56,6 +56,8 @@ type RepairNode struct {
 	Held string `json:"held,omitempty"`
 	// Off says that its machine is stopped, so that it cannot be rebooted.
 	Off bool `json:"off,omitempty"`
+	// Starts says that its machine is stopped, and that its cloud can start it.
+	Starts bool `json:"starts,omitempty"`
 	// Volumes names the data that may be only on its disk. Such a node is not replaced unasked.
 	Volumes string `json:"volumes,omitempty"`
 	// Lose has the names by which a person gives them up, separated by spaces.
@@ -100,6 +102,8 @@ type RepairAction string
 
 // Actions of a repair.
 const (
+	// RepairStart starts a stopped machine.
+	RepairStart RepairAction = "start"
 	// RepairReboot reboots a worker node, if its machine API answers.
 	RepairReboot  RepairAction = "reboot"
 	RepairReplace RepairAction = "replace"
