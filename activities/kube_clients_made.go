@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
@@ -87,4 +88,14 @@ func OpenDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (
 	}
 	p, _, err := clouds.Open(ctx, rec.Spec.Cloud)
 	return rec, p, err
+}
+
+// InheritVolumes is Record.Inherit for a new cluster. Errors: Conflict when its record would be too large for workflows.
+func InheritVolumes(rec *cluster.Record, last cluster.Record) error {
+	rec.Inherit(last)
+	if n := len(cluster.KeptResources(rec.Ref.Name, rec.FormerVolumes)); n > cluster.MaxKeptVolumes {
+		return fault.New(fault.Conflict, "open cluster record", "deleted clusters with this name have kept %d volumes, and the limit is %d; "+
+			"choose another name, or delete some of those that this lists: %s", n, cluster.MaxKeptVolumes, remedy.Status(rec.Ref.Name))
+	}
+	return nil
 }

@@ -100,6 +100,9 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		Labels: spec.Metadata.Labels, Spec: spec.Spec, SpecDigest: digest, Repair: cluster.RepairAuto, CreatedAt: now, UpdatedAt: now,
 	}
 	rec.Schema = cluster.SchemaOf(rec)
+	if err := InheritVolumes(&rec, old); err != nil {
+		return out, err
+	}
 	if rec.Spec.Cloud.HasPool() { // a replacement destroys local data, and most pools have no spare machine
 		rec.Repair, rec.PodsOnControlPlanes = cluster.RepairReboot, len(rec.Spec.NodeGroups) == 0
 	}

@@ -32,7 +32,8 @@ Machines of a pool are reset, but not their data disks; delete waits for dirty o
 they return or are forgotten.
 
 Volumes are kept unless you pass --delete-volumes, which also works after the cluster is
-deleted.
+deleted. ichor status lists kept volumes until they are gone. Once another cluster has the
+name, only --delete-volumes-of deletes them.
 
 Load balancers created by the cluster's controllers are deleted too. Backups are kept for 30
 days by default. With the datastore kine, the objects stay in the database, and delete
@@ -53,11 +54,15 @@ frees its name. Its machines and backups stay.`,
 	forget := c.Flags().Bool("forget", false, "remove an unmanaged cluster from the store; delete no machine")
 	imported := c.Flags().Bool("reset-imported", false, "reset the machines of an imported cluster, too")
 	skip := c.Flags().Bool("skip-failed-backup", false, "delete the cluster even if its last backup fails")
-	c.MarkFlagsMutuallyExclusive("forget", "delete-volumes")
+	of := c.Flags().String("delete-volumes-of", "", "delete only the volumes that the deleted cluster with this uid has kept")
+	c.MarkFlagsMutuallyExclusive("forget", "delete-volumes", "delete-volumes-of")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if err := runs.ValidName(name); err != nil {
 			return err
+		}
+		if cmd.Flags().Changed("delete-volumes-of") {
+			return deleteKeptVolumes(ctx, a, name, *of, *yes)
 		}
 		if *forget {
 			return exportcmd.ForgetCluster(ctx, a, name, *yes)

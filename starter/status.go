@@ -53,6 +53,7 @@ while a node is still being changed by an operation that has ended. With kine, t
 has database: address, fault (unreachable, refused, unusable, unwritable or blocked), error,
 wentBack and notServing (control planes whose API server does not work). With sqlite,
 database has replica: generation, fault (unreadable, behind or closed), error and since.
+keptVolumes (id, name, stays) are those that deleted clusters with this name have left.
 
 JSON with --drift: cluster, want, nodes (each with differs), drifted, differences (where,
 what, remedy, correctable), unknown and running.`,
@@ -91,6 +92,10 @@ func printStatusNotes(out io.Writer, s clusterview.ClusterStatus) {
 		for _, n := range p.Notes {
 			fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(n))
 		}
+	}
+	if len(s.KeptVolumes) > 0 {
+		fmt.Fprintln(out)
+		show.PrintStaying(out, s.KeptVolumes)
 	}
 	show.PrintDatabaseWarnings(out, clusterview.ControlPlanesIn(s.Groups))
 	if len(s.Survivors) > 0 {

@@ -123,6 +123,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
 		},
 		Sweeps: &sweep.Sweeps{
+			Kept:  adapter.Store{Store: st},
 			Store: kept, Clouds: accounts, Schedules: schedules{temporal, c.TaskQueue}, Owners: &owners{groups: groups{temporal}}, Kube: kube,
 			Settings: c.Sweep, Backups: backedUp.Schedules, BackupEvery: c.Backups.Every,
 		},

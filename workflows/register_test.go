@@ -41,7 +41,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"EnsureResource", "EnsureSecrets", "EnsureSweep", "EvictOldPods", "ExpireBackups", "FillReplica", "FindBackup", "FindDeparted", "FindHolder",
 		"FindLocalVolumes", "FindMachineFaults", "FindObjects",
 		"FindOrphans", "FindOtherNodes", "FindReceivers", "FindReplica", "FindUnreadyNodes", "FinishImport", "FinishRelease",
-		"FinishRotation", "FollowCluster", "ForfeitLeadership", "ForgetCluster",
+		"FinishRotation", "FollowCluster", "ForfeitLeadership", "ForgetCluster", "ForgetGoneVolumes",
 		"FreezeLeg", "FreezeVersions", "GetEndpointHost", "GetNodeTemplate", "GetPlacementStep", "GetRecord", "HandOverLeases", "HoldNode", "InspectGroup",
 		"InstallAddons", "InstallMachine", "InstallTalos", "JoinControlPlane", "KeepTables",
 		"LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned", "MonitorGroups",

@@ -68,6 +68,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	}
 	out.Record.Recovery = nil // an unfinished one, during which the copy was made
 	out.Record.Owner = recoveredOwner(rec, l.last)
+	out.Record.Inherit(l.last)
 	if out.KeepsObjects {
 		out.Record.Ahead = aheadOf(rec, l.last)
 	}

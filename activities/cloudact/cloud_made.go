@@ -23,13 +23,14 @@ type DeleteMadeResult struct {
 
 // DeleteMade deletes the load balancers that a cluster's controllers made, and with Volumes its volumes, as far as the cloud confirms
 // them. It does so when the machines are gone, since a controller would make them again, and returns when a complete list has none
-// of them. Of a cluster that is deleted it takes only volumes. Errors: Unsafe unless the cluster is being deleted, or is deleted
+// of them. Of a cluster that is deleted it takes only volumes. The record forgets those that are gone.
+// Errors: Unsafe unless the cluster is being deleted, or is deleted
 // and has no machines; Unauthorized, naming the right.
 func (c *Cloud) DeleteMade(ctx context.Context, in kubeact.MadeInput) (DeleteMadeResult, error) {
 	var out DeleteMadeResult
-	deleted := map[string]bool{}
+	deleted, kept := map[string]bool{}, activities.Kept{Store: c.Store, Clouds: c.Clouds}
 	err := attempt.Poll(ctx, "delete load balancers and volumes", c.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		rec, p, err := activities.OpenDeleted(ctx, c.Store, c.Clouds, in.Ref)
+		rec, p, err := openMade(ctx, kept, in)
 		if err != nil {
 			return false, "", err
 		}
@@ -55,7 +56,9 @@ func (c *Cloud) DeleteMade(ctx context.Context, in kubeact.MadeInput) (DeleteMad
 		next := kubeact.Going(found)
 		if len(next) == 0 {
 			out.Kept = found
-			return true, "", nil
+			listed := cluster.KeptVolumes{Cloud: rec.Spec.Cloud, Accounts: rec.Accounts, Volumes: rec.Made.Volumes}
+			err := kept.ForgetGone(ctx, in.Ref.Name, listed, found, len(deleted) > 0)
+			return err == nil, "", err
 		}
 		for _, r := range next {
 			deleted[r.ID] = true
@@ -68,6 +71,13 @@ func (c *Cloud) DeleteMade(ctx context.Context, in kubeact.MadeInput) (DeleteMad
 	}
 	out.Deleted = len(deleted)
 	return out, err
+}
+
+func openMade(ctx context.Context, kept activities.Kept, in kubeact.MadeInput) (cluster.Record, cloud.Provider, error) {
+	if in.Kept {
+		return kept.Open(ctx, in.Ref)
+	}
+	return activities.OpenDeleted(ctx, kept.Store, kept.Clouds, in.Ref)
 }
 
 // deleteEach makes one attempt for each resource, and names the first of them with what the cloud has answered.

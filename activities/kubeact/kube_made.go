@@ -16,6 +16,8 @@ type MadeInput struct {
 	Ref cluster.Ref `json:"ref"`
 	// Volumes says that its volumes are deleted, too.
 	Volumes bool `json:"volumes,omitempty"`
+	// Kept says that only its kept volumes are meant, and that another cluster may have its name.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // ListMadeResult describes what the record has after ListMade.

@@ -44,6 +44,9 @@ func IsClaimed(m cloud.Machine, ids []string) bool {
 
 // Sweeps schedules sweeps and finds the orphans of a cluster.
 type Sweeps struct {
+	// Kept is needed for ForgetGoneVolumes only.
+	Kept KeptVolumes
+
 	Store     activities.Store
 	Clouds    activities.Clouds
 	Schedules Schedules

@@ -75,6 +75,9 @@ func (i *Imports) OpenImport(ctx context.Context, in OpenImportInput) (cluster.R
 	}
 	rec, err := i.newRecord(ctx, in, found)
 	if err == nil {
+		err = activities.InheritVolumes(&rec, old)
+	}
+	if err == nil {
 		err = i.forgetKeys(ctx, in.Ref.Name, found.Earlier)
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // PrintMade says what a deletion does to the load balancers and volumes in a record.
 func PrintMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
 	made, deleted := rec.Made, rec.Phase == cluster.PhaseDeleted
-	if made.ListedAt.IsZero() || deleted && !volumes {
+	if made.ListedAt.IsZero() || deleted && (!volumes || len(made.Volumes) == 0) {
 		return
 	}
 	fmt.Fprintf(w, "Load balancers and volumes of the cluster, as listed %s ago:\n", clock(now.Sub(made.ListedAt)))
@@ -24,20 +24,25 @@ func PrintMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
 			fmt.Fprintf(w, "  delete the load balancer of %s\n", b.Object)
 		}
 	}
-	for _, v := range made.Volumes {
+	PrintVolumes(w, made.Volumes, volumes)
+	if !deleted {
+		fmt.Fprint(w, "The list is refreshed first if Kubernetes is reachable. ")
+	}
+	fmt.Fprintln(w, "Resources are deleted only if the cloud confirms that they belong to the cluster.")
+}
+
+// PrintVolumes says which volumes a deletion keeps. Without deletes that is all.
+func PrintVolumes(w io.Writer, all []cluster.MadeVolume, deletes bool) {
+	for _, v := range all {
 		switch {
 		case v.Stays() != "":
 			fmt.Fprintf(w, "  keep   the volume of %s: %s\n", v, v.Stays())
-		case volumes:
+		case deletes:
 			fmt.Fprintf(w, "  delete the volume of %s\n", v)
 		default:
 			fmt.Fprintf(w, "  keep   the volume of %s: --delete-volumes is not given\n", v)
 		}
 	}
-	if !deleted {
-		fmt.Fprint(w, "The list is refreshed first if Kubernetes is reachable. ")
-	}
-	fmt.Fprintln(w, "Resources are deleted only if the cloud confirms that they belong to the cluster.")
 }
 
 // PrintLastBackup names the backup that a deletion has taken, or says why there is none.
@@ -63,11 +68,16 @@ func PrintKept(w io.Writer, r api.DeleteResult, now time.Time) {
 		fmt.Fprintf(w, "The list is limited to %d objects. The load balancers and volumes of %d more may stay in the cloud.\n",
 			cluster.MaxMade, r.OmittedObjects)
 	}
-	if len(r.Kept) > 0 {
+	PrintStaying(w, r.Kept)
+}
+
+// PrintStaying lists resources that deletions have left, each with the reason.
+func PrintStaying(w io.Writer, all []cluster.MadeResource) {
+	if len(all) > 0 {
 		fmt.Fprintln(w, "These stay in the cloud:")
 	}
-	for _, k := range r.Kept {
-		fmt.Fprintf(w, "  %s: %s\n", k, k.Stays)
+	for _, k := range all {
+		fmt.Fprintf(w, "  %s\n", phrase.Printable(k.String()+": "+k.Stays))
 	}
 }
 

@@ -68,7 +68,9 @@ func TestLastBackup(t *testing.T) {
 	})
 
 	withLateObject(t, "it fails before a deletion", 1, func(l *life) {
-		advice.Follow(l.t, l.skipsBackup("delete", demo, "--yes"), "the backup failed", remedy.DeleteWithoutBackup(demo, false, false))
+		p := l.skipsBackup("delete", demo, "--yes")
+		l.printsText(true, "as the error says: ichor delete demo --skip-failed-backup", "status", demo)
+		advice.Follow(l.t, p, "the backup failed", remedy.DeleteWithoutBackup(demo, false, false))
 		l.leaves()
 	})
 

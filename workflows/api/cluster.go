@@ -129,6 +129,8 @@ type DeleteInput struct {
 	UID string `json:"uid,omitempty"`
 	// DeleteVolumes deletes the volumes of the cluster's claims, too; also of a cluster that is deleted already.
 	DeleteVolumes bool `json:"deleteVolumes,omitempty"`
+	// VolumesOf is the uid of a deleted cluster with this name. Only the volumes that it has kept are deleted, and the other fields are ignored.
+	VolumesOf string `json:"volumesOf,omitempty"`
 	// ResetImported is the consent to delete an imported cluster, whose machines Ichor has not installed.
 	ResetImported bool `json:"resetImported,omitempty"`
 	// SkipFailedBackup is the consent to go on if the last backup fails.

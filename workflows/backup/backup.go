@@ -2,6 +2,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -146,8 +147,12 @@ func (b *job) message(out api.BackupResult) string {
 		out.Backup.Proof.Keys, (out.Backup.Bytes+1023)>>10, from)
 }
 
-// ExpireBackups deletes the backups of clusters that were deleted long enough ago.
+// ExpireBackups deletes the backups of clusters that were deleted long enough ago, and forgets their volumes that are gone.
 func ExpireBackups(ctx workflow.Context, in backup.ExpireBackupsInput) (backup.ExpireBackupsResult, error) {
 	b := &job{}
-	return runbook.Call(ctx, &b.Caller, b.limited("delete backups of deleted clusters"), runbook.ABackups.ExpireBackups, in)
+	out, err := runbook.Call(ctx, &b.Caller, b.limited("delete backups of deleted clusters"), runbook.ABackups.ExpireBackups, in)
+	if runbook.Since(ctx, runbook.Release3) && ctx.Err() == nil {
+		err = cmp.Or(err, runbook.Do(ctx, &b.Caller, b.limited("look for their volumes"), runbook.ASweeps.ForgetGoneVolumes, sweep.ForgetGoneVolumesInput{}))
+	}
+	return out, err
 }

@@ -30,6 +30,9 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Name), api.TypeDeleteCluster); err != nil {
 		return api.DeleteResult{}, err
 	}
+	if in.VolumesOf != "" { // no run of an older release has it
+		return deleteKeptVolumes(ctx, cluster.Ref{Name: in.Name, UID: in.VolumesOf})
+	}
 	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, made: madeDeletion{volumes: in.DeleteVolumes}}
 	d.BlocksOnRefusal, d.resetsImported, d.skipsFailedBackup = true, in.ResetImported, in.SkipFailedBackup
 	find := []runbook.Phase{{Name: "find the cluster", Do: d.find}}
@@ -55,6 +58,7 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 		d.Details(ctx)
 		return api.DeleteResult{}, err
 	}
+	d.result.Kept = append(d.result.Kept, d.formerVolumes()...)
 	return d.result, nil
 }
 

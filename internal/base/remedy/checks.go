@@ -14,6 +14,11 @@ func TakeOver(cluster string) Remedy { return ichor("recover", cluster, "--take-
 // DeleteVolumes deletes the volumes that the deletion of a cluster has kept, with their data.
 func DeleteVolumes(cluster string) Remedy { return ichor("delete", cluster, "--delete-volumes") }
 
+// DeleteVolumesOf is DeleteVolumes for the deleted cluster with a uid. It leaves the cluster alone that has the name now.
+func DeleteVolumesOf(cluster, uid string) Remedy {
+	return ichor("delete", cluster, "--delete-volumes-of", uid)
+}
+
 // SyncClock is for a worker whose clock differs from the cloud's.
 func SyncClock() Remedy { return "synchronise it there, for example with: timedatectl set-ntp true" }
 

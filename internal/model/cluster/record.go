@@ -120,6 +120,8 @@ type Record struct {
 	Survivors Survivors `json:"survivors,omitzero"`
 	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
 	Made Made `json:"made,omitzero"`
+	// FormerVolumes are what earlier deletions of clusters with this name have kept, until it is gone; see KeptVolumes.
+	FormerVolumes []KeptVolumes `json:"formerVolumes,omitempty"`
 	// Imported is set if the cluster ran before Ichor managed it.
 	Imported Imported `json:"imported,omitzero"`
 	// Released is set in the phase released.

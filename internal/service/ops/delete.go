@@ -22,6 +22,8 @@ type DeleteRequest struct {
 	ClusterRequest
 	DeleteVolumes bool `json:"deleteVolumes,omitempty"`
 	ResetImported bool `json:"resetImported,omitempty"`
+	// VolumesOf is the uid of a deleted cluster with this name. Only the volumes that it has kept are deleted.
+	VolumesOf string `json:"volumesOf,omitempty"`
 	// SkipFailedBackup goes on if the last backup fails.
 	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 	// WasGone says that the uid that was seen, if any, is that of a deleted cluster. The request is then also for one that is being created.
@@ -31,8 +33,11 @@ type DeleteRequest struct {
 }
 
 func (r *DeleteRequest) subject() Subject {
-	return ofCluster(&r.ClusterRequest, partIf("with its volumes", r.DeleteVolumes), partIf("reset imported machines", r.ResetImported),
-		partIf("even without a last backup", r.SkipFailedBackup), partIf("after its operation has stopped", r.Stopped))
+	s := ofCluster(&r.ClusterRequest, partIf("with its volumes", r.DeleteVolumes), partIf("reset imported machines", r.ResetImported),
+		partIf("even without a last backup", r.SkipFailedBackup), partIf("after its operation has stopped", r.Stopped),
+		Part("only the kept volumes of", r.VolumesOf))
+	s.OnlyDirect = r.keptOnlyDirect()
+	return s
 }
 
 // DeletionPreview has what a deletion would remove.
@@ -41,6 +46,8 @@ type DeletionPreview struct {
 	Record cluster.Record `json:"record,omitzero"`
 	// Losses continues the question with the volumes that the resets of a pool destroy.
 	Losses string `json:"losses,omitempty"`
+	// Kept is all that a request with VolumesOf gets.
+	Kept []cluster.KeptVolumes `json:"kept,omitempty"`
 	report.Warned
 }
 
@@ -57,6 +64,10 @@ func (a lifecycler) DescribeDeletion(ctx context.Context, r DeleteRequest) (out 
 	if err := r.check(); err != nil {
 		return out, err
 	}
+	if r.VolumesOf != "" {
+		out.Kept, err = a.keptVolumes(ctx, r)
+		return out, err
+	}
 	a.tellOwner(ctx, r.Cluster, afterDeletion, &out.Warned)
 	out.Record = a.meant(ctx, r.Cluster, &out.Warned)
 	out.Losses = a.consentedLosses(ctx, out.Record, "")
@@ -66,6 +77,9 @@ func (a lifecycler) DescribeDeletion(ctx context.Context, r DeleteRequest) (out 
 func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, err error) {
 	if err := r.check(); err != nil {
 		return out, err
+	}
+	if r.VolumesOf != "" {
+		return a.deleteKept(ctx, r)
 	}
 	name := r.Cluster
 	t, held, err := a.withRun(ctx, name, report.Seen{}) // the run checks the uid

@@ -83,6 +83,9 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 		return !recorded[name] && !f.Behind && selector.Empty() && f.Within.Has(name, nil)
 	}
 	items = clusterview.WithProblems(ctx, a.queue, st, items, unrecorded, f.Overview, &out.Warned)
+	for _, i := range items {
+		tellKeptVolumes(&out.Warned, i.Name, i.KeptVolumes)
+	}
 	items = slices.DeleteFunc(items, func(i clusterview.ListedCluster) bool {
 		return i.Problem == "" && (i.Phase == cluster.PhaseDeleted && !f.All || i.Phase == "")
 	})

@@ -25,8 +25,9 @@ var Commands = map[string]Served{
 	"fleet approve": {Needs: access.Approve}, "fleet expedite": {Needs: access.Approve}, "fleet release": {Needs: access.Approve},
 	"fleet skip": {Needs: access.Skip},
 
-	"access": {Needs: access.ViewAccess}, "delete": {access.Delete, []string{"forget"}}, "machines allow-reset": {Needs: access.AllowReset},
-	"recover": {access.Recover, []string{"from", "file", "take-over"}}, "replace": {Needs: access.Replace}, "restore": {access.Restore, []string{"file"}},
+	"access": {Needs: access.ViewAccess}, "delete": {access.Delete, []string{"forget", "delete-volumes-of"}},
+	"machines allow-reset": {Needs: access.AllowReset},
+	"recover":              {access.Recover, []string{"from", "file", "take-over"}}, "replace": {Needs: access.Replace}, "restore": {access.Restore, []string{"file"}},
 	"rollback": {Needs: access.Rollback}, "rotate": {Needs: access.Rotate}, "talosconfig": {access.Talosconfig, []string{"ttl"}},
 	"unprotect": {Needs: access.Unprotect},
 }

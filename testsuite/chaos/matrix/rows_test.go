@@ -160,6 +160,7 @@ var notInApply = map[string]string{
 	"TakeBackup":         "for backups, see TestKillMatrixRestore",
 	"CheckBackup":        "for backups, see TestKillMatrixRestore",
 	"ProbeCluster":       "for rollbacks, deletions and restores, see TestLastBackup of testsuite/lives",
+	"ForgetGoneVolumes":  "for deleted clusters, see TestKeptVolumesAreRemembered of testsuite/lives",
 	"CheckSnapshot":      "for repairs, see TestKillMatrixRestore",
 	"PruneBackups":       "for backups, see TestKillMatrixRestore",
 	"FindBackup":         "for recoveries, see TestRecover of testsuite/e2e",
@@ -174,7 +175,7 @@ func upgrades() []string {
 		ReadGroup ResolveUpgrade FreezeLeg CommitLeg PlanNetworkChange SettleRecord CheckUpgrade CheckRollback
 		ObserveNodes PullImage PullComponentImages InstallTalos UpgradeTalosWhole RebootNode RollbackNode WaitBooted ApplyMachineConfig StopControlPlanes
 		WaitEtcdGate ForfeitLeadership SnapshotEtcd StoreSnapshot TakeBackup CheckBackup CheckSnapshot PruneBackups ExpireBackups
-		ProbeCluster FindBackup ReopenRecord DeleteLostNodes PrepareEtcdRemoval RemoveEtcdMember ProveEtcdLost RestoreEtcd
+		ForgetGoneVolumes ProbeCluster FindBackup ReopenRecord DeleteLostNodes PrepareEtcdRemoval RemoveEtcdMember ProveEtcdLost RestoreEtcd
 		HoldNode ReleaseNode DrainForWork WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests
 		DiffUpgradeManifests SyncBootstrapManifests WaitRollout FindMachineFaults
 		LeaseMember PrepareReplacement ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)

@@ -121,3 +121,8 @@ func (a account) DeleteMade(ctx context.Context, owner cloud.Owner, r cluster.Ma
 		return nil
 	})
 }
+
+// DeleteVolume deletes a volume in the cloud's panel.
+func (w *World) DeleteVolume(id string) {
+	w.change(func() { w.made = slices.DeleteFunc(w.made, func(m made) bool { return m.id() == id }) })
+}

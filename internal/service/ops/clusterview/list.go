@@ -41,6 +41,8 @@ type ListedCluster struct {
 	// PhaseText is Phase for people. It and WaitsForPerson are those of `ichor status`.
 	PhaseText      string `json:"phaseText,omitempty"`
 	WaitsForPerson bool   `json:"waitsForPerson,omitempty"`
+	// KeptVolumes are those of `ichor status`.
+	KeptVolumes []cluster.MadeResource `json:"keptVolumes,omitempty"`
 	// Overview is set if the query asks for it.
 	Overview *Overview `json:"overview,omitempty"`
 
@@ -63,7 +65,8 @@ func RowsOf(ctx context.Context, st *store.Store, records []store.Summary) []Lis
 			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
 			Standing:       outdated.StandingOf(r.Record, following[r.Ref.Name], talos, now),
 			WaitsForPerson: following[r.Ref.Name].Cluster.State == gitops.FollowApproval, following: following[r.Ref.Name],
-			PhaseText: ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
+			PhaseText:   ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
+			KeptVolumes: cluster.KeptResources(r.Ref.Name, r.Record.KeptVolumes()),
 		}
 		if r.Phase.Managed() {
 			i.Health = report.StateUnknown // until Temporal has answered

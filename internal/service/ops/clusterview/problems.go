@@ -134,7 +134,8 @@ func (s ClusterStatus) failedRun() report.Problem {
 	if own := s.Lifecycle.Remedy.Subcommand(); s.Lifecycle.Type == api.TypeApplyCluster && (s.Lifecycle.Remedy == "" || own == "apply" || own == "upgrade") {
 		p.Do = unfinished{s}.byOwner(p.Do)
 	}
-	if s.Lifecycle.Type == api.TypeDeleteCluster && s.Phase != cluster.PhaseDeleting && s.Phase != cluster.PhaseDeleted {
+	if l := s.Lifecycle; l.Type == api.TypeDeleteCluster && l.Remedy.Subcommand() != "delete" &&
+		s.Phase != cluster.PhaseDeleting && s.Phase != cluster.PhaseDeleted {
 		p.Do = "the cluster is unchanged; if you do want to delete it, run: " + remedy.Delete(s.Cluster.Name)
 	}
 	if s.Lifecycle.Type == api.TypeRotateSecrets && s.Lifecycle.Status == runs.Terminated { // no error names a command

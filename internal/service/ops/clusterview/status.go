@@ -61,6 +61,8 @@ type ClusterStatus struct {
 	ControlPlanes []cluster.NodeAddress `json:"controlPlanes,omitempty"`
 	// Survivors are the worker nodes that are protected since a restore.
 	Survivors []string `json:"survivors,omitempty"`
+	// KeptVolumes are those that deleted clusters with this name have left in the cloud.
+	KeptVolumes []cluster.MadeResource `json:"keptVolumes,omitempty"`
 	// Problems are the problems with their remedies.
 	Problems []report.Problem `json:"troubles,omitempty"`
 	// Refused has the refused signals of workflows other than the last run and the groups.
@@ -161,7 +163,7 @@ func stateOf(name string, rec cluster.Record) ClusterStatus {
 		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
 		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
 		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, Holds: sourceview.HoldsOf(rec, time.Now()), Addons: addonsOf(rec),
-		Unfinished: outdated.UnfinishedChange(rec),
+		Unfinished: outdated.UnfinishedChange(rec), KeptVolumes: cluster.KeptResources(name, rec.KeptVolumes()),
 	}
 }
 

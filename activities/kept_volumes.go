@@ -1,0 +1,72 @@
+package activities
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+// Kept finds the volumes that deletions have kept.
+type Kept struct {
+	Store  Store
+	Clouds Clouds
+}
+
+// LookFor asks the cloud for some kept volumes, and forgets those that are gone.
+func (c Kept) LookFor(ctx context.Context, name string, k cluster.KeptVolumes) error {
+	p, _, err := c.Clouds.Open(ctx, k.Cloud)
+	cleaner, ok := p.(cloud.Cleaner)
+	if err != nil || !ok {
+		return err
+	}
+	found, err := cleaner.FindVolumes(ctx, k.Volumes)
+	if err != nil {
+		return err
+	}
+	return c.ForgetGone(ctx, name, k, found, false)
+}
+
+// ForgetGone forgets those of some volumes that were not found, if the account is theirs: it is recorded, or one of them is or was seen there.
+func (c Kept) ForgetGone(ctx context.Context, name string, k cluster.KeptVolumes, found []cluster.MadeResource, seen bool) error {
+	gone := slices.DeleteFunc(slices.Clone(k.Volumes), func(v cluster.MadeVolume) bool {
+		return slices.ContainsFunc(found, func(r cluster.MadeResource) bool { return r.ID == v.Handle })
+	})
+	if len(gone) == 0 {
+		return nil
+	}
+	if !seen && len(gone) == len(k.Volumes) {
+		if _, account, err := c.Clouds.Open(ctx, k.Cloud); err != nil || !slices.Contains(k.Accounts, account) {
+			return err
+		}
+	}
+	rec, _, err := c.Store.Record(ctx, name)
+	if err != nil {
+		return err
+	}
+	_, err = ChangeMade(ctx, c.Store, rec.Ref, func(rec *cluster.Record) bool {
+		rec.ForgetVolumes(gone)
+		return true
+	})
+	return err
+}
+
+// Open returns the cloud of a deleted cluster, and a stand-in for its record that has only its kept volumes.
+func (c Kept) Open(ctx context.Context, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
+	out := cluster.Record{Ref: ref, Phase: cluster.PhaseDeleted}
+	rec, _, err := c.Store.Record(ctx, ref.Name)
+	if err != nil {
+		return out, nil, err
+	}
+	for _, k := range rec.KeptVolumes() {
+		if k.UID == ref.UID {
+			out.Spec.Cloud, out.Accounts, out.Made.Volumes = k.Cloud, k.Accounts, append(out.Made.Volumes, k.Volumes...)
+		}
+	}
+	if len(out.Made.Volumes) == 0 { // an earlier attempt has deleted them, or their cluster is recovered
+		return out, nil, nil
+	}
+	p, _, err := c.Clouds.Open(ctx, out.Spec.Cloud)
+	return out, p, err
+}
