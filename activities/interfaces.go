@@ -139,6 +139,8 @@ type MachineConfigs interface {
 	// administrators of its spec, without those of FormerAdmins. It changes nothing else: the
 	// config of a cluster is generated only once.
 	Rebase(rec cluster.Record, base secrets.Value, role cluster.Role) (secrets.Value, error)
+	// WithAdmins returns a config whose firewall admits the administrators of a spec, and not some former ranges. It changes nothing else.
+	WithAdmins(config secrets.Value, spec cluster.Spec, former []string) (secrets.Value, error)
 	// Digest returns the digest of a complete, uncompressed config, as nodes report it.
 	Digest(config secrets.Value) (string, error)
 	// Patches returns what the patches of a wanted spec change in the configs of a cluster, and which of these changes are refused.

@@ -44,7 +44,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	takeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this Temporal namespace; restore nothing")
-	file := newPoolFlag(c)
+	file := newRepairFile(c)
 	c.MarkFlagsMutuallyExclusive("take-over", "file")
 	c.MarkFlagsMutuallyExclusive("take-over", "backup")
 	c.MarkFlagsMutuallyExclusive("take-over", "from")
@@ -62,11 +62,15 @@ stop. --take-over makes only that switch, for a running cluster.`,
 			return err
 		}
 		via, r := a.Runs.Operations(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: *key, From: *from}
+		var err error
+		if r.Admins, err = file.load(ctx, a, name); err != nil {
+			return err
+		}
 		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRecovery, r)
 		if err != nil {
 			return err
 		}
-		if r.Pool, err = storeNewPool(ctx, a, name, *file); err != nil {
+		if r.Pool, err = file.storePool(ctx, a); err != nil {
 			return err
 		}
 		if err := confirmOrTell(a.Terminal, "recover cluster "+name, p.Text, name, *yes); err != nil {

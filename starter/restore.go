@@ -47,7 +47,7 @@ and can be taken again.`,
 	skip := c.Flags().Bool("skip-failed-backup", false, "restore even if the present objects cannot be backed up")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
-	file := newPoolFlag(c)
+	file := newRepairFile(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, name := cmd.Context(), args[0]
 		if *snapshot == "" && cmd.Flags().Changed("snapshot") {
@@ -55,11 +55,15 @@ and can be taken again.`,
 		}
 		via := a.Runs.Operations()
 		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable, SkipFailedBackup: *skip}
+		var err error
+		if r.Admins, err = file.load(ctx, a, name); err != nil {
+			return err
+		}
 		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRestore, r)
 		if err != nil {
 			return err
 		}
-		if r.Pool, err = storeNewPool(ctx, a, name, *file); err != nil {
+		if r.Pool, err = file.storePool(ctx, a); err != nil {
 			return err
 		}
 		if err := confirmOrTell(a.Terminal, "restore cluster "+name, p.Text, name, *yes); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -138,6 +139,7 @@ func (f *fakeFleet) register(env *testsuite.TestWorkflowEnvironment) {
 		"InstallAddons": f.InstallAddons, "WaitAddons": f.WaitAddons, "PruneAddons": f.PruneAddons,
 		"DiffUpgradeManifests": f.DiffUpgradeManifests, "SyncBootstrapManifests": f.SyncBootstrapManifests, "WaitRollout": f.WaitRollout,
 		"FindDeparted": f.FindDeparted, "HandOverLeases": f.HandOverLeases,
+		"CheckAccess": func(context.Context, talosact.AdminsInput) (talosact.Access, error) { return talosact.Access{}, nil },
 	} {
 		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 	}

@@ -519,6 +519,10 @@ func (w *fakeWorld) Rebase(_ cluster.Record, base secrets.Value, _ cluster.Role)
 	return base, nil
 }
 
+func (w *fakeWorld) WithAdmins(config secrets.Value, _ cluster.Spec, _ []string) (secrets.Value, error) {
+	return config, nil
+}
+
 func (w *fakeWorld) Patches(context.Context, cluster.Record, cluster.Spec, activities.ExistingCluster) ([]cluster.GroupConfig, error) {
 	return nil, nil
 }

@@ -30,9 +30,11 @@ func (r *registered) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOption
 // new ones are added here.
 func TestRegisteredActivities(t *testing.T) {
 	want := []string{
-		"AcceptFormerKeys", "AdoptMachines", "AdvanceRotation", "ApplyAddons", "ApplyMachineConfig", "ApplyUpgradeManifests", "AwaitChange",
+		"AcceptFormerKeys", "AdmitAdministrators",
+		"AdoptMachines", "AdvanceRotation", "ApplyAddons", "ApplyMachineConfig", "ApplyUpgradeManifests", "AwaitChange",
 		"BeginRotation",
-		"BootstrapEtcd", "BuildImage", "CheckAccount", "CheckBackup", "CheckImport", "CheckRollback", "CheckSnapshot", "CheckUpgrade",
+		"BootstrapEtcd", "BuildImage", "CheckAccess",
+		"CheckAccount", "CheckBackup", "CheckImport", "CheckRollback", "CheckSnapshot", "CheckUpgrade",
 		"ClaimDatabase", "ClaimImported", "CloseReplica", "CommitLeg", "CompareCloud", "CompareDatabase", "CompareObjects",
 		"CopyReleasedRecord",
 		"CordonNode", "DeleteLostNodes", "DeleteMachine", "DeleteMachines", "DeleteMade", "DeleteNode", "DeleteResource", "DeleteResources",
@@ -50,9 +52,9 @@ func TestRegisteredActivities(t *testing.T) {
 		"ProbeCluster", "ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadFormerRun", "ReadGroup",
 		"ReadSource", "RebootNode",
-		"RecordDatabase",
+		"RecordAdministrators", "RecordDatabase",
 		"ReleaseImage", "ReleaseNode", "ReleaseRecord", "RemoveEtcdMember", "RenewRestoredTokens", "RenewTokens", "ReopenRecord",
-		"ReplaceMember", "ReportSource", "RequireDatabase", "ResolveCloud",
+		"ReplaceAdministrators", "ReplaceMember", "ReportSource", "RequireDatabase", "ResolveCloud",
 		"ResolveUpgrade", "RestartClients", "RestartKine", "RestartSilentMachine",
 		"RestoreEtcd", "RestoreNodes", "RestoreObjects", "RevokeAgain", "RevokeSecret", "RollbackNode",
 		"SendNotice", "SetKubeSecrets",

@@ -36,8 +36,5 @@ func poolNetworkProblems(ctx context.Context, c *Cloud, name string, spec cluste
 // firewallBlocks reports whether the nodes refuse their machine API to an IPv4 address. It is false for an unknown one.
 func firewallBlocks(n cluster.Network, from string) bool {
 	address, err := netip.ParseAddr(from)
-	return err == nil && address.Is4() && !slices.ContainsFunc(append([]string{n.CIDR}, n.AdminCIDRs...), func(text string) bool {
-		p, err := netip.ParsePrefix(text)
-		return err == nil && p.Contains(address)
-	})
+	return err == nil && address.Is4() && n.Refuses(from)
 }

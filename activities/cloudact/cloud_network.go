@@ -59,6 +59,10 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 	rec := out.Record
 	want := InfrastructureSpec(in.Ref, in.Spec)
 	if in.Close {
+		// No sweep looks for one once the record has no former ranges.
+		if err := activities.RemoveTalosListener(ctx, p, rec, c.Timing.Poll); err != nil {
+			return out, err
+		}
 		want.FormerCIDRs = plan.Except(rec.FormerAdmins, in.Spec.Network.AdminCIDRs)
 	} else {
 		want.AllowedCIDRs = plan.SortedSet(slices.Concat(want.AllowedCIDRs, rec.Spec.Network.AdminCIDRs, rec.FormerAdmins))

@@ -127,7 +127,8 @@ type FindOrphansResult struct {
 }
 
 // FindOrphans compares the machines that have the cluster's tags with those of its node
-// groups. It changes nothing but what ReconcilePool does. Groups are asked after the list was made, so that a machine
+// groups. It changes nothing but what ReconcilePool and RemoveTalosListener do.
+// Groups are asked after the list was made, so that a machine
 // that is created in between is no orphan.
 func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrphansResult, error) {
 	defer attempt.Heartbeat(ctx, "comparing machines with node groups")()
@@ -150,6 +151,11 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 	p, _, err := s.Clouds.Open(ctx, rec.Spec.Cloud)
 	if err != nil {
 		return out, err
+	}
+	if len(rec.FormerAdmins) > 0 { // a run that was terminated while it let new ones in may have left its listener
+		if err := activities.RemoveTalosListener(ctx, p, rec, p.Capabilities().Poll); err != nil {
+			return out, err
+		}
 	}
 	s.Kube.RefreshMade(ctx, rec, p)
 	s.Kube.ReconcilePool(ctx, p, cloud.Owner{Cluster: rec.Ref})

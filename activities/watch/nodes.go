@@ -63,6 +63,8 @@ type NodesSeen struct {
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless are the components of Kubernetes that have no leader, for control planes.
 	Leaderless []string `json:"leaderless,omitempty"`
+	// LockedOut says that the nodes seem to refuse the worker, for control planes.
+	LockedOut bool `json:"lockedOut,omitempty"`
 	// Faults are the first of those of a pool's machines.
 	Faults []cluster.MachineFault `json:"faults,omitempty"`
 	// Database is the state of that of a cluster with kine, for control planes.
@@ -83,7 +85,7 @@ type NodesSeen struct {
 func (s NodesSeen) same(o NodesSeen) bool {
 	return s.Silent == o.Silent && (s.Store == "") == (o.Store == "") && slices.Equal(s.Receivers, o.Receivers) &&
 		(s.Backups == nil) == (o.Backups == nil) && s.Backups.Missing() == o.Backups.Missing() && sameHealth(s.Database, o.Database) &&
-		slices.EqualFunc(s.Faults, o.Faults, cluster.MachineFault.Same) &&
+		slices.EqualFunc(s.Faults, o.Faults, cluster.MachineFault.Same) && s.LockedOut == o.LockedOut &&
 		(s.Silent || slices.Equal(s.Down, o.Down) && slices.Equal(s.Etcd, o.Etcd) && slices.Equal(s.Holds, o.Holds) && slices.Equal(s.Leaderless, o.Leaderless))
 }
 
@@ -199,6 +201,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 		return NodesSeen{}, ctx.Err()
 	case err != nil:
 		unread.Receivers, unread.Backups, unread.Database = receivers, w.seeBackups(ctx, in), w.seeDatabase(ctx, in, true)
+		unread.LockedOut = w.seeLockOut(ctx, in, true)
 		if in.Etcd { // a control plane's fault may be the cause
 			unread.Faults = w.seeFaults(ctx, in, nil)
 		}
@@ -209,7 +212,7 @@ func (w *Watch) seeNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, er
 		ready[n.Name] = n.Ready
 	}
 	out := NodesSeen{Etcd: w.seeEtcd(ctx, in), Backups: w.seeBackups(ctx, in), Ending: in.Known.Ending, Holds: w.seeHolds(ctx, in, nodes), Receivers: receivers}
-	out.Database = w.seeDatabase(ctx, in, false)
+	out.Database, out.LockedOut = w.seeDatabase(ctx, in, false), w.seeLockOut(ctx, in, false)
 	out.Leaderless = w.seeLeaders(ctx, in, api, out)
 	for _, name := range in.Nodes {
 		if !ready[in.Prefix+name] && !ready[name] {

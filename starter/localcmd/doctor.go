@@ -152,6 +152,7 @@ func (e *doctor) all(ctx context.Context, l *cli.Loaded) {
 	}
 	e.accounts(ctx, t, st, l)
 	e.databases(ctx, t, st, l)
+	e.lockOuts(ctx, t, st)
 }
 
 func (e *doctor) store(ctx context.Context) *store.Store {

@@ -27,7 +27,11 @@ type SpecReview struct {
 
 // ReviewSpec returns what is known without a worker. rec is zero if there is no cluster of this name, and tested is catalog.TestedTalos.
 func ReviewSpec(l cli.Loaded, rec cluster.Record, tested []string) SpecReview {
-	return SpecReview{Warnings: append(cli.WarningsOf(l), TalosWarnings("spec.talos.version", l.Cluster.Spec.Talos.Version, rec, tested)...)}
+	warnings := append(cli.WarningsOf(l), TalosWarnings("spec.talos.version", l.Cluster.Spec.Talos.Version, rec, tested)...)
+	if open := plan.OpenListener(rec.Spec, l.Cluster.Spec.Network.Admins()); open != "" && rec.Phase == cluster.PhaseReady {
+		warnings = append(warnings, plan.Refusal{Field: "spec.network.adminCIDRs", Reason: open})
+	}
+	return SpecReview{Warnings: warnings}
 }
 
 // AddAccount adds a worker's answer about the account of a spec, or the error in its place.

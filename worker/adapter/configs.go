@@ -66,6 +66,11 @@ func (Configs) Rebase(rec cluster.Record, base secrets.Value, role cluster.Role)
 	return machineconfig.ReplaceAdmins(moved, rec.Spec, rec.FormerAdmins)
 }
 
+// WithAdmins implements activities.MachineConfigs.
+func (Configs) WithAdmins(config secrets.Value, spec cluster.Spec, former []string) (secrets.Value, error) {
+	return machineconfig.ReplaceAdmins(config, spec, former)
+}
+
 // Digest implements activities.MachineConfigs.
 func (Configs) Digest(config secrets.Value) (string, error) { return machineconfig.Digest(config) }
 

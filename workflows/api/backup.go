@@ -96,6 +96,8 @@ type RecoverInput struct {
 	Where string `json:"where,omitempty"`
 	// Pool is a stored pool that takes the place of the recorded one, for new machines.
 	Pool cluster.Source `json:"pool,omitzero"`
+	// Admins take the place of the recorded ones.
+	Admins *cluster.Admins `json:"admins,omitempty"`
 
 	Problem string `json:"-"`
 }

@@ -230,6 +230,8 @@ type GroupStatus struct {
 	Etcd []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless are the components of Kubernetes that have no leader; only in the group of the control planes.
 	Leaderless []string `json:"leaderless,omitempty"`
+	// LockedOut says that the nodes seem to refuse the worker; only in the group of the control planes.
+	LockedOut bool `json:"lockedOut,omitempty"`
 	// Faults are the first of those of a pool's machines.
 	Faults []cluster.MachineFault `json:"faults,omitempty"`
 	// Database is the state of that of a cluster with kine; only in the group of the control planes.

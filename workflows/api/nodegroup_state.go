@@ -139,6 +139,8 @@ type GroupState struct {
 	Etcd   []cluster.EtcdProblem `json:"etcd,omitempty"`
 	// Leaderless is GroupStatus.Leaderless.
 	Leaderless []string `json:"leaderless,omitempty"`
+	// LockedOut is GroupStatus.LockedOut.
+	LockedOut bool `json:"lockedOut,omitempty"`
 	// Faults are those of the last read, for GroupStatus.Faults.
 	Faults []cluster.MachineFault `json:"faults,omitempty"`
 	// Database is GroupStatus.Database.

@@ -97,6 +97,8 @@ type RestoreInput struct {
 	OnlyIfGone bool `json:"onlyIfGone,omitempty"`
 	// Pool is a stored pool that takes the place of the recorded one, for new machines.
 	Pool cluster.Source `json:"pool,omitzero"`
+	// Admins take the place of the recorded ones.
+	Admins *cluster.Admins `json:"admins,omitempty"`
 
 	Problem string `json:"-"`
 }

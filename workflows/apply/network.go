@@ -8,7 +8,6 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/internal/cloud"
-	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -82,26 +81,9 @@ func (n *network) close(ctx workflow.Context) error {
 
 // change applies the wanted changes of the cluster's network, and returns all its resources.
 func (n *network) change(ctx workflow.Context, closes bool) ([]cloud.Resource, error) {
-	out, err := runbook.Call(ctx, &n.book.Caller, n.book.Short("plan the network"), runbook.ACloud.PlanNetworkChange,
-		cloudact.PlanNetworkChangeInput{Ref: n.book.Ref(), Spec: n.cluster.Resolved.Spec, Close: closes})
-	if err != nil {
-		return nil, err
+	rec, have, err := runbook.ChangeNetwork(ctx, n.book, n.cluster.Resolved.Spec, closes)
+	if rec != nil {
+		n.cluster.Resolved.Record = *rec
 	}
-	n.cluster.Resolved.Record = out.Record
-	owned, err := n.book.Owned(ctx)
-	if err != nil {
-		return nil, err
-	}
-	have := owned.Resources
-	for _, step := range out.Steps {
-		// An earlier run may have been stopped while it created this.
-		ev := plan.CreateAttempt{Unanswered: true, SentAt: workflow.Now(ctx)}
-		r, err := runbook.EnsureResource(ctx, &n.book.Caller, n.book.Spec.Cloud,
-			cloud.EnsureResourceRequest{Owner: n.book.Owner(), Step: step, Have: have}, &ev)
-		if err != nil {
-			return nil, err
-		}
-		have = append(slices.DeleteFunc(have, func(o cloud.Resource) bool { return o.Kind == r.Kind && o.ID == r.ID }), r)
-	}
-	return have, nil
+	return have, err
 }

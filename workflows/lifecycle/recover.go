@@ -70,6 +70,9 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	if out.Moved {
 		out.Message += fmt.Sprintf(". Its Kubernetes API has moved to %s, so older kubeconfigs do not work", out.Endpoint)
 	}
+	if r.admins != nil {
+		out.Message += r.admins.CloseFormer(ctx)
+	}
 	out.Message += runbook.ControlPlanes{Runbook: &r.Runbook}.NotWorking(ctx)
 	return out, nil
 }
@@ -81,6 +84,8 @@ type recovery struct {
 	backup   backup.FindBackupResult
 	endpoint string // before the loss
 	left     runbook.Survivors
+	// admins is nil unless the input has other administrators.
+	admins *runbook.Administrators
 	// rotations is what the result says about secrets that are newer than the data of etcd.
 	rotations string
 }
@@ -116,6 +121,9 @@ func (r *recovery) find(ctx workflow.Context) error {
 		return err
 	}
 	r.Spec, r.Progress.Cluster, r.endpoint, r.resumed = rec.Spec, rec.Ref, rec.Endpoint, rec.Recovers()
+	if r.admins, err = runbook.NewAdministrators(ctx, &r.Runbook, rec, r.in.Admins); err != nil {
+		return err
+	}
 	return r.OpenAccount(ctx, rec.Spec.Cloud)
 }
 
@@ -152,7 +160,10 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 			return err
 		}
 	}
-	r.result = api.ProvisionResult{Cluster: rec.Ref}
+	if rec, err = r.admit(ctx, rec); err != nil {
+		return err
+	}
+	r.result, r.pinned.BaseConfig = api.ProvisionResult{Cluster: rec.Ref}, rec.Pinned.BaseConfig
 	r.backup.Record = rec
 	if key != "" && rec.Recovery.Key != key && rec.BootstrapMachine != "" {
 		return runbook.Fail(fault.Conflict, "the recovery from %s has begun; continue it with the same backup", rec.Recovery.Key)
@@ -200,6 +211,9 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 func (r *recovery) restore(ctx workflow.Context) error {
 	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: r.Ref().Name})
 	if err != nil {
+		return err
+	}
+	if err := r.admitOnWorkers(ctx); err != nil {
 		return err
 	}
 	nodes := activities.ControlPlanes(r.control.reachable())

@@ -85,7 +85,7 @@ func (a *announcement) update(notices []cluster.Notice) plan.NoticesUpdate {
 // hasProblem reports whether there may be a notice.
 func hasProblem(g *group) bool {
 	return g.Blocked != "" || g.state.Backoff != nil || !g.state.Silent.IsZero() || len(g.state.Etcd)+len(g.state.Leaderless)+len(g.state.Faults) > 0 ||
-		len(g.waits.Causes())+len(g.state.Notices) > 0 || hasDatabaseProblem(g) ||
+		len(g.waits.Causes())+len(g.state.Notices) > 0 || hasDatabaseProblem(g) || g.state.LockedOut ||
 		!g.state.Database.WentBack.IsZero() || !g.state.Database.CAExpires.IsZero() ||
 		slices.ContainsFunc(g.state.Members, func(m *api.Member) bool { return m.Phase == api.MemberFailed || !m.NotReady.IsZero() })
 }

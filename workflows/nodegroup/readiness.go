@@ -123,6 +123,7 @@ func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 		w.nodeStatus = &watch.NodesSeen{
 			Silent: !w.state.Silent.IsZero(), Store: w.state.Store, Receivers: w.state.Receivers, Faults: w.state.Faults,
 			Etcd: w.state.Etcd, Backups: w.state.Backups, Holds: w.state.Holds, Database: w.state.Database, Leaderless: w.state.Leaderless,
+			LockedOut: w.state.LockedOut,
 		}
 		for _, m := range w.state.Members {
 			if !m.NotReady.IsZero() {
@@ -142,7 +143,7 @@ func (w *readiness) lastNodeStatus(nodes []string) watch.NodesSeen {
 func (w *readiness) handleNodeStatus(ctx workflow.Context, in watch.WatchNodesInput, out watch.NodesSeen) {
 	now, log := workflow.Now(ctx), workflow.GetLogger(ctx)
 	w.nodeStatus, w.state.Etcd, w.state.Backups, w.state.Database, w.state.Leaderless = &out, out.Etcd, out.Backups, out.Database, out.Leaderless
-	w.state.Faults = out.Faults
+	w.state.Faults, w.state.LockedOut = out.Faults, out.LockedOut
 	w.noteStore(out)
 	switch {
 	case out.Silent && w.state.Silent.IsZero():

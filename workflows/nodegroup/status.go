@@ -18,7 +18,7 @@ func (g *group) status() api.GroupStatus {
 		Requests: g.state.Requests[max(0, len(g.state.Requests)-maxShownResults):], Inbox: g.state.Inbox, Ending: g.state.Ending,
 		Silent: g.state.Silent, Etcd: g.state.Etcd, Refused: g.inbox.Refused(), Holds: g.state.Holds, HoldsSeen: g.state.HoldsSeen,
 		Store: g.state.Store, Backups: g.state.Backups, Watched: g.watchBegan, Waits: g.waits.Causes(), Database: databaseOf(g),
-		Leaderless: g.state.Leaderless, Faults: faultsOf(g),
+		Leaderless: g.state.Leaderless, LockedOut: g.state.LockedOut, Faults: faultsOf(g),
 		// The comparison with the cloud reads the nodes, too, and is all that is known when a watch has just begun.
 		Read: g.lastRead(), ReadLife: g.Timing().Reconcile + missedReads*max(g.Timing().Nodes, time.Minute),
 		Adopting: g.adopting || g.isNew && g.in.Resumed && g.in.Standalone == nil,

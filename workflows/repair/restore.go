@@ -45,7 +45,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 	runbook.BarOlderWorkers(ctx, changeKeepOld) // they would delete the old control planes first
 	s := &restoration{in: in, keepsOld: true}
 	steps := []runbook.Phase{
-		{Name: stepOpen, Do: s.openRecord},
+		{Name: stepOpen, Do: func(ctx workflow.Context) error { return openAndAdmit(ctx, s) }},
 		{Name: stepRead, Do: s.readSnapshot},
 		{Name: stepConfirm, Do: s.proveLost},
 		{Name: "new control plane machines", Do: s.machines},
@@ -69,6 +69,9 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return api.RestoreResult{}, err
 	}
 	err := s.run(ctx, steps)
+	if err == nil && s.admins != nil {
+		s.result.Message += s.admins.CloseFormer(ctx)
+	}
 	if err == nil {
 		s.result.Message += s.controlPlanes().NotWorking(ctx)
 	}
@@ -121,6 +124,8 @@ type restoration struct {
 	keepsOld, oldKept bool
 	result            api.RestoreResult
 	left              runbook.Survivors
+	// admins is nil unless the input has other administrators.
+	admins *runbook.Administrators
 	// keepsObjects says that no object goes back to an earlier state, which takes kine.
 	keepsObjects bool
 	// takenBy is the latest time of the snapshot's data; zero if it is not known.
@@ -355,6 +360,9 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 }
 
 func (s *restoration) waitKubernetes(ctx workflow.Context) error {
+	if err := admitOnWorkers(ctx, s); err != nil {
+		return err
+	}
 	err := s.RetryWhenResumed(ctx, "Kubernetes API", func(ctx workflow.Context) error {
 		return runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI,
 			kubeact.WaitAPIInput{Ref: s.Ref()})

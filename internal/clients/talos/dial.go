@@ -16,6 +16,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/talos/pki"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -50,7 +51,7 @@ type system struct {
 
 // Dial connects to a node that has a config and checks that it belongs to the
 // cluster of the PKI bundle. The address is an IP address or host name that the node's
-// certificate names; the port (default 50000) may follow.
+// certificate names; the port (default 50000) may follow. With a cluster.Relay in the context, it is the node's private address.
 // Errors: NotYet when the node waits for a config (maintenance mode),
 // Unauthorized when it presents another cluster's certificate, Unavailable when it
 // does not answer.
@@ -58,6 +59,9 @@ func Dial(ctx context.Context, bundle secrets.Value, address string) (*Node, err
 	cfg, err := adminTLS(bundle)
 	if err != nil {
 		return nil, err
+	}
+	if relay, ok := cluster.RelayOf(ctx); ok {
+		return dialThrough(ctx, relay, address, cfg)
 	}
 	address = withPort(address)
 	cert, err := handshake(ctx, address, cfg)
@@ -91,8 +95,8 @@ func adminTLS(bundle secrets.Value) (*tls.Config, error) {
 }
 
 // connect makes the client of a machine that has shown a certificate.
-func connect(ctx context.Context, address string, cfg *tls.Config, cert *x509.Certificate) (*Node, error) {
-	api, err := client.New(ctx, client.WithTLSConfig(cfg), client.WithEndpoints(address))
+func connect(ctx context.Context, address string, cfg *tls.Config, cert *x509.Certificate, more ...client.OptionFunc) (*Node, error) {
+	api, err := client.New(ctx, append(more, client.WithTLSConfig(cfg), client.WithEndpoints(address))...)
 	if err != nil {
 		return nil, fault.New(fault.Unavailable, "dial machine API", "%s: %s", address, err)
 	}

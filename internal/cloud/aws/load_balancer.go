@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Health checks of targets. A control plane that fails leaves the endpoint after twenty
@@ -108,38 +109,55 @@ func names(name string) []string {
 
 // targetGroups hold the control planes by their private addresses.
 func (e *endpoint) targetGroups() kind {
-	convert := func(g *types.TargetGroup) item {
-		return item{ID: sdk.ToString(g.TargetGroupArn), Name: sdk.ToString(g.TargetGroupName), Parent: sdk.ToString(g.VpcId), Ready: true}
-	}
-	k := e.elbKind(kindTargetGroup, kindVPC, func(ctx context.Context, op, name, arn string) ([]item, error) {
-		out, err := read(ctx, e.calls, op, e.elb.DescribeTargetGroups, &elb.DescribeTargetGroupsInput{Names: names(name), TargetGroupArns: names(arn)})
-		if err != nil {
-			return nil, err
-		}
-		return toItems(out.TargetGroups, convert), nil
-	})
+	k := e.elbKind(kindTargetGroup, kindVPC, e.findTargetGroups)
 	k.Create = func(ctx context.Context, req cloud.EnsureResourceRequest, tags map[string]string, sendBy time.Time) (item, error) {
 		vpc, err := req.Need(kindVPC)
 		if err != nil {
 			return item{}, err
 		}
-		out, err := create(ctx, e.calls, req, sendBy, e.elb.CreateTargetGroup, &elb.CreateTargetGroupInput{
-			Name: sdk.String(req.Step.Name), Protocol: types.ProtocolEnumTcp, Port: sdk.Int32(apiPort), VpcId: sdk.String(vpc),
-			TargetType: types.TargetTypeEnumIp, HealthCheckProtocol: types.ProtocolEnumTcp,
-			HealthCheckIntervalSeconds: sdk.Int32(checkSeconds), HealthCheckTimeoutSeconds: sdk.Int32(checkTimeout),
-			HealthyThresholdCount: sdk.Int32(checkTimes), UnhealthyThresholdCount: sdk.Int32(checkTimes),
-			Tags: toELB(tags),
-		})
-		if err != nil {
-			return item{}, e.explainValidationError(ctx, vpc, err)
-		}
-		return first(out.TargetGroups, convert, tags), nil
+		return e.createTargetGroup(ctx, req, vpc, apiPort, tags, sendBy)
 	}
 	k.Reconcile, k.Compare = e.reconcileTargetGroup, e.compareTargetGroup
 	k.Remove = func(ctx context.Context, i *item) error {
-		return remove(ctx, e.calls, kindTargetGroup, e.elb.DeleteTargetGroup, &elb.DeleteTargetGroupInput{TargetGroupArn: sdk.String(i.ID)})
+		// That of the machine API would outlive the load balancer, too.
+		if _, err := e.RemoveTalosListener(ctx, cloud.Owner{Cluster: cluster.Ref{UID: i.Tags[tagCluster]}}); err != nil {
+			return err
+		}
+		return e.removeTargetGroup(ctx, i)
 	}
 	return k
+}
+
+func targetGroupItem(g *types.TargetGroup) item {
+	return item{ID: sdk.ToString(g.TargetGroupArn), Name: sdk.ToString(g.TargetGroupName), Parent: sdk.ToString(g.VpcId), Ready: true}
+}
+
+func (e *endpoint) findTargetGroups(ctx context.Context, op, name, arn string) ([]item, error) {
+	out, err := read(ctx, e.calls, op, e.elb.DescribeTargetGroups, &elb.DescribeTargetGroupsInput{Names: names(name), TargetGroupArns: names(arn)})
+	if err != nil {
+		return nil, err
+	}
+	return toItems(out.TargetGroups, targetGroupItem), nil
+}
+
+func (e *endpoint) createTargetGroup(
+	ctx context.Context, req cloud.EnsureResourceRequest, vpc string, port int32, tags map[string]string, sendBy time.Time,
+) (item, error) {
+	out, err := create(ctx, e.calls, req, sendBy, e.elb.CreateTargetGroup, &elb.CreateTargetGroupInput{
+		Name: sdk.String(req.Step.Name), Protocol: types.ProtocolEnumTcp, Port: sdk.Int32(port), VpcId: sdk.String(vpc),
+		TargetType: types.TargetTypeEnumIp, HealthCheckProtocol: types.ProtocolEnumTcp,
+		HealthCheckIntervalSeconds: sdk.Int32(checkSeconds), HealthCheckTimeoutSeconds: sdk.Int32(checkTimeout),
+		HealthyThresholdCount: sdk.Int32(checkTimes), UnhealthyThresholdCount: sdk.Int32(checkTimes),
+		Tags: toELB(tags),
+	})
+	if err != nil {
+		return item{}, e.explainValidationError(ctx, vpc, err)
+	}
+	return first(out.TargetGroups, targetGroupItem, tags), nil
+}
+
+func (e *endpoint) removeTargetGroup(ctx context.Context, i *item) error {
+	return remove(ctx, e.calls, kindTargetGroup, e.elb.DeleteTargetGroup, &elb.DeleteTargetGroupInput{TargetGroupArn: sdk.String(i.ID)})
 }
 
 // explainValidationError replaces an error of the load balancing API that has the same code for

@@ -35,7 +35,7 @@ func (e *endpoint) SyncMembers(ctx context.Context, req cloud.SyncMembersRequest
 	if err != nil {
 		return cloud.MembersStatus{}, err
 	}
-	added, err := e.addMembers(ctx, req, pool, have)
+	added, err := e.addMembers(ctx, req, pool, apiPort, have)
 	if err != nil {
 		return cloud.MembersStatus{}, err
 	}
@@ -79,19 +79,25 @@ func (e *endpoint) members(ctx context.Context, pool string) ([]sdk.LoadBalancer
 }
 
 func serves(have sdk.LoadBalancerPoolMember, want cloud.Member) bool {
-	return have.Address == want.Address && have.ProtocolPort == apiPort
+	return servesAt(have, want, apiPort)
 }
 
-func (e *endpoint) addMembers(ctx context.Context, req cloud.SyncMembersRequest, pool string, have []sdk.LoadBalancerPoolMember) (added bool, err error) {
+func servesAt(have sdk.LoadBalancerPoolMember, want cloud.Member, port int) bool {
+	return have.Address == want.Address && have.ProtocolPort == port
+}
+
+func (e *endpoint) addMembers(
+	ctx context.Context, req cloud.SyncMembersRequest, pool string, port int, have []sdk.LoadBalancerPoolMember,
+) (added bool, err error) {
 	for _, m := range req.Members {
-		if slices.ContainsFunc(have, func(h sdk.LoadBalancerPoolMember) bool { return serves(h, m) }) {
+		if slices.ContainsFunc(have, func(h sdk.LoadBalancerPoolMember) bool { return servesAt(h, m, port) }) {
 			continue
 		}
 		subnet, err := subnetFor(req.Have, m)
 		if err != nil {
 			return added, err
 		}
-		r := &sdk.LoadBalancerPoolMemberRequest{Name: m.Name, ProtocolPort: apiPort, Address: m.Address, Subnet: subnet}
+		r := &sdk.LoadBalancerPoolMemberRequest{Name: m.Name, ProtocolPort: port, Address: m.Address, Subnet: subnet}
 		r.Tags = apiTags(map[string]string{
 			cluster.TagCluster: req.Owner.Cluster.UID, cluster.TagClusterName: req.Owner.Cluster.Name, cluster.TagMachine: m.MachineID,
 		})
@@ -100,7 +106,7 @@ func (e *endpoint) addMembers(ctx context.Context, req cloud.SyncMembersRequest,
 			_, err := e.sdk.LoadBalancerPoolMembers.Create(ctx, pool, r)
 			return err
 		})
-		if fault.Is(err, fault.Invalid) && e.joined(ctx, pool, m) {
+		if fault.Is(err, fault.Invalid) && e.joined(ctx, pool, port, m) {
 			err = nil // another process added it at the same time
 		}
 		if err != nil {
@@ -112,9 +118,9 @@ func (e *endpoint) addMembers(ctx context.Context, req cloud.SyncMembersRequest,
 }
 
 // joined reports whether a member exists.
-func (e *endpoint) joined(ctx context.Context, pool string, m cloud.Member) bool {
+func (e *endpoint) joined(ctx context.Context, pool string, port int, m cloud.Member) bool {
 	have, err := e.members(ctx, pool)
-	return err == nil && slices.ContainsFunc(have, func(h sdk.LoadBalancerPoolMember) bool { return serves(h, m) })
+	return err == nil && slices.ContainsFunc(have, func(h sdk.LoadBalancerPoolMember) bool { return servesAt(h, m, port) })
 }
 
 // subnetFor returns the private subnet that contains a member's address, which the API demands.

@@ -209,6 +209,7 @@ func Run(t *testing.T, h Harness) {
 		{"InfrastructureForeign", testForeign},
 		{"Spread", testSpread},
 		{"Members", testMembers},
+		{"TalosListener", testTalosListener},
 		{"PublishedImages", testPublished},
 		{"Images", testImages},
 		{"SixtyUsersOfOneImage", testSixtyUsers},

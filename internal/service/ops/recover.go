@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/service/ops/backupfind"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -18,14 +20,15 @@ type RecoverRequest struct {
 	ClusterRequest
 	// Backup is a key or "latest". Without one it is the newest, and with kine none.
 	Backup string `json:"backup,omitempty"`
-	// From is that of a BackupsQuery, and Pool that of a RestoreRequest.
-	From string         `json:"from,omitempty"`
-	Pool cluster.Source `json:"pool,omitzero"`
+	// From is that of a BackupsQuery, and Pool and Admins are those of a RestoreRequest.
+	From   string          `json:"from,omitempty"`
+	Pool   cluster.Source  `json:"pool,omitzero"`
+	Admins *cluster.Admins `json:"admins,omitempty"`
 }
 
 func (r *RecoverRequest) subject() Subject {
 	s := ofCluster(&r.ClusterRequest, Part("backup", r.Backup))
-	s.OnlyDirect = onlyDirect(r.From != "" || r.Pool != cluster.Source{}, "--from or --file", "recover", r.Cluster)
+	s.OnlyDirect = onlyDirect(r.From != "" || r.Pool != cluster.Source{} || r.Admins != nil, "--from or --file", "recover", r.Cluster)
 	return s
 }
 
@@ -36,7 +39,7 @@ func (a lifecycler) DescribeRecovery(ctx context.Context, r RecoverRequest) (Pre
 	if err = cmp.Or(err, checkSeenCluster(r.Seen, r.Cluster, rec)); err != nil {
 		return Preview{}, err
 	}
-	return Preview{Text: recoverText(rec, found), Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, nil
+	return Preview{Text: recoverText(rec, found) + adminsText(rec, r.Admins), Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, nil
 }
 
 // Recover starts RecoverCluster, or RestoreCluster if the cluster's node groups still run.
@@ -52,10 +55,10 @@ func (a lifecycler) Recover(ctx context.Context, r RecoverRequest) (out Started,
 		return out, err
 	}
 	if r.From == "" && rec.Phase == cluster.PhaseReady && runs.IsRunning(ctx, t, runs.GroupName{Cluster: name, Group: cluster.ControlPlaneGroup}) {
-		return a.restore(ctx, r.ClusterRequest, api.RestoreInput{OnlyIfGone: true, Pool: r.Pool}, found) // the groups make the machines
+		return a.restore(ctx, r.ClusterRequest, api.RestoreInput{OnlyIfGone: true, Pool: r.Pool, Admins: r.Admins}, found) // the groups make the machines
 	}
 	out.Run, err = a.start(ctx, t, r.ID, Run{Cluster: name, Type: api.TypeRecoverCluster}, "recover from "+found.Origin(), cluster.PhaseCreating, rec,
-		api.RecoverInput{Cluster: name, Key: found.Key, Where: r.From, Pool: r.Pool})
+		api.RecoverInput{Cluster: name, Key: found.Key, Where: r.From, Pool: r.Pool, Admins: r.Admins})
 	return out, err
 }
 
@@ -73,4 +76,17 @@ func recoverText(rec cluster.Record, from backupfind.Chosen) string {
 		return text + ". " + objectsStay
 	}
 	return text + fmt.Sprintf(". %s Only if it is empty, it gets those of %s. In that case: %s", objectsStay, from, from.Lost(time.Now()))
+}
+
+// adminsText says what a restore or a recovery does with the administrators of a file. It follows a sentence.
+func adminsText(rec cluster.Record, admins *cluster.Admins) string {
+	if admins == nil || !plan.ChangesAdmins(rec.Spec, *admins) {
+		return ""
+	}
+	had, gets := rec.Spec.Network.AdminCIDRs, rec.Spec.WithAdmins(*admins).Network.AdminCIDRs
+	text := fmt.Sprintf(" The cluster then admits %s instead of %s", strings.Join(gets, ", "), strings.Join(had, ", "))
+	if open := plan.OpenListener(rec.Spec, *admins); open != "" {
+		text += "; " + open
+	}
+	return text + "."
 }

@@ -53,12 +53,14 @@ type RestoreRequest struct {
 	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 	// Pool is a stored pool that replaces the recorded one.
 	Pool cluster.Source `json:"pool,omitzero"`
+	// Admins replace the recorded ones.
+	Admins *cluster.Admins `json:"admins,omitempty"`
 }
 
 func (r *RestoreRequest) subject() Subject {
 	s := ofCluster(&r.ClusterRequest, Part("snapshot", r.Snapshot), partIf("unreachable is lost", r.UnreachableIsLost),
 		partIf("even without a last backup", r.SkipFailedBackup))
-	s.OnlyDirect = onlyDirect(r.Pool != cluster.Source{}, "--file", "restore", r.Cluster)
+	s.OnlyDirect = onlyDirect(r.Pool != cluster.Source{} || r.Admins != nil, "--file", "restore", r.Cluster)
 	return s
 }
 
@@ -70,7 +72,7 @@ func (a lifecycler) DescribeRestore(ctx context.Context, r RestoreRequest) (Prev
 		return Preview{}, err
 	}
 	_, rec, err := runs.RecordOf(ctx, a.in, r.Cluster)
-	text := restoreText(r.Cluster, rec, found) + a.consentedLosses(ctx, rec, cluster.ControlPlaneGroup)
+	text := restoreText(r.Cluster, rec, found) + a.consentedLosses(ctx, rec, cluster.ControlPlaneGroup) + adminsText(rec, r.Admins)
 	return Preview{Text: text, Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, err
 }
 
@@ -84,7 +86,7 @@ func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, err
 	if err != nil {
 		return Started{}, err
 	}
-	in := api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, SkipFailedBackup: r.SkipFailedBackup, Pool: r.Pool}
+	in := api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, SkipFailedBackup: r.SkipFailedBackup, Pool: r.Pool, Admins: r.Admins}
 	return a.restore(ctx, r.ClusterRequest, in, found)
 }
 

@@ -18,6 +18,11 @@ import (
 // notHere are activities that neither ProvisionCluster nor DeleteCluster needs, with their
 // purpose. TestKillMatrix fails if one of them runs.
 var notHere = map[string]string{
+	"CheckAccess":           "for other administrators, see TestLockOut of testsuite/lives",
+	"AdmitAdministrators":   "for other administrators, see TestLockOut of testsuite/lives",
+	"RecordAdministrators":  "for other administrators, see TestLockOut of testsuite/lives",
+	"ReplaceAdministrators": "for other administrators, see TestLockOut of testsuite/lives",
+
 	// Kills around these are in TestNeverLost, and in TestKillMatrixApply where it calls them.
 	"CordonNode":    "for node groups that shrink",
 	"DrainNode":     "for node groups that shrink",

@@ -22,6 +22,11 @@ func newFirewall(rules config.NetworkRuleConfig) firewall {
 	return firewall{block: rules.DefaultAction() == nethelpers.DefaultActionBlock, rules: rules.Rules()}
 }
 
+// Admits reports whether the firewall of a config lets a TCP connection in.
+func Admits(cfg config.Config, from netip.Addr, port uint16) bool {
+	return newFirewall(cfg.NetworkRules()).allows(port, []netip.Addr{from})
+}
+
 // allows decides about one TCP connection from a source that is known by any of the given
 // addresses. With the default action block, one matching rule is enough; with accept, every
 // rule for the port refuses sources that it does not name.

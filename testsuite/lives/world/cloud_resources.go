@@ -27,10 +27,11 @@ type item = inventory.Item[struct{}]
 type resource struct {
 	item
 	Kind string
-	// members are the ids of the machines to which a load balancer forwards, and allowed the ranges that a listener admits.
+	// members are the ids of the machines to which a load balancer forwards, and allowed the ranges that a listener or a security group admits.
 	members, allowed []string
 	// checked is from when members can be healthy, by their ids.
 	checked map[string]time.Time
+	talos   *talosListener
 }
 
 // existingSubnet is there before all clusters, for specs with an existing network.
@@ -62,8 +63,11 @@ func (a account) newInventory() *inventory.Inventory[struct{}] {
 			Name: like.Name, Within: like.Within, Deletion: like.Deletion,
 			List: requests.list, Get: requests.get, Create: requests.create, Remove: requests.remove,
 		}
-		if k.Name == kindListener {
+		switch k.Name {
+		case kindListener:
 			k.Reconcile, k.Compare = a.reconcileAllowed, a.compareAllowed
+		case kindSecurityGroup:
+			k.Reconcile, k.Compare = a.reconcileRules, a.compareRules
 		}
 		out.Kinds = append(out.Kinds, k)
 	}

@@ -15,7 +15,7 @@
 //   - Resources, also a load balancer, are ready at once and gone at once. Reads are never outdated.
 //   - A member of a load balancer is healthy as soon as its API server works, unless SetCheckTime delays that. Members are known by
 //     machine, not by address, and one request adds or removes several.
-//   - The ranges of a listener block nobody, and the addresses of nodes are not added to them.
+//   - The ranges of listeners and security groups block only the worker, and the addresses of nodes are not added to them.
 //   - Kubernetes answers at its endpoint even if the load balancer is gone.
 //   - The URL of an image may have any format, duplicate images are not removed, and two users never overwrite each other's tags.
 //
@@ -25,7 +25,7 @@
 //   - Each has its flavor's whole memory, 110 pods and 40 GiB of disk, half of it free, and reserves nothing for the system.
 //   - A reboot stops a node at once; a kubelet gives its pods up to 30 s. A pull never fails.
 //   - Nodes join and pods are replaced also while no controller manager or scheduler leads (components.go). Leases always have their default times.
-//   - Only the mistakes that talosnode.CutsOff knows cut a node off, and its etcd member stays connected. Firewall rules block nobody.
+//   - Only the mistakes that talosnode.CutsOff knows cut a node off, and its etcd member stays connected. Firewall rules block only the worker.
 //   - etcd follows etcdsim, and with an alarm Kubernetes takes no write. It is always 3.6, its snapshots have 1 MiB,
 //     and it removes a member also within five seconds after one has connected.
 //

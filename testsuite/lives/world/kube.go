@@ -50,9 +50,11 @@ type kubeAPI struct {
 // server returns the control plane that answers.
 func (k kubeAPI) server() (*machine, error) {
 	const op = "call the Kubernetes API"
-	servers := k.w.behindEndpoint(k.of)
+	servers := slices.DeleteFunc(k.w.behindEndpoint(k.of), func(m *machine) bool { return !k.w.endpointLetsWorkerIn(m) })
 	if k.address != "" {
-		servers = slices.DeleteFunc(k.w.apiServers(k.of), func(m *machine) bool { return !k.w.reaches(m, k.address) || k.w.faults[OnlyEndpoint] })
+		servers = slices.DeleteFunc(k.w.apiServers(k.of), func(m *machine) bool {
+			return !k.w.reaches(m, k.address) || !k.w.letsWorkerIn(m, kubePort) || k.w.faults[OnlyEndpoint]
+		})
 	}
 	if len(servers) == 0 {
 		return nil, fault.New(fault.Unavailable, op, "connection refused")

@@ -6,7 +6,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/talosnode"
 )
 
-// workerAddress is the source of the worker's connections, as nodes see it.
+// workerAddress is the first source of the worker's connections, as nodes see it. Routes are judged by it also after MoveWorker.
 var workerAddress = netip.MustParseAddr("127.0.0.1")
 
 // isCutOff reports whether a fault or its own network settings keep a machine from answering the worker. Its kubelet is silent then, too.

@@ -45,7 +45,7 @@ func (a machineAPI) call(
 	err = by(ctx, func() error {
 		for _, m := range a.w.machines {
 			switch {
-			case !m.certified || !a.w.reaches(m, address):
+			case !m.certified || !a.w.arrives(ctx, m, address):
 			case address == a.w.unrouted && callerOf(ctx).Activity != "":
 			case m.translated && address == m.Public && !slices.Contains(m.active.provider.Machine().Security().CertSANs(), address):
 				return fault.New(fault.Unauthorized, op, "the certificate of %s is not valid for %s", m.Name, address)

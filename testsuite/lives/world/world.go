@@ -3,6 +3,7 @@ package world
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"sync"
 	"testing"
 	"time"
@@ -50,6 +51,8 @@ type World struct {
 	// pinned are the claims of local volumes, by node.
 	pinned  map[string][]string
 	daemons storageDaemons
+	// worker is the source of the connections of worker and commands, as firewalls see it.
+	worker netip.Addr
 	// released are the public addresses that the cloud has taken back.
 	released []string
 	// oldToken is the Secret of AddOldToken.
@@ -78,7 +81,7 @@ func newCloud(t testing.TB) *World {
 	w.bucket = &Bucket{w: w, generations: map[string]*generation{}, kept: map[string]bool{}}
 	w.databases, w.secrets = map[string]*Database{}, map[secrets.Ref]string{}
 	w.elections = map[electionKey]*components.Election{}
-	w.cloud.speed = 1
+	w.cloud.speed, w.worker = 1, workerAddress
 	var err error
 	w.factory, err = factory.New(nil)
 	w.must(err)

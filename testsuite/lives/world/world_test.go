@@ -50,7 +50,7 @@ func newFixture(t *testing.T) *fixture {
 	f.rec = cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "u1"}, Phase: cluster.PhaseReady, Endpoint: "https://198.51.100.1:6443"}
 	f.rec.Spec.Cloud, f.rec.Spec.Network.CIDR = cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"}, "10.0.0.0/24"
 	f.rec.Spec.Talos.Version, f.rec.Spec.Kubernetes.Version = "v1.13.5", "v1.35.2"
-	f.rec.Spec.NodeGroups = []cluster.NodeGroup{{Name: "w"}}
+	f.rec.Spec.NodeGroups, f.rec.Spec.Network.AdminCIDRs = []cluster.NodeGroup{{Name: "w"}}, []string{"127.0.0.0/8"}
 	f.rec.Pinned = must(f.Factory().Pin(ctx, f.rec.Spec.Talos, "v1.35.2", imagefactory.Target{Platform: "openstack", Arch: "amd64", Format: "qcow2"}))
 	f.bundle = must(f.Configs().NewBundle(f.rec.Pinned.Contract))
 	must(f.Store().PutRecord(ctx, f.rec, 0))

@@ -21,7 +21,8 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 		return s.releaseProblems()
 	}
 	name := s.Cluster.Name
-	var out []report.Problem
+	s, out := lockOut(s)
+	lockedOut := len(out) > 0
 	if s.Workers != "" {
 		out = append(out, report.Problem{What: s.Workers})
 	}
@@ -49,7 +50,10 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 			Actions: report.Actions(report.ActionResume),
 		})
 	}
-	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), unfinished{s}.leftWork(), s.cutOff, s.backupProblem(now), s.failedBackup())
+	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), unfinished{s}.leftWork(), s.cutOff)
+	if !lockedOut {
+		out = slices.Concat(out, s.backupProblem(now), s.failedBackup())
+	}
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}

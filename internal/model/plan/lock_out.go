@@ -1,0 +1,45 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+// HasWayIn reports whether a worker that the nodes refuse can reach them by the cloud's API alone. That takes a load balancer of
+// Ichor's which connects from the nodes' own network.
+func HasWayIn(spec cluster.Spec) bool {
+	k, _ := catalog.Named(spec.Cloud.Provider)
+	return spec.Endpoint.LoadBalancer != nil && !k.KeepsClients(spec.Endpoint.LoadBalancer)
+}
+
+// ChangesAdmins reports whether some administrators have other ranges than a recorded spec. Only then does Ichor try to get in. Fewer
+// ranges count, too: a restore that has failed may have recorded new ones beside the old.
+func ChangesAdmins(had cluster.Spec, a cluster.Admins) bool {
+	return !slices.Equal(had.WithAdmins(a).Network.AdminCIDRs, had.Network.AdminCIDRs)
+}
+
+// LockOut says that the nodes of a cluster with a recorded spec refuse the worker, and how it gets in.
+func LockOut(spec cluster.Spec) (what string, do remedy.Remedy) {
+	admitted := strings.Join(spec.Network.AdminCIDRs, ", ")
+	what = "the worker is probably locked out, so it can neither back up nor change the cluster: no node answers it, and they admit only " + admitted
+	do = "put the worker's present address into spec.network.adminCIDRs, and run: " + remedy.ApplyEdited(remedy.File)
+	if !HasWayIn(spec) {
+		do = remedy.Remedy(fmt.Sprintf("give the worker an address in %s or in the nodes' network %s for one change, such as by a VPN or by running it there; ",
+			admitted, spec.Network.PrivateCIDR())) + "add its usual address to spec.network.adminCIDRs, and run: " + remedy.ApplyEdited(remedy.File)
+	}
+	return what, do
+}
+
+// OpenListener says what new administrators may cost on a cloud whose load balancers admit every address. It is empty elsewhere.
+func OpenListener(had cluster.Spec, a cluster.Admins) string {
+	if k, _ := catalog.Named(had.Cloud.Provider); !k.OpenEndpoint || !HasWayIn(had) || !ChangesAdmins(had, a) {
+		return ""
+	}
+	return "if the worker is locked out, the load balancer gets a listener for the Talos API (port 50000) until a control plane admits the new ranges. " +
+		"It cannot filter by address; the API still requires a client certificate"
+}

@@ -1,0 +1,33 @@
+package clusterview
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/service/ops/groupview"
+	"github.com/ichor-project/ichor/internal/service/ops/report"
+)
+
+// lockOut returns the problem of a worker that the nodes refuse, and the status without what follows from that: the failure of the last
+// run, and nodes that cannot be read.
+func lockOut(s ClusterStatus) (ClusterStatus, []report.Problem) {
+	planes := ControlPlanesIn(s.Groups)
+	if !planes.LockedOut {
+		return s, nil
+	}
+	var p report.Problem
+	if p.What, p.Do = plan.LockOut(s.record.Spec); !planes.Silent.IsZero() { // dead machines look the same
+		p.Do += "; if its address has not changed, " + groupview.NodesUnreadable(planes).Do
+	}
+	if s.Lifecycle != nil && s.Lifecycle.Failed() {
+		s.Lifecycle, s.Failure = nil, ""
+	}
+	s.Groups = slices.Clone(s.Groups)
+	for i, g := range s.Groups {
+		if !g.Silent.IsZero() && g.Store == "" {
+			s.Groups[i].Silent, s.Groups[i].Read, s.Groups[i].Leaderless = time.Time{}, time.Time{}, nil
+		}
+	}
+	return s, []report.Problem{p}
+}
