@@ -76,7 +76,7 @@ func (r *Records) ReopenRecord(ctx context.Context, in ReopenRecordInput) (clust
 		}
 	}
 	rec, err := SwapRecord(ctx, r.Store, r.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
-		moved := rec.MoveTo(namespace, r.Now())
+		moved := namespace != "" && rec.MoveTo(namespace, r.Now())
 		switch {
 		case rec.Phase == cluster.PhaseDeleting:
 			return false, fault.New(fault.Conflict, "recover the cluster", "it is partially deleted; run: %s", remedy.FinishDeletion(in.Ref.Name))

@@ -34,7 +34,7 @@ backup.
 It needs the store, its key and the cloud account. It deletes nothing; after a failure, run
 it again. If the node groups are still running in Temporal, it works like ichor restore.
 
-Afterwards this Temporal namespace manages the cluster, and workers of the previous one
+Afterwards this installation manages the cluster, and workers of the previous one
 stop. --take-over makes only that switch, for a running cluster.`,
 		Example: `  ichor recover demo
   ichor recover demo --from s3://backups?region=eu-central-1`,
@@ -43,7 +43,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 	key := c.Flags().String("backup", backupfind.NewestSnapshot, "key of a backup, or \"latest\" for the newest verified one")
 	from := c.Flags().String("from", "", "URL of the backup store, if the cluster's record is lost")
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
-	takeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this Temporal namespace; restore nothing")
+	onlyTakeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this installation; restore nothing")
 	file := newRepairFile(c)
 	c.MarkFlagsMutuallyExclusive("take-over", "file")
 	c.MarkFlagsMutuallyExclusive("take-over", "backup")
@@ -53,8 +53,8 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if err := runs.ValidName(name); err != nil {
 			return err
 		}
-		if *takeOver {
-			return takeOverStore(ctx, a.Store, name, *yes)
+		if *onlyTakeOver {
+			return takeOver(ctx, a, name, *yes)
 		}
 		if !cmd.Flags().Changed("backup") {
 			*key = ""

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"go.temporal.io/api/serviceerror"
-	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/workflow"
@@ -21,48 +20,51 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// fencedStore stops the work on a cluster that was recovered in another Temporal namespace. The former one may come back with the same
-// store and cloud account, and would create a second set of machines. It also stops the work on a released cluster. Whatever creates or
+// fencedStore stops the work on a cluster that this Temporal namespace does not manage: two installations would each create a set of
+// machines, and delete those of the other. It also stops the work with an outdated store, and on a released cluster. Whatever creates or
 // deletes a machine, or reaches a node, reads the record first.
 type fencedStore struct {
 	activities.Store
 	temporal client.Client
+	owners   *ownership
 	// namespaces has the id of the namespace by run: a worker may outlive the database of its Temporal server.
 	namespaces *lru.Cache
 }
 
-func newFencedStore(st activities.Store, temporal client.Client) fencedStore {
-	return fencedStore{Store: st, temporal: temporal, namespaces: lru.New(knownRuns)}
+func newFencedStore(st activities.Store, owners *ownership) fencedStore {
+	return fencedStore{Store: st, temporal: owners.temporal, owners: owners, namespaces: lru.New(knownRuns)}
 }
 
-// namespace returns the id of an activity's namespace. Its name is often the same in all installations.
+// namespace returns the id of an activity's namespace.
 func (s fencedStore) namespace(ctx context.Context) (string, error) {
 	info := activity.GetInfo(ctx)
 	known, _ := s.namespaces.Get(info.WorkflowExecution.RunID)
 	if id, ok := known.(string); ok {
 		return id, nil
 	}
-	out, err := s.temporal.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{Namespace: info.Namespace})
-	if err != nil {
-		return "", connect.Worker.Fault("read the id of the namespace", err)
+	id, err := s.owners.namespaceID(ctx, info.Namespace)
+	if err == nil {
+		s.namespaces.Add(info.WorkflowExecution.RunID, id)
 	}
-	s.namespaces.Add(info.WorkflowExecution.RunID, out.GetNamespaceInfo().GetId())
-	return out.GetNamespaceInfo().GetId(), nil
+	return id, err
 }
 
-// Record implements activities.Store. Errors: also Unsafe for a workflow of a cluster that belongs to another namespace, or is released.
+const opReadRecord = "read the cluster record"
+
+// Record implements activities.Store. Errors: also, for a workflow of the cluster, Unsafe if its namespace is barred or the cluster is
+// released; NotYet until it is known whether the namespace that has managed it is lost.
 func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
 	rec, rev, err := s.Store.Record(ctx, name)
-	released := rec.Phase == cluster.PhaseReleased
-	if err != nil || rec.Temporal.ID == "" && !released || rec.Phase == cluster.PhaseDeleted {
+	if err != nil || rec.Phase == cluster.PhaseDeleted || !activity.IsActivity(ctx) {
 		return rec, rev, err
 	}
-	info := activity.GetInfo(ctx)
-	run := info.WorkflowExecution
+	info, released := activity.GetInfo(ctx), rec.Phase == cluster.PhaseReleased
+	monitors := strings.HasPrefix(watch.ReadFor(ctx), cluster.IDPrefix(name))
 	switch {
-	case strings.HasPrefix(watch.ReadFor(ctx), cluster.IDPrefix(name)):
-		return rec, rev, s.fenceMonitor(ctx, rec)
-	case !strings.HasPrefix(run.ID, cluster.IDPrefix(name)):
+	case monitors && released:
+		return rec, rev, notMonitored()
+	case monitors:
+	case !strings.HasPrefix(info.WorkflowExecution.ID, cluster.IDPrefix(name)):
 		return rec, rev, nil
 	case released && info.WorkflowType.Name != api.TypeReleaseCluster:
 		return cluster.Record{}, 0, s.refuseReleased(ctx, rec.Ref, info)
@@ -70,28 +72,43 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 		return rec, rev, nil
 	}
 	own, err := s.namespace(ctx)
-	if err != nil || own == rec.Temporal.ID {
-		return rec, rev, err
+	if err != nil {
+		return cluster.Record{}, 0, err
 	}
-	refusal := fault.New(fault.Unsafe, "read the cluster record", "cluster %q was recovered or taken over in another Temporal namespace, "+
-		"which manages it now. If that one is lost, run: %s", name, remedy.TakeOver(name))
-	if run.ID != cluster.LifecycleID(name) { // an operation fails, and shows why
+	rec, settled, err := s.owners.settle(ctx, own, rec, s.owners.recentMark(ctx, rec), rec.Phase != cluster.PhaseReady)
+	switch rev = max(rev, int64(settled)); {
+	case err != nil:
+		return cluster.Record{}, 0, fault.New(fault.Unavailable, opReadRecord, "%v", err) // also after a conflict
+	case rec.Temporal.Standing(own) == cluster.Manages:
+		return rec, rev, nil
+	case monitors:
+		return rec, rev, notMonitored()
+	}
+	return cluster.Record{}, 0, s.refuse(ctx, rec, own, info)
+}
+
+// refuse returns why a workflow does not get the record of its cluster, and ends what nobody watches. A command waits for the healer to decide.
+func (s fencedStore) refuse(ctx context.Context, rec cluster.Record, own string, info activity.Info) error {
+	name, run := rec.Ref.Name, info.WorkflowExecution
+	if rec.Temporal.Standing(own) == cluster.Undecided && (rec.Temporal.ID == "" || !isUnattended(info, name)) {
+		return fault.New(fault.NotYet, opReadRecord, "another Temporal namespace has managed cluster %q, and has %s to show that it still runs. "+
+			"If it is lost, you can skip the wait with: %s", name, answerPasses*healInterval, remedy.TakeOver(name))
+	}
+	what, do := rec.Temporal.Refusal(name, own)
+	refusal := fault.New(fault.Unsafe, opReadRecord, "%s; %s", what, do)
+	if isUnattended(info, name) { // a command fails, and shows why
 		activity.GetLogger(ctx).Warn("a workflow is terminated", "reason", refusal.Message)
 		notices := workflow.Execution{ID: cluster.NoticesID(name)} // none would end them
 		if err := s.stop(ctx, rec.Ref, info.TaskQueue, refusal.Message, notices, run); err != nil {
-			return cluster.Record{}, 0, err
+			return err
 		}
 	}
-	return cluster.Record{}, 0, refusal
+	return refusal
 }
 
-// fenceMonitor refuses the monitor a cluster that is not managed here. The monitor wakes the group for that, whose own read stops it.
-func (s fencedStore) fenceMonitor(ctx context.Context, rec cluster.Record) error {
-	own, err := s.namespace(ctx)
-	if err != nil || own == rec.Temporal.ID && rec.Phase != cluster.PhaseReleased {
-		return err
-	}
-	return &fault.Error{Kind: fault.Unsafe, Reason: fault.OtherCluster, Op: "read the cluster record", Message: "the cluster is not managed in this namespace"}
+// notMonitored refuses the monitor a cluster that is not managed here. The monitor wakes the group for that, whose own read stops it.
+func notMonitored() error {
+	return &fault.Error{Kind: fault.Unsafe, Reason: fault.OtherCluster, Op: opReadRecord, Message: "the cluster is not managed in this namespace"}
 }
 
 // stop deletes the schedules of a cluster in this namespace, and terminates some workflows. That changes no machine.

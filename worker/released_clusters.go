@@ -20,12 +20,16 @@ import (
 // unattended are the workflows that go on or come again by themselves. Nobody reads their failure.
 var unattended = []string{api.TypeScaleNodeGroup, api.TypeRepairNodes, api.TypeUpgradeNode, api.TypeSweepOrphans}
 
+// isUnattended reports whether an activity is of one of those, or of a scheduled backup of a cluster.
+func isUnattended(info activity.Info, name string) bool {
+	return slices.Contains(unattended, info.WorkflowType.Name) || strings.HasPrefix(info.WorkflowExecution.ID, cluster.SnapshotID(name)+"-")
+}
+
 // refuseReleased keeps the record of a released cluster from a workflow of that cluster. One that would try again, such as a node group
 // that was reset or started by hand, is terminated. Errors: Unsafe, unless that fails.
 func (s fencedStore) refuseReleased(ctx context.Context, ref cluster.Ref, info activity.Info) error {
-	refusal := fault.New(fault.Unsafe, "read the cluster record", "%s", cluster.ReleasedText(ref.Name))
-	scheduled := strings.HasPrefix(info.WorkflowExecution.ID, cluster.SnapshotID(ref.Name)+"-")
-	if scheduled || slices.Contains(unattended, info.WorkflowType.Name) {
+	refusal := fault.New(fault.Unsafe, opReadRecord, "%s", cluster.ReleasedText(ref.Name))
+	if isUnattended(info, ref.Name) {
 		if err := s.stop(ctx, ref, info.TaskQueue, refusal.Message, info.WorkflowExecution); err != nil {
 			return err
 		}

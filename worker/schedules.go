@@ -81,6 +81,17 @@ func (s schedules) ensure(ctx context.Context, o client.ScheduleOptions) error {
 	return connect.Worker.Fault("create schedule "+o.ID, err)
 }
 
+// ensurePaused is ensure, and pauses the schedule if its id is among some pauses.
+func (s schedules) ensurePaused(ctx context.Context, o client.ScheduleOptions, pauses map[string]cluster.Pause) error {
+	pause, paused := pauses[o.ID]
+	o.Paused, o.TriggerImmediately = paused, o.TriggerImmediately && !paused
+	if err := s.ensure(ctx, o); err != nil || !paused {
+		return err
+	}
+	err := s.temporal.ScheduleClient().GetHandle(ctx, o.ID).Pause(ctx, client.SchedulePauseOptions{Note: pause.Reason})
+	return connect.Worker.Fault("pause schedule "+o.ID, err)
+}
+
 // update changes a schedule. An absent one is success.
 func (s schedules) update(ctx context.Context, o client.ScheduleOptions) error {
 	return unlessAbsent("update schedule "+o.ID, s.change(ctx, o))
@@ -119,6 +130,10 @@ type backups struct{ schedules }
 // EnsureBackups implements backup.BackupSchedules. The schedule has the id of the snapshots that older releases
 // stored.
 func (s backups) EnsureBackups(ctx context.Context, ref cluster.Ref, every time.Duration) error {
+	return s.ensureBackups(ctx, ref, every, nil)
+}
+
+func (s backups) ensureBackups(ctx context.Context, ref cluster.Ref, every time.Duration, pauses map[string]cluster.Pause) error {
 	if err := s.ensureExpiry(ctx); err != nil {
 		return err
 	}
@@ -132,7 +147,7 @@ func (s backups) EnsureBackups(ctx context.Context, ref cluster.Ref, every time.
 	if err := s.catchUp(ctx, ref, every); err != nil {
 		return err
 	}
-	return s.ensure(ctx, o)
+	return s.ensurePaused(ctx, o, pauses)
 }
 
 // catchUp starts a backup if the last one will be too old for the new schedule. It does so before the update: a worker that is killed

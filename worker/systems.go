@@ -84,7 +84,8 @@ func New(ctx context.Context, flags []string, st *store.Store, sys Systems, temp
 }
 
 func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, log *slog.Logger) worker.Worker {
-	acts := newActivities(c, st, sys, from, temporal)
+	owned := newOwnership(st, sys, temporal, log)
+	acts := newActivities(c, st, sys, from, temporal, owned)
 	fresh := newFreshAddresses(activities.Addresses{Store: acts.Cloud.Store, Clouds: acts.Cloud.Clouds, Groups: groups{temporal}})
 	w := worker.New(temporal, c.TaskQueue, worker.Options{
 		BackgroundActivityContext:          ctx,
@@ -97,5 +98,6 @@ func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from
 	})
 	workflows.Register(w, acts)
 	life, end := context.WithCancel(ctx)
+	w = withHealer(ctx, w, c, sys, owned)
 	return &keepingMonitor{Worker: w, groups: newMonitored(temporal, sys, c.TaskQueue), timing: c.Timing, log: log, life: life, end: end}
 }

@@ -58,8 +58,8 @@ func settingsResolver(st *store.Store) secrets.Resolver {
 }
 
 // newActivities creates the activities with clients of all outside systems.
-func newActivities(c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client) workflows.Activities {
-	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, temporal), newBackupStores(c, st), sys.Configs
+func newActivities(c config, st *store.Store, sys Systems, from controller.Sources, temporal client.Client, owned *ownership) workflows.Activities {
+	kept, stores, configs := newFencedStore(adapter.Store{Store: st}, owned), newBackupStores(c, st), sys.Configs
 	resolver, files, factory, machines := sys.Secrets, sys.Files, factoryAdapter{sys.Factory}, sys.Machines
 	accounts := registry.WithPools(sys.Clouds, &poolStore{bodies: st, claims: st.Claims(), clusters: kept}, machines)
 	kube := &activities.KubeClients{Store: kept, Kube: sys.Kube, Secrets: resolver, Machines: machines, Runs: runs{temporal}, Groups: groups{temporal}}

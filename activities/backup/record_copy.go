@@ -52,6 +52,9 @@ func (c recordCopies) catchUp(ctx context.Context, ref cluster.Ref, newer func(c
 	if rec.Temporal.Since.After(copied.Temporal.Since) { // it was taken over with the outdated store
 		copied.MoveTo(rec.Temporal.ID, rec.Temporal.Since)
 	}
+	if rec.Temporal.Since.Equal(copied.Temporal.Since) { // its namespace may have been lost since
+		copied.Temporal = rec.Temporal
+	}
 	delete(objects, claimsObject)
 	if err := c.stores.PutBack(ctx, ref, objects); err != nil {
 		return false, err

@@ -123,6 +123,7 @@ func (in *installed) Explain(ctx context.Context, err error) error {
 }
 
 func (in *installed) Payloads() converter.DataConverter      { return in.Conn.Payloads }
+func (in *installed) Namespace() string                      { return in.Conn.Namespace }
 func (in *installed) TaskQueue() string                      { return in.cfg.TaskQueue }
 func (in *installed) TemporalCLI() remedy.Temporal           { return in.cfg.TemporalCLI() }
 func (in *installed) StartWorker(queue string) remedy.Remedy { return in.cfg.StartWorker("", queue) }

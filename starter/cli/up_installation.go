@@ -66,12 +66,17 @@ func (c *Config) findLocal() error {
 	if err != nil || saved == nil || c.Store != "" && !SameStore(c.Store, saved.Store) {
 		return err
 	}
+	c.UseLocal(f, saved)
+	return nil
+}
+
+// UseLocal completes the settings with those of ichor up.
+func (c *Config) UseLocal(f local.Folder, saved *local.Config) {
 	c.Local = &localInstallation{Folder: f, saved: saved}
 	c.Store, c.StoreKey, c.CodecKeys = cmp.Or(c.Store, saved.Store), cmp.Or(c.StoreKey, saved.StoreKey), cmp.Or(c.CodecKeys, saved.CodecKeys)
 	if c.TaskQueue == api.TaskQueue {
 		c.TaskQueue = saved.TaskQueue
 	}
-	return nil
 }
 
 // SameStore reports whether two URLs name one store.

@@ -141,6 +141,7 @@ func (e *doctor) all(ctx context.Context, l *cli.Loaded) {
 		p := s.Problem()
 		e.problem("task queue", p.What, p.Do)
 	}
+	e.unmanaged(ctx, t, st)
 	if !e.worker(ctx, t, st) {
 		e.unknown("cloud credentials", "not checked: no worker answered")
 		e.unknown("clocks", "not checked: no worker answered")

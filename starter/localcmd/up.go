@@ -60,7 +60,7 @@ operations in progress continue. Once clusters exist, only --env replaces a save
 	u := &upCommand{app: a, flags: f}
 	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
 	f.BoolVar(&u.foreground, "foreground", false, "stay in the foreground, for service managers")
-	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over the store of another installation whose workers you have stopped")
+	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over the store and the clusters of another installation")
 	f.IntVar(&u.port, "port", 0, fmt.Sprintf("Temporal port (default: first free port from %d); the console's is 500 higher, the UI's 1000", local.DefaultPort))
 	f.StringVar(&u.worker, "worker", "", "path of ichor-worker (default: next to ichor, or in PATH)")
 	f.StringSliceVar(&u.env, "env", nil, "names of environment variables to save or replace for the worker")
@@ -120,7 +120,7 @@ func (u *upCommand) run(ctx context.Context) error {
 	}
 	if err == nil {
 		cli.WarnOfOtherValues(u.app.Err, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))
-		err = u.print(r, c, u.link(ctx, r, c), updated)
+		err = cmp.Or(u.print(r, c, u.link(ctx, r, c), updated), u.checkClusters(ctx, c))
 	}
 	if r.Done != nil && err == nil {
 		return <-r.Done
@@ -151,6 +151,9 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 		return nil, err
 	}
 	inUse, err := u.checkStore(ctx, previous, &c)
+	if err == nil {
+		err = u.checkFolder(ctx, &c, inUse)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -291,9 +294,6 @@ func (u *upCommand) print(r local.Result, c *local.Config, link string, updated 
 	fmt.Fprintf(a.Out, "  Temporal  %s\n  UI        %s\n  Store     %s\n  Logs      %s\n", r.Temporal.Address, r.Temporal.UI, location, u.folder.Logs())
 	if len(updated) > 0 {
 		fmt.Fprintf(a.Out, "Updated the worker's environment: %s\n", strings.Join(updated, ", "))
-	}
-	if u.adoptStore {
-		fmt.Fprintf(a.Out, "For each cluster that another Temporal has managed, run: %s && %s\n", remedy.TakeOver("NAME"), remedy.StartGroups(remedy.File))
 	}
 	if u.service {
 		fmt.Fprintln(a.Out, "Installed the systemd user unit "+local.Unit+". To run it while you are logged out, type: loginctl enable-linger")

@@ -142,7 +142,7 @@ func addSource(ctx context.Context, a *cli.App, f sourceFlags, changed func(flag
 		if err := st.Sources().AddRequest(ctx, src, gitops.SourceRequest{Recheck: true}); err != nil {
 			return err
 		}
-		return ops.EnsureSchedule(ctx, a.Queue, t, src.Name, every)
+		return ops.EnsureSchedule(ctx, a.Queue.Name(), t, st, src, every)
 	}); err != nil {
 		return err
 	}

@@ -154,6 +154,7 @@ func (s shop) moveToSharedTemporal() {
 	}
 	s.t.Cleanup(func() { _ = worker.Kill() }) // before its bucket
 	shell(blocks[2][1])
+	stack.Until(s.t, "the groups run again", func() bool { return !strings.Contains(s.ichor(0, "", "status", "shop"), "no such workflow") })
 	s.ichor(0, "", "scale", "shop/general", "--to", "1", "--wait") // only a running group answers
 	s.wantReadyNodes()
 }

@@ -53,11 +53,17 @@ func TestAnAPIThatOnlyAnswersIsAnOutage(t *testing.T) {
 
 func TestRepairAsksTheDatabaseIfNoGroupDoes(t *testing.T) {
 	withTroubledDatabase(t, file{planes: 1, max: 3}, func(l troubled) {
-		l.must(l.client.TerminateWorkflow(l.t.Context(), cluster.GroupID(demo, planes), "", "by mistake"))
+		terminate := func() error {
+			return l.client.TerminateWorkflow(l.t.Context(), cluster.GroupID(demo, planes), "", "by mistake")
+		}
+		l.must(terminate())
 		l.database.Stall(fault.NoWrites)
 		l.dies(l.names(workers)[0], l.world.Kill)
 		since := len(l.world.Events())
-		l.pass(20 * time.Minute)
+		l.within(20*time.Minute, func() bool {
+			_ = terminate() // if the worker has started it again
+			return false
+		})
 		l.wantCalm(since, 0)
 		l.database.Stall("")
 		l.await("the node is repaired", func() bool { return len(l.world.Events()) > since })

@@ -42,7 +42,7 @@ func TestExpiringAuthorityIsRotated(t *testing.T) {
 	})
 }
 
-// TestAdviceAfterLosses loses the only control plane, which the cloud still reports as running, and then Temporal.
+// TestAdviceAfterLosses loses the only control plane, which the cloud still reports as running, and then moves to another Temporal.
 func TestAdviceAfterLosses(t *testing.T) {
 	withMade(t, "until the volumes are deleted", func(l *life) {
 		l.ichor("backup", demo)
@@ -54,9 +54,7 @@ func TestAdviceAfterLosses(t *testing.T) {
 		advice.Follow(l.t, answersYes(l.person("restore", demo, "--snapshot", key, "--yes")), "confirm the loss", remedy.ConfirmLoss(demo, key))
 		clear(l.dead)
 
-		l.loseTemporal()
-		l.ichor("recover", demo, "--take-over", "--yes") // from now on the record names its namespace
-		l.loseTemporal()
+		l.addInstallation()
 		advice.Follow(l.t, answersYes(l.person("apply", "-f", "-", "--yes")), "another Temporal namespace", remedy.TakeOver(demo))
 
 		clear(l.floor)

@@ -30,6 +30,11 @@ type deployment struct {
 func (l *life) loseTemporal() deployment {
 	l.say("Temporal and its worker are lost.")
 	l.worker.Kill()
+	return l.addInstallation()
+}
+
+// addInstallation starts a worker with an empty Temporal server, which commands use from then on. It returns the former deployment.
+func (l *life) addInstallation() deployment {
 	empty := l.temporal.Successor()
 	former := l.goTo(deployment{temporal: empty, client: empty.Dial(l.options)})
 	l.startWorker()
@@ -191,12 +196,12 @@ func TestFormerInstallationStops(t *testing.T) {
 		l.goTo(present)
 		l.ichor("status", demo)
 
-		l.loseTemporal()
+		l.addInstallation()
 		l.says("--take-over", "apply", "-f", "-", "--yes")
 		epoch := l.record().Epoch
 		var both sync.WaitGroup
 		for range 2 {
-			both.Go(func() { l.run("recover", demo, "--take-over", "--yes") }) // the later one may find the record changed
+			both.Go(func() { l.run("recover", demo, "--take-over", "--yes") })
 		}
 		both.Wait()
 		l.ichor("recover", demo, "--take-over", "--yes")

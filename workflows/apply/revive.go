@@ -39,7 +39,7 @@ func (a *application) reviveGroups(ctx workflow.Context) error {
 			return err
 		}
 		a.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
-		if err := a.Revive(ctx, a.record.Pinned, lost); err != nil {
+		if err := a.Revive(ctx, a.record, lost); err != nil {
 			return err
 		}
 		if a.lacksAPI {

@@ -150,7 +150,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	if out.Ready {
 		p.result.Unchanged = true
 		p.result.Message = fmt.Sprintf("cluster %q is already ready with the same spec; nothing was changed", p.Ref().Name)
-		if err := p.restartGroups(ctx, out.Record.GroupWorkflows); err != nil {
+		if err := p.restartGroups(ctx, out.Record); err != nil {
 			return err
 		}
 		p.Phase(ctx, cluster.PhaseReady)

@@ -56,9 +56,9 @@ func (p *provision) startGroups(ctx workflow.Context, groups ...api.GroupInput) 
 }
 
 // restartGroups starts the group workflows of a ready cluster that do not run.
-func (p *provision) restartGroups(ctx workflow.Context, ids []string) error {
+func (p *provision) restartGroups(ctx workflow.Context, rec cluster.Record) error {
 	var lost []string
-	for _, id := range ids {
+	for _, id := range rec.GroupWorkflows {
 		if name := runbook.GroupOf(id); name != cluster.ControlPlaneGroup && !runbook.HasGroup(p.Spec, name) {
 			continue // an upgrade has begun to remove it, and the next one continues
 		}
@@ -78,7 +78,7 @@ func (p *provision) restartGroups(ctx workflow.Context, ids []string) error {
 	}
 	p.result.Message = fmt.Sprintf("cluster %q is already ready; its groups %s did not run and were started again with the existing machines",
 		p.Ref().Name, strings.Join(lost, ", "))
-	return p.Revive(ctx, p.pinned, lost)
+	return p.Revive(ctx, rec, lost)
 }
 
 // nodesReady waits until every node is Ready, has its provider ID and is initialised, except for worker nodes that their

@@ -112,12 +112,22 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 		if !w.replacer.replaceFirst(ctx, m, err) {
 			w.replacer.failMember(workflow.Now(ctx), f.ID, err)
 		}
+	case f.Joined && w.wasDown(workflow.Now(ctx), m) && runbook.Since(ctx, runbook.Release3):
+		w.handleNodeReady(workflow.Now(ctx), m)
+		w.setPhase(workflow.Now(ctx), f.ID, api.MemberReady, nodeNotReady)
+		m.NotReady = workflow.Now(ctx)
 	case f.Joined:
 		m.Node, m.Silent = true, false
 		w.setPhase(workflow.Now(ctx), f.ID, api.MemberJoined, f.Detail)
 	default:
 		w.setPhase(workflow.Now(ctx), f.ID, api.MemberBooting, f.Detail)
 	}
+}
+
+// wasDown reports whether an adopted worker node has had the time of a new one to become ready. It has failed while the group did not run
+// then. It has no deadline, so it counts as having been ready, and RepairNodes looks after it.
+func (w *joinWatch) wasDown(now time.Time, m *api.Member) bool {
+	return m.Adopted && m.Found && w.in.Role == cluster.RoleWorker && w.in.Standalone == nil && now.Sub(afterOutage(m, m.Accepted)) > w.Timing().Provision
 }
 
 // beforeAPI reports whether the group started before the Kubernetes API and has got no answer from it

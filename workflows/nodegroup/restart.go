@@ -17,7 +17,7 @@ import (
 const opRestart = "restart"
 
 // restart replaces the input of a group that was reset, started by hand or taken over, which may be out of date. A group of a
-// cluster takes its settings from the record, and ends if that does not have the group. Its machines are adopted afterwards.
+// cluster takes its settings and its pause from the record, and ends if that does not have the group. Its machines are adopted afterwards.
 func (r *run) restart(ctx workflow.Context) error {
 	reset := workflow.GetInfo(ctx).ContinuedExecutionRunID != ""
 	if !reset && !r.takesOver && (r.in.Standalone != nil || !runbook.StartedByHand(ctx)) {
@@ -87,6 +87,9 @@ func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
 	r.in = all[slices.IndexFunc(all, func(in api.GroupInput) bool { return in.Group == r.in.Group })]
 	if rec.Phase == cluster.PhaseReady {
 		r.in.Target, r.lostTarget, r.state.Settled = 0, true, true
+		if p, paused := rec.Temporal.Paused[cluster.GroupID(ref.Name, r.in.Group)]; paused && !r.takesOver {
+			r.state.Paused = &api.PauseStatus{Since: p.Since, Reason: p.Reason, By: p.By}
+		}
 	} else { // a creation or recovery waits for the first machines
 		r.in.BeforeAPI = true
 	}

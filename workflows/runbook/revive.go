@@ -13,10 +13,10 @@ import (
 )
 
 // Revive starts the workflows of groups that do not run, because Temporal lost its database or they were
-// terminated. They adopt the existing machines and create none beyond the group's minimum. The cloud
-// account is open and the groups belong to the spec.
-func (l *Runbook) Revive(ctx workflow.Context, pinned cluster.Pinned, groups []string) error {
-	all, err := ExistingGroups(ctx, &l.Caller, l.Ref(), l.Spec, pinned)
+// terminated. They adopt the existing machines and create none beyond the group's minimum, and get the recorded
+// pauses. The cloud account is open and the groups belong to the spec.
+func (l *Runbook) Revive(ctx workflow.Context, rec cluster.Record, groups []string) error {
+	all, err := ExistingGroups(ctx, &l.Caller, l.Ref(), l.Spec, rec.Pinned)
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,12 @@ func (l *Runbook) Revive(ctx workflow.Context, pinned cluster.Pinned, groups []s
 			continue
 		}
 		in.Target = 0
-		if _, err := Launch(ctx, in); err != nil {
+		started, err := Launch(ctx, in)
+		id := cluster.GroupID(l.Ref().Name, in.Group)
+		if p, paused := rec.Temporal.Paused[id]; started && paused && Since(ctx, Release3) {
+			err = workflow.SignalExternalWorkflow(ctx, id, "", api.SignalPause, api.ScaleRequest{Cluster: l.Ref(), Reason: p.Reason, By: p.By}).Get(ctx, nil)
+		}
+		if err != nil {
 			return err
 		}
 	}

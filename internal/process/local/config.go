@@ -35,6 +35,8 @@ type Config struct {
 	StoreKey  string `json:"storeKey,omitempty"`
 	TaskQueue string `json:"taskQueue"`
 	CodecKeys string `json:"codecKeys,omitempty"`
+	// Inode is that of the folder, which tells a copy. It is 0 in the files of older releases.
+	Inode uint64 `json:"inode,omitempty"`
 	// Env is the environment of the worker. It contains credentials.
 	Env Env `json:"env,omitempty"`
 }

@@ -72,8 +72,11 @@ func (a sources) PauseSource(ctx context.Context, r SourceRequest) (out SourceRe
 	}
 	note := strings.TrimSpace("paused by " + a.by + " " + r.Reason)
 	err = t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(r.Source)).Pause(ctx, client.SchedulePauseOptions{Note: note})
+	if err != nil && !runs.Ended(err) {
+		return out, connect.CLI.Fault("pause source "+r.Source, err)
+	}
 	out.say(r.Source, "Source %s is paused.", r.Source)
-	return out, connect.CLI.Fault("pause source "+r.Source, err)
+	return out, storePause(ctx, st, src, note)
 }
 
 // ResumeSource ends a pause, and lets the source try again what has failed or was stopped.
@@ -98,6 +101,9 @@ func (a sources) ResumeSource(ctx context.Context, r SourceRequest) (out SourceR
 	err = t.ScheduleClient().GetHandle(ctx, cluster.GitSourceID(name)).Unpause(ctx, client.ScheduleUnpauseOptions{Note: "resumed by " + a.by})
 	if err != nil && !runs.Ended(err) {
 		return out, connect.CLI.Fault("resume source "+name, err)
+	}
+	if err := storePause(ctx, st, src, ""); err != nil {
+		return out, err
 	}
 	if err := a.request(ctx, t, st, src, gitops.SourceRequest{Retry: true, Commit: r.Commit}); err != nil {
 		return out, err

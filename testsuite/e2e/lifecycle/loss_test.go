@@ -8,7 +8,7 @@ import (
 )
 
 // TestLossOfTemporal deletes Temporal's database while a cluster runs. The record in the
-// store is enough to show the cluster, to start its groups again with their machines, to
+// store is enough to show the cluster, for the worker to start its groups again with their machines, to
 // scale them, and to delete the cluster.
 func TestLossOfTemporal(t *testing.T) {
 	t.Parallel()
@@ -33,11 +33,10 @@ func TestLossOfTemporal(t *testing.T) {
 	if after := s.Status("amnesia"); after.Phase != cluster.PhaseReady || after.Endpoint != before.Endpoint {
 		t.Errorf("status after the loss: phase %q, endpoint %q; before: %q", after.Phase, after.Endpoint, before.Endpoint)
 	}
-	s.Ichor(e2e.OK, []string{"neither scales nor repairs them: cp, general", "ichor apply -f FILE"}, "status", "amnesia")
+	s.Ichor(e2e.OK, []string{"neither scales nor repairs them: cp, general", "Backups have stopped"}, "status", "amnesia")
+	s.Until("the worker has started the groups", func() bool { return len(s.Status("amnesia").Groups) == 2 })
 	s.WantNodes("amnesia", 2)
-	file := s.Write(s.Spec("amnesia"))
-	s.Ichor(e2e.OK, []string{"were started again"}, "provision", "-f", file)
-	s.Ichor(e2e.OK, []string{"nothing was changed"}, "provision", "-f", file)
+	s.Ichor(e2e.OK, []string{"nothing was changed"}, "provision", "-f", s.Write(s.Spec("amnesia")))
 	s.Ichor(e2e.OK, nil, "scale", "amnesia/general", "--to", "2", "--wait")
 	s.WantNodes("amnesia", 3)
 	s.Ichor(e2e.OK, []string{`Cluster "amnesia" is deleted`, "3 machines"}, "delete", "--yes", "amnesia")

@@ -20,3 +20,15 @@ func (k kubeAPI) SetOwnerMark(ctx context.Context, mark cluster.OwnerMark) error
 		return nil
 	})
 }
+
+// OwnerMark returns that of the first cluster.
+func (w *World) OwnerMark() cluster.OwnerMark {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.planes[0].etcd.state.owner
+}
+
+// RemoveOwnerMark makes the first cluster one that an older release has created.
+func (w *World) RemoveOwnerMark() {
+	w.change(func() { w.planes[0].etcd.state.owner = cluster.OwnerMark{} })
+}

@@ -16,17 +16,18 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
-// Hosts in the URLs of the store. Both have the same objects, and only the first is ever away.
+// Hosts in the URLs of the store. The first two have the same objects, and only the first is ever away.
 const (
 	storeScheme  = "world"
 	usedHost     = "store"
 	observedHost = "observed"
+	copiedHost   = "copied"
 )
 
 type stores struct {
-	objects        *objects
-	used, observed *store.Store
-	claims         *store.Claims
+	objects, copied *objects
+	used, observed  *store.Store
+	claims          *store.Claims
 }
 
 // current is the world whose store the URLs name: gocloud takes one opener for a scheme in a process.
@@ -39,6 +40,9 @@ type opener struct{}
 
 func (opener) OpenBucketURL(_ context.Context, u *url.URL) (*blob.Bucket, error) {
 	w := current.Load()
+	if u.Host == copiedHost {
+		return blob.NewBucket(bucket{objects: w.stores.copied, away: func() bool { return false }}), nil
+	}
 	if u.Host != usedHost && u.Host != observedHost {
 		return nil, errors.New("no such bucket")
 	}
@@ -60,8 +64,12 @@ func (w *World) openStores() {
 }
 
 // StoreOptions open the store, as commands do.
-func (*World) StoreOptions() store.Options {
-	return store.Options{URL: storeScheme + "://" + usedHost, Key: "base64key://" + base64.URLEncoding.EncodeToString(make([]byte, 32))}
+func (w *World) StoreOptions() store.Options {
+	location := storeScheme + "://" + usedHost
+	if w.stores.used != nil {
+		location = w.stores.used.Location()
+	}
+	return store.Options{URL: location, Key: "base64key://" + base64.URLEncoding.EncodeToString(make([]byte, 32))}
 }
 
 // Store returns the store for workers.

@@ -21,6 +21,9 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 		return s.releaseProblems()
 	}
 	name := s.Cluster.Name
+	if s.barred {
+		return []report.Problem{s.unmanaged} // no other advice would work
+	}
 	s, out := lockOut(s)
 	lockedOut := len(out) > 0
 	if s.Workers != "" {
@@ -153,14 +156,17 @@ func (s ClusterStatus) lostGroups() []report.Problem {
 	if len(s.lost) == 0 || s.Phase != cluster.PhaseReady || s.Lifecycle != nil && s.Lifecycle.Running {
 		return nil
 	}
-	return []report.Problem{WithoutWorkflows(s.lost)}
+	if s.unmanaged.What == "" {
+		return []report.Problem{WithoutWorkflows(s.lost)}
+	}
+	return []report.Problem{s.unmanaged}
 }
 
 // WithoutWorkflows is the problem of node groups whose workflows do not run.
 func WithoutWorkflows(groups []string) report.Problem {
 	return report.Problem{
 		What: "Temporal does not have the workflows of these node groups, so Ichor neither scales nor repairs them: " + strings.Join(groups, ", "),
-		Do:   "start them with the cluster's file: " + remedy.StartGroups(remedy.File),
+		Do:   "a worker starts them within minutes if the cluster answers; or start them with the cluster's file: " + remedy.StartGroups(remedy.File),
 	}
 }
 

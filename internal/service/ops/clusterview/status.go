@@ -85,6 +85,9 @@ type ClusterStatus struct {
 	cli remedy.Temporal
 	// lost are the node groups of the record that Temporal does not have.
 	lost []string
+	// unmanaged says why, and barred that the installation may not work on the cluster.
+	unmanaged report.Problem
+	barred    bool
 	// record is the cluster's. unlocked says that Temporal has answered, and no operation runs.
 	record   cluster.Record
 	unlocked bool

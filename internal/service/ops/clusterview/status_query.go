@@ -22,6 +22,7 @@ import (
 // queryAll adds all that problems are found in, except the source and the backups. The status and the console's first page share it.
 func queryAll(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store.Store, foreign []string, s *ClusterStatus) {
 	s.query(ctx, q, t, st, foreign)
+	queryInstallation(ctx, q, t, s)
 	s.queryUnmet(ctx, q, t)
 	s.QueryWork(ctx, t, q.Installation.Payloads())
 	s.readSlips(ctx, q, st)

@@ -39,6 +39,8 @@ type Installation interface {
 	Temporal(ctx context.Context) (client.Client, error)
 	// Payloads decodes what runs have stored. It is called only after Temporal has returned a client.
 	Payloads() converter.DataConverter
+	// Namespace is that of the client. It is called only then, too.
+	Namespace() string
 	Store(ctx context.Context) (*store.Store, error)
 	// OpenBackups opens another store with the same key. The caller closes it.
 	OpenBackups(ctx context.Context, url string) (*store.Store, error)
@@ -93,6 +95,9 @@ func (o Opened) Payloads() converter.DataConverter {
 	}
 	return o.Converter
 }
+
+// Namespace implements Installation.
+func (o Opened) Namespace() string { return cmp.Or(o.CLI.Namespace, client.DefaultNamespace) }
 
 // Store implements Installation.
 func (o Opened) Store(context.Context) (*store.Store, error) { return o.Records, nil }
