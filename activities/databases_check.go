@@ -52,6 +52,15 @@ func (d *DatabaseClients) CheckSpec(ctx context.Context, name string, spec clust
 	if err != nil {
 		return nil, err
 	}
+	var risks []plan.Refusal
+	if isNew := len(rec.Pinned.BaseConfig) == 0 && rec.Recovery == nil; isNew || used.Address() != "" && used.Address() != want.Database.Address() {
+		err = d.RefuseRisks(ctx, spec, want)
+	} else {
+		risks, err = d.riskWarnings(ctx, spec, want)
+	}
+	if warnings = append(warnings, risks...); err != nil {
+		return nil, err
+	}
 	if used.Address() != "" && !used.Equal(want.Database) {
 		warnings = append(warnings, plan.Refusal{
 			Field: cluster.KineURLField, Reason: "control planes have another URL or CA than the references have now; run: " + string(driftplan.RemedyApply),

@@ -23,6 +23,8 @@ type Replicas interface {
 type Replica interface {
 	// Probe fails unless the key may list, read, write and delete. It leaves nothing behind.
 	Probe(ctx context.Context) error
+	// Risks returns those of the bucket for a generation, or with 0 for a cluster that has none there. It leaves nothing behind.
+	Risks(ctx context.Context, generation int) ([]cluster.DatabaseRisk, error)
 	// Generations returns the numbers of those that the bucket has, in ascending order.
 	Generations(ctx context.Context) ([]int, error)
 	// Inspect reads the state of a generation. That has the address even after an error.

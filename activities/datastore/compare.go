@@ -96,6 +96,9 @@ func (d *Datastore) compare(ctx context.Context, in CompareDatabaseInput) (out C
 			err = d.checkWanted(ctx, rec, recorded.Database, want.Database)
 		}
 	}
+	if err == nil && want.Database.Address() != recorded.Database.Address() {
+		err = d.Databases.RefuseRisks(ctx, rec.Spec, want)
+	}
 	if err == nil && !in.OnlyRecord {
 		if out.Nodes, err = d.compareNodes(ctx, rec, bundle, recorded, want); err == nil && rec.Spec.HasReplica() {
 			err = d.checkMove(ctx, rec, reference, out.Nodes, recorded, want)

@@ -18,21 +18,26 @@ import (
 type databaseProbe struct{ databases *activities.DatabaseClients }
 
 func (p databaseProbe) ask(ctx context.Context, rec cluster.Record, k activities.KineSettings, known cluster.DatabaseHealth) cluster.DatabaseHealth {
+	var out cluster.DatabaseHealth
 	if rec.Spec.HasReplica() {
-		return p.askReplica(ctx, k, known.Replica)
+		out = p.askReplica(ctx, k, known)
+	} else {
+		out = p.askDatabase(ctx, k.Database, rec.Ref, known.Risks)
 	}
-	return p.askDatabase(ctx, k.Database, rec.Ref)
+	out.Risks = plan.OpenRisks(out.Risks, rec.Spec.Kine)
+	return out
 }
 
-// askDatabase waits for a read and for a write as long as for the Kubernetes API, since an attempt asks all twice.
-func (p databaseProbe) askDatabase(ctx context.Context, db secrets.Database, ref cluster.Ref) cluster.DatabaseHealth {
+// askDatabase waits for a read and for a write as long as for the Kubernetes API, since an attempt asks all twice. The known risks
+// stay until it answers.
+func (p databaseProbe) askDatabase(ctx context.Context, db secrets.Database, ref cluster.Ref, known []cluster.DatabaseRisk) cluster.DatabaseHealth {
 	reading, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
-	out := cluster.DatabaseHealth{Address: db.Address(), CAExpires: db.CAExpiring(time.Now())}
+	out := cluster.DatabaseHealth{Address: db.Address(), CAExpires: db.CAExpiring(time.Now()), Risks: known}
 	has, err := p.databases.Inspect(reading, db)
 	foreign := err == nil && (has.Owner.UID != ref.UID || !has.Objects || has.Emptied)
 	if err == nil {
-		err = plan.RefuseDatabase(has, ref, plan.HoldsCluster)
+		out.Risks, err = has.Risks, plan.RefuseDatabase(has, ref, plan.HoldsCluster)
 	}
 	if !foreign {
 		out.WentBack = has.WentBack
@@ -53,13 +58,19 @@ func (p databaseProbe) askDatabase(ctx context.Context, db secrets.Database, ref
 }
 
 // askReplica is askDatabase for a database on the control plane.
-func (p databaseProbe) askReplica(ctx context.Context, k activities.KineSettings, known cluster.ReplicaHealth) cluster.DatabaseHealth {
+func (p databaseProbe) askReplica(ctx context.Context, k activities.KineSettings, was cluster.DatabaseHealth) cluster.DatabaseHealth {
+	known, risks := was.Replica, was.Risks
 	ctx, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 	defer cancel()
 	var has cluster.ReplicaState
 	r, err := p.databases.ReplicaOf(k, nil)
 	if err == nil {
 		has, err = r.State(ctx)
+	}
+	if err == nil {
+		if found, err := r.Risks(ctx, k.Generation); err == nil {
+			risks = found
+		}
 	}
 	now, health := time.Now().UTC(), cluster.ReplicaHealth{Generation: k.Generation}
 	switch {
@@ -70,5 +81,5 @@ func (p databaseProbe) askReplica(ctx context.Context, k activities.KineSettings
 	case has.IsBehind(now):
 		health.Fault, health.Error, health.Since = cluster.ReplicaBehind, plan.LastWrite(has), cmp.Or(has.Written, known.Since, now)
 	}
-	return cluster.DatabaseHealth{Address: has.Address, Replica: health, WentBack: has.Restored, CAExpires: k.Database.CAExpiring(now)}
+	return cluster.DatabaseHealth{Address: has.Address, Replica: health, WentBack: has.Restored, CAExpires: k.Database.CAExpiring(now), Risks: risks}
 }

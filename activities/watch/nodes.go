@@ -92,7 +92,7 @@ func (s NodesSeen) same(o NodesSeen) bool {
 // sameHealth ignores the text of the error, which may differ each time, unless it names the session to end.
 func sameHealth(a, b cluster.DatabaseHealth) bool {
 	return a.Address == b.Address && a.Fault == b.Fault && a.Replica.Fault == b.Replica.Fault &&
-		a.WentBack.Equal(b.WentBack) && a.CAExpires.Equal(b.CAExpires) &&
+		a.WentBack.Equal(b.WentBack) && a.CAExpires.Equal(b.CAExpires) && slices.Equal(a.Risks, b.Risks) &&
 		slices.Equal(a.NotServing, b.NotServing) && slices.Equal(a.Behind, b.Behind) && (a.Fault != cluster.DatabaseBlocked || a.Error == b.Error)
 }
 

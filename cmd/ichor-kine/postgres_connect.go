@@ -15,11 +15,13 @@ import (
 // sessionSettings is a query, since PgBouncer refuses these as parameters of a connection.
 //
 // A machine that loses power closes no connection. Its open write would stop all watches, and its locks a restore, for the two hours of
-// TCP's default keepalive. The search path is the schema of the tables alone, whichever schemas are created later.
+// TCP's default keepalive. The search path is the schema of the tables alone, whichever schemas are created later. A commit waits for the disk and for
+// the synchronous standby, whatever the server's default is or becomes.
 const sessionSettings = `
 	SELECT set_config(name, value, false) FROM pg_settings JOIN (VALUES
 		('idle_in_transaction_session_timeout', '5s'),
 		('tcp_keepalives_idle', '10'), ('tcp_keepalives_interval', '5'), ('tcp_keepalives_count', '3'), ('tcp_user_timeout', '25s'),
+		('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END),
 		('search_path', (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = 'ichor_cluster'::regclass))
 	) AS wanted (name, value) USING (name)`
 

@@ -23,6 +23,9 @@ const (
 	// bytes take about as long as a request.
 	leastBacklog = 60
 	requestBytes = 100 << 10
+	// keptUploaded is how many uploaded transactions stay on the disk, so that Litestream need not download them for its next merge. That is
+	// every 30 seconds. Litestream itself deletes them only once the bucket has.
+	keptUploaded = 150
 )
 
 var errOvertaken = errors.New("the replica has later transactions than its file, as after a rollback of the running machine")
@@ -73,6 +76,7 @@ func (u *uploader) send(ctx context.Context) error {
 	err := u.db.Replica.Sync(ctx)
 	if err == nil {
 		u.uploaded = u.db.Replica.Pos().TXID
+		removeBefore(u.db, max(u.uploaded, keptUploaded)-keptUploaded)
 	}
 	return err
 }
@@ -107,7 +111,6 @@ func (u *uploader) verify(ctx context.Context) error {
 	if len(files) == 0 || files[0].MaxTXID+ltx.TXID(len(files)-1) != files[len(files)-1].MaxTXID {
 		return u.replica.Damaged("has a gap")
 	}
-	removeBefore(u.db, min(files[0].MaxTXID, u.uploaded)) // Litestream keeps those whose deletion had no answer
 	u.verified = time.Now().Round(0)
 	return nil
 }

@@ -24,6 +24,7 @@ func TestClaimAndDrop(t *testing.T) {
 	t.Parallel()
 	d, ctx := newDatabase(t, shared), t.Context()
 	empty := cluster.DatabaseState{Address: fmt.Sprintf("127.0.0.1:%d/%s", shared.Port, d.name), MayCreate: true, MayUse: true, Connections: 297}
+	empty.Risks = []cluster.DatabaseRisk{cluster.RiskNoFsync}
 	taken := empty
 	taken.Owner, taken.Objects, taken.Emptied = demo, true, true
 	for i, step := range []struct {
@@ -53,7 +54,7 @@ func TestClaimAndDrop(t *testing.T) {
 		must(t, client.Claim(ctx, d.Database, demo))
 	}
 	must(t, client.Drop(ctx, d.Database, demo))
-	if d.state() != taken {
+	if !cmp.Equal(d.state(), taken) {
 		t.Error("the tables of a ready cluster were dropped")
 	}
 }

@@ -232,6 +232,7 @@ func nodeCases() []fieldCase {
 			field: "kine.image", flags: kine, to: "registry.example.com/ichor-kine:v2", has: inConfigs(planes, "ichor-kine:v2"),
 			undo: world.InConfig, drift: otherConfig,
 		},
+		{field: "kine.allowLostWrites", flags: kine, to: "true", has: func(s *initial) bool { return s.record().Spec.Kine.AllowLostWrites }},
 		{
 			field: "kine.url", flags: kine, to: "env:OTHER_URL", undo: world.InConfig, drift: otherConfig,
 			has: onAll(planes, func(_ *initial, m world.Machine) bool {

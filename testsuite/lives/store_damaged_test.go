@@ -41,7 +41,8 @@ func TestRecoveryWithDamagedObjects(t *testing.T) {
 }
 
 func TestADamagedRecordStopsNoOtherClusterOfItsSource(t *testing.T) {
-	inFleet(t, time.Time{}, wavesFile("{name: all, soak: 0s, maxParallel: 100%}"), map[string]*member{"a": {env: "test"}, "b": {env: "test"}}, func(f *fleetLife) {
+	waves := wavesFile("{name: all, soak: 0s, maxParallel: 100%}")
+	inFleet(t, time.Time{}, waves, map[string]*member{"a": {env: "test"}, "b": {env: "test"}}, func(f *fleetLife) {
 		f.cutShort("sources/" + fleet + "/.*/status$")
 		f.cutShort("copies/" + f.cutShort("clusters/a/record/"))
 		f.push("Both clusters get a patch.", func(m *member) { m.sysctl++ })

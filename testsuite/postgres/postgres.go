@@ -36,7 +36,7 @@ const (
 type Options struct {
 	// Host is the address at which it listens; default 127.0.0.1.
 	Host string
-	// Durable leaves fsync on, for benchmarks.
+	// Durable leaves fsync on, for benchmarks and for clusters, which Ichor refuses otherwise.
 	Durable bool
 	// NoTLS turns TLS off, from the next start on.
 	NoTLS bool

@@ -73,7 +73,7 @@ func TestKine(t *testing.T) {
 func (c *cluster) startDatabase() *postgres.Server {
 	dir := filepath.Join(c.dir, "postgres")
 	c.must(os.Mkdir(dir, 0o700))
-	db, err := postgres.New(c.t.Context(), dir, postgres.Options{Host: vm.Gateway.String()})
+	db, err := postgres.New(c.t.Context(), dir, postgres.Options{Host: vm.Gateway.String(), Durable: true})
 	c.must(err)
 	c.t.Cleanup(func() { c.must(db.Stop()) })
 	return db

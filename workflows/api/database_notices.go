@@ -6,6 +6,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // IDs of the notices about a database that cannot be used: by the cluster, and by the Ichor workers.
@@ -125,6 +126,16 @@ func DatabaseWarnings(s GroupStatus) []cluster.Notice {
 			Means: "From then on, the first new connection takes the Kubernetes API down.",
 			Do:    "add the renewed CA to the value of " + cluster.KineCAField + ", then run: " + remedy.ApplyEdited(remedy.File),
 		})
+	}
+	return out
+}
+
+// DatabaseRisks tell of settings by which a database or bucket that works can lose data or run full.
+func DatabaseRisks(s GroupStatus) (out []cluster.Notice) {
+	for _, r := range s.Database.Risks {
+		n := cluster.Notice{ID: "database risk " + string(r), Type: cluster.NoticeDatabaseRisk, Passing: true}
+		n.What, n.Means, n.Do = plan.DescribeRisk(s.Database.Address, r)
+		out = append(out, n)
 	}
 	return out
 }

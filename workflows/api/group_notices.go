@@ -41,7 +41,7 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 	out = slices.Concat(out, groupWaitNotices(s, standing), FaultNotices(s))
 	if s.Role == cluster.RoleControlPlane {
 		return slices.Concat(out, planeNotices(s, standing), silenceNotices(s, standing), EtcdNotices(name, s.Etcd),
-			LeaderNotices(s), DatabaseNotices(s, standing), DatabaseWarnings(s))
+			LeaderNotices(s), DatabaseNotices(s, standing), DatabaseWarnings(s), DatabaseRisks(s))
 	}
 	return append(append(out, nodeNotices(s, standing)...), growthNotices(s, slices.Contains(standing, noticeGrowth), now)...)
 }

@@ -86,6 +86,6 @@ func (a *announcement) update(notices []cluster.Notice) plan.NoticesUpdate {
 func hasProblem(g *group) bool {
 	return g.Blocked != "" || g.state.Backoff != nil || !g.state.Silent.IsZero() || len(g.state.Etcd)+len(g.state.Leaderless)+len(g.state.Faults) > 0 ||
 		len(g.waits.Causes())+len(g.state.Notices) > 0 || hasDatabaseProblem(g) || g.state.LockedOut ||
-		!g.state.Database.WentBack.IsZero() || !g.state.Database.CAExpires.IsZero() ||
+		!g.state.Database.WentBack.IsZero() || !g.state.Database.CAExpires.IsZero() || len(g.state.Database.Risks) > 0 ||
 		slices.ContainsFunc(g.state.Members, func(m *api.Member) bool { return m.Phase == api.MemberFailed || !m.NotReady.IsZero() })
 }

@@ -30,11 +30,12 @@ import (
 const closeTimeout = 5 * time.Second
 
 // sessionSettings end the session of a worker whose machine is lost, since its locks would stop all writes for hours. They also keep it to
-// the schema of ichor_cluster, whichever schemas are created later. cmd/ichor-kine does the same.
+// the schema of ichor_cluster, whichever schemas are created later. Commits wait for the disk and the standby. cmd/ichor-kine does the same.
 const sessionSettings = `
 	SELECT set_config(name, value, false) FROM pg_settings JOIN (VALUES
 		('idle_in_transaction_session_timeout', '1min'),
 		('tcp_keepalives_idle', '30'), ('tcp_keepalives_interval', '10'), ('tcp_keepalives_count', '3'), ('tcp_user_timeout', '1min'),
+		('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END),
 		('search_path', (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass('ichor_cluster')))
 	) AS wanted (name, value) USING (name) WHERE value IS NOT NULL`
 

@@ -55,6 +55,9 @@ func inspect(ctx context.Context, db secrets.Database, tx pgx.Tx) (cluster.Datab
 				(SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database()))
 		FROM pg_class WHERE relname IN ('ichor_cluster', 'kine') AND pg_table_is_visible(oid)`,
 	).Scan(&named, &out.Objects, &out.MayUse, &out.MayCreate, &out.Connections)
+	if err == nil {
+		out.Risks, err = risks(ctx, tx)
+	}
 	if err != nil || !named {
 		return out, err
 	}
@@ -98,7 +101,7 @@ func claim(ctx context.Context, db secrets.Database, tx pgx.Tx, ref cluster.Ref)
 	if err := require(ctx, db, tx, ref, plan.TakesCluster); err != nil {
 		return err
 	}
-	if _, err := tx.Exec(ctx, tables); err != nil {
+	if _, err := tx.Exec(ctx, tables+";"+commitByDefault); err != nil {
 		return err
 	}
 	_, err := tx.Exec(ctx, `INSERT INTO ichor_cluster (name, uid) VALUES ($1, $2) ON CONFLICT DO NOTHING`, ref.Name, ref.UID)

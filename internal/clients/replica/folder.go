@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -49,11 +50,16 @@ func (f Folder) String() string { return strings.TrimSuffix("s3://"+f.bucket+"/"
 
 // List returns the objects and the names of the folders that are directly in this one. from leaves out the names that sort before it.
 func (f Folder) List(ctx context.Context, from string) (objects []Object, folders []string, err error) {
+	return f.list(ctx, from, math.MaxInt)
+}
+
+// list is List, and asks for no further page once it has enough objects.
+func (f Folder) list(ctx context.Context, from string, enough int) (objects []Object, folders []string, err error) {
 	in := &s3.ListObjectsV2Input{Bucket: &f.bucket, Prefix: &f.prefix, Delimiter: new("/")}
 	if from != "" {
 		in.StartAfter = new(f.prefix + from)
 	}
-	for pages := s3.NewListObjectsV2Paginator(f.client, in); pages.HasMorePages(); {
+	for pages := s3.NewListObjectsV2Paginator(f.client, in); pages.HasMorePages() && len(objects) < enough; {
 		page, err := pages.NextPage(ctx)
 		if err != nil {
 			return nil, nil, f.failed("list", err)
@@ -80,7 +86,7 @@ func (f Folder) open(ctx context.Context, name string, offset, size int64) (*dow
 	if err != nil {
 		return nil, f.failed("read", err)
 	}
-	return &download{ReadCloser: out.Body, from: f}, nil
+	return &download{ReadCloser: out.Body, from: f, expires: out.Expiration != nil}, nil
 }
 
 // download keeps the error of its connection, which tells a broken transfer from a damaged object.
@@ -88,6 +94,8 @@ type download struct {
 	io.ReadCloser
 	from   Folder
 	broken error
+	// expires says that a lifecycle rule will delete the object.
+	expires bool
 }
 
 func (d *download) Read(p []byte) (int, error) {

@@ -78,7 +78,7 @@ func (g Generation) State(ctx context.Context) (out State, err error) {
 	}
 	newest := &ltx.FileInfo{}
 	for _, level := range []int{litestream.SnapshotLevel, 0} { // the others are made of level 0, whose last file stays
-		files, err := g.Files(ctx, level, newest.MaxTXID)
+		files, err := g.lastFiles(ctx, level, newest.MaxTXID)
 		if err != nil {
 			return out, err
 		}

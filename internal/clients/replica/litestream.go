@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
+	"slices"
 	"time"
 
+	"github.com/benbjohnson/litestream"
 	"github.com/superfly/ltx"
 )
 
@@ -17,8 +20,37 @@ func fileName(f *ltx.FileInfo) string {
 }
 
 // Files lists those of one of Litestream's levels, from a transaction on, the oldest first.
-func (g Generation) Files(ctx context.Context, level int, from ltx.TXID) (out []*ltx.FileInfo, err error) {
-	objects, _, err := g.Sub(levelName(level)).List(ctx, from.String())
+func (g Generation) Files(ctx context.Context, level int, from ltx.TXID) ([]*ltx.FileInfo, error) {
+	return g.files(ctx, level, from, math.MaxInt)
+}
+
+// listPage is how many objects S3 lists in one request.
+const listPage = 1000
+
+// lastFiles is Files, but may leave out early ones. In a bucket that deletes nothing, level 0 gains dozens of pages a day, which the
+// merged levels skip.
+func (g Generation) lastFiles(ctx context.Context, level int, from ltx.TXID) ([]*ltx.FileInfo, error) {
+	files, err := g.files(ctx, level, from, listPage)
+	if err != nil || len(files) < listPage {
+		return files, err
+	}
+	merged := from
+	for _, l := range slices.Backward(litestream.DefaultCompactionLevels[1:]) {
+		if files, err = g.Files(ctx, l.Level, merged); err != nil {
+			return nil, err
+		}
+		for _, f := range files {
+			merged = max(merged, f.MaxTXID)
+		}
+	}
+	if files, err = g.Files(ctx, level, merged); err != nil || len(files) > 0 {
+		return files, err
+	}
+	return g.Files(ctx, level, from)
+}
+
+func (g Generation) files(ctx context.Context, level int, from ltx.TXID, enough int) (out []*ltx.FileInfo, err error) {
+	objects, _, err := g.Sub(levelName(level)).list(ctx, from.String(), enough)
 	for _, o := range objects {
 		if first, last, err := ltx.ParseFilename(o.Name); err == nil && first >= from {
 			out = append(out, &ltx.FileInfo{Level: level, MinTXID: first, MaxTXID: last, Size: o.Size, CreatedAt: o.Modified})

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/clients/replica"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -48,6 +49,33 @@ func (r Replica) Probe(ctx context.Context) error {
 	}
 	_, err := r.bucket.Head(ctx, name, 1)
 	return cmp.Or(err, r.bucket.Delete(ctx, name))
+}
+
+// Risks returns those of the bucket for a generation, or for a cluster that has none yet with 0. It leaves nothing behind.
+func (r Replica) Risks(ctx context.Context, number int) (out []cluster.DatabaseRisk, err error) {
+	name := "probe-" + rand.Text()
+	err = r.bucket.Delete(ctx, name)
+	refuses := fault.Is(err, fault.Invalid)
+	if err != nil && !refuses {
+		return nil, err
+	}
+	expires, pileUp, err := r.generation(number).Retention(ctx)
+	if err == nil && number == 0 && !refuses {
+		if err = r.bucket.Mark(ctx, name, 0); err == nil {
+			expires, err = r.bucket.Expires(ctx, name)
+			err = cmp.Or(err, r.bucket.Delete(ctx, name))
+		}
+	}
+	if err == nil && !expires {
+		expires, err = r.bucket.Sub(r.clusterUID).HasExpiryRule(ctx)
+	}
+	if expires {
+		out = append(out, cluster.RiskExpiry)
+	}
+	if refuses || pileUp {
+		out = append(out, cluster.RiskNoDeletions)
+	}
+	return out, err
 }
 
 // Generations returns the numbers of those that the bucket has, in ascending order.

@@ -41,7 +41,21 @@ type DatabaseHealth struct {
 	Behind []string `json:"behind,omitempty"`
 	// CAExpires is when the control planes' copy of spec.kine.ca expires, if that is soon or past.
 	CAExpires time.Time `json:"caExpires,omitzero"`
+	// Risks are those that the spec does not accept.
+	Risks []DatabaseRisk `json:"risks,omitempty"`
 }
+
+// DatabaseRisk is a setting by which a database or bucket that works today can lose data or run full.
+type DatabaseRisk string
+
+// Risks of PostgreSQL, and of the bucket of a replica.
+const (
+	RiskAsyncCommit  DatabaseRisk = "asyncCommit"
+	RiskAsyncStandby DatabaseRisk = "asyncStandby"
+	RiskNoFsync      DatabaseRisk = "noFsync"
+	RiskExpiry       DatabaseRisk = "expiry"
+	RiskNoDeletions  DatabaseRisk = "noDeletions"
+)
 
 // Outage reports whether API servers fail for another reason than their machines, so that nodes may be not ready without a fault of their own.
 // silent says that the Kubernetes API does not answer.

@@ -48,6 +48,9 @@ type Kine struct {
 	CA string `json:"ca,omitempty"`
 	// Image is the image ichor-kine in your registry, with a tag or digest.
 	Image string `json:"image"`
+	// AllowLostWrites accepts a server that can lose confirmed writes: PostgreSQL with only
+	// asynchronous standbys or without fsync, or a bucket whose lifecycle rules expire the replica.
+	AllowLostWrites bool `json:"allowLostWrites,omitempty"`
 }
 
 // RunsKine reports whether the control planes run ichor-kine, with the settings of spec.kine.
@@ -124,6 +127,8 @@ type DatabaseState struct {
 	MayUse    bool `json:"mayUse,omitempty"`
 	// Connections is how many the user may open, by the lowest limit of the role, the database and the server.
 	Connections int `json:"connections,omitempty"`
+	// Risks are the settings of the server by which it can lose confirmed writes.
+	Risks []DatabaseRisk `json:"risks,omitempty"`
 	// WentBack is when a control plane last found the database in an earlier state than it had seen; zero for never.
 	WentBack time.Time `json:"wentBack,omitzero"`
 }

@@ -46,6 +46,7 @@ const (
 	NoticeDatabase      NoticeType = "DatabaseUnavailable"
 	NoticeWentBack      NoticeType = "DatabaseWentBack"
 	NoticeDatabaseCA    NoticeType = "DatabaseCAExpiring"
+	NoticeDatabaseRisk  NoticeType = "DatabaseAtRisk"
 	NoticeReplica       NoticeType = "ReplicaBehind"
 	NoticeAPIServer     NoticeType = "APIServerDown"
 	NoticeBackup        NoticeType = "BackupFailed"

@@ -81,6 +81,8 @@ var fieldRules = map[string]fieldRule{
 	"kine.ca":    kineChanged,
 	"kine.image": kineChanged,
 
+	"kine.allowLostWrites": {effect: EffectNow, seen: by(CheckRecord)},
+
 	"controlPlane.replicas":     {effect: EffectCreate, seen: by(CheckSize, CheckEndpoint)}, // or EffectDelete
 	"controlPlane.flavor":       {effect: EffectReplace, seen: by(CheckFlavor)},
 	"controlPlane.diskGiB":      {effect: EffectReplace, seen: by(CheckDisk)},

@@ -126,7 +126,8 @@ func TestRepairWithoutACopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := fill(t)
 			if tc.backup {
-				f.must(nil, f.Backups().CopyCluster(t.Context(), time.Time{}, store.ClusterCopy{Record: f.rec, Objects: map[string][]byte{bundle: []byte("keys")}}))
+				copied := store.ClusterCopy{Record: f.rec, Objects: map[string][]byte{bundle: []byte("keys")}}
+				f.must(nil, f.Backups().CopyCluster(t.Context(), time.Time{}, copied))
 			}
 			f.cut(tc.key, "copies/"+tc.key)
 			if _, err := f.GetObject(t.Context(), tc.key); fault.ReasonOf(err) != fault.Damaged || fault.RemedyOf(err) == "" {

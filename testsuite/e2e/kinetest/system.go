@@ -58,7 +58,7 @@ func Start(t *testing.T, o e2e.Options, controlPlanes int) *System {
 func StartWithoutWorker(t *testing.T, o e2e.Options, controlPlanes int) *System {
 	t.Helper()
 	s := StartWithoutServer(t, o, cluster.DatastoreKine, controlPlanes)
-	s.Postgres = postgres.Test(t, postgres.Options{})
+	s.Postgres = postgres.Test(t, postgres.Options{Durable: true})
 	ca, err := os.ReadFile(s.Postgres.CAFile)
 	s.Must(err)
 	s.Must(os.WriteFile(s.CAFile, ca, 0o600))

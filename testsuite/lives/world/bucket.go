@@ -20,6 +20,7 @@ type Bucket struct {
 	w      *World
 	secret string
 	away   bool
+	risks  []cluster.DatabaseRisk
 	// generations are by their addresses, and kept has those of clusters.
 	generations map[string]*generation
 	kept        map[string]bool
@@ -40,6 +41,9 @@ func BucketURL(secret, prefix string) string {
 
 // Bucket returns the only one.
 func (w *World) Bucket() *Bucket { return w.bucket }
+
+// SetRisks changes its rules.
+func (b *Bucket) SetRisks(risks ...cluster.DatabaseRisk) { b.w.change(func() { b.risks = risks }) }
 
 // SetSecret replaces the one that it accepts.
 func (b *Bucket) SetSecret(secret string) { b.w.change(func() { b.secret = secret }) }

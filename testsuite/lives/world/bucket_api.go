@@ -76,6 +76,14 @@ func (a replicaAPI) Probe(ctx context.Context) error {
 	return a.call(ctx, a.b.w.read, func() error { return nil })
 }
 
+func (a replicaAPI) Risks(ctx context.Context, _ int) (out []cluster.DatabaseRisk, err error) {
+	err = a.call(ctx, a.b.w.read, func() error {
+		out = a.b.risks
+		return nil
+	})
+	return out, err
+}
+
 func (a replicaAPI) Generations(ctx context.Context) (out []int, err error) {
 	err = a.call(ctx, a.b.w.read, func() error {
 		for address, g := range a.b.generations {

@@ -33,6 +33,7 @@ type Database struct {
 	// stall is why it answers reads only, and connections is its limit.
 	stall       fault.Reason
 	connections int
+	risks       []cluster.DatabaseRisk
 }
 
 // AddDatabase creates an empty database at a host.
@@ -60,6 +61,9 @@ func (d *Database) SetPassword(password string) { d.w.change(func() { d.password
 
 // SetAway stops or starts the server.
 func (d *Database) SetAway(away bool) { d.w.change(func() { d.away = away }) }
+
+// SetRisks changes the settings of its server.
+func (d *Database) SetRisks(risks ...cluster.DatabaseRisk) { d.w.change(func() { d.risks = risks }) }
 
 // Damage makes the rows unreadable for a backup.
 func (d *Database) Damage() { d.w.change(func() { d.damaged = true }) }
@@ -97,7 +101,7 @@ func (d *Database) Owner() (out cluster.Ref) {
 func (d *Database) describe(db secrets.Database) cluster.DatabaseState {
 	return cluster.DatabaseState{
 		Address: db.Address(), Owner: d.owner, Objects: d.state != nil, Emptied: d.state != nil && len(d.state.objects) == 0,
-		MayCreate: true, MayUse: true, Connections: d.connections, WentBack: d.wentBack,
+		MayCreate: true, MayUse: true, Connections: d.connections, WentBack: d.wentBack, Risks: d.risks,
 	}
 }
 

@@ -564,6 +564,11 @@ spec:
                 description: Kine names the database of the datastore "kine", or the
                   bucket of "sqlite".
                 properties:
+                  allowLostWrites:
+                    description: 'AllowLostWrites accepts a server that can lose confirmed
+                      writes: PostgreSQL with only asynchronous standbys or without
+                      fsync, or a bucket whose lifecycle rules expire the replica.'
+                    type: boolean
                   ca:
                     description: CA is a reference to the CA certificates of that
                       server, in PEM. By default, public CAs are trusted.

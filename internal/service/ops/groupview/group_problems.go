@@ -167,7 +167,7 @@ func DatabaseProblems(planes api.GroupStatus) (out []report.Problem) {
 	if planes.Store != "" {
 		return nil // nothing was asked
 	}
-	for _, n := range api.DatabaseNotices(planes, nil) {
+	for _, n := range append(api.DatabaseNotices(planes, nil), api.DatabaseRisks(planes)...) {
 		out = append(out, report.Problem{What: n.What + ". " + n.Means, Do: n.Do})
 	}
 	if do := api.SilentAdvice(planes); do != "" && planes.APISilent() {
