@@ -52,6 +52,8 @@ type file struct {
 	onlyReboots bool
 	// stores is the group whose nodes have the user volume u-store.
 	stores string
+	// office counts the changes of the worker's address, which adminCIDRs follow.
+	office int
 	// private makes nodes and endpoint private.
 	private bool
 	// translated puts the cluster on a cloud whose machines cannot see their public addresses.
@@ -209,6 +211,9 @@ spec:
 	if f.private {
 		text = strings.NewReplacer("cidr: 10.200.0.0/24", "privateNodes: true, existing: {network: net, subnet: sub, cidr: 10.0.0.0/24}",
 			"loadBalancer: {}", "loadBalancer: {private: true}").Replace(text)
+	}
+	if f.office > 0 {
+		text = strings.Replace(text, "127.0.0.0/8", officeAddress(f.office)+"/32", 1)
 	}
 	if f.translated {
 		text = strings.Replace(text, "provider: cloudscale", "provider: openstack", 1)

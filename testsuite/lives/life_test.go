@@ -97,6 +97,8 @@ type life struct {
 	dead     map[string]bool
 	// alarms says that a random life may have alarms of etcd.
 	alarms bool
+	// moves says that the addresses of its worker and its nodes may change.
+	moves bool
 	// pinned are the nodes with local volumes.
 	pinned []string
 	// volumes are the claims that have one in the cloud, and whether it is retained.

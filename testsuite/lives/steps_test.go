@@ -54,6 +54,8 @@ var steps = []step{
 	{func(l *life) int { return 1 + when(l.file.limits.window.length > 0, 2) }, (*life).weekPasses},
 	{func(l *life) int { return when(l.steady && !l.onPool, 3) }, (*life).claimVolume},
 	{func(l *life) int { return when(l.small != nil && !l.poisoned && len(l.dead) == 0, 16) }, (*life).hardwareFails},
+	{mayMoveWorker, (*life).workerMoves},
+	{mayMoveNodes, (*life).nodesMove},
 	{mayReinstall, (*life).reinstall},
 	{mayMeetAnExit, (*life).componentExits},
 
