@@ -75,6 +75,7 @@ func TestLockOut(t *testing.T) {
 			for _, m := range s.of(planes)[:2] {
 				s.world.Vanish(m.Name)
 			}
+			s.exits(4, "restore demo --yes", lockedOut, "ichor restore demo -f FILE")
 			s.set(newAdmins)
 			s.exits(0, "restore demo -f demo.yaml --yes", "then admits "+newOffice)
 			s.wantOnlyNewOffice()
@@ -82,7 +83,9 @@ func TestLockOut(t *testing.T) {
 		inNewOffice(t, "a deleted cluster is recovered", c, "", func(s *initial) {
 			s.world.MoveWorker(oldOffice)
 			s.exits(0, "delete demo --yes")
-			s.world.MoveWorker(newOffice)
+			if s.world.MoveWorker(newOffice); c == initAWS { // its machines then have the old ranges
+				s.saysOnce("recover demo --yes", "ichor recover demo -f FILE")
+			}
 			s.set(newAdmins)
 			s.exits(0, "recover demo -f demo.yaml --yes")
 			s.wantOnlyNewOffice()

@@ -52,7 +52,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	}
 	for _, line := range lines {
 		if err := r.Parallel(ctx, line); err != nil {
-			return none, r.failed(ctx, err)
+			return none, r.failed(ctx, runbook.ExplainLockOut(ctx, &r.Runbook, err, remedy.Recover(in.Cluster)))
 		}
 	}
 	r.finishAddons(ctx) // the backup may be older than those of the spec

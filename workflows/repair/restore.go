@@ -68,7 +68,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 	if err := s.begin(ctx, api.TypeRestoreCluster, in.Cluster, "", in.Problem, steps); err != nil {
 		return api.RestoreResult{}, err
 	}
-	err := s.run(ctx, steps)
+	err := runbook.ExplainLockOut(ctx, s.Runbook, s.run(ctx, steps), remedy.Restore(in.Cluster))
 	if err == nil && s.admins != nil {
 		s.result.Message += s.admins.CloseFormer(ctx)
 	}

@@ -46,6 +46,19 @@ func LockedOut(recorded cluster.Spec) error {
 	return Fail(fault.Unsafe, "%s; %s", what, do)
 }
 
+// ExplainLockOut returns the error of a restore or a recovery, or in its place that the worker is locked out, if it is. again is the
+// command that takes the file.
+func ExplainLockOut(ctx workflow.Context, l *Runbook, err error, again remedy.Remedy) error {
+	if err == nil || ctx.Err() != nil || l.Ref().UID == "" || !plan.HasWayIn(l.Spec) || !Since(ctx, Release3) {
+		return err
+	}
+	if found, _ := (Administrators{Book: l, New: l.Spec.Network.Admins()}).Check(ctx); !found.LockedOut { // no answer explains nothing
+		return err
+	}
+	what, _ := plan.LockOut(l.Spec)
+	return Fail(KindOf(err), "%s; %s%s. If its address has not changed: %s", what, plan.AdmitWorker, again.WithFile(true), Cause(err))
+}
+
 // Administrators lets new ones into a cluster that may refuse its worker. The spec of Book is the recorded one.
 type Administrators struct {
 	Book *Runbook

@@ -23,11 +23,14 @@ func ChangesAdmins(had cluster.Spec, a cluster.Admins) bool {
 	return !slices.Equal(had.WithAdmins(a).Network.AdminCIDRs, had.Network.AdminCIDRs)
 }
 
+// AdmitWorker is followed by a command that takes the spec.
+const AdmitWorker remedy.Remedy = "put the worker's present address into spec.network.adminCIDRs, and run: "
+
 // LockOut says that the nodes of a cluster with a recorded spec refuse the worker, and how it gets in.
 func LockOut(spec cluster.Spec) (what string, do remedy.Remedy) {
 	admitted := strings.Join(spec.Network.AdminCIDRs, ", ")
 	what = "the worker is probably locked out, so it can neither back up nor change the cluster: no node answers it, and they admit only " + admitted
-	do = "put the worker's present address into spec.network.adminCIDRs, and run: " + remedy.ApplyEdited(remedy.File)
+	do = AdmitWorker + remedy.ApplyEdited(remedy.File)
 	if !HasWayIn(spec) {
 		do = remedy.Remedy(fmt.Sprintf("give the worker an address in %s or in the nodes' network %s for one change, such as by a VPN or by running it there; ",
 			admitted, spec.Network.PrivateCIDR())) + "add its usual address to spec.network.adminCIDRs, and run: " + remedy.ApplyEdited(remedy.File)
