@@ -178,8 +178,15 @@ func (s *fixture) machine(subnet, port int) *machine {
 		}
 	}
 	i := must(v.Launch(account.LaunchSpec{Type: "m6i.large", Image: image, Subnet: s.subnets[subnet], Groups: []string{s.group}}))(s.t)
+	return s.serve(i.ID, port)
+}
+
+// serve waits until an instance runs, and answers at the address that it then has.
+func (s *fixture) serve(id string, port int) *machine {
+	s.t.Helper()
+	var i account.Instance
 	eventually(s.t, "instance runs", func() bool {
-		i = must(s.account.Instances.Get(i.ID))(s.t)
+		i = must(s.account.Instances.Get(id))(s.t)
 		return i.State == account.Running
 	})
 	m := &machine{id: i.ID, private: i.Private, loopback: i.Interfaces[0].Loopback}

@@ -124,6 +124,7 @@ func testTargetsFollowTheirInstances(t *testing.T) {
 	wantCode(t, s.register(group, m.id), "InvalidTarget") // it does not run
 	eventually(t, "stopped", func() bool { return must(s.account.Instances.Get(m.id))(t).State == account.Stopped })
 	must(v.Start([]string{m.id}))(t)
+	s.serve(m.id, int(m.port))
 	s.becomes(group, m.id, "healthy")
 }
 
