@@ -68,46 +68,52 @@ frees its name. Its machines and backups stay.`,
 			return exportcmd.ForgetCluster(ctx, a, name, *yes)
 		}
 		r := ops.DeleteRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, DeleteVolumes: *volumes, ResetImported: *imported, SkipFailedBackup: *skip}
-		p, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().DescribeDeletion, r) // before the question, which may stay open for long
-		if err != nil {
-			return err
-		}
-		meant := p.Record
-		r.Seen.UID, r.WasGone = meant.Ref.UID, !runs.IsLive(meant)
-		pool := meant.Spec.Cloud.HasPool()
-		if !pool {
-			show.PrintMade(a.Err, meant, *volumes, time.Now())
-		}
-		if !*yes && (!meant.Importing() || *imported) {
-			if err := confirmDeletion(a.Terminal, name, meant.Spec, *volumes, p.Losses); err != nil {
-				return err
-			}
-		}
-		run, undone, err := followDeletion(ctx, a.Runs, r)
-		if err != nil {
-			return err
-		}
-		var result api.DeleteResult
-		if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), run, &result); err != nil {
-			return err
-		}
-		if undone && result.Machines+result.Resources == 0 {
-			result.Message = fmt.Sprintf("cluster %q is deleted: its creation was canceled and removed its resources", name)
-		}
-		if a.IsJSON() {
-			return a.PrintResult(result)
-		}
-		fmt.Fprintln(a.Out)
-		show.PrintLastBackup(a.Out, result)
-		show.PrintMessage(a.Out,
-			fmt.Sprintf("%s (%s, %s)", result.Message, phrase.Count(result.Machines, "machine"), phrase.Count(result.Resources, "resource")))
-		if !pool {
-			show.PrintKept(a.Out, result, time.Now())
-		}
-		show.PrintKeptDatabase(a.Out, result)
-		return nil
+		return deleteCluster(ctx, a, r, *yes)
 	}
 	return c
+}
+
+// deleteCluster asks, follows the deletion, and prints what it has left.
+func deleteCluster(ctx context.Context, a *cli.App, r ops.DeleteRequest, yes bool) error {
+	name := r.Cluster
+	p, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().DescribeDeletion, r) // before the question, which may stay open for long
+	if err != nil {
+		return err
+	}
+	meant := p.Record
+	r.Seen.UID, r.WasGone = meant.Ref.UID, !runs.IsLive(meant)
+	pool := meant.Spec.Cloud.HasPool()
+	if !pool {
+		show.PrintMade(a.Err, meant, r.DeleteVolumes, time.Now())
+	}
+	if !yes && (!meant.Importing() || r.ResetImported) {
+		if err := confirmDeletion(a.Terminal, name, meant.Spec, r.DeleteVolumes, p.Losses); err != nil {
+			return err
+		}
+	}
+	run, undone, err := followDeletion(ctx, a.Runs, r)
+	if err != nil {
+		return err
+	}
+	var result api.DeleteResult
+	if err := a.Runs.FollowRun(ctx, a.Runs.Operations(), run, &result); err != nil {
+		return err
+	}
+	if undone && result.Machines+result.Resources == 0 {
+		result.Message = fmt.Sprintf("cluster %q is deleted: its creation was canceled and removed its resources", name)
+	}
+	if a.IsJSON() {
+		return a.PrintResult(result)
+	}
+	fmt.Fprintln(a.Out)
+	show.PrintLastBackup(a.Out, result)
+	show.PrintMessage(a.Out,
+		fmt.Sprintf("%s (%s, %s)", result.Message, phrase.Count(result.Machines, "machine"), phrase.Count(result.Resources, "resource")))
+	if !pool {
+		show.PrintKept(a.Out, result, time.Now())
+	}
+	show.PrintKeptDatabase(a.Out, result)
+	return nil
 }
 
 // followDeletion returns the run that deletes the cluster: a running one, or a new one after the

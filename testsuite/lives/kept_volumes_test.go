@@ -45,6 +45,21 @@ func TestKeptVolumesAreRemembered(t *testing.T) {
 		l.printsText(true, "default/kept of the deleted cluster "+first+"): its reclaim policy is Retain", "status", demo)
 	})
 
+	withMade(t, "a deletion does not take their run for its own", func(l *life) {
+		first := l.record().Ref.UID
+		l.deletes("")
+		l.ichor("apply", "-f", "-", "--yes")
+		l.world.Set(world.CloudAway, true)
+		ended := make(chan answer)
+		go func() { ended <- l.runWith("", "delete", demo, "--yes", "--delete-volumes-of", first) }()
+		time.Sleep(20 * time.Second)
+		time.AfterFunc(20*time.Second, l.world.Heal)
+		a := l.run("delete", demo, "--yes")
+		if <-ended; a.code != 0 || l.record().Phase != cluster.PhaseDeleted {
+			l.t.Fatalf("the cluster is %s after:\n%s%s", l.record().Phase, a.errOut, a.out)
+		}
+	})
+
 	withMade(t, "they are deleted in the cloud", func(l *life) {
 		l.deletes("")
 		l.world.DeleteVolume("data")

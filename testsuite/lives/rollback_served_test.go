@@ -106,3 +106,25 @@ func TestOldRecordDeletesNoCluster(t *testing.T) {
 		})
 	}
 }
+
+// Temporal's database and the store are both restored from a copy that was made early in the creation.
+func TestOldRunDeletesNoCluster(t *testing.T) {
+	beforeCreation(t, "it has requested no machine", func(l *life) {
+		l.file = file{planes: 1, max: 3}
+		l.createUntil("it has keys", func(rec cluster.Record) bool { return rec.Pinned.Bundle != "" })
+		copied, old := l.loseTemporal(), l.record()
+		l.run("recover", demo, "--take-over", "--yes")
+		l.ichor("apply", "-f", "-", "--yes")
+		time.Sleep(time.Hour)
+		machines := l.allNames()
+		l.worker.Kill()
+		_, revision, err := l.world.Observed().Record(l.t.Context(), demo)
+		l.must(err)
+		_, err = l.world.Observed().PutRecord(l.t.Context(), old, revision)
+		l.must(err)
+		l.goTo(copied)
+		l.startWorker()
+		time.Sleep(40 * time.Minute)
+		l.isKept(l.lastEvent(l.latest()).String(), "machines that this run has not created", machines)
+	})
+}

@@ -30,8 +30,8 @@ type controlPlane struct {
 	answered []cluster.NodeAddress
 	// bootstrapped is the address of the node on which etcd was bootstrapped.
 	bootstrapped string
-	// bootstrapAt is when the bootstrap has begun, if it has.
-	bootstrapAt time.Time
+	// begunAt is when its machines were requested, and bootstrapAt when the bootstrap has begun; zero before.
+	begunAt, bootstrapAt time.Time
 	// replacing says that a silent control plane is being replaced.
 	replacing bool
 }
@@ -39,6 +39,7 @@ type controlPlane struct {
 // machines starts the control plane's group and waits until all its machines
 // run and have addresses.
 func (c *controlPlane) machines(ctx workflow.Context) error {
+	c.begunAt = workflow.Now(ctx)
 	if err := c.startGroups(ctx, c.inputs().ControlPlane()); err != nil {
 		return err
 	}

@@ -287,7 +287,7 @@ func (p *provision) recover(ctx workflow.Context, err error) error {
 	outcome := p.outcome()
 	outcome.Text += p.tables.left
 	if why != "" {
-		outcome.Text = "the cluster is not rolled back, because " + why + "; " + outcome.Text
+		outcome.Text = "the cluster is not rolled back, because " + why + "; " + outcome.Text + "; a corrected spec needs that deletion first"
 	}
 	if refusal != nil {
 		outcome = p.leave(detached, refusal)

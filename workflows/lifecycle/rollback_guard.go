@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// watchSlack is what a run may need beyond the deadlines of the bootstrap and of the API, to end its other steps.
+// watchSlack is what a run may need beyond the deadlines of the control planes, to end its other steps.
 const watchSlack = 5 * time.Minute
 
 // mayHaveServed returns why the cluster may have data, or "" if its Kubernetes API has never served. Only a run that has created the record
@@ -24,10 +24,10 @@ func (p *provision) mayHaveServed(ctx workflow.Context) string {
 		return "an earlier run began it, and its Kubernetes API may have served since"
 	case p.After(stepAPI)(), p.After(stepManifests)(), slices.ContainsFunc(p.CurrentProgress().Nodes, hasJoined):
 		return served
-	case !c.bootstrapAt.IsZero() && workflow.Now(ctx).Sub(c.bootstrapAt) > 2*p.Timing().Bootstrap+watchSlack:
+	case c.begunAt.IsZero():
+		return p.strangeMachines(ctx)
+	case p.wasHeldUp(workflow.Now(ctx)):
 		return "this run was held up, and its Kubernetes API may have served meanwhile"
-	case !c.started:
-		return ""
 	}
 	asker := runbook.Caller{CloudContext: p.CloudContext} // does not block
 	switch serves, err := runbook.Call(ctx, &asker, p.Short("ask the Kubernetes API"), runbook.AKube.ProbeCluster, kubeact.ProbeClusterInput{Ref: p.Ref()}); {
@@ -35,6 +35,29 @@ func (p *provision) mayHaveServed(ctx workflow.Context) string {
 		return "its Kubernetes API could not be asked (" + runbook.MessageOf(err) + ")"
 	case serves:
 		return served
+	}
+	return ""
+}
+
+// wasHeldUp reports whether the control planes have had more time than the deadlines of a run allow that is not interrupted.
+func (p *provision) wasHeldUp(now time.Time) bool {
+	t, c := p.Timing(), p.control
+	if c.bootstrapAt.IsZero() {
+		return now.Sub(c.begunAt) > t.Provision+time.Duration(t.Replacements+1)*(t.Running+t.Joined)+watchSlack
+	}
+	return now.Sub(c.bootstrapAt) > 2*t.Bootstrap+watchSlack
+}
+
+// strangeMachines is mayHaveServed for a run that has requested no machine. Temporal's database may be an old copy, too.
+func (p *provision) strangeMachines(ctx workflow.Context) string {
+	if p.CloudContext.Account == "" { // the rollback does not touch the cloud
+		return ""
+	}
+	switch machines, err := listMachines(ctx, &p.Runbook); {
+	case err != nil:
+		return "its machines could not be listed (" + runbook.MessageOf(err) + ")"
+	case len(machines) > 0:
+		return "it has machines that this run has not created"
 	}
 	return ""
 }

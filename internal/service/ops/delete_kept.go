@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"go.temporal.io/sdk/temporal"
+
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -39,7 +41,8 @@ func (a lifecycler) deleteKept(ctx context.Context, r DeleteRequest) (out Deleti
 	if err != nil {
 		return out, err
 	}
-	run, err := a.queue.StartFor(ctx, t, r.ID, r.Cluster, api.TypeDeleteCluster, r.Cluster+": delete kept volumes", "", nil,
+	run, err := a.queue.StartFor(ctx, t, r.ID, r.Cluster, api.TypeDeleteCluster, r.Cluster+": delete kept volumes", "",
+		[]temporal.SearchAttributeUpdate{api.AttrPhase.ValueSet(string(cluster.PhaseReady))}, // until the run has read the record
 		api.DeleteInput{Name: r.Cluster, UID: "none", VolumesOf: r.VolumesOf})
 	if err == nil {
 		out.Run = Run{Cluster: r.Cluster, Type: api.TypeDeleteCluster, RunID: run.GetRunID()}

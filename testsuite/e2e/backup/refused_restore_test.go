@@ -51,6 +51,6 @@ func TestRestoreRefusedWhileEtcdWorks(t *testing.T) {
 	if _, err := maps.Get(t.Context(), after.Name, metav1.GetOptions{}); err != nil {
 		t.Errorf("the object from after the snapshot: %v", err)
 	}
-	s.Ichor(e2e.OK, nil, "delete", name, "--yes")
+	s.Ichor(e2e.OK, nil, "delete", name, "--yes", "--skip-failed-backup") // Kubernetes answers, but the machine API gives no snapshot
 	s.WantEmpty()
 }

@@ -14,6 +14,8 @@ func TestFailureAtEachCreate(t *testing.T) {
 	t.Parallel()
 	s := e2e.Start(t, e2e.Options{})
 	initWritesASpec(t, s) // it needs an empty account, and leaves it so
+	// A cluster whose API serves before the failure would be kept.
+	s.BreakNew("-cp-", -1, map[string]any{"neverBoots": true})
 	for i, c := range s.Provider.Creates {
 		stack.Step(t, c.Route+c.Contains, func(t *testing.T) {
 			s, name := s.On(t), fmt.Sprintf("full-%d", i)

@@ -88,7 +88,7 @@ func TestKeep(t *testing.T) {
 		s.BreakNew(name+"-cp-", -1, map[string]any{"etcdIsKine": true})
 		s.Ichor(e2e.Invalid, []string{"runs a server other than etcd", cluster.DatastoreGuide}, "provision", "-f", s.Write(spec))
 		wantNamed(s, name)
-		s.Ichor(e2e.OK, nil, "delete", "--yes", name)
+		s.Ichor(e2e.OK, nil, "delete", "--yes", name, "--skip-failed-backup")
 		s.WantEmpty()
 	})
 
