@@ -123,10 +123,7 @@ func (k NodeData) RefuseLoss(ctx context.Context, t wire.KubeTarget, name string
 		volumes = append(volumes, repairplan.UnlistedClaims)
 	}
 	if lacks := check.Lose.Lacks(name, volumes); len(lacks) > 0 {
-		var accept remedy.Remedy
-		if check.Command != "" && cluster.LossesOn(name, lacks) != nil {
-			accept = remedy.Losing(check.Command, check.Lose.With(cluster.LossNames(lacks))...)
-		}
+		accept := check.accepting(rec, name, lacks)
 		return &fault.Error{
 			Kind: fault.Unsafe, Reason: fault.LocalVolumes, Remedy: accept, Message: name + " " + repairplan.LocalVolumesRefusal(check.Group, lacks, accept),
 		}
@@ -135,6 +132,20 @@ func (k NodeData) RefuseLoss(ctx context.Context, t wire.KubeTarget, name string
 		return ctx.Err()
 	}
 	return err
+}
+
+// accepting returns the way to the consent that the check lacks; empty for none. A source asks for it when it begins its change again.
+func (c *VolumeCheck) accepting(rec cluster.Record, node string, lacks []string) remedy.Remedy {
+	_, object := rec.Owner.Object()
+	switch {
+	case c.Command == "" || cluster.LossesOn(node, lacks) == nil:
+		return ""
+	case c.Command != remedy.ApplyEdited(remedy.File) || rec.Owner.Source == "":
+		return remedy.Losing(c.Command, c.Lose.With(cluster.LossNames(lacks))...)
+	case object:
+		return ""
+	}
+	return remedy.Cancel(rec.Ref.Name) + " && " + remedy.ResumeSourceCluster(rec.Owner.Source, rec.Ref.Name)
 }
 
 // pinnedByAnyServer asks the API servers themselves, since the endpoint may forward to one that is down. It finds nothing if none serves.

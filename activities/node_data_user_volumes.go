@@ -14,7 +14,7 @@ import (
 
 // NodeVolumes reads the volumes that Talos manages.
 type NodeVolumes interface {
-	// Volumes returns the user, raw and swap volumes of a node's config that exist. Errors as of Machines.Config.
+	// Volumes returns the user, raw and swap volumes that exist on a node. Errors as of Machines.Config.
 	Volumes(ctx context.Context, bundle secrets.Value, address string) ([]cluster.Volume, error)
 }
 

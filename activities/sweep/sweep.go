@@ -207,6 +207,8 @@ func (s *Sweeps) spare(ctx context.Context, rec cluster.Record, orphans []cloud.
 		switch {
 		case refused[m.Name] != "":
 			spared = append(spared, fmt.Sprintf("%s (%s), which %s", m.Name, m.Ref.Cloud, refused[m.Name]))
+		case m.State == cloud.MachineStopped && activities.GroupOf(rec, m.Role, m.Ref.Owner.Group) != nil:
+			spared = append(spared, fmt.Sprintf("%s (%s), which stays until it is started, since no spec tells its volumes", m.Name, m.Ref.Cloud))
 		case rec.DrainOf(m.Ref.Owner.Group).DeleteLocalVolumes, err == nil && len(claims[m.Name]) == 0:
 			rest = append(rest, m)
 		case err != nil:

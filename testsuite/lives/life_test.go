@@ -95,6 +95,8 @@ type life struct {
 	poisoned bool
 	faults   map[world.Fault]bool
 	dead     map[string]bool
+	// storesData says that a random life risks the data of worker nodes.
+	storesData bool
 	// alarms says that a random life may have alarms of etcd.
 	alarms bool
 	// moves says that the addresses of its worker and its nodes may change.

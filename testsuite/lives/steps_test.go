@@ -58,6 +58,7 @@ var steps = []step{
 	{mayMoveNodes, (*life).nodesMove},
 	{mayReinstall, (*life).reinstall},
 	{mayMeetAnExit, (*life).componentExits},
+	{mayRiskData, (*life).riskData},
 
 	{func(l *life) int { return when(l.alarms && !l.poisoned && len(l.dead) == 0, 12) }, (*life).etcdAlarm},
 	{func(l *life) int { return when(l.file.datastore == cluster.DatastoreSQLite && l.steady, 12) }, (*life).restoreFromReplica},

@@ -149,4 +149,21 @@ func TestCommitWaitsForTheApprovalOfALoss(t *testing.T) {
 		l.await("the file is applied", applied)
 		l.wantEvents(0, world.Deleted, 2)
 	})
+
+	afterCreation(t, "that appears during its change", file{planes: 1, max: 3}, func(l *life) {
+		l.commit(l.world.Repository(fleet).Commit)
+		l.addSource(fleet, "--adopt", demo)
+		l.followed = true
+		all := l.names(workers)
+		l.disturb()
+		l.file.flavor, l.file.waits, l.forecast = 1, forApproval, nil
+		l.commit(l.world.Repository(fleet).Commit)
+		l.await("the change waits", func() bool { return l.progress().Asks != "" })
+		l.world.PinVolume(all[0], claim)
+		l.ichor("approve", demo)
+		again := remedy.Cancel(demo) + " && " + remedy.ResumeSourceCluster(fleet, demo)
+		l.follow(string(again), again)
+		l.await("the source asks", func() bool { return l.state() == gitops.FollowApproval })
+		l.says(claim, "source", "show", fleet)
+	})
 }

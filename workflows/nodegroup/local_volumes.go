@@ -122,7 +122,9 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	}
 	if other != nil {
 		why += "; " + other.Name + " is deleted instead"
-		other.DrainWith, other.Lose = settings, lose
+		if other.DrainWith = settings; other.ID != how.Successor { // nobody has given up the volumes of a new machine
+			other.Lose = lose
+		}
 		g.removeUnlessVolumes(now, other, reason, true, api.Removal{Any: how.Any})
 	}
 	g.applyOnce(now, api.OpKeepNode, "", func(string) (string, error) { return why, nil })

@@ -90,7 +90,11 @@ func (t takeover) continueRemoval(now time.Time, o api.MemoInstance) {
 		if o.Phase == api.MemberDraining {
 			m.Node, m.Phase = true, api.MemberJoined
 		}
-		t.removeMember(now, m, plan.ForScaleDown, m.Node)
+		if o.Phase == api.MemberDraining && t.asksConsent {
+			t.removeUnlessVolumes(now, m, plan.ForScaleDown, true, api.Removal{})
+		} else {
+			t.removeMember(now, m, plan.ForScaleDown, m.Node)
+		}
 	} else if o.ProviderID != "" {
 		t.state.Members = append(t.state.Members, &api.Member{
 			Slot: t.freeSlot(), Found: true, Node: true,

@@ -18,15 +18,27 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Volumes returns the volumes of a node's config that exist and may have data. Errors as of Machines.Config.
+// Volumes returns the volumes of a node's config that exist and may have data, and the partitions of those that the config has lost: Talos
+// only unmounts them. Errors as of Machines.Config.
 func (Machines) Volumes(ctx context.Context, bundle secrets.Value, address string) ([]cluster.Volume, error) {
 	n, err := Dial(ctx, bundle, address)
 	if err != nil {
 		return nil, err
 	}
 	r := hardwareReader{node: n.system}
-	if err := closeAfter(n, r.readVolumes(ctx)); err != nil {
+	var found []*block.DiscoveredVolume
+	if err = r.readVolumes(ctx); err == nil {
+		found, err = listResources[*block.DiscoveredVolume](ctx, n.system, "read the partitions")
+	}
+	if err := closeAfter(n, err); err != nil {
 		return nil, err
+	}
+	for _, d := range found {
+		id := machineText(d.TypedSpec().PartitionLabel)
+		own := strings.HasPrefix(id, constants.UserVolumePrefix) || strings.HasPrefix(id, constants.RawVolumePrefix)
+		if own && !slices.ContainsFunc(r.out.Volumes, func(v cluster.Volume) bool { return v.ID == id }) {
+			r.out.Volumes = append(r.out.Volumes, cluster.Volume{ID: id, Partition: true})
+		}
 	}
 	return r.out.Volumes, nil
 }
