@@ -53,14 +53,14 @@ func (r Replica) Probe(ctx context.Context) error {
 
 // Risks returns those of the bucket for a generation, or for a cluster that has none yet with 0. It leaves nothing behind.
 func (r Replica) Risks(ctx context.Context, number int) (out []cluster.DatabaseRisk, err error) {
-	name := "probe-" + rand.Text()
-	err = r.bucket.Delete(ctx, name)
+	err = r.bucket.Delete(ctx, "probe") // always the same: with versioning, each deletion leaves a marker, and only the last of a name stays
 	refuses := fault.Is(err, fault.Invalid)
 	if err != nil && !refuses {
 		return nil, err
 	}
 	expires, pileUp, err := r.generation(number).Retention(ctx)
 	if err == nil && number == 0 && !refuses {
+		name := "probe-" + rand.Text()
 		if err = r.bucket.Mark(ctx, name, 0); err == nil {
 			expires, err = r.bucket.Expires(ctx, name)
 			err = cmp.Or(err, r.bucket.Delete(ctx, name))

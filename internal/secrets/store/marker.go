@@ -80,6 +80,9 @@ func (w *markerGuard) checkMarker(ctx context.Context) error {
 	if fault.Is(err, fault.NotFound) {
 		return w.noStore()
 	}
+	if isDamage(err) { // it is there
+		return nil
+	}
 	return err
 }
 

@@ -33,7 +33,7 @@ type Damage struct {
 	Failed string `json:"failed,omitempty"`
 }
 
-// Check reads the current objects, and returns those that are damaged. It writes nothing.
+// Check reads the current objects and their copies, and returns those that are damaged. It writes nothing.
 func (s Upkeep) Check(ctx context.Context) ([]Damage, error) {
 	all, err := s.current(ctx, checkedFolders)
 	found, errs := make([]Damage, len(all)), make([]error, len(all))
@@ -45,6 +45,11 @@ func (s Upkeep) Check(ctx context.Context) ([]Damage, error) {
 			if found[i] = (Damage{Key: key, Copied: err == nil}); !isDamage(err) {
 				errs[i] = unlessAbsent(err)
 			}
+		case err == nil && hasCopy(key):
+			if _, _, err = s.read(ctx, copiesFolder+key, key); isDamage(err) {
+				found[i], err = Damage{Key: copiesFolder + key}, nil
+			}
+			errs[i] = unlessAbsent(err)
 		default:
 			errs[i] = unlessAbsent(err)
 		}
@@ -85,6 +90,8 @@ func (s Upkeep) repair(ctx context.Context, d Damage, backups OpenBackups) (done
 			return "", err
 		}
 		return "put back from its copy", s.back.put(ctx, key, sealed)
+	case strings.HasPrefix(key, copiesFolder):
+		return "copied again", s.copyObject(ctx, strings.TrimPrefix(key, copiesFolder))
 	case key == markerKey:
 		return "written again", s.put(ctx, key, markerContent)
 	case isIn(key, lossless) || isDisposable(key):

@@ -99,6 +99,8 @@ func TestADamagedObjectLosesNothing(t *testing.T) {
 		for _, key := range []string{
 			newestRecord, store.BundleKey(f.rec.Ref), f.doc, "machines/02-00-00-00-00-01/000000000002", "sources/git/source", "sources/git/u/status",
 		} {
+			f.cut("copies/" + key)
+			f.repairs("copies/"+key, "copied again")
 			f.cut(key)
 			if diff := cmp.Diff(want, f.contents()); diff != "" {
 				t.Errorf("with %s cut short: %s", key, diff)

@@ -17,6 +17,8 @@ const (
 	maxAliasBytes = 16 << 20
 	// maxDepth limits nesting, each level of which indents all that it contains. The deepest definitions of custom resources have about 50.
 	maxDepth = 200
+	// maxPathBytes limits the keys above all nodes together, which comparisons repeat for each. 8 MiB of such definitions have under half of it.
+	maxPathBytes = 200 << 20
 	// pathDepth is how many levels of a field a problem names.
 	pathDepth = 12
 )
@@ -28,12 +30,14 @@ func Expansion(text []byte) *cluster.Problem { return new(Meter).Text(text) }
 // Meter is Expansion for several documents that are in memory together, and so share the limits. Its zero value is ready.
 type Meter struct {
 	added extent
+	// paths is the sum of those of the documents that have ended.
+	paths int
 	// anchors has the extent of each node with an anchor that has ended.
 	anchors map[*yaml.Node]extent
 }
 
-// extent is the size of a node with its aliases expanded.
-type extent struct{ nodes, bytes, depth int }
+// extent is the size of a node with its aliases expanded. paths adds up the bytes of the keys between it and each of its nodes.
+type extent struct{ nodes, bytes, depth, paths int }
 
 // Text adds all documents of a text.
 func (m *Meter) Text(text []byte) *cluster.Problem {
@@ -56,7 +60,8 @@ func (m *Meter) Node(doc *yaml.Node) *cluster.Problem {
 	if doc.Kind == yaml.DocumentNode && len(doc.Content) > 0 {
 		doc = doc.Content[0]
 	}
-	_, p := m.measure(doc, make([]step, 0, maxDepth+1))
+	size, p := m.measure(doc, make([]step, 0, maxDepth+1))
+	m.paths += size.paths
 	return p
 }
 
@@ -83,12 +88,19 @@ func (m *Meter) measure(n *yaml.Node, path []step) (extent, *cluster.Problem) {
 	case len(path)+size.depth > maxDepth:
 		return size, problemAt(n, path, fmt.Sprintf("is nested more than %d levels deep; write it with fewer", maxDepth))
 	}
+	key := 0
 	for i, child := range n.Content {
 		inner, p := m.measure(child, append(path, step{n, i}))
 		if p != nil {
 			return size, p
 		}
-		size = extent{size.nodes + inner.nodes, size.bytes + inner.bytes, max(size.depth, inner.depth+1)}
+		size = extent{size.nodes + inner.nodes, size.bytes + inner.bytes, max(size.depth, inner.depth+1), size.paths + inner.paths + key*inner.nodes}
+		if m.paths+size.paths > maxPathBytes {
+			return size, problemAt(n, path, "has too many values below long keys; shorten the keys, or split the document")
+		}
+		if key = 0; n.Kind == yaml.MappingNode && i%2 == 0 {
+			key = inner.bytes
+		}
 	}
 	if n.Anchor != "" {
 		m.anchors[n] = size

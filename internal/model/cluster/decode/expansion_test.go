@@ -28,6 +28,10 @@ func TestExpansion(t *testing.T) {
 		"many documents":             {strings.Repeat(levels(4, "[%[2]s]")+"---\n", 9), "makes the document too large"},
 		"a circle":                   {"a: &a {b: [*a]}", "a.b[0] (line 1): is an alias within its own anchor"},
 		"nesting":                    {"a: " + strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "is nested more than 200 levels deep"},
+		"long keys": {
+			strings.Repeat("{"+strings.Repeat("k", 1000)+": ", 100) + "[" + strings.Repeat("x,", 3000) + "]" + strings.Repeat("}", 100),
+			"(line 1): has too many values below long keys",
+		},
 		"nesting by aliases": {
 			"a: &a " + strings.Repeat("[", 150) + strings.Repeat("]", 150) + "\nb: " + strings.Repeat("[", 150) + "*a" + strings.Repeat("]", 150),
 			"(line 2): is nested more than 200 levels deep",
