@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
+	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
@@ -80,6 +82,7 @@ func TestMachinesBesideTheLoadBalancer(t *testing.T) {
 		l.wantWhole()
 	})
 	beforeCreation(t, "it fails", func(l *life) {
+		l.world.SetExits(components.Exit{Component: upgradeplan.ComponentAPIServer}) // a cluster that serves on its nodes is kept
 		begin(l)
 		l.world.Set(world.FailedListener, true)
 		l.await("the run ends", func() bool { return !l.busy() })
