@@ -128,8 +128,7 @@ type FindOrphansResult struct {
 
 // FindOrphans compares the machines that have the cluster's tags with those of its node
 // groups. It changes nothing but what ReconcilePool and RemoveTalosListener do.
-// Groups are asked after the list was made, so that a machine
-// that is created in between is no orphan.
+// Groups are asked after the list was made, so that a machine that is created in between is no orphan.
 func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrphansResult, error) {
 	defer attempt.Heartbeat(ctx, "comparing machines with node groups")()
 	if err := s.renew(ctx, in.Ref); err != nil {
@@ -141,6 +140,9 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 		return out, nil
 	}
 	rec, _, err := activities.ReadRecord(ctx, s.Store, in.Ref)
+	if err == nil {
+		err = s.removeListener(ctx, rec)
+	}
 	if err != nil {
 		return out, err
 	}
@@ -151,11 +153,6 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 	p, _, err := s.Clouds.Open(ctx, rec.Spec.Cloud)
 	if err != nil {
 		return out, err
-	}
-	if len(rec.FormerAdmins) > 0 { // a run that was terminated while it let new ones in may have left its listener
-		if err := activities.RemoveTalosListener(ctx, p, rec, p.Capabilities().Poll); err != nil {
-			return out, err
-		}
 	}
 	s.Kube.RefreshMade(ctx, rec, p)
 	s.Kube.ReconcilePool(ctx, p, cloud.Owner{Cluster: rec.Ref})
@@ -190,6 +187,18 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 		out.Orphans, out.Spared = s.spare(ctx, rec, out.Orphans)
 	}
 	return out, nil
+}
+
+// removeListener removes the one for the machine API that a run has left which was terminated while it let new administrators in.
+func (s *Sweeps) removeListener(ctx context.Context, rec cluster.Record) error {
+	if len(rec.FormerAdmins) == 0 {
+		return nil
+	}
+	p, _, err := s.Clouds.Open(ctx, rec.Spec.Cloud)
+	if err != nil {
+		return err
+	}
+	return activities.RemoveTalosListener(ctx, p, rec, p.Capabilities().Poll)
 }
 
 // spare returns the orphans that may be deleted, and says of the others why they stay.

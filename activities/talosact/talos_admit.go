@@ -27,6 +27,8 @@ type AdminsInput struct {
 type Access struct {
 	// Closed says that AdmitAdministrators has something to try: no control plane answers, or a silent node answers through one.
 	Closed bool `json:"closed,omitempty"`
+	// Relayed says that it is the latter.
+	Relayed bool `json:"relayed,omitempty"`
 	// LockedOut is the result of activities.IsLockedOut.
 	LockedOut bool `json:"lockedOut,omitempty"`
 }
@@ -114,7 +116,8 @@ func (a *Talos) CheckAccess(ctx context.Context, in AdminsInput) (Access, error)
 		return Access{}, err
 	}
 	_, filtering := f.filtering(ctx)
-	return Access{Closed: len(filtering) > 0 || f.hasNoRelay() && plan.HasWayIn(f.rec.Spec), LockedOut: f.isLockedOut(ctx)}, ctx.Err()
+	relayed := len(filtering) > 0
+	return Access{Closed: relayed || f.hasNoRelay() && plan.HasWayIn(f.rec.Spec), Relayed: relayed, LockedOut: f.isLockedOut(ctx)}, ctx.Err()
 }
 
 // AdmitAdministrators adds ranges to the firewalls of the nodes that do not answer this worker, without a reboot and without another change.
@@ -162,23 +165,31 @@ func (f *firewalls) admitByListener(ctx context.Context, forwarder cloud.TalosFo
 	for _, m := range f.silent {
 		req.Members = append(req.Members, cloud.Member{MachineID: m.Ref.ID, Name: m.Name, Address: m.Private})
 	}
+	// Sweeps look for a listener while the record has such ranges.
+	_, err = activities.SwapRecord(ctx, f.Store, time.Now, f.rec.Ref, func(rec *cluster.Record) (bool, error) {
+		lacks := len(rec.FormerAdmins) == 0
+		if lacks {
+			rec.FormerAdmins = req.Allowed
+		}
+		return lacks, nil
+	})
+	if err != nil {
+		return err
+	}
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removalTime)
 		defer cancel()
 		err = cmp.Or(err, activities.RemoveTalosListener(ctx, f.provider, f.rec, f.Timing.Poll))
 	}()
-	relayed, until, listens := f.through(ctx, infra.EndpointHost(req.Have)), time.Now().Add(f.Timing.Running), false
+	relayed, until := f.through(ctx, infra.EndpointHost(req.Have)), time.Now().Add(f.Timing.Running)
 	var admitted []cloud.Machine
 	err = attempt.Poll(ctx, "reach a control plane through the load balancer", f.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		if !listens {
-			err := forwarder.EnsureTalosListener(ctx, req)
-			if fault.Is(err, fault.Ambiguous) { // the next call finds what this one has made
-				err = fault.Wrap(fault.NotYet, "forward the Talos API", err)
-			}
-			if err != nil {
-				return false, "it does not forward the Talos API yet", err
-			}
-			listens = true
+		err := forwarder.EnsureTalosListener(ctx, req) // each time, since a sweep may remove it
+		if fault.Is(err, fault.Ambiguous) {
+			err = fault.Wrap(fault.NotYet, "forward the Talos API", err)
+		}
+		if err != nil {
+			return false, "it does not forward the Talos API yet", err
 		}
 		for _, m := range f.silent {
 			switch err := f.admit(relayed, m); {

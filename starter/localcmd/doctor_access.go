@@ -16,7 +16,7 @@ func (e *doctor) lockOuts(ctx context.Context, t client.Client, st *store.Store)
 	all, _ := records(ctx, st) // accounts reports what cannot be read
 	for _, rec := range all {
 		if planes, err := runs.GroupOf(ctx, t, cluster.GroupID(rec.Ref.Name, cluster.ControlPlaneGroup)); err == nil && planes.LockedOut {
-			what, do := plan.LockOut(rec.Spec)
+			what, do := plan.LockOut(rec)
 			e.problem("access to cluster "+rec.Ref.Name, what, do)
 		}
 	}

@@ -113,6 +113,33 @@ func TestLockOut(t *testing.T) {
 		s.wantOnlyNewOffice()
 		s.wantEvents(since, world.Created, 0)
 	})
+	inNewOffice(t, "new machines admit the worker although the change is refused", initCloudscale, "--control-planes 3", func(s *initial) {
+		dead := s.of(planes)[2].Name
+		s.world.Vanish(dead)
+		s.set(newAdmins)
+		s.exits(4, applyInitial)
+		s.exits(0, "replace demo "+dead)
+		s.exits(0, applyInitial)
+		s.wantOnlyNewOffice()
+	})
+	inNewOffice(t, "a node that was off gets the ranges later", initCloudscale, "", func(s *initial) {
+		node := s.of("general")[0].Name
+		s.exits(0, "pause demo/general")
+		s.world.SwitchOff(node)
+		s.world.Vanish(s.of(planes)[0].Name)
+		s.set(newAdmins)
+		s.exits(0, "restore demo -f demo.yaml --yes")
+		s.world.SwitchOn(node)
+		time.Sleep(5 * time.Minute)
+		s.exits(0, "resume demo/general")
+		s.exits(0, applyInitial)
+		s.wantOnlyNewOffice()
+	})
+	inNewOffice(t, "an upgrade gets in", initCloudscale, "", func(s *initial) {
+		s.set(newAdmins)
+		s.exits(0, "upgrade demo -f demo.yaml --yes --single-control-plane")
+		s.wantOnlyNewOffice()
+	})
 	inNewOffice(t, "a wrong range is tried, and closed with the old one", initAWS, "", func(s *initial) {
 		s.set("network.adminCIDRs: [198.18.0.1/32]")
 		if s.exits(4, applyInitial, lockedOut); s.world.ForwardsTalos() {

@@ -15,61 +15,76 @@ import (
 // stepRegain adds new administrators to nodes that refuse the worker. The stages of the change remove the former ones.
 const stepRegain = "regain access to the nodes"
 
-// regain does nothing while the nodes answer, so that new administrators wait for the checks and the turn of their change.
-func regain(ctx workflow.Context, book *runbook.Runbook, admins cluster.Admins) error {
+// access has the phases for nodes that may refuse the worker.
+type access struct {
+	*planner
+	// app is nil for an upgrade and for a plan.
+	app *application
+	// closed says that a plan has found nodes which need the new administrators first.
+	closed bool
+}
+
+// regain does nothing while the nodes answer, so that new administrators wait for the checks and the turn of their change. Otherwise it
+// records them beside the others, since the change may be refused or wait, and new machines have to admit the worker. It returns the record.
+func (p *access) regain(ctx workflow.Context, book *runbook.Runbook, rec cluster.Record, admins cluster.Admins) (cluster.Record, error) {
 	a := runbook.Administrators{Book: book, New: admins}
 	found, err := a.Check(ctx)
 	if err == nil && found.Closed {
 		err = book.Step(ctx, stepRegain, func(ctx workflow.Context) (err error) {
-			found.LockedOut, err = a.Admit(ctx)
+			if found.LockedOut, err = a.Admit(ctx); err != nil || found.LockedOut {
+				return err
+			}
+			p.change.From = "" // the reviewed record has been checked, and this run changes it
+			rec, err = a.RecordBoth(ctx)
 			return err
 		})
 	}
 	if err == nil && found.LockedOut {
-		return runbook.LockedOut(book.Spec)
+		err = runbook.LockedOut(rec)
 	}
-	return err
+	return rec, err
 }
 
-// bringsAdministrators reports whether the spec has new ones. The planner refuses those that are not valid.
-func (a *application) bringsAdministrators(ctx workflow.Context) bool {
+// isAskedFirst reports whether an application has other administrators. The planner refuses those that are not valid.
+func (p *access) isAskedFirst(ctx workflow.Context) bool {
+	a := p.app
 	admins := a.in.Spec.Network.Admins()
 	return a.in.State == nil && plan.ChangesAdmins(a.record.Spec, admins) && admins.Validate() == nil && runbook.Since(ctx, runbook.Release3)
 }
 
-// regainAccess comes before all that needs a node or the Kubernetes API.
-func (a *application) regainAccess(ctx workflow.Context) error {
-	recorded := a.Spec.Cloud
-	defer func() { a.Spec.Cloud = recorded }()
-	a.Spec.Cloud.Credentials = a.in.Spec.WithDefaults(recorded.Credentials, "").Cloud.Credentials
+// regainFirst comes before all that needs a node or the Kubernetes API.
+func (p *access) regainFirst(ctx workflow.Context) error {
+	a := p.app
+	defer func() { a.Spec = a.record.Spec }()
+	a.Spec.Cloud.Credentials = a.in.Spec.WithDefaults(a.Spec.Cloud.Credentials, "").Cloud.Credentials
 	if err := a.OpenAccount(ctx, a.Spec.Cloud); err != nil {
 		return err
 	}
-	return regain(ctx, &a.Runbook, a.in.Spec.Network.Admins())
+	rec, err := p.regain(ctx, &a.Runbook, a.record, a.in.Spec.Network.Admins())
+	if err == nil {
+		a.record = rec
+	}
+	return err
 }
 
-// access has the phases of planning for nodes that may refuse the worker.
-type access struct {
-	*planner
-	// regained says that an application has done it. closed says that a plan has found it necessary.
-	regained, closed bool
-}
-
-// isInDoubt reports whether the change has other administrators, and has not begun.
+// isInDoubt reports whether an upgrade or a plan has other administrators, and has not begun.
 func (p *access) isInDoubt(ctx workflow.Context) bool {
 	r := p.cluster.Resolved
-	return !p.regained && !p.state.Begun && !activities.SameAdmins(r.Record.Spec, r.Spec) && runbook.Since(ctx, runbook.Release3)
+	return p.app == nil && !p.state.Begun && !activities.SameAdmins(r.Record.Spec, r.Spec) && runbook.Since(ctx, runbook.Release3)
 }
 
-// regain is that of an upgrade. A plan only notes whether it is needed.
-func (p *access) regain(ctx workflow.Context) error {
-	admins := p.cluster.Resolved.Spec.Network.Admins()
-	if !p.planOnly {
-		return regain(ctx, p.book, admins)
+// regainResolved is regain for an upgrade. A plan only notes whether it is needed.
+func (p *access) regainResolved(ctx workflow.Context) error {
+	was, admins := p.cluster.Resolved.Record, p.cluster.Resolved.Spec.Network.Admins()
+	if p.planOnly {
+		found, err := runbook.Administrators{Book: p.book, New: admins}.Check(ctx)
+		p.closed = found.Closed
+		return err
 	}
-	found, err := runbook.Administrators{Book: p.book, New: admins}.Check(ctx)
-	p.closed = found.Closed
-	return err
+	if rec, err := p.regain(ctx, p.book, was, admins); err != nil || rec.SpecDigest == was.SpecDigest {
+		return err
+	}
+	return p.resolve(ctx)
 }
 
 func (p *access) endsPlan(workflow.Context) bool { return p.closed }
@@ -84,17 +99,25 @@ func (p *access) endPlan(workflow.Context) error {
 	return nil
 }
 
-// seesNoNode reports whether none has answered before the first change.
-func (p *access) seesNoNode(ctx workflow.Context) bool {
-	answers := func(n upgradeplan.UpgradeNode) bool { return n.Problem == "" }
-	return !p.state.Begun && !slices.ContainsFunc(p.cluster.Observed, answers) && runbook.Since(ctx, runbook.Release3)
+// seesSilence reports whether a node has not answered before the first change; on a pool, where dead machines stay, whether none has.
+func (p *access) seesSilence(ctx workflow.Context) bool {
+	silent := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool { return n.Problem == "" })
+	enough := len(silent) == len(p.cluster.Observed) || len(silent) > 0 && !p.planOnly && !p.book.Spec.Cloud.HasPool()
+	return !p.state.Begun && enough && runbook.Since(ctx, runbook.Release3)
 }
 
-// refuseLockOut says once what the plan would say of each node.
-func (p *access) refuseLockOut(ctx workflow.Context) error {
-	found, err := runbook.Administrators{Book: p.book, New: p.book.Spec.Network.Admins()}.Check(ctx)
-	if err == nil && found.LockedOut {
-		return runbook.LockedOut(p.book.Spec)
+// judgeSilence says once of a lock-out what the plan would say of each node. It gives the recorded administrators to nodes that answer only
+// through a control plane: they were off when the others got them.
+func (p *access) judgeSilence(ctx workflow.Context) error {
+	a := runbook.Administrators{Book: p.book, New: p.book.Spec.Network.Admins()}
+	switch found, _ := a.Check(ctx); { // without an answer the plan names the nodes
+	case found.LockedOut:
+		return runbook.LockedOut(p.cluster.Resolved.Record)
+	case !found.Relayed || p.planOnly:
+		return ctx.Err()
 	}
-	return ctx.Err() // the plan names the nodes
+	if _, err := a.AdmitOnNodes(ctx); err != nil {
+		return err
+	}
+	return p.observeAll(ctx)
 }

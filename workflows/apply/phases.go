@@ -9,25 +9,25 @@ import (
 // order lists all phases of a change. ApplyCluster runs all sections. RollingUpgrade runs planning, changing and concluding, and
 // PlanCluster only planning, so a is nil for them. ProvisionCluster is the work of a.create alone.
 func order(a *application, c *change) phases {
-	access := &access{planner: c.planner, regained: a != nil}
+	access := &access{planner: c.planner, app: a}
 	return phases{
 		{in: finding, step: stepFind, do: a.find},
 		{in: finding, when: a.isMissing, do: a.create},
 
-		{in: correcting, when: a.bringsAdministrators, do: a.regainAccess},
+		{in: correcting, when: access.isAskedFirst, do: access.regainFirst},
 		{in: correcting, do: a.checkDatabase},
 		{in: correcting, do: a.reviveGroups},
 		{in: correcting, do: a.correctCloud},
 
 		{in: planning, step: stepResolve, when: c.planner.isUnresolved, do: c.planner.resolve},
-		{in: planning, when: access.isInDoubt, do: access.regain},
+		{in: planning, when: access.isInDoubt, do: access.regainResolved},
 		{in: planning, when: access.endsPlan, do: access.endPlan, last: true},
 		{in: planning, when: c.database.awaitsRestore, do: c.database.recordForRestore},
 		{in: planning, when: c.database.isUsed, do: c.database.connect}, // before all that needs the Kubernetes API
 		{in: planning, when: c.database.endsPlan, do: c.database.endPlan, last: true},
 		{in: planning, when: a.lackedAPI, do: a.awaitRevived},
 		{in: planning, step: stepObserve, do: c.planner.observeAll},
-		{in: planning, when: access.seesNoNode, do: access.refuseLockOut},
+		{in: planning, when: access.seesSilence, do: access.judgeSilence},
 		{in: planning, step: stepPlan, do: c.planner.makePlan},
 		{in: planning, do: c.planner.checkVolumes},
 		{in: planning, step: stepPreflight, do: c.planner.preflight},

@@ -65,7 +65,7 @@ func (p *planner) isUnresolved(workflow.Context) bool { return p.cluster.Resolve
 // resolve determines the versions to reach. All problems of the change are one error.
 func (p *planner) resolve(ctx workflow.Context) error {
 	change := p.change
-	if p.state.Begun || p.state.KineRecorded {
+	if p.state.Begun || p.state.KineRecorded || p.control.Continued {
 		change.From = "" // an earlier run of this upgrade has changed the record
 	}
 	out, err := runbook.Call(ctx, &p.book.Caller, p.cluster.ConflictIsFinal("resolve versions and check the change"),

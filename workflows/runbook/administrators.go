@@ -41,8 +41,8 @@ func ChangeNetwork(ctx workflow.Context, l *Runbook, spec cluster.Spec, closes b
 }
 
 // LockedOut is the error of an operation whose worker the nodes of a cluster refuse.
-func LockedOut(recorded cluster.Spec) error {
-	what, do := plan.LockOut(recorded)
+func LockedOut(rec cluster.Record) error {
+	what, do := plan.LockOut(rec)
 	return Fail(fault.Unsafe, "%s; %s", what, do)
 }
 
@@ -55,8 +55,8 @@ func ExplainLockOut(ctx workflow.Context, l *Runbook, err error, again remedy.Re
 	if found, _ := (Administrators{Book: l, New: l.Spec.Network.Admins()}).Check(ctx); !found.LockedOut { // no answer explains nothing
 		return err
 	}
-	what, _ := plan.LockOut(l.Spec)
-	return Fail(KindOf(err), "%s; %s%s. If its address has not changed: %s", what, plan.AdmitWorker, again.WithFile(true), Cause(err))
+	what, _ := plan.LockOut(cluster.Record{Spec: l.Spec})
+	return Fail(KindOf(err), "%s; %s, and run: %s. If its address has not changed: %s", what, plan.AdmitWorker, again.WithFile(true), Cause(err))
 }
 
 // Administrators lets new ones into a cluster that may refuse its worker. The spec of Book is the recorded one.

@@ -23,19 +23,22 @@ func ChangesAdmins(had cluster.Spec, a cluster.Admins) bool {
 	return !slices.Equal(had.WithAdmins(a).Network.AdminCIDRs, had.Network.AdminCIDRs)
 }
 
-// AdmitWorker is followed by a command that takes the spec.
-const AdmitWorker remedy.Remedy = "put the worker's present address into spec.network.adminCIDRs, and run: "
+// AdmitWorker is the edit of a spec that ends a lock-out.
+const AdmitWorker remedy.Remedy = "put the worker's present address into spec.network.adminCIDRs"
 
-// LockOut says that the nodes of a cluster with a recorded spec refuse the worker, and how it gets in.
-func LockOut(spec cluster.Spec) (what string, do remedy.Remedy) {
-	admitted := strings.Join(spec.Network.AdminCIDRs, ", ")
+// LockOut says that the nodes of a cluster refuse the worker, and how it gets in.
+func LockOut(rec cluster.Record) (what string, do remedy.Remedy) {
+	network := rec.Spec.Network
+	admitted := strings.Join(network.AdminCIDRs, ", ")
 	what = "the worker is probably locked out, so it can neither back up nor change the cluster: no node answers it, and they admit only " + admitted
-	do = AdmitWorker + remedy.ApplyEdited(remedy.File)
-	if !HasWayIn(spec) {
-		do = remedy.Remedy(fmt.Sprintf("give the worker an address in %s or in the nodes' network %s for one change, such as by a VPN or by running it there; ",
-			admitted, spec.Network.PrivateCIDR())) + "add its usual address to spec.network.adminCIDRs, and run: " + remedy.ApplyEdited(remedy.File)
+	if do = AdmitWorker; !HasWayIn(rec.Spec) {
+		do = remedy.Remedy(fmt.Sprintf("give the worker an address in %s or in the nodes' network %s for one change, such as by a VPN or by running it there; "+
+			"add its usual address to spec.network.adminCIDRs", admitted, network.PrivateCIDR()))
 	}
-	return what, do
+	if source := rec.Owner.Source; source != "" {
+		return what, do + remedy.Remedy(fmt.Sprintf(", and deliver the spec through its source %q", source))
+	}
+	return what, do + ", and run: " + remedy.ApplyEdited(remedy.File)
 }
 
 // OpenListener says what new administrators may cost on a cloud whose load balancers admit every address. It is empty elsewhere.

@@ -17,7 +17,7 @@ func lockOut(s ClusterStatus) (ClusterStatus, []report.Problem) {
 		return s, nil
 	}
 	var p report.Problem
-	if p.What, p.Do = plan.LockOut(s.record.Spec); !planes.Silent.IsZero() { // dead machines look the same
+	if p.What, p.Do = plan.LockOut(s.record); !planes.Silent.IsZero() { // dead machines look the same
 		p.Do += "; if its address has not changed, " + groupview.NodesUnreadable(planes).Do
 	}
 	if s.Lifecycle != nil && s.Lifecycle.Failed() {
