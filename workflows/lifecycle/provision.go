@@ -278,7 +278,7 @@ func (p *provision) recover(ctx workflow.Context, err error) error {
 	}
 	end, why := p.rollback, ""
 	if p.Spec.OnFailure != cluster.OnFailureKeep && runbook.Since(ctx, runbook.Release3) {
-		why = p.mayHaveServed(detached)
+		why = rollbackGuard{p}.mayHaveServed(detached)
 	}
 	if p.keeps = why != "" || p.Spec.OnFailure == cluster.OnFailureKeep; p.keeps {
 		end = p.keep

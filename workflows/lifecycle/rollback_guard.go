@@ -14,9 +14,12 @@ import (
 // watchSlack is what a run may need beyond the deadlines of the control planes, to end its other steps.
 const watchSlack = 5 * time.Minute
 
+// rollbackGuard decides whether a creation that has failed may delete its cluster.
+type rollbackGuard struct{ *provision }
+
 // mayHaveServed returns why the cluster may have data, or "" if its Kubernetes API has never served. Only a run that has created the record
 // and has watched the control planes since can know that: a record may be an old copy, and a cluster that is silent now may have served before.
-func (p *provision) mayHaveServed(ctx workflow.Context) string {
+func (p rollbackGuard) mayHaveServed(ctx workflow.Context) string {
 	const served = "its Kubernetes API has served"
 	c := p.control
 	switch {
@@ -26,7 +29,7 @@ func (p *provision) mayHaveServed(ctx workflow.Context) string {
 		return served
 	case c.begunAt.IsZero():
 		return p.strangeMachines(ctx)
-	case p.wasHeldUp(workflow.Now(ctx)):
+	case p.wasHeldUp(workflow.GetInfo(ctx).WorkflowStartTime, workflow.Now(ctx)):
 		return "this run was held up, and its Kubernetes API may have served meanwhile"
 	}
 	asker := runbook.Caller{CloudContext: p.CloudContext} // does not block
@@ -40,8 +43,11 @@ func (p *provision) mayHaveServed(ctx workflow.Context) string {
 }
 
 // wasHeldUp reports whether the control planes have had more time than the deadlines of a run allow that is not interrupted.
-func (p *provision) wasHeldUp(now time.Time) bool {
+func (p rollbackGuard) wasHeldUp(start, now time.Time) bool {
 	t, c := p.Timing(), p.control
+	if c.begunAt.Sub(start) > t.Image+watchSlack { // it may be an old copy of a run, whose groups have adopted the machines
+		return true
+	}
 	if c.bootstrapAt.IsZero() {
 		return now.Sub(c.begunAt) > t.Provision+time.Duration(t.Replacements+1)*(t.Running+t.Joined)+watchSlack
 	}
@@ -49,7 +55,7 @@ func (p *provision) wasHeldUp(now time.Time) bool {
 }
 
 // strangeMachines is mayHaveServed for a run that has requested no machine. Temporal's database may be an old copy, too.
-func (p *provision) strangeMachines(ctx workflow.Context) string {
+func (p rollbackGuard) strangeMachines(ctx workflow.Context) string {
 	if p.CloudContext.Account == "" { // the rollback does not touch the cloud
 		return ""
 	}
