@@ -24,6 +24,7 @@ import (
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // recorded makes a store with a ready cluster from a spec file, and more clusters with the same spec.
@@ -43,6 +44,9 @@ func recorded(t *testing.T, file string, others ...string) {
 			t.Error(err)
 		}
 	}()
+	if err := stack.AcceptLoss(ctx, st); err != nil {
+		t.Fatal(err)
+	}
 	putRecord(t, st, file)
 	for _, name := range others {
 		putRecord(t, st, specNamed(t, name))

@@ -28,6 +28,7 @@ var (
 		"import", "kubeconfig", "machines allow-reset", "machines forget", "machines trust", "pause", "provision", "recover", "replace", "restore",
 		"resume", "rollback", "rotate", "scale", "skip-node", "snapshot", "source add", "source pause", "source remove", "source resume",
 		"spec publish", "talosconfig", "unprotect", "upgrade", "credential", "logout", "fleet expedite", "token create", "token revoke",
+		"store key", "store mirror",
 	}
 	commandsWithoutEntries = []string{
 		"addons list", "addons render", "audit", "backups", "codec-server", "compare", "doctor", "down", "fleet show", "group", "groups", "init", "list",

@@ -116,7 +116,7 @@ SUITES ?= $(SYSTEMS)
 systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
 systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
 systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine) $(first_kine))
-systems: $(if $(filter e2e/sqlite,$(SUITES)),$(TOOLBIN)/weed)
+systems: $(if $(filter e2e/sqlite install,$(SUITES)),$(TOOLBIN)/weed)
 systems: $(if $(filter kine,$(SUITES)),$(kine_tools))
 systems: $(if $(filter programs,$(SUITES)),$(ETCDS))
 systems: $(call with-dex,$(SUITES))
@@ -248,7 +248,7 @@ test-drain: ## The same pods and budgets, drained by Ichor and by kubectl with t
 test-tctl: ## The documented commands for tctl work
 	$(call suite,-tags tctl -run Tctl ./starter)
 
-test-install: $(newest_release) ## Clusters made by the commands as people install and update them
+test-install: $(newest_release) $(TOOLBIN)/weed ## Clusters made by the commands as people install and update them
 	$(call suite,./testsuite/install)
 
 ## ---------------------------------------------------------------- recordings and measurements

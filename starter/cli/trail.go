@@ -27,6 +27,8 @@ const (
 	ActionRemoveSource  access.Action = "remove-source"
 	ActionTrustMachines access.Action = "trust-machines"
 	ActionForgetMachine access.Action = "forget-machine"
+	ActionSetMirror     access.Action = "set-mirror"
+	ActionShowKey       access.Action = "show-key"
 )
 
 // trailTimeout is how long an action waits for its entry, and the command for the entry of the outcome.

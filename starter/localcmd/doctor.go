@@ -164,6 +164,7 @@ func (e *doctor) store(ctx context.Context) *store.Store {
 	}
 	e.ok("store", "%s opens with its key", st.Location())
 	e.storeHealth(ctx, st)
+	e.loss(ctx, st)
 	return st
 }
 

@@ -12,9 +12,9 @@ import (
 
 // NewStore returns the command store.
 func NewStore(a *cli.App) *cobra.Command {
-	c := &cobra.Command{Use: "store", Short: "Create or repair the store of an installation", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "store", Short: "Create, mirror or repair the store of an installation", Args: cobra.NoArgs}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	c.AddCommand(newStoreRepair(a), &cobra.Command{
+	c.AddCommand(newStoreMirror(a), newStoreKey(a), newStoreRepair(a), &cobra.Command{
 		Use:   "create",
 		Short: "Create a new store, with a key file if it is a directory",
 		Long: `create creates the store that --store names, unless it exists. The command works even if

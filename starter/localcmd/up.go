@@ -33,7 +33,7 @@ type upCommand struct {
 
 	service, foreground, adoptStore, supervise bool
 	port                                       int
-	worker                                     string
+	worker, from                               string
 	env, unset                                 []string
 	source                                     local.Source
 }
@@ -51,9 +51,12 @@ Your shell's ` + cli.CloudWordsOf(catalog.Clouds()).Saved + ` variables are save
 up uses the temporal CLI in PATH, or downloads a release and verifies its checksum.
 
 Run up again after a reboot or an update of Ichor. It restarts only what has changed, and
-operations in progress continue. Once clusters exist, only --env replaces a saved variable.`,
+operations in progress continue. Once clusters exist, only --env replaces a saved variable.
+
+With --from it asks for the recovery key, or reads it from standard input.`,
 		Example: `  ichor up
-  ichor up --service`,
+  ichor up --service
+  ichor up --from 's3://example-mirror?region=eu-central-1'`,
 		Args: cobra.NoArgs,
 	}
 	f := c.Flags()
@@ -61,6 +64,7 @@ operations in progress continue. Once clusters exist, only --env replaces a save
 	f.BoolVar(&u.service, "service", false, "run as a systemd user service that starts at boot; --service=false removes it")
 	f.BoolVar(&u.foreground, "foreground", false, "stay in the foreground, for service managers")
 	f.BoolVar(&u.adoptStore, "adopt-store", false, "switch stores, or take over the store and the clusters of another installation")
+	f.StringVar(&u.from, "from", "", "restore the store from the mirror at this URL, and take over all its clusters and sources")
 	f.IntVar(&u.port, "port", 0, fmt.Sprintf("Temporal port (default: first free port from %d); the console's is 500 higher, the UI's 1000", local.DefaultPort))
 	f.StringVar(&u.worker, "worker", "", "path of ichor-worker (default: next to ichor, or in PATH)")
 	f.StringSliceVar(&u.env, "env", nil, "names of environment variables to save or replace for the worker")
@@ -122,6 +126,9 @@ func (u *upCommand) run(ctx context.Context) error {
 		cli.WarnOfOtherValues(u.app.Err, slices.DeleteFunc(c.Env.Outdated(local.Shell()), func(name string) bool { return slices.Contains(u.unset, name) }))
 		err = cmp.Or(u.print(r, c, u.link(ctx, r, c), updated), u.checkClusters(ctx, c))
 	}
+	if err == nil {
+		err = u.resumeSources(ctx, c)
+	}
 	if r.Done != nil && err == nil {
 		return <-r.Done
 	}
@@ -148,6 +155,9 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 		return nil, cli.UsageError{Err: fmt.Errorf("--port: %d is in use; choose another port, or omit the flag", u.port)}
 	}
 	if c.Ichor, c.Worker, err = programs(u.worker, c.Worker); err != nil {
+		return nil, err
+	}
+	if err := u.restore(ctx, &c); err != nil {
 		return nil, err
 	}
 	inUse, err := u.checkStore(ctx, previous, &c)

@@ -133,6 +133,11 @@ func addSource(ctx context.Context, a *cli.App, f sourceFlags, changed func(flag
 	if err := changeWaves(ctx, a, t, st, was, src, every, f.yes); err != nil {
 		return err
 	}
+	if was.Repository == "" && !f.yes { // a new source creates clusters
+		if err := cli.PrepareForLoss(ctx, a, st); err != nil {
+			return err
+		}
+	}
 	entry := audit.Entry{Action: cli.ActionAddSource, Source: src.Name, Detail: "branch " + src.Branch + " of " + src.Repository}
 	if err := a.Store.Trail.Do(ctx, entry, func() error {
 		if err := st.Sources().Put(ctx, src); err != nil {

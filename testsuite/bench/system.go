@@ -112,10 +112,14 @@ func startWorker(ctx context.Context, st *stack.Stack) (*worker, error) {
 	w := &worker{p, address}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return w, w.WaitReady(ctx, 50*time.Millisecond, func(ctx context.Context) error {
+	err = w.WaitReady(ctx, 50*time.Millisecond, func(ctx context.Context) error {
 		_, err := w.get(ctx, "/readyz")
 		return err
 	})
+	if err != nil {
+		return w, err
+	}
+	return w, st.AcceptLoss(ctx)
 }
 
 func (w *worker) get(ctx context.Context, path string) (string, error) {

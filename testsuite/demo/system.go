@@ -150,6 +150,9 @@ func (d daemon) runIchor(ctx context.Context, s *stack.Stack) error {
 		return nil
 	})
 	if err == nil {
+		err = s.AcceptLoss(ctx)
+	}
+	if err == nil {
 		temporal := d.local().State(local.Temporal)
 		s.TemporalAddress = temporal.Address // for the provider and the temporal CLI
 		sys := system{PID: os.Getpid(), UI: temporal.UI, Cloud: s.CloudURL, Env: environment(s)}

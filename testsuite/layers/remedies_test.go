@@ -18,8 +18,8 @@ import (
 var (
 	// typedCommand finds the commands that Ichor advises.
 	typedCommand = regexp.MustCompile(`\b(ichor (addons|apply|approve|backups?|cancel|delete|doctor|down|export|fleet|groups?|init|kubeconfig|list|notify|pause|plan|` +
-		`machines|provision|recover|replace|restore|resume|rollback|rotate|scale|skip-node|snapshot|source|spec|status|store create|talosconfig|unprotect|up|` +
-		`import|upgrade|validate|watch|%s)|(kubectl|talosctl) (-|[a-z]+ [a-z%-]|dmesg|services|logs)|helm (-|dependency|package|uninstall|rollback)|` +
+		`machines|provision|recover|replace|restore|resume|rollback|rotate|scale|skip-node|snapshot|source|spec|status|store (create|mirror)|talosconfig|` +
+		`unprotect|up|import|upgrade|validate|watch|%s)|(kubectl|talosctl) (-|[a-z]+ [a-z%-]|dmesg|services|logs)|helm (-|dependency|package|uninstall|rollback)|` +
 		`temporal (workflow|activity|schedule|operator)|aws (ec2|iam|service-quotas|sts|elbv2)|go install|loginctl|tcld|send the signal)`)
 	// helpFields hold the texts of --help, which explain commands and advise none.
 	helpFields = []string{"Use", "Short", "Long", "Example"}

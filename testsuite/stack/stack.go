@@ -250,7 +250,10 @@ func (s *Stack) StartWorker(ctx context.Context, env ...string) (*proc.Process, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return w, w.WaitReady(ctx, 50*time.Millisecond, ready)
+	if err := w.WaitReady(ctx, 50*time.Millisecond, ready); err != nil {
+		return w, err
+	}
+	return w, s.AcceptLoss(ctx)
 }
 
 // LaunchWorker is StartWorker without the wait: ready succeeds when the worker polls. Tests may kill a worker

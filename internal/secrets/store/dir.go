@@ -213,7 +213,7 @@ func (d *dir) remove(ctx context.Context, key string) error {
 		return fileFault("delete "+key, err)
 	}
 	d.removeFolders(path.Dir(key))
-	return nil
+	return d.noteRemoval(key)
 }
 
 // removeFolders lets folders go with their last object. One that is not empty

@@ -19,6 +19,7 @@ import (
 	"gocloud.dev/secrets/localsecrets"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // wrapper seals the data key of each object with the store's key.
@@ -30,6 +31,8 @@ type wrapper struct {
 	// local says that the key is in this process, so that a failure to open
 	// means another key or damage, never an outage.
 	local bool
+	// text is a local key as a key file has it.
+	text secrets.Value
 }
 
 const opKey = "open the store's key"
@@ -73,6 +76,7 @@ func localKey(text string) (*wrapper, error) {
 		keeper: localsecrets.NewKeeper([keyBytes]byte(raw)),
 		id:     "local:" + hex.EncodeToString(digest[:8]),
 		local:  true,
+		text:   secrets.NewValue([]byte(base64.StdEncoding.EncodeToString(raw))),
 	}, nil
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 // lossless are the folders whose objects can be deleted without harm: workers write them again, people sign in again or get another token,
-// and backups without a note of their end do not expire.
-var lossless = []string{"versions/", "sign-ins/", "tokens/", endedFolder}
+// the status asks for the mirror again, and backups without a note of their end do not expire.
+var lossless = []string{"versions/", "sign-ins/", "tokens/", endedFolder, mirrorKey, keyStateKey}
 
 // checkedFolders leaves out backups, which have checks of their own, the audit trail, and what expires within a day.
 var checkedFolders = slices.Concat([]string{"store/"}, copiedFolders, lossless)

@@ -125,7 +125,8 @@ func (o Options) parse() (*url.URL, error) {
 	return u, nil
 }
 
-func openStore(ctx context.Context, o Options, create bool) (*Store, error) {
+// newStore returns a store without its key.
+func newStore(ctx context.Context, o Options) (*Store, error) {
 	u, err := o.parse()
 	if err != nil {
 		return nil, err
@@ -134,12 +135,19 @@ func openStore(ctx context.Context, o Options, create bool) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{back: &markerGuard{copying{back}, locationOf(u)}, location: locationOf(u), now: time.Now, pruneAge: time.Hour}
-	if o.Key == "" && u.Scheme == "file" {
+	return &Store{back: &markerGuard{copying{back}, locationOf(u)}, location: locationOf(u), now: time.Now, pruneAge: time.Hour}, nil
+}
+
+func openStore(ctx context.Context, o Options, create bool) (*Store, error) {
+	s, err := newStore(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if o.Key == "" && rootOf(s) != "" {
 		o.Key = fileURL(o.KeyFile())
 	}
 	if err := s.unlock(ctx, o.Key, create); err != nil {
-		return nil, errors.Join(err, back.close())
+		return nil, errors.Join(err, s.back.close())
 	}
 	return s, nil
 }

@@ -57,6 +57,8 @@ func TestRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Ichor(e2e.OK, nil, "store", "create")
+	s.Ichor(e2e.OK, nil, "store", "mirror", "--decline")
+	s.Ichor(e2e.OK, nil, "store", "key", "--saved")
 	s.Ichor(e2e.OK, []string{"complete"}, "backups", name, "--from", remote)
 	s.Ichor(e2e.OK, []string{"is back: 2 nodes", "has moved"}, "recover", name, "--from", remote, "--yes")
 	wantRecovered(s, name, before)

@@ -57,6 +57,7 @@ func (w *World) openStores() {
 	var err error
 	w.stores.used, err = store.Create(w.t.Context(), o)
 	w.must(err)
+	w.must(store.RecoveryKeyOf(w.stores.used).Settle(w.t.Context(), store.KeySaved)) // StoreOptions has it
 	o.URL = storeScheme + "://" + observedHost
 	w.stores.observed, err = store.Open(w.t.Context(), o)
 	w.must(err)

@@ -66,6 +66,7 @@ func (s *ClusterStatus) queryOverview(
 	}
 	queryAll(ctx, q, t, st, foreign, s)
 	reading.Wait()
+	s.loss = backups.loss
 	s.Backup, s.BackupAttempts, s.Unknown = backups.Backup, backups.BackupAttempts, append(s.Unknown, backups.Unknown...)
 }
 

@@ -60,7 +60,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
-	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips)
+	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips, s.loss)
 }
 
 // problemsOfGroups begins with what concerns all groups alike.

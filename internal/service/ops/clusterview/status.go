@@ -105,6 +105,8 @@ type ClusterStatus struct {
 	cutOff []report.Problem
 	// unmet is what the last run has left, if that was an apply.
 	unmet []report.Problem
+	// loss says why the cluster would be lost with the machine of the store.
+	loss []report.Problem
 	// slips are those of its stored documents.
 	slips []report.Problem
 	// misplaced are the cluster's runs that wait on a task queue without a worker for them.

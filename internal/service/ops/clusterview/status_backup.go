@@ -40,6 +40,10 @@ func (s *ClusterStatus) readBackups(ctx context.Context, in runs.Installation, s
 	if rec.Phase != cluster.PhaseReady {
 		return
 	}
+	loss, err := LossProblems(ctx, st, time.Now())
+	if s.loss = loss; err != nil {
+		s.Unknown = append(s.Unknown, "the store's mirror: "+err.Error())
+	}
 	s.Backup = &BackupState{since: rec.CreatedAt}
 	proven := cluster.StoredBackup.Sound
 	a := &backupfind.Finder{Installation: in}
