@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -21,6 +22,7 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
+	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/testsuite/advice"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/s3"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
@@ -151,8 +153,12 @@ func TestRecoveryKeyStaysOutOfLogs(t *testing.T) {
 		args string
 		code int
 	}{
-		{"store key", report.ExitUsage}, {"store key -o json", report.ExitUsage}, {"store key --write " + file, report.ExitOK},
-		{"store key --write " + file, report.ExitUsage}, {"store mirror " + r.bucket, report.ExitOK}, {"audit", report.ExitOK},
+		{"store key", report.ExitUsage},
+		{"store key -o json", report.ExitUsage},
+		{"store key --write " + file, report.ExitOK},
+		{"store key --write " + file, report.ExitUsage},
+		{"store mirror " + r.bucket, report.ExitOK},
+		{"audit", report.ExitOK},
 	} {
 		if out, errOut := ichor(t, c.code, strings.Fields(c.args)...); strings.Contains(out+errOut, r.key) {
 			t.Errorf("%s prints the key", c.args)
@@ -180,5 +186,39 @@ func TestCreationOnATerminalAsksForTheMirrorAndTheKey(t *testing.T) {
 	opstest.WantText(t, asks("file://"+t.TempDir()+"\n"+r.bucket+"\nsaved\n"), "is on the disk of the store", r.key)
 	if left, err := clusterview.LossProblems(t.Context(), r.st, time.Now()); err != nil || len(left) > 0 || strings.Contains(asks(""), "later") {
 		t.Errorf("problems %v, %v, or it asks again", left, err)
+	}
+}
+
+func TestPlanOnAWSNamesABucket(t *testing.T) {
+	r := newAtRisk(t)
+	name, err := r.st.Mirror().Bucket(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const onAWS = `{apiVersion: ichor.dev/v1alpha1, kind: Cluster, metadata: {name: shop}, spec: {
+  cloud: {provider: aws, zone: eu-central-1a}, talos: {version: v1.13.5}, kubernetes: {version: v1.36.3},
+  network: {adminCIDRs: [203.0.113.7/32]}, controlPlane: {replicas: 1, flavor: m6i.large}}}`
+	planOf := func(file string) (p plancmd.Plan, text string) {
+		text, _ = ichor(t, report.ExitOK, "plan", "-f", file, "-o", "json")
+		if err := json.Unmarshal([]byte(text), &p); err != nil {
+			t.Fatal(err)
+		}
+		return p, text
+	}
+	shop := filepath.Join(t.TempDir(), "shop.yaml")
+	if err := os.WriteFile(shop, []byte(onAWS), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, text := planOf(specNamed(t, "shop")); strings.Contains(text, name) {
+		t.Errorf("the plan of another cloud has the bucket:\n%s", text)
+	}
+	p, text := planOf(shop)
+	opstest.WantText(t, text, name)
+	if err := errors.Join(p.OrderMirror(t.Context(), r.st), r.st.Mirror().Sync(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	opstest.WantText(t, r.person("", "store", "mirror").Sees(), "is mirrored to s3://"+name+"?region=eu-central-1")
+	if _, text := planOf(shop); strings.Contains(text, name) {
+		t.Errorf("the next plan has the bucket again:\n%s", text)
 	}
 }

@@ -130,6 +130,9 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 	if err == nil && p.Supersedes != "" {
 		rec, p, err = u.takeOver(ctx, a, t, st, rec, l, p, in.Prune, planFile != "")
 	}
+	if err == nil {
+		err = p.OrderMirror(ctx, st)
+	}
 	if err == nil && p.Exists == "" && !u.yes {
 		err = cli.PrepareForLoss(ctx, a, st)
 	}

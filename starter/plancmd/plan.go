@@ -203,6 +203,7 @@ func PlanSpec(ctx context.Context, a *cli.App, l cli.Loaded, via Via) (Plan, err
 	switch {
 	case p.OnlyLabels:
 	case len(p.Create) > 0:
+		p.planMirror(ctx, a)
 		p.askAccount(ctx, a, l, via)
 	case p.Exists == cluster.PhaseReady:
 		if err := p.compare(ctx, a, st, rec, l, via); err != nil {

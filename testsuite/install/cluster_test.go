@@ -45,6 +45,7 @@ func firstCluster(t *testing.T, installed string, cloud stack.Cloud) shop {
 	s.env = slices.DeleteFunc(system.Env(), regexp.MustCompile(`^(HOME=|PATH=|TEMPORAL_|ICHOR_STORE=)`).MatchString)
 
 	s.ichor(0, "Ichor is running.", s.firstUp...)
+	s.try(s.program, "store", "mirror", "--decline") // older releases lack the command
 	example, err := cloud.Spec(root, "shop")
 	if err != nil {
 		t.Fatal(err)

@@ -54,6 +54,9 @@ func (r *run) prepare(ctx context.Context, o options) error {
 	if err := r.command(ctx, io.Discard, "ichor", "up", "--port", strconv.Itoa(int(port))); err != nil {
 		return err
 	}
+	if err := r.command(ctx, io.Discard, "ichor", "store", "mirror", "--decline"); err != nil { // its bucket would outlast the run
+		return err
+	}
 	var version strings.Builder
 	if err := r.command(ctx, &version, "ichor", "version"); err != nil {
 		return err

@@ -30,6 +30,8 @@ func (s *Store) Mirror() Mirror { return Mirror{s} }
 type mirrorSetting struct {
 	URL      string `json:"url,omitempty"`
 	Declined bool   `json:"declined,omitempty"`
+	// Ordered says that Ichor creates the bucket.
+	Ordered bool `json:"ordered,omitempty"`
 }
 
 type mirrorState struct {
@@ -93,6 +95,11 @@ func (m Mirror) Set(ctx context.Context, where string) error {
 		was, err := readOptional[mirrorSetting](ctx, m.store, mirrorKey)
 		if err != nil {
 			return err
+		}
+		if was.Ordered && was.URL == where {
+			if err := createBucket(ctx, where); err != nil {
+				return err
+			}
 		}
 		to, err := m.open(ctx, where, true)
 		if err != nil {

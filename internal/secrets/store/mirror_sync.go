@@ -60,7 +60,13 @@ func (m Mirror) Sync(ctx context.Context) error {
 
 // pass copies what is new or has changed, and then deletes what the store has deleted.
 func (m Mirror) pass(ctx context.Context, setting mirrorSetting, state *mirrorState) error {
-	to, err := m.open(ctx, setting.URL, false)
+	create := setting.Ordered && state.Generation == 0
+	if create {
+		if err := createBucket(ctx, setting.URL); err != nil {
+			return err
+		}
+	}
+	to, err := m.open(ctx, setting.URL, create)
 	if err != nil {
 		return err
 	}

@@ -144,6 +144,8 @@ func Storage(method, path string, ask url.Values) []iam.Need {
 	switch {
 	case key == "" && (method == http.MethodHead || method == http.MethodGet && (len(ask) == 0 || ask.Has("list-type"))):
 		return []iam.Need{{Action: "s3:ListBucket", Resource: s3ARN + bucket, Context: context{"s3:prefix": ask["prefix"]}}}
+	case key == "" && method == http.MethodPut && len(ask) == 0:
+		return []iam.Need{{Action: "s3:CreateBucket", Resource: s3ARN + bucket}}
 	case key == "":
 		return []iam.Need{{Action: "s3:" + method, Resource: s3ARN + bucket}}
 	}

@@ -59,6 +59,7 @@ type Server struct {
 	refuses func(key string, r *http.Request, path string) bool
 	prefix  string
 	fake    http.Handler
+	back    gofakes3.Backend
 
 	mu         sync.Mutex
 	conditions Conditions
@@ -74,7 +75,7 @@ func New(o Options) (*Server, error) {
 		}
 	}
 	fake := gofakes3.New(back, gofakes3.WithLogger(gofakes3.DiscardLog()))
-	return &Server{secret: o.Secret, refuses: o.Refuses, prefix: o.Prefix, fake: fake.Server(), conditions: o.Conditions}, nil
+	return &Server{secret: o.Secret, refuses: o.Refuses, prefix: o.Prefix, fake: fake.Server(), back: back, conditions: o.Conditions}, nil
 }
 
 // ServeHTTP implements http.Handler.
@@ -93,6 +94,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, r, http.StatusNotImplemented, "NotImplemented")
 		return
 	}
+	if s.createsAgain(r) {
+		refuse(w, r, http.StatusConflict, "BucketAlreadyOwnedByYou")
+		return
+	}
 	if r.Method == http.MethodPut && r.Header.Get("If-None-Match") != "" {
 		switch s.condition() {
 		case Ignored:
@@ -107,6 +112,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	http.StripPrefix(s.prefix, s.fake).ServeHTTP(w, r)
+}
+
+// createsAgain reports whether a request creates a bucket that exists. gofakes3 would answer as S3 does for that of another account.
+func (s *Server) createsAgain(r *http.Request) bool {
+	exists, _ := s.back.BucketExists(strings.Trim(strings.TrimPrefix(r.URL.Path, s.prefix), "/")) // never fails in memory
+	return exists && r.Method == http.MethodPut && r.URL.RawQuery == ""
 }
 
 // hasChecksum reports whether a request carries a checksum of the kind that newer
