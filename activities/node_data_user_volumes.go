@@ -36,7 +36,7 @@ func (k NodeData) userVolumes(ctx context.Context, api KubeAPI, rec cluster.Reco
 		if !n.Joined && lacksNode(ctx, api, n.Name) {
 			return nil
 		}
-		answered := false
+		var answered bool
 		if out[i], answered = k.askVolumes(ctx, bundle, n.Address); !answered {
 			out[i], err = r.declaredVolumes(ctx, n)
 		}

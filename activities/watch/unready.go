@@ -167,19 +167,25 @@ func (w *Watch) repairGroup(
 		if (m.Survivor && rec.Survivors.Since.IsZero() || lossy && !exists) && !rec.DrainOf(name).DeleteLocalVolumes {
 			down.Volumes = repairplan.UnlistedClaims
 		}
-		switch {
-		case m.Leased != "" && m.Leased != cluster.RepairID(rec.Ref.Name):
-			down.Held = m.Leased + " is changing it"
-		case hasTaint(n, cluster.AutoscalerTaint):
-			down.Held = "the Cluster Autoscaler is removing it"
-		case n.Cordoned:
-			down.Held = "it is cordoned, so it may be under manual maintenance"
-		case m.Stopped && rec.Pause.Active() && !rec.Pause.OfHalt():
-			down.Held = "the cluster is paused, so it may have been stopped on purpose"
-		}
+		down.Held = heldBecause(rec, n, m.Leased, m.Stopped)
 		g.NotReady = append(g.NotReady, down)
 	}
 	return g
+}
+
+// heldBecause returns why repair leaves a node alone, if it does. leased is the workflow that holds its lease.
+func heldBecause(rec cluster.Record, n cluster.KubeNode, leased string, stopped bool) string {
+	switch {
+	case leased != "" && leased != cluster.RepairID(rec.Ref.Name):
+		return leased + " is changing it"
+	case hasTaint(n, cluster.AutoscalerTaint):
+		return "the Cluster Autoscaler is removing it"
+	case n.Cordoned:
+		return "it is cordoned, so it may be under manual maintenance"
+	case stopped && rec.Pause.Active() && !rec.Pause.OfHalt():
+		return "the cluster is paused, so it may have been stopped on purpose"
+	}
+	return ""
 }
 
 func hasTaint(n cluster.KubeNode, key string) bool {

@@ -47,7 +47,7 @@ func (u *upCommand) checkClusters(ctx context.Context, c *local.Config) error {
 	a := u.app
 	st, err := store.Open(ctx, store.Options{URL: c.Store, Key: c.StoreKey})
 	if err != nil {
-		return nil //nolint:nilerr // the worker may have credentials that this shell lacks, which the link to the console says
+		return nil // the worker may have credentials that this shell lacks, which the link to the console says
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
 	all, _ := records(ctx, st)

@@ -102,6 +102,11 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 	if f.ProviderID != "" {
 		m.ProviderID = f.ProviderID
 	}
+	w.advance(ctx, m, f, refused)
+}
+
+// advance moves a joining member to the phase that a watch has seen. refused says that the cloud has not started its machine.
+func (w *joinWatch) advance(ctx workflow.Context, m *api.Member, f wire.MemberFact, refused bool) {
 	switch {
 	case f.NodeReady:
 		w.handleNodeReady(workflow.Now(ctx), m)

@@ -37,7 +37,8 @@ func TestRelay(t *testing.T) {
 	relayed := cluster.WithRelay(t.Context(), relay)
 	config, err := machineAPI.Config(relayed, b, node)
 	if err == nil {
-		config, err = machineconfig.ReplaceAdmins(config, cluster.Spec{Network: cluster.Network{CIDR: "10.11.0.0/24", AdminCIDRs: []string{"127.0.0.0/8"}}}, nil)
+		network := cluster.Network{CIDR: "10.11.0.0/24", AdminCIDRs: []string{"127.0.0.0/8"}}
+		config, err = machineconfig.ReplaceAdmins(config, cluster.Spec{Network: network}, nil)
 	}
 	if err == nil {
 		err = machineAPI.Apply(relayed, b, node, config, false)

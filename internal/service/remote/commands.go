@@ -27,7 +27,8 @@ var Commands = map[string]Served{
 
 	"access": {Needs: access.ViewAccess}, "delete": {access.Delete, []string{"forget", "delete-volumes-of"}},
 	"machines allow-reset": {Needs: access.AllowReset},
-	"recover":              {access.Recover, []string{"from", "file", "take-over"}}, "replace": {Needs: access.Replace}, "restore": {access.Restore, []string{"file"}},
+	"recover":              {access.Recover, []string{"from", "file", "take-over"}},
+	"replace":              {Needs: access.Replace}, "restore": {access.Restore, []string{"file"}},
 	"rollback": {Needs: access.Rollback}, "rotate": {Needs: access.Rotate}, "talosconfig": {access.Talosconfig, []string{"ttl"}},
 	"unprotect": {Needs: access.Unprotect},
 }

@@ -187,7 +187,8 @@ func TestNextRepair(t *testing.T) {
 			world: repairWorld{groups: workers(2), down: from(3, "w1", "w2"), change: stopAll},
 		},
 		{
-			name: "the start fails: it stays", minutes: 30, want: []string{"13 start w1", "23 start w1"}, note: "the cloud refuses", do: "ichor replace demo w1",
+			name: "the start fails: it stays", minutes: 30, want: []string{"13 start w1", "23 start w1"},
+			note: "the cloud refuses", do: "ichor replace demo w1",
 			world: repairWorld{groups: workers(5), down: from(3, "w1"), change: stopAll, fails: true},
 		},
 		{

@@ -73,7 +73,8 @@ func wordsOf(a report.Action) words {
 		report.ActionResume: {"Resume", "Resume " + a.Cluster, "This ends a pause, and retries what is blocked.", "Resume now"},
 		report.ActionCancel: {
 			"Cancel operation", "Cancel the operation on " + a.Cluster,
-			"It stops at its next safe point. A canceled creation deletes a cluster that has not served yet, unless its spec has onFailure: keep.", "Cancel operation",
+			"It stops at its next safe point. A canceled creation deletes a cluster that has not served yet, unless its spec has onFailure: keep.",
+			"Cancel operation",
 		},
 		report.ActionApprove: {
 			"Approve", "Approve the next step on " + a.Cluster, strings.TrimSpace("This approves " + a.Seen.Asks + ", and no later step. " + a.Effect),
