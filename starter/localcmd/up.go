@@ -157,7 +157,7 @@ func (u *upCommand) configure(ctx context.Context, previous *local.Config) (_ *l
 	if c.Ichor, c.Worker, err = programs(u.worker, c.Worker); err != nil {
 		return nil, err
 	}
-	if err := u.restore(ctx, &c); err != nil {
+	if err := u.restore(ctx, previous, &c); err != nil {
 		return nil, err
 	}
 	inUse, err := u.checkStore(ctx, previous, &c)

@@ -13,12 +13,13 @@ import (
 	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
 // restore makes the store from the mirror that --from names, if any. The rest of the call then adopts it.
-func (u *upCommand) restore(ctx context.Context, c *local.Config) error {
-	if u.from == "" {
-		return nil
+func (u *upCommand) restore(ctx context.Context, previous, c *local.Config) error {
+	if u.from == "" || previous != nil && !u.adoptStore && !cli.SameStore(previous.Store, c.Store) {
+		return nil // checkStore refuses to leave the previous store
 	}
 	a, o := u.app, store.Options{URL: c.Store, Key: c.StoreKey}
 	done, err := store.Restore(ctx, o, u.from, a.AskForKey)
