@@ -28,7 +28,8 @@ With sqlite, the objects come from the replica, or from --snapshot. A control pl
 runs uploads its last writes first, so restore is also how it gets a new machine. If its
 disk may have writes that the replica lacks, restore waits for ichor resume.
 
-Exit codes: 4 if etcd may still be working, 5 if there is no snapshot.
+Exit codes: 4 if etcd may still be working or local volumes would be lost, 5 if there is
+no snapshot.
 
 Otherwise restore refuses while etcd has a leader or the Kubernetes API is ready. It always
 refuses while a running control plane is unreachable, since a firewall may be the cause.
@@ -45,6 +46,7 @@ and can be taken again.`,
 	snapshot := c.Flags().String("snapshot", "", "key of a backup or snapshot, or \"latest\", which is the default with the datastore etcd")
 	unreachable := c.Flags().Bool("unreachable-is-lost", false, "treat running but unreachable control planes as lost")
 	skip := c.Flags().Bool("skip-failed-backup", false, "restore even if the present objects cannot be backed up")
+	lose := c.Flags().StringSlice("lose", nil, cli.LoseUsage)
 	yes := c.Flags().BoolP("yes", "y", false, "skip confirmation; required without a terminal")
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
 	file := newRepairFile(c)
@@ -54,7 +56,9 @@ and can be taken again.`,
 			return cli.UsageError{Err: errors.New("which snapshot? set --snapshot to latest or to the key of one")}
 		}
 		via := a.Runs.Operations()
-		r := ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable, SkipFailedBackup: *skip}
+		r := ops.RestoreRequest{
+			ClusterRequest: ops.ClusterRequest{Cluster: name}, Snapshot: *snapshot, UnreachableIsLost: *unreachable, SkipFailedBackup: *skip, Lose: *lose,
+		}
 		var err error
 		if r.Admins, err = file.load(ctx, a, name); err != nil {
 			return err

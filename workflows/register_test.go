@@ -34,7 +34,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"AdoptMachines", "AdvanceRotation", "ApplyAddons", "ApplyMachineConfig", "ApplyUpgradeManifests", "AwaitChange",
 		"BeginRotation",
 		"BootstrapEtcd", "BuildImage", "CheckAccess",
-		"CheckAccount", "CheckBackup", "CheckImport", "CheckRollback", "CheckSnapshot", "CheckUpgrade",
+		"CheckAccount", "CheckBackup", "CheckImport", "CheckOldVolumes", "CheckRollback", "CheckSnapshot", "CheckUpgrade",
 		"ClaimDatabase", "ClaimImported", "CloseReplica", "CommitLeg", "CompareCloud", "CompareDatabase", "CompareObjects",
 		"CopyReleasedRecord",
 		"CordonNode", "DeleteLostNodes", "DeleteMachine", "DeleteMachines", "DeleteMade", "DeleteNode", "DeleteResource", "DeleteResources",

@@ -138,7 +138,7 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 			"SyncEndpoint": r.SyncEndpoint, "UpdateRecord": r.UpdateRecord, "WaitMachineAPI": r.WaitMachineAPI, "WaitEtcdGate": r.WaitEtcdGate,
 			"DeleteNode": r.DeleteNode, "ListOwned": r.ListOwned, "RestoreEtcd": r.RestoreEtcd, "StopControlPlanes": r.StopControlPlanes,
 			"WaitKubernetesAPI": r.WaitKubernetesAPI, "CheckSnapshot": r.CheckSnapshot, "ObserveNodes": r.ObserveNodes,
-			"ProbeCluster": silentCluster, "TakeBackup": anyBackup, "CheckBackup": soundBackup,
+			"ProbeCluster": silentCluster, "TakeBackup": anyBackup, "CheckBackup": soundBackup, "CheckOldVolumes": noVolumes,
 			"RenewRestoredTokens": noTokens, "ListMachines": r.ListMachines, "ReadGroup": r.ReadGroup,
 			"RestoreNodes": r.RestoreNodes, "DeleteLostNodes": r.DeleteLostNodes, "SyncBootstrapManifests": r.SyncBootstrapManifests,
 		} {
@@ -159,6 +159,8 @@ func (r *restoring) run(t *testing.T, key string) (api.RestoreResult, error) {
 	}
 	return out, err
 }
+
+func noVolumes(context.Context, talosact.OldVolumesInput) error { return nil }
 
 func silentCluster(context.Context, kubeact.ProbeClusterInput) (bool, error) { return false, nil }
 

@@ -92,6 +92,8 @@ type RestoreInput struct {
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
 	// SkipFailedBackup is the consent to go on if the backup of what the restore replaces fails.
 	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
+	// Lose names the local volumes that may be lost with the old control planes.
+	Lose cluster.Lose `json:"lose,omitempty"`
 	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted. With kine, only an empty
 	// database then gets the objects of the snapshot.
 	OnlyIfGone bool `json:"onlyIfGone,omitempty"`

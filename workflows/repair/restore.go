@@ -55,7 +55,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		{Name: "Kubernetes API", Do: s.waitKubernetes},
 		{Name: stepVoteAll, Do: s.waitVoters},
 		{Name: "control planes ready", Do: s.waitReady},
-		{Name: "delete the old machines", Do: s.deleteOld},
+		{Name: "delete the old machines", Do: func(ctx workflow.Context) error { return deleteChecked(ctx, s) }},
 		{Name: "delete old Node objects", Do: s.deleteNodeObjects},
 		{Name: stepRejoin, Do: s.rejoin},
 		{Name: "record the control planes", Do: s.recordControlPlanes},

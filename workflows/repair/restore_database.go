@@ -84,7 +84,7 @@ func (k *kineRestoration) plan() map[string][]runbook.Phase {
 		instead[stepProtect] = nil
 		instead[stepRejoin] = []runbook.Phase{{Name: stepRejoin, Do: k.rejoin}, {Name: stepSaveAgain, Do: k.saveAgain}}
 		instead[stepConfirm] = []runbook.Phase{
-			{Name: "check the old control planes", Do: k.proveStoppable},
+			{Name: "check the old control planes", Do: withVolumeCheck(k.restoration, k.proveStoppable)},
 			{Name: "stop the old control planes", Do: k.retire},
 			{Name: stepProtect, Do: k.protect},
 			prepare,

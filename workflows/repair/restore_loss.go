@@ -24,6 +24,9 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := checkVolumes(ctx, s, false); err != nil {
+		return err
+	}
 	if err := s.saveEtcd(ctx); err != nil || !loss.Corrupt {
 		return err
 	}

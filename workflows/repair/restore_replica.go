@@ -38,7 +38,7 @@ func (r *replicaRestoration) run(ctx workflow.Context, steps []runbook.Phase) er
 	if err := r.Step(ctx, stepReplica, r.find); err != nil {
 		return err
 	}
-	first := []runbook.Phase{{Name: "check the old control plane", Do: r.checkOld}}
+	first := []runbook.Phase{{Name: "check the old control plane", Do: withVolumeCheck(r.restoration, r.checkOld)}}
 	if r.record.Replica.FilledBy != r.next.By {
 		if first = append(first, runbook.Phase{Name: runbook.StepCloseReplica, Do: r.close}); r.loads() {
 			first = append(first, runbook.Phase{Name: stepSave, Do: r.saveClosed})

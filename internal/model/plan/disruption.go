@@ -58,7 +58,7 @@ func DisruptionRules() []DisruptionRule {
 		{ForCommand, DisruptionLimits{Budgets: true, LocalVolumes: true}},
 		{ForFailure, DisruptionLimits{Budgets: true}},
 		{ForForce, DisruptionLimits{LocalVolumes: true}},
-		{ForRestore, DisruptionLimits{}},
+		{ForRestore, DisruptionLimits{LocalVolumes: true}},
 		{ForDeletion, DisruptionLimits{}},
 	}
 }

@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -51,6 +52,8 @@ type RestoreRequest struct {
 	UnreachableIsLost bool   `json:"unreachableIsLost,omitempty"`
 	// SkipFailedBackup goes on if what the restore replaces cannot be backed up.
 	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
+	// Lose names the local volumes that may be lost with the old control planes.
+	Lose []string `json:"lose,omitempty"`
 	// Pool is a stored pool that replaces the recorded one.
 	Pool cluster.Source `json:"pool,omitzero"`
 	// Admins replace the recorded ones.
@@ -59,7 +62,7 @@ type RestoreRequest struct {
 
 func (r *RestoreRequest) subject() Subject {
 	s := ofCluster(&r.ClusterRequest, Part("snapshot", r.Snapshot), partIf("unreachable is lost", r.UnreachableIsLost),
-		partIf("even without a last backup", r.SkipFailedBackup))
+		partIf("even without a last backup", r.SkipFailedBackup), Part("lose", strings.Join(r.Lose, " ")))
 	s.OnlyDirect = onlyDirect(r.Pool != cluster.Source{} || r.Admins != nil, "--file", "restore", r.Cluster)
 	return s
 }
@@ -86,7 +89,7 @@ func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, err
 	if err != nil {
 		return Started{}, err
 	}
-	in := api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, SkipFailedBackup: r.SkipFailedBackup, Pool: r.Pool, Admins: r.Admins}
+	in := api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, SkipFailedBackup: r.SkipFailedBackup, Lose: r.Lose, Pool: r.Pool, Admins: r.Admins}
 	return a.restore(ctx, r.ClusterRequest, in, found)
 }
 

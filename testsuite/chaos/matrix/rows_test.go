@@ -71,6 +71,8 @@ var notHere = map[string]string{
 
 	"RestartSilentMachine": "for machines whose first boot hangs, see TestFirstBootHangs of testsuite/lives",
 
+	"CheckOldVolumes": "for restores, see TestRestoreAsksForLocalVolumes of testsuite/lives",
+
 	"StartStoppedMachine": "for machines that people have stopped, see TestRepairStartsStoppedMachines of testsuite/lives",
 
 	"FindUnreadyNodes": "for nodes that are not ready any more, see TestRepairs of testsuite/autoscaler",
