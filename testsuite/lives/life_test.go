@@ -101,6 +101,8 @@ type life struct {
 	alarms bool
 	// moves says that the addresses of its worker and its nodes may change.
 	moves bool
+	// losses says that it may lose Temporal or a part of the store, or meet a second installation.
+	losses bool
 	// pinned are the nodes with local volumes.
 	pinned []string
 	// volumes are the claims that have one in the cloud, and whether it is retained.

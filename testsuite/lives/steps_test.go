@@ -62,6 +62,9 @@ var steps = []step{
 
 	{func(l *life) int { return when(l.alarms && !l.poisoned && len(l.dead) == 0, 12) }, (*life).etcdAlarm},
 	{func(l *life) int { return when(l.file.datastore == cluster.DatastoreSQLite && l.steady, 12) }, (*life).restoreFromReplica},
+	{mayMeetALoss, (*life).temporalIsLost},
+	{mayMeetALoss, (*life).storeIsRestored},
+	{mayMeetALoss, (*life).secondInstallationStarts},
 	{always(1), (*life).backup},
 	{func(l *life) int { return when(l.steady, 4) }, (*life).rotate},
 	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
