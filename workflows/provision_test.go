@@ -251,6 +251,25 @@ func TestKeepNamesWhatRemains(t *testing.T) {
 	}
 }
 
+func TestKeepTakesNoFailedListForAnEmptyOne(t *testing.T) {
+	w := newFakeWorld()
+	fails, failed := w.failsOnceAllExist("bootstrap"), false
+	w.inject = func(op string, n int) (error, error) {
+		if op == "list resources" && failed {
+			return fault.New(fault.Invalid, op, "no"), nil
+		}
+		before, after := fails(op, n)
+		failed = failed || fault.Is(before, fault.Invalid)
+		return before, after
+	}
+	spec := demoSpec()
+	spec.Spec.OnFailure = cluster.OnFailureKeep
+	err := run(t, w, cluster.LifecycleID("demo"), lifecycle.ProvisionCluster, api.ProvisionInput{Cluster: spec}, nil).GetWorkflowError()
+	if len(w.machines) != 5 || runbook.RemedyOf(err).Subcommand() != "apply" || !strings.Contains(err.Error(), "not known which resources remain") {
+		t.Errorf("%d machines: %v", len(w.machines), err)
+	}
+}
+
 func TestCancelRollsBack(t *testing.T) {
 	w := newFakeWorld()
 	w.mute = true

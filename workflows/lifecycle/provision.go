@@ -128,6 +128,8 @@ type provision struct {
 	rolledBack runbook.Advised
 	// keeps says that the failure deletes nothing.
 	keeps bool
+	// listFailed says that the remaining resources are not known.
+	listFailed bool
 }
 
 // openRecord checks the spec and creates the record. If the cluster is ready with the same spec,

@@ -181,7 +181,7 @@ func (p *provision) listRemaining(ctx workflow.Context) bool {
 		return !p.resumed
 	}
 	owned, err := p.Owned(ctx)
-	if err != nil {
+	if p.listFailed = err != nil; p.listFailed {
 		p.Note(ctx, "could not list the remaining resources: %s", runbook.MessageOf(err))
 		return false
 	}
@@ -199,17 +199,20 @@ func (p *provision) attempt(ctx workflow.Context, what string, f func(workflow.C
 
 // outcome describes in one sentence which resources are left.
 func (p *provision) outcome() runbook.Advised {
+	left := fmt.Sprintf("%d resources remain (listed in the progress)", len(p.Progress.Remaining))
 	switch {
 	case p.rolledBack.Text != "":
 		return p.rolledBack
 	case p.Progress.Phase == cluster.PhaseDeleted:
 		return runbook.Advised{Text: allRemoved}
+	case p.listFailed:
+		left = "it is not known which resources remain, since they could not be listed"
 	case len(p.Progress.Remaining) == 0:
 		return runbook.Advised{Text: "no resources remain in the account"}
-	case p.keeps:
-		return runbook.Advise("%d resources remain (listed in the progress); fix the cause and continue with: %s; or remove them with: %s",
-			len(p.Progress.Remaining), remedy.ContinueApply(remedy.File), remedy.Delete(p.Ref().Name))
 	}
-	return runbook.Advise("%d resources remain (listed in the progress); remove them with: %s", len(p.Progress.Remaining),
-		remedy.FinishDeletion(p.Ref().Name))
+	if p.keeps {
+		return runbook.Advise("%s; fix the cause and continue with: %s; or remove them with: %s",
+			left, remedy.ContinueApply(remedy.File), remedy.Delete(p.Ref().Name))
+	}
+	return runbook.Advise("%s; remove them with: %s", left, remedy.FinishDeletion(p.Ref().Name))
 }
