@@ -19,7 +19,9 @@ func (e *doctor) storeHealth(ctx context.Context, st *store.Store) {
 	damaged, err := st.Upkeep().Check(ctx)
 	for _, d := range damaged {
 		detail := d.Key + " is damaged"
-		if d.Copied {
+		if d.Missing {
+			detail = d.Key + " is missing"
+		} else if d.Copied {
 			detail += "; Ichor reads its copy meanwhile"
 		}
 		e.problem("objects of the store", detail, remedy.RepairStore())

@@ -59,6 +59,7 @@ func (c copying) create(ctx context.Context, key string, body []byte) error {
 	return err
 }
 
+// remove deletes the copy first, so that a deletion that is killed does not look like the loss of an object.
 func (c copying) remove(ctx context.Context, key string) error {
 	if hasCopy(key) {
 		if err := c.backend.remove(ctx, copiesFolder+key); err != nil {
@@ -120,13 +121,30 @@ func (s Upkeep) current(ctx context.Context, folders []string) (out []entry, _ e
 		if err != nil {
 			return nil, err
 		}
-		for i, e := range entries {
-			if superseded := i+1 < len(entries) && follows(entries[i+1].key, e.key); !superseded && !isPart(e.key) {
-				out = append(out, e)
-			}
-		}
+		out = append(out, currentOf(entries)...)
 	}
 	return out, nil
+}
+
+func currentOf(sorted []entry) (out []entry) {
+	for i, e := range sorted {
+		if superseded := i+1 < len(sorted) && follows(sorted[i+1].key, e.key); !superseded && !isPart(e.key) {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// withCopied adds the objects in a folder of which only the copy is left, and sorts all by key.
+func (s Upkeep) withCopied(ctx context.Context, folder string, entries []entry) ([]entry, error) {
+	copies, err := s.back.list(ctx, copiesFolder+folder)
+	for _, e := range copies {
+		if e.key = strings.TrimPrefix(e.key, copiesFolder); hasCopy(e.key) {
+			entries = append(entries, e)
+		}
+	}
+	slices.SortStableFunc(entries, func(a, b entry) int { return strings.Compare(a.key, b.key) })
+	return slices.CompactFunc(entries, func(a, b entry) bool { return a.key == b.key }), err
 }
 
 // follows reports whether two keys, in their order, are versions of one record or claim.

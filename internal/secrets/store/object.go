@@ -157,12 +157,19 @@ func (s *Store) DeletePrefix(ctx context.Context, prefix string) error {
 	if prefix == "" {
 		return fault.New(fault.Invalid, "delete objects", "no prefix given; the whole store is never deleted")
 	}
-	keys, err := s.List(ctx, prefix)
+	folder, err := asFolder(prefix)
 	if err != nil {
 		return err
 	}
-	for _, key := range keys {
-		if err := s.DeleteObject(ctx, key); err != nil {
+	entries, err := s.back.list(ctx, folder)
+	if err == nil && hasCopy(folder) { // a repair would put back what has a copy left
+		entries, err = s.Upkeep().withCopied(ctx, folder, entries)
+	}
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := s.DeleteObject(ctx, e.key); err != nil {
 			return err
 		}
 	}

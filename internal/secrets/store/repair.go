@@ -23,19 +23,28 @@ var checkedFolders = slices.Concat([]string{"store/"}, copiedFolders, lossless)
 
 func isDamage(err error) bool { return fault.ReasonOf(err) == fault.Damaged }
 
-// Damage is an object that does not open with the right key.
+// Damage is an object that does not open with the right key, or of which only the copy is left.
 type Damage struct {
 	Key string `json:"key"`
-	// Copied says that its copy is intact, and is read in its place.
+	// Missing says that only its copy is left.
+	Missing bool `json:"-"`
+	// Copied says that its copy is intact. That is read in its place, unless it is missing.
 	Copied bool `json:"-"`
 	// Done says what Repair has done, and Failed why it could do nothing.
 	Done   string `json:"done,omitempty"`
 	Failed string `json:"failed,omitempty"`
 }
 
-// Check reads the current objects and their copies, and returns those that are damaged. It writes nothing.
+// Check reads the current objects and their copies, and returns those that are damaged or missing. It writes nothing.
 func (s Upkeep) Check(ctx context.Context) ([]Damage, error) {
 	all, err := s.current(ctx, checkedFolders)
+	if err == nil {
+		all, err = s.withCopied(ctx, "", all)
+	}
+	if err != nil {
+		return nil, err
+	}
+	all = currentOf(all)
 	found, errs := make([]Damage, len(all)), make([]error, len(all))
 	readAll(len(all), func(i int) {
 		key := all[i].key
@@ -50,11 +59,25 @@ func (s Upkeep) Check(ctx context.Context) ([]Damage, error) {
 				found[i], err = Damage{Key: copiesFolder + key}, nil
 			}
 			errs[i] = unlessAbsent(err)
+		case fault.Is(err, fault.NotFound) && hasCopy(key):
+			found[i], errs[i] = s.missing(ctx, key)
 		default:
 			errs[i] = unlessAbsent(err)
 		}
 	})
-	return slices.DeleteFunc(found, func(d Damage) bool { return d.Key == "" }), cmp.Or(err, cmp.Or(errs...))
+	return slices.DeleteFunc(found, func(d Damage) bool { return d.Key == "" }), cmp.Or(errs...)
+}
+
+// missing judges an object that was not found. It is no damage if it was deleted or written meanwhile.
+func (s Upkeep) missing(ctx context.Context, key string) (Damage, error) {
+	_, _, ofCopy := s.read(ctx, copiesFolder+key, key)
+	if ofCopy != nil && !isDamage(ofCopy) {
+		return Damage{}, unlessAbsent(ofCopy)
+	}
+	if _, err := s.back.get(ctx, key); !fault.Is(err, fault.NotFound) {
+		return Damage{}, err
+	}
+	return Damage{Key: key, Missing: true, Copied: ofCopy == nil}, nil
 }
 
 // OpenBackups returns the store with the backups of a cluster, whose record names where. That is empty for this store, or without a record.
@@ -89,7 +112,11 @@ func (s Upkeep) repair(ctx context.Context, d Damage, backups OpenBackups) (done
 		if err != nil {
 			return "", err
 		}
-		return "put back from its copy", s.back.put(ctx, key, sealed)
+		write := s.back.put
+		if d.Missing {
+			write = s.back.create // a writer may have taken the name since
+		}
+		return "put back from its copy", write(ctx, key, sealed)
 	case strings.HasPrefix(key, copiesFolder):
 		return "copied again", s.copyObject(ctx, strings.TrimPrefix(key, copiesFolder))
 	case key == markerKey:

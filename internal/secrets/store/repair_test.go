@@ -113,6 +113,44 @@ func TestADamagedObjectLosesNothing(t *testing.T) {
 	}
 }
 
+func (f filled) lose(keys ...string) {
+	f.t.Helper()
+	for _, key := range keys {
+		f.must(nil, os.Remove(filepath.Join(f.root, key)))
+	}
+}
+
+func TestAMissingObjectIsPutBack(t *testing.T) {
+	f := fill(t)
+	want := f.contents()
+	for _, key := range []string{newestRecord, store.BundleKey(f.rec.Ref), f.doc, "machines/02-00-00-00-00-01/000000000002", "sources/git/source"} {
+		f.lose(key)
+		f.repairs(key, "from its copy")
+	}
+	if diff := cmp.Diff(want, f.contents()); diff != "" {
+		t.Error(diff)
+	}
+	f.lose(newestRecord)
+	f.cut("copies/" + newestRecord)
+	f.repairs(newestRecord, "its last intact version")
+}
+
+func TestWhatIsDeletedIsNotMissing(t *testing.T) {
+	f := fill(t)
+	f.lose(store.BundleKey(f.rec.Ref), "clusters/demo/record/000000000001")
+	f.must(nil, f.DeletePrefix(t.Context(), store.InstancePrefix(f.rec.Ref)))
+	f.must(nil, f.Sources().Delete(t.Context(), "git"))
+	// A deletion that stops at the copy has not touched the object.
+	f.lose("copies/" + f.doc)
+	f.must(nil, os.MkdirAll(filepath.Join(f.root, "copies", f.doc, "in-the-way"), 0o700))
+	wantKind(t, f.DeleteObject(t.Context(), f.doc), fault.Conflict)
+	f.must(nil, os.RemoveAll(filepath.Join(f.root, "copies", f.doc)))
+	f.must(f.GetObject(t.Context(), f.doc))
+	if found, err := f.Upkeep().Check(t.Context()); err != nil || len(found) > 0 {
+		t.Errorf("found %+v, %v", found, err)
+	}
+}
+
 func TestRepairWithoutACopy(t *testing.T) {
 	bundle := store.BundleKey(record("demo", "").Ref)
 	for name, tc := range map[string]struct {
