@@ -51,7 +51,7 @@ func (m Mirror) Sync(ctx context.Context) error {
 		if err = m.pass(ctx, setting, &state); err == nil {
 			state = mirrorState{Generation: state.Generation, Inode: state.Inode, Copied: began}
 		} else {
-			state.Failure, state.Superseded = err.Error(), errors.Is(err, errSuperseded)
+			state.Failure, state.Superseded = err.Error(), state.Superseded || errors.Is(err, errSuperseded)
 			err = fault.Wrap(fault.KindOf(err), "copy the store to its mirror", err)
 		}
 		return cmp.Or(err, m.store.Sources().writeJSON(ctx, mirrorStateKey, state))
@@ -76,7 +76,7 @@ func (m Mirror) pass(ctx context.Context, setting mirrorSetting, state *mirrorSt
 		return err
 	}
 	if generation > state.Generation {
-		return errSuperseded
+		return cmp.Or(m.barClusters(ctx, *state), error(errSuperseded))
 	}
 	if state.Inode != Inode(rootOf(m.store)) {
 		return fault.New(fault.Conflict, "", "this store is a copy, and the original may still use the mirror")
@@ -94,6 +94,9 @@ func (m Mirror) pass(ctx context.Context, setting mirrorSetting, state *mirrorSt
 		return !there || !neverChanges(e.key) && e.modified.Add(writeLag).After(state.Copied)
 	})
 	if err != nil || len(removed)+len(slices.Concat(stages...)) == 0 && generation > 0 {
+		return err
+	}
+	if err := m.refuseOutdated(ctx); err != nil {
 		return err
 	}
 	state.Generation = generation + 1

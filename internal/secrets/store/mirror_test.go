@@ -129,6 +129,41 @@ func TestMirrorFollowsTheStore(t *testing.T) {
 	next.wantRestored(contents(t, next.Store))
 }
 
+// change changes the record of the cluster, and returns it.
+func (m machine) change(change func(*cluster.Record)) cluster.Record {
+	m.t.Helper()
+	rec, _, err := m.ChangeRecord(m.t.Context(), mirrored, change)
+	succeeds(m.t, err)
+	return rec
+}
+
+func (m machine) isOutdated() bool { return m.change(func(*cluster.Record) {}).Temporal.Outdated }
+
+// The former machine may be unable to reach the clusters and their marks.
+func TestMirrorBarsTheFormerMachine(t *testing.T) {
+	m, ctx := newMachine(t), t.Context()
+	next := m.wantRestored(contents(t, m.Store))
+	wantKind(t, m.Mirror().Sync(ctx), fault.Conflict)
+	succeeds(t, next.Mirror().Sync(ctx))
+	if !m.isOutdated() || next.isOutdated() {
+		t.Fatalf("the former store is outdated: %t, and the new one: %t", m.isOutdated(), next.isOutdated())
+	}
+	m.change(func(r *cluster.Record) { r.MoveTo("former", r.CreatedAt) })
+	wantKind(t, m.Mirror().Sync(ctx), fault.Conflict)
+	if m.isOutdated() {
+		t.Error("a takeover does not last")
+	}
+}
+
+func TestOutdatedStoreLeavesTheMirrorAlone(t *testing.T) {
+	m, ctx := newMachine(t), t.Context()
+	m.change(func(r *cluster.Record) { r.Temporal.Outdated = true })
+	wantKind(t, m.Mirror().Sync(ctx), fault.Conflict)
+	m.change(func(r *cluster.Record) { r.MoveTo("own", r.CreatedAt) })
+	succeeds(t, m.Mirror().Sync(ctx))
+	m.wantRestored(contents(t, m.Store))
+}
+
 func TestMirrorKeepsWhatTheStoreLoses(t *testing.T) {
 	for name, lose := range map[string]func(m machine) error{
 		"folders vanish": func(m machine) error {
