@@ -151,6 +151,7 @@ func (h *healer) restart(ctx context.Context, rec cluster.Record, lost []api.Gro
 		id := cluster.GroupID(rec.Ref.Name, g.Group)
 		_, err := h.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 			ID: id, TaskQueue: h.settings.TaskQueue, StaticSummary: "machines " + g.Flavor + " for " + rec.Ref.Name,
+			Memo: map[string]any{api.MemoHealed: true},
 		}, api.TypeScaleNodeGroup, g)
 		if _, raced := errors.AsType[*serviceerror.WorkflowExecutionAlreadyStarted](err); err != nil && !raced {
 			return connect.Worker.Fault("start "+id, err)

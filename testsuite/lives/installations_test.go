@@ -220,6 +220,18 @@ func TestTemporalHealsFromTheStore(t *testing.T) {
 		l.await("it is repaired", func() bool { return len(l.lostGroups()) == 0 && !l.exists(dead) && l.unhealthy() == "" })
 	})
 
+	afterCreation(t, "a group is below its min", file{planes: 1, max: 3, batch: true}, func(l *life) {
+		l.loseTemporal()
+		l.dies(l.names(batch)[0], l.world.Vanish)
+		since := len(l.world.Events())
+		l.wantNoneOf(since, world.Created, world.Deleted)
+		l.says("fewer machines than its min", "status", demo)
+		l.says("ichor resume "+demo+"/"+batch, "status", demo)
+		l.ichor("resume", demo+"/"+batch)
+		time.Sleep(healing)
+		l.wantEvents(since, world.Created, 1)
+	})
+
 	afterCreation(t, "a group is terminated, and the sweeps are deleted", file{planes: 1, max: 3}, func(l *life) {
 		since := len(l.world.Events())
 		l.must(l.client.TerminateWorkflow(l.t.Context(), cluster.GroupID(demo, workers), "", "by mistake"))

@@ -265,6 +265,8 @@ const (
 	MemoFacts = "ichorGroup"
 	// MemoState holds GroupMemo.
 	MemoState = "ichorState"
+	// MemoHealed is set on a group that a worker has started because it did not run.
+	MemoHealed = "ichorHealed"
 )
 
 // GroupMemo summarises the group's state. It does not include the signals in the history of run RunID

@@ -57,6 +57,16 @@ func (r *run) restart(ctx workflow.Context) error {
 	return nil
 }
 
+// pauseIfHealedBelowMin keeps a group that no person has started from creating machines. Its min may be that of an outdated record, or
+// of an operation that was cut off.
+func (r *run) pauseIfHealedBelowMin(ctx workflow.Context) {
+	info := workflow.GetInfo(ctx)
+	healed := info.Memo.GetFields()[api.MemoHealed] != nil && info.ContinuedExecutionRunID == "" && !r.takesOver
+	if healed && r.in.Role == cluster.RoleWorker && r.state.Paused == nil && !r.state.Ending && r.targetSize() < r.in.Min {
+		r.state.Paused = &api.PauseStatus{Since: workflow.Now(ctx), Reason: "it was started again with fewer machines than its min"}
+	}
+}
+
 // readRecord gives the group the recorded settings. gone says why the group must not run.
 func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
 	ref := r.in.Cluster

@@ -20,6 +20,7 @@ func (r *run) start(ctx workflow.Context, former *formerRun) error {
 	}
 	r.openAccount(ctx)
 	r.adoptMachines(ctx)
+	r.pauseIfHealedBelowMin(ctx)
 	if r.takesOver {
 		takeover{r, former}.inherit(ctx)
 	}
