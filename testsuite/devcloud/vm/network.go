@@ -74,11 +74,24 @@ func (h *host) plugIn(c card) error {
 // unplug removes a card. Its address stays unreachable, as that of a deleted server is.
 func (h *host) unplug(c card) error { return h.ip("link delete " + c.tap) }
 
-func (h *host) ip(commands ...string) error {
+func (o Options) ip(commands ...string) error {
 	for _, c := range commands {
-		if _, err := h.Run("ip", strings.Fields(c)...); err != nil {
+		if _, err := o.Run("ip", strings.Fields(c)...); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// MoveHost makes this host's new connections to load balancers, and to the machines with some addresses, come from another address
+// of Public. It keeps Gateway, where machines find the Services.
+func (o Options) MoveHost(to netip.Addr, machines ...string) error {
+	commands := []string{
+		fmt.Sprintf("address add %s/%d dev public", to, Public.Bits()),
+		fmt.Sprintf("route replace local %s dev public src %s table local", Public, to),
+	}
+	for _, address := range machines {
+		commands = append(commands, fmt.Sprintf("route replace %s dev public src %s table local", address, to))
+	}
+	return o.ip(commands...)
 }
