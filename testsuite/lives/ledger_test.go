@@ -8,6 +8,7 @@ import (
 
 	enumspb "go.temporal.io/api/enums/v1"
 
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/temporal"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
@@ -167,7 +168,12 @@ func (l *life) typed(args []string) (answered func(answer)) {
 		g.survivors = nil
 	case "restore", "recover", "delete":
 		l.checkDisruptions()
+		protected := g.survivors
 		g.giveUp(l.ownMachines(), args[0] == "delete")
+		// PostgreSQL still has every object, so the worker nodes hold nothing that Kubernetes has forgotten.
+		if args[0] != "delete" && l.file.datastore == cluster.DatastoreKine && !slices.Contains(args, "--snapshot") {
+			g.survivors = protected
+		}
 	}
 	return func(a answer) {
 		if said = a.out; a.code == 0 {
