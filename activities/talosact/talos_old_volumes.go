@@ -78,6 +78,7 @@ func (in OldVolumesInput) refusal(nodes []activities.CheckedNode, volumes map[st
 	accept := remedy.Losing(in.Command, all...)
 	return &fault.Error{
 		Kind: fault.Unsafe, Reason: fault.LocalVolumes, Remedy: accept,
-		Message: "local volumes would be lost with the machines of " + strings.Join(found, ", ") + "; save their data, then accept the loss with: " + string(accept),
+		Message: "local volumes would be lost with the machines of " + strings.Join(found, ", ") +
+			"; save their data, then accept the loss with: " + string(accept),
 	}
 }
