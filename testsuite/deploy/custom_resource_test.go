@@ -11,6 +11,8 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
@@ -51,16 +53,7 @@ func TestCustomResourceRights(t *testing.T) {
 		}
 	}
 
-	config := clientcmdapi.NewConfig()
-	config.Clusters["it"] = &clientcmdapi.Cluster{Server: c.config.Host, CertificateAuthority: c.config.CAFile}
-	config.AuthInfos["worker"] = &clientcmdapi.AuthInfo{Token: c.config.BearerToken, Impersonate: account}
-	config.Contexts["it"] = &clientcmdapi.Context{Cluster: "it", AuthInfo: "worker"}
-	config.CurrentContext = "it"
-	file := filepath.Join(t.TempDir(), "kubeconfig")
-	if err := clientcmd.WriteToFile(*config, file); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("KUBECONFIG", file)
+	t.Setenv("KUBECONFIG", c.kubeconfig(t, account))
 	objects, err := kube.OpenClusterObjects("tenants")
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +65,47 @@ func TestCustomResourceRights(t *testing.T) {
 	}
 	if _, err := other.Get(t.Context(), "demo"); !fault.Is(err, fault.Unauthorized) {
 		t.Errorf("in another namespace: %v", err)
+	}
+	c.undefine(t, objects)
+}
+
+// kubeconfig writes a file with the rights of an account, or with all rights if that is empty.
+func (c *cluster) kubeconfig(t *testing.T, account string) string {
+	t.Helper()
+	config := clientcmdapi.NewConfig()
+	config.Clusters["it"] = &clientcmdapi.Cluster{Server: c.config.Host, CertificateAuthority: c.config.CAFile}
+	config.AuthInfos["worker"] = &clientcmdapi.AuthInfo{Token: c.config.BearerToken, Impersonate: account}
+	config.Contexts["it"] = &clientcmdapi.Context{Cluster: "it", AuthInfo: "worker"}
+	config.CurrentContext = "it"
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := clientcmd.WriteToFile(*config, file); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// undefine deletes the definition while an object has a finalizer. The worker has to see that, and to let the object go.
+func (c *cluster) undefine(t *testing.T, objects *kube.ClusterObjects) {
+	t.Helper()
+	if ends, err := objects.DefinitionEnds(t.Context()); ends || err != nil {
+		t.Fatalf("before its deletion the definition ends: %v, %v", ends, err)
+	}
+	definitions := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	if err := c.dynamic.Resource(definitions).Delete(t.Context(), "clusters.ichor.dev", metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	var o *kube.ClusterObject
+	err := wait.PollUntilContextTimeout(t.Context(), 50*time.Millisecond, waitTimeout, true, func(ctx context.Context) (_ bool, err error) {
+		if o, err = objects.Get(ctx, "demo"); err != nil || o.DeletionTimestamp == nil {
+			return false, err
+		}
+		return objects.DefinitionEnds(ctx)
+	})
+	if err != nil {
+		t.Fatalf("the end of the definition is not seen: %v", err)
+	}
+	if _, err := objects.SetFinalizers(t.Context(), o, []string{}); err != nil {
+		t.Errorf("the object cannot be released: %v", err)
 	}
 }
 

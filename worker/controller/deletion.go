@@ -22,8 +22,12 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// deletionPause is the time before a failed deletion is tried again.
-const deletionPause = 5 * time.Minute
+const (
+	// deletionPause is the time before a failed deletion is tried again.
+	deletionPause = 5 * time.Minute
+	// discoveryLag is the time that API servers get to show that the CustomResourceDefinition is being deleted. They need milliseconds.
+	discoveryLag = 5 * time.Second
+)
 
 // forget is called when there is no object of this name. Its cluster stays, and what is stored of it, too, so that a new
 // object can go on with it.
@@ -81,16 +85,24 @@ func (f found) owned(run source.ClusterRun) bool {
 }
 
 // end is called while an object is being deleted, which cannot be taken back. Without the finalizer the cluster stays.
-// With it the cluster is deleted first, if the object still says so and the cluster is its own.
+// With it the cluster is deleted first, if the object still says so, the cluster is its own, and the object does not merely go with its
+// CustomResourceDefinition.
 func (r *reconciler) end(ctx context.Context, o *kube.ClusterObject) (time.Duration, error) {
 	if !slices.Contains(o.Finalizers, deleteCluster) {
 		return 0, nil
+	}
+	if wait := o.DeletionTimestamp.Add(discoveryLag).Sub(r.now()); wait > 0 {
+		return wait, nil
+	}
+	incidental, err := r.sources.api.DefinitionEnds(ctx)
+	if err != nil {
+		return 0, err
 	}
 	is, run, err := r.findLast(ctx, o)
 	if err != nil {
 		return 0, err
 	}
-	if !is.owned(run) || o.Annotations[deleteCluster] != o.Name {
+	if incidental || !is.owned(run) || o.Annotations[deleteCluster] != o.Name {
 		_, err := r.release(ctx, o)
 		return 0, err
 	}

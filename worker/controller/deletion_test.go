@@ -128,6 +128,21 @@ func TestDeletedNamespacesDeleteNoCluster(t *testing.T) {
 	}
 }
 
+func TestDeletedDefinitionsDeleteNoCluster(t *testing.T) {
+	w := newObjectWorld(t, allowed)
+	w.created(deleteCluster + "=demo")
+	w.remove()
+	w.object.DeletionTimestamp.Time = w.now // discovery does not show it yet
+	if pause, err := w.reconciler().reconcile(t.Context(), "demo"); pause != discoveryLag || err != nil {
+		t.Errorf("the object is read again after %v: %v", pause, err)
+	}
+	w.now, w.undefined = w.now.Add(discoveryLag), true
+	w.follow()
+	if w.object != nil || w.deleted > 0 {
+		t.Errorf("the object is %+v, and %d clusters were deleted", w.object, w.deleted)
+	}
+}
+
 // An object whose cluster could not be created does not own one that an operator has created since.
 func TestFailedObjectsOwnNoCluster(t *testing.T) {
 	w := newObjectWorld(t, allowed)

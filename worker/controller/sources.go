@@ -38,6 +38,7 @@ func (s Sources) sourceOf(o *kube.ClusterObject) gitops.GitSource {
 // objectAPI has the Cluster objects of a namespace. Its methods are those of kube.ClusterObjects.
 type objectAPI interface {
 	Get(ctx context.Context, name string) (*kube.ClusterObject, error)
+	DefinitionEnds(ctx context.Context) (bool, error)
 	SetFinalizers(ctx context.Context, of *kube.ClusterObject, finalizers []string) (*kube.ClusterObject, error)
 	SetStatus(ctx context.Context, of *kube.ClusterObject, status kube.ClusterStatus) error
 	Emit(ctx context.Context, of *kube.ClusterObject, key string, warning bool, reason, message string) error

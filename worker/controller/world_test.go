@@ -52,6 +52,8 @@ type objectWorld struct {
 	ending  bool           // the namespace is being deleted
 	sizes   map[string]int // of node groups
 
+	undefined bool // discovery shows that the CustomResourceDefinition is being deleted
+
 	decisions int // runs of FollowSource
 	drift     wire.DriftReport
 	driftErr  error
@@ -128,13 +130,13 @@ func (w *objectWorld) changed() {
 	w.object.ResourceVersion = fmt.Sprint(n + 1)
 }
 
-// remove does what kubectl delete does.
+// remove does what kubectl delete does, a moment ago.
 func (w *objectWorld) remove() {
 	if len(w.object.Finalizers) == 0 {
 		w.object = nil
 		return
 	}
-	now := metav1.NewTime(w.now)
+	now := metav1.NewTime(w.now.Add(-discoveryLag))
 	w.object.DeletionTimestamp, w.object.Generation = &now, w.object.Generation+1
 	w.changed()
 }
@@ -146,6 +148,8 @@ func (w *objectWorld) Get(_ context.Context, name string) (*kube.ClusterObject, 
 	copied := *w.object
 	return &copied, nil
 }
+
+func (w *objectWorld) DefinitionEnds(context.Context) (bool, error) { return w.undefined, nil }
 
 func (w *objectWorld) write(of *kube.ClusterObject, change func()) error {
 	if w.object == nil || of.ResourceVersion != w.object.ResourceVersion {

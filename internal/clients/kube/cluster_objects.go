@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -55,6 +56,7 @@ type ClusterObjects struct {
 	Namespace string
 	objects   dynamic.ResourceInterface
 	events    clientcorev1.EventInterface
+	discovery rest.Interface
 }
 
 // OpenClusterObjects finds the Kubernetes API by the usual rules: $KUBECONFIG, ~/.kube/config, or the service account
@@ -76,7 +78,7 @@ func OpenClusterObjects(namespace string) (*ClusterObjects, error) {
 	}
 	group, version, _ := strings.Cut(cluster.APIVersion, "/")
 	return &ClusterObjects{
-		Namespace: namespace, events: all.CoreV1().Events(namespace),
+		Namespace: namespace, events: all.CoreV1().Events(namespace), discovery: all.Discovery().RESTClient(),
 		objects: dyn.Resource(schema.GroupVersionResource{Group: group, Version: version, Resource: "clusters"}).Namespace(namespace),
 	}, nil
 }
@@ -103,6 +105,19 @@ func clusterObject(op string, raw *unstructured.Unstructured) (*ClusterObject, e
 		return nil, fault.New(fault.Invalid, op, "it cannot be decoded; its CustomResourceDefinition may be of another version")
 	}
 	return &out, nil
+}
+
+// DefinitionEnds reports whether the CustomResourceDefinition is being deleted, and with it every object. It asks the API's discovery, which
+// needs no permission and then lacks the verb create. That follows the definition asynchronously.
+func (o *ClusterObjects) DefinitionEnds(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	var list metav1.APIResourceList
+	if err := o.discovery.Get().AbsPath("/apis", cluster.APIVersion).Do(ctx).Into(&list); err != nil {
+		return false, apiError("discover "+cluster.APIVersion, err)
+	}
+	creates := func(r metav1.APIResource) bool { return r.Name == "clusters" && slices.Contains(r.Verbs, "create") }
+	return !slices.ContainsFunc(list.APIResources, creates), nil
 }
 
 // SetFinalizers replaces the finalizers of an object and returns it. Conflict when it has changed since it was read.
