@@ -42,7 +42,8 @@ store:
   persistence:
     enabled: false
     existingClaim: ""
-    size: 1Gi
+    # Empty: 20Gi, or the size that the claim has already.
+    size: ""
     storageClassName: ""
   # Variables of the process from Secrets, such as AWS_ACCESS_KEY_ID. Specs cannot refer to them.
   env: []

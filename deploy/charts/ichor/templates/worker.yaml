@@ -144,6 +144,8 @@ spec:
       {{- include "ichor.selector" $ctx | nindent 6 }}
 {{- end }}
 {{- if and $persistent (not .Values.store.persistence.existingClaim) }}
+{{- /* Not every storage class can expand a volume. */}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "%s-store" (include "ichor.fullname" .)) }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -162,5 +164,5 @@ spec:
   {{- end }}
   resources:
     requests:
-      storage: {{ .Values.store.persistence.size }}
+      storage: {{ .Values.store.persistence.size | default (dig "spec" "resources" "requests" "storage" "20Gi" $claim) }}
 {{- end }}
