@@ -26,6 +26,17 @@ type TakeBackupInput struct {
 	BeforeRestore bool `json:"beforeRestore,omitempty"`
 	// Without are names of control planes that have given a damaged one.
 	Without []string `json:"without,omitempty"`
+	// Successors are control planes that the record lacks, since their restore has not finished.
+	Successors []cluster.NodeAddress `json:"successors,omitempty"`
+}
+
+// maxDamaged is how many control planes may give a damaged backup before no other is asked.
+const maxDamaged = 3
+
+// Avoid makes this the request for another backup after a node has given a damaged one, and reports whether that is worth trying.
+func (in *TakeBackupInput) Avoid(node string) bool {
+	in.Without, in.At = append(in.Without, node), in.At.Add(time.Millisecond) // the time identifies a request
+	return node != "" && len(in.Without) < maxDamaged
 }
 
 // TakeBackupResult is a stored backup.
@@ -70,7 +81,7 @@ func (b *Backups) TakeBackup(ctx context.Context, in TakeBackupInput) (TakeBacku
 		b.newest.Prolong(b.gauge(rec)) // an alert must not end because the store does not answer
 		return TakeBackupResult{}, err
 	}
-	planes := slices.DeleteFunc(activities.ControlPlanes(rec.ControlPlanes),
+	planes := slices.DeleteFunc(activities.ControlPlanes(slices.Concat(rec.ControlPlanes, in.Successors)),
 		func(t wire.UpgradeTarget) bool { return slices.Contains(in.Without, t.Node.Name) })
 	from := &snapshotSources{rec: rec, databases: b.Databases, machines: b.Machines, bundle: bundle, report: report, planes: planes}
 	from.mayLag = in.At.Equal(rec.Restoring.Since) // a restore has asked before it keeps what there is

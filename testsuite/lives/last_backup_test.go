@@ -93,6 +93,28 @@ func TestLastBackup(t *testing.T) {
 		l.wantLateObject(true)
 	})
 
+	withLateObject(t, "a control plane gives a damaged one", 3, func(l *life) {
+		l.world.Set(world.SnapshotIsDamaged, true)
+		l.deletes("", "The last backup is backups/demo/")
+		l.ichor("recover", demo, "--yes")
+		l.wantLateObject(true)
+	})
+
+	withLateObject(t, "a restore is cancelled when its etcd serves", 1, func(l *life) {
+		l.world.Vanish(l.names(planes)[0])
+		time.Sleep(time.Minute)
+		l.ichor("restore", demo, "--yes", "--detach")
+		l.soon("etcd is restored", func() bool { return l.record().BootstrapsSuccessor() && l.world.Quorum(demo) })
+		l.ichor("cancel", demo)
+		time.Sleep(5 * time.Minute)
+		if !l.record().BootstrapsSuccessor() || !l.world.PutObject(l.record().Ref, lastObject) {
+			l.t.Fatal("the restore has finished, or its etcd takes no write")
+		}
+		l.deletes("", "The last backup is backups/demo/")
+		l.ichor("recover", demo, "--yes")
+		l.wantLateObject(true)
+	})
+
 	withLateObject(t, "it fails before a restore", 3, func(l *life) {
 		source := l.backupKeys()[0]
 		l.losesTwoPlanes()

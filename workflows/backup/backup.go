@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"time"
 
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
@@ -20,13 +19,9 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-const (
-	// maxAttempts limits the attempts of an activity, so that a person who waits soon knows that no control
-	// plane answers. The schedule tries again.
-	maxAttempts = 5
-	// maxDamaged is how many control planes may give a damaged backup before the run fails.
-	maxDamaged = 3
-)
+// maxAttempts limits the attempts of an activity, so that a person who waits soon knows that no control
+// plane answers. The schedule tries again.
+const maxAttempts = 5
 
 // BackupCluster stores a backup of etcd and reads it again to prove that it is complete. Then it deletes those that
 // it replaces. It changes nothing in the cluster and takes no lock, so it also works while an upgrade is blocked.
@@ -100,10 +95,9 @@ func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 		if out.Backup.Proven() {
 			break
 		}
-		if take.Without = append(take.Without, taken.Node); taken.Node == "" || len(take.Without) == maxDamaged {
+		if !take.Avoid(taken.Node) {
 			return runbook.Fail(fault.Invalid, "the backup %s is damaged: %s", out.Backup.Key, out.Backup.Proof.Damage)
 		}
-		take.At = take.At.Add(time.Millisecond) // another name
 	}
 	pruned, err := b.prune(ctx, *out)
 	if err != nil {

@@ -9,21 +9,26 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // BackUp stores and verifies a backup, and returns its key. Failed attempts are repeated for about as long as patience. Errors: Invalid if
-// it is damaged.
+// it is damaged, also when other control planes give it.
 func (d *Caller) BackUp(ctx workflow.Context, in backup.TakeBackupInput, patience time.Duration) (string, error) {
-	taken, err := Call(ctx, d, d.Transferring("take a backup", patience), ABackups.TakeBackup, in)
-	if err != nil {
-		return "", err
+	for {
+		taken, err := Call(ctx, d, d.Transferring("take a backup", patience), ABackups.TakeBackup, in)
+		if err != nil {
+			return "", err
+		}
+		checked, err := Call(ctx, d, d.Transferring("verify the backup", patience), ABackups.CheckBackup,
+			backup.CheckBackupInput{Ref: in.Ref, Key: taken.Backup.Key})
+		if err != nil || !checked.Backup.Damaged() {
+			return taken.Backup.Key, err
+		}
+		if !in.Avoid(taken.Node) {
+			return taken.Backup.Key, Fail(fault.Invalid, "the backup is damaged: %s", checked.Backup.Proof.Damage)
+		}
 	}
-	checked, err := Call(ctx, d, d.Transferring("verify the backup", patience), ABackups.CheckBackup,
-		backup.CheckBackupInput{Ref: in.Ref, Key: taken.Backup.Key})
-	if err == nil && checked.Backup.Damaged() {
-		err = Fail(fault.Invalid, "the backup is damaged: %s", checked.Backup.Proof.Damage)
-	}
-	return taken.Backup.Key, err
 }
 
 // LastBackup is the backup before a deletion or a restore destroys the objects of a cluster.
@@ -33,6 +38,8 @@ type LastBackup struct {
 	// SkipFailed is the consent to go on after a failure, and Skip the command that gives it.
 	SkipFailed bool
 	Skip       remedy.Remedy
+	// Successors is that of backup.TakeBackupInput.
+	Successors []cluster.NodeAddress
 }
 
 // Take backs the cluster up if it answers. It returns the key of the backup, or else why there is none.
@@ -44,7 +51,7 @@ func (b LastBackup) Take(ctx workflow.Context, l *Runbook) (key, missing string,
 		return "", "the cluster did not answer", nil
 	}
 	if err == nil {
-		key, err = d.BackUp(ctx, backup.TakeBackupInput{Ref: l.Ref(), At: workflow.Now(ctx), BeforeRestore: b.BeforeRestore}, 0)
+		key, err = d.BackUp(ctx, backup.TakeBackupInput{Ref: l.Ref(), At: workflow.Now(ctx), BeforeRestore: b.BeforeRestore, Successors: b.Successors}, 0)
 	}
 	switch {
 	case err == nil || ctx.Err() != nil:

@@ -13,12 +13,17 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// SnapshotsFail is a fault of all control planes.
-const SnapshotsFail Fault = "snapshots of etcd break off"
+const (
+	// SnapshotsFail is a fault of all control planes.
+	SnapshotsFail Fault = "snapshots of etcd break off"
+	// SnapshotIsDamaged ends with the next snapshot.
+	SnapshotIsDamaged Fault = "a snapshot of etcd is damaged"
+)
 
 // Snapshot writes a description of the data, whose revision is its place in the world's list of snapshots.
 func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address string, to io.Writer) error {
 	var s cluster.EtcdSnapshot
+	damaged := false
 	if err := a.read(ctx, bundle, address, func(m *machine) error {
 		if m.etcd == nil || !m.etcd.has(m) {
 			return fault.New(fault.Unavailable, "take a snapshot", "%s runs no etcd", address)
@@ -26,6 +31,7 @@ func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address 
 		if a.w.faults[SnapshotsFail] {
 			return fault.New(fault.Unavailable, "take a snapshot", "%s", SnapshotsFail)
 		}
+		damaged, a.w.faults[SnapshotIsDamaged] = a.w.faults[SnapshotIsDamaged], false
 		state := m.etcd.state
 		if m.active.kine != nil { // the objects are in the database
 			state = newKubeState()
@@ -39,6 +45,10 @@ func (a machineAPI) Snapshot(ctx context.Context, bundle secrets.Value, address 
 		}
 		return nil
 	}); err != nil {
+		return err
+	}
+	if damaged {
+		_, err := io.WriteString(to, "no snapshot")
 		return err
 	}
 	return json.NewEncoder(to).Encode(s)
