@@ -3,6 +3,7 @@ package matrix
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,11 @@ func TestKillMatrixRollback(t *testing.T) {
 	p := &plan{}
 	h := harness.Start(t, harness.Options{Hook: p.hook, SharedAPIServers: true})
 	if err := h.LimitMachines(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	// A cluster whose API serves before the failure would be kept.
+	defect := map[string]any{"name": "-cp-", "count": -1, "faults": map[string]any{"neverBoots": true}}
+	if err := h.Cloud(t.Context(), http.MethodPost, "_devcloud/guests/defects", defect, nil); err != nil {
 		t.Fatal(err)
 	}
 	for i, moment := range temporalproxy.Moments() {

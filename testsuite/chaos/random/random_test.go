@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -43,7 +44,7 @@ func TestChaos(t *testing.T) {
 }
 
 // profile returns the random faults of a seed. One seed in four also has exceeded
-// quotas, with which provisioning may fail; it must then leave no resource.
+// quotas, with which provisioning may fail; it must then leave no resource, unless its Kubernetes API has served.
 func (current cloudCase) profile(seed uint64) (c faults.Chaos, mayFail bool) {
 	c = current.cloudFaults(seed)
 	if seed%4 == 0 {
@@ -135,11 +136,16 @@ func provisionWithFaults(ctx context.Context, t *testing.T, h *harness.Harness, 
 	if !mayFail {
 		t.Fatalf("provision: %v\n%s", failure, h.Explain(t.Context()))
 	}
+	outcome = "refused and undone"
+	if strings.Contains(failure.Error(), "not rolled back, because its Kubernetes API has served") {
+		outcome = "refused after its API had served, and deleted"
+		h.MustDelete(t)
+	}
 	if err := h.CheckEmpty(t.Context()); err != nil {
 		ended := !errors.Is(failure, harness.ErrStuck)
 		promise.Of(err).If(ended).Fatalf(t, "after a failure (%v) that should have been undone: %v\n%s", failure, err, h.Explain(t.Context()))
 	}
-	return "refused and undone", took
+	return outcome, took
 }
 
 // loseWorker removes a worker node's machine and waits until another one has replaced it.
