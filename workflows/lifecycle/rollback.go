@@ -132,6 +132,9 @@ func (p *provision) keep(ctx workflow.Context, cause error) error {
 	if err := p.recordFailure(ctx, cluster.PhaseFailed, cause); runbook.ReasonOf(err) == fault.WasReady {
 		return err
 	}
+	if runbook.Since(ctx, runbook.Release3) {
+		rollbackGuard{p}.scheduleBackups(ctx)
+	}
 	p.Phase(ctx, cluster.PhaseFailed)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/kubeact"
+	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -25,21 +26,45 @@ func (p rollbackGuard) mayHaveServed(ctx workflow.Context) string {
 	switch {
 	case p.resumed:
 		return "an earlier run began it, and its Kubernetes API may have served since"
-	case p.After(stepAPI)(), p.After(stepManifests)(), slices.ContainsFunc(p.CurrentProgress().Nodes, hasJoined):
+	case p.sawItServe():
 		return served
 	case c.begunAt.IsZero():
 		return p.strangeMachines(ctx)
 	case p.wasHeldUp(workflow.GetInfo(ctx).WorkflowStartTime, workflow.Now(ctx)):
 		return "this run was held up, and its Kubernetes API may have served meanwhile"
 	}
-	asker := runbook.Caller{CloudContext: p.CloudContext} // does not block
-	switch serves, err := runbook.Call(ctx, &asker, p.Short("ask the Kubernetes API"), runbook.AKube.ProbeCluster, kubeact.ProbeClusterInput{Ref: p.Ref()}); {
+	switch serves, err := p.serves(ctx); {
 	case err != nil:
 		return "its Kubernetes API could not be asked (" + runbook.MessageOf(err) + ")"
 	case serves:
 		return served
 	}
 	return ""
+}
+
+func (p rollbackGuard) sawItServe() bool {
+	return p.After(stepAPI)() || p.After(stepManifests)() || slices.ContainsFunc(p.CurrentProgress().Nodes, hasJoined)
+}
+
+func (p rollbackGuard) serves(ctx workflow.Context) (bool, error) {
+	return runbook.Call(ctx, p.unblocked(), p.Short("ask the Kubernetes API"), runbook.AKube.ProbeCluster, kubeact.ProbeClusterInput{Ref: p.Ref()})
+}
+
+// unblocked makes calls for which a refused credential is a failure like others.
+func (p rollbackGuard) unblocked() *runbook.Caller {
+	return &runbook.Caller{CloudContext: p.CloudContext}
+}
+
+// scheduleBackups is for a cluster that is kept, which may get workloads if its Kubernetes API serves. A failure is noted.
+func (p rollbackGuard) scheduleBackups(ctx workflow.Context) {
+	p.attempt(ctx, "schedule backups", func(ctx workflow.Context) error {
+		if !p.sawItServe() {
+			if serves, err := p.serves(ctx); !serves {
+				return err
+			}
+		}
+		return runbook.Do(ctx, p.unblocked(), p.Short("schedule backups"), runbook.ASweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: p.Ref()})
+	})
 }
 
 // wasHeldUp reports whether the control planes have had more time than the deadlines of a run allow that is not interrupted.
