@@ -30,6 +30,8 @@ type group struct {
 	requestApplied bool
 	// mindsSilence is false in runs that began before runbook.Release1.
 	mindsSilence bool
+	// replacesFirstNodes is false in runs that began before runbook.Release3. There a first worker node that loses its machine fails.
+	replacesFirstNodes bool
 	// asksConsent is false in runs that began before runbook.Release3. There a removal by hand is the consent to any loss.
 	asksConsent bool
 	// watchBegan is when the last watch of the ready nodes began in this run.

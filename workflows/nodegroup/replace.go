@@ -139,7 +139,8 @@ func (r *replacer) replaceMissing(now time.Time, ids []string, looked time.Time)
 		if m == nil || m.Leaving() || m.Kept || m.CloudID == "" || r.createdRecently(m, looked) || m.Lease != nil {
 			continue
 		}
-		if !r.autoRepairs(m) || m.Surge {
+		joined := r.replacesFirstNodes && m.Role == cluster.RoleWorker && m.Node // its cluster has served, so a failure undoes nothing
+		if !r.autoRepairs(m) && !joined || m.Surge {
 			m.Lost = m.Role == cluster.RoleControlPlane
 			r.failMember(now, id, runbook.Fail(fault.NotFound, "the machine was deleted outside of Ichor"))
 			continue

@@ -26,6 +26,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	runbook.BarOlderWorkers(ctx, changeScaling)
 	workflow.GetVersion(ctx, changeOldest, 1, 1)
 	r.mindsSilence, r.asksConsent = runbook.Since(ctx, runbook.Release1), runbook.Since(ctx, runbook.Release3)
+	r.replacesFirstNodes = runbook.Since(ctx, runbook.Release3)
 	if err := r.registerHandlers(ctx); err != nil {
 		return err
 	}
