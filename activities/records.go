@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/attempt"
@@ -44,6 +45,8 @@ type OpenRecordInput struct {
 	UID string `json:"uid"`
 	// Source is the name of the source that owns a new record; empty if a person creates the cluster.
 	Source string `json:"source,omitempty"`
+	// MayChange says that the caller can change a cluster, so that an unfinished creation may have another spec.
+	MayChange bool `json:"mayChange,omitempty"`
 }
 
 // OpenRecordResult is the cluster's record.
@@ -53,6 +56,8 @@ type OpenRecordResult struct {
 	Ready bool `json:"ready,omitempty"`
 	// Resumed means that the record is that of an earlier creation, which did not finish.
 	Resumed bool `json:"resumed,omitempty"`
+	// Corrected means that this creation had another spec, which the record still has.
+	Corrected bool `json:"corrected,omitempty"`
 }
 
 // OpenRecord checks the spec and returns the cluster's record, which it creates if there is none. Safe
@@ -75,6 +80,8 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 	case refusal != nil:
 		return out, refusal
 	case err != nil, old.Phase == cluster.PhaseDeleted:
+	case old.SpecDigest != digest && in.MayChange && old.TakesCorrection():
+		return OpenRecordResult{Record: old, Resumed: true, Corrected: true}, refuseImmutable(old, spec.Spec)
 	case old.SpecDigest != digest && old.Ref.UID != in.UID:
 		return out, fault.New(fault.Conflict, op,
 			"cluster %q exists (uid %s, phase %s) with another spec; provision never changes a cluster, and a new one needs another name; "+
@@ -113,6 +120,20 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		return out, err
 	}
 	return OpenRecordResult{Record: rec}, nil
+}
+
+// refuseImmutable returns an error (Invalid) if a spec changes what an unfinished creation has fixed for the life of its cluster.
+func refuseImmutable(rec cluster.Record, want cluster.Spec) error {
+	want.Talos.Contract = rec.Spec.Talos.Contract // its default follows the version, and the change compares it
+	var fields []string
+	for _, r := range plan.ImmutableChanges(rec.Spec, want) {
+		fields = append(fields, r.Field)
+	}
+	if len(fields) == 0 {
+		return nil
+	}
+	return fault.New(fault.Invalid, "check the corrected spec", "%s cannot be changed; revert that, or begin anew after: %s",
+		strings.Join(fields, ", "), remedy.Delete(rec.Ref.Name))
 }
 
 // HaveBodies checks that all files of the spec are in the store. The error names all missing ones.

@@ -101,7 +101,18 @@ const (
 	DueReplace  = "replace/"
 	// DueBootstrap stands for the manifests that Talos renders, and their rollout.
 	DueBootstrap = "bootstrap-manifests"
+	// DueFirstNodes stands for the nodes that a creation has not waited for, since a corrected spec follows.
+	DueFirstNodes = "first-nodes"
 )
+
+// DueAfterControlPlane returns the entries of a record's Due for all that a creation does once the Kubernetes API serves, except addons.
+func DueAfterControlPlane(spec cluster.Spec) []string {
+	out := append(DueManifests(spec.Manifests), DueUntilFirstNodes()...)
+	for _, s := range spec.Secrets {
+		out = append(out, dueSecret+SecretName(s))
+	}
+	return out
+}
 
 // dueAfter returns what has to be done when a spec is recorded.
 func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
@@ -175,6 +186,9 @@ func DueWithoutGroups(due []string) []string {
 // groups, their settings would count as healthy.
 func DueUntilRollout() []string { return []string{DueBootstrap, dueGroups} }
 
+// DueUntilFirstNodes is the same for the first nodes of a corrected creation, until they are ready.
+func DueUntilFirstNodes() []string { return []string{DueFirstNodes, dueGroups} }
+
 // AppliedManifests returns the manifests of a record that are not due.
 func AppliedManifests(rec cluster.Record) []cluster.Manifest {
 	return slices.DeleteFunc(slices.Clone(rec.Spec.Manifests), func(m cluster.Manifest) bool { return slices.Contains(rec.Due, dueManifest+m.Name) })
@@ -197,7 +211,7 @@ func Upgradeable(rec cluster.Record) error {
 	case cluster.PhaseCreating:
 		return refuse("it is still being created; wait for that run")
 	case cluster.PhaseFailed:
-		return refuse("its creation failed and what exists was kept; continue it with the same spec: %s; or delete it: %s",
+		return refuse("its creation failed and what exists was kept; continue it with: %s; or delete it: %s",
 			remedy.ContinueApply(remedy.File), remedy.Delete(name))
 	case cluster.PhaseDeleting:
 		return refuse("it is partially deleted; run: %s", remedy.FinishDeletion(name))

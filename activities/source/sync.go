@@ -265,21 +265,29 @@ func (f *follower) begin(ctx context.Context, latest ClusterRun) (*SourceChange,
 	case f.overtaken(latest):
 		f.set(gitops.FollowStopped, "it has failed, and is not tried again, since the cluster was changed by hand%s", f.resume())
 		return nil, nil
-	case f.rec.Phase != cluster.PhaseReady && f.rec.Recovery == nil && f.rec.SpecDigest != c.Digest:
-		c.New, c.UID, c.Before = true, "", "" // so that its deletion does not keep the source from creating it
-		f.set(gitops.FollowRefused, "a creation with another spec has not finished, and has left its resources; first run: %s%s",
-			remedy.Delete(c.Name), f.resume())
-		return nil, nil
-	case f.rec.Phase != cluster.PhaseReady:
+	case f.rec.Phase == cluster.PhaseReady:
+	case f.rec.Recovery != nil || f.rec.SpecDigest == c.Digest:
 		return f.change(ctx, nil)
+	case !f.rec.TakesCorrection():
+		f.needsDeletion("a creation with another spec has not finished, and has left its resources; first run")
+		return nil, nil
 	}
 	// A record with this spec does not prove that all nodes have it: a run may have failed after it wrote the record.
 	// ApplyCluster finds out, and finishes what is left.
 	removed, ok, err := f.permitted(ctx)
+	if err == nil && c.State == gitops.FollowRefused && f.rec.TakesCorrection() {
+		f.needsDeletion(c.Message + "; or, since its creation has not finished, first run")
+	}
 	if err != nil || !ok {
 		return nil, err
 	}
 	return f.change(ctx, removed)
+}
+
+// needsDeletion refuses a spec that an unfinished creation cannot take.
+func (f *follower) needsDeletion(why string) {
+	f.c.New, f.c.UID, f.c.Before = true, "", "" // so that its deletion does not keep the source from creating it
+	f.set(gitops.FollowRefused, "%s: %s%s", why, remedy.Delete(f.c.Name), f.resume())
 }
 
 // overtaken reports whether people have changed the cluster since the failed run that is to be repeated. What they did may be
@@ -346,7 +354,7 @@ func (f *follower) change(ctx context.Context, remove preview.Removals) (*Source
 	if !f.src.Removals {
 		out.Shrink, out.ShrinkGroups = approved.Has(preview.AboveMax), approved.Names(preview.AboveMax)
 	}
-	if f.rec.Phase == cluster.PhaseReady {
+	if f.rec.Phase == cluster.PhaseReady || f.rec.TakesCorrection() && f.rec.SpecDigest != f.c.Digest {
 		out.From = f.rec.SpecDigest
 	}
 	return out, nil

@@ -107,7 +107,7 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 		return err
 	}
 	a.Store.TellOwner(ctx, in.Cluster, ops.AfterChange)
-	if rec.Phase != cluster.PhaseReady {
+	if rec.Phase != cluster.PhaseReady && !rec.TakesCorrection() {
 		if err := refuseChange(ctx, a, st, &l); err != nil {
 			return err
 		}

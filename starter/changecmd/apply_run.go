@@ -34,6 +34,8 @@ func (u *changeFlags) applyCluster(
 	phase := cluster.PhaseCreating
 	if rec.Phase == cluster.PhaseReady {
 		phase = cluster.PhaseUpgrading
+	}
+	if rec.Phase == cluster.PhaseReady || rec.TakesCorrection() {
 		if in.RemoveGroups, err = u.consent(a, rec, &l); err != nil {
 			return err
 		}

@@ -18,14 +18,17 @@ import (
 // fields that no command can change. flags are those of typedStrategy.
 func ChangeAdvice(rec cluster.Record, want cluster.Spec, file string, flags ...string) (advice string, cannot []string) {
 	name, apply := rec.Ref.Name, remedy.ApplyEdited(file, flags...)
-	switch rec.Phase {
-	case cluster.PhaseReady:
-	case cluster.PhaseCreating:
+	does, anew := "changes it", "a new cluster needs another name"
+	switch phase := rec.Phase; {
+	case phase == cluster.PhaseReady:
+	case rec.TakesCorrection():
+		does, anew = "finishes its creation, and changes it", fmt.Sprintf("or begin anew after `%s`", remedy.Delete(name))
+	case phase == cluster.PhaseCreating:
 		return fmt.Sprintf("it is still being created: wait until it is ready (%s), then `%s` changes it", remedy.Watch(name), apply), nil
-	case cluster.PhaseFailed:
+	case phase == cluster.PhaseFailed:
 		return fmt.Sprintf("its creation failed and its resources were kept: run `%s` again with the recorded spec, or remove them with `%s`",
 			remedy.ContinueApply(file), remedy.Delete(name)), nil
-	case cluster.PhaseDeleting:
+	case phase == cluster.PhaseDeleting:
 		return fmt.Sprintf("its deletion has not finished: run `%s`, then the name is free", remedy.FinishDeletion(name)), nil
 	default:
 		return "a newer version of Ichor wrote its record: use that version, or choose another name", nil
@@ -35,9 +38,9 @@ func ChangeAdvice(rec cluster.Record, want cluster.Spec, file string, flags ...s
 	}
 	command := "`" + string(apply) + "`"
 	if len(cannot) == 0 {
-		return command + " changes it", nil
+		return command + " " + does, nil
 	}
-	return command + " changes the other fields once you revert these; a new cluster needs another name", cannot
+	return command + " changes the other fields once you revert these; " + anew, cannot
 }
 
 // TypedStrategy returns the strategy flags of a command as words to type after another command.

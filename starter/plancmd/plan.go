@@ -177,7 +177,7 @@ func PlanSpec(ctx context.Context, a *cli.App, l cli.Loaded, via Via) (Plan, err
 		return p, err
 	}
 	p.SpecReview = ReviewSpec(l, rec, catalog.TestedTalos())
-	advice := ""
+	advice, changes := "", rec.Phase == cluster.PhaseReady
 	var st *store.Store
 	if recorded {
 		if st, err = a.Store.OpenStore(ctx); err != nil {
@@ -185,7 +185,11 @@ func PlanSpec(ctx context.Context, a *cli.App, l cli.Loaded, via Via) (Plan, err
 		}
 		defer func() { _ = st.Close() }() // nothing is buffered
 		l.ReuseRecorded(ctx, rec, st)
-		if rec.Phase == cluster.PhaseReady {
+		if rec.TakesCorrection() {
+			c := l.WithDigests()
+			changes = !Holds(rec, c, c.Digest())
+		}
+		if changes {
 			p.Removed = removedObjects(ctx, rec, l, st)
 			if p.Objects, err = manifestObjects(ctx, rec, l, st); err != nil {
 				p.Unknown = append(p.Unknown, "the objects of changed manifests: "+err.Error())
@@ -205,7 +209,7 @@ func PlanSpec(ctx context.Context, a *cli.App, l cli.Loaded, via Via) (Plan, err
 	case len(p.Create) > 0:
 		p.planMirror(ctx, a)
 		p.askAccount(ctx, a, l, via)
-	case p.Exists == cluster.PhaseReady:
+	case changes:
 		if err := p.compare(ctx, a, st, rec, l, via); err != nil {
 			return p, err
 		}

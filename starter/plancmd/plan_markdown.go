@@ -77,7 +77,7 @@ func (p Plan) summary(disrupts bool) string {
 		text = "the account lacks what the cluster needs"
 	case len(p.Create) > 0:
 		text = "creates the cluster with " + phrase.Count(p.Wanted.Spec.Machines(), "machine")
-	case p.Exists != cluster.PhaseReady:
+	case p.Exists != cluster.PhaseReady && len(p.Changes) == 0:
 		text = "the cluster is not ready for a change"
 	case disrupts:
 		text = phrase.Count(len(p.Changes), "changed field") + "; deletes, replaces or reboots"

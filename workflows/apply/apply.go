@@ -3,6 +3,7 @@
 package apply
 
 import (
+	"cmp"
 	"strings"
 
 	"go.temporal.io/sdk/workflow"
@@ -134,7 +135,10 @@ func (a *application) isMissing(workflow.Context) bool {
 func (a *application) create(ctx workflow.Context) error {
 	a.Inbox.TakeOnly(runbook.Signals...) // a creation cannot be paused
 	a.Phase(ctx, cluster.PhaseCreating)
-	made, err := lifecycle.ProvisionCluster(ctx, api.ProvisionInput{Cluster: a.in.Cluster, Source: a.source(ctx)})
+	made, corrected, err := lifecycle.ProvisionBeforeChange(ctx, api.ProvisionInput{Cluster: a.in.Cluster, Source: a.source(ctx)})
+	if corrected && err == nil { // the next run finds a ready cluster
+		return cmp.Or(ctx.Err(), workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, a.in))
+	}
 	a.result = api.ApplyResult{Created: true, Endpoint: made.Endpoint, Machines: made.Nodes}
 	a.result.Cluster, a.result.Message, a.result.Warnings = made.Cluster, made.Message, made.Warnings()
 	a.result.FailedAddons, a.result.Missing = made.FailedAddons(), made.Missing

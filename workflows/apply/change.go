@@ -22,6 +22,7 @@ type change struct {
 
 	addons     *releases
 	database   *database
+	first      *firstNodes
 	gates      *gates
 	manifests  *manifests
 	members    *membership
@@ -55,6 +56,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 	drain := &drains{book: book, cluster: known, strategy: strategy, warnings: &out.warnings}
 
 	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, course: course, state: state, control: control}
+	c.first = &firstNodes{book: book, cluster: known, planOnly: in.PlanOnly}
 	c.gates = &gates{book: book, state: state, strategy: strategy}
 	c.addons = &releases{book: book, cluster: known, state: state, outcome: out, removeAll: in.Prune, remove: in.RemoveAddons}
 	c.manifests = &manifests{book: book, cluster: known, state: state, outcome: out, addons: c.addons, gates: c.gates, mayPrune: in.Prune}

@@ -26,6 +26,7 @@ func order(a *application, c *change) phases {
 		{in: planning, when: c.database.isUsed, do: c.database.connect}, // before all that needs the Kubernetes API
 		{in: planning, when: c.database.endsPlan, do: c.database.endPlan, last: true},
 		{in: planning, when: a.lackedAPI, do: a.awaitRevived},
+		{in: planning, when: c.first.areRetried, do: c.first.awaitJoined},
 		{in: planning, step: stepObserve, do: c.planner.observeAll},
 		{in: planning, when: access.seesSilence, do: access.judgeSilence},
 		{in: planning, step: stepPlan, do: c.planner.makePlan},
@@ -58,6 +59,7 @@ func order(a *application, c *change) phases {
 		{in: concluding, step: stepPrune, when: c.manifests.prunes, do: c.manifests.prune},
 		{in: concluding, do: c.replacing.awaitLeaving}, // after the prunes, which may delete a budget that blocks a drain
 		{in: concluding, when: c.unfinished.leftBootstrap, do: c.unfinished.finishBootstrap},
+		{in: concluding, step: stepFirstNodes, when: c.first.areDue, do: c.first.awaitReady},
 		{in: concluding, step: stepGates, when: c.gates.needCure, do: c.gates.awaitAll},
 		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
 

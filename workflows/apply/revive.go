@@ -89,8 +89,12 @@ func (a *application) lostGroups(ctx workflow.Context) ([]string, error) {
 // awaitMembers waits until the machines of a group have joined. It gives up without an error: a machine may be
 // broken, and the upgrade says so.
 func (a *application) awaitMembers(ctx workflow.Context, group string) error {
-	_, err := runbook.Call(ctx, &a.Caller, a.Waiting("wait for the machines of "+group, a.Timing().Joined), runbook.AGroups.ReadGroup,
-		temporalact.ReadGroupInput{Ref: a.Ref(), Group: group, Until: joined})
+	return awaitMembers(ctx, &a.Caller, a.Ref(), group)
+}
+
+func awaitMembers(ctx workflow.Context, d *runbook.Caller, ref cluster.Ref, group string) error {
+	_, err := runbook.Call(ctx, d, d.Waiting("wait for the machines of "+group, d.Timing().Joined), runbook.AGroups.ReadGroup,
+		temporalact.ReadGroupInput{Ref: ref, Group: group, Until: joined})
 	switch runbook.KindOf(err) {
 	case fault.NotYet, fault.Ambiguous, fault.Unavailable:
 		return nil

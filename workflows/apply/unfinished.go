@@ -119,6 +119,9 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []string) error {
 	if u.leftBootstrap(ctx) && !run.bootstrapSynced {
 		left = slices.Concat(left, activities.DueUntilRollout())
 	}
+	if slices.Contains(rec.Due, activities.DueFirstNodes) {
+		left = slices.Concat(left, activities.DueUntilFirstNodes())
+	}
 	done = slices.DeleteFunc(slices.Clone(done), func(due string) bool { return slices.Contains(left, due) })
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
 		Done: done, Pruned: run.covered, Unhealthy: upgradeplan.UnhealthyGroups(u.cluster.Observed),

@@ -60,7 +60,7 @@ func (m missingAddons) removeNotes(p *api.Progress) {
 // finishAddons applies the addons that are left and waits until all are healthy, once the cluster is ready. What is missing is in
 // the result, and stays due in the record. Nothing is rolled back, also when the run is cancelled.
 func (p *provision) finishAddons(ctx workflow.Context) {
-	if p.result.Unchanged || len(p.Spec.Addons) == 0 {
+	if p.result.Unchanged || p.corrected || len(p.Spec.Addons) == 0 {
 		return
 	}
 	p.missingAddons.removeNotes(&p.Progress)

@@ -41,6 +41,19 @@ const (
 // cluster as DeleteCluster does, if the spec says so and the Kubernetes API has never served, and else keeps its resources.
 // Worker nodes that never join are no failure.
 func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.ProvisionResult, error) {
+	return (&provision{in: in}).run(ctx)
+}
+
+// ProvisionBeforeChange is ProvisionCluster for a caller that can change a cluster. If an unfinished creation has another spec, it finishes
+// only the control plane, with that spec. Then the cluster is ready, the rest is due in its record, and corrected says that the change has to follow.
+func ProvisionBeforeChange(ctx workflow.Context, in api.ProvisionInput) (_ api.ProvisionResult, corrected bool, _ error) {
+	p := &provision{in: in, mayChange: runbook.Since(ctx, runbook.Release3)}
+	out, err := p.run(ctx)
+	return out, p.corrected, err
+}
+
+func (p *provision) run(ctx workflow.Context) (api.ProvisionResult, error) {
+	in := p.in
 	if in.Problem != "" {
 		return api.ProvisionResult{}, runbook.Fail(fault.Invalid, "the input is not a cluster spec: %s", in.Problem)
 	}
@@ -49,7 +62,6 @@ func ProvisionCluster(ctx workflow.Context, in api.ProvisionInput) (api.Provisio
 		return api.ProvisionResult{}, err
 	}
 	runbook.BarOlderWorkers(ctx, changeOverlap)
-	p := &provision{in: in}
 	p.control = &controlPlane{provision: p}
 	p.Spec, p.tables.book = in.Spec, &p.Runbook
 	ref := cluster.Ref{Name: name, UID: cluster.UIDOf(name, workflow.GetInfo(ctx).OriginalRunID)}
@@ -83,15 +95,15 @@ func (p *provision) steps() [][]runbook.Phase {
 		{{Name: stepAPI, Do: c.kubernetesAPI, When: p.After(stepBootstrap, stepInfra)}},
 		{
 			{Name: "etcd voters", Do: c.voters, When: p.After(stepControl, stepMachineAPI, stepBootstrap)},
-			{Name: stepManifests, Do: c.addons, When: p.After(stepBootstrap)},
+			{Name: stepManifests, Do: unlessCorrected(p, c.addons), When: p.After(stepBootstrap)},
 			{Name: stepGroups, Do: p.nodeGroups, When: func() bool { return c.started }},
 		},
-		{{Name: stepReady, Do: p.nodesReady, When: p.After(stepGroups)}},
+		{{Name: stepReady, Do: unlessCorrected(p, p.nodesReady), When: p.After(stepGroups)}},
 		{{Name: "publish", Do: p.publish}},
 	}
 	if len(p.Spec.Addons) > 0 {
 		with := &lines[len(lines)-3]
-		*with = append(*with, runbook.Phase{Name: stepAddons, Do: c.beginAddons, When: p.After(stepBootstrap)})
+		*with = append(*with, runbook.Phase{Name: stepAddons, Do: unlessCorrected(p, c.beginAddons), When: p.After(stepBootstrap)})
 	}
 	last := len(lines) - 1
 	lines = [][]runbook.Phase{lines[0], lines[1], slices.Concat(lines[2:last]...), lines[last]}
@@ -101,11 +113,25 @@ func (p *provision) steps() [][]runbook.Phase {
 	return lines
 }
 
+// unlessCorrected leaves a step to the change that follows, since the recorded spec may be why it has failed.
+func unlessCorrected(p *provision, do func(workflow.Context) error) func(workflow.Context) error {
+	return func(ctx workflow.Context) error {
+		if p.corrected {
+			return nil
+		}
+		return do(ctx)
+	}
+}
+
 // provision is a running ProvisionCluster.
 type provision struct {
 	runbook.Runbook
 	in     api.ProvisionInput
 	result api.ProvisionResult
+	// mayChange and corrected are those of OpenRecord.
+	mayChange, corrected bool
+	// forChange is what a corrected creation leaves due.
+	forChange []string
 	// resumed says that creates of an earlier run may still take effect.
 	resumed       bool
 	pinned        cluster.Pinned
@@ -142,12 +168,16 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	out, err := runbook.Call(detached, &p.Caller, opts, runbook.ARecords.OpenRecord,
-		activities.OpenRecordInput{Cluster: p.in.Cluster, UID: p.Ref().UID, Source: p.in.Source})
+		activities.OpenRecordInput{Cluster: p.in.Cluster, UID: p.Ref().UID, Source: p.in.Source, MayChange: p.mayChange})
 	if err != nil {
 		return err
 	}
 	p.Spec, p.Progress.Cluster = out.Record.Spec, out.Record.Ref
-	p.pinned, p.resumed = out.Record.Pinned, out.Resumed
+	p.pinned, p.resumed, p.corrected = out.Record.Pinned, out.Resumed, out.Corrected
+	if p.corrected {
+		p.forChange = activities.DueAfterControlPlane(p.Spec)
+		p.Spec.Secrets = nil // their values may be missing, and this run sets none
+	}
 	p.result = api.ProvisionResult{Cluster: out.Record.Ref, Endpoint: out.Record.Endpoint}
 	if out.Ready {
 		p.result.Unchanged = true
@@ -250,7 +280,7 @@ func (p *provision) publish(ctx workflow.Context) error {
 		return err
 	}
 	// What the addons lack stays due until finishAddons, or the next ichor apply, has done it.
-	left := plan.DueOf(p.addonsWithout(p.appliedAddons))
+	left := append(plan.DueOf(p.addonsWithout(p.appliedAddons)), p.forChange...)
 	if err := p.save(ctx, activities.RecordChange{Phase: cluster.PhaseReady, Due: left}); err != nil {
 		return err
 	}
@@ -289,7 +319,7 @@ func (p *provision) recover(ctx workflow.Context, err error) error {
 	outcome := p.outcome()
 	outcome.Text += p.tables.left
 	if why != "" {
-		outcome.Text = "the cluster is not rolled back, because " + why + "; " + outcome.Text + "; a corrected spec needs that deletion first"
+		outcome.Text = "the cluster is not rolled back, because " + why + "; " + outcome.Text
 	}
 	if refusal != nil {
 		outcome = p.leave(detached, refusal)

@@ -83,7 +83,7 @@ type Record struct {
 	// Due is what the recorded spec demands and no upgrade has confirmed: "groups" have to be told their
 	// settings, "manifest/NAME" has to be applied, as has "addon/NAME", "secret/NAMESPACE/NAME#KEY" has to be set, and machines
 	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced; see DueRenewal, too. "bootstrap-manifests"
-	// have to be applied as Talos renders them. An upgrade that was stopped leaves it to the next one.
+	// have to be applied as Talos renders them, and "first-nodes" have to become ready. An upgrade that was stopped leaves it to the next one.
 	Due []string `json:"due,omitempty"`
 	// Unverified has "GROUP/CHECK" for each setting of machines that was changed, until a comparison has found the cluster to be as its
 	// spec says. Until then a machine without that setting fails each apply.
@@ -130,6 +130,11 @@ type Record struct {
 	Failure   string    `json:"failure,omitempty"`
 	CreatedAt time.Time `json:"createdAt"`
 	UpdatedAt time.Time `json:"updatedAt"`
+}
+
+// TakesCorrection reports whether the creation has not finished, and has come so far that another spec is a change of the cluster.
+func (r Record) TakesCorrection() bool {
+	return (r.Phase == PhaseCreating || r.Phase == PhaseFailed) && r.BootstrapMachine != "" && r.Recovery == nil && !r.IsImported()
 }
 
 // RolePolicy is a policy that a role of machines has for an addon, as cloud.Roles names them.
