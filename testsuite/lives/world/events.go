@@ -67,7 +67,7 @@ type Event struct {
 	Begun, Drained time.Time
 	// Peers is how many machines its group had, without those that were being deleted.
 	Peers int
-	// Pod says that it ran a ready pod of the workload, EmptyDir that this had an emptyDir, and Volumes that the node had local volumes.
+	// Pod says that it ran a ready pod of the workload, EmptyDir that this had an emptyDir, and Volumes that the node had local volumes which nobody gave up.
 	Pod, EmptyDir, Volumes bool
 }
 
@@ -90,7 +90,7 @@ func (w *World) note(by Caller, kind Kind, m *machine) Event {
 func (w *World) noteNamed(by Caller, kind Kind, of cluster.Ref, name string) Event {
 	e := Event{
 		At: time.Now(), Kind: kind, Cluster: of, Machine: name, By: by,
-		Begun: w.firstCalls[by.RunID], Drained: w.drains[name].began, Volumes: len(w.pinned[name]) > 0,
+		Begun: w.firstCalls[by.RunID], Drained: w.drains[name].began, Volumes: len(w.pinned[name]) > 0 && !w.givenUp[name],
 	}
 	if m := firstOf(w.existing(), func(m *machine) bool { return m.Name == name }); m != nil {
 		n := w.nodeObject(m)
