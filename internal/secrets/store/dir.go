@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -169,39 +170,41 @@ func (d *dir) listDirect(ctx context.Context, prefix string) ([]entry, error) {
 }
 
 func (d *dir) entries(ctx context.Context, prefix string, direct bool) ([]entry, error) {
-	var out []entry
-	folder := d.file(prefix)
-	err := filepath.WalkDir(folder, func(name string, de fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil // removed while we look, or nothing there at all
-			de = nil
-		}
-		if err := errors.Join(err, ctx.Err()); err != nil || de == nil {
-			return err
-		}
-		if direct && de.IsDir() && name != folder {
-			return fs.SkipDir
-		}
-		if de.IsDir() || strings.HasPrefix(de.Name(), ".") {
-			return nil
-		}
-		info, err := de.Info()
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(d.root, name)
-		if err != nil {
-			return err
-		}
-		out = append(out, entry{key: filepath.ToSlash(rel), modified: info.ModTime()})
-		return nil
-	})
+	out, err := d.walk(ctx, nil, prefix, direct)
 	if err != nil {
 		return nil, fileFault("list "+prefix, err)
 	}
 	slices.SortFunc(out, func(a, b entry) int { return strings.Compare(a.key, b.key) })
+	return out, nil
+}
+
+// walk appends the objects in a folder. It follows links, as reads and writes do, and leaves out folders that no key can name, such as
+// lost+found, which only root may read.
+func (d *dir) walk(ctx context.Context, out []entry, folder string, direct bool) ([]entry, error) {
+	files, err := os.ReadDir(d.file(folder))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		err = nil // removed while we look, or nothing there at all
+	}
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		if strings.HasPrefix(f.Name(), ".") || direct && f.IsDir() {
+			continue
+		}
+		key := path.Join(folder, f.Name())
+		switch info, err := os.Stat(d.file(key)); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return nil, err
+		case !info.IsDir():
+			out = append(out, entry{key: key, modified: info.ModTime()})
+		case !direct && validKey(f.Name()) == nil:
+			if out, err = d.walk(ctx, out, key, false); err != nil {
+				return nil, err
+			}
+		}
+	}
 	return out, nil
 }
 
@@ -217,10 +220,10 @@ func (d *dir) remove(ctx context.Context, key string) error {
 }
 
 // removeFolders lets folders go with their last object. One that is not empty
-// refuses, which is the wanted end of the loop.
+// refuses, which is the wanted end of the loop. So does a link.
 func (d *dir) removeFolders(folder string) {
 	for ; folder != "."; folder = path.Dir(folder) {
-		if os.Remove(d.file(folder)) != nil {
+		if syscall.Rmdir(d.file(folder)) != nil {
 			return
 		}
 	}

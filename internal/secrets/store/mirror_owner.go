@@ -15,19 +15,40 @@ func (m Mirror) managed(ctx context.Context) ([]Summary, error) {
 	return slices.DeleteFunc(all, func(s Summary) bool { return s.Err != nil || !s.Phase.Managed() }), err
 }
 
-// barClusters marks all records as outdated when the store has lost its mirror to a successor. The marks in the clusters would tell that
-// too, but the successor may have closed them to this machine. It happens once, so that a takeover lasts. It leaves out a store that has
-// never written the mirror: a copy, which a person adopts, or one whose state was lost.
+// barClusters marks all records as outdated when the store has lost its mirror to a successor, or is a restored copy. The marks in the
+// clusters would tell that too, but these may have new CAs, or be closed to this machine. It happens once, so that a takeover lasts. It
+// leaves out a store whose state was lost, and the clusters that a person has given to a copy already.
 func (m Mirror) barClusters(ctx context.Context, state mirrorState) error {
-	if state.Superseded || state.Generation == 0 || state.Inode != Inode(rootOf(m.store)) {
+	if state.Superseded || state.Generation == 0 {
 		return nil
 	}
+	isCopy := state.Inode != Inode(rootOf(m.store))
 	all, err := m.managed(ctx)
 	for _, s := range all {
-		_, _, failed := m.store.ChangeRecord(ctx, s.Ref, func(r *cluster.Record) { r.Temporal.Outdated = true })
+		_, _, failed := m.store.ChangeRecord(ctx, s.Ref, func(r *cluster.Record) {
+			r.Temporal.Outdated = r.Temporal.Outdated || !isCopy || !r.Temporal.Since.After(state.Copied)
+		})
 		err = errors.Join(err, failed)
 	}
 	return err
+}
+
+// refuseCopy keeps a copy of the store from the mirror until it has all clusters. The mirror is its own from then on.
+func (m Mirror) refuseCopy(ctx context.Context, state *mirrorState) error {
+	own := Inode(rootOf(m.store))
+	if state.Inode == own {
+		return nil
+	}
+	all, err := m.managed(ctx)
+	if err != nil {
+		return err
+	}
+	place := m.store.Place()
+	if len(all) == 0 || slices.ContainsFunc(all, func(s Summary) bool { return s.Record.Temporal.Store != place }) {
+		return fault.New(fault.Conflict, "", "this store is a copy, and the original may still use the mirror")
+	}
+	state.Inode = own
+	return nil
 }
 
 // refuseOutdated keeps a store that has lost all its clusters from taking the mirror from the copy that has them.

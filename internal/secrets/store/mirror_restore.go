@@ -40,24 +40,25 @@ func Restore(ctx context.Context, o Options, where string, ask func() (secrets.V
 		return out, err
 	}
 	defer func() { _ = from.Close() }() // nothing is buffered
-	if current, err := isCurrent(ctx, o, from); current || err != nil {
+	suffix := ".before-" + from.now().UTC().Format(backupTime)
+	switch current, err := isCurrent(ctx, o, from); {
+	case err != nil:
 		return out, err
+	case current: // it may have lost only its key
+		return out, fileFault(opRestore, replaceKeyFile(o.KeyFile(), root+suffix+".key", typed))
 	}
 	staged := root + ".restoring"
 	if out.Damaged, err = download(ctx, from, where, staged); err != nil {
 		return out, err
 	}
-	suffix := ".before-" + from.now().UTC().Format(backupTime)
 	switch err := os.Rename(root, root+suffix); {
 	case err == nil:
 		out.Former = root + suffix
 	case !errors.Is(err, fs.ErrNotExist):
 		return out, fileFault(opRestore, err)
 	}
-	if !typed.Empty() {
-		if err := replaceKeyFile(o.KeyFile(), root+suffix+".key", typed); err != nil {
-			return out, fileFault(opRestore, err)
-		}
+	if err := replaceKeyFile(o.KeyFile(), root+suffix+".key", typed); err != nil {
+		return out, fileFault(opRestore, err)
 	}
 	out.Made = true
 	return out, fileFault(opRestore, errors.Join(os.Rename(staged, root), syncDir(filepath.Dir(root))))
@@ -146,8 +147,11 @@ func download(ctx context.Context, from *Store, where, folder string) ([]string,
 	return damaged, from.Sources().writeJSON(ctx, mirrorGenerationKey, generation)
 }
 
-// replaceKeyFile writes a key file, and keeps one that is there under another name.
+// replaceKeyFile writes a key file unless the key is empty, and keeps one that is there under another name.
 func replaceKeyFile(name, former string, key secrets.Value) error {
+	if key.Empty() {
+		return nil
+	}
 	folder := filepath.Dir(name)
 	temp, err := (&dir{root: folder}).writeTemp(folder, []byte(key.RevealString()+"\n"))
 	if err != nil {

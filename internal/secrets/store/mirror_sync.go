@@ -78,8 +78,8 @@ func (m Mirror) pass(ctx context.Context, setting mirrorSetting, state *mirrorSt
 	if generation > state.Generation {
 		return cmp.Or(m.barClusters(ctx, *state), error(errSuperseded))
 	}
-	if state.Inode != Inode(rootOf(m.store)) {
-		return fault.New(fault.Conflict, "", "this store is a copy, and the original may still use the mirror")
+	if err := m.refuseCopy(ctx, state); err != nil {
+		return err
 	}
 	removed, err := removals(rootOf(m.store))
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -253,5 +254,72 @@ func TestMirrorRefuses(t *testing.T) {
 	succeeds(t, err, errorOf(store.Open(ctx, store.Options{URL: dirURL(done.Former)})))
 	if names, err := mustOpen(t, store.Options{URL: dirURL(otherRoot)}).Sources().Names(ctx); err != nil || !slices.Contains(names, "fleet") {
 		t.Errorf("sources %v, %v", names, err)
+	}
+}
+
+// People move a store, or its backups, to a larger disk, and leave a link. The root of a disk has a folder that only root can read.
+func TestMirrorOfAStoreOnAnotherDisk(t *testing.T) {
+	for _, moved := range []string{".", "backups"} {
+		t.Run(moved, func(t *testing.T) {
+			m, ctx := newMachine(t), t.Context()
+			link, disk := filepath.Join(m.root, moved), filepath.Join(t.TempDir(), "disk")
+			succeeds(t, os.Rename(link, disk), os.Symlink(disk, link), m.backUp("second"))
+			want := contents(t, m.Store)
+			succeeds(t, os.Mkdir(filepath.Join(disk, "lost+found"), 0o700), os.WriteFile(filepath.Join(disk, "lost+found", "12"), nil, 0o600))
+			succeeds(t, m.Mirror().Sync(ctx))
+			if keys, err := m.List(ctx, ""); err != nil || want[store.BackupKey(mirrored, "second")] == "" || strings.Contains(strings.Join(keys, " "), "lost") {
+				t.Errorf("the store lists %v, %v", keys, err)
+			}
+			m.wantRestored(want)
+		})
+	}
+}
+
+func TestMirrorFollowsTheCopyThatHasAllClusters(t *testing.T) {
+	m, ctx := newMachine(t), t.Context()
+	other := cluster.Ref{Name: "other", UID: "u2"}
+	succeeds(t, errorOf(m.PutRecord(ctx, cluster.Record{Schema: 1, Ref: other, Phase: cluster.PhaseReady}, 0)), m.Mirror().Sync(ctx))
+	copied := m
+	copied.root = filepath.Join(t.TempDir(), "store")
+	succeeds(t, os.CopyFS(copied.root, os.DirFS(m.root)))
+	copied.Store = mustOpen(t, store.Options{URL: dirURL(copied.root), Key: dirURL(m.root + ".key")})
+	for _, ref := range []cluster.Ref{mirrored, other} {
+		wantKind(t, copied.Mirror().Sync(ctx), fault.Conflict)
+		_, _, err := copied.ChangeRecord(ctx, ref, func(r *cluster.Record) { r.Temporal.Store = copied.Place() }) // as its worker does after a takeover
+		succeeds(t, err)
+	}
+	succeeds(t, copied.Mirror().Sync(ctx))
+	if wantKind(t, m.Mirror().Sync(ctx), fault.Conflict); !m.isOutdated() {
+		t.Error("the original goes on")
+	}
+	m.wantRestored(contents(t, copied.Store))
+}
+
+func TestRestorePutsBackALostKeyFile(t *testing.T) {
+	m := newMachine(t)
+	succeeds(t, m.backUp("later"), os.Remove(m.root+".key"))
+	want := contents(t, m.Store)
+	succeeds(t, errorOf(m.restoreTo(m.root)))
+	if diff := cmp.Diff(want, contents(t, mustOpen(t, store.Options{URL: dirURL(m.root)}))); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// After a rotation of the CAs, a restored store cannot read the marks in its clusters.
+func TestMirrorBarsARestoredStore(t *testing.T) {
+	for name, takenOver := range map[string]bool{"at its first pass": false, "unless it was adopted before that": true} {
+		t.Run(name, func(t *testing.T) {
+			m, ctx := newMachine(t), t.Context()
+			older := filepath.Join(t.TempDir(), "store")
+			succeeds(t, os.CopyFS(older, os.DirFS(m.root)), errorOf(m.PutObject(ctx, store.BundleKey(mirrored), value("rotated"))), m.Mirror().Sync(ctx))
+			succeeds(t, os.RemoveAll(m.root), os.Rename(older, m.root))
+			if s, err := m.Mirror().Status(ctx); takenOver {
+				succeeds(t, err)
+				m.change(func(r *cluster.Record) { r.MoveTo("own", s.Copied.Add(time.Second)) })
+			}
+			if wantKind(t, m.Mirror().Sync(ctx), fault.Conflict); m.isOutdated() == takenOver {
+				t.Errorf("it is outdated: %t", m.isOutdated())
+			}
+		})
 	}
 }
