@@ -34,7 +34,7 @@ var (
 		"addons list", "addons render", "audit", "backups", "codec-server", "compare", "doctor", "down", "fleet show", "group", "groups", "init", "list",
 		"machines inspect", "machines list", "notify", "plan", "source list", "source show", "spec schema", "spec show", "status", "store create", "up",
 		"validate", "version", "watch",
-		"console", "login", "server", "access", "token list", "logs", "support", "store repair",
+		"console", "login", "server", "access", "token list", "logs", "support", "store repair", "spec get",
 	}
 )
 

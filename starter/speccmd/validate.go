@@ -122,9 +122,9 @@ func validateFolder(ctx context.Context, a *cli.App, folder string) error {
 
 // NewSpec returns the command spec.
 func NewSpec(a *cli.App) *cobra.Command {
-	c := &cobra.Command{Use: "spec", Short: "Show or publish a spec, or print the schema", Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "spec", Short: "Show, get or publish a spec, or print the schema", Args: cobra.NoArgs}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	c.AddCommand(newSpecShow(a), newSpecPublish(a), newSpecSchema(a))
+	c.AddCommand(newSpecShow(a), newSpecGet(a), newSpecPublish(a), newSpecSchema(a))
 	return c
 }
 
