@@ -141,6 +141,7 @@ func TestStatusAndDoctorRemindOfTheMirrorAndTheKey(t *testing.T) {
 	})
 	t.Run("declined", func(t *testing.T) {
 		r := newAtRisk(t)
+		opstest.WantText(t, r.person("", "list").Sees(), noMirror, unsavedKey)
 		advice.Follow(t, r.person("", "doctor"), noMirror, remedy.DeclineMirror())
 		advice.Follow(t, r.person("", "doctor"), unsavedKey, remedy.ConfirmKey())
 	})

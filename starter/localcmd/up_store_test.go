@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/starter/cli"
 )
 
 func TestUpChecksTheStore(t *testing.T) {
@@ -48,6 +49,23 @@ func TestUpChecksTheStore(t *testing.T) {
 	want("the same store key by another name", &saved, false, true, false)
 	c.StoreKey = "base64key://" + strings.Repeat("A", 43) + "="
 	want("another store key", &saved, false, true, true)
+}
+
+// A restore empties Temporal, which may have the workflows of another store.
+func TestUpFromLeavesNoOtherStoreUnasked(t *testing.T) {
+	previous := &local.Config{Store: "file://" + t.TempDir() + "/store"}
+	c := &local.Config{Store: "file://" + t.TempDir() + "/other", StoreKey: "base64key://" + strings.Repeat("A", 43) + "="}
+	u := &upCommand{app: new(cli.App), from: "file://" + t.TempDir(), flags: new(pflag.FlagSet)}
+	if err := u.restore(t.Context(), previous, c); err != nil {
+		t.Errorf("it has asked the mirror: %v", err)
+	}
+	if _, err := u.checkStore(t.Context(), previous, c); !fault.Is(err, fault.Conflict) {
+		t.Errorf("the other store is not refused: %v", err)
+	}
+	u.adoptStore = true
+	if err := u.restore(t.Context(), previous, c); !fault.Is(err, fault.NotFound) {
+		t.Errorf("with --adopt-store, an empty mirror gives: %v", err)
+	}
 }
 
 // A worker that --worker has named is found again without the flag.

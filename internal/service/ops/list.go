@@ -83,6 +83,9 @@ func (a reader) List(ctx context.Context, f ListQuery) (out ClusterList, err err
 		return !recorded[name] && !f.Behind && selector.Empty() && f.Within.Has(name, nil)
 	}
 	items = clusterview.WithProblems(ctx, a.queue, st, items, unrecorded, f.Overview, &out.Warned)
+	if !f.Overview { // each row has them otherwise
+		clusterview.TellLoss(ctx, &out.Warned, st, items)
+	}
 	for _, i := range items {
 		tellKeptVolumes(&out.Warned, i.Name, i.KeptVolumes)
 	}
