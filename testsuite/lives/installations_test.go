@@ -252,3 +252,86 @@ func TestTemporalHealsFromTheStore(t *testing.T) {
 		l.soon("the group is paused again", func() bool { return l.isPaused(workers) })
 	})
 }
+
+func TestHealedGroupsRepairWhatFailedMeanwhile(t *testing.T) {
+	for _, group := range []string{workers, planes} {
+		afterCreation(t, "a machine of "+group+" is stopped", file{planes: 3, max: 3, stores: workers, repairsPlanes: true}, func(l *life) {
+			node, since := l.names(group)[0], len(l.world.Events())
+			l.loseTemporal()
+			l.dies(node, l.world.SwitchOff)
+			if l.wantNoneOf(since, world.Created, world.Deleted); !l.isReady(node) {
+				l.t.Fatal("it is not started")
+			}
+		})
+	}
+
+	afterCreation(t, "a control plane dies", file{planes: 3, max: 3, repairsPlanes: true}, func(l *life) {
+		dead := l.names(planes)[0]
+		l.loseTemporal()
+		l.dies(dead, l.world.Kill)
+		if !l.within(2*time.Hour, func() bool { return len(l.lostGroups()) == 0 && !l.exists(dead) && l.unhealthy() == "" }) {
+			l.t.Fatal("it is not replaced")
+		}
+	})
+}
+
+// None of these may look like an outdated store, to the owner or to a successor.
+func TestOwnOperationsBarNobody(t *testing.T) {
+	afterCreation(t, "one after the other", file{planes: 1, max: 3}, func(l *life) {
+		goesOn := func() {
+			l.t.Helper()
+			time.Sleep(healing + 3*time.Minute)
+			if rec, lost := l.record(), l.lostGroups(); !l.world.OwnerMark().Equal(rec.Mark()) || rec.Temporal.Outdated || len(lost) > 0 {
+				l.t.Fatalf("the mark is %v, the record has %+v, and %s do not run", l.world.OwnerMark(), rec.Temporal, lost)
+			}
+		}
+		goesOn()
+		l.ichor("backup", demo)
+		l.loseTemporal()
+		goesOn()
+		l.world.Vanish(l.names(planes)[0])
+		l.ichor("restore", demo, "--yes") // the mark of the former namespace comes back
+		goesOn()
+		l.ichor("rotate", demo, "talos-ca", "kubernetes-ca", "--yes")
+		goesOn()
+		l.loseControlPlanes()
+		l.ichor("recover", demo, "--yes")
+		goesOn()
+		l.loseTemporal()
+		goesOn()
+	})
+}
+
+// The former control planes have another etcd, and must stay off.
+func TestRestoreIsCutOffWithTemporal(t *testing.T) {
+	for name, c := range map[string]struct{ planes, stopped int }{"a stopped one": {1, 1}, "a lost one": {1, 0}, "two of three are stopped": {3, 2}} {
+		afterCreation(t, name, file{planes: c.planes, max: 3, repairsPlanes: true}, func(l *life) {
+			old := l.names(planes)
+			l.ichor("backup", demo)
+			for i, node := range old {
+				if i < c.stopped {
+					l.world.SwitchOff(node)
+				} else {
+					l.world.Vanish(node)
+				}
+			}
+			l.ichor("restore", demo, "--yes", "--detach")
+			for !slices.ContainsFunc(l.machines(planes), func(m world.Machine) bool { return !slices.Contains(old, m.Name) && m.Ready && m.EtcdMember }) {
+				if time.Sleep(time.Second); l.idle() {
+					l.t.Fatal("the restore has ended")
+				}
+			}
+			l.loseTemporal()
+			since := len(l.world.Events())
+			l.wantNoneOf(since, world.Created, world.Deleted)
+			if slices.ContainsFunc(l.machines(planes), func(m world.Machine) bool { return slices.Contains(old, m.Name) && m.Alive }) {
+				l.t.Fatal("a former control plane was started")
+			}
+			advice.Follow(l.t, answersYes(l.person("status", demo)), "a restore has not finished", remedy.Restore(demo))
+			time.Sleep(healing)
+			if l.wantEvents(since, world.Created, 0); l.unhealthy() != "" {
+				l.t.Fatal(l.unhealthy())
+			}
+		})
+	}
+}

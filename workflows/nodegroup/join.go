@@ -117,7 +117,7 @@ func (w *joinWatch) advance(ctx workflow.Context, m *api.Member, f wire.MemberFa
 		if !w.replacer.replaceFirst(ctx, m, err) {
 			w.replacer.failMember(workflow.Now(ctx), f.ID, err)
 		}
-	case f.Joined && w.wasDown(workflow.Now(ctx), m) && runbook.Since(ctx, runbook.Release3):
+	case w.wasDown(workflow.Now(ctx), m, f) && runbook.Since(ctx, runbook.Release3):
 		w.handleNodeReady(workflow.Now(ctx), m)
 		w.setPhase(workflow.Now(ctx), f.ID, api.MemberReady, nodeNotReady)
 		m.NotReady = workflow.Now(ctx)
@@ -129,10 +129,12 @@ func (w *joinWatch) advance(ctx workflow.Context, m *api.Member, f wire.MemberFa
 	}
 }
 
-// wasDown reports whether an adopted worker node has had the time of a new one to become ready. It has failed while the group did not run
-// then. It has no deadline, so it counts as having been ready, and RepairNodes looks after it.
-func (w *joinWatch) wasDown(now time.Time, m *api.Member) bool {
-	return m.Adopted && m.Found && w.in.Role == cluster.RoleWorker && w.in.Standalone == nil && now.Sub(afterOutage(m, m.Accepted)) > w.Timing().Provision
+// wasDown reports whether an adopted machine that is stopped, or has a node, has had the time of a new one to become ready. It has failed while
+// the group did not run then, so it counts as having been ready, and RepairNodes looks after it. A creation or recovery judges its own
+// control planes and stopped machines.
+func (w *joinWatch) wasDown(now time.Time, m *api.Member, f wire.MemberFact) bool {
+	down := f.Joined && w.in.Role == cluster.RoleWorker || (f.Joined || f.State == cloud.MachineStopped) && !w.in.BeforeAPI && !m.Kept
+	return down && m.Adopted && m.Found && w.in.Standalone == nil && now.Sub(afterOutage(m, m.Accepted)) > w.Timing().Provision
 }
 
 // beforeAPI reports whether the group started before the Kubernetes API and has got no answer from it

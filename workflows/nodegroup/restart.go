@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -64,6 +65,34 @@ func (r *run) pauseIfHealedBelowMin(ctx workflow.Context) {
 	healed := info.Memo.GetFields()[api.MemoHealed] != nil && info.ContinuedExecutionRunID == "" && !r.takesOver
 	if healed && r.in.Role == cluster.RoleWorker && r.state.Paused == nil && !r.state.Ending && r.targetSize() < r.in.Min {
 		r.state.Paused = &api.PauseStatus{Since: workflow.Now(ctx), Reason: "it was started again with fewer machines than its min"}
+	}
+}
+
+// findCutOffRestore connects adopted control planes as a restore had them, if none of the recorded ones runs and there are others. Repair
+// then starts no old one, whose etcd is another, and the next restore continues with the new ones.
+func (r *run) findCutOffRestore(ctx workflow.Context) {
+	if r.in.Role != cluster.RoleControlPlane || r.in.Standalone != nil || r.in.BeforeAPI || r.takesOver || r.state.Ending || len(r.state.Members) == 0 ||
+		!runbook.Since(ctx, runbook.Release3) {
+		return
+	}
+	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: r.in.Cluster.Name})
+	if err != nil || rec.Ref != r.in.Cluster {
+		return
+	}
+	var added []*api.Member
+	for _, m := range r.state.Members {
+		if !slices.ContainsFunc(rec.ControlPlanes, func(n cluster.NodeAddress) bool { return n.MachineID == m.ID }) {
+			added = append(added, m)
+		} else if m.CloudState != cloud.MachineStopped {
+			return
+		}
+	}
+	for i, n := range rec.ControlPlanes[:min(len(added), len(rec.ControlPlanes))] {
+		added[i].For = n.MachineID
+		if old := r.member(n.MachineID); old != nil {
+			old.Kept, old.Node, old.Adopted = true, true, false
+			r.setPhase(workflow.Now(ctx), old.ID, api.MemberReady, "replaced by "+added[i].Name+"; kept until the restored cluster is ready")
+		}
 	}
 }
 

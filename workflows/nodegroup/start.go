@@ -21,6 +21,7 @@ func (r *run) start(ctx workflow.Context, former *formerRun) error {
 	r.openAccount(ctx)
 	r.adoptMachines(ctx)
 	r.pauseIfHealedBelowMin(ctx)
+	r.findCutOffRestore(ctx)
 	if r.takesOver {
 		takeover{r, former}.inherit(ctx)
 	}

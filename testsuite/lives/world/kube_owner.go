@@ -21,11 +21,11 @@ func (k kubeAPI) SetOwnerMark(ctx context.Context, mark cluster.OwnerMark) error
 	})
 }
 
-// OwnerMark returns that of the first cluster.
+// OwnerMark returns that in the etcd of the newest control plane.
 func (w *World) OwnerMark() cluster.OwnerMark {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.planes[0].etcd.state.owner
+	return w.planes[len(w.planes)-1].etcd.state.owner
 }
 
 // RemoveOwnerMark makes the first cluster one that an older release has created.
