@@ -111,6 +111,16 @@ func TestCorrectedCreation(t *testing.T) {
 		l.wantTwoWorkers()
 	})
 
+	beforeCreation(t, "with kine, and a worker that loses results", func(l *life) {
+		l.file = file{planes: 1, max: 3, more: restoredKine, flaws: flaws{breaks: workers}}
+		l.world.AddDatabase("first", databasePassword)
+		l.world.SetSecret(restoredURL, world.DatabaseURL("first", databasePassword))
+		machines := l.failsToCreate(l.file.String())
+		l.file.breaks = ""
+		l.losingResults([]string{"OpenRecord", "UpdateRecord", "KeepTables", "SettleRecord"}, func() { l.detached("apply", "-f", "-", "--yes") })
+		l.isFinished(machines)
+	})
+
 	beforeCreation(t, "from Git", func(l *life) {
 		l.followed = true
 		l.file = file{planes: 1, max: 3, batch: true, flaws: flaws{breaks: workers}}
