@@ -82,14 +82,7 @@ func run(ctx context.Context, args []string) (err error) {
 	defer temporal.Close()
 	sys.Payloads, sys.Namespace = opts.DataConverter, opts.Namespace
 	seen.Readiness("temporal", connect.Ready(temporal, opts.Namespace))
-	err = whileUnavailable(ctx, firstRetry, seen.Logger(), func(ctx context.Context) error {
-		err := prepareNamespace(ctx, temporal, opts.Namespace, seen.Logger())
-		if err != nil {
-			starting.note(err.Error())
-		}
-		return err
-	})
-	if err != nil {
+	if err := awaitNamespace(ctx, temporal, opts.Namespace, &starting, seen); err != nil {
 		return err
 	}
 	// Histories name the version then. Otherwise the SDK reads the whole program at each start to name its MD5 sum.
@@ -113,6 +106,17 @@ func run(ctx context.Context, args []string) (err error) {
 	<-ctx.Done()
 	seen.Logger().Info("stopping")
 	return nil
+}
+
+// awaitNamespace prepares the namespace once Temporal is available. Until then, the readiness check has the cause.
+func awaitNamespace(ctx context.Context, temporal client.Client, namespace string, starting *startup, seen *telemetry.Telemetry) error {
+	return whileUnavailable(ctx, firstRetry, seen.Logger(), func(ctx context.Context) error {
+		err := prepareNamespace(ctx, temporal, namespace, seen.Logger())
+		if err != nil {
+			starting.note(err.Error())
+		}
+		return err
+	})
 }
 
 // dial connects to Temporal by the same settings as the temporal CLI, and encrypts payloads if

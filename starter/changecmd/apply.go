@@ -131,10 +131,7 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 		rec, p, err = u.takeOver(ctx, a, t, st, rec, l, p, in.Prune, planFile != "")
 	}
 	if err == nil {
-		err = p.OrderMirror(ctx, st)
-	}
-	if err == nil && p.Exists == "" && !u.yes {
-		err = cli.PrepareForLoss(ctx, a, st)
+		err = u.secureStore(ctx, a, st, p)
 	}
 	if err != nil {
 		return err
@@ -142,6 +139,14 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 	in.Shrink, in.Prune = p.Removals.Has(preview.AboveMax), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
 	u.configs = p.Configs
 	return u.apply(ctx, a, t, st, rec, l, in)
+}
+
+// secureStore orders the mirror that a confirmed plan names. Before a creation, it asks a person for what the store still lacks to outlive its machine.
+func (u *changeFlags) secureStore(ctx context.Context, a *cli.App, st *store.Store, p plancmd.Plan) error {
+	if err := p.OrderMirror(ctx, st); err != nil || p.Exists != "" || u.yes {
+		return err
+	}
+	return cli.PrepareForLoss(ctx, a, st)
 }
 
 // apply starts ApplyCluster. Without any worker, that waits for one.

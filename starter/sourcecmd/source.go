@@ -106,13 +106,8 @@ func addSource(ctx context.Context, a *cli.App, f sourceFlags, changed func(flag
 		return err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	if problems := src.Validate(); !problems.Has("name") {
-		if src, err = st.Sources().Get(ctx, f.Name); fault.Is(err, fault.NotFound) {
-			src, err = gitops.GitSource{Name: f.Name, UID: rand.Text(), Branch: f.Branch}, nil
-		}
-		if err != nil {
-			return err
-		}
+	if src, err = storedOrNew(ctx, st, src); err != nil {
+		return err
 	}
 	was := src
 	if err := f.settings(&src, changed); err != nil {
@@ -159,6 +154,19 @@ func addSource(ctx context.Context, a *cli.App, f sourceFlags, changed func(flag
 	}
 	fmt.Fprintf(a.Out, "Source %s syncs from branch %s of %s; check it with: %s\n", src.Name, src.Branch, src.Repository, remedy.ShowSource(src.Name))
 	return nil
+}
+
+// storedOrNew returns the stored source with the name of src, or else src with a UID. An invalid name is left to the check of the settings.
+func storedOrNew(ctx context.Context, st *store.Store, src gitops.GitSource) (gitops.GitSource, error) {
+	if problems := src.Validate(); problems.Has("name") {
+		return src, nil
+	}
+	stored, err := st.Sources().Get(ctx, src.Name)
+	if fault.Is(err, fault.NotFound) {
+		src.UID = rand.Text()
+		return src, nil
+	}
+	return stored, err
 }
 
 // changeWaves refuses waves that the workers would ignore or watch too seldom, and asks before the removal of waves lets held changes
