@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -54,10 +55,14 @@ func TestKineRestoreWithoutABackupOfThePresent(t *testing.T) {
 		s.wantObjects(shopObject, lastObject)
 
 		s.blocks("restore demo --snapshot "+key, "invalid page")
-		if time.Sleep(10 * time.Minute); !s.db.HasObject(lastObject) {
-			s.t.Fatal("the objects were replaced without a decision")
-		}
 		s.does("resume demo")
+		if time.Sleep(10 * time.Minute); !s.db.HasObject(lastObject) {
+			s.t.Fatal("the objects were replaced without a consent")
+		}
+		skip := string(remedy.RestoreWithoutBackup(demo, key, false))
+		s.isBlocked("invalid page", "ichor cancel demo", skip)
+		s.does("cancel demo")
+		s.does(strings.TrimPrefix(skip, "ichor ") + " --yes --detach")
 		s.soon("the objects are replaced", func() bool { return !s.db.HasObject(lastObject) })
 
 		// The raise of the revision names a database that does not answer.

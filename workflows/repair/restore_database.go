@@ -238,8 +238,12 @@ func (k *kineRestoration) saveAt(ctx workflow.Context, at time.Time, before stri
 	}
 	if k.in.SkipFailedBackup { // no run of an older release has it
 		err = try(ctx)
-	} else if err = k.RetryWhenResumed(ctx, "backup", try); runbook.KindOf(err) == fault.Invalid {
-		if err := k.awaitConsent(ctx, before, err); err != nil {
+	} else {
+		err = k.RetryWhenResumed(ctx, "backup", try)
+	}
+	// Runs from before runbook.Release3 take a resume for the consent.
+	for asks := !k.in.SkipFailedBackup; asks && runbook.KindOf(err) == fault.Invalid; asks = runbook.Since(ctx, runbook.Release3) {
+		if err := k.awaitRetry(ctx, before, err); err != nil {
 			return false, err
 		}
 		err = k.RetryWhenResumed(ctx, "backup", try) // the cause may be removed
@@ -256,11 +260,16 @@ func (k *kineRestoration) saveAt(ctx workflow.Context, at time.Time, before stri
 	return true, nil
 }
 
-// awaitConsent blocks the run until a person accepts that objects are replaced without a backup.
-func (k *kineRestoration) awaitConsent(ctx workflow.Context, before string, cause error) error {
-	return k.ask(ctx, fmt.Sprintf("the objects from before %s cannot be backed up: %s — the Kubernetes API is down. To try once more, and otherwise "+
-		"replace them without a backup, which loses them for good, run: %s. To keep what the database has, cancel, then run: %s",
-		before, runbook.MessageOf(cause), remedy.Resume(k.in.Cluster), remedy.Restore(k.in.Cluster)))
+// awaitRetry blocks the run, whose input has no consent to replace objects without a backup.
+func (k *kineRestoration) awaitRetry(ctx workflow.Context, before string, cause error) error {
+	name, retry := k.in.Cluster, "To try again"
+	if !runbook.Since(ctx, runbook.Release3) {
+		retry = "To try once more, and otherwise lose them for good"
+	}
+	skip := remedy.RestoreWithoutBackup(name, k.in.Snapshot.Key, k.in.UnreachableIsLost).WithFile(k.in.Pool != cluster.Source{} || k.in.Admins != nil)
+	return k.ask(ctx, fmt.Sprintf("the objects from before %s cannot be backed up: %s — the Kubernetes API is down. %s, run: %s. Otherwise run: %s. "+
+		"Then, to keep what the database has, run: %s. Or, to replace the objects without a backup, which loses them for good, run: %s",
+		before, runbook.MessageOf(cause), retry, remedy.Resume(name), remedy.Cancel(name), remedy.Restore(name), remedy.Losing(skip, k.in.Lose...)))
 }
 
 // ask blocks the run until a person resumes it.
