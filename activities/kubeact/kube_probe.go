@@ -14,7 +14,7 @@ import (
 // ProbeClusterInput names a cluster.
 type ProbeClusterInput struct {
 	Ref cluster.Ref `json:"ref"`
-	// Etcd counts a running member of etcd as an answer, even without a leader, if that has the objects of a ready cluster.
+	// Etcd counts a running member of etcd as an answer, even without a leader, if that has the objects of a ready or recovered cluster.
 	Etcd bool `json:"etcd,omitempty"`
 	// Patient asks a silent cluster again for Timing.Settle.
 	Patient bool `json:"patient,omitempty"`
@@ -32,7 +32,7 @@ func (k *Kube) ProbeCluster(ctx context.Context, in ProbeClusterInput) (bool, er
 	if err != nil {
 		return false, err
 	}
-	etcd := in.Etcd && rec.Phase == cluster.PhaseReady && !rec.Spec.HasDatabase()
+	etcd := in.Etcd && (rec.Phase == cluster.PhaseReady || rec.RecoversControlPlanes()) && !rec.Spec.HasDatabase()
 	for end := time.Now().Add(k.Timing.Settle()); !k.answers(ctx, rec, bundle, etcd); {
 		if !in.Patient || time.Now().After(end) {
 			return false, ctx.Err()

@@ -74,6 +74,10 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 		out.Message += r.admins.CloseFormer(ctx)
 	}
 	out.Message += runbook.ControlPlanes{Runbook: &r.Runbook}.NotWorking(ctx)
+	if r.unready != nil {
+		return none, runbook.Fail(runbook.KindOf(r.unready), "%s. Its nodes are not all ready: %s. If the spec is the cause, correct it; then run: %s",
+			out.Message, runbook.MessageOf(r.unready), remedy.ApplyEdited(remedy.File))
+	}
 	return out, nil
 }
 
@@ -88,6 +92,20 @@ type recovery struct {
 	admins *runbook.Administrators
 	// rotations is what the result says about secrets that are newer than the data of etcd.
 	rotations string
+	// unready is the failure of a control plane's node, which is left to a change.
+	unready error
+}
+
+// awaitReady waits for the nodes. The recorded spec may be why a control plane fails, and only that of a ready cluster can be corrected. So
+// that failure does not stop the other steps, and the nodes stay due.
+func (r *recovery) awaitReady(ctx workflow.Context) error {
+	err := r.awaitNodes(ctx, r.left.Accepts)
+	failed := slices.ContainsFunc(r.control.members(), func(m api.MemberStatus) bool { return m.Phase == api.MemberFailed })
+	if err == nil || ctx.Err() != nil || !failed || !runbook.Since(ctx, runbook.Release3) {
+		return err
+	}
+	r.unready, r.forChange = err, activities.DueUntilFirstNodes()
+	return nil
 }
 
 // steps are those of ProvisionCluster. The first one is replaced, etcd is restored instead of bootstrapped, and nodes may be lost.
@@ -101,7 +119,7 @@ func (r *recovery) steps() [][]runbook.Phase {
 			case stepBootstrap:
 				line[i] = runbook.Phase{Name: stepBootstrap, Do: r.restore, When: r.After(stepControl, stepMachineAPI)}
 			case stepReady:
-				line[i].Do = func(ctx workflow.Context) error { return r.awaitNodes(ctx, r.left.Accepts) }
+				line[i].Do = r.awaitReady
 			}
 		}
 	}
@@ -293,5 +311,14 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 	if temporal.IsCanceledError(err) {
 		return temporal.NewCanceledError("what was created stays; run the same command to continue")
 	}
-	return runbook.Fail(runbook.KindOf(err), "%s; what was created is kept; run the same command to continue", runbook.Cause(err))
+	const kept = "%s; what was created is kept; run the same command to continue"
+	if len(r.control.reachable()) == 0 {
+		return runbook.Fail(runbook.KindOf(err), kept, runbook.Cause(err))
+	}
+	key := r.backup.Backup.Key
+	if r.Spec.HasDatabase() { // it has the objects by now
+		key = ""
+	}
+	return runbook.Fail(runbook.KindOf(err), kept+". If the new control planes are lost or broken, first replace them with: %s",
+		runbook.Cause(err), remedy.RestoreFrom(r.in.Cluster, key))
 }

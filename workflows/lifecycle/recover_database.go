@@ -44,7 +44,8 @@ func (r *recovery) nextGeneration(ctx workflow.Context) error {
 	lost := user != "" && !hasMachine(machines, user)
 	had, recovery := r.backup.Record.Replica, "recovery "+r.backup.Record.Recovery.ID
 	in := backup.GenerationInput{Ref: r.Ref(), From: r.backup.Generation, By: had.FilledBy, Snapshot: r.snapshot()}
-	if !strings.HasPrefix(had.FilledBy, recovery) || !r.backup.KeepsObjects || had.Generation != in.From || r.backup.Closed || lost {
+	begun := strings.HasPrefix(had.FilledBy, recovery) || user != "" && runbook.Since(ctx, runbook.Release3) // a restore may have replaced its machine
+	if !begun || !r.backup.KeepsObjects || had.Generation != in.From || r.backup.Closed || lost {
 		in.By = recovery + " after " + strconv.Itoa(in.From)
 		if _, err := runbook.CloseReplica(ctx, &r.Runbook, plan.ForRestore, in); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -47,7 +48,7 @@ func (r *repair) begin(ctx workflow.Context, kind, name, node, problem string, s
 	return r.Begin(ctx, kind, cluster.Ref{Name: name}, cluster.PhaseRepairing, steps)
 }
 
-// openRecord reads the record of a ready cluster, and opens its cloud account.
+// openRecord reads the record of a ready cluster, or of one whose recovery has made control planes, and opens its cloud account.
 func (r *repair) openRecord(ctx workflow.Context) error {
 	name := r.Ref().Name
 	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: name})
@@ -56,6 +57,7 @@ func (r *repair) openRecord(ctx workflow.Context) error {
 		return runbook.Fail(fault.NotFound, "there is no cluster %q", name)
 	case err != nil:
 		return err
+	case rec.RecoversControlPlanes() && runbook.Since(ctx, runbook.Release3): // a recovery deletes no machine, so only a repair replaces one
 	case rec.Phase != cluster.PhaseReady:
 		return runbook.Fail(fault.Conflict, "cluster %q is %s; it must be ready", name, rec.Phase)
 	}
@@ -135,10 +137,20 @@ func neverRan(name string, instead api.MemberStatus) error {
 	return runbook.Fail(fault.NotFound, "the cloud did not start %s, and %s has taken its place; nothing was changed", name, instead.Name)
 }
 
-// finish ends a repair and makes the cluster ready again.
+// recoveryText says how an unfinished recovery ends. It follows a sentence.
+func (r *repair) recoveryText() string {
+	if !r.record.Recovers() {
+		return ""
+	}
+	return ". To finish the recovery, run: " + string(remedy.Recover(r.Ref().Name))
+}
+
+// finish ends a repair and gives the cluster its recorded phase again.
 func (r *repair) finish(ctx workflow.Context, err error) error {
 	r.Progress.Failure = runbook.FailureOf(err)
-	if r.Ref().UID != "" {
+	if r.record.Recovers() {
+		r.Phase(ctx, cluster.PhaseFailed)
+	} else if r.Ref().UID != "" {
 		r.Phase(ctx, cluster.PhaseReady)
 	}
 	r.Details(ctx)

@@ -43,6 +43,7 @@ func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNode
 	if err == nil {
 		err = p.runbook(ctx)
 	}
+	p.result.Message += p.recoveryText()
 	return p.result, p.finish(ctx, err)
 }
 

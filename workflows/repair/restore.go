@@ -73,7 +73,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		s.result.Message += s.admins.CloseFormer(ctx)
 	}
 	if err == nil {
-		s.result.Message += s.controlPlanes().NotWorking(ctx)
+		s.result.Message += s.controlPlanes().NotWorking(ctx) + s.recoveryText()
 	}
 	return s.result, s.finish(ctx, s.withOldMachines(err))
 }

@@ -251,6 +251,11 @@ func (r Record) Recovers() bool {
 	return r.Recovery != nil && r.Recovery.ID != "" && r.Phase != PhaseReady
 }
 
+// RecoversControlPlanes reports whether an unfinished recovery has recorded its control planes.
+func (r Record) RecoversControlPlanes() bool {
+	return r.Recovers() && (r.Phase == PhaseCreating || r.Phase == PhaseFailed) && len(r.ControlPlanes) > 0
+}
+
 // RestoresFrom is the URL of the store that has the backups for a restore; empty for the worker's.
 func (r Record) RestoresFrom() string {
 	if r.Recovery != nil && r.Recovery.Where != "" && r.Phase != PhaseReady {
