@@ -58,6 +58,28 @@ func IsLockedOut(ctx context.Context, api Machines, rec cluster.Record, bundle s
 	return len(answering) == 0 && ctx.Err() == nil
 }
 
+// SeeLockOut is IsLockedOut for those who look again and again: it asks the cloud only if the first control plane is silent.
+// Errors: those of the store and of the cloud.
+func SeeLockOut(ctx context.Context, s Store, api Machines, clouds Clouds, ref cluster.Ref) (bool, error) {
+	rec, bundle, err := OpenCluster(ctx, s, ref)
+	if err != nil || len(rec.ControlPlanes) == 0 {
+		return false, err
+	}
+	first := rec.ControlPlanes[0].Address
+	if !rec.Spec.Network.Refuses(api.CallsFrom(first)) {
+		return false, nil
+	}
+	if _, silent := SplitSilent(ctx, api, bundle, []cloud.Machine{{Public: first}}); len(silent) == 0 {
+		return false, nil
+	}
+	p, _, err := clouds.Open(ctx, rec.Spec.Cloud)
+	if err != nil {
+		return false, err
+	}
+	running, err := RunningMachines(ctx, p, rec.Ref)
+	return err == nil && IsLockedOut(ctx, api, rec, bundle, running), err
+}
+
 // RemoveTalosListener returns when the load balancer of a cluster does not forward the machine API. Errors: those of the cloud that
 // another attempt does not settle, or the last one when the context ends.
 func RemoveTalosListener(ctx context.Context, p cloud.Provider, rec cluster.Record, every time.Duration) error {

@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/worker"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -37,6 +38,8 @@ type healer struct {
 	settings  config
 	payloads  converter.DataConverter
 	namespace string
+	machines  activities.Machines
+	clouds    activities.Clouds
 
 	// passes counts those that have read the store.
 	passes  int
@@ -48,10 +51,10 @@ type healer struct {
 }
 
 // withHealer adds a healer to a worker. It also ends with ctx.
-func withHealer(ctx context.Context, w worker.Worker, c config, sys Systems, owners *ownership) worker.Worker {
+func withHealer(ctx context.Context, w worker.Worker, c config, sys Systems, owners *ownership, clouds activities.Clouds) worker.Worker {
 	h := &healer{
 		Worker: w, ownership: owners, settings: c, namespace: cmp.Or(sys.Namespace, client.DefaultNamespace),
-		payloads: cmp.Or(sys.Payloads, converter.GetDefaultDataConverter()),
+		payloads: cmp.Or(sys.Payloads, converter.GetDefaultDataConverter()), machines: sys.Machines, clouds: clouds,
 	}
 	h.life, h.end = context.WithCancel(ctx)
 	return h

@@ -12,6 +12,7 @@ import (
 	workflowpb "go.temporal.io/api/workflow/v1"
 	"go.temporal.io/sdk/client"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/connect"
@@ -29,6 +30,7 @@ func (h *healer) tendWorkflows(ctx context.Context, c *tended) error {
 	if err != nil {
 		return err
 	}
+	h.warn(h.noteLockOut(ctx, c, lost), "the access to a cluster cannot be checked", "cluster", c.Ref.Name)
 	if c.Temporal.Restart {
 		if len(lost) > 0 && !c.marked {
 			return nil
@@ -58,6 +60,21 @@ func (h *healer) tendWorkflows(ctx context.Context, c *tended) error {
 		return err // it may have ended them
 	}
 	return h.restart(ctx, c.Record, lost)
+}
+
+// noteLockOut records whether the nodes refuse this worker, in the place of a group of the control planes that cannot be started. After the
+// loss of its machine, an installation has neither its workflows nor its address.
+func (h *healer) noteLockOut(ctx context.Context, c *tended, lost []api.GroupInput) (err error) {
+	lockedOut := false
+	if !c.marked && slices.ContainsFunc(lost, func(g api.GroupInput) bool { return g.Group == cluster.ControlPlaneGroup }) {
+		asking, cancel := context.WithTimeout(ctx, healInterval/2)
+		defer cancel()
+		lockedOut, err = activities.SeeLockOut(asking, h.kube.Store, h.machines, h.clouds, c.Ref)
+	}
+	if err == nil && lockedOut != c.Temporal.LockedOut {
+		_, _, err = h.store.ChangeRecord(ctx, c.Ref, func(r *cluster.Record) { r.Temporal.LockedOut = lockedOut })
+	}
+	return err
 }
 
 // lostGroups returns the groups of the spec that do not run, except those that were told to end, and those of another task queue. It records

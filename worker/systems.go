@@ -98,6 +98,6 @@ func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from
 	})
 	workflows.Register(w, acts)
 	life, end := context.WithCancel(ctx)
-	w = withHealer(ctx, w, c, sys, owned)
+	w = withHealer(ctx, w, c, sys, owned, acts.Cloud.Clouds)
 	return &keepingMonitor{Worker: w, groups: newMonitored(temporal, sys, c.TaskQueue), timing: c.Timing, log: log, life: life, end: end}
 }

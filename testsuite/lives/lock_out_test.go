@@ -49,9 +49,9 @@ func (s *initial) saysOnce(line, way string) {
 }
 
 func TestLockOut(t *testing.T) {
+	const way = "present address into spec.network.adminCIDRs"
 	for _, c := range []initCloud{initCloudscale, initAWS} {
 		inNewOffice(t, "apply gets in", c, "--control-planes 3", func(s *initial) {
-			const way = "present address into spec.network.adminCIDRs"
 			time.Sleep(10 * time.Minute)
 			s.saysOnce("status demo", way)
 			s.saysOnce("doctor", way)
@@ -108,6 +108,12 @@ func TestLockOut(t *testing.T) {
 	inNewOffice(t, "apply gets in without Temporal's data", initCloudscale, "", func(s *initial) {
 		s.loseTemporal()
 		since := len(s.world.Events())
+		time.Sleep(2 * healing)
+		s.saysOnce("status demo", way)
+		s.saysOnce("doctor", way)
+		if out := s.exits(0, "status demo"); strings.Count(out, "✘") != 1 {
+			t.Errorf("the lost groups are another problem:\n%s", out)
+		}
 		s.set(newAdmins)
 		s.exits(0, applyInitial)
 		s.wantOnlyNewOffice()

@@ -25,6 +25,8 @@ type TemporalNamespace struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// Restart says that the namespace has got the cluster without its workflows, and has not started them yet.
 	Restart bool `json:"restart,omitempty"`
+	// LockedOut says that the nodes seem to refuse the workers, while no group of the control planes runs that would tell.
+	LockedOut bool `json:"lockedOut,omitempty"`
 	// Paused has the pauses of node groups and schedules, by their ids.
 	Paused map[string]Pause `json:"paused,omitempty"`
 }
@@ -119,7 +121,7 @@ func (r *Record) MoveTo(namespace string, now time.Time) bool {
 
 func (t *TemporalNamespace) handOver(namespace string) {
 	former := t.ID
-	t.ID, t.Refused = namespace, withoutID(t.Refused, namespace)
+	t.ID, t.Refused, t.LockedOut = namespace, withoutID(t.Refused, namespace), false
 	t.Refuse(append(slices.Clone(t.Asking), former)...)
 }
 

@@ -8,6 +8,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 )
@@ -58,6 +59,10 @@ func Unmanaged(ctx context.Context, q *runs.TaskQueue, t client.Client, rec clus
 	p, barred, err := unmanaged(ctx, q, t, rec, lost)
 	if err != nil || barred {
 		return &p, err
+	}
+	if isLockedOutWithoutGroups(rec, lost) {
+		p.What, p.Do = plan.LockOut(rec)
+		return &p, nil
 	}
 	if l, err := runs.DescribeRun(ctx, t, rec.Ref.Name); err != nil || rec.Phase != cluster.PhaseReady || l != nil && l.Running {
 		return nil, err

@@ -4,16 +4,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/service/ops/groupview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
 // lockOut returns the problem of a worker that the nodes refuse, and the status without what follows from that: the failure of the last
-// run, and nodes that cannot be read.
+// run, groups that cannot be started, and nodes that cannot be read.
 func lockOut(s ClusterStatus) (ClusterStatus, []report.Problem) {
 	planes := ControlPlanesIn(s.Groups)
-	if !planes.LockedOut {
+	if isLockedOutWithoutGroups(s.record, s.lost) {
+		s.lost = nil
+	} else if !planes.LockedOut {
 		return s, nil
 	}
 	var p report.Problem
@@ -30,4 +33,9 @@ func lockOut(s ClusterStatus) (ClusterStatus, []report.Problem) {
 		}
 	}
 	return s, []report.Problem{p}
+}
+
+// isLockedOutWithoutGroups reports whether a worker has seen a lock-out in the place of the control planes' lost group.
+func isLockedOutWithoutGroups(rec cluster.Record, lost []string) bool {
+	return rec.Temporal.LockedOut && slices.Contains(lost, cluster.ControlPlaneGroup)
 }
