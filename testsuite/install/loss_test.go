@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -17,16 +18,29 @@ import (
 	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/advice"
+	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/gitserver"
+	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/promise"
 	"github.com/ichor-project/ichor/testsuite/seaweedfs"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// TestLossOfTheMachine loses an installation with two clusters, one from Git. The recovery key, the bucket and the credentials are left.
+// The addresses from which the lost machine and the next one reach the range of the simulated machines.
+var (
+	oldOffice = netip.MustParsePrefix("127.77.0.1/16")
+	newOffice = netip.MustParsePrefix("127.77.0.2/16")
+)
+
+// TestLossOfTheMachine loses an installation with two clusters, one from Git, and its address. The recovery key, the bucket, the credentials
+// and the file of the other cluster are left.
 func TestLossOfTheMachine(t *testing.T) {
 	t.Parallel()
-	system := stack.Test(t, stack.Options{Bin: bin, CloudOnly: true, Speed: speed, UIPort: -1, Settings: stack.Scaled(speed)})
+	e2e.InNamespace(t, oldOffice, func() { loseTheMachine(t) })
+}
+
+func loseTheMachine(t *testing.T) {
+	system := stack.Test(t, stack.Options{Bin: bin, CloudOnly: true, Speed: speed, LoopbackPrefix: "127.77", UIPort: -1, Settings: stack.Scaled(speed)})
 	git, err := gitserver.Start(t.Context(), t.TempDir(), "git-token")
 	if err != nil {
 		t.Fatal(err)
@@ -45,10 +59,10 @@ func TestLossOfTheMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"shop", "lab"} {
-		lost.ichor(0, "Wrote", "init", name, "--yes", "--cloud", c.Name, "--zone", c.Zones[0], "--admin-cidrs", "127.0.0.0/8",
+		lost.ichor(0, "Wrote", "init", name, "--yes", "--cloud", c.Name, "--zone", c.Zones[0], "--admin-cidrs", oldOffice.Addr().String(),
 			"--talos", example.Spec.Talos.Version, "--kubernetes", example.Spec.Kubernetes.Version)
 	}
-	lab := read(t, filepath.Join(lost.home, "lab.yaml"))
+	shop, lab := read(t, filepath.Join(lost.home, "shop.yaml")), read(t, filepath.Join(lost.home, "lab.yaml"))
 	push := func(file string) {
 		if _, err := git.Push(t.Context(), map[string]string{"lab.yaml": file}); err != nil {
 			t.Fatal(err)
@@ -67,7 +81,7 @@ func TestLossOfTheMachine(t *testing.T) {
 	before, err := system.Births(t.Context(), "")
 	lost.kill(local.Supervisor, local.Console, local.Worker, local.Temporal)
 	older := filepath.Join(t.TempDir(), "ichor")
-	if err := errors.Join(err, os.Rename(filepath.Join(lost.home, ".local/share/ichor"), older)); err != nil {
+	if err := errors.Join(err, os.Rename(filepath.Join(lost.home, ".local/share/ichor"), older), proc.RaiseLoopback(newOffice)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -77,27 +91,70 @@ func TestLossOfTheMachine(t *testing.T) {
 	if code, out := next.try("/bin/sh", slices.Concat([]string{"-c", `exec "$@" <"$0"`, key, next.program}, next.firstUp, []string{"--from", bucket})...); code != 0 {
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
+	next.await("the lock-out of shop", "probably locked out", "status", "shop")
+	next.await("the lock-out of lab", `through its source "fleet"`, "status", "lab")
+	moved := strings.NewReplacer(oldOffice.Addr().String(), newOffice.Addr().String())
+	push(moved.Replace(lab))
+	next.applyFile("shop.yaml", moved.Replace(shop))
 	next.awaitHealthy("shop", "lab")
+	awaitOnlyNewOffice(t, system)
 	next.ichor(0, "asked-", "backups", "lab")
 	next.ichor(0, "", "scale", "shop/general", "--to", "1", "--wait") // only a running group answers
-	push(strings.Replace(lab, "name: lab", "name: lab, labels: {moved: yes-it-has}", 1))
+	push(strings.Replace(moved.Replace(lab), "name: lab", "name: lab, labels: {moved: yes-it-has}", 1))
 	next.await("the source applies a commit", "yes-it-has", "status", "lab", "-o", "json")
 	next.ichor(0, "is mirrored", "doctor")
-
-	t.Log("An archive of the lost store is put back, by habit.")
-	next.ichor(0, "", "down")
-	current := filepath.Join(next.home, ".local/share/ichor/store")
-	if err := errors.Join(os.RemoveAll(current), os.Rename(filepath.Join(older, "store"), current)); err != nil {
-		t.Fatal(err)
-	}
-	next.ichor(4, "another copy of the store", "store", "mirror")
-	person := next.reading(remedy.UpFromMirror(bucket), "doctor")
-	advice.Follow(t, person, "another copy of the store", remedy.UpFromMirror(bucket))
-	next.awaitHealthy("shop", "lab")
+	next.putBack(older, bucket)
 
 	if after, err := system.Births(t.Context(), ""); err != nil || after.Created != before.Created || after.Deleted != 0 || before.Created != 2*machines {
 		promise.NoSurplus.Errorf(t, "machines before the loss %+v, after it %+v, %v", before, after, err)
 	}
+}
+
+// putBack replaces the store by that of the lost folder, as one does by habit with an archive, and returns to the mirror.
+func (u *user) putBack(older, bucket string) {
+	u.awaitMirror() // it may lack the end of the last change
+	u.ichor(0, "", "down")
+	current := filepath.Join(u.home, ".local/share/ichor/store")
+	if err := errors.Join(os.RemoveAll(current), os.Rename(filepath.Join(older, "store"), current)); err != nil {
+		u.t.Fatal(err)
+	}
+	u.ichor(4, "another copy of the store", "store", "mirror")
+	person := u.reading(remedy.UpFromMirror(bucket), "doctor")
+	advice.Follow(u.t, person, "another copy of the store", remedy.UpFromMirror(bucket))
+	u.awaitHealthy("shop", "lab")
+}
+
+func (u *user) applyFile(name, spec string) {
+	u.t.Helper()
+	if err := os.WriteFile(filepath.Join(u.home, name), []byte(spec), 0o600); err != nil {
+		u.t.Fatal(err)
+	}
+	u.ichor(0, "", "apply", "-f", name, "--yes")
+}
+
+// awaitOnlyNewOffice waits until all machines and load balancers refuse the address of the lost machine, and no listener has been added.
+func awaitOnlyNewOffice(t *testing.T, system *stack.Stack) {
+	t.Helper()
+	stack.Eventually(t, "the former address is closed", func(ctx context.Context) error {
+		account, err := system.Account(ctx)
+		balancers := account.Kind(stack.LoadBalancers)
+		if listeners := account.Kind("load balancer listeners"); err != nil || len(listeners) != len(balancers) {
+			return errors.Join(err, fmt.Errorf("the listeners are %v", listeners))
+		}
+		for _, r := range slices.Concat(balancers, account.Machines()) {
+			server := "https://" + r.Address + ":50000"
+			if r.Kind == stack.LoadBalancers {
+				server = "https://" + r.Address + ":6443"
+			}
+			if err := stack.Knock(ctx, newOffice.Addr().String(), server); err != nil {
+				return err
+			}
+			if stack.Knock(ctx, oldOffice.Addr().String(), server) == nil {
+				return fmt.Errorf("%s answers it", r)
+			}
+		}
+		return nil
+	})
 }
 
 // realBucket starts SeaweedFS, and returns the URL of a store in it with the variables that lead there.

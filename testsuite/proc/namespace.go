@@ -45,7 +45,7 @@ func Isolated() error {
 }
 
 // RaiseLoopback starts the loopback interface of a new network namespace, and gives it further IPv4 ranges. All their addresses are
-// then local, and connections to them come from the address in the prefix.
+// then local, and connections to them come from the address in the prefix. Another call replaces the ranges.
 func RaiseLoopback(ranges ...netip.Prefix) error {
 	if err := Isolated(); err != nil {
 		return err

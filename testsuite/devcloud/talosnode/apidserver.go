@@ -245,6 +245,12 @@ func (a *apidService) dialNode(config *nodeConfig, node string) (*grpc.ClientCon
 	}
 
 	loopback, ok := a.s.fleet.opts.Network.Loopback(address)
+	for _, p := range a.s.fleet.peers(a.s.node) { // the networks of other clusters may have the address, too
+		if p.config.clusterID == config.clusterID && slices.Contains(p.node.server.Private, address) {
+			loopback, ok = p.node.loopback(), true
+		}
+	}
+
 	if !ok {
 		return nil, status.Errorf(codes.Unavailable, "dial %s: no route to host", address)
 	}
