@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -316,6 +317,36 @@ func TestControlPlaneOfAPoolIsReplaced(t *testing.T) {
 		p.until("node2 replaces node1", func() bool { return p.claim("node2").State == cluster.ClaimMember && p.idle() })
 		p.until("node1 is dirty", func() bool { return p.claim("node1").State == cluster.ClaimDirty })
 		p.wantServing(planes, "node2", "node3", "node4")
+	})
+}
+
+// Names of nodes return with their machines: in the same cluster, and in a later one of the same name.
+func TestOldInputReplacesNoLaterNodeOfAPool(t *testing.T) {
+	onPool(t, poolCluster{planes: 1, workers: 1}, boxes(3), func(p *pool) {
+		p.does(applyFile)
+		p.does("replace "+demo+" node2", "node3 replaces node2")
+		started, err := p.client.GetWorkflowHistory(p.t.Context(), cluster.LifecycleID(demo), "", false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT).Next()
+		p.must(err)
+		old := string(started.GetWorkflowExecutionStartedEventAttributes().GetInput().GetPayloads()[0].GetData())
+		start := func(input string) error {
+			p.startByHand(api.TypeReplaceNode, input)
+			return p.client.GetWorkflow(p.t.Context(), cluster.LifecycleID(demo), "").Get(p.t.Context(), nil)
+		}
+		refused := func(why string) {
+			p.wantServing(workers, "node2")
+			since := len(p.world.Events())
+			p.wantTexts("the run with the old input", fmt.Sprint(start(old)), why)
+			p.wantUntouched(since)
+		}
+		p.until("node2 is free", func() bool { return p.claim("node2").Free() })
+		p.does("replace "+demo+" node3", "node2 replaces node3")
+		refused("an earlier node was named node2")
+
+		p.does("delete " + demo + " --yes")
+		p.does(applyFile)
+		refused("a different cluster")
+		p.must(start(`{"cluster": "demo", "node": "node2"}`))
+		p.wantServing(workers, "node3")
 	})
 }
 

@@ -54,6 +54,8 @@ type RollbackResult struct {
 // ReplaceNodeInput names the node to replace.
 type ReplaceNodeInput struct {
 	Cluster string `json:"cluster"`
+	// UID is that of the cluster that is meant; one with another uid is a Conflict. Empty means the one that has the name now.
+	UID string `json:"uid,omitempty"`
 	// Node is the name or the machine id of a node. Its machine may be deleted already.
 	Node string `json:"node"`
 	// Lose names the local volumes that may be lost.

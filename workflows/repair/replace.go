@@ -151,6 +151,9 @@ func (p *replacement) replaceControlPlane(ctx workflow.Context) error {
 // name, or by the record. While that lists a control plane, its name means that one, also if its replacement has got the same.
 // Afterwards such a name is refused: the request may be a repetition.
 func (p *replacement) findNode(ctx workflow.Context) error {
+	if ref := p.record.Ref; p.in.UID != "" && p.in.UID != ref.UID { // its record does not know the names of an earlier cluster's nodes
+		return runbook.Fail(fault.Conflict, "the request is for a different cluster named %q than the one with uid %s; nothing was changed", ref.Name, ref.UID)
+	}
 	if err := p.AskGroups(ctx, p.record.GroupWorkflows); err != nil {
 		return err
 	}

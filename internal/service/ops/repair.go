@@ -124,6 +124,8 @@ func (a direct) repair(ctx context.Context, r NodeRequest, kind, summary string,
 			err = a.replaceThrough(ctx, t, l, ReplaceRequest{r, replace.Lose}, &out)
 			return out, err
 		}
+		replace.UID = rec.Ref.UID
+		in = replace
 	}
 	out.Run, err = a.start(ctx, t, r.ID, Run{Cluster: name, Type: kind}, summary, cluster.PhaseRepairing, rec, in)
 	return out, err
