@@ -24,7 +24,7 @@ import (
 // targetOf returns what the machines of a group have to run.
 func targetOf(spec cluster.Spec, pinned cluster.Pinned, group string) cloud.Target {
 	subnet, _ := netip.ParsePrefix(spec.Network.CIDR) // the spec is valid
-	return cloud.Target{Group: group, Pinned: pinned.ForGroup(group), Subnet: subnet.Masked()}
+	return cloud.Target{Group: group, Pinned: pinned.ForGroup(group), Subnet: subnet.Masked(), Admins: spec.Network.AdminCIDRs}
 }
 
 // TargetsOf returns those of all groups, by their fields.

@@ -56,8 +56,9 @@ type Target struct {
 	Group string
 	// Pinned has the contract, the version, the schematic and the installer of its group.
 	Pinned cluster.Pinned
-	// Subnet is the cluster's network.
+	// Subnet is the cluster's network, and Admins are its spec.network.adminCIDRs.
 	Subnet netip.Prefix
+	Admins []string
 }
 
 // InstallRequest names a machine that was taken.

@@ -1,13 +1,16 @@
 package lives
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func labNetwork() *cluster.PoolNetwork {
@@ -134,5 +137,37 @@ func TestAdviceOnTheNetworkOfAPool(t *testing.T) {
 		p.follow("would put spec.endpoint.vip", remedy.AddVIP("10.0.0.204", "bond0"), func() { add(advised(remedy.AddVIP("10.0.0.204", "bond0"))) })
 		p.does(applyFile)
 		p.wantNode("node1", "10.0.0.11", "link: bond0")
+	})
+}
+
+// The worker is behind NAT, so only the machines know its address.
+func TestNoMachineIsInstalledThatWouldLockTheWorkerOut(t *testing.T) {
+	onPool(t, poolCluster{planes: 1, workers: 1, admins: "192.168.178.0/24"}, boxes(3), func(p *pool) {
+		p.world.MoveWorker(oldOffice)
+		p.says(false, applyFile, "it sees the worker at "+oldOffice)
+		p.startByHand(api.TypeProvisionCluster, p.run("spec", "publish", "-f", "-").out) // as Git starts it, without a plan
+		p.wantTexts("the creation", fmt.Sprint(p.client.GetWorkflow(p.t.Context(), cluster.LifecycleID(demo), "").Get(p.t.Context(), nil)), oldOffice+"/32")
+		p.wantConfigs(0, 0, 0)
+		p.follow("would lock out", remedy.AddAdminRange(oldOffice+"/32"), func() { p.cluster.admins = oldOffice + "/32" })
+		p.does(applyFile)
+		p.wantServing(workers, "node2")
+
+		p.world.MoveWorker(newOffice)
+		time.Sleep(time.Minute)
+		p.says(false, "scale "+workerPath+" --to 2 --wait", newOffice+"/32")
+		p.wantConfigs(1, 1, 0)
+	})
+}
+
+// A file with the worker's new address brings back a cluster whose control plane was wiped.
+func TestPoolIsRestoredFromANewAddress(t *testing.T) {
+	onPool(t, poolCluster{planes: 1}, boxes(1), func(p *pool) {
+		p.does(applyFile)
+		p.does("backup " + demo)
+		p.world.BootISO("node1", olderTalos, map[string]string{"SYSTEM-1-A": ""})
+		p.world.MoveWorker(newOffice)
+		p.cluster.admins = newOffice + "/32"
+		p.does("restore " + demo + " -f - --unreachable-is-lost --yes")
+		p.wantServing(planes, "node1")
 	})
 }

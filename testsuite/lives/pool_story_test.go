@@ -33,6 +33,7 @@ type pool struct {
 type poolCluster struct {
 	name, talos     string
 	contract        string
+	admins          string
 	planes, workers int
 	// more are further settings of the node group, and morePlanes of the control plane.
 	more, morePlanes string
@@ -101,11 +102,11 @@ spec:
   cloud: {provider: machines, pool: {file: %q}}
   talos: {version: %s, contract: %s}
   kubernetes: {version: v1.35.2}
-  network: {cidr: 10.0.0.0/24, adminCIDRs: [127.0.0.0/8]}
+  network: {cidr: 10.0.0.0/24, adminCIDRs: [%s]}
   endpoint: {vip: 10.0.0.%d}
   updates: {singleControlPlane: true}
   controlPlane: {replicas: %d, flavor: small%s}
-`, c.name, p.path, c.talos, c.contract, 200+len(c.name), c.planes, c.morePlanes)
+`, c.name, p.path, c.talos, c.contract, cmp.Or(c.admins, "127.0.0.0/8"), 200+len(c.name), c.planes, c.morePlanes)
 	if c.workers > 0 {
 		spec += fmt.Sprintf("  nodeGroups: [{name: worker, flavor: large, min: 0, max: %d, count: %d%s}]\n", max(3, c.workers), c.workers, c.more)
 	}

@@ -172,8 +172,7 @@ func TestTwoClustersWantTheLastMachine(t *testing.T) {
 			p.does(applyFile)
 		}
 		p.cluster.name = "twin" // the story derives the address from the length of the name
-		p.world.CallFrom("192.168.9.9")
-		p.says(false, "plan -f -", `is that of cluster "demo"`, "192.168.9.9/32")
+		p.says(false, "plan -f -", `is that of cluster "demo"`)
 		var twin cluster.Cluster // as Git and the temporal CLI start it, without a plan
 		p.must(json.Unmarshal([]byte(p.run("spec", "publish", "-f", "-").out), &twin))
 		run, err := p.client.ExecuteWorkflow(p.t.Context(), client.StartWorkflowOptions{ID: cluster.LifecycleID("twin"), TaskQueue: "ichor"},
@@ -190,7 +189,6 @@ func TestTwoClustersWantTheLastMachine(t *testing.T) {
 		p.does("group "+loser+"/"+workers, "no free machine", "Capacity")
 		p.wantConfigs(1, 1, 1, 1, 1)
 
-		p.world.CallFrom("")
 		p.does("backup " + demo)
 		p.does("delete " + demo + " --yes")
 		p.does(applyFile)

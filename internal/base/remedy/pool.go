@@ -22,3 +22,6 @@ func TrustMachine(machine string) Remedy {
 
 // ForgetMachine drops what the store has about a machine that no group has.
 func ForgetMachine(machine string) Remedy { return ichor("machines", "forget", machine) }
+
+// AddAdminRange lets a range through the firewall of the nodes.
+func AddAdminRange(cidr string) Remedy { return Remedy("add " + cidr + " to spec.network.adminCIDRs") }

@@ -2,11 +2,13 @@ package talos
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/cosi-project/runtime/pkg/controller/generic"
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"google.golang.org/grpc/codes"
@@ -26,7 +28,9 @@ func (Machines) Hardware(ctx context.Context, bundle secrets.Value, address stri
 	err := onPinned(ctx, bundle, address, func(n *system) error {
 		r = hardwareReader{node: n, out: cluster.Hardware{Maintenance: isMaintenance(n.cert), Fingerprint: fingerprintOf(n.cert)}}
 		// When the disks are discovered, udev has also loaded the drivers of the links.
-		reads := []func(context.Context) error{r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readBoot, r.readInstall, r.readVolumes}
+		reads := []func(context.Context) error{
+			r.readVersion, r.readDisks, r.readLinks, r.readFirmware, r.readSize, r.readCallers, r.readBoot, r.readInstall, r.readVolumes,
+		}
 		for _, read := range reads {
 			if err := read(ctx); err != nil {
 				return fault.Refine(err, func(f *fault.Error) {
@@ -88,6 +92,38 @@ func (r *hardwareReader) readSize(ctx context.Context) error {
 	})
 	for _, m := range memory.GetMessages() {
 		r.out.MemoryMiB = int(m.GetMeminfo().GetMemtotal() >> 10)
+	}
+	return err
+}
+
+// readCallers lists the peers of the machine API, of which this connection is one. Talos does not say which.
+//
+// Source: since 1.13 machined serves maintenance mode, and its rules allow Netstat to os:reader.
+func (r *hardwareReader) readCallers(ctx context.Context) error {
+	if !r.out.Maintenance {
+		return nil
+	}
+	resp, err := call(ctx, r.node, "list connections", repeatable, readTimeout, func(ctx context.Context) (*machine.NetstatResponse, error) {
+		return r.node.api.MachineClient.Netstat(ctx, &machine.NetstatRequest{
+			Filter: machine.NetstatRequest_CONNECTED, Netns: &machine.NetstatRequest_NetNS{Hostnetwork: true},
+			L4Proto: &machine.NetstatRequest_L4Proto{Tcp: true, Tcp6: true}, // a socket for both families lists IPv4 peers under tcp6
+		})
+	})
+	if fault.Is(err, fault.Invalid) {
+		return nil // as in readSize; no cluster takes such a version
+	}
+	for _, m := range resp.GetMessages() {
+		for _, c := range m.GetConnectrecord() {
+			peer, bad := netip.ParseAddr(c.GetRemoteip())
+			if bad == nil && c.GetLocalport() == constants.ApidPort && c.GetState() == machine.ConnectRecord_ESTABLISHED {
+				r.out.Callers = append(r.out.Callers, peer.Unmap())
+			}
+		}
+	}
+	slices.SortFunc(r.out.Callers, netip.Addr.Compare)
+	r.out.Callers = slices.Compact(r.out.Callers)
+	if own, _ := netip.ParseAddr(Machines{}.CallsFrom(r.node.address)); slices.Contains(r.out.Callers, own) {
+		r.out.Callers = []netip.Addr{own}
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package talos_test
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -137,10 +138,14 @@ func TestHardwareInMaintenanceMode(t *testing.T) {
 	})
 	m.Inject(talosnode.Faults{})
 	m.bundle = secrets.Value{}
+	other, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext(t.Context(), "tcp", m.address+":50000")
+	m.fails("connect another client", err, "", "")
 	got := m.waits()
+	m.fails("disconnect it", other.Close(), "", "")
 	want := cluster.Hardware{
 		Maintenance: true, Fingerprint: m.Fingerprint(), Version: "v1.13.5", Schematic: oldSchematic, Stage: talos.MaintenanceStage,
 		Platform: "metal", Arch: "amd64", UUID: "4c4c4544-0042-3010-8052-b4c04f4d3732", Serial: "CZ123", CPUs: 2, MemoryMiB: 3917,
+		Callers: []netip.Addr{netip.MustParseAddr("127.0.0.1")},
 		Links: []cluster.Link{
 			{Name: "bond0", Addresses: []netip.Prefix{netip.MustParsePrefix("10.11.0.1/24"), netip.MustParsePrefix(m.address + "/24")}},
 			{Name: "eth0", MAC: "02:00:00:00:00:0a"},
@@ -162,11 +167,11 @@ func TestHardwareInMaintenanceMode(t *testing.T) {
 			{Device: "/dev/sr0", Bytes: size, ReadOnly: true, Contents: []string{"iso9660"}},
 		},
 	}
-	if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Prefix{})); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Prefix{}, netip.Addr{})); diff != "" {
 		t.Error(diff)
 	}
 	m.PowerOff()
-	_, err := machineAPI.Hardware(t.Context(), m.bundle, m.address)
+	_, err = machineAPI.Hardware(t.Context(), m.bundle, m.address)
 	m.fails("off", err, fault.Unavailable, "booted from Talos' ISO")
 }
 

@@ -12,6 +12,8 @@ type Hardware struct {
 	// Maintenance says that it waits for a config. Fingerprint is then that of its certificate, as its console shows it.
 	Maintenance bool   `json:"maintenance,omitempty"`
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// Callers has the address from which a machine in maintenance mode sees the reader. Behind NAT, it also has those of its other clients.
+	Callers []netip.Addr `json:"-"`
 	// Version and Schematic are those of the Talos that runs. BootID changes with every boot; only nodes report it.
 	Version   string `json:"version"`
 	Schematic string `json:"schematic,omitempty"`

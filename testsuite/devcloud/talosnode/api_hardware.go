@@ -2,6 +2,7 @@ package talosnode
 
 import (
 	"context"
+	"net/netip"
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -32,6 +33,29 @@ func (a *machineAPI) SystemStat(context.Context, *emptypb.Empty) (*machine.Syste
 	}
 
 	return &machine.SystemStatResponse{Messages: []*machine.SystemStat{stat}}, nil
+}
+
+// Netstat implements the machine service: the accepted connections, which are all of the host's network and on sockets for both families.
+func (a *machineAPI) Netstat(_ context.Context, in *machine.NetstatRequest) (*machine.NetstatResponse, error) {
+	if _, err := a.s.running(); err != nil && !a.s.version.atLeast(13) {
+		return nil, err
+	}
+
+	out := &machine.Netstat{}
+
+	if in.GetNetns().GetHostnetwork() && in.GetL4Proto().GetTcp6() && in.GetFilter() != machine.NetstatRequest_LISTENING {
+		for _, l := range a.s.openListeners() {
+			for _, c := range l.connections() {
+				local, remote := netip.MustParseAddrPort(c.LocalAddr().String()), netip.MustParseAddrPort(c.RemoteAddr().String())
+				out.Connectrecord = append(out.Connectrecord, &machine.ConnectRecord{
+					L4Proto: "tcp6", State: machine.ConnectRecord_ESTABLISHED, Process: &machine.ConnectRecord_Process{},
+					Localip: local.Addr().String(), Localport: uint32(local.Port()), Remoteip: remote.Addr().String(), Remoteport: uint32(remote.Port()),
+				})
+			}
+		}
+	}
+
+	return &machine.NetstatResponse{Messages: []*machine.Netstat{out}}, nil
 }
 
 // Mounts implements the machine service.

@@ -1,8 +1,10 @@
 package talosnode
 
 import (
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,16 +112,17 @@ func (g *listener) silence() { g.silent.Store(true) }
 func (g *listener) release() {
 	g.silent.Store(false)
 
-	g.mu.Lock()
-	conns := make([]*listenerConn, 0, len(g.live))
-	for c := range g.live {
-		conns = append(conns, c)
-	}
-	g.mu.Unlock()
-
-	for _, c := range conns {
+	for _, c := range g.connections() {
 		closeQuietly(c)
 	}
+}
+
+// connections returns the accepted ones that are open.
+func (g *listener) connections() []*listenerConn {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	return slices.Collect(maps.Keys(g.live))
 }
 
 // listenerConn is a connection that can be silenced.

@@ -2,6 +2,7 @@ package world
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +33,9 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 		if b := a.w.boxAt(address); b != nil && b.waits {
 			out = b.hardware()
 			out.Maintenance, out.Fingerprint, out.Stage = true, b.fingerprint(), "maintenance"
+			if v, _ := cluster.ParseVersion(out.Version); v.Minor >= 13 { // the maintenance mode of older versions lacks Netstat
+				out.Callers = []netip.Addr{a.w.worker}
+			}
 		} else if b != nil && b.answersFromISO() && !bundle.Empty() && b.node.active.talosCAs.admit(client.talosCAs) {
 			out = b.onISO()
 		} else if b != nil && b.node != nil && b.node.certified {

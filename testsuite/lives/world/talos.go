@@ -90,9 +90,6 @@ func (a machineAPI) CallsFrom(string) string {
 	return a.w.callsFrom
 }
 
-// CallFrom sets the address that workers know as their own. No firewall sees it, as behind NAT.
-func (w *World) CallFrom(address string) { w.change(func() { w.callsFrom = address }) }
-
 // Complete does nothing, since the cloud takes whole configs as user data.
 func (machineAPI) Complete(context.Context, secrets.Value, string, func() (secrets.Value, error)) error {
 	return nil

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,8 @@ type Taker struct {
 	// Pinned has the system of the group. Versions are not judged without one.
 	Pinned cluster.Pinned
 	Subnet netip.Prefix
+	// Admins are the ranges that its firewall admits besides Subnet. Without any, the firewall is not judged.
+	Admins []string
 	// TrustNetwork is that of the pool.
 	TrustNetwork bool
 }
@@ -40,7 +43,7 @@ type Taker struct {
 // Unfit returns why a group cannot take a machine, empty if it can.
 func (c Candidate) Unfit(t Taker, now time.Time) string {
 	disk, why := SystemDisk(c.Entry, c.Hardware, c.Claim.Erased)
-	if why = cmp.Or(why, c.unfitSystem(t.Pinned, disk.System), c.Untrusted(t.TrustNetwork, now), c.lacksBondMember()); why != "" {
+	if why = cmp.Or(why, c.unfitSystem(t.Pinned, disk.System), c.Untrusted(t.TrustNetwork, now), c.lacksBondMember(), c.locksOut(t)); why != "" {
 		return why
 	}
 	// Talos adds disk.transport != "" to machine.install.diskSelector (InstallConfig.DiskMatchExpression).
@@ -58,6 +61,22 @@ func (c Candidate) Unfit(t Taker, now time.Time) string {
 			last, DescribeDisks(c.Hardware, data), t.Cluster, remedy.SetInPool(c.Entry.Name, "dataDisksFor", t.Cluster))
 	}
 	return ""
+}
+
+// locksOut returns why the machine would refuse the worker as soon as it has its config.
+func (c Candidate) locksOut(t Taker) string {
+	firewall := cluster.Network{CIDR: t.Subnet.String(), AdminCIDRs: t.Admins}
+	i := slices.IndexFunc(c.Hardware.Callers, func(a netip.Addr) bool { return firewall.Refuses(a.String()) })
+	if i < 0 || len(t.Admins) == 0 {
+		return ""
+	}
+	from := c.Hardware.Callers[i]
+	do := remedy.AddAdminRange(netip.PrefixFrom(from, from.BitLen()).String())
+	if len(c.Hardware.Callers) > 1 {
+		return fmt.Sprintf("it has several clients, and its firewall would lock out the one at %s, which may be the worker; disconnect the others, or %s",
+			from, do)
+	}
+	return fmt.Sprintf("it sees the worker at %s, which its firewall would lock out; %s", from, do)
 }
 
 // unfitSystem judges the Talos that runs. It must read the config. An installed one is upgraded, but never downgraded.
