@@ -251,7 +251,7 @@ func TestOtherFilesForASpec(t *testing.T) {
 		"maxUnavailable: 1\ncanary: true\n":                          "ichor upgrade NAME --strategy FILE",
 		"version: v1alpha1\nmachine: {type: worker}\n":               "this is a Talos machine config",
 		"apiVersion: v1\nkind: Pod\nmetadata: {name: x}\nspec: {}\n": "it belongs in spec.manifests",
-		"hello: world\n":                                             "is not a cluster spec, which has apiVersion: ichor.dev/v1alpha1, kind: Cluster and spec",
+		"hello: world\n": "is not a cluster spec, which has apiVersion: ichor.dev/v1alpha1, kind: Cluster and spec",
 	} {
 		file := filepath.Join(t.TempDir(), "other.yaml")
 		if err := os.WriteFile(file, []byte(doc), 0o600); err != nil {

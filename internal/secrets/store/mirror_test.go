@@ -267,7 +267,8 @@ func TestMirrorOfAStoreOnAnotherDisk(t *testing.T) {
 			want := contents(t, m.Store)
 			succeeds(t, os.Mkdir(filepath.Join(disk, "lost+found"), 0o700), os.WriteFile(filepath.Join(disk, "lost+found", "12"), nil, 0o600))
 			succeeds(t, m.Mirror().Sync(ctx))
-			if keys, err := m.List(ctx, ""); err != nil || want[store.BackupKey(mirrored, "second")] == "" || strings.Contains(strings.Join(keys, " "), "lost") {
+			keys, err := m.List(ctx, "")
+			if err != nil || want[store.BackupKey(mirrored, "second")] == "" || strings.Contains(strings.Join(keys, " "), "lost") {
 				t.Errorf("the store lists %v, %v", keys, err)
 			}
 			m.wantRestored(want)
