@@ -22,6 +22,9 @@
 //	release2-launches
 //	               a creation in which the cloud accepts machines, and then does not start them
 //	release2-*     the other scenarios in the name, with the released commit 677e4566
+//	release3       the scenario update, with the released commit 677e4566 and runs of runbook.Release3
+//	release3-bad-days
+//	               creations that fail before and after their API has served, a stopped machine, and a worker that is locked out
 //
 // A change of commands asks runbook.Since, and its scenario is recorded into a folder that begins with the name of its release:
 //
@@ -29,7 +32,8 @@
 //
 // Until the release, a later change may outdate these folders: record them again. Those of released commits never change.
 // The scenarios are apply, drift, upgrade, phases, repair, rotate, nodes, max, typos, ahead, elsewhere and launches (with ICHOR_TEST_CLOUD=aws),
-// running, backups, recover, notices, addons, source, fleet, leave, pool, update, silent (in the folder of update), and life.
+// running, backups, recover, notices, addons, source, fleet, leave, pool, update, silent (in the folder of update), life, and
+// bad-days (in a network namespace, which needs root or user namespaces).
 // Each replaces only its own histories. The flag -programs records those of a released commit:
 //
 //	make bin/released/31e08832/ichor-worker

@@ -22,6 +22,9 @@ func TestUpdateIsRecorded(t *testing.T) {
 		"release2/group-older": {Follows: true, TakesUp: true, Continues: true}, // it follows Release1
 		"release2/group-next":  {Follows: true},
 		"release2/delete":      {Follows: true},
+		"release3/group-older": {Follows: true, TakesUp: true, Continues: true},
+		"release3/group-next":  {Follows: true},
+		"release3/delete":      {Follows: true},
 	}
 	have := map[string]decisions{}
 	for _, h := range histories(t) {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ichor-project/ichor/testsuite/proc"
 	"github.com/ichor-project/ichor/testsuite/replay"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -33,6 +34,14 @@ func record(ctx context.Context, args []string) error {
 	programs := flags.String("programs", "", "where ichor and ichor-worker are, below the repository's root; empty for bin")
 	if err := flags.Parse(args); err != nil {
 		return err
+	}
+	if *what == whatBadDays {
+		if os.Getenv(inNamespace) == "" {
+			return recordInNamespace(args)
+		}
+		if err := proc.RaiseLoopback(); err != nil {
+			return err
+		}
 	}
 	return run(ctx, *what, *out, *prefix, *keep, *programs)
 }
@@ -84,7 +93,7 @@ func run(ctx context.Context, what, out, prefix, keep, programs string) (err err
 		return err
 	}
 	defer c.Close()
-	r := &recorder{runner: &runner{Stack: s, temporal: c, home: home, reference: reference, root: root, dir: dir, worker: worker}}
+	r := &recorder{runner: &runner{Stack: s, temporal: c, home: home, reference: reference, root: root, dir: dir, prefix: prefix, worker: worker}}
 	for _, scenario := range r.scenarios(what) {
 		if err := scenario(ctx); err != nil {
 			return fmt.Errorf("%w\n%s", err, s.Tail(20))
@@ -116,6 +125,7 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 		whatLeave:    {r.leave, r.moveIn},
 		whatPool:     {r.pool},
 		whatLaunches: {r.launches},
+		whatBadDays:  {r.rollback, r.badDays},
 		"repair":     {r.repair},
 		"rotate":     {r.rotate},
 		"addons":     {r.addons},
@@ -128,13 +138,14 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool, whatLaunches,
+	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool, whatLaunches, whatBadDays,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.
 var scenarioSettings = map[string]map[string]string{
 	// Short times for repairs, and an end for RepairNodes.
-	whatNodes: {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s"},
+	whatNodes:   {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s"},
+	whatBadDays: {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s", "ICHOR_GROUP_HISTORY": "5000"},
 	// All requests in one run.
 	whatMax:      {"ICHOR_GROUP_HISTORY": "5000"},
 	whatPool:     {"ICHOR_GROUP_HISTORY": "5000"},

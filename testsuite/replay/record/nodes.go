@@ -33,9 +33,9 @@ func (r *recorder) nodes(ctx context.Context) error {
 	return all(ctx,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
 		func(ctx context.Context) error { return r.breakOne(ctx, ng.Name, "kubeletHangs") },
-		r.repaired("nodes-rebooted"),
+		r.repaired(sick, "nodes-rebooted"),
 		func(ctx context.Context) error { return r.breakOne(ctx, ng.Name, "hangs") },
-		r.repaired("nodes-replaced"),
+		r.repaired(sick, "nodes-replaced"),
 		r.deleting(sick),
 		r.saving("group-with-repairs", cluster.GroupID(sick, ng.Name)),
 		func(ctx context.Context) error { return r.keepLatest(ctx, "monitor-ended", api.TypeMonitorNodes) },
@@ -57,11 +57,11 @@ func (r *runner) breakOne(ctx context.Context, group, fault string) error {
 }
 
 // repaired waits for the beginning and for the end of RepairNodes, and keeps its run.
-func (r *recorder) repaired(file string) func(context.Context) error {
+func (r *recorder) repaired(name, file string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 		defer cancel()
-		id := cluster.RepairID(sick)
+		id := cluster.RepairID(name)
 		var run client.WorkflowRun
 		for run == nil {
 			d, err := r.temporal.DescribeWorkflowExecution(ctx, id, "")

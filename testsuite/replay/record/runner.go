@@ -24,6 +24,7 @@ type runner struct {
 	reference string
 	root      string
 	dir       string // for files, removed in the end
+	prefix    string // the first two octets of the machines' addresses, unless another system has them
 	// worker is the one that is started first.
 	worker *proc.Process
 }

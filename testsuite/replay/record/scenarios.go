@@ -110,18 +110,18 @@ func (r *runner) full(ctx context.Context, contains string) error {
 	return err
 }
 
-// rollback has provisioning fail at its end, so that the rollback has all steps.
+// rollback has provisioning fail at its control plane. Once that has served, nothing is rolled back.
 func (r *recorder) rollback(ctx context.Context) error {
 	c, err := r.spec("rollback")
 	if err != nil {
 		return err
 	}
 	return all(ctx,
-		func(ctx context.Context) error { return r.full(ctx, "-general-") },
+		func(ctx context.Context) error { return r.full(ctx, "-cp-") },
 		func(ctx context.Context) error { return r.provision(ctx, codeFailed, c) },
 		r.ClearFaults,
 		r.saving("provision-rollback", cluster.LifecycleID("rollback")),
-		r.saving("group-failed", cluster.GroupID("rollback", "general")),
+		r.saving("group-failed", cluster.GroupID("rollback", cluster.ControlPlaneGroup)),
 	)
 }
 
