@@ -67,7 +67,7 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	defer func() { err = errors.Join(err, st.Close()) }()
 	seen.Readiness("store", st.Ready)
-	defer keepMirror(ctx, st, seen.Logger())()
+	defer keepMirror(ctx, st.Mirror().Sync, seen.Logger())()
 	seen.Registerer().MustRegister(&sourceMetrics{sources: st.Sources(), logger: seen.Logger()})
 	sys := newSystems(c, st, seen)
 	from, err := controller.NewSources(c.Objects, st, sys.Secrets)

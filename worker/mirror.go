@@ -2,25 +2,31 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
-
-	"github.com/ichor-project/ichor/internal/secrets/store"
 )
 
 // mirrorInterval is the time between two copies of the store to its mirror, and so about what is lost with the machine.
 const mirrorInterval = time.Minute
 
-// keepMirror keeps the mirror of the store up to date until the returned function is called. It needs no Temporal, and notices a new setting.
-func keepMirror(ctx context.Context, st *store.Store, log *slog.Logger) (stop func()) {
+// lastCopyLimit is for the copy of a worker that stops. ichor down kills it after 20 seconds, of which activities have ten.
+const lastCopyLimit = 8 * time.Second
+
+// keepMirror keeps the mirror of the store up to date until the returned function is called, which makes a last copy. It needs no Temporal,
+// and notices a new setting.
+func keepMirror(ctx context.Context, copyStore func(context.Context) error, log *slog.Logger) (stop func()) {
+	update := func(ctx context.Context) {
+		if err := copyStore(ctx); err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+			log.Warn("the mirror of the store is not up to date", "error", err)
+		}
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
-			if err := st.Mirror().Sync(ctx); err != nil && ctx.Err() == nil {
-				log.Warn("the mirror of the store is not up to date", "error", err)
-			}
+			update(ctx)
 			select {
 			case <-ctx.Done():
 				return
@@ -31,5 +37,8 @@ func keepMirror(ctx context.Context, st *store.Store, log *slog.Logger) (stop fu
 	return func() {
 		cancel()
 		running.Wait()
+		last, done := context.WithTimeout(context.WithoutCancel(ctx), lastCopyLimit)
+		defer done()
+		update(last)
 	}
 }

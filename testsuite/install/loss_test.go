@@ -112,7 +112,6 @@ func loseTheMachine(t *testing.T) {
 
 // putBack replaces the store by that of the lost folder, as one does by habit with an archive, and returns to the mirror.
 func (u *user) putBack(older, bucket string) {
-	u.awaitMirror() // it may lack the end of the last change
 	u.ichor(0, "", "down")
 	current := filepath.Join(u.home, ".local/share/ichor/store")
 	if err := errors.Join(os.RemoveAll(current), os.Rename(filepath.Join(older, "store"), current)); err != nil {
