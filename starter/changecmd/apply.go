@@ -102,15 +102,9 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 		return err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	rec, _, err := st.Record(ctx, in.Cluster)
-	if err != nil && !fault.Is(err, fault.NotFound) {
+	rec, err := recordToChange(ctx, a, st, &l)
+	if err != nil {
 		return err
-	}
-	a.Store.TellOwner(ctx, in.Cluster, ops.AfterChange)
-	if rec.Phase != cluster.PhaseReady && !rec.TakesCorrection() {
-		if err := refuseChange(ctx, a, st, &l); err != nil {
-			return err
-		}
 	}
 	if err := a.Config.Local.PassCredentials(ctx, a.Err, st, l.Cluster.Spec); err != nil {
 		return err
@@ -139,6 +133,20 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 	in.Shrink, in.Prune = p.Removals.Has(preview.AboveMax), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
 	u.configs = p.Configs
 	return u.apply(ctx, a, t, st, rec, l, in)
+}
+
+// recordToChange returns the record of a spec's cluster, which is empty for a new one. It refuses a spec that the cluster cannot take now.
+func recordToChange(ctx context.Context, a *cli.App, st *store.Store, l *cli.Loaded) (cluster.Record, error) {
+	name := l.Cluster.Metadata.Name
+	rec, _, err := st.Record(ctx, name)
+	if err != nil && !fault.Is(err, fault.NotFound) {
+		return rec, err
+	}
+	a.Store.TellOwner(ctx, name, ops.AfterChange)
+	if rec.Phase == cluster.PhaseReady || rec.TakesCorrection() {
+		return rec, nil
+	}
+	return rec, refuseChange(ctx, a, st, l)
 }
 
 // secureStore orders the mirror that a confirmed plan names. Before a creation, it asks a person for what the store still lacks to outlive its machine.

@@ -31,11 +31,7 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 	}
 	err = a.w.read(ctx, func() error {
 		if b := a.w.boxAt(address); b != nil && b.waits {
-			out = b.hardware()
-			out.Maintenance, out.Fingerprint, out.Stage = true, b.fingerprint(), "maintenance"
-			if v, _ := cluster.ParseVersion(out.Version); v.Minor >= 13 { // the maintenance mode of older versions lacks Netstat
-				out.Callers = []netip.Addr{a.w.worker}
-			}
+			out = b.inMaintenance(a.w.worker)
 		} else if b != nil && b.answersFromISO() && !bundle.Empty() && b.node.active.talosCAs.admit(client.talosCAs) {
 			out = b.onISO()
 		} else if b != nil && b.node != nil && b.node.certified {
@@ -65,6 +61,16 @@ func (a machineAPI) Hardware(ctx context.Context, bundle secrets.Value, address 
 		}
 	}
 	return out, fault.New(fault.Unauthorized, op, "%s is the node %s of a cluster", address, node)
+}
+
+// inMaintenance is what a machine that waits for a config reports to a caller.
+func (b *box) inMaintenance(caller netip.Addr) cluster.Hardware {
+	h := b.hardware()
+	h.Maintenance, h.Fingerprint, h.Stage = true, b.fingerprint(), "maintenance"
+	if v, _ := cluster.ParseVersion(h.Version); v.Minor >= 13 { // the maintenance mode of older versions lacks Netstat
+		h.Callers = []netip.Addr{caller}
+	}
+	return h
 }
 
 // answersFromISO reports whether a machine shows the certificate of its cluster before it is installed. A control plane signs that itself.
