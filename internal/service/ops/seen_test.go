@@ -82,9 +82,10 @@ func TestRecordsAreReadWithoutTemporal(t *testing.T) {
 	if err != nil || s.Health != report.StateUnknown || !s.WaitsForPerson || !reflect.DeepEqual(s.Problems[0].Actions, want) {
 		t.Errorf("%+v, %v", s, err)
 	}
+	const warnings = 3 // of Temporal, the mirror and the recovery key
 	for team, n := range map[string]int{"shop": 1, "bank": 0} {
 		l, err := via.List(t.Context(), ListQuery{Within: &Scope{Labels: []map[string]string{{"team": team}}}})
-		if err != nil || len(l.Clusters) != n || len(l.TakeWarnings()) != n {
+		if err != nil || len(l.Clusters) != n || len(l.Notices) != n*warnings {
 			t.Errorf("team %s: %+v, %v", team, l, err)
 		}
 	}
