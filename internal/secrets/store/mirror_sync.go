@@ -99,7 +99,7 @@ func (m Mirror) pass(ctx context.Context, setting mirrorSetting, state *mirrorSt
 	if err := m.refuseOutdated(ctx); err != nil {
 		return err
 	}
-	state.Generation = generation + 1
+	state.Generation = max(state.Generation, generation+1) // after a mirror has gone back, its own later writes must not look like a successor's
 	if err := m.store.Sources().writeJSON(ctx, mirrorStateKey, state); err != nil {
 		return err
 	}

@@ -324,3 +324,17 @@ func TestMirrorBarsARestoredStore(t *testing.T) {
 		})
 	}
 }
+
+// Two disks take turns as the mirror, or its own backup stands in for a time.
+func TestMirrorThatGoesBackBarsNobody(t *testing.T) {
+	const key = "store/mirror-generation"
+	m, ctx := newMachine(t), t.Context()
+	mirror := mustOpen(t, store.Options{URL: m.where, Key: dirURL(m.root + ".key")})
+	older, err := mirror.GetObject(ctx, key)
+	succeeds(t, err, m.backUp("a"), m.Mirror().Sync(ctx), m.backUp("b"), m.Mirror().Sync(ctx))
+	newer, err := mirror.GetObject(ctx, key)
+	succeeds(t, err, errorOf(mirror.PutObject(ctx, key, older)), m.backUp("c"), m.Mirror().Sync(ctx), errorOf(mirror.PutObject(ctx, key, newer)))
+	if err := m.Mirror().Sync(ctx); err != nil || m.isOutdated() {
+		t.Fatalf("it is outdated: %t, after %v", m.isOutdated(), err)
+	}
+}
