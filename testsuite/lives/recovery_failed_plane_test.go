@@ -86,6 +86,36 @@ func TestRecoveryLosesItsControlPlane(t *testing.T) {
 	})
 }
 
+// The record must go on naming the old control plane, by which the restore finds its successor.
+func TestRecoveryWaitsForItsRestore(t *testing.T) {
+	story := func(s *stricken, restores func()) {
+		survivors := s.names(workers)
+		_, failed := s.losesPlaneInRecovery(s.world.SwitchOff)
+		restores()
+		s.soon("etcd is restored", func() bool { return s.record().BootstrapsSuccessor() && s.world.Quorum(demo) })
+		s.does("cancel demo")
+		time.Sleep(5 * time.Minute)
+		said := s.exits(exitConflict, "recover demo --yes")
+		s.finishesRecovery(s.follow(said, "a restore has not finished", remedy.Restore(demo)), failed, survivors)
+	}
+	t.Run("etcd", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := withEtcd(t, 1)
+			story(s, func() { s.does("restore demo --yes --detach") })
+		})
+	})
+	t.Run("sqlite", func(t *testing.T) {
+		withSQLite(t, func(s *replicated) {
+			s.put(shopObject)
+			story(s.stricken, func() {
+				s.blocks("restore demo", "may have later writes")
+				s.does("resume demo")
+			})
+			s.serves(shopObject)
+		})
+	})
+}
+
 func TestRecoveryWithAHarmfulPatch(t *testing.T) {
 	withSQLite(t, func(s *replicated) {
 		survivors := s.names(workers)

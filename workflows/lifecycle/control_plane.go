@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -47,7 +48,15 @@ func (c *controlPlane) machines(ctx workflow.Context) error {
 	if err := c.WaitGroups(ctx, stepControl, []string{cluster.ControlPlaneGroup}, runbook.Runs); err != nil {
 		return err
 	}
+	if c.awaitsRestore() { // it finds the new control planes by the old ones in the record
+		return runbook.Fail(fault.Conflict, "a restore has not finished; continue it, with the same --snapshot if it had one: %s", remedy.Restore(c.Ref().Name))
+	}
 	return c.save(ctx, activities.RecordChange{ControlPlanes: c.reachable()})
+}
+
+// awaitsRestore reports whether a restore keeps old control planes. It needs no version gate, since older releases restore only ready clusters.
+func (c *controlPlane) awaitsRestore() bool {
+	return slices.ContainsFunc(c.members(), func(m api.MemberStatus) bool { return m.Kept })
 }
 
 func (c *controlPlane) planes() runbook.ControlPlanes {

@@ -311,6 +311,9 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 	if temporal.IsCanceledError(err) {
 		return temporal.NewCanceledError("what was created stays; run the same command to continue")
 	}
+	if r.control.awaitsRestore() {
+		return err
+	}
 	const kept = "%s; what was created is kept; run the same command to continue"
 	if len(r.control.reachable()) == 0 {
 		return runbook.Fail(runbook.KindOf(err), kept, runbook.Cause(err))
