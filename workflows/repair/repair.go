@@ -48,7 +48,7 @@ func (r *repair) begin(ctx workflow.Context, kind, name, node, problem string, s
 	return r.Begin(ctx, kind, cluster.Ref{Name: name}, cluster.PhaseRepairing, steps)
 }
 
-// openRecord reads the record of a ready cluster, or of one whose recovery has made control planes, and opens its cloud account.
+// openRecord reads the record of a ready cluster, or of one that mendsUnfinished accepts, and opens its cloud account.
 func (r *repair) openRecord(ctx workflow.Context) error {
 	name := r.Ref().Name
 	rec, err := runbook.Call(ctx, &r.Caller, r.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: name})
@@ -57,7 +57,7 @@ func (r *repair) openRecord(ctx workflow.Context) error {
 		return runbook.Fail(fault.NotFound, "there is no cluster %q", name)
 	case err != nil:
 		return err
-	case rec.RecoversControlPlanes() && runbook.Since(ctx, runbook.Release3): // a recovery deletes no machine, so only a repair replaces one
+	case r.mendsUnfinished(rec) && runbook.Since(ctx, runbook.Release3):
 	case rec.Phase != cluster.PhaseReady:
 		return runbook.Fail(fault.Conflict, "cluster %q is %s; it must be ready", name, rec.Phase)
 	}
@@ -68,6 +68,11 @@ func (r *repair) openRecord(ctx workflow.Context) error {
 	r.BlocksOnRefusal = true
 	r.Phase(ctx, cluster.PhaseRepairing)
 	return nil
+}
+
+// mendsUnfinished reports whether this repair is for an unfinished recovery or creation. Neither replaces a control plane that has had etcd.
+func (r *repair) mendsUnfinished(rec cluster.Record) bool {
+	return rec.RecoversControlPlanes() || r.Progress.Kind == api.TypeReplaceNode && rec.TakesCorrection() && len(rec.ControlPlanes) > 0
 }
 
 // groupOfName returns the group for which a node was made, if the cluster still has that group.
@@ -148,7 +153,7 @@ func (r *repair) recoveryText() string {
 // finish ends a repair and gives the cluster its recorded phase again.
 func (r *repair) finish(ctx workflow.Context, err error) error {
 	r.Progress.Failure = runbook.FailureOf(err)
-	if r.record.Recovers() {
+	if r.record.Recovers() || r.record.TakesCorrection() {
 		r.Phase(ctx, cluster.PhaseFailed)
 	} else if r.Ref().UID != "" {
 		r.Phase(ctx, cluster.PhaseReady)
