@@ -55,8 +55,6 @@ func (p *pool) followUntilItWorks(command string) {
 		}
 		if m := advisesRestore.FindStringSubmatch(a.errOut); m != nil {
 			command = m[1]
-		} else if strings.Contains(a.errOut, string(remedy.StartGroups(remedy.File))) {
-			p.say("%s", p.run(strings.Fields(applyFile)...).errOut) // it starts them, and refuses the change
 		}
 	}
 	p.t.Fatal("the advice leads nowhere")

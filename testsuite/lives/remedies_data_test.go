@@ -44,7 +44,6 @@ func TestRemediesForLostData(t *testing.T) {
 		l.loseTemporal()
 		l.dies(l.names(planes)[0], l.world.SwitchOff)
 		recovery := l.consenting("recover", demo, "--backup", key, "--yes")
-		advice.Follow(l.t, recovery, "Start its groups again", remedy.AdoptMachines(remedy.File))
 		recovery.Sees = func() string {
 			if l.world.Quorum(demo) {
 				return l.run("status", demo).out

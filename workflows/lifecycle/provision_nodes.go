@@ -57,21 +57,9 @@ func (p *provision) startGroups(ctx workflow.Context, groups ...api.GroupInput) 
 
 // restartGroups starts the group workflows of a ready cluster that do not run.
 func (p *provision) restartGroups(ctx workflow.Context, rec cluster.Record) error {
-	var lost []string
-	for _, id := range rec.GroupWorkflows {
-		if name := runbook.GroupOf(id); name != cluster.ControlPlaneGroup && !runbook.HasGroup(p.Spec, name) {
-			continue // an upgrade has begun to remove it, and the next one continues
-		}
-		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAsk, api.GroupMessage{Cluster: p.Ref()}).Get(ctx, nil)
-		switch {
-		case runbook.IsNotRunning(err):
-			lost = append(lost, runbook.GroupOf(id))
-		case err != nil:
-			return err
-		}
-	}
-	if len(lost) == 0 {
-		return nil
+	lost, err := p.LostGroups(ctx, rec)
+	if err != nil || len(lost) == 0 {
+		return err
 	}
 	if err := p.resolve(ctx); err != nil {
 		return err

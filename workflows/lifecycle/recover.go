@@ -215,8 +215,7 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	}
 	for _, m := range machines {
 		if m.Role == cluster.RoleControlPlane && m.State != cloud.MachineDeleting {
-			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists. Start its groups again with: %s; "+
-				"then restore etcd with: %s", m.Name, remedy.AdoptMachines(remedy.File), restore)
+			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists; to replace it and restore etcd, run: %s", m.Name, restore)
 		}
 	}
 	r.left.Find(machines)

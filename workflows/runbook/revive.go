@@ -12,6 +12,23 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
+// LostGroups returns the names of the recorded groups whose workflows do not run.
+func (l *Runbook) LostGroups(ctx workflow.Context, rec cluster.Record) (lost []string, err error) {
+	for _, id := range rec.GroupWorkflows {
+		if name := GroupOf(id); name != cluster.ControlPlaneGroup && !HasGroup(l.Spec, name) {
+			continue // an upgrade has begun to remove it, and the next one continues
+		}
+		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAsk, api.GroupMessage{Cluster: l.Ref()}).Get(ctx, nil)
+		switch {
+		case IsNotRunning(err):
+			lost = append(lost, GroupOf(id))
+		case err != nil:
+			return nil, err
+		}
+	}
+	return lost, nil
+}
+
 // Revive starts the workflows of groups that do not run, because Temporal lost its database or they were
 // terminated. They adopt the existing machines and create none beyond the group's minimum, and get the recorded
 // pauses. The cloud account is open and the groups belong to the spec.

@@ -25,9 +25,6 @@ func RecoverFrom(cluster, key string) Remedy { return ichor("recover", cluster, 
 // RecoverFromStore is Recover for backups that are in another store than the spec names.
 func RecoverFromStore(cluster, url string) Remedy { return ichor("recover", cluster, "--from", url) }
 
-// AdoptMachines starts the node groups of a cluster whose workflows are lost. Unlike StartGroups, it needs no working control plane.
-func AdoptMachines(file string) Remedy { return ichor("provision", "-f", file) }
-
 // Unprotect lets Ichor delete worker nodes that have survived a restore; without names, all of them.
 func Unprotect(cluster string, nodes ...string) Remedy {
 	return ichor(append([]string{"unprotect", cluster}, nodes...)...)
