@@ -139,21 +139,25 @@ func TestCorrectedCreation(t *testing.T) {
 }
 
 func TestKeptCluster(t *testing.T) {
-	beforeCreation(t, "it loses one of three control planes", func(l *life) {
-		l.file = file{planes: 3, max: 3, flaws: flaws{breaks: workers}}
-		l.failsToCreate(l.file.String())
-		lost := l.names(planes)[1]
-		l.world.Vanish(lost)
-		machines := l.allNames()
-		l.file.breaks = ""
-		l.ichor("apply", "-f", "-", "--yes", "--detach")
-		l.slowly("the creation fails again", l.idle)
-		l.printsText(true, "ichor replace demo "+lost, "status", demo)
-		l.ichor("replace", demo, lost)
-		l.printsText(true, "the creation has not finished", "status", demo)
-		l.detached("apply", "-f", "-", "--yes")
-		l.isFinished(machines)
-	})
+	for name, first := range map[string]bool{"it loses one of three control planes": false, "it loses the one that has bootstrapped etcd": true} {
+		beforeCreation(t, name, func(l *life) {
+			l.file = file{planes: 3, max: 3, flaws: flaws{breaks: workers}}
+			l.failsToCreate(l.file.String())
+			rec := l.record()
+			at := slices.IndexFunc(rec.ControlPlanes, func(n cluster.NodeAddress) bool { return (n.MachineID == rec.BootstrapMachine) == first })
+			lost := rec.ControlPlanes[at].Name
+			l.world.Vanish(lost)
+			machines := l.allNames()
+			l.file.breaks = ""
+			l.ichor("apply", "-f", "-", "--yes", "--detach")
+			l.slowly("the creation fails again", l.idle)
+			l.printsText(true, "ichor replace demo "+lost, "status", demo)
+			l.ichor("replace", demo, lost)
+			l.printsText(true, "the creation has not finished", "status", demo)
+			l.detached("apply", "-f", "-", "--yes")
+			l.isFinished(machines)
+		})
+	}
 
 	beforeCreation(t, "it refuses what any cluster does, and is backed up", func(l *life) {
 		l.file = file{planes: 1, max: 3, flaws: flaws{breaks: workers}}

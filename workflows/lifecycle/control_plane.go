@@ -197,6 +197,12 @@ func (c *controlPlane) bootstrap(ctx workflow.Context) error {
 	node := peers[0]
 	if out.BootstrapMachine != "" {
 		i := slices.IndexFunc(peers, func(n cluster.NodeAddress) bool { return n.MachineID == out.BootstrapMachine })
+		if i < 0 && runbook.Since(ctx, runbook.Release3) { // an API that serves shows that its etcd lives on the others
+			if serves, err := (rollbackGuard{c.provision}).serves(ctx); serves || err != nil {
+				c.bootstrapped = node.Address
+				return err
+			}
+		}
 		if i < 0 {
 			return runbook.Fail(fault.Unsafe,
 				"etcd was bootstrapped on machine %s, which is no longer a control plane; a second bootstrap would create a second cluster",
