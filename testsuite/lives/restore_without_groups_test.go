@@ -48,6 +48,24 @@ func TestRestoreAfterTheLossOfTemporal(t *testing.T) {
 			})
 		})
 	})
+	t.Run("the removal of a group is cut off", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := withEtcd(t, 1)
+			s.file.batch = true
+			s.does(applyFile)
+			s.backUp()
+			s.file.batch = false
+			s.does(applyFile + " --detach")
+			s.soon("the recorded spec lacks the group", func() bool { return len(s.record().Spec.NodeGroups) == 1 })
+			s.loseTemporal()
+			s.world.Kill(s.names(planes)[0])
+			time.Sleep(20 * time.Minute)
+			s.does("restore demo --yes --unreachable-is-lost", "group batch is not removed yet")
+			s.does("unprotect demo")
+			s.does(applyFile)
+			s.await("the cluster is healthy", func() bool { return s.unhealthy() == "" })
+		})
+	})
 	t.Run("postgres", func(t *testing.T) {
 		strickenInACloud(t, file{planes: 1, max: 3}, func(s *stricken) {
 			s.db.SetObject(shopObject, true)

@@ -70,10 +70,7 @@ func (a *application) awaitRevived(ctx workflow.Context) error {
 // lostGroups are the groups that should run and whose workflows Temporal does not have or has ended. The upgrade
 // continues the removal of those that the recorded spec lacks.
 func (a *application) lostGroups(ctx workflow.Context) ([]string, error) {
-	wanted := slices.DeleteFunc(slices.Clone(a.record.GroupWorkflows), func(id string) bool {
-		name := runbook.GroupOf(id)
-		return name != cluster.ControlPlaneGroup && !runbook.HasGroup(a.Spec, name)
-	})
+	wanted := runbook.WantedGroups(a.record, a.Spec)
 	var lost []string
 	err := runbook.ForEach(ctx, "find group", maxParallelCalls, wanted, func(ctx workflow.Context, id string) error {
 		out, err := runbook.Call(ctx, &a.Caller, a.Short("find "+id), runbook.ALocks.FindHolder, temporalact.FindHolderInput{WorkflowID: id})

@@ -82,6 +82,7 @@ func (r *repair) askGroups(ctx workflow.Context) error {
 	if runbook.KindOf(err) != fault.NotFound || r.record.Phase != cluster.PhaseReady || !runbook.Since(ctx, runbook.Release3) {
 		return err
 	}
+	r.record.GroupWorkflows = runbook.WantedGroups(r.record, r.Spec)
 	lost, err := r.LostGroups(ctx, r.record)
 	if err != nil {
 		return err
@@ -90,7 +91,9 @@ func (r *repair) askGroups(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	isPlane := func(m cloud.Machine) bool { return m.Role == cluster.RoleControlPlane && m.State != cloud.MachineDeleting }
+	isPlane := func(m cloud.Machine) bool {
+		return m.Role == cluster.RoleControlPlane && m.State != cloud.MachineDeleting
+	}
 	if len(lost) == len(r.record.GroupWorkflows) && !slices.ContainsFunc(owned.Machines, isPlane) {
 		return runbook.Fail(fault.Conflict, "the cloud has no control plane, and no node group runs; run: %s", remedy.Recover(r.Ref().Name))
 	}

@@ -12,12 +12,16 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// LostGroups returns the names of the recorded groups whose workflows do not run.
+// WantedGroups returns the workflow ids of the recorded groups, without those that an upgrade has begun to remove: the next one continues.
+func WantedGroups(rec cluster.Record, spec cluster.Spec) []string {
+	return slices.DeleteFunc(slices.Clone(rec.GroupWorkflows), func(id string) bool {
+		return GroupOf(id) != cluster.ControlPlaneGroup && !HasGroup(spec, GroupOf(id))
+	})
+}
+
+// LostGroups returns the names of the wanted groups whose workflows do not run.
 func (l *Runbook) LostGroups(ctx workflow.Context, rec cluster.Record) (lost []string, err error) {
-	for _, id := range rec.GroupWorkflows {
-		if name := GroupOf(id); name != cluster.ControlPlaneGroup && !HasGroup(l.Spec, name) {
-			continue // an upgrade has begun to remove it, and the next one continues
-		}
+	for _, id := range WantedGroups(rec, l.Spec) {
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAsk, api.GroupMessage{Cluster: l.Ref()}).Get(ctx, nil)
 		switch {
 		case IsNotRunning(err):
