@@ -133,6 +133,21 @@ func TestRecoveryWithAHarmfulPatch(t *testing.T) {
 	})
 }
 
+// The restore has to end without a ready node, since the recovery and the correction wait for it.
+func TestRecoveryWithAHarmfulPatchLosesItsControlPlane(t *testing.T) {
+	withSQLite(t, func(s *replicated) {
+		s.breakByPatch()
+		s.losesPlaneInRecovery(s.world.SwitchOff)
+		s.blocks("restore demo", "may have later writes")
+		s.does("resume demo")
+		s.slowly("the restore ends", s.idle)
+		s.exits(1, "recover demo --yes", "its config breaks it", "correct it; then run: ichor apply")
+		s.does(applyFile)
+		s.serves(lastObject)
+		s.await("the cluster is healthy", func() bool { return s.unhealthy() == "" })
+	})
+}
+
 func withEtcd(t *testing.T, replicas int) *stricken {
 	l := newLife(t, nil)
 	l.file = file{planes: replicas, max: 3}

@@ -375,7 +375,15 @@ func (s *restoration) waitKubernetes(ctx workflow.Context) error {
 
 func (s *restoration) waitVoters(ctx workflow.Context) error { return s.allVote(ctx, stepVoteAll) }
 
-func (s *restoration) waitReady(ctx workflow.Context) error { return s.awaitNew(ctx, runbook.Ready) }
+// waitReady leaves failed nodes to an unfinished recovery or creation, if their etcd works. The recorded spec may be the cause, and can be
+// corrected only after this restore. It needs no version gate, since older releases restore only ready clusters.
+func (s *restoration) waitReady(ctx workflow.Context) error {
+	err := s.awaitNew(ctx, runbook.Ready)
+	if err == nil || ctx.Err() != nil || s.record.Phase == cluster.PhaseReady {
+		return err
+	}
+	return s.waitVoters(ctx)
+}
 
 // awaitNew waits until ok is true for every new control plane.
 func (s *restoration) awaitNew(ctx workflow.Context, ok func(api.MemberStatus) bool) error {
