@@ -159,6 +159,21 @@ func TestKeptCluster(t *testing.T) {
 		})
 	}
 
+	for name, group := range map[string]string{"it loses its only control plane": workers, "it loses the one that a patch breaks": planes} {
+		beforeCreation(t, name, func(l *life) {
+			l.file = file{planes: 1, max: 3, flaws: flaws{breaks: group}}
+			l.failsToCreate(l.file.String())
+			l.slowly("it has a backup", func() bool { return len(l.backupKeys()) > 0 })
+			l.world.Vanish(l.names(planes)[0])
+			machines := l.allNames()
+			time.Sleep(20 * time.Minute)
+			l.detached("restore", demo, "--yes")
+			l.file.breaks = ""
+			l.detached("apply", "-f", "-", "--yes")
+			l.isFinished(machines)
+		})
+	}
+
 	beforeCreation(t, "it refuses what any cluster does, and is backed up", func(l *life) {
 		l.file = file{planes: 1, max: 3, flaws: flaws{breaks: workers}}
 		machines := l.failsToCreate(l.file.String())

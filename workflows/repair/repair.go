@@ -73,7 +73,7 @@ func (r *repair) openRecord(ctx workflow.Context) error {
 
 // mendsUnfinished reports whether this repair is for an unfinished recovery or creation. Neither replaces a control plane that has had etcd.
 func (r *repair) mendsUnfinished(rec cluster.Record) bool {
-	return rec.RecoversControlPlanes() || r.Progress.Kind == api.TypeReplaceNode && rec.TakesCorrection() && len(rec.ControlPlanes) > 0
+	return rec.RecoversControlPlanes() || r.Progress.Kind != api.TypeRollbackNode && rec.TakesCorrection() && len(rec.ControlPlanes) > 0
 }
 
 // askGroups waits for the members of all groups, and starts those that do not run: workers do so only while the cluster answers.
