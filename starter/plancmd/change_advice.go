@@ -23,6 +23,8 @@ func ChangeAdvice(rec cluster.Record, want cluster.Spec, file string, flags ...s
 	case phase == cluster.PhaseReady:
 	case rec.TakesCorrection():
 		does, anew = "finishes its creation, and changes it", fmt.Sprintf("or begin anew after `%s`", remedy.Delete(name))
+	case phase == cluster.PhaseFailed && rec.Recovers():
+		return fmt.Sprintf("its recovery has not finished: run `%s`, then `%s` changes it", remedy.Recover(name), apply), nil
 	case phase == cluster.PhaseCreating:
 		return fmt.Sprintf("it is still being created: wait until it is ready (%s), then `%s` changes it", remedy.Watch(name), apply), nil
 	case phase == cluster.PhaseFailed:

@@ -81,7 +81,11 @@ func TestRecoveryLosesItsControlPlane(t *testing.T) {
 			s := withEtcd(t, 3)
 			survivors := s.names(workers)
 			_, failed := s.losesPlaneInRecovery(s.world.Vanish)
-			s.finishesRecovery(s.does("replace demo "+failed), failed, survivors)
+			said := s.does("replace demo " + failed)
+			s.file.max++
+			s.exits(exitConflict, applyFile, "its recovery has not finished", string(remedy.Recover(demo)))
+			s.file.max--
+			s.finishesRecovery(said, failed, survivors)
 		})
 	})
 }
