@@ -9,7 +9,6 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -74,33 +73,6 @@ func (r *repair) openRecord(ctx workflow.Context) error {
 // mendsUnfinished reports whether this repair is for an unfinished recovery or creation. Neither replaces a control plane that has had etcd.
 func (r *repair) mendsUnfinished(rec cluster.Record) bool {
 	return rec.RecoversControlPlanes() || r.Progress.Kind != api.TypeRollbackNode && rec.TakesCorrection() && len(rec.ControlPlanes) > 0
-}
-
-// askGroups waits for the members of all groups, and starts those that do not run: workers do so only while the cluster answers.
-func (r *repair) askGroups(ctx workflow.Context) error {
-	err := r.AskGroups(ctx, r.record.GroupWorkflows)
-	if runbook.KindOf(err) != fault.NotFound || r.record.Phase != cluster.PhaseReady || !runbook.Since(ctx, runbook.Release3) {
-		return err
-	}
-	r.record.GroupWorkflows = runbook.WantedGroups(r.record, r.Spec)
-	lost, err := r.LostGroups(ctx, r.record)
-	if err != nil {
-		return err
-	}
-	owned, err := r.Owned(ctx)
-	if err != nil {
-		return err
-	}
-	isPlane := func(m cloud.Machine) bool {
-		return m.Role == cluster.RoleControlPlane && m.State != cloud.MachineDeleting
-	}
-	if len(lost) == len(r.record.GroupWorkflows) && !slices.ContainsFunc(owned.Machines, isPlane) {
-		return runbook.Fail(fault.Conflict, "the cloud has no control plane, and no node group runs; run: %s", remedy.Recover(r.Ref().Name))
-	}
-	if err := r.Revive(ctx, r.record, lost); err != nil {
-		return err
-	}
-	return r.AskGroups(ctx, r.record.GroupWorkflows)
 }
 
 // groupOfName returns the group for which a node was made, if the cluster still has that group.

@@ -154,7 +154,7 @@ func (p *replacement) findNode(ctx workflow.Context) error {
 	if ref := p.record.Ref; p.in.UID != "" && p.in.UID != ref.UID { // its record does not know the names of an earlier cluster's nodes
 		return runbook.Fail(fault.Conflict, "the request is for a different cluster named %q than the one with uid %s; nothing was changed", ref.Name, ref.UID)
 	}
-	if err := p.askGroups(ctx); err != nil {
+	if err := p.AskGroups(ctx, p.record.GroupWorkflows); err != nil {
 		return err
 	}
 	p.old, p.group = cluster.NodeAddress{Name: p.in.Node, MachineID: p.record.MachineIDIn(p.in.Node)}, p.groupOfName(p.in.Node)

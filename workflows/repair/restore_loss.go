@@ -7,11 +7,41 @@ import (
 
 	"github.com/ichor-project/ichor/activities/cloudact"
 	"github.com/ichor-project/ichor/activities/etcdact"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
+
+// askGroups waits for the members of all groups, and starts those that do not run: workers do so only while the cluster answers.
+func (s *restoration) askGroups(ctx workflow.Context) error {
+	err := s.AskGroups(ctx, s.record.GroupWorkflows)
+	if runbook.KindOf(err) != fault.NotFound || s.record.Phase != cluster.PhaseReady || !runbook.Since(ctx, runbook.Release3) {
+		return err
+	}
+	s.record.GroupWorkflows = runbook.WantedGroups(s.record, s.Spec)
+	lost, err := s.LostGroups(ctx, s.record)
+	if err != nil {
+		return err
+	}
+	owned, err := s.Owned(ctx)
+	if err != nil {
+		return err
+	}
+	isPlane := func(m cloud.Machine) bool {
+		return m.Role == cluster.RoleControlPlane && m.State != cloud.MachineDeleting
+	}
+	if len(lost) == len(s.record.GroupWorkflows) && !slices.ContainsFunc(owned.Machines, isPlane) {
+		return runbook.Fail(fault.Conflict, "the cloud has no control plane, and no node group runs; run: %s", remedy.Recover(s.Ref().Name))
+	}
+	if err := s.Revive(ctx, s.record, lost); err != nil {
+		return err
+	}
+	return s.AskGroups(ctx, s.record.GroupWorkflows)
+}
 
 // proveLost fails unless each old control plane has lost etcd. It backs up what is left of it, and ends one that runs with corrupt data.
 func (s *restoration) proveLost(ctx workflow.Context) error {

@@ -55,7 +55,7 @@ type rollback struct {
 }
 
 func (b *rollback) findNode(ctx workflow.Context) error {
-	if err := b.askGroups(ctx); err != nil {
+	if err := b.AskGroups(ctx, b.record.GroupWorkflows); err != nil {
 		return err
 	}
 	m, ok := b.FindMember(b.in.Node)
