@@ -23,7 +23,8 @@ func TestRestoreAfterTheLossOfTemporal(t *testing.T) {
 		restores()
 		s.await("the cluster is healthy", func() bool { return s.unhealthy() == "" })
 		got := s.names(planes)
-		if !slices.Equal(s.names(workers), survivors) || len(got) != len(old) || slices.ContainsFunc(old, func(n string) bool { return slices.Contains(got, n) }) {
+		stays := slices.ContainsFunc(old, func(n string) bool { return slices.Contains(got, n) })
+		if !slices.Equal(s.names(workers), survivors) || len(got) != len(old) || stays {
 			s.t.Fatalf("the worker nodes %s are now %s, and the control planes %s are %s", survivors, s.names(workers), old, got)
 		}
 	}
