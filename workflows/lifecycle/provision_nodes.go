@@ -57,7 +57,7 @@ func (p *provision) startGroups(ctx workflow.Context, groups ...api.GroupInput) 
 
 // restartGroups starts the group workflows of a ready cluster that do not run.
 func (p *provision) restartGroups(ctx workflow.Context, rec cluster.Record) error {
-	lost, err := p.LostGroups(ctx, rec)
+	lost, err := runbook.LostGroups(ctx, &p.Runbook, rec)
 	if err != nil || len(lost) == 0 {
 		return err
 	}

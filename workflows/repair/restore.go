@@ -175,7 +175,7 @@ func (s *restoration) lossInput(ctx workflow.Context) (in etcdact.EtcdLossInput,
 	if err := s.proveGone(ctx); err != nil {
 		return in, err
 	}
-	if err := s.askGroups(ctx); err != nil {
+	if err := askGroups(ctx, s); err != nil {
 		return in, err
 	}
 	in = etcdact.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}

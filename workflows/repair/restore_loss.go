@@ -17,13 +17,13 @@ import (
 )
 
 // askGroups waits for the members of all groups, and starts those that do not run: workers do so only while the cluster answers.
-func (s *restoration) askGroups(ctx workflow.Context) error {
+func askGroups(ctx workflow.Context, s *restoration) error {
 	err := s.AskGroups(ctx, s.record.GroupWorkflows)
 	if runbook.KindOf(err) != fault.NotFound || s.record.Phase != cluster.PhaseReady || !runbook.Since(ctx, runbook.Release3) {
 		return err
 	}
 	s.record.GroupWorkflows = runbook.WantedGroups(s.record, s.Spec)
-	lost, err := s.LostGroups(ctx, s.record)
+	lost, err := runbook.LostGroups(ctx, s.Runbook, s.record)
 	if err != nil {
 		return err
 	}

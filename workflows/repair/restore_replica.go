@@ -116,7 +116,7 @@ func (r *replicaRestoration) successorFailed(ctx workflow.Context) (bool, error)
 	if !r.record.BootstrapsSuccessor() || r.in.OnlyIfGone && r.disk != "" {
 		return false, nil
 	}
-	if err := r.askGroups(ctx); err != nil {
+	if err := askGroups(ctx, r.restoration); err != nil {
 		return false, err
 	}
 	m, ok := r.FindMember(r.record.BootstrapMachine)

@@ -20,7 +20,7 @@ func WantedGroups(rec cluster.Record, spec cluster.Spec) []string {
 }
 
 // LostGroups returns the names of the wanted groups whose workflows do not run.
-func (l *Runbook) LostGroups(ctx workflow.Context, rec cluster.Record) (lost []string, err error) {
+func LostGroups(ctx workflow.Context, l *Runbook, rec cluster.Record) (lost []string, err error) {
 	for _, id := range WantedGroups(rec, l.Spec) {
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAsk, api.GroupMessage{Cluster: l.Ref()}).Get(ctx, nil)
 		switch {
