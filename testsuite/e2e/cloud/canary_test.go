@@ -253,6 +253,7 @@ func failures(s *e2e.System, set *canary.Set) {
 				"{.dockerconfigjson: " + set.Plant("a refused manifest") + "}}",
 		}})
 	})
+	s.Ichor(e2e.OK, nil, "delete", "--yes", "refused") // its API has served, so it was kept
 	// Other tools start workflows with any input, and the error must only name the field.
 	// Temporal has their input anyway, so this value is none of the canaries.
 	c := s.Spec("by-tool")
