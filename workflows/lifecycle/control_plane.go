@@ -45,7 +45,8 @@ func (c *controlPlane) machines(ctx workflow.Context) error {
 		return err
 	}
 	c.started = true
-	if err := c.WaitGroups(ctx, stepControl, []string{cluster.ControlPlaneGroup}, runbook.Runs); err != nil {
+	runs := func(m api.MemberStatus) bool { return runbook.Runs(m) || m.Kept }
+	if err := c.WaitGroups(ctx, stepControl, []string{cluster.ControlPlaneGroup}, runs); err != nil {
 		return err
 	}
 	if c.awaitsRestore() { // it finds the new control planes by the old ones in the record
