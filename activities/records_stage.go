@@ -77,6 +77,19 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 	})
 }
 
+// SetPatches is CommitLeg for a spec that differs from the recorded one only in its PlanePatches. It reports whether it does.
+func SetPatches(rec *cluster.Record, spec cluster.Spec, renewed []string) bool {
+	if slices.Equal(rec.Spec.Talos.Patches, spec.Talos.Patches) && slices.Equal(rec.Spec.ControlPlane.Patches, spec.ControlPlane.Patches) {
+		return false
+	}
+	keepDocuments(rec, spec)
+	rec.HealthySettings = healthySettings(*rec)
+	rec.Due = plan.SortedSet(slices.Concat(dueAfter(*rec, spec), dueRenewals(rec.Spec, CommitStageInput{Spec: spec, Renewed: renewed})))
+	rec.Spec = spec
+	rec.SpecDigest = SpecDigestOf(*rec)
+	return true
+}
+
 // notOlder returns an error (Unsafe) for a stage with an older version than the record has.
 func notOlder(rec cluster.Record, in CommitStageInput) error {
 	refuse := func(what, has, gets string) error {

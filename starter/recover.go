@@ -46,6 +46,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 	onlyTakeOver := c.Flags().Bool("take-over", false, "transfer a running cluster to this installation; restore nothing")
 	file := newRepairFile(c)
 	c.MarkFlagsMutuallyExclusive("take-over", "file")
+	c.MarkFlagsMutuallyExclusive("take-over", "patches")
 	c.MarkFlagsMutuallyExclusive("take-over", "backup")
 	c.MarkFlagsMutuallyExclusive("take-over", "from")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -70,7 +71,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if err != nil {
 			return err
 		}
-		if r.Pool, err = file.storePool(ctx, a); err != nil {
+		if r.Pool, r.Patches, err = file.store(ctx, a); err != nil {
 			return err
 		}
 		if err := confirmOrTell(a.Terminal, "recover cluster "+name, p.Text, name, *yes); err != nil {

@@ -67,7 +67,7 @@ and can be taken again.`,
 		if err != nil {
 			return err
 		}
-		if r.Pool, err = file.storePool(ctx, a); err != nil {
+		if r.Pool, r.Patches, err = file.store(ctx, a); err != nil {
 			return err
 		}
 		if err := confirmOrTell(a.Terminal, "restore cluster "+name, p.Text, name, *yes); err != nil {

@@ -2,6 +2,7 @@ package starter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -12,18 +13,25 @@ import (
 
 // repairFile is the spec from which a restore or a recovery takes what may have changed since the cluster was recorded.
 type repairFile struct {
-	path   *string
-	loaded cli.Loaded
+	path    *string
+	patches *bool
+	loaded  cli.Loaded
 }
 
-// newRepairFile adds its flag.
+// newRepairFile adds its flags.
 func newRepairFile(c *cobra.Command) *repairFile {
-	return &repairFile{path: c.Flags().StringP("file", "f", "", "a cluster spec whose adminCIDRs and pool replace the recorded ones; the rest is ignored")}
+	return &repairFile{
+		path:    c.Flags().StringP("file", "f", "", "a cluster spec whose adminCIDRs and pool replace the recorded ones; the rest is ignored"),
+		patches: c.Flags().Bool("patches", false, "also take talos.patches and controlPlane.patches from --file, to correct a harmful one"),
+	}
 }
 
 // load reads the file, and returns its administrators. They are nil without a file.
 func (f *repairFile) load(ctx context.Context, a *cli.App, name string) (_ *cluster.Admins, err error) {
-	if *f.path == "" {
+	switch {
+	case *f.path == "" && *f.patches:
+		return nil, cli.UsageError{Err: errors.New("--patches: needs the corrected spec; add -f FILE")}
+	case *f.path == "":
 		return nil, nil
 	}
 	if f.loaded, err = a.LoadSpec(ctx, *f.path); err != nil {
@@ -39,10 +47,17 @@ func (f *repairFile) load(ctx context.Context, a *cli.App, name string) (_ *clus
 	return new(c.Spec.Network.Admins()), nil
 }
 
-// storePool stores the pool of the loaded file, and returns its reference. That is zero without one.
-func (f *repairFile) storePool(ctx context.Context, a *cli.App) (cluster.Source, error) {
-	if !f.loaded.Cluster.Spec.Cloud.HasPool() {
-		return cluster.Source{}, nil
+// store stores the pool of the loaded file and, if they are wanted, its patches, and returns their references.
+func (f *repairFile) store(ctx context.Context, a *cli.App) (pool cluster.Source, patches *cluster.PlanePatches, err error) {
+	if *f.path == "" {
+		return pool, nil, nil
 	}
-	return f.loaded.WithDigests().Spec.Cloud.Pool, a.Store.StorePool(ctx, f.loaded)
+	spec, fields := f.loaded.WithDigests().Spec, []string{cluster.PoolField}
+	if *f.patches {
+		patches = &cluster.PlanePatches{Talos: spec.Talos.Patches, ControlPlane: spec.ControlPlane.Patches}
+		for _, p := range spec.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
+			fields = append(fields, p.Field)
+		}
+	}
+	return spec.Cloud.Pool, patches, a.Store.StoreDocuments(ctx, f.loaded, fields...)
 }

@@ -52,7 +52,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"ProbeCluster", "ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadFormerRun", "ReadGroup",
 		"ReadSource", "RebootNode",
-		"RecordAdministrators", "RecordDatabase",
+		"RecordAdministrators", "RecordDatabase", "RecordPatches",
 		"ReleaseImage", "ReleaseNode", "ReleaseRecord", "RemoveEtcdMember", "RenewRestoredTokens", "RenewTokens", "ReopenRecord",
 		"ReplaceAdministrators", "ReplaceMember", "ReportSource", "RequireDatabase", "ResolveCloud",
 		"ResolveUpgrade", "RestartClients", "RestartKine", "RestartSilentMachine",

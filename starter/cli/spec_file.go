@@ -163,18 +163,25 @@ func CheckRelease(out io.Writer, rec cluster.Record, version string) error {
 	return nil
 }
 
-// StorePool stores the pool of a spec that is not published, so that a worker can check its machines. It has no effect on a cluster.
-func (a StoreAccess) StorePool(ctx context.Context, l Loaded) error {
-	body, has := l.Documents[cluster.PoolField]
-	if !has {
-		return nil
+// StoreDocuments stores those of some fields of a spec that is not published, so that a worker can read them. It has no effect on a cluster.
+func (a StoreAccess) StoreDocuments(ctx context.Context, l Loaded, fields ...string) error {
+	for _, field := range fields {
+		if body, has := l.Documents[field]; has {
+			if err := a.storeDocument(ctx, l.Cluster.Metadata.Name, body); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
+}
+
+func (a StoreAccess) storeDocument(ctx context.Context, name string, body []byte) error {
 	st, err := a.OpenStore(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = st.Close() }() // nothing is buffered
-	_, _, err = st.PutBody(ctx, l.Cluster.Metadata.Name, secrets.NewValue(body))
+	_, _, err = st.PutBody(ctx, name, secrets.NewValue(body))
 	return err
 }
 

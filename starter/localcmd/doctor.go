@@ -258,7 +258,7 @@ func (e *doctor) accounts(ctx context.Context, t client.Client, st *store.Store,
 		}
 	}
 	if l != nil {
-		if err := e.app.Store.StorePool(ctx, *l); err != nil {
+		if err := e.app.Store.StoreDocuments(ctx, *l, cluster.PoolField); err != nil {
 			e.unknown("the pool", err.Error())
 		} else {
 			add(l.WithDigests()) // bodies of other documents stay here

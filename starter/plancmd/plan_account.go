@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
 )
@@ -56,7 +57,7 @@ func (p *Plan) askAccount(ctx context.Context, a *cli.App, l cli.Loaded, via Via
 		return
 	}
 	defer done()
-	if err := a.Store.StorePool(ctx, l); err != nil {
+	if err := a.Store.StoreDocuments(ctx, l, cluster.PoolField); err != nil {
 		p.NotAsked = err.Error()
 		return
 	}

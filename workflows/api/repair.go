@@ -103,6 +103,8 @@ type RestoreInput struct {
 	Pool cluster.Source `json:"pool,omitzero"`
 	// Admins take the place of the recorded ones.
 	Admins *cluster.Admins `json:"admins,omitempty"`
+	// Patches are stored ones that take the place of the recorded ones.
+	Patches *cluster.PlanePatches `json:"patches,omitempty"`
 
 	Problem string `json:"-"`
 }

@@ -46,6 +46,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	r := &recovery{provision: &provision{}, in: in}
 	r.control = &controlPlane{provision: r.provision}
 	r.left = runbook.Survivors{Book: &r.Runbook, Configure: true}
+	r.patches = runbook.Patches{Book: &r.Runbook, New: in.Patches}
 	lines := r.steps()
 	if err := r.Begin(ctx, api.TypeRecoverCluster, cluster.Ref{Name: in.Cluster}, cluster.PhaseCreating, slices.Concat(lines...)); err != nil {
 		return none, err
@@ -89,7 +90,8 @@ type recovery struct {
 	endpoint string // before the loss
 	left     runbook.Survivors
 	// admins is nil unless the input has other administrators.
-	admins *runbook.Administrators
+	admins  *runbook.Administrators
+	patches runbook.Patches
 	// rotations is what the result says about secrets that are newer than the data of etcd.
 	rotations string
 	// unready is the failure of a control plane's node, which is left to a change.
@@ -234,6 +236,9 @@ func (r *recovery) restore(ctx workflow.Context) error {
 		return err
 	}
 	nodes := activities.ControlPlanes(r.control.reachable())
+	if err := r.patches.Apply(ctx, nodes); err != nil {
+		return err
+	}
 	if err := runbook.ConnectRestored(ctx, &r.Runbook, nodes); err != nil {
 		return err
 	}
@@ -316,6 +321,9 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 	const kept = "%s; what was created is kept; run the same command to continue"
 	if len(r.control.reachable()) == 0 {
 		return runbook.Fail(runbook.KindOf(err), kept, runbook.Cause(err))
+	}
+	if r.After(stepMachineAPI)() && !r.After(stepAPI)() {
+		err = r.patches.Explain(runbook.Fail(runbook.KindOf(err), "%s", runbook.Cause(err)), "and run", remedy.Recover(r.in.Cluster))
 	}
 	key := r.backup.Backup.Key
 	if r.Spec.HasDatabase() { // it has the objects by now

@@ -16,7 +16,10 @@ import (
 
 // configs renders the base configs. With kine it then gives an empty database the objects of the backup, before any API server runs.
 func (r *recovery) configs(ctx workflow.Context) error {
-	if err := r.baseConfigs(ctx); err != nil || !r.Spec.HasDatabase() {
+	if err := r.baseConfigs(ctx); err != nil {
+		return err
+	}
+	if err := r.patches.Record(ctx, &r.backup.Record); err != nil || !r.Spec.HasDatabase() {
 		return err
 	}
 	if r.Spec.HasReplica() {

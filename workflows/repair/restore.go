@@ -68,6 +68,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 	if err := s.begin(ctx, api.TypeRestoreCluster, in.Cluster, "", in.Problem, steps); err != nil {
 		return api.RestoreResult{}, err
 	}
+	s.patches = runbook.Patches{Book: s.Runbook, New: in.Patches}
 	err := runbook.ExplainLockOut(ctx, s.Runbook, s.run(ctx, steps), remedy.Restore(in.Cluster))
 	if err == nil && s.admins != nil {
 		s.result.Message += s.admins.CloseFormer(ctx)
@@ -125,7 +126,8 @@ type restoration struct {
 	result            api.RestoreResult
 	left              runbook.Survivors
 	// admins is nil unless the input has other administrators.
-	admins *runbook.Administrators
+	admins  *runbook.Administrators
+	patches runbook.Patches
 	// keepsObjects says that no object goes back to an earlier state, which takes kine.
 	keepsObjects bool
 	// takenBy is the latest time of the snapshot's data; zero if it is not known.
@@ -243,6 +245,9 @@ func (s *restoration) machines(ctx workflow.Context) error {
 	if err := s.replacePool(ctx); err != nil {
 		return err
 	}
+	if err := s.patches.Record(ctx, &s.record); err != nil {
+		return err
+	}
 	if err := s.acceptFormerKeys(ctx); err != nil {
 		return err
 	}
@@ -347,16 +352,24 @@ func (s *restoration) restoreEtcd(ctx workflow.Context) error {
 	target, peers := nodes[at], slices.Delete(slices.Clone(nodes), at, at+1)
 	s.SetDetail(ctx, stepRestore, "on %s", target.Node.Name)
 	return s.RetryWhenResumed(ctx, "etcd", func(ctx workflow.Context) error {
+		if err := s.patches.Apply(ctx, nodes); err != nil {
+			return err
+		}
 		if err := runbook.ConnectRestored(ctx, s.Runbook, nodes); err != nil {
 			return err
 		}
-		return runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap),
+		return blamePatch(s, runbook.DoDisruptive(ctx, s.Disruption(plan.ForRestore), s.Transferring("restore etcd on "+target.Node.Name, s.Timing().Bootstrap),
 			runbook.ARestores.RestoreEtcd,
 			backup.RestoreEtcdInput{
 				NodeWorkInput: activities.NodeWorkInput{Ref: s.Ref(), Target: target, Holder: workflow.GetInfo(ctx).WorkflowExecution.ID},
 				Snapshot:      s.in.Snapshot, Peers: peers, Replaces: s.record.BootstrapMachine,
-			})
+			}))
 	})
+}
+
+// blamePatch is for the error that blocks a restore whose new control planes do not serve.
+func blamePatch(s *restoration, err error) error {
+	return s.patches.Explain(err, "cancel this run, and run", remedy.RestoreFrom(s.in.Cluster, s.in.Snapshot.Key))
 }
 
 func (s *restoration) waitKubernetes(ctx workflow.Context) error {
@@ -364,8 +377,8 @@ func (s *restoration) waitKubernetes(ctx workflow.Context) error {
 		return err
 	}
 	err := s.RetryWhenResumed(ctx, "Kubernetes API", func(ctx workflow.Context) error {
-		return runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI,
-			kubeact.WaitAPIInput{Ref: s.Ref()})
+		return blamePatch(s, runbook.Do(ctx, &s.Caller, s.Waiting("Kubernetes API", s.Timing().Bootstrap), runbook.AKube.WaitKubernetesAPI,
+			kubeact.WaitAPIInput{Ref: s.Ref()}))
 	})
 	if err == nil && !s.keepsObjects {
 		s.rotations = s.RedoRotations(ctx, s.record.Revoked)
@@ -379,7 +392,8 @@ func (s *restoration) waitVoters(ctx workflow.Context) error { return s.allVote(
 // corrected only after this restore. It needs no version gate, since older releases restore only ready clusters.
 func (s *restoration) waitReady(ctx workflow.Context) error {
 	err := s.awaitNew(ctx, runbook.Ready)
-	if err == nil || ctx.Err() != nil || s.record.Phase == cluster.PhaseReady {
+	failed := slices.ContainsFunc(s.controlPlanes().Members(), func(m api.MemberStatus) bool { return m.Phase == api.MemberFailed })
+	if err == nil || ctx.Err() != nil || !failed || s.record.Phase == cluster.PhaseReady {
 		return err
 	}
 	return s.waitVoters(ctx)

@@ -19,6 +19,9 @@ func (r Remedy) WithFile(needed bool) Remedy {
 	return r
 }
 
+// WithPatches makes a restore or a recovery take the patches of the file.
+func (r Remedy) WithPatches() Remedy { return r.WithFile(true) + " --patches" }
+
 // RecoverFrom is Recover with another backup than the newest sound one.
 func RecoverFrom(cluster, key string) Remedy { return ichor("recover", cluster, "--backup", key) }
 

@@ -20,15 +20,16 @@ type RecoverRequest struct {
 	ClusterRequest
 	// Backup is a key or "latest". Without one it is the newest, and with kine none.
 	Backup string `json:"backup,omitempty"`
-	// From is that of a BackupsQuery, and Pool and Admins are those of a RestoreRequest.
-	From   string          `json:"from,omitempty"`
-	Pool   cluster.Source  `json:"pool,omitzero"`
-	Admins *cluster.Admins `json:"admins,omitempty"`
+	// From is that of a BackupsQuery, and Pool, Admins and Patches are those of a RestoreRequest.
+	From    string                `json:"from,omitempty"`
+	Pool    cluster.Source        `json:"pool,omitzero"`
+	Admins  *cluster.Admins       `json:"admins,omitempty"`
+	Patches *cluster.PlanePatches `json:"patches,omitempty"`
 }
 
 func (r *RecoverRequest) subject() Subject {
 	s := ofCluster(&r.ClusterRequest, Part("backup", r.Backup))
-	s.OnlyDirect = onlyDirect(r.From != "" || r.Pool != cluster.Source{} || r.Admins != nil, "--from or --file", "recover", r.Cluster)
+	s.OnlyDirect = onlyDirect(r.From != "" || r.Pool != cluster.Source{} || r.Admins != nil || r.Patches != nil, "--from or --file", "recover", r.Cluster)
 	return s
 }
 
@@ -55,10 +56,11 @@ func (a lifecycler) Recover(ctx context.Context, r RecoverRequest) (out Started,
 		return out, err
 	}
 	if r.From == "" && rec.Phase == cluster.PhaseReady && runs.IsRunning(ctx, t, runs.GroupName{Cluster: name, Group: cluster.ControlPlaneGroup}) {
-		return a.restore(ctx, r.ClusterRequest, api.RestoreInput{OnlyIfGone: true, Pool: r.Pool, Admins: r.Admins}, found) // the groups make the machines
+		in := api.RestoreInput{OnlyIfGone: true, Pool: r.Pool, Admins: r.Admins, Patches: r.Patches}
+		return a.restore(ctx, r.ClusterRequest, in, found) // the groups make the machines
 	}
 	out.Run, err = a.start(ctx, t, r.ID, Run{Cluster: name, Type: api.TypeRecoverCluster}, "recover from "+found.Origin(), cluster.PhaseCreating, rec,
-		api.RecoverInput{Cluster: name, Key: found.Key, Where: r.From, Pool: r.Pool, Admins: r.Admins})
+		api.RecoverInput{Cluster: name, Key: found.Key, Where: r.From, Pool: r.Pool, Admins: r.Admins, Patches: r.Patches})
 	return out, err
 }
 

@@ -58,12 +58,14 @@ type RestoreRequest struct {
 	Pool cluster.Source `json:"pool,omitzero"`
 	// Admins replace the recorded ones.
 	Admins *cluster.Admins `json:"admins,omitempty"`
+	// Patches are stored ones that replace the recorded ones.
+	Patches *cluster.PlanePatches `json:"patches,omitempty"`
 }
 
 func (r *RestoreRequest) subject() Subject {
 	s := ofCluster(&r.ClusterRequest, Part("snapshot", r.Snapshot), partIf("unreachable is lost", r.UnreachableIsLost),
 		partIf("even without a last backup", r.SkipFailedBackup), Part("lose", strings.Join(r.Lose, " ")))
-	s.OnlyDirect = onlyDirect(r.Pool != cluster.Source{} || r.Admins != nil, "--file", "restore", r.Cluster)
+	s.OnlyDirect = onlyDirect(r.Pool != cluster.Source{} || r.Admins != nil || r.Patches != nil, "--file", "restore", r.Cluster)
 	return s
 }
 
@@ -89,7 +91,9 @@ func (a lifecycler) Restore(ctx context.Context, r RestoreRequest) (Started, err
 	if err != nil {
 		return Started{}, err
 	}
-	in := api.RestoreInput{UnreachableIsLost: r.UnreachableIsLost, SkipFailedBackup: r.SkipFailedBackup, Lose: r.Lose, Pool: r.Pool, Admins: r.Admins}
+	in := api.RestoreInput{
+		UnreachableIsLost: r.UnreachableIsLost, SkipFailedBackup: r.SkipFailedBackup, Lose: r.Lose, Pool: r.Pool, Admins: r.Admins, Patches: r.Patches,
+	}
 	return a.restore(ctx, r.ClusterRequest, in, found)
 }
 

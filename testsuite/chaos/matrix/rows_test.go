@@ -20,6 +20,7 @@ import (
 var notHere = map[string]string{
 	"CheckAccess":           "for other administrators, see TestLockOut of testsuite/lives",
 	"AdmitAdministrators":   "for other administrators, see TestLockOut of testsuite/lives",
+	"RecordPatches":         "for a harmful patch, see TestPatchThatStopsTheAPI of testsuite/lives",
 	"RecordAdministrators":  "for other administrators, see TestLockOut of testsuite/lives",
 	"ReplaceAdministrators": "for other administrators, see TestLockOut of testsuite/lives",
 

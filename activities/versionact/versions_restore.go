@@ -1,0 +1,37 @@
+package versionact
+
+import (
+	"context"
+	"time"
+
+	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/attempt"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+// RecordPatchesInput names a cluster and stored patches.
+type RecordPatchesInput struct {
+	Ref     cluster.Ref          `json:"ref"`
+	Patches cluster.PlanePatches `json:"patches"`
+}
+
+// RecordPatches gives a record's spec other patches without a change, which would need the Kubernetes API. What they mean for existing
+// worker nodes is due. Safe to repeat. Errors: Invalid if they are not stored, cannot be applied, or change what the cluster has to keep.
+func (v *Versions) RecordPatches(ctx context.Context, in RecordPatchesInput) (cluster.Record, error) {
+	defer attempt.Heartbeat(ctx, "updating the record")()
+	return activities.SwapRecord(ctx, v.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
+		want := rec.Spec.WithPlanePatches(in.Patches)
+		for _, p := range want.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
+			if *p.Source != (cluster.Source{Ref: cluster.BodyPrefix(rec.Ref.Name) + p.Source.SHA256, SHA256: p.Source.SHA256}) {
+				return false, fault.New(fault.Invalid, "check the patches", "%s is no stored file of this cluster; run: %s", p.Field, remedy.PublishSpec(remedy.File))
+			}
+		}
+		effects, err := v.checkPatches(ctx, *rec, want, nil)
+		if err != nil {
+			return false, err
+		}
+		return activities.SetPatches(rec, want, effects.renewed), nil
+	})
+}
