@@ -67,11 +67,12 @@ stop. --take-over makes only that switch, for a running cluster.`,
 		if r.Admins, err = file.load(ctx, a, name); err != nil {
 			return err
 		}
+		r.Patches = file.planePatches()
 		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRecovery, r)
 		if err != nil {
 			return err
 		}
-		if r.Pool, r.Patches, err = file.store(ctx, a); err != nil {
+		if r.Pool, err = file.store(ctx, a); err != nil {
 			return err
 		}
 		if err := confirmOrTell(a.Terminal, "recover cluster "+name, p.Text, name, *yes); err != nil {

@@ -63,11 +63,12 @@ and can be taken again.`,
 		if r.Admins, err = file.load(ctx, a, name); err != nil {
 			return err
 		}
+		r.Patches = file.planePatches()
 		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRestore, r)
 		if err != nil {
 			return err
 		}
-		if r.Pool, r.Patches, err = file.store(ctx, a); err != nil {
+		if r.Pool, err = file.store(ctx, a); err != nil {
 			return err
 		}
 		if err := confirmOrTell(a.Terminal, "restore cluster "+name, p.Text, name, *yes); err != nil {

@@ -21,7 +21,7 @@ type repairFile struct {
 // newRepairFile adds its flags.
 func newRepairFile(c *cobra.Command) *repairFile {
 	return &repairFile{
-		path:    c.Flags().StringP("file", "f", "", "a cluster spec whose adminCIDRs and pool replace the recorded ones; the rest is ignored"),
+		path:    c.Flags().StringP("file", "f", "", "a cluster spec whose adminCIDRs and pool replace the recorded ones"),
 		patches: c.Flags().Bool("patches", false, "also take talos.patches and controlPlane.patches from --file, to correct a harmful one"),
 	}
 }
@@ -47,17 +47,25 @@ func (f *repairFile) load(ctx context.Context, a *cli.App, name string) (_ *clus
 	return new(c.Spec.Network.Admins()), nil
 }
 
-// store stores the pool of the loaded file and, if they are wanted, its patches, and returns their references.
-func (f *repairFile) store(ctx context.Context, a *cli.App) (pool cluster.Source, patches *cluster.PlanePatches, err error) {
+// planePatches returns the references of the loaded file's; nil unless they are wanted.
+func (f *repairFile) planePatches() *cluster.PlanePatches {
+	if !*f.patches {
+		return nil
+	}
+	spec := f.loaded.WithDigests().Spec
+	return &cluster.PlanePatches{Talos: spec.Talos.Patches, ControlPlane: spec.ControlPlane.Patches}
+}
+
+// store stores the pool of the loaded file and, if they are wanted, its patches. It returns the reference of the pool; zero without one.
+func (f *repairFile) store(ctx context.Context, a *cli.App) (cluster.Source, error) {
 	if *f.path == "" {
-		return pool, nil, nil
+		return cluster.Source{}, nil
 	}
 	spec, fields := f.loaded.WithDigests().Spec, []string{cluster.PoolField}
 	if *f.patches {
-		patches = &cluster.PlanePatches{Talos: spec.Talos.Patches, ControlPlane: spec.ControlPlane.Patches}
 		for _, p := range spec.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
 			fields = append(fields, p.Field)
 		}
 	}
-	return spec.Cloud.Pool, patches, a.Store.StoreDocuments(ctx, f.loaded, fields...)
+	return spec.Cloud.Pool, a.Store.StoreDocuments(ctx, f.loaded, fields...)
 }

@@ -29,8 +29,9 @@ type EtcdLossInput struct {
 	UnreachableIsLost bool `json:"unreachableIsLost,omitempty"`
 	// Snapshot is the one to restore, for the advice. Empty means the newest data.
 	Snapshot string `json:"snapshot,omitempty"`
-	// NewPool says that the command had one, for the advice.
-	NewPool bool `json:"newPool,omitempty"`
+	// NewPool and NewPatches say that the command had such, for the advice.
+	NewPool    bool `json:"newPool,omitempty"`
+	NewPatches bool `json:"newPatches,omitempty"`
 	// Off are the names of nodes that StopControlPlanes has turned off after their loss was
 	// proven. The cloud may still report them as running.
 	Off []string `json:"off,omitempty"`
@@ -327,7 +328,7 @@ func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 		if t.lost == fault.NoAnswer {
 			proof.Source = machineAPI(p.silent())
 			proof = proof.Advising("%s (%s). If the machines are lost, %s confirm the loss with: %s",
-				p.hint, t.says, p.stop, remedy.ConfirmLoss(in.Ref.Name, in.Snapshot).WithFile(in.NewPool))
+				p.hint, t.says, p.stop, remedy.ConfirmLoss(in.Ref.Name, in.Snapshot).WithFile(in.NewPool).WithPatches(in.NewPatches))
 			if in.UnreachableIsLost || slices.Contains(in.Off, t.Node.Name) {
 				proof.Answer = fault.Yes
 			}

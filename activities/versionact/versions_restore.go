@@ -15,6 +15,8 @@ import (
 type RecordPatchesInput struct {
 	Ref     cluster.Ref          `json:"ref"`
 	Patches cluster.PlanePatches `json:"patches"`
+	// DryRun only checks them.
+	DryRun bool `json:"dryRun,omitempty"`
 }
 
 // RecordPatches gives a record's spec other patches without a change, which would need the Kubernetes API. What they mean for existing
@@ -25,11 +27,12 @@ func (v *Versions) RecordPatches(ctx context.Context, in RecordPatchesInput) (cl
 		want := rec.Spec.WithPlanePatches(in.Patches)
 		for _, p := range want.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
 			if *p.Source != (cluster.Source{Ref: cluster.BodyPrefix(rec.Ref.Name) + p.Source.SHA256, SHA256: p.Source.SHA256}) {
-				return false, fault.New(fault.Invalid, "check the patches", "%s is no stored file of this cluster; run: %s", p.Field, remedy.PublishSpec(remedy.File))
+				return false, fault.New(fault.Invalid, "check the patches", "%s is no stored file of this cluster; run: %s",
+					p.Field, remedy.PublishSpec(remedy.File))
 			}
 		}
 		effects, err := v.checkPatches(ctx, *rec, want, nil)
-		if err != nil {
+		if err != nil || in.DryRun {
 			return false, err
 		}
 		return activities.SetPatches(rec, want, effects.renewed), nil

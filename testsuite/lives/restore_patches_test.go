@@ -40,10 +40,10 @@ func (s *stricken) hasBrokenConfig(name string) bool {
 	return false
 }
 
-// corrects types the advised command, after the time that it takes to edit the file.
+// corrects types the advised command once the new control planes have failed. If they fail during that run, it asks to be repeated.
 func (s *stricken) corrects(again remedy.Remedy, survivors []string) {
 	time.Sleep(5 * time.Minute)
-	command := strings.NewReplacer("ichor ", "", remedy.File, "-").Replace(string(again.WithPatches()))
+	command := strings.NewReplacer("ichor ", "", remedy.File, "-").Replace(string(again.WithPatches(true)))
 	if s.record().RestoresReplica() { // it replaces the failed control plane
 		s.blocks(command, "may have later writes")
 		s.does("resume demo")
@@ -63,7 +63,7 @@ func TestPatchThatStopsTheAPI(t *testing.T) {
 		survivors := s.names(workers)
 		s.losesPlanesToAPatch(component)
 		s.loseTemporal()
-		if a := s.types("recover", demo, "--yes"); a.code == 0 || !strings.Contains(a.errOut, string(remedy.Recover(demo).WithPatches())) {
+		if a := s.types("recover", demo, "--yes"); a.code == 0 || !strings.Contains(a.errOut, string(remedy.Recover(demo).WithPatches(true))) {
 			s.t.Fatalf("exit code %d, without the way out:\n%s", a.code, a.errOut)
 		}
 		s.corrects(remedy.Recover(demo), survivors)
@@ -74,7 +74,7 @@ func TestPatchThatStopsTheAPI(t *testing.T) {
 			key = ""
 		}
 		again := remedy.RestoreFrom(demo, key)
-		s.blocks("restore demo", string(again.WithPatches()))
+		s.blocks("restore demo", string(again.WithPatches(true)))
 		s.does("cancel demo")
 		s.slowly("the run ends", s.idle)
 		s.corrects(again, survivors)
@@ -110,6 +110,8 @@ func TestPatchesOfARestoreAreChecked(t *testing.T) {
 		s.exits(2, "restore demo --yes --patches", "add -f FILE")
 		s.file.sysctl++
 		s.exits(exitConflict, "restore demo --yes -f - --patches", "Etcd works")
+		s.world.Kill(s.names(planes)[0])
+		s.exits(exitConflict, "restore demo --yes -f - --patches", "1 instead of 1 in controlPlane.patches", "--unreachable-is-lost -f FILE --patches")
 		s.vanish(s.names(planes)...)
 		s.file.domain = true
 		if a := s.types("restore", demo, "--yes", "-f", "-", "--patches"); a.code == 0 || !strings.Contains(a.errOut, "dnsDomain") {
@@ -121,4 +123,20 @@ func TestPatchesOfARestoreAreChecked(t *testing.T) {
 		s.file.domain = false
 		s.corrects(remedy.Restore(demo), s.names(workers))
 	})
+}
+
+// With kine, a restore stops control planes that work.
+func TestRefusedPatchesStopNoControlPlane(t *testing.T) {
+	story := func(s *stricken, flags string) {
+		old := s.runningPlanes()
+		s.file.domain = true
+		s.exits(3, "restore demo --yes -f - --patches"+flags, "dnsDomain")
+		if got := s.runningPlanes(); len(got) != len(old) {
+			s.t.Fatalf("of the control planes %s, these run: %s", old, got)
+		}
+	}
+	t.Run("postgres", func(t *testing.T) {
+		strickenInACloud(t, file{planes: 1, max: 3}, func(s *stricken) { story(s, " --snapshot "+s.backUp()) })
+	})
+	t.Run("sqlite", func(t *testing.T) { withSQLite(t, func(s *replicated) { story(s.stricken, "") }) })
 }

@@ -104,6 +104,11 @@ type RecoverInput struct {
 	Problem string `json:"-"`
 }
 
+// WithFile gives an advised restore or recovery what this one takes from a file.
+func (in *RecoverInput) WithFile(r remedy.Remedy) remedy.Remedy {
+	return r.WithFile(in.Pool != cluster.Source{} || in.Admins != nil).WithPatches(in.Patches != nil)
+}
+
 // UnmarshalJSON decodes strictly and remembers the problem.
 func (in *RecoverInput) UnmarshalJSON(b []byte) error {
 	type plain RecoverInput

@@ -2,6 +2,7 @@ package api
 
 import (
 	"github.com/ichor-project/ichor/activities/wire"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
@@ -107,6 +108,11 @@ type RestoreInput struct {
 	Patches *cluster.PlanePatches `json:"patches,omitempty"`
 
 	Problem string `json:"-"`
+}
+
+// WithFile gives an advised restore or recovery what this one takes from a file.
+func (in *RestoreInput) WithFile(r remedy.Remedy) remedy.Remedy {
+	return r.WithFile(in.Pool != cluster.Source{} || in.Admins != nil).WithPatches(in.Patches != nil)
 }
 
 // UnmarshalJSON decodes strictly and remembers the problem.

@@ -53,7 +53,7 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	}
 	for _, line := range lines {
 		if err := r.Parallel(ctx, line); err != nil {
-			return none, r.failed(ctx, runbook.ExplainLockOut(ctx, &r.Runbook, err, remedy.Recover(in.Cluster)))
+			return none, r.failed(ctx, runbook.ExplainLockOut(ctx, &r.Runbook, err, in.WithFile(remedy.Recover(in.Cluster))))
 		}
 	}
 	r.finishAddons(ctx) // the backup may be older than those of the spec
@@ -194,7 +194,7 @@ func (r *recovery) confirm(ctx workflow.Context) error {
 
 func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	key, newPool := r.backup.Backup.Key, r.in.Pool != cluster.Source{}
-	restore := remedy.RestoreFrom(r.in.Cluster, key).WithFile(newPool)
+	restore := r.in.WithFile(remedy.RestoreFrom(r.in.Cluster, key))
 	for _, id := range rec.GroupWorkflows {
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAsk, api.GroupMessage{Cluster: rec.Ref}).Get(ctx, nil)
 		switch {
@@ -207,7 +207,9 @@ func (r *recovery) confirmLost(ctx workflow.Context, rec cluster.Record) error {
 	}
 	if len(rec.ControlPlanes) > 0 {
 		if _, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepLost, r.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost,
-			etcdact.EtcdLossInput{Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes), Snapshot: key, NewPool: newPool}); err != nil {
+			etcdact.EtcdLossInput{
+				Ref: rec.Ref, Nodes: activities.ControlPlanes(rec.ControlPlanes), Snapshot: key, NewPool: newPool, NewPatches: r.in.Patches != nil,
+			}); err != nil {
 			return err
 		}
 	}
@@ -254,7 +256,7 @@ func (r *recovery) restore(ctx workflow.Context) error {
 		return runbook.Fail(fault.Unsafe,
 			"etcd was restored on machine %s, which exists and does not answer. "+
 				"Restart it in the cloud, or delete it there if that does not help; then run: %s",
-			rec.BootstrapMachine, remedy.Recover(r.in.Cluster))
+			rec.BootstrapMachine, r.in.WithFile(remedy.Recover(r.in.Cluster)))
 	}
 	// One of the others may have joined that etcd. It refuses a restore on those that have not.
 	before := rec.BootstrapMachine
@@ -330,5 +332,5 @@ func (r *recovery) failed(ctx workflow.Context, err error) error {
 		key = ""
 	}
 	return runbook.Fail(runbook.KindOf(err), kept+". If the new control planes are lost or broken, first replace them with: %s",
-		runbook.Cause(err), remedy.RestoreFrom(r.in.Cluster, key))
+		runbook.Cause(err), r.in.WithFile(remedy.RestoreFrom(r.in.Cluster, key)))
 }

@@ -69,7 +69,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		return api.RestoreResult{}, err
 	}
 	s.patches = runbook.Patches{Book: s.Runbook, New: in.Patches}
-	err := runbook.ExplainLockOut(ctx, s.Runbook, s.run(ctx, steps), remedy.Restore(in.Cluster))
+	err := runbook.ExplainLockOut(ctx, s.Runbook, s.run(ctx, steps), in.WithFile(remedy.Restore(in.Cluster)))
 	if err == nil && s.admins != nil {
 		s.result.Message += s.admins.CloseFormer(ctx)
 	}
@@ -181,6 +181,7 @@ func (s *restoration) lossInput(ctx workflow.Context) (in etcdact.EtcdLossInput,
 		return in, err
 	}
 	in = etcdact.EtcdLossInput{Ref: s.Ref(), Nodes: s.targets(), UnreachableIsLost: s.in.UnreachableIsLost, Snapshot: s.in.Snapshot.Key}
+	in.NewPatches = s.in.Patches != nil
 	if s.Spec.Cloud.HasPool() {
 		in.Pool, in.NewPool = cmp.Or(s.in.Pool, s.Spec.Cloud.Pool), s.in.Pool != cluster.Source{}
 	}
@@ -205,7 +206,7 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 	for _, m := range owned.Machines {
 		if m.State != cloud.MachineDeleting && slices.ContainsFunc(s.old, func(n cluster.NodeAddress) bool { return n.MachineID == m.Ref.ID }) {
 			return runbook.Fail(fault.Conflict, "the machine of the control plane %s exists; to replace it and restore etcd, run: %s",
-				m.Name, remedy.RestoreFrom(s.in.Cluster, s.in.Snapshot.Key).WithFile(s.in.Pool != cluster.Source{}))
+				m.Name, s.in.WithFile(remedy.RestoreFrom(s.in.Cluster, s.in.Snapshot.Key)))
 		}
 	}
 	if s.Spec.Endpoint.Address != "" {

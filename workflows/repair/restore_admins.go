@@ -12,6 +12,9 @@ func openAndAdmit(ctx workflow.Context, s *restoration) (err error) {
 	if err := s.openRecord(ctx); err != nil {
 		return err
 	}
+	if err := s.patches.Check(ctx); err != nil { // they are recorded when the old control planes may be stopped
+		return err
+	}
 	if s.admins, err = runbook.NewAdministrators(ctx, s.Runbook, s.record, s.in.Admins); s.admins == nil {
 		return err
 	}

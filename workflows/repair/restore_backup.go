@@ -8,7 +8,6 @@ import (
 
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -17,7 +16,7 @@ func (s *restoration) saveEtcd(ctx workflow.Context) error {
 	if !runbook.Since(ctx, runbook.Release3) || s.Spec.HasDatabase() || s.in.OnlyIfGone || s.record.BootstrapsSuccessor() {
 		return nil
 	}
-	skip := remedy.RestoreWithoutBackup(s.in.Cluster, s.in.Snapshot.Key, s.in.UnreachableIsLost).WithFile(s.in.Pool != cluster.Source{})
+	skip := s.in.WithFile(remedy.RestoreWithoutBackup(s.in.Cluster, s.in.Snapshot.Key, s.in.UnreachableIsLost))
 	key, missing, err := runbook.LastBackup{BeforeRestore: true, SkipFailed: s.in.SkipFailedBackup, Skip: skip}.Take(ctx, s.Runbook)
 	if s.undo = ". The data of the old etcd is in the backup " + key; key == "" {
 		s.undo = ". There is no backup of the old etcd, because " + missing

@@ -202,7 +202,7 @@ func (k *kineRestoration) recordRestoring(ctx workflow.Context, restoring cluste
 	})
 	if err == nil && k.in.OnlyIfGone && k.loads() && k.holds {
 		return runbook.Fail(fault.Conflict, "the database has the cluster's objects by now, so the backup was not loaded; to go on with them, run: %s",
-			remedy.Recover(k.in.Cluster))
+			k.in.WithFile(remedy.Recover(k.in.Cluster)))
 	}
 	return err
 }
@@ -266,7 +266,7 @@ func (k *kineRestoration) awaitRetry(ctx workflow.Context, before string, cause 
 	if !runbook.Since(ctx, runbook.Release3) {
 		retry = "To try once more, and otherwise lose them for good"
 	}
-	skip := remedy.RestoreWithoutBackup(name, k.in.Snapshot.Key, k.in.UnreachableIsLost).WithFile(k.in.Pool != cluster.Source{} || k.in.Admins != nil)
+	skip := k.in.WithFile(remedy.RestoreWithoutBackup(name, k.in.Snapshot.Key, k.in.UnreachableIsLost))
 	return k.ask(ctx, fmt.Sprintf("the objects from before %s cannot be backed up: %s — the Kubernetes API is down. %s, run: %s. Otherwise run: %s. "+
 		"Then, to keep what the database has, run: %s. Or, to replace the objects without a backup, which loses them for good, run: %s",
 		before, runbook.MessageOf(cause), retry, remedy.Resume(name), remedy.Cancel(name), remedy.Restore(name), remedy.Losing(skip, k.in.Lose...)))

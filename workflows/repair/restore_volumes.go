@@ -5,7 +5,6 @@ import (
 
 	"github.com/ichor-project/ichor/activities/talosact"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
@@ -25,7 +24,7 @@ func checkVolumes(ctx workflow.Context, s *restoration, restored bool) error {
 		again = remedy.ConfirmLoss(s.in.Cluster, s.in.Snapshot.Key)
 	}
 	return runbook.Do(ctx, &s.Caller, s.Waiting("check for local volumes", s.Timing().Bootstrap), runbook.ATalos.CheckOldVolumes, talosact.OldVolumesInput{
-		Ref: s.Ref(), Nodes: s.old, Lose: s.in.Lose, Command: again.WithFile(s.in.Pool != cluster.Source{} || s.in.Admins != nil), Restored: restored,
+		Ref: s.Ref(), Nodes: s.old, Lose: s.in.Lose, Command: s.in.WithFile(again), Restored: restored,
 	})
 }
 

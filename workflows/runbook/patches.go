@@ -19,6 +19,16 @@ type Patches struct {
 	New  *cluster.PlanePatches
 }
 
+// Check fails if Record would.
+func (p Patches) Check(ctx workflow.Context) error {
+	if p.New == nil {
+		return nil
+	}
+	_, err := Call(ctx, &p.Book.Caller, p.Book.Short("check the patches"), AVersions.RecordPatches,
+		versionact.RecordPatchesInput{Ref: p.Book.Ref(), Patches: *p.New, DryRun: true})
+	return err
+}
+
 // Record records them for new machines, and updates rec.
 func (p Patches) Record(ctx workflow.Context, rec *cluster.Record) error {
 	if p.New == nil {
@@ -71,5 +81,5 @@ func (p Patches) Explain(err error, then string, again remedy.Remedy) error {
 		len(p.Book.Spec.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup)) == 0 {
 		return err
 	}
-	return Fail(kind, "%s; if a patch is the cause, correct it, %s: %s", MessageOf(err), then, again.WithPatches())
+	return Fail(kind, "%s; if a patch is the cause, correct it, %s: %s", MessageOf(err), then, again.WithPatches(true))
 }

@@ -1,5 +1,7 @@
 package remedy
 
+import "strings"
+
 // ListBackups shows the keys of a cluster's backups, also of those in its previous stores. It changes nothing.
 func ListBackups(cluster string) Remedy { return ichor("backups", cluster) }
 
@@ -11,16 +13,21 @@ func RestoreFrom(cluster, key string) Remedy {
 	return ichor("restore", cluster, "--snapshot", key)
 }
 
-// WithFile adds -f to a restore or a recovery, if it needs a new pool.
+// WithFile adds -f to a restore or a recovery, if it needs the file and lacks it.
 func (r Remedy) WithFile(needed bool) Remedy {
-	if needed {
+	if needed && !strings.Contains(string(r), " -f ") {
 		return r + " -f " + File
 	}
 	return r
 }
 
-// WithPatches makes a restore or a recovery take the patches of the file.
-func (r Remedy) WithPatches() Remedy { return r.WithFile(true) + " --patches" }
+// WithPatches makes a restore or a recovery take the patches of the file, if it needs them.
+func (r Remedy) WithPatches(needed bool) Remedy {
+	if needed {
+		return r.WithFile(true) + " --patches"
+	}
+	return r
+}
 
 // RecoverFrom is Recover with another backup than the newest sound one.
 func RecoverFrom(cluster, key string) Remedy { return ichor("recover", cluster, "--backup", key) }

@@ -40,7 +40,8 @@ func (a lifecycler) DescribeRecovery(ctx context.Context, r RecoverRequest) (Pre
 	if err = cmp.Or(err, checkSeenCluster(r.Seen, r.Cluster, rec)); err != nil {
 		return Preview{}, err
 	}
-	return Preview{Text: recoverText(rec, found) + adminsText(rec, r.Admins), Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, nil
+	text := recoverText(rec, found) + adminsText(rec, r.Admins) + patchesText(rec, r.Patches)
+	return Preview{Text: text, Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, nil
 }
 
 // Recover starts RecoverCluster, or RestoreCluster if the cluster's node groups still run.
@@ -78,6 +79,15 @@ func recoverText(rec cluster.Record, from backupfind.Chosen) string {
 		return text + ". " + objectsStay
 	}
 	return text + fmt.Sprintf(". %s Only if it is empty, it gets those of %s. In that case: %s", objectsStay, from, from.Lost(time.Now()))
+}
+
+// patchesText says what a restore or a recovery does with the patches of a file. It follows a sentence.
+func patchesText(rec cluster.Record, p *cluster.PlanePatches) string {
+	if p == nil {
+		return ""
+	}
+	return fmt.Sprintf(" The file's patches replace the recorded ones: %d instead of %d in talos.patches, which worker nodes get, too, "+
+		"and %d instead of %d in controlPlane.patches.", len(p.Talos), len(rec.Spec.Talos.Patches), len(p.ControlPlane), len(rec.Spec.ControlPlane.Patches))
 }
 
 // adminsText says what a restore or a recovery does with the administrators of a file. It follows a sentence.

@@ -77,7 +77,8 @@ func (a lifecycler) DescribeRestore(ctx context.Context, r RestoreRequest) (Prev
 		return Preview{}, err
 	}
 	_, rec, err := runs.RecordOf(ctx, a.in, r.Cluster)
-	text := restoreText(r.Cluster, rec, found) + a.consentedLosses(ctx, rec, cluster.ControlPlaneGroup) + adminsText(rec, r.Admins)
+	text := restoreText(r.Cluster, rec, found) + a.consentedLosses(ctx, rec, cluster.ControlPlaneGroup) +
+		adminsText(rec, r.Admins) + patchesText(rec, r.Patches)
 	return Preview{Text: text, Key: found.Key, Seen: report.Seen{UID: rec.Ref.UID}}, err
 }
 
