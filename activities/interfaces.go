@@ -340,9 +340,14 @@ type KubeAPI interface {
 	// RolledOut returns nil when all pods of a workload have its latest version and are
 	// available, or when there is no such workload. Errors: NotYet with what is missing.
 	RolledOut(ctx context.Context, w cluster.WorkloadRef) error
-	// ReserveControlPlanes keeps the pods of unprivileged namespaces off control planes, or ends that with nil. It returns the DaemonSets that
-	// could not be made to follow, with the reason. Errors: NotYet until it is in force.
-	ReserveControlPlanes(ctx context.Context, security *cluster.PodSecurity) (refused []string, err error)
+	// ReserveControlPlanes keeps new pods of unprivileged namespaces off control planes, or ends that with nil. It restarts no pod.
+	// Errors: NotYet until it is in force.
+	ReserveControlPlanes(ctx context.Context, security *cluster.PodSecurity) error
+	// MisplacedDaemonSets returns those that PlaceDaemonSets would change, as namespace/name, and the reasons of those that it could not.
+	MisplacedDaemonSets(ctx context.Context, security *cluster.PodSecurity) (misplaced, refused []string, err error)
+	// PlaceDaemonSets is ReserveControlPlanes, and makes DaemonSets follow, which restarts their pods. It returns those that it could not
+	// change, with the reason.
+	PlaceDaemonSets(ctx context.Context, security *cluster.PodSecurity) (refused []string, err error)
 	// TouchAPIEndpoints makes each kube-proxy write the rules of the Service kubernetes again.
 	TouchAPIEndpoints(ctx context.Context) error
 	// SetTaints removes taints from a node and adds others. Errors: NotFound.

@@ -48,7 +48,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"InstallAddons", "InstallMachine", "InstallTalos", "IsolatePods", "JoinControlPlane", "KeepTables",
 		"LeaseMember", "LeaveControlPlane", "ListMachines", "ListMade", "ListOwned", "MonitorGroups",
 		"ObserveNodes", "OpenAccount", "OpenImport",
-		"OpenRecord", "PlanNetworkChange", "PlanRotation", "PrepareDatabase", "PrepareEtcdRemoval", "PrepareReplacement",
+		"OpenRecord", "PlaceDaemonSets", "PlanNetworkChange", "PlanRotation", "PrepareDatabase", "PrepareEtcdRemoval", "PrepareReplacement",
 		"ProbeCluster", "ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
 		"PruneBackups", "PruneManifests", "PublishNotices", "PullComponentImages", "PullImage", "ReadFormerRun", "ReadGroup",
 		"ReadSource", "RebootNode",

@@ -7,9 +7,9 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/secrets"
 )
 
 // IsolatePodsInput names a cluster.
@@ -17,20 +17,30 @@ type IsolatePodsInput struct {
 	Ref cluster.Ref `json:"ref"`
 }
 
-// IsolatePodsResult has the reasons why DaemonSets could not be changed. Their pods are kept off control planes all the same.
+// IsolatePodsResult names the DaemonSets whose node affinity does not fit the admission policy.
 type IsolatePodsResult struct {
+	// Misplaced are those that PlaceDaemonSets would change, as namespace/name.
+	Misplaced []string `json:"misplaced,omitempty"`
+	// Refused has the reasons why others cannot be changed. Their pods that run on control planes stay there; only new ones are refused.
 	Refused []string `json:"refused,omitempty"`
 }
 
 // IsolatePods gives a cluster what its record says about pods and is not part of machine configs: the admission policy for control planes,
-// and the cloud's own limit on the metadata service. Safe to repeat. Errors: NotYet when the time is over.
+// and the cloud's own limit on the metadata service. It restarts no pod. Safe to repeat. Errors: NotYet when the time is over.
 func (a *Manifests) IsolatePods(ctx context.Context, in IsolatePodsInput) (out IsolatePodsResult, _ error) {
 	api, rec, err := a.Kube.API(ctx, in.Ref)
 	if err != nil {
 		return out, err
 	}
-	refused, err := a.reserveControlPlanes(ctx, api, rec)
-	if out.Refused = wire.FirstOf(refused, wire.MostNames); err != nil || rec.Spec.Network.PodMetadata == "" {
+	err = a.withReservation(ctx, rec, "apply the admission policy for control planes", func(ctx context.Context, security *cluster.PodSecurity) error {
+		if err := api.ReserveControlPlanes(ctx, security); err != nil {
+			return err
+		}
+		misplaced, refused, err := api.MisplacedDaemonSets(ctx, security)
+		out = IsolatePodsResult{Misplaced: wire.FirstOf(misplaced, wire.MostNames), Refused: wire.FirstOf(refused, wire.MostNames)}
+		return err
+	})
+	if err != nil || rec.Spec.Network.PodMetadata == "" {
 		return out, err
 	}
 	p, _, err := a.Clouds.Open(ctx, rec.Spec.Cloud)
@@ -38,32 +48,44 @@ func (a *Manifests) IsolatePods(ctx context.Context, in IsolatePodsInput) (out I
 	if !limits {
 		return out, err
 	}
-	return out, a.until(ctx, "limit the metadata service", func(ctx context.Context) error {
-		return limiter.LimitMetadata(ctx, cloud.Owner{Cluster: rec.Ref}, rec.Spec.Network.DeniesMetadata())
+	return out, attempt.Poll(ctx, "limit the metadata service", a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
+		return true, "", limiter.LimitMetadata(ctx, cloud.Owner{Cluster: rec.Ref}, rec.Spec.Network.DeniesMetadata())
 	})
 }
 
-// reserveControlPlanes applies or deletes the admission policy, and returns the DaemonSets that do not follow.
-func (a *Manifests) reserveControlPlanes(ctx context.Context, api activities.KubeAPI, rec cluster.Record) (refused []string, _ error) {
-	if rec.Spec.ControlPlane.Namespaces == "" {
-		return nil, nil
-	}
-	security, err := a.reservedBy(ctx, rec)
+// PlaceDaemonSets gives DaemonSets the node affinity that the admission policy for control planes asks for, which restarts their pods on all
+// nodes. Safe to repeat. Errors: NotYet when the time is over.
+func (a *Manifests) PlaceDaemonSets(ctx context.Context, in IsolatePodsInput) (IsolatePodsResult, error) {
+	api, rec, err := a.Kube.API(ctx, in.Ref)
 	if err != nil {
-		return nil, err
+		return IsolatePodsResult{}, err
 	}
-	err = a.until(ctx, "apply the admission policy for control planes", func(ctx context.Context) (err error) {
-		refused, err = api.ReserveControlPlanes(ctx, security)
+	return a.place(ctx, api, rec)
+}
+
+func (a *Manifests) place(ctx context.Context, api activities.KubeAPI, rec cluster.Record) (out IsolatePodsResult, _ error) {
+	err := a.withReservation(ctx, rec, "keep DaemonSets off control planes", func(ctx context.Context, security *cluster.PodSecurity) error {
+		refused, err := api.PlaceDaemonSets(ctx, security)
+		out.Refused = wire.FirstOf(refused, wire.MostNames)
 		return err
 	})
-	return refused, err
+	return out, err
 }
 
-// reservedBy returns the Pod Security of the control planes' configs, or nil if they are for all pods, as those without their taint are.
-func (a *Manifests) reservedBy(ctx context.Context, rec cluster.Record) (out *cluster.PodSecurity, _ error) {
-	if rec.Spec.ControlPlane.Namespaces == cluster.NamespacesAll {
-		return nil, nil
+// withReservation repeats a call, with ReservedBy of the control planes, until it succeeds. A cluster that lacks the protection gets none.
+func (a *Manifests) withReservation(ctx context.Context, rec cluster.Record, what string, call func(context.Context, *cluster.PodSecurity) error) error {
+	if rec.Spec.ControlPlane.Namespaces == "" {
+		return nil
 	}
+	security, err := a.reservation(ctx, rec)
+	if err != nil {
+		return err
+	}
+	return attempt.Poll(ctx, what, a.Timing.Poll, func(ctx context.Context) (bool, string, error) { return true, "", call(ctx, security) })
+}
+
+// reservation is ReservedBy for all control planes; nil if one of them is for all pods.
+func (a *Manifests) reservation(ctx context.Context, rec cluster.Record) (out *cluster.PodSecurity, _ error) {
 	r, _, err := activities.OpenRenderer(ctx, a.Store, a.Configs, rec.Ref, nil)
 	if err != nil {
 		return nil, err
@@ -80,22 +102,21 @@ func (a *Manifests) reservedBy(ctx context.Context, rec cluster.Record) (out *cl
 		if err != nil {
 			return nil, err
 		}
-		node, err := a.Configs.NodeSettings(config)
-		if err != nil || !slices.ContainsFunc(node.Taints, func(t cluster.Taint) bool { return t.Key == cluster.ControlPlaneRole }) {
+		if out, err = ReservedBy(a.Configs, rec.Spec, config); out == nil {
 			return nil, err
 		}
-		out = &node.PodSecurity
 	}
 	return out, nil
 }
 
-// until repeats a call while its error is NotYet.
-func (a *Manifests) until(ctx context.Context, what string, call func(context.Context) error) error {
-	return attempt.Poll(ctx, what, a.Timing.Poll, func(ctx context.Context) (bool, string, error) {
-		err := call(ctx)
-		if fault.Is(err, fault.NotYet) {
-			return false, fault.MessageOf(err), nil
-		}
-		return err == nil, "", err
-	})
+// ReservedBy returns the Pod Security of a control plane's config, or nil if it is for all pods, as one without its taint is.
+func ReservedBy(configs activities.MachineConfigs, spec cluster.Spec, config secrets.Value) (*cluster.PodSecurity, error) {
+	if spec.ControlPlane.Namespaces == cluster.NamespacesAll {
+		return nil, nil
+	}
+	node, err := configs.NodeSettings(config)
+	if err != nil || !slices.ContainsFunc(node.Taints, func(t cluster.Taint) bool { return t.Key == cluster.ControlPlaneRole }) {
+		return nil, err
+	}
+	return &node.PodSecurity, nil
 }

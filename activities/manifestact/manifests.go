@@ -59,7 +59,7 @@ func (a *Manifests) ApplyAddons(ctx context.Context, in ApplyAddonsInput) (Apply
 	if out.Manifests = len(applied); err != nil {
 		return out, err
 	}
-	_, err = a.reserveControlPlanes(ctx, api, rec) // the next change warns of DaemonSets that do not follow
+	_, err = a.place(ctx, api, rec) // the next change warns of DaemonSets that do not follow
 	return out, err
 }
 

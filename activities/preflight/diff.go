@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -125,6 +126,9 @@ func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsIn
 	if err != nil {
 		return err
 	}
+	if err := out.Note(p.diffDaemonSets(ctx, api, config, runs), "DaemonSets that tolerate control planes are not compared"); err != nil {
+		return err
+	}
 	if in.ConfigChanged {
 		if err := p.tryInline(ctx, api, config, runs); err != nil {
 			return err
@@ -141,6 +145,34 @@ func (p *Preflight) diffBootstrap(ctx context.Context, in DiffUpgradeManifestsIn
 	out.Add(&out.Bootstrap, changes)
 	out.Notes = append(out.Notes, bootstrapNotes(node.Node.Name, facts.Version, in, images)...)
 	return nil
+}
+
+// diffDaemonSets adds the DaemonSets that would have to follow the admission policy, by the config of a control plane.
+func (p *Preflight) diffDaemonSets(ctx context.Context, api activities.KubeAPI, config secrets.Value, runs *dryRuns) error {
+	spec, out := runs.in.Stage.Spec, runs.out
+	if spec.ControlPlane.Namespaces == "" {
+		return nil
+	}
+	security, err := manifestact.ReservedBy(p.Configs, spec, config)
+	if err != nil {
+		return err
+	}
+	misplaced, _, err := api.MisplacedDaemonSets(ctx, security)
+	for _, set := range misplaced {
+		namespace, name, _ := strings.Cut(set, "/")
+		out.Add(&out.Changes, []cluster.ObjectChange{{
+			APIVersion: "apps/v1", Kind: "DaemonSet", Namespace: namespace, Name: name, Change: cluster.ChangeChanged,
+			Fields: []string{"spec.template.spec.affinity"},
+		}})
+	}
+	if len(misplaced) > 0 {
+		out.Doubts = append(out.Doubts, plan.Refusal{
+			Field: "spec.controlPlane.namespaces",
+			Reason: wire.Clip("these DaemonSets get another node affinity, which restarts their pods on all nodes, and waits for the maintenance window " +
+				"and approval: " + strings.Join(wire.FirstOf(misplaced, wire.MostNames), ", ")),
+		})
+	}
+	return err
 }
 
 // tryInline makes a dry run of the inline manifests of a machine config, which no node renders before it has that config.

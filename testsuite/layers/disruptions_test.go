@@ -15,26 +15,28 @@ var (
 	// disruptiveActivities cordon, drain or reboot nodes, restart workloads or delete machines, or have a node group do so.
 	disruptiveActivities = strings.Fields(`ApplyMachineConfig CordonNode DeleteMachine DeleteMachines DrainForWork DrainNode EvictOldPods HandOverLeases HoldNode
 		LeaveControlPlane RebootNode RemoveEtcdMember ReplaceMember RestartClients RestartKine RestartSilentMachine RestoreEtcd RollbackNode
-		CloseReplica StopControlPlanes UpgradeTalosWhole`)
+		CloseReplica PlaceDaemonSets StopControlPlanes UpgradeTalosWhole`)
 	// disruptiveMessages are the signals and child workflows that do so.
 	disruptiveMessages = strings.Fields("SignalDeleteNodes SignalEnd SignalSetTarget TypeUpgradeNode UpgradeNode")
 	// disruptiveCalls are the methods of clients that do so.
-	disruptiveCalls = strings.Fields(`CordonForRemoval CordonNode DeleteMachine DrainRound EvictOldPods HoldNode Reboot RemoveMember RestartClients
-		RestartMachine RevokeLease Rollback Shutdown UpgradeWhole`)
+	disruptiveCalls = strings.Fields(`CordonForRemoval CordonNode DeleteMachine DrainRound EvictOldPods HoldNode PlaceDaemonSets Reboot RemoveMember
+		RestartClients RestartMachine RevokeLease Rollback Shutdown UpgradeWhole`)
 	// harmlessActivities make such a call, but not for a node that serves.
 	harmlessActivities = map[string]string{
 		"WaitEtcd":      "it reboots a new control plane that runs no etcd",
+		"ApplyAddons":   "it places the DaemonSets of a cluster that is being created",
 		"InspectGroup":  "it finishes the deletion of a machine of a pool that was off",
 		"FindOrphans":   "as InspectGroup",
 		"MonitorGroups": "as InspectGroup",
 	}
 	// admittedElsewhere are the functions that may go on with a disruption without its limits.
 	admittedElsewhere = map[string]string{
-		"workflows/upgrade.RunNode":     "it starts the workflow of a node after Admit",
-		"workflows/upgrade.disruption":  "RunNode has admitted the work on the node",
-		"workflows/nodegroup.removalOf": "the removal of the member cannot be taken back",
-		"workflows/nodegroup.ending":    "EndGroup has admitted the deletion",
-		"workflows/apply.awaitEnded":    "the group deletes its machines already",
+		"workflows/upgrade.RunNode":       "it starts the workflow of a node after Admit",
+		"workflows/upgrade.disruption":    "RunNode has admitted the work on the node",
+		"workflows/nodegroup.removalOf":   "the removal of the member cannot be taken back",
+		"workflows/nodegroup.ending":      "EndGroup has admitted the deletion",
+		"workflows/apply.placeNewObjects": "it finishes the rollout of addons, which no limit binds",
+		"workflows/apply.awaitEnded":      "the group deletes its machines already",
 	}
 )
 

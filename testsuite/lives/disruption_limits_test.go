@@ -40,6 +40,42 @@ func TestEveryChangeAwaitsItsTurn(t *testing.T) {
 	})
 }
 
+func TestDaemonSetsRestartInTheirTurn(t *testing.T) {
+	afterCreation(t, "and nothing waits without any", file{planes: 1, max: 3}, func(l *life) {
+		f := l.file
+		f.waits = forApproval + "\n    " + windowIn(3*time.Hour)
+		l.applyDetached(strings.Replace(f.String(), "controlPlane: {", "controlPlane: {namespaces: all, ", 1))
+		l.endsWithSizes(nil)
+		if l.world.ReservesControlPlanes() {
+			l.t.Fatal("control planes are still reserved")
+		}
+
+		l.world.AddAgent()
+		if a := l.runWith(f.String(), "plan", "-f", "-"); !strings.Contains(strings.Join(strings.Fields(a.out+a.errOut), " "), "and approval: "+world.Agent) {
+			l.t.Errorf("the plan does not name the restart:\n%s%s", a.out, a.errOut)
+		}
+		waits := func(what string) {
+			l.t.Helper()
+			time.Sleep(10 * time.Minute)
+			if l.says(what, "status", demo); l.world.AgentSkipsControlPlanes() || !l.world.ReservesControlPlanes() {
+				l.t.Fatalf("%s: only the policy may be in force", what)
+			}
+		}
+		l.applyDetached(f.String())
+		waits("waits for approval of restart DaemonSets " + world.Agent)
+		l.ichor("approve", demo)
+		waits("maintenance window")
+		opens := l.progress().Until
+		l.ichor("pause", demo, "--reason", "incident")
+		time.Sleep(time.Until(opens))
+		waits("incident")
+		l.ichor("resume", demo)
+		if l.endsWithSizes(nil); !l.world.AgentSkipsControlPlanes() {
+			l.t.Error("the DaemonSet has not changed")
+		}
+	})
+}
+
 func TestPauseStopsTheDeletionAfterADrain(t *testing.T) {
 	afterCreation(t, "of worker nodes", file{planes: 1, max: 3}, func(l *life) {
 		f := l.file

@@ -2,19 +2,26 @@ package apply
 
 import (
 	"slices"
+	"strings"
 
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
 )
+
+// stepDaemonSets is also the key of its approval, so it never changes.
+const stepDaemonSets = "restart DaemonSets"
 
 // isolation keeps pods from the cluster's keys. Older runs have specs without its fields, so it needs no version gate.
 type isolation struct {
 	book    *runbook.Runbook
 	cluster *upgrade.Cluster
+	state   *api.UpgradeState
+	control *upgrade.Control
 	addons  *releases
 	outcome *outcome
 }
@@ -30,7 +37,8 @@ func (i isolation) changesMetadata(workflow.Context) bool {
 // the host's network, and others need the cloud's consent, too.
 func (i isolation) keepControllers(ctx workflow.Context) error {
 	if !i.cluster.Resolved.Spec.Network.DeniesMetadata() {
-		return i.enforce(ctx)
+		_, err := i.isolate(ctx)
+		return err
 	}
 	_, err := i.addons.installAddons(ctx)
 	return err
@@ -45,15 +53,51 @@ func (i isolation) hasNewObjects(ctx workflow.Context) bool {
 	return i.isRecorded(ctx) && i.addons.wereApplied(ctx)
 }
 
-// enforce runs in each change, since versions, patches and people all affect what it sets.
+// enforce runs in each change, since versions, patches and people all affect what it sets. Only DaemonSets that have to restart wait for a turn.
 func (i isolation) enforce(ctx workflow.Context) error {
+	misplaced, err := i.isolate(ctx)
+	if err != nil || misplaced == "" {
+		return err
+	}
+	return i.book.Step(ctx, stepDaemonSets, func(ctx workflow.Context) error {
+		return i.place(ctx, i.control.Disruption(stepDaemonSets, stepDaemonSets+" "+misplaced), misplaced)
+	})
+}
+
+// placeNewObjects follows enforce and the addons, whose rollout it is part of: they are not healthy while their DaemonSets lack pods.
+func (i isolation) placeNewObjects(ctx workflow.Context) error {
+	misplaced, err := i.isolate(ctx)
+	if err != nil || misplaced == "" {
+		return err
+	}
+	return i.place(ctx, i.book.Continued(plan.ForChange), misplaced)
+}
+
+// isolate does all that restarts no pod, and names the DaemonSets that are left; empty if there are none.
+func (i isolation) isolate(ctx workflow.Context) (misplaced string, _ error) {
 	const what = "isolate pods"
 	out, err := runbook.Call(ctx, &i.book.Caller, i.book.Refusable(what, i.book.Timing().Joined), runbook.AManifests.IsolatePods,
 		manifestact.IsolatePodsInput{Ref: i.book.Ref()})
-	for _, why := range out.Refused {
+	i.warn(out.Refused)
+	return strings.Join(out.Misplaced, ", "), runbook.Failed(what, err)
+}
+
+func (i isolation) place(ctx workflow.Context, x *runbook.Disruption, misplaced string) error {
+	out, err := runbook.CallDisruptive(ctx, x, i.book.Refusable(stepDaemonSets, i.book.Timing().Joined), runbook.AManifests.PlaceDaemonSets,
+		manifestact.IsolatePodsInput{Ref: i.book.Ref()})
+	if err != nil {
+		return err
+	}
+	i.warn(out.Refused)
+	i.state.Begun = true
+	i.outcome.others = append(i.outcome.others, "DaemonSets got another node affinity: "+misplaced)
+	return nil
+}
+
+func (i isolation) warn(refused []string) {
+	for _, why := range refused {
 		if w := (plan.Refusal{Field: "spec.controlPlane.namespaces", Reason: why}); !slices.Contains(i.outcome.warnings, w) {
 			i.outcome.warnings = append(i.outcome.warnings, w)
 		}
 	}
-	return runbook.Failed(what, err)
 }

@@ -10,7 +10,7 @@ import (
 // PlanCluster only planning, so a is nil for them. ProvisionCluster is the work of a.create alone.
 func order(a *application, c *change) phases {
 	access := &access{planner: c.planner, app: a}
-	pods := isolation{book: c.planner.book, cluster: c.planner.cluster, addons: c.addons, outcome: c.addons.outcome}
+	pods := isolation{book: c.planner.book, cluster: c.planner.cluster, state: c.state, control: c.control, addons: c.addons, outcome: c.addons.outcome}
 	return phases{
 		{in: finding, step: stepFind, do: a.find},
 		{in: finding, when: a.isMissing, do: a.create},
@@ -58,7 +58,7 @@ func order(a *application, c *change) phases {
 		{in: concluding, when: c.unfinished.isDue, do: c.unfinished.finish}, // Secrets, manifests and addons
 		{in: concluding, when: c.unfinished.hasImages, do: c.stages.ReleaseFormer},
 		{in: concluding, do: c.addons.prune},
-		{in: concluding, when: pods.hasNewObjects, do: pods.enforce},
+		{in: concluding, when: pods.hasNewObjects, do: pods.placeNewObjects},
 		{in: concluding, step: stepHealth, when: c.addons.wereApplied, do: c.addons.await},
 		{in: concluding, step: stepPrune, when: c.manifests.prunes, do: c.manifests.prune},
 		{in: concluding, do: c.replacing.awaitLeaving}, // after the prunes, which may delete a budget that blocks a drain

@@ -78,7 +78,11 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		}
 	}
 	if spec.HasIsolation() { // the snapshot may be older
-		_, err := runbook.Call(ctx, &s.Caller, within("isolate pods"), runbook.AManifests.IsolatePods, manifestact.IsolatePodsInput{Ref: ref})
+		in := manifestact.IsolatePodsInput{Ref: ref}
+		pods, err := runbook.Call(ctx, &s.Caller, within("isolate pods"), runbook.AManifests.IsolatePods, in)
+		if len(pods.Misplaced) > 0 {
+			_, err = runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), within("restart DaemonSets"), runbook.AManifests.PlaceDaemonSets, in)
+		}
 		failed("the admission policy for control planes", err)
 	}
 	if len(due) == 0 {

@@ -16,12 +16,35 @@ import (
 // elsewhere matches all nodes but control planes, whose label is empty. The second value tells it from what people write.
 var elsewhere = corev1.NodeSelectorRequirement{Key: cluster.ControlPlaneRole, Operator: corev1.NodeSelectorOpNotIn, Values: []string{"", "reserved-by-ichor"}}
 
-// placeDaemonSets gives elsewhere to the DaemonSets of some namespaces that tolerate control planes, and takes it from all others. Admission
-// policies do neither for objects that exist. It returns those that it could not change, with the reason.
-func (c *Client) placeDaemonSets(ctx context.Context, covered []string) (refused []string, _ error) {
+// MisplacedDaemonSets returns those that PlaceDaemonSets would change, as namespace/name, and the reasons of those whose change the API
+// refuses. It makes only dry runs.
+func (c *Client) MisplacedDaemonSets(ctx context.Context, security *cluster.PodSecurity) (misplaced, refused []string, _ error) {
+	return c.updateAffinities(ctx, security, true)
+}
+
+// PlaceDaemonSets applies all admission policies for control planes, and makes DaemonSets follow them, which restarts their pods on all nodes.
+// It returns those whose change was refused, with the reason. Errors: NotYet until the policies are in force.
+func (c *Client) PlaceDaemonSets(ctx context.Context, security *cluster.PodSecurity) (refused []string, err error) {
+	if err = c.applyControlPlanePolicies(ctx, security, true); err == nil {
+		_, refused, err = c.updateAffinities(ctx, security, false)
+	}
+	return refused, err
+}
+
+// updateAffinities gives elsewhere to the DaemonSets of unprivileged namespaces that tolerate control planes, and takes it from all others.
+// Admission policies do neither for objects that exist.
+func (c *Client) updateAffinities(ctx context.Context, security *cluster.PodSecurity, dryRun bool) (changed, refused []string, _ error) {
+	covered, err := c.namespacesOf(ctx, unprivileged(security))
+	if err != nil {
+		return nil, nil, err
+	}
 	all, err := c.all.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{FieldSelector: "metadata.namespace!=" + metav1.NamespaceSystem})
 	if err != nil {
-		return nil, apiError("list DaemonSets", err)
+		return nil, nil, apiError("list DaemonSets", err)
+	}
+	var options metav1.UpdateOptions
+	if dryRun {
+		options.DryRun = []string{metav1.DryRunAll}
 	}
 	for _, set := range all.Items {
 		op, pod := "set the node affinity of "+describe("DaemonSet", set.Namespace, set.Name), &set.Spec.Template.Spec
@@ -29,16 +52,19 @@ func (c *Client) placeDaemonSets(ctx context.Context, covered []string) (refused
 		if !setElsewhere(pod, wanted) {
 			continue
 		}
-		stored, err := c.all.AppsV1().DaemonSets(set.Namespace).Update(ctx, &set, metav1.UpdateOptions{})
+		stored, err := c.all.AppsV1().DaemonSets(set.Namespace).Update(ctx, &set, options)
+		raced := apierrors.IsConflict(err) || err == nil && !wanted && setElsewhere(&stored.Spec.Template.Spec, false)
 		switch {
 		case apierrors.IsNotFound(err):
-		case apierrors.IsConflict(err), err == nil && !wanted && setElsewhere(&stored.Spec.Template.Spec, false):
-			return nil, fault.New(fault.NotYet, op, "its controller or the former admission policy has changed it, too")
-		case err != nil:
+		case raced && !dryRun:
+			return nil, nil, fault.New(fault.NotYet, op, "its controller or the former admission policy has changed it, too")
+		case raced || err == nil:
+			changed = append(changed, set.Namespace+"/"+set.Name)
+		default:
 			refused = append(refused, apiError(op, err).Error())
 		}
 	}
-	return refused, nil
+	return changed, refused, nil
 }
 
 func toleratesControlPlanes(t corev1.Toleration) bool {

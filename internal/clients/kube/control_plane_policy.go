@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -22,17 +23,25 @@ import (
 //go:embed control_plane_policy.yaml
 var controlPlanePolicy []byte
 
-// ReserveControlPlanes applies the admission policies that keep unprivileged namespaces off control planes; with nil it deletes them. The
-// mutating one is left out unless the API serves its kind, by default from Kubernetes 1.36 on. It then makes DaemonSets follow, and returns
-// those whose change was refused, with the reason. Errors: NotYet until the policies are in force.
-func (c *Client) ReserveControlPlanes(ctx context.Context, security *cluster.PodSecurity) (refused []string, err error) {
+// ReserveControlPlanes applies the admission policies that keep unprivileged namespaces off control planes; with nil it deletes them. It
+// restarts no pod, so it leaves the mutating one to PlaceDaemonSets while there are MisplacedDaemonSets: any update of these would restart
+// theirs. Errors: NotYet until the policies are in force.
+func (c *Client) ReserveControlPlanes(ctx context.Context, security *cluster.PodSecurity) error {
+	misplaced, _, err := c.MisplacedDaemonSets(ctx, security)
+	if err != nil {
+		return err
+	}
+	return c.applyControlPlanePolicies(ctx, security, len(misplaced) == 0)
+}
+
+// applyControlPlanePolicies applies the mutating one only with mutates, and if the API serves its kind: by default from Kubernetes 1.36 on.
+func (c *Client) applyControlPlanePolicies(ctx context.Context, security *cluster.PodSecurity, mutates bool) error {
 	selector := unprivileged(security)
 	text, _ := json.Marshal(selector) // it has only strings
 	objects, err := Decode("of the policy for control planes", bytes.ReplaceAll(controlPlanePolicy, []byte("UNPRIVILEGED"), text))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	mutates := security != nil
 	for _, obj := range objects {
 		op := "change " + describe(obj.GetKind(), "", obj.GetName())
 		switch err = preferVersion(c.Manifests, obj); {
@@ -42,21 +51,21 @@ func (c *Client) ReserveControlPlanes(ctx context.Context, security *cluster.Pod
 			err = apiError(op, err)
 		case security == nil:
 			err = apiError(op, deleteNamed(ctx, c.Manifests, obj))
-		default:
+		case mutates || strings.HasPrefix(obj.GetKind(), "Validating"):
 			err = c.Manifests.ApplyObject(ctx, obj, FieldManager)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
+	if !mutates || security == nil {
+		return nil
+	}
 	covered, err := c.namespacesOf(ctx, selector)
-	if err != nil {
-		return nil, err
+	if err == nil && slices.Contains(covered, corev1.NamespaceNodeLease) && c.leavesProbeAlone(ctx) {
+		return fault.New(fault.NotYet, "keep DaemonSets off control planes", "the admission policy is not in force")
 	}
-	if mutates && slices.Contains(covered, corev1.NamespaceNodeLease) && c.leavesProbeAlone(ctx) {
-		return nil, fault.New(fault.NotYet, "keep DaemonSets off control planes", "the admission policy is not in force")
-	}
-	return c.placeDaemonSets(ctx, covered)
+	return err
 }
 
 // unprivileged selects the namespaces to which the policies apply; nil selects none.

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/yaml"
 
@@ -62,7 +63,7 @@ func reservesControlPlanes(t *testing.T, c *kube.Client, clientset kubernetes.In
 	reserve := func(security *cluster.PodSecurity) {
 		t.Helper()
 		eventually(t, "the policy", func() error {
-			refused, err := c.ReserveControlPlanes(ctx, security)
+			refused, err := c.PlaceDaemonSets(ctx, security)
 			if len(refused) > 0 {
 				t.Error(refused)
 			}
@@ -77,9 +78,6 @@ func reservesControlPlanes(t *testing.T, c *kube.Client, clientset kubernetes.In
 		}
 		return set.Generation
 	}
-	for range 2 {
-		reserve(&cluster.PodSecurity{Enforces: true})
-	}
 	awaitRefusal := func(want bool) {
 		t.Helper()
 		eventually(t, "the validating policy", func() error {
@@ -89,7 +87,16 @@ func reservesControlPlanes(t *testing.T, c *kube.Client, clientset kubernetes.In
 			return nil
 		}, fault.NotYet)
 	}
+	must(nil, c.ReserveControlPlanes(ctx, &cluster.PodSecurity{Enforces: true}))
 	awaitRefusal(true)
+	misplaced, _, err := c.MisplacedDaemonSets(ctx, &cluster.PodSecurity{Enforces: true})
+	must(clientset.AppsV1().DaemonSets("tenant").Patch(ctx, "p", types.MergePatchType, []byte(`{"metadata": {"labels": {"a": "b"}}}`), metav1.PatchOptions{}))
+	if must(nil, err); wantSet("tenant", everywhere) != 1 || !slices.Equal(misplaced, []string{"tenant/p"}) {
+		t.Errorf("before its turn, the DaemonSet must be as it was, and misplaced: %v", misplaced)
+	}
+	for range 2 {
+		reserve(&cluster.PodSecurity{Enforces: true})
+	}
 	if older, spared := wantSet("tenant", workers), wantSet("trusted", everywhere); older != 2 || spared != 1 {
 		t.Errorf("the DaemonSets have the generations %d and %d, want 2 and 1", older, spared)
 	}

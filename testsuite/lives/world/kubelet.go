@@ -26,6 +26,8 @@ type kubeState struct {
 	owner     cluster.OwnerMark
 	// reserved says that it has the admission policy for control planes.
 	reserved bool
+	// hasAgent says that it has the DaemonSet Agent, and agentSkipsPlanes that this has the affinity for other nodes.
+	hasAgent, agentSkipsPlanes bool
 }
 
 // nodeObject is a Node with its pods.
@@ -46,6 +48,7 @@ func newKubeState() *kubeState {
 
 func (s *kubeState) clone() *kubeState {
 	out := &kubeState{nodes: map[string]*nodeObject{}, objects: maps.Clone(s.objects), tokens: s.tokens, newest: s.newest, owner: s.owner, reserved: s.reserved}
+	out.hasAgent, out.agentSkipsPlanes = s.hasAgent, s.agentSkipsPlanes
 	for name, n := range s.nodes {
 		out.nodes[name] = new(*n)
 	}
