@@ -170,6 +170,8 @@ type ControlPlane struct {
 	AcceptedAggregatorCAs []byte
 	// TokenKeys are PEM public keys whose service account tokens are accepted, too.
 	TokenKeys [][]byte
+	// Issuers and Audiences are the values of the flags service-account-issuer and api-audiences; empty means Endpoint.
+	Issuers, Audiences []string
 	// Encryption is the API server's EncryptionConfiguration; empty when it encrypts
 	// nothing.
 	Encryption     []byte

@@ -37,8 +37,6 @@ type apiServer struct {
 	// lifecycle guards them.
 	version minor
 	users   int
-	// secrets tells its certificates and keys from others.
-	secrets string
 
 	// withoutEtcd keeps one with an egress selector from running.
 	withoutEtcd atomic.Bool
@@ -60,7 +58,7 @@ func startAPIServer(c *cluster, spec guest.ControlPlane, dir string, version min
 	if err != nil {
 		return nil, err
 	}
-	a := &apiServer{c: c, spec: spec, dir: dir, keys: keys, version: version, secrets: secretsOf(spec)}
+	a := &apiServer{c: c, spec: spec, dir: dir, keys: keys, version: version}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -157,8 +155,6 @@ func (a *apiServer) command() (proc.Spec, error) {
 		"--requestheader-username-headers=X-Remote-User",
 		"--proxy-client-cert-file=" + a.file("front-proxy.crt"),
 		"--proxy-client-key-file=" + a.file("front-proxy.key"),
-		"--service-account-issuer=" + a.spec.Endpoint,
-		"--api-audiences=" + a.spec.Endpoint,
 		"--service-account-key-file=" + a.file("service-account.pub"),
 		"--service-account-signing-key-file=" + a.file("service-account.key"),
 		"--authorization-mode=Node,RBAC",
@@ -180,7 +176,7 @@ func (a *apiServer) command() (proc.Spec, error) {
 	if err != nil {
 		return proc.Spec{}, err
 	}
-	args = slices.Concat(storage, args, emulate(a.version, have))
+	args = slices.Concat(storage, args, tokenFlags(a.spec), emulate(a.version, have))
 	if len(a.spec.Encryption) > 0 {
 		args = append(args, "--encryption-provider-config="+a.file("encryption.yaml"))
 	}
@@ -195,6 +191,21 @@ func (a *apiServer) command() (proc.Spec, error) {
 		Name: "kube-apiserver", Path: a.c.r.tool("kube-apiserver"), Args: args, Env: toolEnv(),
 		Dir: dir, Log: a.c.logFile("kube-apiserver-" + a.spec.NodeName),
 	}, nil
+}
+
+// tokenFlags say who issues the tokens of service accounts, and for whom. The first issuer is that of new tokens.
+func tokenFlags(spec guest.ControlPlane) (out []string) {
+	add := func(flag string, values []string) {
+		if len(values) == 0 {
+			values = []string{spec.Endpoint}
+		}
+		for _, v := range values {
+			out = append(out, flag+v)
+		}
+	}
+	add("--service-account-issuer=", spec.Issuers)
+	add("--api-audiences=", spec.Audiences)
+	return out
 }
 
 // target is where the process listens while it answers.

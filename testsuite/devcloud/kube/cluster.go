@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -48,6 +49,11 @@ type cluster struct {
 type sharing struct {
 	version minor
 	secrets string
+	tokens  string // flags
+}
+
+func sharingOf(spec guest.ControlPlane, version minor) sharing {
+	return sharing{version, secretsOf(spec), strings.Join(tokenFlags(spec), " ")}
 }
 
 func newCluster(r *Runner, id string) *cluster {
@@ -111,7 +117,7 @@ func (c *cluster) acquire(spec guest.ControlPlane) (*apiServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	alike := sharing{version, secretsOf(spec)}
+	alike := sharingOf(spec, version)
 	own := spec.Exclusive || spec.Egress != nil
 	if shared := c.shared[alike]; shared != nil && !own {
 		if err := shared.serve(spec); err != nil {
@@ -140,7 +146,7 @@ func (c *cluster) release(api *apiServer) {
 	if api.users--; api.users > 0 {
 		return
 	}
-	if alike := (sharing{api.version, api.secrets}); c.shared[alike] == api {
+	if alike := sharingOf(api.spec, api.version); c.shared[alike] == api {
 		delete(c.shared, alike)
 	}
 	api.stop()

@@ -89,6 +89,10 @@ func (svc *kubernetesService) publishComponents(c *nodeConfig) {
 					spec.Image, spec.ExtraArgs, spec.EnvironmentVariables = cc.image, args, cc.env
 					spec.ControlPlaneEndpoint, spec.LocalPort = c.endpoint, PortKubernetes
 					spec.ServiceCIDRs = c.kubernetes.serviceCIDRs
+
+					if id != cc.id {
+						spec.Args = c.kubernetes.tokenArgs()
+					}
 				})
 			case k8s.ControllerManagerID:
 				publish(svc.s, k8s.NewControllerManagerConfig(id), func(r *k8s.ControllerManagerConfig) {
@@ -103,6 +107,21 @@ func (svc *kubernetesService) publishComponents(c *nodeConfig) {
 			}
 		}
 	}
+}
+
+// tokenArgs are the arguments of the API server that a KubeServiceAccountConfig changes. The final config has them, so that its version changes.
+func (k *kubernetesConfig) tokenArgs() []string {
+	var out []string
+
+	for _, audience := range k.audiences {
+		out = append(out, "--api-audiences="+audience)
+	}
+
+	for _, issuer := range k.issuers {
+		out = append(out, "--service-account-issuer="+issuer)
+	}
+
+	return out
 }
 
 // configVersion is the version that the annotation of a static pod names.

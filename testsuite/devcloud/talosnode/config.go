@@ -59,6 +59,7 @@ type kubernetesConfig struct {
 	acceptedAggregators       []byte
 	serviceAccount            []byte
 	tokenKeys                 [][]byte // PEM
+	issuers, audiences        []string // of tokens
 	encryption                []byte   // YAML
 	bootstrapToken            string
 	apiServerImage            string
@@ -271,6 +272,7 @@ func (c *nodeConfig) readControlPlane(k *kubernetesConfig) error {
 
 	if sa := c.provider.K8sServiceAccountConfig(); sa != nil && sa.IssuingKey() != nil {
 		k.serviceAccount = sa.IssuingKey().Key
+		k.issuers, k.audiences = append([]string{sa.IssuerURL()}, sa.AcceptedIssuers()...), sa.APIAudiences()
 
 		for _, key := range sa.AcceptedKeys() {
 			k.tokenKeys = append(k.tokenKeys, key.Key)
@@ -285,6 +287,13 @@ func (c *nodeConfig) readControlPlane(k *kubernetesConfig) error {
 	if api := c.provider.K8sAPIServerConfig(); api != nil {
 		k.apiServerImage = api.Image()
 		k.certSANs = api.CertSANs()
+
+		// Extra arguments replace Talos' own values of these flags.
+		for flag, values := range map[string]*[]string{"service-account-issuer": &k.issuers, "api-audiences": &k.audiences} {
+			if extra, ok := api.ExtraArgs()[flag]; ok {
+				*values = extra
+			}
+		}
 	}
 
 	if network := c.provider.K8sNetworkConfig(); network != nil {

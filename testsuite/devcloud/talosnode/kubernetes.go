@@ -151,6 +151,8 @@ func (svc *kubernetesService) controlPlaneSpec(config *nodeConfig, data etcdData
 		CAKey:             k.caKey,
 		AcceptedCAs:       k.acceptedCAs,
 		TokenKeys:         k.tokenKeys,
+		Issuers:           k.issuers,
+		Audiences:         k.audiences,
 		Encryption:        k.encryption,
 		AggregatorCACert:  k.aggregatorCert,
 		AggregatorCAKey:   k.aggregKey,
