@@ -2,12 +2,14 @@ package devcloud
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
+	"github.com/ichor-project/ichor/testsuite/devcloud/aws/iam"
 	"github.com/ichor-project/ichor/testsuite/devcloud/cloudscale/project"
 )
 
@@ -72,6 +74,7 @@ func (d *Devcloud) controlAWS(mux *http.ServeMux) {
 	mux.HandleFunc("GET /_devcloud/aws/usage", func(rw http.ResponseWriter, _ *http.Request) {
 		d.reply(rw, http.StatusOK, d.aws.Usage())
 	})
+	d.controlIAM(mux)
 	for verb, do := range map[string]func(string) error{
 		"vanish": a.Instances.Vanish, "stop": a.Instances.Stop, "start": a.Instances.Start, "terminate": a.Instances.Terminate,
 		"announce": a.Instances.Announce, "interrupt": a.Instances.Interrupt,
@@ -91,5 +94,41 @@ func (d *Devcloud) controlAWS(mux *http.ServeMux) {
 			return
 		}
 		d.reply(rw, http.StatusOK, lines)
+	})
+}
+
+// controlIAM adds what tests do in place of the account's administrator and of programs in a cluster.
+func (d *Devcloud) controlIAM(mux *http.ServeMux) {
+	serve := func(route string, do func(r *http.Request, body []byte) (any, error)) {
+		mux.HandleFunc(route, func(rw http.ResponseWriter, r *http.Request) {
+			var out any
+			body, err := io.ReadAll(r.Body)
+			if err == nil {
+				out, err = do(r, body)
+			}
+			if err != nil {
+				d.refuse(rw, err)
+				return
+			}
+			d.reply(rw, http.StatusOK, out)
+		})
+	}
+	serve("PUT /_devcloud/aws/policies/{name...}", func(r *http.Request, body []byte) (any, error) {
+		return struct{}{}, d.aws.Roles().SetPolicy(r.PathValue("name"), body)
+	})
+	serve("POST /_devcloud/aws/roles/{name}/allows", func(r *http.Request, body []byte) (any, error) {
+		var n iam.Need
+		if err := json.Unmarshal(body, &n); err != nil {
+			return nil, err
+		}
+		return d.aws.Roles().Allows(r.PathValue("name"), n)
+	})
+	serve("POST /_devcloud/aws/volumes/{id}/snapshots", func(r *http.Request, body []byte) (any, error) {
+		var tags []account.Tag
+		if err := json.Unmarshal(body, &tags); err != nil {
+			return nil, err
+		}
+		s, err := d.AWS().Consistent().AddSnapshot(r.PathValue("id"), tags)
+		return s.ID, err
 	})
 }

@@ -95,6 +95,8 @@ type AWSEnvironment struct {
 	// Locate tells where instances of a cluster are, as the metadata service of one
 	// of them would.
 	Locate func(cluster string) (account.Location, bool)
+	// Credentials is aws.Cloud.InstanceCredentials.
+	Credentials func(profile string) (map[string]string, error)
 }
 
 // Guests simulates what runs on servers.
@@ -207,7 +209,7 @@ func (d *Devcloud) assemble(o Options) error {
 	if o.NewGuests != nil {
 		d.guests, err = o.NewGuests(Environment{
 			Clock: w.Clock(), Network: networks{w, d.AWS(), d.plane}, Pool: w.Unused(), CloudURL: d.url, Extensions: images.Extensions,
-			AWS: AWSEnvironment{d.awsEnvironment(d.nodes), d.AWS().ClusterLocation}, Log: o.Log,
+			AWS: AWSEnvironment{d.awsEnvironment(d.nodes), d.AWS().ClusterLocation, d.aws.InstanceCredentials}, Log: o.Log,
 		})
 		if err != nil {
 			return fmt.Errorf("devcloud: guests: %w", err)

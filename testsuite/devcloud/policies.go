@@ -13,6 +13,8 @@ import (
 type AWSPolicies struct {
 	// Worker limits the credentials with which clusters are made, Nodes those of machines.
 	Worker, Nodes []byte
+	// Roles is the second policy of the worker, Boundary the document of the policy ichor-boundary.
+	Roles, Boundary []byte
 }
 
 // AWSEnvironment returns the variables that make an SDK talk to this cloud: its endpoints, its
@@ -45,19 +47,21 @@ func (d *Devcloud) awsEnvironment(p *aws.Principal) map[string]string {
 
 // admit creates a principal for each policy.
 func (d *Devcloud) admit(p AWSPolicies) error {
-	for _, x := range []struct {
-		policy []byte
-		who    func([]byte) aws.Principal
-		keep   **aws.Principal
-	}{{p.Worker, aws.Worker, &d.worker}, {p.Nodes, aws.Nodes, &d.nodes}} {
-		if x.policy == nil {
+	if p.Boundary != nil {
+		if err := d.aws.Roles().SetBoundary(p.Boundary); err != nil {
+			return fmt.Errorf("devcloud: boundary: %w", err)
+		}
+	}
+	worker := aws.Worker(p.Worker)
+	worker.RolesPolicy = p.Roles
+	for keep, who := range map[**aws.Principal]aws.Principal{&d.worker: worker, &d.nodes: aws.Nodes(p.Nodes)} {
+		if who.Policy == nil {
 			continue
 		}
-		who := x.who(x.policy)
 		if err := d.aws.Admit(who); err != nil {
 			return fmt.Errorf("devcloud: %s: %w", who.Name, err)
 		}
-		*x.keep = &who
+		*keep = &who
 	}
 	return nil
 }

@@ -154,7 +154,8 @@ func TestAdvisedCommands(t *testing.T) {
 		s.EmptyProfiles, s.MissingPolicies = []string{nodesProfile}, []string{policy}
 	})
 	advice.Follow(t, o.sees(func(p *provider.Provider) any { return fmt.Sprint(p.MachineRoles(ctx)) }), "it has no role", remedy.AddRole(nodesProfile))
-	o.must(os.WriteFile(filepath.Join(o.cli.home, "policy.json"), []byte(`{"Version": "2012-10-17", "Statement": []}`), 0o600))
+	o.must(os.WriteFile(filepath.Join(o.cli.home, "policy.json"), []byte(`{"Version": "2012-10-17", "Statement": [
+		{"Effect": "Allow", "Action": "ec2:DescribeVpcs", "Resource": "*"}]}`), 0o600))
 	advice.Follow(t, o.sees(func(p *provider.Provider) any { return p.AttachPolicy(ctx, role, policy) }), "no such policy", remedy.CreatePolicy(policy))
 
 	o.options.InstanceProfile = "ichor-ndes"

@@ -102,6 +102,7 @@ func readAccount(state map[string]json.RawMessage) (a Account, err error) {
 	}
 	balancing := state["loadBalancing"]
 	delete(state, "loadBalancing")
+	delete(state, "policies") // no resources of their own
 	if err := json.Unmarshal(balancing, &state); err != nil {
 		return a, err
 	}

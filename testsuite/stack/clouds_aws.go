@@ -111,7 +111,7 @@ var aws = Cloud{
 		r.Kind = map[string]string{
 			"instances": Machines, "vpcs": Networks, "networkInterfaces": "network interfaces", "internetGateways": "internet gateways",
 			"routeTables": "route tables", "securityGroups": "security groups", "placementGroups": "placement groups",
-			"loadBalancers": LoadBalancers, "targetGroups": "target groups",
+			"loadBalancers": LoadBalancers, "targetGroups": "target groups", "instanceProfiles": InstanceProfiles, "oidcProviders": OIDCProviders,
 		}[kind]
 		switch kind {
 		case "instances":
@@ -138,18 +138,26 @@ var aws = Cloud{
 // EC2 calls an action of EC2 with the account's credentials, as the owner of the
 // account would, and returns the answer.
 func (s *Stack) EC2(ctx context.Context, action string, params url.Values) ([]byte, error) {
-	form := maps.Clone(params)
-	form.Set("Action", action)
-	form.Set("Version", "2016-11-15")
+	return s.asOwner(ctx, "ec2", "2016-11-15", action, params)
+}
+
+// IAM does the same for IAM.
+func (s *Stack) IAM(ctx context.Context, action string, params url.Values) ([]byte, error) {
+	return s.asOwner(ctx, "iam", "2010-05-08", action, params)
+}
+
+func (s *Stack) asOwner(ctx context.Context, service, version, action string, params url.Values) ([]byte, error) {
+	form := url.Values{"Action": {action}, "Version": {version}}
+	maps.Copy(form, params)
 	body := form.Encode()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.AWS["AWS_ENDPOINT_URL_EC2"], strings.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.AWS["AWS_ENDPOINT_URL_"+strings.ToUpper(service)], strings.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
 	sum := sha256.Sum256([]byte(body))
 	keys := sdk.Credentials{AccessKeyID: s.AWSOwner["AWS_ACCESS_KEY_ID"], SecretAccessKey: s.AWSOwner["AWS_SECRET_ACCESS_KEY"]}
-	if err := v4.NewSigner().SignHTTP(ctx, keys, req, hex.EncodeToString(sum[:]), "ec2", s.AWS["AWS_REGION"], time.Now()); err != nil {
+	if err := v4.NewSigner().SignHTTP(ctx, keys, req, hex.EncodeToString(sum[:]), service, s.AWS["AWS_REGION"], time.Now()); err != nil {
 		return nil, err
 	}
 	res, err := web.Do(req)

@@ -46,6 +46,8 @@ type Options struct {
 	Settings map[string]string
 	// CloudArgs are further arguments of devcloud.
 	CloudArgs []string
+	// WithoutAWSRoles starts the worker without the policy for the roles of clusters. AllowAWSRoles grants it.
+	WithoutAWSRoles bool
 	// OpenStack describes a new project in the OpenStack that openstack.Variable names, which lasts as long as the stack. Nil means none.
 	OpenStack *openstack.ProjectOptions
 	// TemporalArgs are further arguments of the Temporal server.
@@ -100,6 +102,11 @@ func Start(ctx context.Context, o Options) (*Stack, error) {
 	}
 	if err := s.startCloud(ctx); err != nil {
 		return s, err
+	}
+	if o.WithoutAWSRoles {
+		if err := s.AllowAWSRoles(ctx, false); err != nil {
+			return s, err
+		}
 	}
 	return s, s.writeCloudsFile()
 }
@@ -188,6 +195,7 @@ func (s *Stack) startCloud(ctx context.Context) error {
 			"--speed", strconv.FormatFloat(max(s.opts.Speed, 1), 'f', -1, 64), "--loopback-prefix", prefix,
 			"--data", filepath.Join(s.opts.Dir, "devcloud"), "--tools", filepath.Join(s.opts.Bin, "tools"),
 			"--aws-policy", filepath.Join(policies, "aws-iam-policy.json"), "--aws-node-policy", filepath.Join(policies, "aws-iam-node-policy.json"),
+			"--aws-roles-policy", filepath.Join(policies, "aws-iam-roles-policy.json"), "--aws-boundary", filepath.Join(policies, "aws-iam-boundary.json"),
 		}, append(project, s.opts.CloudArgs...)...),
 		Env: append(os.Environ(), s.opts.serverEnv...), Grace: 20 * time.Second,
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/iam"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/query"
+	"github.com/ichor-project/ichor/testsuite/devcloud/aws/roles"
 )
 
 // Principal is an identity that may do what a policy allows, and nothing else.
@@ -18,6 +19,8 @@ type Principal struct {
 	Name        string
 	Key, Secret string
 	Policy      []byte
+	// RolesPolicy, if any, is a second policy, which the setting WithoutRolesPolicy takes away.
+	RolesPolicy []byte
 }
 
 // Variables are the SDK's for a principal's credentials.
@@ -27,12 +30,12 @@ func (p *Principal) Variables() map[string]string {
 
 // Worker returns the identity of Ichor's worker, which creates clusters.
 func Worker(policy []byte) Principal {
-	return Principal{"worker", "AKIADEVCLOUDWORKER00", "devcloud/opens/what/the/policy/of/workers/says", policy}
+	return Principal{Name: "worker", Key: "AKIADEVCLOUDWORKER00", Secret: "devcloud/opens/what/the/policy/of/workers/says", Policy: policy}
 }
 
-// Nodes returns the identity that machines get from their instance profile.
+// Nodes returns the identity that machines get from an instance profile that nobody has created.
 func Nodes(policy []byte) Principal {
-	return Principal{"nodes", "AKIADEVCLOUDNODES000", "devcloud/opens/what/the/policy/of/nodes/says", policy}
+	return Principal{Name: "nodes", Key: "AKIADEVCLOUDNODES000", Secret: "devcloud/opens/what/the/policy/of/nodes/says", Policy: policy}
 }
 
 // Admit accepts the credentials of a principal and applies its policy.
@@ -41,7 +44,20 @@ func (c *Cloud) Admit(p Principal) error {
 	if err != nil {
 		return err
 	}
-	c.authorizer.principals.Limit(p.Key, "arn:aws:iam::"+account.AccountID+":user/"+p.Name, policy)
+	var second iam.Policy
+	if p.RolesPolicy != nil {
+		if second, err = iam.Parse(p.RolesPolicy); err != nil {
+			return err
+		}
+	}
+	name, both := account.IAM+"user/"+p.Name, iam.Join(policy, second)
+	keys := roles.Keys(name, nil)
+	c.authorizer.principals.Follow(p.Key, name, func() iam.Rights {
+		if c.account.Settings().WithoutRolesPolicy {
+			return iam.Rights{Policy: policy, Withheld: second, Context: keys}
+		}
+		return iam.Rights{Policy: both, Context: keys}
+	})
 	c.authorizer.mu.Lock()
 	defer c.authorizer.mu.Unlock()
 	if c.authorizer.keys == nil {
@@ -51,9 +67,12 @@ func (c *Cloud) Admit(p Principal) error {
 	return nil
 }
 
-// secret returns the secret and the session token of a key of the account or of a principal.
-// Keys in the account's settings replace both.
+// secret returns the secret and the session token of a key of the account, of a principal or of a role.
+// Keys in the account's settings replace the first two.
 func (c *Cloud) secret(key string) (secret, session string, ok bool) {
+	if secret, session, ok = c.sessions.Secret(key); ok {
+		return secret, session, true
+	}
 	c.authorizer.mu.Lock()
 	own, admitted := c.authorizer.keys[key]
 	c.authorizer.mu.Unlock()
@@ -61,6 +80,19 @@ func (c *Cloud) secret(key string) (secret, session string, ok bool) {
 		return own, "", true
 	}
 	return c.account.Secret(key)
+}
+
+// InstanceCredentials returns the SDK's variables for the credentials that instances get from a profile that was created; nil for another
+// profile. The error says why the profile gives none.
+func (c *Cloud) InstanceCredentials(profile string) (map[string]string, error) {
+	if c.account.Settings().Presumes(profile) {
+		return nil, nil
+	}
+	k, err := c.sessions.OfInstances(profile)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]string{"AWS_ACCESS_KEY_ID": k.Key, "AWS_SECRET_ACCESS_KEY": k.Secret, "AWS_SESSION_TOKEN": k.Token}, nil
 }
 
 // Usage reports which parts of the principals' policies were used.

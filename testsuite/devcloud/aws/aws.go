@@ -52,6 +52,7 @@ type Cloud struct {
 	balancing  *elb.Service
 	storage    *s3.Server
 	roles      *roles.Service
+	sessions   *sts.Service
 	services   []Service
 	authorizer authorizer
 	log        *slog.Logger
@@ -61,7 +62,8 @@ type Cloud struct {
 func New(a *account.Account, log *slog.Logger) *Cloud {
 	b := elb.New(elb.Options{Account: a, Log: log})
 	c := &Cloud{account: a, balancing: b, roles: roles.New(a), log: log}
-	c.authorizer.rights = access.Rights{Account: a, Balanced: b.Tags, Linked: c.authorizer.linked}
+	c.authorizer.rights = access.Rights{Account: a, Balanced: b.Tags, Roles: c.roles, Linked: c.authorizer.linked}
+	c.sessions = sts.New(c.roles, &c.authorizer.principals, c.readPublic)
 	c.storage = newStorage(c)
 	c.services = []Service{
 		{"ec2", "ec2", "AWS_ENDPOINT_URL_EC2", ec2.New(a, log), "AuthFailure", "AuthFailure", c.authorizer.rights.EC2},
@@ -69,9 +71,9 @@ func New(a *account.Account, log *slog.Logger) *Cloud {
 			elb.Signed, elb.Signed, "AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2", b.Server(), "InvalidClientTokenId", "ExpiredToken",
 			c.authorizer.rights.Balancing,
 		},
-		{"iam", "iam", "AWS_ENDPOINT_URL_IAM", c.roles.Server(log), "InvalidClientTokenId", "ExpiredToken", access.Roles},
-		// GetCallerIdentity needs no rights.
-		{"sts", "sts", "AWS_ENDPOINT_URL_STS", sts.New(log), "InvalidClientTokenId", "ExpiredToken", nil},
+		{"iam", "iam", "AWS_ENDPOINT_URL_IAM", c.roles.Server(log), "InvalidClientTokenId", "ExpiredToken", c.authorizer.rights.IAM},
+		// Its actions need no rights of the caller.
+		{"sts", "sts", "AWS_ENDPOINT_URL_STS", c.sessions.Server(log), "InvalidClientTokenId", "ExpiredToken", nil},
 	}
 	return c
 }
@@ -82,12 +84,15 @@ func (c *Cloud) Account() *account.Account { return c.account }
 // Balancing gives access to the load balancers.
 func (c *Cloud) Balancing() *elb.Service { return c.balancing }
 
-// Roles gives access to the policies of roles.
+// Roles gives access to IAM.
 func (c *Cloud) Roles() *roles.Service { return c.roles }
 
-// Reset removes every resource at once. Object storage stays, because it may hold Ichor's
+// Reset removes every resource at once. Buckets other than those of issuers stay, because they may hold Ichor's
 // store.
 func (c *Cloud) Reset() {
+	for _, b := range c.storage.Buckets(issuerBuckets) {
+		c.storage.Remove(b)
+	}
 	c.roles.Reset()
 	c.balancing.Reset()
 	c.account.Reset()
@@ -99,10 +104,12 @@ func (c *Cloud) Close() {
 	c.account.Close()
 }
 
-// State lists all resources but objects in storage.
+// State lists all resources; of object storage only the buckets of issuers.
 type State struct {
 	account.State
-	Balancing elb.State `json:"loadBalancing"`
+	roles.Created
+	Buckets   []account.Item `json:"buckets"`
+	Balancing elb.State      `json:"loadBalancing"`
 	// Policies are the ARNs of those that are attached to roles, by role.
 	Policies map[string][]string `json:"policies,omitempty"`
 	// Count is zero exactly when all are empty.
@@ -111,8 +118,11 @@ type State struct {
 
 // State returns a list of all resources.
 func (c *Cloud) State() State {
-	s := State{State: c.account.State(), Balancing: c.balancing.State(), Policies: c.roles.All()}
-	s.Count = s.State.Count + s.Balancing.Count + len(s.Policies)
+	s := State{State: c.account.State(), Created: c.roles.Created(), Buckets: []account.Item{}, Balancing: c.balancing.State(), Policies: c.roles.All()}
+	for _, b := range c.storage.Buckets(issuerBuckets) {
+		s.Buckets = append(s.Buckets, account.Item{ID: b, Name: b})
+	}
+	s.Count = s.State.Count + s.Balancing.Count + len(s.Policies) + len(s.Roles) + len(s.Profiles) + len(s.Providers) + len(s.Buckets)
 	return s
 }
 
@@ -176,18 +186,19 @@ func (c *Cloud) serve(rw http.ResponseWriter, r *http.Request, s Service) {
 		return
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
+	form, malformed := url.ParseQuery(string(body))
 	key, err := sigv4.Verify(r, body, sigv4.Scope{Region: account.Region, Service: s.Signed}, c.secret, time.Now())
-	if err != nil {
+	if unsigned := s.Name == "sts" && form.Get("Action") == sts.Unsigned; err != nil && !unsigned {
 		s.Server.Refuse(rw, s.refusal(err), id)
 		return
 	}
-	if form, err := url.ParseQuery(string(body)); err == nil {
+	if malformed == nil {
 		if refused := c.unauthorized(s, key, form); refused != nil {
 			s.Server.Refuse(rw, refused, id)
 			return
 		}
 	}
-	s.Server.ServeHTTP(rw, r)
+	s.Server.ServeHTTP(rw, r.WithContext(sts.SignedBy(r.Context(), key)))
 }
 
 // refusal returns the error of a service for credentials that it does not accept.

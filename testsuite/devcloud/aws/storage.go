@@ -2,8 +2,12 @@ package aws
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"net/http"
+	"regexp"
 
+	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/s3"
 	"github.com/ichor-project/ichor/testsuite/devcloud/faults"
 )
@@ -11,13 +15,24 @@ import (
 // Bucket exists from the beginning; clients can create others.
 const Bucket = "devcloud"
 
+// issuerBuckets begins the names of the buckets that belong to a cluster.
+const issuerBuckets = "ichor-oidc-"
+
 // storagePath is the path of object storage; buckets follow it.
 const storagePath = Path + "s3"
 
 // newStorage returns object storage that accepts the keys of the account, within their
 // policies.
 func newStorage(c *Cloud) *s3.Server {
-	s, err := s3.New(s3.Options{Prefix: storagePath, Buckets: []string{Bucket}, Secret: c.secret, Refuses: c.refusesStorage})
+	s, err := s3.New(s3.Options{
+		Prefix: storagePath, Buckets: []string{Bucket}, Secret: c.secret, Refuses: c.refusesStorage,
+		Account: func() s3.Account {
+			now := c.account.Settings()
+			return s3.Account{
+				ID: account.AccountID, BlockPublicPolicy: now.BlockPublicPolicy, RestrictPublicBuckets: now.RestrictPublicBuckets, Foreign: now.ForeignBuckets,
+			}
+		},
+	})
 	if err != nil {
 		panic(err) // one bucket of one name, in memory
 	}
@@ -26,6 +41,18 @@ func newStorage(c *Cloud) *s3.Server {
 
 // Storage gives access to object storage.
 func (c *Cloud) Storage() *s3.Server { return c.storage }
+
+// objectURL is the address of an object on the Internet, with its bucket and its key.
+var objectURL = regexp.MustCompile(`^https://([a-z0-9-]+)\.s3\.` + account.Region + `\.amazonaws\.com/(.+)$`)
+
+// readPublic returns what a client without credentials gets at a URL. Only object storage has any.
+func (c *Cloud) readPublic(ctx context.Context, url string) ([]byte, error) {
+	at := objectURL.FindStringSubmatch(url)
+	if at == nil {
+		return nil, fmt.Errorf("%s is no object in %s", url, account.Region)
+	}
+	return c.storage.Public(ctx, at[1], at[2])
+}
 
 // registerStorage serves object storage behind the injector: a fault on "PUT
 // /aws/s3/devcloud/**" affects writes.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os/exec"
 	"strings"
 	"time"
@@ -25,6 +26,8 @@ type AWS struct {
 	Variables map[string]string
 	// Locate tells where instances of a cluster are; nil means that none is on AWS.
 	Locate func(cluster string) (account.Location, bool)
+	// Credentials returns the variables that replace some of Variables on instances with a profile. It may be nil.
+	Credentials func(profile string) (map[string]string, error)
 }
 
 // awsCCM is how the vendor calls its cloud controller's workload and program.
@@ -38,7 +41,7 @@ const awsTokenLifetime = 24 * time.Hour
 // the released program, with the arguments of its manifest.
 func (b *backend) awsController(ctx context.Context) {
 	var running *supervisor
-	started := ""
+	started, profile := "", ""
 	stop := func() {
 		if running != nil {
 			running.stop()
@@ -59,9 +62,10 @@ func (b *backend) awsController(ctx context.Context) {
 			}
 		case pod == nil:
 			stop()
-		case running == nil:
+		case running == nil, profile != home.Profile: // the real one would get the new credentials from the metadata service
+			stop()
 			running = supervise(awsCCM, b.c.log, func() (proc.Spec, error) { return b.awsCommand(ctx, &pod.Spec, home) })
-			started = b.generation(pod)
+			started, profile = b.generation(pod), home.Profile
 		case started != b.generation(pod):
 			running.restart()
 			started = b.generation(pod)
@@ -137,7 +141,14 @@ func (b *backend) awsCommand(ctx context.Context, pod *corev1.PodSpec, home acco
 	if err := writeIdentity(kubeconfig, b.server(), root, &clientcmdapi.AuthInfo{Token: token}); err != nil {
 		return proc.Spec{}, err
 	}
-	vars := b.c.r.opts.AWS.Variables
+	vars := maps.Clone(b.c.r.opts.AWS.Variables)
+	if of := b.c.r.opts.AWS.Credentials; of != nil {
+		own, err := of(home.Profile)
+		if err != nil {
+			return proc.Spec{}, err
+		}
+		maps.Copy(vars, own)
+	}
 	// With a network named, the program asks no metadata service where it is.
 	config := fmt.Sprintf("[Global]\nRegion=%s\nZone=%s\nVPC=%s\nSubnetID=%s\nKubernetesClusterID=%s\n",
 		vars["AWS_REGION"], home.Zone, home.VPC, home.Subnet, b.spec.ClusterName)

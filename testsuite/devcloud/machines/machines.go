@@ -57,7 +57,7 @@ func New(o Options) func(devcloud.Environment) (devcloud.Guests, error) {
 		}
 		runner := kube.New(kube.Options{
 			ToolsDir: o.ToolsDir, DataDir: o.DataDir, Clock: e.Clock, CloudURL: e.CloudURL, Log: e.Log,
-			AWS: kube.AWS{Variables: e.AWS.Variables, Locate: e.AWS.Locate},
+			AWS: kube.AWS{Variables: e.AWS.Variables, Locate: e.AWS.Locate, Credentials: e.AWS.Credentials},
 		})
 		p := &faultAPI{kube: runner}
 		p.fleet = talosnode.New(talosnode.Options{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/iam"
+	"github.com/ichor-project/ichor/testsuite/devcloud/aws/roles"
 )
 
 // Rights looks up resources, because conditions of policies refer to their tags.
@@ -19,6 +20,8 @@ type Rights struct {
 	// Balanced returns the tags of a load balancer, target group or listener; false
 	// if there is none.
 	Balanced func(arn string) (map[string]string, bool)
+	// Roles has the entities of IAM.
+	Roles *roles.Service
 	// Linked says whether the account has a role that belongs to a service.
 	Linked func(service string) bool
 }
@@ -27,8 +30,7 @@ type Rights struct {
 const (
 	ec2ARN   = "arn:aws:ec2:" + account.Region + ":" + account.AccountID + ":"
 	mediaARN = "arn:aws:ec2:" + account.Region + "::"
-	iamARN   = "arn:aws:iam::" + account.AccountID + ":"
-	roleARN  = iamARN + "role/"
+	roleARN  = account.IAM + "role/"
 	elbARN   = "arn:aws:elasticloadbalancing:" + account.Region + ":" + account.AccountID + ":"
 	s3ARN    = "arn:aws:s3:::"
 	quotaARN = "arn:aws:servicequotas:" + account.Region + ":" + account.AccountID + ":"

@@ -209,7 +209,7 @@ func TestNeedsOfBlocksAndObjects(t *testing.T) {
 		"s3:GetObject arn:aws:s3:::box/a/b":        Storage(http.MethodHead, "/box/a/b", nil),
 		"s3:PutObject arn:aws:s3:::box/a/b":        Storage(http.MethodPost, "/box/a/b", url.Values{"uploads": {""}}),
 		"s3:DeleteObject arn:aws:s3:::box/a/b":     Storage(http.MethodDelete, "/box/a/b", nil),
-		"s3:DELETE arn:aws:s3:::box":               Storage(http.MethodDelete, "/box", nil),
+		"s3:DeleteBucket arn:aws:s3:::box":         Storage(http.MethodDelete, "/box", nil),
 		"s3:GET arn:aws:s3:::box":                  Storage(http.MethodGet, "/box/", url.Values{"policy": {""}}),
 		"s3:AbortMultipartUpload arn:aws:s3:::b/c": Storage(http.MethodDelete, "/b/c", url.Values{"uploadId": {"1"}}),
 	} {

@@ -3,7 +3,7 @@ package access
 import (
 	"cmp"
 	"net/url"
-	"strings"
+	"slices"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/iam"
@@ -128,6 +128,9 @@ func (r Rights) ec2(action string, form url.Values) (out []iam.Need) {
 	if action == "ModifyInstanceMetadataOptions" { // its InstanceId is no list
 		return []iam.Need{r.onExisting(name, form.Get("InstanceId"), nil)}
 	}
+	if slices.Contains(profileActions, action) {
+		return r.profileChange(name, form)
+	}
 	var f ec2Form
 	if query.Pick(form, &f) != nil {
 		return nil
@@ -195,12 +198,35 @@ func (r Rights) launch(f *ec2Form) []iam.Need {
 	if f.InstanceMarket.MarketType == "spot" {
 		out = append(out, r.serviceRole("spot.amazonaws.com", "AWSServiceRoleForEC2Spot")...)
 	}
-	// A profile's role has its name here.
-	_, profile, _ := strings.Cut(f.IamInstanceProfile.Arn, ":instance-profile/")
-	if profile = cmp.Or(f.IamInstanceProfile.Name, profile); profile != "" {
-		out = append(out, iam.Need{
-			Action: "iam:PassRole", Resource: roleARN + profile, Context: context{"iam:PassedToService": {"ec2.amazonaws.com"}},
-		})
+	profile, _ := r.Account.Profile(cmp.Or(f.IamInstanceProfile.Name, f.IamInstanceProfile.Arn))
+	return append(out, passing(profile.Role)...)
+}
+
+var profileActions = []string{"AssociateIamInstanceProfile", "ReplaceIamInstanceProfileAssociation", "DisassociateIamInstanceProfile"}
+
+// profileChange returns the rights to change the profile of an instance, which a request names itself or by an association.
+func (r Rights) profileChange(action string, form url.Values) []iam.Need {
+	id := cmp.Or(form.Get("InstanceId"), "i-unknown")
+	for _, x := range r.Account.Consistent().Associations() {
+		if x.ID == form.Get("AssociationId") {
+			id = x.Instance
+		}
 	}
-	return out
+	keys := context{}
+	if i, err := r.Account.Instances.Get(id); err == nil && i.ProfileARN != "" {
+		keys["ec2:InstanceProfile"] = []string{i.ProfileARN}
+	}
+	profile, ok := r.Account.Profile(cmp.Or(form.Get("IamInstanceProfile.Name"), form.Get("IamInstanceProfile.Arn")))
+	if ok {
+		keys["ec2:NewInstanceProfile"] = []string{profile.ARN}
+	}
+	return append([]iam.Need{r.onExisting(action, id, keys)}, passing(profile.Role)...)
+}
+
+// passing returns the right to give instances a role; none for no role.
+func passing(role string) []iam.Need {
+	if role == "" {
+		return nil
+	}
+	return []iam.Need{{Action: "iam:PassRole", Resource: role, Context: context{"iam:PassedToService": {"ec2.amazonaws.com"}}}}
 }

@@ -121,20 +121,9 @@ func Prices() []iam.Need {
 	return byReference([]iam.Need{{Action: "pricing:GetProducts", Resource: "*"}})
 }
 
-// Roles returns the rights that a request to IAM needs.
-func Roles(action string, form url.Values) []iam.Need {
-	var f struct{ InstanceProfileName, RoleName, PolicyArn string }
-	if query.Pick(form, &f) != nil {
-		return nil
-	}
-	n := iam.Need{Action: "iam:" + action, Resource: roleARN + f.RoleName}
-	if f.InstanceProfileName != "" {
-		n.Resource = iamARN + "instance-profile/" + f.InstanceProfileName
-	}
-	if f.PolicyArn != "" {
-		n.Context = context{"iam:PolicyARN": {f.PolicyArn}}
-	}
-	return byReference([]iam.Need{n})
+// bucketActions are the rights to a bucket, by method and query.
+var bucketActions = map[string]string{
+	"PUT ": "CreateBucket", "DELETE ": "DeleteBucket", "PUT policy=": "PutBucketPolicy", "PUT publicAccessBlock=": "PutBucketPublicAccessBlock",
 }
 
 // Storage returns the rights that a request to object storage needs. The path begins with the
@@ -144,8 +133,8 @@ func Storage(method, path string, ask url.Values) []iam.Need {
 	switch {
 	case key == "" && (method == http.MethodHead || method == http.MethodGet && (len(ask) == 0 || ask.Has("list-type"))):
 		return []iam.Need{{Action: "s3:ListBucket", Resource: s3ARN + bucket, Context: context{"s3:prefix": ask["prefix"]}}}
-	case key == "" && method == http.MethodPut && len(ask) == 0:
-		return []iam.Need{{Action: "s3:CreateBucket", Resource: s3ARN + bucket}}
+	case key == "" && bucketActions[method+" "+ask.Encode()] != "":
+		return []iam.Need{{Action: "s3:" + bucketActions[method+" "+ask.Encode()], Resource: s3ARN + bucket}}
 	case key == "":
 		return []iam.Need{{Action: "s3:" + method, Resource: s3ARN + bucket}}
 	}

@@ -80,6 +80,9 @@ type Account struct {
 	groups      table[*SecurityGroup]
 	interfaces  table[*Interface]
 	placements  table[*PlacementGroup]
+
+	profiles     map[string]Profile // that were created in IAM, by name
+	associations table[*ProfileAssociation]
 }
 
 // Event is something that happened in the account.
@@ -116,6 +119,7 @@ func (a *Account) empty() {
 	a.vpcs, a.gateways, a.subnets = table[*VPC]{}, table[*InternetGateway]{}, table[*Subnet]{}
 	a.routeTables, a.groups = table[*RouteTable]{}, table[*SecurityGroup]{}
 	a.interfaces, a.placements = table[*Interface]{}, table[*PlacementGroup]{}
+	a.profiles, a.associations = map[string]Profile{}, table[*ProfileAssociation]{}
 	a.publish()
 }
 

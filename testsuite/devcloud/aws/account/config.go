@@ -24,6 +24,7 @@ type Latencies struct {
 	Retention time.Duration `json:"retention"` // for how long a terminated instance is shown
 	Register  time.Duration `json:"register"`  // RegisterImage until available
 	Snapshot  time.Duration `json:"snapshot"`  // CompleteSnapshot until completed
+	Associate time.Duration `json:"associate"` // an instance profile, until associated or disassociated
 }
 
 // DefaultLatencies returns the latencies used when none are given.
@@ -31,6 +32,7 @@ func DefaultLatencies() Latencies {
 	return Latencies{
 		API: 120 * time.Millisecond, Launch: 15 * time.Second, Start: 15 * time.Second, Stop: 20 * time.Second,
 		Terminate: 25 * time.Second, Retention: time.Hour, Register: 5 * time.Second, Snapshot: 5 * time.Second,
+		Associate: 5 * time.Second,
 	}
 }
 
@@ -39,7 +41,8 @@ func DefaultLatencies() Latencies {
 type Settings struct {
 	// Visibility is how long (simulated) an action does not see a new resource: reads by id
 	// end in ….NotFound, and lists do not have it. Keys are actions of EC2; "Describe*" stands
-	// for all that read, "*" for all. An exact name wins.
+	// for all that read, "*" for all. An exact name wins. "InstanceProfile" is how long EC2 does not know
+	// a profile that has got its role.
 	Visibility map[string]Duration `json:"visibility"`
 	// VCPUs is the quota of On-Demand instances by bucket ("standard" for types
 	// that begin with A, C, D, H, I, M, R, T or Z, "g" for G and VT), SpotVCPUs
@@ -58,6 +61,13 @@ type Settings struct {
 	EmptyProfiles []string `json:"emptyProfiles"`
 	// MissingPolicies are policies of the account itself that do not exist. All others do.
 	MissingPolicies []string `json:"missingPolicies"`
+	// WithoutRolesPolicy takes the policy for the roles of clusters from the worker.
+	WithoutRolesPolicy bool `json:"withoutRolesPolicy"`
+	// BlockPublicPolicy and RestrictPublicBuckets are the account's Block Public Access in S3.
+	BlockPublicPolicy     bool `json:"blockPublicPolicy"`
+	RestrictPublicBuckets bool `json:"restrictPublicBuckets"`
+	// ForeignBuckets belong to another account. They are names, or patterns of path.Match.
+	ForeignBuckets []string `json:"foreignBuckets"`
 	// PageLimit bounds pages; a request may ask for less.
 	PageLimit int `json:"pageLimit"`
 	// Denied are actions that the caller's policy forbids.
@@ -120,6 +130,7 @@ func DefaultSettings() Settings {
 		Visibility: map[string]Duration{
 			"Describe*": Duration(time.Second), "DescribeInstances": Duration(2 * time.Second),
 			"CreateTags": Duration(time.Second), "TerminateInstances": Duration(time.Second), "PutSnapshotBlock": Duration(2 * time.Second),
+			profileLag: Duration(8 * time.Second),
 		},
 		VCPUs: map[string]int{"standard": 1920, "g": 64}, SpotVCPUs: map[string]int{"standard": 640, "g": 64},
 		VPCs: 50, RulesPerGroup: 60, PageLimit: 1000,
@@ -156,7 +167,7 @@ func (a *Account) SetSettings(s Settings) {
 func (s Settings) clone() Settings {
 	s.Visibility, s.VCPUs, s.SpotVCPUs = maps.Clone(s.Visibility), maps.Clone(s.VCPUs), maps.Clone(s.SpotVCPUs)
 	s.Capacity, s.Keys = maps.Clone(s.Capacity), maps.Clone(s.Keys)
-	s.EmptyProfiles = slices.Clone(s.EmptyProfiles)
+	s.EmptyProfiles, s.ForeignBuckets = slices.Clone(s.EmptyProfiles), slices.Clone(s.ForeignBuckets)
 	s.MissingProfiles, s.MissingPolicies, s.Denied = slices.Clone(s.MissingProfiles), slices.Clone(s.MissingPolicies), slices.Clone(s.Denied)
 	return s
 }

@@ -30,22 +30,24 @@ type Metadata struct {
 // Instance is a virtual machine.
 type Instance struct {
 	Record
-	State      string
-	Reason     Reason
-	Type       InstanceType
-	Image      string // id
-	Zone       string
-	Placement  string // name of the placement group
-	Profile    string // name of the instance profile
-	ClientName string // client token
-	RootDevice string
-	BootMode   string // of the image
-	Metadata   Metadata
-	Spot       bool
-	SpotID     string // of the request for a Spot instance
-	Announced  bool   // EC2 has said that it will end the Spot instance
-	Monitoring bool
-	Launched   time.Time // last start
+	State     string
+	Reason    Reason
+	Type      InstanceType
+	Image     string // id
+	Zone      string
+	Placement string // name of the placement group
+	Profile   string // name of the instance profile
+	// ProfileARN and ProfileID are those that the profile had when the instance got it.
+	ProfileARN, ProfileID string
+	ClientName            string // client token
+	RootDevice            string
+	BootMode              string // of the image
+	Metadata              Metadata
+	Spot                  bool
+	SpotID                string // of the request for a Spot instance
+	Announced             bool   // EC2 has said that it will end the Spot instance
+	Monitoring            bool
+	Launched              time.Time // last start
 
 	// The fields below are empty once the instance is terminated.
 	VPC, Subnet string
@@ -115,7 +117,7 @@ func (is *Instances) shown(i *Instance) Instance {
 		Record: i.Record, State: i.State, Reason: i.Reason, Type: i.Type, Image: i.Image, Zone: i.Zone, Placement: i.Placement,
 		Profile: i.Profile, ClientName: i.ClientName, RootDevice: i.RootDevice, BootMode: i.BootMode, Metadata: i.Metadata,
 		Spot: i.Spot, SpotID: i.SpotID, Announced: i.Announced, Monitoring: i.Monitoring, Launched: i.Launched,
-		Interfaces: []Interface{}, Volumes: []Volume{},
+		ProfileARN: i.ProfileARN, ProfileID: i.ProfileID, Interfaces: []Interface{}, Volumes: []Volume{},
 	}
 	for _, n := range is.a.interfaces.all() {
 		if n.Instance == i.ID {

@@ -24,7 +24,7 @@ type LaunchSpec struct {
 	UserData    []byte
 	Devices     []DeviceSpec
 	Metadata    Metadata
-	Profile     string
+	Profile     string // name or ARN
 	Spot        bool
 	Monitoring  bool
 	Tags        map[string][]Tag // by kind of resource
@@ -54,6 +54,10 @@ func (v View) Launch(spec LaunchSpec) (Instance, error) {
 	if err != nil {
 		return Instance{}, err
 	}
+	profile, err := v.usable(spec.Profile)
+	if err != nil {
+		return Instance{}, err
+	}
 	devs, err := devices(img, spec.Devices)
 	if err != nil {
 		return Instance{}, err
@@ -74,7 +78,7 @@ func (v View) Launch(spec LaunchSpec) (Instance, error) {
 	}
 	a.Instances.takeCapacity(t.Name, spec.Zone)
 	i := &Instance{
-		Record: newRecord("i"), State: Pending, Type: t, Image: img.ID, Zone: spec.Zone, Placement: spec.Placement, Profile: spec.Profile,
+		Record: newRecord("i"), State: Pending, Type: t, Image: img.ID, Zone: spec.Zone, Placement: spec.Placement,
 		ClientName: spec.ClientToken, RootDevice: img.RootDevice, BootMode: img.BootMode, Metadata: spec.Metadata, Spot: spec.Spot,
 		Monitoring: spec.Monitoring, userData: spec.UserData, boots: img.Guest, machine: &guest.Machine{},
 	}
@@ -88,6 +92,9 @@ func (v View) Launch(spec LaunchSpec) (Instance, error) {
 	i.ctx, i.cancel = context.WithCancel(a.ctx)
 	n.Instance = i.ID
 	a.instances.add(i)
+	if profile.Name != "" {
+		a.associate(i, profile)
+	}
 	a.setTags(i.ID, spec.Tags["instance"])
 	a.setTags(n.ID, spec.Tags["network-interface"])
 	for n, d := range devs {
@@ -141,10 +148,6 @@ func (v View) launchable(spec *LaunchSpec) (InstanceType, *Image, error) {
 		if len(spec.Groups) == 0 && g.VPC == subnet.VPC && g.isDefault() {
 			spec.Groups = []string{g.ID}
 		}
-	}
-	if slices.Contains(v.a.settings.MissingProfiles, spec.Profile) || slices.Contains(v.a.settings.EmptyProfiles, spec.Profile) {
-		return t, nil, query.Refuse("InvalidParameterValue",
-			"Value (%s) for parameter iamInstanceProfile.name is invalid. Invalid IAM Instance Profile name", spec.Profile)
 	}
 	if len(spec.UserData) > MaxUserData {
 		return t, nil, query.Refuse("InvalidParameterValue", "User data is limited to %d bytes", MaxUserData)
@@ -265,6 +268,7 @@ func (is *Instances) guestSpec(i *Instance) guest.Server {
 func (is *Instances) finishTermination(i *Instance) {
 	i.State = Terminated
 	i.turn++
+	is.a.dropAssociations(i.ID)
 	for _, n := range is.a.interfaces.all() {
 		if n.Instance == i.ID {
 			is.a.Network.dropInterface(n)

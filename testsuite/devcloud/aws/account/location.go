@@ -8,8 +8,8 @@ type Location struct {
 	Profile string
 }
 
-// ClusterLocation returns where a running instance of a Kubernetes cluster is, preferably one
-// with an instance profile; false when the cluster has no running instance.
+// ClusterLocation returns where a running instance of a Kubernetes cluster is: a control plane with an instance profile, or else
+// another instance with one that was not created, or else any. It returns false when the cluster has no running instance.
 func (a *Account) ClusterLocation(cluster string) (h Location, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -18,11 +18,14 @@ func (a *Account) ClusterLocation(cluster string) (h Location, ok bool) {
 			continue
 		}
 		at := a.Instances.shown(i)
-		if !ok || at.Profile != "" {
-			h, ok = Location{at.VPC, at.Subnet, at.Zone, at.Profile}, true
+		if a.tags[i.ID]["ichor/role"] == "controlplane" && at.Profile != "" {
+			return Location{at.VPC, at.Subnet, at.Zone, at.Profile}, true
 		}
-		if h.Profile != "" {
-			break
+		if !a.settings.Presumes(at.Profile) {
+			at.Profile = ""
+		}
+		if !ok || h.Profile == "" && at.Profile != "" {
+			h, ok = Location{at.VPC, at.Subnet, at.Zone, at.Profile}, true
 		}
 	}
 	return h, ok

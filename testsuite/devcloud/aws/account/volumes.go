@@ -37,6 +37,7 @@ func (v *Volume) State() string {
 type Snapshot struct {
 	Record
 	Description, State string
+	Volume             string // empty if it was written block by block
 	SizeGB             int
 	// Guest is the system that machines boot from it, once it is complete.
 	Guest guest.Image
@@ -128,6 +129,20 @@ func (v View) DeleteVolume(id string) error {
 // Snapshots returns the snapshots of the account.
 func (v View) Snapshots() []Snapshot {
 	return list(v, func(a *Account) *table[*Snapshot] { return &a.snapshots })
+}
+
+// AddSnapshot creates a completed snapshot of a volume, as a CSI driver does.
+func (v View) AddSnapshot(volume string, tags []Tag) (Snapshot, error) {
+	v.a.mu.Lock()
+	defer v.a.mu.Unlock()
+	vol, err := find(v, &v.a.volumes, "InvalidVolume.NotFound", "volume", volume)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	s := &Snapshot{Record: newRecord("snap"), State: SnapshotCompleted, Volume: vol.ID, SizeGB: vol.SizeGB, sealed: true}
+	v.a.snapshots.add(s)
+	v.a.setTags(s.ID, tags)
+	return *s, nil
 }
 
 // DeleteSnapshot removes a snapshot that no image needs.

@@ -27,6 +27,7 @@ func New(of *account.Account, log *slog.Logger) *query.Server {
 		Actions: map[string]query.Action{"RunInstances": a.withinPlan(a.dryRun(a.runInstances))},
 	}
 	a.instances(s.Actions)
+	a.profiles(s.Actions)
 	a.network(s.Actions)
 	a.groups(s.Actions)
 	a.images(s.Actions)

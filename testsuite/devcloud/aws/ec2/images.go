@@ -1,6 +1,7 @@
 package ec2
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -123,10 +124,13 @@ type snapshot struct {
 
 func (a *api) snapshot(s account.Snapshot) snapshot {
 	return snapshot{
-		s.ID, s.State, stamp(s.Created), ifElse(s.State == account.SnapshotCompleted, "100%", ""), account.AccountID, s.SizeGB, "vol-ffffffff", s.Description,
+		s.ID, s.State, stamp(s.Created), ifElse(s.State == account.SnapshotCompleted, "100%", ""), account.AccountID, s.SizeGB, volumeOf(s), s.Description,
 		a.tagsOf(s.ID),
 	}
 }
+
+// volumeOf returns the volume of a snapshot, or the id that stands for none.
+func volumeOf(s account.Snapshot) string { return cmp.Or(s.Volume, "vol-ffffffff") }
 
 var bySnapshot = kind[account.Snapshot]{
 	prefix: "snap", code: "InvalidSnapshot.NotFound", missing: "The snapshot '%s' does not exist.",
@@ -135,7 +139,7 @@ var bySnapshot = kind[account.Snapshot]{
 	fields: func(s account.Snapshot) fields {
 		return fields{
 			"snapshot-id": one(s.ID), "status": one(s.State), "description": one(s.Description), "owner-id": one(account.AccountID),
-			"volume-size": one(strconv.Itoa(s.SizeGB)),
+			"volume-size": one(strconv.Itoa(s.SizeGB)), "volume-id": one(volumeOf(s)),
 		}
 	},
 }

@@ -120,7 +120,7 @@ func (a *api) instance(i account.Instance) instance {
 		out.Lifecycle, out.SpotID = "spot", i.SpotID
 	}
 	if i.Profile != "" {
-		out.Profile = &profile{"arn:aws:iam::" + account.AccountID + ":instance-profile/" + i.Profile, "AIPADEVCLOUD" + i.Profile}
+		out.Profile = &profile{i.ProfileARN, i.ProfileID}
 	}
 	for n, eni := range i.Interfaces {
 		out.Interfaces = append(out.Interfaces, a.networkInterface(eni))

@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/query"
@@ -66,7 +65,7 @@ type runInstances struct {
 	NetworkInterface   []askedInterface
 	TagSpecification   []tagSpec
 	MetadataOptions    askedMetadata
-	IamInstanceProfile struct{ Name, Arn string }
+	IamInstanceProfile askedProfile
 	Placement          struct{ AvailabilityZone, GroupName string }
 	Monitoring         struct{ Enabled bool }
 	MarketOptions      struct {
@@ -148,8 +147,7 @@ func (in runInstances) spec() (account.LaunchSpec, error) {
 	for _, t := range in.TagSpecification {
 		spec.Tags[t.ResourceType] = append(spec.Tags[t.ResourceType], t.Tag...)
 	}
-	_, name, _ := strings.Cut(in.IamInstanceProfile.Arn, ":instance-profile/")
-	spec.Profile = cmp.Or(in.IamInstanceProfile.Name, name)
+	spec.Profile = in.IamInstanceProfile.ref()
 	spec.Metadata, err = in.metadata()
 	return spec, err
 }

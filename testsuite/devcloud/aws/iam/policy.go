@@ -1,5 +1,5 @@
-// Package iam evaluates policies of AWS, as far as Ichor's policies use the language: Parse
-// refuses everything else. It also counts which parts of a policy are used.
+// Package iam evaluates policies of AWS. Parse refuses the parts of the language that it does not
+// model. It also counts which parts of a policy are used.
 package iam
 
 import (
@@ -16,33 +16,71 @@ import (
 type Policy struct {
 	Version   string
 	ID        string `json:"Id"`
-	Statement []Statement
+	Statement Statements
+}
+
+// Statements are one statement or a list of them.
+type Statements []Statement
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *Statements) UnmarshalJSON(b []byte) error {
+	if b[0] == '{' {
+		b = slices.Concat([]byte("["), b, []byte("]"))
+	}
+	return strictly(b, (*[]Statement)(s))
 }
 
 // Statement is one statement of a policy.
 type Statement struct {
 	Sid, Effect string
-	Action      Values
-	Resource    Values
+	// Principal is only in the policies of resources.
+	Principal   Callers `json:",omitempty"`
+	Action      Values  `json:",omitempty"`
+	NotAction   Values  `json:",omitempty"`
+	Resource    Values  `json:",omitempty"`
+	NotResource Values  `json:",omitempty"`
 	// Condition maps operators to keys to values: all keys must fit, by any of
 	// their values.
-	Condition map[string]map[string]Values
+	Condition map[string]map[string]Values `json:",omitempty"`
 }
 
-// Values are one text or a list of them.
+// Callers are names by kind: AWS, Service or Federated.
+type Callers map[string]Values
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *Callers) UnmarshalJSON(b []byte) error {
+	if string(b) == `"*"` {
+		*c = Callers{"AWS": {"*"}}
+		return nil
+	}
+	return json.Unmarshal(b, (*map[string]Values)(c))
+}
+
+// Everybody reports whether the callers include those without credentials.
+func (c Callers) Everybody() bool { return slices.Contains(c["AWS"], "*") }
+
+// Values are one value or a list of them. Booleans and numbers become texts.
 type Values []string
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (v *Values) UnmarshalJSON(b []byte) error {
-	var one string
-	if json.Unmarshal(b, &one) == nil {
-		*v = Values{one}
-		return nil
+	if b[0] != '[' {
+		b = slices.Concat([]byte("["), b, []byte("]"))
 	}
-	var many []string
-	err := json.Unmarshal(b, &many)
-	*v = many
-	return err
+	var all []any
+	if err := json.Unmarshal(b, &all); err != nil {
+		return err
+	}
+	*v = nil
+	for _, one := range all {
+		switch one.(type) {
+		case string, bool, float64:
+			*v = append(*v, fmt.Sprint(one))
+		default:
+			return fmt.Errorf("%v is no value", one)
+		}
+	}
+	return nil
 }
 
 // Effects of statements.
@@ -51,31 +89,30 @@ const (
 	deny  = "Deny"
 )
 
-// operators compare the values of a document with those of a request. A key that
-// the request does not have fits nothing but Null.
-var operators = map[string]func(want, have []string) bool{
-	"Null": func(want, have []string) bool { return slices.Contains(want, fmt.Sprint(len(have) == 0)) },
-	"StringEquals": func(want, have []string) bool {
-		return slices.ContainsFunc(have, func(h string) bool { return slices.Contains(want, h) })
-	},
-	"StringLike": func(want, have []string) bool {
-		return slices.ContainsFunc(have, func(h string) bool {
-			return slices.ContainsFunc(want, func(w string) bool { return like(w, h) })
-		})
-	},
-	"ArnEquals": func(want, have []string) bool {
-		return slices.ContainsFunc(have, func(h string) bool {
-			return slices.ContainsFunc(want, func(w string) bool { return matchARN(w, h) })
-		})
-	},
-}
-
-// Parse reads a document.
-func Parse(body []byte) (Policy, error) {
-	var p Policy
+func strictly(body []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(body))
 	dec.DisallowUnknownFields()
-	if err := dec.Decode(&p); err != nil {
+	if err := dec.Decode(into); err != nil {
+		return err
+	}
+	if len(bytes.TrimSpace(body[dec.InputOffset():])) > 0 {
+		return errors.New("text after the document")
+	}
+	return nil
+}
+
+// Parse reads the policy of an identity, or a permissions boundary.
+func Parse(body []byte) (Policy, error) { return parseAs(body, false, true) }
+
+// ParseTrust reads the trust policy of a role, which names principals and no resources.
+func ParseTrust(body []byte) (Policy, error) { return parseAs(body, true, false) }
+
+// ParseBucket reads the policy of a bucket, which names principals and resources.
+func ParseBucket(body []byte) (Policy, error) { return parseAs(body, true, true) }
+
+func parseAs(body []byte, principals, resources bool) (Policy, error) {
+	var p Policy
+	if err := strictly(body, &p); err != nil {
 		return p, fmt.Errorf("policy: %w", err)
 	}
 	if p.Version != "2012-10-17" || len(p.Statement) == 0 {
@@ -85,23 +122,57 @@ func Parse(body []byte) (Policy, error) {
 	for i := range p.Statement {
 		s := &p.Statement[i]
 		s.Sid = cmp.Or(s.Sid, fmt.Sprintf("statement %d", i+1))
-		switch {
-		case seen[s.Sid]:
+		if seen[s.Sid] {
 			return p, fmt.Errorf("policy: two statements are called %s", s.Sid)
-		case s.Effect != allow && s.Effect != deny:
-			return p, fmt.Errorf("policy: statement %s: effect %q", s.Sid, s.Effect)
-		case len(s.Action) == 0 || len(s.Resource) == 0:
-			return p, fmt.Errorf("policy: statement %s needs actions and resources", s.Sid)
 		}
 		seen[s.Sid] = true
-		for op := range s.Condition {
-			if operators[op] == nil {
-				return p, fmt.Errorf("policy: statement %s: the operator %s is not modelled", s.Sid, op)
-			}
+		if err := s.check(principals, resources); err != nil {
+			return p, fmt.Errorf("policy: statement %s: %w", s.Sid, err)
 		}
 	}
 	return p, nil
 }
+
+func (s *Statement) check(principals, resources bool) error {
+	switch {
+	case s.Effect != allow && s.Effect != deny:
+		return fmt.Errorf("effect %q", s.Effect)
+	case (len(s.Action) == 0) == (len(s.NotAction) == 0):
+		return errors.New("needs either Action or NotAction")
+	case resources && (len(s.Resource) == 0) == (len(s.NotResource) == 0):
+		return errors.New("needs either Resource or NotResource")
+	case !resources && len(s.Resource)+len(s.NotResource) > 0:
+		return errors.New("has the prohibited field Resource")
+	case principals && len(s.Principal) == 0:
+		return errors.New("needs a Principal")
+	case !principals && len(s.Principal) > 0:
+		return errors.New("has the prohibited field Principal")
+	}
+	for name := range s.Condition {
+		if _, ok := operatorOf(name); !ok {
+			return fmt.Errorf("the operator %s is not modelled", name)
+		}
+	}
+	return nil
+}
+
+// Join returns the rights of an identity that has all the policies. A statement whose name is taken gets the number of its policy.
+func Join(all ...Policy) Policy {
+	out, seen := Policy{Version: "2012-10-17"}, map[string]bool{}
+	for n, p := range all {
+		for _, s := range p.Statement {
+			if seen[s.Sid] {
+				s.Sid += fmt.Sprintf(" of policy %d", n+1)
+			}
+			seen[s.Sid] = true
+			out.Statement = append(out.Statement, s)
+		}
+	}
+	return out
+}
+
+// Caller is who asks, for the policy of a resource. The zero value has no credentials.
+type Caller struct{ Kind, Name string }
 
 // Need is a right that a request needs. A request needs one for each resource that it reads,
 // changes or creates.
@@ -113,30 +184,40 @@ type Need struct {
 	// Missing says that the resource does not exist. Conditions on its tags are taken for met,
 	// so that the service answers that it is missing.
 	Missing bool
+	// Unknown says that IAM has no entity of this name, and so knows neither a path nor tags. A narrow policy
+	// cannot allow the request, so Usage does not count its refusal.
+	Unknown bool
+	Caller  Caller
 }
-
-// resourceTag is the prefix of condition keys for the tags of existing resources.
-const resourceTag = "aws:ResourceTag/"
 
 // fits reports whether a statement applies to a need, and returns its pattern for the
 // resource.
 func (s *Statement) fits(n Need) (pattern string, ok bool) {
-	if !slices.ContainsFunc(s.Action, func(a string) bool { return like(strings.ToLower(a), strings.ToLower(n.Action)) }) {
-		return "", false
+	action := func(a string) bool { return like(strings.ToLower(a), strings.ToLower(n.Action)) }
+	resource := func(r string) bool {
+		r, ok := n.expand(r)
+		return ok && matchARN(r, n.Resource)
 	}
-	i := slices.IndexFunc(s.Resource, func(r string) bool { return matchARN(r, n.Resource) })
-	if i < 0 {
+	i := slices.IndexFunc(s.Resource, resource)
+	switch {
+	case len(s.Action) > 0 && !slices.ContainsFunc(s.Action, action), slices.ContainsFunc(s.NotAction, action),
+		len(s.Resource) > 0 && i < 0, slices.ContainsFunc(s.NotResource, resource),
+		len(s.Principal) > 0 && !s.Principal.Everybody() && !slices.Contains(s.Principal[n.Caller.Kind], n.Caller.Name):
 		return "", false
 	}
 	for op, keys := range s.Condition {
 		for key, want := range keys {
-			if n.Missing && strings.HasPrefix(key, resourceTag) {
-				continue
-			}
-			if !operators[op](want, n.Context[key]) {
+			if n.Missing && strings.Contains(key, resourceTag) {
+				if s.Effect == deny {
+					return "", false
+				}
+			} else if !n.meets(op, key, want) {
 				return "", false
 			}
 		}
+	}
+	if i < 0 {
+		return "", true
 	}
 	return s.Resource[i], true
 }

@@ -122,7 +122,7 @@ func TestDocumentsThatAreNotUnderstood(t *testing.T) {
 		"no statement":       string(document("")),
 		"an effect":          string(document(`{"Effect": "Perhaps", "Action": "*", "Resource": "*"}`)),
 		"no resource":        string(document(`{"Effect": "Allow", "Action": "*"}`)),
-		"an unknown element": string(document(`{"Effect": "Allow", "NotAction": "*", "Resource": "*"}`)),
+		"an unknown element": string(document(`{"Effect": "Allow", "Action": "*", "Resource": "*", "Comment": "x"}`)),
 		"an operator":        string(document(`{"Effect": "Allow", "Action": "*", "Resource": "*", "Condition": {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}}`)),
 		"names":              string(document(ours + "," + ours)),
 	} {

@@ -16,7 +16,7 @@ type Principals struct {
 
 type principal struct {
 	name    string
-	policy  Policy
+	rights  func() Rights
 	calls   map[string]int
 	uses    map[use]int
 	refused map[string]int
@@ -25,14 +25,51 @@ type principal struct {
 // use is a part of a statement that allowed a request.
 type use struct{ sid, part, value string }
 
+// Rights are what limits an identity.
+type Rights struct {
+	Policy Policy
+	// Boundary, if any, must allow a request, too.
+	Boundary *Policy
+	// Withheld is a policy that the identity lacks on purpose. Usage does not count the refusal of what it allows.
+	Withheld Policy
+	// Context has the condition keys that all requests of the identity have.
+	Context map[string][]string
+	// Unlisted leaves the identity out of Usage.
+	Unlisted bool
+}
+
+// Allows reports whether the identity has the right to what is needed.
+func (r Rights) Allows(n Need) bool { return len(r.allows(n)) > 0 }
+
+func (r Rights) allows(n Need) []use {
+	n = r.complete(n)
+	if r.Boundary != nil && !r.Boundary.Allows(n) {
+		return nil
+	}
+	return r.Policy.allows(n)
+}
+
+func (r Rights) complete(n Need) Need {
+	all := map[string][]string{}
+	maps.Copy(all, r.Context)
+	maps.Copy(all, n.Context)
+	n.Context = all
+	return n
+}
+
 // Limit lets the owner of a key do what a policy allows, and nothing else.
 func (p *Principals) Limit(key, name string, policy Policy) {
+	p.Follow(key, name, func() Rights { return Rights{Policy: policy} })
+}
+
+// Follow is Limit for rights that change: each request asks for them.
+func (p *Principals) Follow(key, name string, rights func() Rights) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.all == nil {
 		p.all = map[string]*principal{}
 	}
-	p.all[key] = &principal{name: name, policy: policy, calls: map[string]int{}, uses: map[use]int{}, refused: map[string]int{}}
+	p.all[key] = &principal{name: name, rights: rights, calls: map[string]int{}, uses: map[use]int{}, refused: map[string]int{}}
 }
 
 // Denial is a right that a caller does not have.
@@ -56,12 +93,14 @@ func (p *Principals) Check(key string, needs []Need) error {
 		return nil
 	}
 	var used []use
+	rights := who.rights()
 	for _, n := range needs {
-		by := who.policy.allows(n)
+		by := rights.allows(n)
 		if len(by) == 0 {
-			d := &Denial{who.name, n}
-			who.refused[n.Action+" on "+n.Resource]++
-			return d
+			if !n.Unknown && !rights.Withheld.Allows(rights.complete(n)) {
+				who.refused[n.Action+" on "+n.Resource]++
+			}
+			return &Denial{who.name, n}
 		}
 		used = append(used, by...)
 	}
@@ -98,7 +137,7 @@ func (p Policy) allows(n Need) []use {
 		for op, keys := range s.Condition {
 			for key, want := range keys {
 				for _, w := range want {
-					if operators[op]([]string{w}, n.Context[key]) {
+					if n.meets(op, key, []string{w}) {
 						out = append(out, use{s.Sid, op + " " + key, w})
 					}
 				}
@@ -126,8 +165,12 @@ func (p *Principals) Usage() []Usage {
 	defer p.mu.Unlock()
 	out := []Usage{}
 	for _, who := range p.all {
+		rights := who.rights()
+		if rights.Unlisted {
+			continue
+		}
 		u := Usage{Principal: who.name, Calls: maps.Clone(who.calls), Refused: maps.Clone(who.refused), Unused: []string{}}
-		for _, s := range who.policy.Statement {
+		for _, s := range rights.Policy.Statement {
 			for _, part := range s.parts() {
 				if s.Effect == allow && who.uses[part] == 0 {
 					u.Unused = append(u.Unused, fmt.Sprintf("%s: %s %s", part.sid, part.part, part.value))

@@ -43,6 +43,8 @@ type Options struct {
 	// Refuses says that the owner of a key may not do what a request asks for, whose
 	// path begins with the bucket.
 	Refuses func(key string, r *http.Request, path string) bool
+	// Account makes the server S3 itself, with the settings of an account as they are now; nil for other services.
+	Account func() Account
 	// Prefix is the part of paths before the bucket.
 	Prefix     string
 	Conditions Conditions
@@ -57,13 +59,15 @@ func OneKey(key, secret string) func(string) (string, string, bool) {
 type Server struct {
 	secret  func(key string) (secret, session string, ok bool)
 	refuses func(key string, r *http.Request, path string) bool
+	account func() Account
 	prefix  string
 	fake    http.Handler
-	back    gofakes3.Backend
+	back    *s3mem.Backend
 
 	mu         sync.Mutex
 	conditions Conditions
 	damage     []damage
+	public     map[string]publicAccess // by bucket; missing until it is changed
 }
 
 // New returns an object storage with empty buckets.
@@ -75,11 +79,18 @@ func New(o Options) (*Server, error) {
 		}
 	}
 	fake := gofakes3.New(back, gofakes3.WithLogger(gofakes3.DiscardLog()))
-	return &Server{secret: o.Secret, refuses: o.Refuses, prefix: o.Prefix, fake: fake.Server(), back: back, conditions: o.Conditions}, nil
+	return &Server{
+		secret: o.Secret, refuses: o.Refuses, account: o.Account, prefix: o.Prefix, fake: fake.Server(), back: back, conditions: o.Conditions,
+		public: map[string]publicAccess{},
+	}, nil
 }
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.account != nil && r.Header.Get("Authorization") == "" {
+		s.serveAnonymous(w, r)
+		return
+	}
 	if s.secret != nil {
 		key, code := s.signed(r)
 		if code == "" && s.refuses != nil && s.refuses(key, r, strings.TrimPrefix(r.URL.Path, s.prefix)) {
@@ -89,6 +100,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			refuse(w, r, http.StatusForbidden, code)
 			return
 		}
+	}
+	if s.account != nil && s.servesAccount(w, r) {
+		return
 	}
 	if hasChecksum(r.Header) {
 		refuse(w, r, http.StatusNotImplemented, "NotImplemented")

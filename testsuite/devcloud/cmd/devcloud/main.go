@@ -82,6 +82,9 @@ func parse(args []string, stderr io.Writer) (settings, error) {
 	}
 	fs.Func("aws-policy", "FILE with the IAM policy of the credentials with which clusters are made; without it everything is allowed",
 		policy(&s.options.AWSPolicies.Worker))
+	fs.Func("aws-roles-policy", "FILE with a second policy beside --aws-policy, which the setting withoutRolesPolicy takes away",
+		policy(&s.options.AWSPolicies.Roles))
+	fs.Func("aws-boundary", "FILE with the document of the policy ichor-boundary; without it that allows everything", policy(&s.options.AWSPolicies.Boundary))
 	fs.Func("aws-node-policy", "FILE with the IAM policy of what runs on machines; without it everything is allowed", policy(&s.options.AWSPolicies.Nodes))
 	fs.Func("image-host", "HOST=URL: fetch images of HOST from URL; may be repeated", func(v string) error {
 		host, url, ok := strings.Cut(v, "=")

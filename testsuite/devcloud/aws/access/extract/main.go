@@ -43,9 +43,10 @@ func wanted() map[string][]string {
 			"DescribeAccountAttributes", "DescribeAddresses", "DescribeInstanceTopology"),
 		"elasticloadbalancing": slices.Collect(maps.Keys(b.Server().Actions)),
 		"ebs":                  {"StartSnapshot", "PutSnapshotBlock", "CompleteSnapshot"},
-		"iam":                  append(slices.Collect(maps.Keys(roles.New(a).Server(nil).Actions)), "CreateServiceLinkedRole", "PassRole"),
-		"pricing":              {"GetProducts"},
-		"servicequotas":        {"ListServiceQuotas", "GetServiceQuota", "GetAWSDefaultServiceQuota"},
+		"iam": append(slices.Collect(maps.Keys(roles.New(a).Server(nil).Actions)),
+			"CreateServiceLinkedRole", "PassRole", "TagRole", "TagInstanceProfile", "TagOpenIDConnectProvider"),
+		"pricing":       {"GetProducts"},
+		"servicequotas": {"ListServiceQuotas", "GetServiceQuota", "GetAWSDefaultServiceQuota"},
 	}
 }
 
@@ -90,7 +91,10 @@ func run(args []string, out io.Writer) error {
 	}
 	for service, names := range wanted() {
 		actions := map[string]source{}
-		types := map[string]struct{ ARN string }{}
+		types := map[string]struct {
+			ARN           string
+			ConditionKeys []string
+		}{}
 		if err := errors.Join(read(&actions, args[0], "data/actions", service+".json"),
 			read(&types, args[0], "data/resourceTypes", service+".json")); err != nil {
 			return err
@@ -103,6 +107,9 @@ func run(args []string, out io.Writer) error {
 			row := access.Row{Level: a.AccessLevel, Keys: a.ConditionKeys, Needs: a.DependentActions}
 			for _, r := range a.ResourceTypes {
 				row.Needs = append(row.Needs, r.DependentActions...)
+				if service == "iam" { // its actions do not repeat the keys of their types
+					r.ConditionKeys = append(r.ConditionKeys, types[r.Name].ConditionKeys...)
+				}
 				if r.Required || slices.Contains(kept, r.Name) {
 					row.On = append(row.On, access.Kind{ARN: types[strings.ToLower(r.Name)].ARN, Required: r.Required, Keys: r.ConditionKeys})
 				}
