@@ -92,7 +92,7 @@ func TestCreatedRoles(t *testing.T) {
 		command, query string
 		want           []string
 	}{
-		{"list-roles --path-prefix /ichor/u1/", "Roles[].[RoleName, Tags, PermissionsBoundary][]", []string{name, "", "", second, "", ""}},
+		{"list-roles --path-prefix /ichor/u1/", "Roles[?!Tags && !PermissionsBoundary].RoleName", []string{name, second}},
 		{
 			"get-role --role-name " + name, "Role.[PermissionsBoundary.PermissionsBoundaryArn, Tags[0].Value, AssumeRolePolicyDocument.Statement.Action]",
 			[]string{own, "u1", "sts:AssumeRole"},
