@@ -356,7 +356,8 @@ Resources:
               "Null":
                 aws:RequestTag/ichor/volumes-of: "false"
                 aws:ResourceTag/ichor/cluster: "true"
-                aws:ResourceTag/ichor/volumes-of: "true"
+              "StringEqualsIfExists":
+                aws:ResourceTag/ichor/volumes-of: "${aws:RequestTag/ichor/volumes-of}"
   DeletePolicy:
     Type: AWS::IAM::ManagedPolicy
     Properties:
@@ -513,46 +514,19 @@ Resources:
           - Sid: LoadBalancersThatAreNotIchors
             Effect: Allow
             Action:
-              - "elasticloadbalancing:AddListenerCertificates"
-              - "elasticloadbalancing:AddTags"
-              - "elasticloadbalancing:ApplySecurityGroupsToLoadBalancer"
-              - "elasticloadbalancing:AttachLoadBalancerToSubnets"
-              - "elasticloadbalancing:ConfigureHealthCheck"
-              - "elasticloadbalancing:CreateListener"
-              - "elasticloadbalancing:CreateLoadBalancer"
-              - "elasticloadbalancing:CreateLoadBalancerListeners"
-              - "elasticloadbalancing:CreateLoadBalancerPolicy"
-              - "elasticloadbalancing:CreateRule"
-              - "elasticloadbalancing:CreateTargetGroup"
-              - "elasticloadbalancing:CreateWebACLAssociation"
-              - "elasticloadbalancing:DeleteListener"
-              - "elasticloadbalancing:DeleteLoadBalancer"
-              - "elasticloadbalancing:DeleteLoadBalancerListeners"
-              - "elasticloadbalancing:DeleteRule"
-              - "elasticloadbalancing:DeleteTargetGroup"
-              - "elasticloadbalancing:DeleteWebACLAssociation"
-              - "elasticloadbalancing:DeregisterInstancesFromLoadBalancer"
-              - "elasticloadbalancing:DeregisterTargets"
-              - "elasticloadbalancing:DetachLoadBalancerFromSubnets"
+              - "elasticloadbalancing:Add*"
+              - "elasticloadbalancing:Apply*"
+              - "elasticloadbalancing:Attach*"
+              - "elasticloadbalancing:Configure*"
+              - "elasticloadbalancing:Create*"
+              - "elasticloadbalancing:Delete*"
+              - "elasticloadbalancing:Deregister*"
+              - "elasticloadbalancing:Detach*"
               - "elasticloadbalancing:GetLoadBalancerWebACL"
-              - "elasticloadbalancing:ModifyCapacityReservation"
-              - "elasticloadbalancing:ModifyIpPools"
-              - "elasticloadbalancing:ModifyListener"
-              - "elasticloadbalancing:ModifyListenerAttributes"
-              - "elasticloadbalancing:ModifyLoadBalancerAttributes"
-              - "elasticloadbalancing:ModifyRule"
-              - "elasticloadbalancing:ModifyTargetGroup"
-              - "elasticloadbalancing:ModifyTargetGroupAttributes"
-              - "elasticloadbalancing:RegisterInstancesWithLoadBalancer"
-              - "elasticloadbalancing:RegisterTargets"
-              - "elasticloadbalancing:RemoveListenerCertificates"
-              - "elasticloadbalancing:RemoveTags"
-              - "elasticloadbalancing:SetIpAddressType"
-              - "elasticloadbalancing:SetLoadBalancerPoliciesForBackendServer"
-              - "elasticloadbalancing:SetLoadBalancerPoliciesOfListener"
-              - "elasticloadbalancing:SetRulePriorities"
-              - "elasticloadbalancing:SetSecurityGroups"
-              - "elasticloadbalancing:SetSubnets"
+              - "elasticloadbalancing:Modify*"
+              - "elasticloadbalancing:Register*"
+              - "elasticloadbalancing:Remove*"
+              - "elasticloadbalancing:Set*"
             Resource: "*"
             Condition:
               "Null":
@@ -581,6 +555,32 @@ Resources:
             Effect: Allow
             Action: "iam:CreateServiceLinkedRole"
             Resource: !Sub "arn:${AWS::Partition}:iam::*:role/aws-service-role/elasticloadbalancing.amazonaws.com/*"
+          - Sid: NeverVolumesOfOthers
+            Effect: Deny
+            Action:
+              - "ec2:*Snapshot"
+              - "ec2:*Volume"
+              - "ec2:CopyVolumes"
+              - "ec2:CreateTags"
+              - "ec2:DeleteTags"
+              - "ec2:EnableFastSnapshotRestores"
+            Resource: "*"
+            Condition:
+              "Null":
+                aws:ResourceTag/ichor/volumes-of: "false"
+              "StringNotEquals":
+                aws:ResourceTag/ichor/volumes-of: "${aws:PrincipalTag/ichor/cluster-name}"
+          - Sid: NeverNodesOfOthers
+            Effect: Deny
+            Action:
+              - "ec2:*Ingress"
+              - "ec2:*Volume"
+            Resource: "*"
+            Condition:
+              "Null":
+                aws:ResourceTag/ichor/cluster: "false"
+              "StringNotEquals":
+                aws:ResourceTag/ichor/cluster: "${aws:PrincipalTag/ichor/cluster}"
           - Sid: NeverUserData
             Effect: Deny
             Action:

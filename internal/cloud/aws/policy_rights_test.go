@@ -65,6 +65,7 @@ func (r right) need(t *testing.T, ref reference, action string) iam.Need {
 		t.Fatalf("%s has no resource %s", action, r.resource)
 	}
 	maps.DeleteFunc(n.Context, func(key string, _ []string) bool { return !row.Offers(kinds[i], key) })
+	n.Context["aws:PrincipalTag/ichor/cluster"], n.Context["aws:PrincipalTag/ichor/cluster-name"] = []string{"u-shop"}, []string{"shop"}
 	return n
 }
 
@@ -238,6 +239,10 @@ func TestRightsWithinTheBoundary(t *testing.T) {
 	boundary := readPolicy(t, boundaryFile)
 	checkRights(t, "the boundary", boundary, []right{
 		{false, "ec2:AttachVolume CopyVolumes CreateSnapshot CreateTags DeleteTags DetachVolume", arnVolume, ofIchor},
+		{false, "ec2:AttachVolume CopyVolumes CreateSnapshot CreateTags DeleteTags DeleteVolume", arnVolume, "has:ichor/volumes-of=other"},
+		{false, "ec2:CreateVolume DeleteSnapshot DeleteTags", arnSnapshot, "has:ichor/volumes-of=other"},
+		{false, "ec2:AttachVolume DetachVolume", arnInstance, ofIchorOther},
+		{false, "ec2:AuthorizeSecurityGroupIngress RevokeSecurityGroupIngress", arnGroup, ofIchorOther},
 		{false, "ec2:CreateTags", arnVolume, setsIchors},
 		{false, "ec2:CreateTags", arnSnapshot, "sets:ichor/image=talos"},
 		{false, "ec2:DeleteSnapshot DeleteTags", arnSnapshot, "has:ichor/image=talos"},
