@@ -348,6 +348,8 @@ type KubeAPI interface {
 	// PlaceDaemonSets is ReserveControlPlanes, and makes DaemonSets follow, which restarts their pods. It returns those that it could not
 	// change, with the reason.
 	PlaceDaemonSets(ctx context.Context, security *cluster.PodSecurity) (refused []string, err error)
+	// GivePodsRoles has new pods get the role of their service account, if the API has mutating policies. Errors: NotYet until it is in force.
+	GivePodsRoles(ctx context.Context, roles cluster.Roles) error
 	// TouchAPIEndpoints makes each kube-proxy write the rules of the Service kubernetes again.
 	TouchAPIEndpoints(ctx context.Context) error
 	// SetTaints removes taints from a node and adds others. Errors: NotFound.

@@ -27,8 +27,9 @@ type Records struct {
 	Databases *DatabaseClients
 	// Backups may be nil where there are none.
 	Backups BackupExpiry
-	// Policies may be nil in tests of other activities.
+	// Policies and Roles may be nil in tests of other activities.
 	Policies AttachedPolicies
+	Roles    OwnRoles
 	// Claims and Clouds may be nil in tests of other activities.
 	Claims MachineClaims
 	Clouds Clouds

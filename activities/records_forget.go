@@ -12,6 +12,14 @@ import (
 type AttachedPolicies interface {
 	// DetachAll detaches those of a cluster, and returns the ones that stay, each with the reason. Safe to repeat.
 	DetachAll(ctx context.Context, rec cluster.Record) (kept []string, err error)
+	// DetachUnreached does that for the roles which the cluster's control planes do not have.
+	DetachUnreached(ctx context.Context, rec cluster.Record) (kept []string, err error)
+}
+
+// OwnRoles are the roles that Ichor has created for clusters.
+type OwnRoles interface {
+	// DeleteRoles deletes those of a cluster and its OIDC issuer, and returns when they are gone. Safe to repeat.
+	DeleteRoles(ctx context.Context, rec cluster.Record) error
 }
 
 // EndBackups notes when the backups of a cluster expire that is deleted now.
@@ -55,7 +63,7 @@ type ForgetClusterResult struct {
 	Kept []string `json:"kept,omitempty"`
 }
 
-// ForgetCluster detaches the policies that were attached for the addons of a cluster, deletes its PKI bundle, configs and files,
+// ForgetCluster detaches the policies that were attached for the addons of a cluster, deletes its roles, PKI bundle, configs and files,
 // and sets the record's phase to deleted. Its backups stay for the time that the spec says. Safe to repeat. Errors: Unsafe
 // while the cluster is ready.
 func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (ForgetClusterResult, error) {
@@ -67,6 +75,11 @@ func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (For
 	}
 	if err := NotReady(rec, in.Ref); err != nil {
 		return out, err
+	}
+	if r.Roles != nil {
+		if err := r.Roles.DeleteRoles(ctx, rec); err != nil {
+			return out, err
+		}
 	}
 	if r.Policies != nil {
 		if out.Kept, err = r.Policies.DetachAll(ctx, rec); err != nil {

@@ -127,6 +127,9 @@ func ConfigOnly(s, other cluster.Spec) cluster.Spec {
 		Network:      cluster.Network{AdminCIDRs: s.Network.AdminCIDRs, PodMetadata: s.Network.PodMetadata},
 		ControlPlane: cluster.ControlPlane{Labels: s.ControlPlane.Labels, Patches: documents(s.ControlPlane.Patches)},
 	}
+	if s.IAM.IsSet() { // with any value, API servers accept the cluster's issuer
+		out.IAM.Roles = cluster.RolesServiceAccounts
+	}
 	for _, g := range s.NodeGroups {
 		if !slices.ContainsFunc(other.NodeGroups, func(o cluster.NodeGroup) bool { return o.Name == g.Name }) {
 			continue

@@ -195,6 +195,12 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 	if s.Endpoint != "" {
 		row("Endpoint", "%s", s.Endpoint)
 	}
+	if s.Issuer != "" {
+		row("OIDC issuer", "%s", s.Issuer)
+	}
+	for _, r := range s.Roles {
+		row("Role", "%s: %s", cmp.Or(r.Addon, r.Namespace+"/"+r.Name), r.Role)
+	}
 	if !s.Created.IsZero() {
 		row("Created", "%s, record of %s", s.Created.Local().Format(time.DateTime), s.Updated.Local().Format(time.DateTime))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/roles"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/activities/source"
 	"github.com/ichor-project/ichor/activities/sweep"
@@ -25,6 +26,7 @@ import (
 	"github.com/ichor-project/ichor/activities/watch"
 	"github.com/ichor-project/ichor/internal/base/settings"
 	"github.com/ichor-project/ichor/internal/clients/gitsource"
+	"github.com/ichor-project/ichor/internal/clients/talos"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/resolve"
@@ -75,9 +77,11 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Store: kept, Stores: stores, Files: files, Machines: machines, Settings: c.Backups, Schedules: backups{schedules{temporal, c.TaskQueue}}, Now: time.Now,
 		Clouds: accounts, Databases: databases,
 	}
+	sharedRoles := addons.Policies{Clouds: accounts, Store: kept}
+	ownRoles := roles.Account{Store: kept, Clouds: accounts, KeySet: talos.TokenKeySet, Timing: c.Timing}
 	records := &activities.Records{
 		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now, Clouds: accounts,
-		Policies: addons.Policies{Clouds: accounts, Store: kept}, Namespace: kept.namespace, Claims: st.Claims(), Databases: databases,
+		Policies: sharedRoles, Roles: ownRoles, Namespace: kept.namespace, Claims: st.Claims(), Databases: databases,
 	}
 	return workflows.Activities{
 		Records: records,
@@ -98,6 +102,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Kube:      &kubeact.Kube{Clients: kube, Clouds: accounts, Timing: c.Timing},
 		Manifests: &manifestact.Manifests{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Machines: machines, Configs: configs, Timing: c.Timing},
 		Addons:    &addons.Addons{Store: kept, Kube: kube, Secrets: resolver, Clouds: accounts, Timing: c.Timing},
+		Roles:     &roles.Roles{Account: ownRoles, Kube: kube, Configs: configs, Shared: sharedRoles},
 		Drift:     &drift.Drift{Store: kept, Clouds: accounts, Kube: kube, Secrets: resolver, Machines: machines, Configs: configs},
 		Snapshots: &backup.Snapshots{Store: kept, Machines: machines, Databases: databases, Settings: c.snapshots()},
 		Restores: &backup.Restores{
@@ -121,6 +126,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		},
 		Rotations: &rotate.Rotations{
 			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
+			Verifiers: ownRoles,
 		},
 		Sweeps: &sweep.Sweeps{
 			Kept:  adapter.Store{Store: st},

@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/notify"
 	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/roles"
 	rotateact "github.com/ichor-project/ichor/activities/rotate"
 	sourceact "github.com/ichor-project/ichor/activities/source"
 	sweepact "github.com/ichor-project/ichor/activities/sweep"
@@ -63,6 +64,7 @@ type Activities struct {
 	Rotations *rotateact.Rotations
 	Manifests *manifestact.Manifests
 	Addons    *addons.Addons
+	Roles     *roles.Roles
 	Drift     *driftact.Drift
 	Snapshots *backupact.Snapshots
 	Restores  *backupact.Restores
@@ -101,7 +103,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeSendNotices, runbook.Receiving(notice.SendNotices, api.SignalNotices))
 	for _, s := range []any{
 		a.Records, a.Cloud, a.Watch, a.Talos, a.Etcd, a.Kube, a.Versions, a.Preflight, a.Groups, a.Sweeps, a.Locks, a.Sources,
-		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Drift, a.Snapshots, a.Restores, a.Imports, a.Datastore,
+		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Roles, a.Drift, a.Snapshots, a.Restores, a.Imports, a.Datastore,
 	} {
 		r.RegisterActivity(s)
 	}

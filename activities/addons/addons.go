@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/preset"
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
@@ -26,6 +27,9 @@ type Addons struct {
 func ReadRelease(ctx context.Context, store activities.Store, rec cluster.Record, spec cluster.Spec, a cluster.Addon) (cluster.Release, error) {
 	out := cluster.Release{
 		Name: a.Name, Namespace: a.Namespace, NamespaceLabels: a.NamespaceLabels, SkipCRDs: a.SkipCRDs, Digest: a.Rendered.From, Patches: a.Rendered.Patches,
+	}
+	if role := rec.Roles.PatchOf(a.Name); preset.Controller(a) != "" {
+		out.Digest, out.Patches = out.Digest+role, out.Patches+role
 	}
 	others, err := manifestact.ReadManifests(ctx, store, rec.Ref, spec.Manifests)
 	read := func(s cluster.Source) []byte {

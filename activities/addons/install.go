@@ -127,6 +127,7 @@ func (i *installation) prepare(ctx context.Context) {
 	defer attempt.Heartbeat(ctx, "applying namespaces and definitions")()
 	if i.in.Begin && !i.in.NoHooks {
 		values := activities.SecretValues{Secrets: i.Secrets, Clouds: i.Clouds, Store: i.Store, Ref: i.rec.Ref, Spec: i.rec.Spec}
+		_ = manifestact.GivePodsRoles(ctx, i.api, i.rec, i.Timing)
 		_, _ = manifestact.SetSecrets(ctx, values, i.api, i.rec.Spec.Secrets)
 		_, _ = manifestact.ApplyManifests(ctx, i.Store, i.api, i.rec, i.rec.Spec.Manifests)
 	}

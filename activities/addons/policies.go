@@ -26,7 +26,7 @@ type Policies struct {
 // attach gives the machines of a cluster the policies that an addon needs. Safe to repeat. Errors: those of cloud.Roles.
 func (r Policies) attach(ctx context.Context, rec cluster.Record, a cluster.Addon) error {
 	policies := preset.Policies(a)
-	if len(policies) == 0 {
+	if len(policies) == 0 || rec.Roles.Machines == cluster.MachinesOwn {
 		return nil
 	}
 	roles, err := r.open(ctx, rec)
@@ -37,7 +37,7 @@ func (r Policies) attach(ctx context.Context, rec cluster.Record, a cluster.Addo
 	if err != nil {
 		return err
 	}
-	for _, role := range list {
+	for _, role := range slices.DeleteFunc(list, func(role string) bool { return !rec.Roles.Needs(role) }) {
 		for _, policy := range policies {
 			if err := r.attachOne(ctx, roles, rec.Ref, cluster.RolePolicy{Addon: a.Name, Role: role, Policy: policy}); err != nil {
 				return err
@@ -89,12 +89,25 @@ func (r Policies) attachedFor(ctx context.Context, ref cluster.Ref, p cluster.Ro
 // when these need it no more, so it stays until the cluster is deleted.
 const ofManifests = "manifests/"
 
-// leave notes that policies stay attached for addons whose objects have moved into manifests of the spec, and returns these policies with
-// the reason. Safe to repeat.
+// leave notes that policies stay attached for addons whose objects have moved into manifests of the spec, and that their own roles stay. It
+// returns these policies with the reason. Safe to repeat.
 func (r Policies) leave(ctx context.Context, rec cluster.Record, moved []string) (kept []string, err error) {
+	isMoved := func(p cluster.PodRole) bool { return !p.Kept && slices.Contains(moved, p.Addon) }
+	if slices.ContainsFunc(rec.Roles.Pods, isMoved) {
+		_, err := activities.SwapRecord(ctx, r.Store, time.Now, rec.Ref, func(rec *cluster.Record) (bool, error) {
+			rec.Roles.Pods = slices.Clone(rec.Roles.Pods)
+			for i, p := range rec.Roles.Pods {
+				rec.Roles.Pods[i].Kept = p.Kept || isMoved(p)
+			}
+			return true, nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
 	for _, p := range rec.Policies {
 		name := strings.TrimPrefix(p.Addon, ofManifests)
-		if !slices.Contains(moved, name) || needing(rec, p.Policy) != "" {
+		if !slices.Contains(moved, name) || needing(rec, p) != "" {
 			continue
 		}
 		taken := cluster.RolePolicy{Addon: ofManifests + name, Role: p.Role, Policy: p.Policy}
@@ -114,11 +127,11 @@ func (r Policies) leave(ctx context.Context, rec cluster.Record, moved []string)
 // detach detaches the policies that Ichor has attached for some addons of a cluster, and returns those that stay, with the
 // reason. A policy that another cluster needs stays attached, and that cluster's record gets it. Safe to repeat. Errors are
 // retryable; there is none in the last try.
-func (r Policies) detach(ctx context.Context, rec cluster.Record, of func(addon string) bool, last bool) (kept []string, err error) {
+func (r Policies) detach(ctx context.Context, rec cluster.Record, of func(cluster.RolePolicy) bool, last bool) (kept []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	for _, p := range rec.Policies {
-		if !of(p.Addon) || needing(rec, p.Policy) != "" {
+		if !of(p) || needing(rec, p) != "" {
 			continue
 		}
 		roles, err := r.open(ctx, rec)
@@ -138,7 +151,12 @@ func (r Policies) detach(ctx context.Context, rec cluster.Record, of func(addon 
 
 // DetachAll implements activities.AttachedPolicies.
 func (r Policies) DetachAll(ctx context.Context, rec cluster.Record) ([]string, error) {
-	return r.detach(ctx, rec, func(string) bool { return true }, lastTry(ctx))
+	return r.detach(ctx, rec, func(cluster.RolePolicy) bool { return true }, lastTry(ctx))
+}
+
+// DetachUnreached implements activities.AttachedPolicies.
+func (r Policies) DetachUnreached(ctx context.Context, rec cluster.Record) ([]string, error) {
+	return r.detach(ctx, rec, func(p cluster.RolePolicy) bool { return !reaches(rec, p) }, lastTry(ctx))
 }
 
 // mostTries is how often an activity tries to detach policies, over a minute or more. What else it does must not fail for them.
@@ -197,7 +215,7 @@ func (r Policies) whoNeeds(ctx context.Context, rec cluster.Record, p cluster.Ro
 		case fault.Is(err, fault.NotFound):
 		case err != nil:
 			return nil, fault.New(fault.KindOf(err), "find users of the policy "+p.Policy, "cannot determine whether cluster %q needs it: %v", name, err)
-		case other.Ref == rec.Ref && needing(other, p.Policy) == "":
+		case other.Ref == rec.Ref && needing(other, p) == "":
 		case holding(other, p) != "" && other.Spec.Cloud.Provider == rec.Spec.Cloud.Provider && mayShareAccount(rec.Accounts, other.Accounts):
 			return &other.Ref, nil
 		}
@@ -244,13 +262,18 @@ func (r Policies) open(ctx context.Context, rec cluster.Record) (cloud.Roles, er
 	return roles, nil
 }
 
+// reaches reports whether a policy may reach the controllers of a cluster.
+func reaches(rec cluster.Record, p cluster.RolePolicy) bool {
+	return rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted && rec.Roles.Needs(p.Role)
+}
+
 // needing returns the name of an addon for which a cluster needs a policy; empty if there is none.
-func needing(rec cluster.Record, policy string) string {
-	if rec.Phase == cluster.PhaseDeleting || rec.Phase == cluster.PhaseDeleted {
+func needing(rec cluster.Record, p cluster.RolePolicy) string {
+	if !reaches(rec, p) {
 		return ""
 	}
 	for _, a := range rec.Spec.Addons {
-		if slices.Contains(preset.Policies(a), policy) {
+		if slices.Contains(preset.Policies(a), p.Policy) {
 			return a.Name
 		}
 	}
@@ -259,8 +282,8 @@ func needing(rec cluster.Record, policy string) string {
 
 // holding is needing for a cluster whose manifests may need the policy, too.
 func holding(rec cluster.Record, p cluster.RolePolicy) string {
-	name := needing(rec, p.Policy)
-	if name != "" || rec.Phase == cluster.PhaseDeleting || rec.Phase == cluster.PhaseDeleted {
+	name := needing(rec, p)
+	if name != "" || !reaches(rec, p) {
 		return name
 	}
 	for _, o := range rec.Policies {

@@ -74,8 +74,8 @@ func (ad *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pr
 	}); err != nil {
 		return out, err
 	}
-	kept, err := Policies{ad.Clouds, ad.Store}.detach(ctx, rec, func(addon string) bool {
-		name, taken := strings.CutPrefix(addon, ofManifests)
+	kept, err := Policies{ad.Clouds, ad.Store}.detach(ctx, rec, func(p cluster.RolePolicy) bool {
+		name, taken := strings.CutPrefix(p.Addon, ofManifests)
 		left := func(f cluster.FormerAddon) bool {
 			return cluster.AddonOf(f.Manifest) == name && !slices.Contains(out.Done, f.ID())
 		}

@@ -91,7 +91,7 @@ func (c *Cloud) EnsureMachine(ctx context.Context, in EnsureMachineInput) (Ensur
 	return out, err
 }
 
-// createRequest adds to a machine what the record of its cluster decides: who reaches it and its metadata, and its config. For
+// createRequest adds to a machine what the record of its cluster decides: who reaches it and its metadata, its role and its config. For
 // clusters that Ichor did not create it reads the given user data. A config contains secrets of the cluster, so it is rendered only for
 // machines of the recorded cluster.
 func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account string, in EnsureMachineInput) (cloud.EnsureMachineRequest, error) {
@@ -123,6 +123,9 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 	req.Spec.Private = rec.Spec.Network.PrivateNodes
 	if _, limits := p.(cloud.MetadataLimiter); limits && !rec.Spec.Network.DeniesMetadata() {
 		req.Spec.Params = append(slices.Clip(m.Params), cluster.Tag{Key: catalog.PodMetadata, Value: cluster.PodMetadataAllow})
+	}
+	if rec.Roles.Machines != "" {
+		req.Spec.Params = append(slices.Clip(req.Spec.Params), cluster.Tag{Key: catalog.MachineRoles, Value: rec.Roles.Machines})
 	}
 	req.UserData, req.Spec.UserDataSHA256, err = activities.NewRenderer(c.Store, c.Configs, rec, bundle).Render(ctx, activities.UserDataRequest{
 		Role: m.Role, Group: m.Owner.Group, Machine: m.Name, First: caps.UserDataFirst, Gzip: caps.UserDataGzip,

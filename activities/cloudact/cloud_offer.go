@@ -18,7 +18,7 @@ func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, surv
 	if err != nil {
 		return nil, err
 	}
-	out := &wire.Offer{Flavors: flavors, Versions: rules, Survey: survey, NoRole: hasNoRole(ctx, p)}
+	out := &wire.Offer{Flavors: flavors, Versions: rules, Survey: survey, NoRole: hasNoRole(ctx, p, true)}
 	_, out.Priced = p.(cloud.Priced)
 	return out, nil
 }
@@ -36,14 +36,17 @@ func surveyOf(ctx context.Context, p cloud.Provider, wanted bool) (*cloud.Offer,
 	return &out, nil
 }
 
-// hasNoRole reports whether it is certain that machines need a role in a cloud, and get none.
-func hasNoRole(ctx context.Context, p cloud.Provider) bool {
+// hasNoRole reports whether it is certain that machines need a role in a cloud, and get none. own says that their cluster wants its own.
+func hasNoRole(ctx context.Context, p cloud.Provider, own bool) bool {
 	r, ok := p.(cloud.Roles)
 	if !ok {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
+	if maker, makes := p.(cloud.OwnRoles); own && makes && !fault.Is(maker.CheckRoles(ctx), fault.Unauthorized, fault.Invalid) {
+		return false
+	}
 	_, err := r.MachineRoles(ctx)
 	return fault.Is(err, fault.Invalid) && fault.HTTPStatusOf(err) == 0 // other errors, and a request that was itself refused, leave it open
 }
@@ -51,7 +54,7 @@ func hasNoRole(ctx context.Context, p cloud.Provider) bool {
 // lacksRole reports whether the nodes of a new cluster would never be initialised. Another controller than the built-in one may have
 // credentials of its own.
 func lacksRole(ctx context.Context, p cloud.Provider, spec cluster.Spec) bool {
-	return slices.ContainsFunc(spec.Manifests, cluster.Manifest.IsBuiltin) && hasNoRole(ctx, p)
+	return slices.ContainsFunc(spec.Manifests, cluster.Manifest.IsBuiltin) && hasNoRole(ctx, p, spec.IAM.WantsOwn())
 }
 
 // optionalTimeout limits requests for what an offer or a check can do without. A worker in a private network may not reach these services at all.

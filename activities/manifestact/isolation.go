@@ -25,10 +25,13 @@ type IsolatePodsResult struct {
 	Refused []string `json:"refused,omitempty"`
 }
 
-// IsolatePods gives a cluster what its record says about pods and is not part of machine configs: the admission policy for control planes,
-// and the cloud's own limit on the metadata service. It restarts no pod. Safe to repeat. Errors: NotYet when the time is over.
+// IsolatePods gives a cluster what its record says about pods and is not part of machine configs: the admission policies for roles and control
+// planes, and the cloud's own limit on the metadata service. It restarts no pod. Safe to repeat. Errors: NotYet when the time is over.
 func (a *Manifests) IsolatePods(ctx context.Context, in IsolatePodsInput) (out IsolatePodsResult, _ error) {
 	api, rec, err := a.Kube.API(ctx, in.Ref)
+	if err == nil {
+		err = GivePodsRoles(ctx, api, rec, a.Timing)
+	}
 	if err != nil {
 		return out, err
 	}

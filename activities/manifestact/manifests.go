@@ -47,6 +47,9 @@ func (a *Manifests) ApplyAddons(ctx context.Context, in ApplyAddonsInput) (Apply
 	if err == nil && in.Node != "" {
 		api, err = a.Kube.FirstAPI(ctx, in.Ref, in.Node, api, a.Timing)
 	}
+	if err == nil {
+		err = GivePodsRoles(ctx, api, rec, a.Timing)
+	}
 	if err != nil {
 		return out, err
 	}

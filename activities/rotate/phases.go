@@ -86,6 +86,9 @@ func (a *Rotations) AdvanceRotation(ctx context.Context, in AdvanceRotationInput
 			return false, nil
 		}
 		v, err := activities.ReadVersions(ctx, a.Store, rec.Ref, next)
+		if err == nil {
+			err = a.publish(ctx, *rec, next) // before the first token is signed with it
+		}
 		if err != nil {
 			return false, err
 		}
@@ -159,7 +162,8 @@ func (a *Rotations) clientBundle(ctx context.Context, ref cluster.Ref, r cluster
 	return r.Old, nil
 }
 
-// FinishRotation removes a finished rotation from the record, and notes what it has revoked. Safe to repeat. Errors: Internal while steps are left.
+// FinishRotation removes a finished rotation from the record, notes what it has revoked, and withdraws a former service account
+// key from its verifiers. Safe to repeat. Errors: Internal while steps are left.
 func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (cluster.Record, error) {
 	defer attempt.Heartbeat(ctx, "updating the record")()
 	return a.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
@@ -172,6 +176,9 @@ func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (clust
 			return false, fault.New(fault.Internal, "finish the rotation", "the step %s of %s is not done yet", last.Phase, last.Role)
 		}
 		rec.Rotation = nil
+		if err := a.publish(ctx, *rec, *r); err != nil {
+			return false, err
+		}
 		return true, a.noteRevoked(ctx, rec, *r)
 	})
 }

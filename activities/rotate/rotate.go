@@ -21,8 +21,24 @@ type Rotations struct {
 	Machines activities.Machines
 	Kube     *activities.KubeClients
 	Objects  RotationObjects
-	Timing   wire.Timing
-	Now      func() time.Time
+	// Verifiers may be nil in tests of other secrets.
+	Verifiers Verifiers
+	Timing    wire.Timing
+	Now       func() time.Time
+}
+
+// Verifiers check the tokens of service accounts outside the cluster.
+type Verifiers interface {
+	// PublishKeys gives them the key of a record, and during its rotation both. Safe to repeat.
+	PublishKeys(ctx context.Context, rec cluster.Record) error
+}
+
+// publish does that if a rotation is that of the service account key.
+func (a *Rotations) publish(ctx context.Context, rec cluster.Record, of cluster.Rotation) error {
+	if of.Secret != cluster.ServiceAccountKey || a.Verifiers == nil {
+		return nil
+	}
+	return a.Verifiers.PublishKeys(ctx, rec)
 }
 
 // RotatingSecrets makes secrets, and puts them into bundles and machine configs.

@@ -36,9 +36,9 @@ func SameAccount(a, b string) bool {
 func MissingRole() AccountProblem {
 	return AccountProblem{
 		Field: "spec.cloudControllerManager",
-		Problem: "nodes will not become ready: the built-in cloud controller manager needs an instance profile with a role, and " +
-			"the worker's settings name none, or one that does not exist or has no role",
-		Remedy: "create one as docs/guides/aws.md describes, then run: " + remedy.SetVariable("ICHOR_AWS_INSTANCE_PROFILE", "NAME") +
-			"; or start ichor-worker with --aws-instance-profile=NAME",
+		Problem: "nodes will not become ready: the built-in cloud controller manager needs a role; the worker creates none for this cluster, " +
+			"and its settings name no instance profile that has one",
+		Remedy: remedy.AllowOwnRoles() + "; or create a shared profile as docs/reference/aws.md describes, then run: " +
+			remedy.SetVariable("ICHOR_AWS_INSTANCE_PROFILE", "NAME") + "; or start ichor-worker with --aws-instance-profile=NAME",
 	}
 }

@@ -149,7 +149,7 @@ func (e *clusterExport) addObjects(ctx context.Context, files map[string]secrets
 		}
 		if a.Rendered.Patches != "" {
 			out.PatchFile = folder + "/patches.yaml"
-			files[out.PatchFile] = secrets.NewValue([]byte(a.Rendered.Patches))
+			files[out.PatchFile] = secrets.NewValue([]byte(a.Rendered.Patches + e.rec.Roles.PatchOf(a.Name)))
 		}
 		page.Addons = append(page.Addons, out)
 	}

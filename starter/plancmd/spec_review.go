@@ -35,6 +35,11 @@ func ReviewSpec(l cli.Loaded, rec cluster.Record, tested []string) SpecReview {
 	if what, do := plan.OpenEndpoint(rec); what != "" && plan.LacksFilter(rec) { // the spec itself shows the other causes
 		warnings = append(warnings, plan.Refusal{Field: "spec.endpoint", Reason: what + "; " + string(do)})
 	}
+	if rec.Roles.Lacks != "" && rec.Phase == cluster.PhaseReady && rec.Spec.IAM.Roles == l.Cluster.Spec.IAM.Roles {
+		warnings = append(warnings, plan.Refusal{
+			Field: "spec.iam.roles", Reason: "the account has refused a part of this; if it allows that now, " + plan.RolesNote(rec.Spec.IAM.Roles),
+		})
+	}
 	return SpecReview{Warnings: warnings}
 }
 

@@ -220,6 +220,17 @@ func nodeCases() []fieldCase {
 			}),
 		},
 		{field: "controlPlane.namespaces", to: "all", quick: "aws", has: func(s *initial) bool { return !s.world.ReservesControlPlanes() }},
+		{
+			field: "iam.roles", to: "serviceAccounts", fromOnAWS: "iam.roles: shared", refused: "cloudscale machines", undo: world.InConfig, drift: otherConfig,
+			has: onAll(planes, func(_ *initial, m world.Machine) bool {
+				return world.Signs(m.Config) != "" && m.Role != world.SharedRole
+			}),
+		},
+		{field: "iam.nodePolicies", to: "[" + ownPolicy + "]", refused: "cloudscale machines", has: hasPolicy("demo/worker", ownPolicy)},
+		{
+			field: "iam.serviceAccounts", to: "[{namespace: shop, name: web, policies: [" + ownPolicy + "]}]", refused: "cloudscale machines",
+			has: hasPolicy("demo/shop/web", ownPolicy),
+		},
 		{field: "network.adminCIDRs", to: admins, has: inConfigs("", office), undo: world.InConfig, drift: otherConfig},
 		{
 			field: "network.adminCIDRs", to: admins, only: "cloudscale", undo: world.InListener, drift: "does not admit",

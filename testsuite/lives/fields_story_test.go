@@ -127,6 +127,9 @@ func (s *initial) set(lines string) {
 			if list, ok := strings.CutSuffix(name, "[]"); ok {
 				at = at[list].([]any)[0].(map[string]any)
 			} else {
+				if at[name] == nil {
+					at[name] = map[string]any{}
+				}
 				at = at[name].(map[string]any)
 			}
 		}

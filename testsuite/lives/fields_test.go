@@ -15,7 +15,7 @@ import (
 type fieldCase struct {
 	field, to string
 	// flags are further ones of ichor init, and from has lines for initial.set, without which the change is not possible or not visible.
-	flags, from string
+	flags, from, fromOnAWS string
 	// also has lines that must change with the field. prepare comes before the change.
 	also    string
 	prepare func(*initial)
@@ -57,7 +57,9 @@ func TestFields(t *testing.T) {
 
 func (c fieldCase) tell(s *initial) {
 	refused := strings.Contains(c.refused, s.cloud.name)
-	s.set(c.from)
+	if s.set(c.from); s.cloud == initAWS {
+		s.set(c.fromOnAWS)
+	}
 	s.exits(0, applyInitial)
 	if c.prepare != nil {
 		c.prepare(s)
@@ -68,7 +70,11 @@ func (c fieldCase) tell(s *initial) {
 	undo, before, events := s.world.Remember(), s.of(""), len(s.world.Events())
 	s.set(c.field + ": " + c.to + "\n" + c.also)
 	if refused {
-		s.exits(exitInvalid, applyInitial, c.field[strings.LastIndex(c.field, ".")+1:])
+		name := c.field[strings.LastIndex(c.field, ".")+1:]
+		if strings.HasPrefix(c.field, "iam.") { // the whole section is refused
+			name = "spec.iam"
+		}
+		s.exits(exitInvalid, applyInitial, name)
 		if did := s.world.Events()[events:]; len(did) > 0 {
 			s.t.Fatalf("it is refused after %v", did)
 		}

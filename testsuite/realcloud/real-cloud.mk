@@ -15,7 +15,7 @@ else ifeq ($(CLOUD),cloudscale)
 real_missing := $(if $(value CLOUDSCALE_API_TOKEN),,CLOUDSCALE_API_TOKEN=…)
 else ifeq ($(CLOUD),aws)
 real_missing := $(if $(value AWS_PROFILE),,$(foreach v,AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY,$(if $(value $(v)),,$(v)=…))) \
-	$(if $(AWS_REGION)$(AWS_DEFAULT_REGION)$(ZONE),,AWS_REGION=…) $(if $(ICHOR_AWS_INSTANCE_PROFILE),,ICHOR_AWS_INSTANCE_PROFILE=…)
+	$(if $(AWS_REGION)$(AWS_DEFAULT_REGION)$(ZONE),,AWS_REGION=…)
 else ifeq ($(CLOUD),openstack)
 real_missing := $(if $(OS_CLOUD)$(OS_CLIENT_CONFIG_FILE)$(OS_AUTH_URL),,OS_CLIENT_CONFIG_FILE=…/clouds.yaml)
 else

@@ -148,14 +148,14 @@ func TestCloudsYAMLIsFoundFromAnotherFolder(t *testing.T) {
 // TestMakeRefuses runs make without executing a recipe.
 func TestMakeRefuses(t *testing.T) {
 	t.Parallel()
-	const token, keys = "CLOUDSCALE_API_TOKEN=x ", "AWS_PROFILE=x AWS_REGION=x ICHOR_AWS_INSTANCE_PROFILE=x "
+	const token, keys = "CLOUDSCALE_API_TOKEN=x ", "AWS_PROFILE=x AWS_REGION=x "
 	for _, tc := range []struct{ env, args, refusal, command string }{
 		{env: token, refusal: "Name the cloud"},
 		{env: token, args: "CLOUD=gcp", refusal: "must be cloudscale, aws or openstack"},
 		{env: token, args: "CLOUD=openstack", refusal: "export OS_CLIENT_CONFIG_FILE=…"},
 		{env: "OS_CLOUD=x", args: "CLOUD=openstack INIT=--region=one", command: `-cloud openstack .*-init '--region=one' `},
 		{env: keys, args: "CLOUD=cloudscale", refusal: "export CLOUDSCALE_API_TOKEN=…"},
-		{env: token, args: "CLOUD=aws", refusal: "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… AWS_REGION=… ICHOR_AWS_INSTANCE_PROFILE=…"},
+		{env: token, args: "CLOUD=aws", refusal: "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… AWS_REGION=…"},
 		{env: keys + "CONFIRM=yes", args: "CLOUD=aws", command: `-cloud aws .*-only '' *\n`},
 		{env: token, args: "CLOUD=cloudscale CONFIRM=no", command: `-cloud cloudscale .*-only '' *\n`},
 		{env: token, args: "CLOUD=cloudscale CONFIRM=yes", command: `-cloud cloudscale .* -yes\n`},

@@ -31,6 +31,7 @@ type change struct {
 	removals   *removals
 	reporter   *reporter
 	replacing  *replacements
+	roles      cloudRoles
 	round      *round
 	settings   *settings
 	sizes      *sizes
@@ -85,6 +86,7 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
 		override: overrideOf(ctx, in), failsIfRefused: failsIfRefused(ctx),
 	}
+	c.roles = cloudRoles{book: book, cluster: known, planner: c.planner, addons: c.addons, outcome: out}
 	c.database = &database{
 		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, planner: c.planner, outcome: out,
 	}
@@ -157,6 +159,9 @@ func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
 		return true, err
 	}
 	if again, err := c.replacing.awaitJoining(ctx, planned); again || err != nil {
+		return true, err
+	}
+	if again, err := c.roles.publish(ctx); again || err != nil {
 		return true, err
 	}
 	return false, all.run(ctx, c.book, concluding)

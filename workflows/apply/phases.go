@@ -54,12 +54,14 @@ func order(a *application, c *change) phases {
 		{in: changing, step: stepSettings, when: c.settings.differ, do: c.settings.commitOnly}, // removes groups and administrators
 		{in: changing, step: stepReplace, when: c.round.leftControlPlanes, do: c.members.finish},
 
+		{in: concluding, when: c.roles.areRecorded, do: c.roles.grant},
 		{in: concluding, when: pods.isRecorded, do: pods.enforce},           // first, since hooks of addons may need what it allows
 		{in: concluding, when: c.unfinished.isDue, do: c.unfinished.finish}, // Secrets, manifests and addons
 		{in: concluding, when: c.unfinished.hasImages, do: c.stages.ReleaseFormer},
 		{in: concluding, do: c.addons.prune},
 		{in: concluding, when: pods.hasNewObjects, do: pods.placeNewObjects},
 		{in: concluding, step: stepHealth, when: c.addons.wereApplied, do: c.addons.await},
+		{in: concluding, when: c.roles.areRecorded, do: c.roles.revoke},
 		{in: concluding, step: stepPrune, when: c.manifests.prunes, do: c.manifests.prune},
 		{in: concluding, do: c.replacing.awaitLeaving}, // after the prunes, which may delete a budget that blocks a drain
 		{in: concluding, when: c.unfinished.leftBootstrap, do: c.unfinished.finishBootstrap},

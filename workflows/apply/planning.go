@@ -173,7 +173,7 @@ func (p *planner) unreachableNodes() string {
 func (p *planner) makePlan(ctx workflow.Context) error {
 	from, to := activities.VersionsOf(p.cluster.Resolved.Record.Pinned), activities.VersionsOf(p.cluster.Resolved.Pinned)
 	p.course.Done = 0
-	configs := p.cluster.Resolved.ConfigChanged || p.drifted(to)
+	configs := p.cluster.Resolved.ConfigChanged || p.state.NewIssuer || p.drifted(to)
 	p.course.Plan = upgradeplan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
 	p.passOverUnreachable(ctx, from, to, configs)
 	if p.isUnchecked() {

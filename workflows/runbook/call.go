@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/activities/kubeact"
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/preflight"
+	"github.com/ichor-project/ichor/activities/roles"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/activities/sweep"
 	"github.com/ichor-project/ichor/activities/talosact"
@@ -50,6 +51,7 @@ var (
 	ARotations *rotate.Rotations
 	AManifests *manifestact.Manifests
 	AAddons    *addons.Addons
+	ARoles     *roles.Roles
 	ADrift     *drift.Drift
 	ASnapshots *backup.Snapshots
 	ARestores  *backup.Restores

@@ -7,6 +7,16 @@ func AttachWorkerPolicy() Remedy {
 	return "update the policy of their user or role from docs/reference/aws-iam-policy.json"
 }
 
+// AllowOwnRoles lets the worker create the roles and the OIDC issuer of each cluster.
+func AllowOwnRoles() Remedy {
+	return "give the account the policies ichor-roles and ichor-boundary, as docs/guides/aws.md describes"
+}
+
+// WidenBoundary lets the roles of clusters use further actions.
+func WidenBoundary() Remedy {
+	return "have an administrator add them to the policy ichor-boundary, as docs/guides/aws.md describes"
+}
+
 // ListInstanceProfiles shows the instance profiles that have a role.
 func ListInstanceProfiles() Remedy {
 	return aws("iam", "list-instance-profiles", "--query", "InstanceProfiles[?Roles].InstanceProfileName")

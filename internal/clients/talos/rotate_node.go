@@ -2,13 +2,16 @@ package talos
 
 import (
 	"context"
+	"crypto/rsa"
 	"crypto/sha256"
 	stdx509 "crypto/x509"
 	"encoding/base64"
+	"encoding/json"
 	"encoding/pem"
 	"slices"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
 	"github.com/siderolabs/crypto/x509"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -56,24 +59,49 @@ func Credential(bundle secrets.Value, name cluster.SecretName, now time.Time) (s
 // TokenKey returns the id that tokens have which a bundle's service account key has signed: the digest of the public key, as the API server
 // computes it.
 func TokenKey(bundle secrets.Value) (string, error) {
+	key, err := publicTokenKey(bundle)
+	return key.KeyID, err
+}
+
+// TokenKeySet returns the JSON Web Key Set that verifies the tokens of some bundles.
+func TokenKeySet(bundles ...secrets.Value) ([]byte, error) {
+	var set jose.JSONWebKeySet
+	for _, b := range bundles {
+		key, err := publicTokenKey(b)
+		if err != nil {
+			return nil, err
+		}
+		set.Keys = append(set.Keys, key)
+	}
+	return json.Marshal(set)
+}
+
+func publicTokenKey(bundle secrets.Value) (out jose.JSONWebKey, _ error) {
 	const op = "read the service account key"
 	b, err := pki.LoadBundle(bundle, time.Time{})
 	if err != nil {
-		return "", err
+		return out, err
 	}
 	if b.Certs.K8sServiceAccount == nil {
-		return "", fault.New(fault.Internal, op, "the bundle has none")
+		return out, fault.New(fault.Internal, op, "the bundle has none")
 	}
 	key, err := b.Certs.K8sServiceAccount.GetKey()
 	if err != nil {
-		return "", fault.New(fault.Internal, op, "it cannot be read")
+		return out, fault.New(fault.Internal, op, "it cannot be read")
 	}
 	block, _ := pem.Decode(key.GetPublicKeyPEM())
-	if block == nil {
-		return "", fault.New(fault.Internal, op, "its public key cannot be read")
+	if block != nil {
+		out.Key, err = stdx509.ParsePKIXPublicKey(block.Bytes)
+	}
+	if block == nil || err != nil {
+		return out, fault.New(fault.Internal, op, "its public key cannot be read")
 	}
 	sum := sha256.Sum256(block.Bytes)
-	return base64.RawURLEncoding.EncodeToString(sum[:]), nil
+	out.KeyID, out.Use, out.Algorithm = base64.RawURLEncoding.EncodeToString(sum[:]), "sig", string(jose.ES256)
+	if _, isRSA := out.Key.(*rsa.PublicKey); isRSA {
+		out.Algorithm = string(jose.RS256)
+	}
+	return out, nil
 }
 
 // KubeletSigned reports whether the authority of a bundle has signed the certificate that the kubelet shows the Kubernetes API. Error: NotYet while

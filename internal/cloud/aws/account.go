@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ebs"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -37,7 +38,7 @@ const (
 // services are the prefixes of actions by the SDK's service ids.
 var services = map[string]string{
 	"EC2": "ec2", "Elastic Load Balancing v2": "elasticloadbalancing", "EBS": "ebs", "STS": "sts",
-	"Service Quotas": "servicequotas",
+	"Service Quotas": "servicequotas", "S3": "s3",
 }
 
 // action returns the action of a request as policies name it: "ec2:RunInstances".
@@ -66,7 +67,9 @@ type account struct {
 	pricing     *queryClient
 	sts         *sts.Client
 	quotas      *servicequotas.Client
+	s3          *s3.Client
 	calls       *httpcall.Caller
+	iamCalls    *httpcall.Caller // for IAM and S3, which do not count against the rates of EC2
 	existence   *existenceTracker
 	log         *slog.Logger
 	// hadCredentials is set once their source has returned some.
@@ -101,16 +104,21 @@ func newAccount(cfg sdk.Config, o Options, client *http.Client) *account {
 		sts: sts.NewFromConfig(cfg, func(c *sts.Options) {
 			c.HTTPClient, c.Retryer, c.BaseEndpoint = client, sdk.NopRetryer{}, endpoint("sts", c.BaseEndpoint)
 		}),
+		s3: s3.NewFromConfig(cfg, func(c *s3.Options) {
+			c.HTTPClient, c.Retryer, c.BaseEndpoint = client, sdk.NopRetryer{}, endpoint("s3", c.BaseEndpoint)
+			c.UsePathStyle, c.DisableLogOutputChecksumValidationSkipped = c.BaseEndpoint != nil, true
+		}),
 		quotas: servicequotas.NewFromConfig(cfg, func(c *servicequotas.Options) {
 			c.HTTPClient, c.Retryer, c.BaseEndpoint = client, sdk.NopRetryer{}, endpoint("servicequotas", c.BaseEndpoint)
 		}),
 	}
-	a.calls = a.caller(o.Rate, o.Waits.Or(DefaultWaits()))
+	a.calls = a.limitedTo(o.Rate, o.Waits.Or(DefaultWaits()))
+	a.iamCalls = a.limitedTo(o.Rate, a.calls.Waits)
 	a.existence = newExistenceTracker(a.calls.Waits.AbsenceWindow, time.Now)
 	return a
 }
 
-func (a *account) caller(perSecond float64, waits cloud.Waits) *httpcall.Caller {
+func (a *account) limitedTo(perSecond float64, waits cloud.Waits) *httpcall.Caller {
 	return &httpcall.Caller{
 		Limiter: httpcall.NewRateLimiter(perSecond), Waits: waits,
 		ReadTimeout: readTimeout, ChangeTimeout: changeTimeout, Classify: classify, Ready: a.checkCredentials,
@@ -174,12 +182,6 @@ func (a *account) Capabilities() cloud.Capabilities {
 
 // Account returns the number of the account to which the credentials belong.
 func (a *account) Account(ctx context.Context) (string, error) {
-	out, err := read(ctx, a.calls, "read account", a.sts.GetCallerIdentity, &sts.GetCallerIdentityInput{})
-	if err != nil {
-		return "", err
-	}
-	if sdk.ToString(out.Account) == "" {
-		return "", fault.New(fault.Internal, "read account", "the answer has no account")
-	}
-	return *out.Account, nil
+	in, err := a.caller(ctx)
+	return in.account, err
 }

@@ -120,7 +120,7 @@ func startCloud(t *testing.T) *testCloud {
 	c.endpoints = map[string]string{
 		"ec2": at["AWS_ENDPOINT_URL_EC2"], "elasticloadbalancing": at["AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2"],
 		"ebs": at["AWS_ENDPOINT_URL_EBS"], "iam": at["AWS_ENDPOINT_URL_IAM"], "sts": at["AWS_ENDPOINT_URL_STS"],
-		"servicequotas": at["AWS_ENDPOINT_URL_SERVICE_QUOTAS"], "pricing": at["AWS_ENDPOINT_URL_PRICING"],
+		"servicequotas": at["AWS_ENDPOINT_URL_SERVICE_QUOTAS"], "pricing": at["AWS_ENDPOINT_URL_PRICING"], "s3": at["AWS_ENDPOINT_URL_S3"],
 	}
 	t.Cleanup(func() {
 		c.Heal()

@@ -28,6 +28,9 @@ const (
 	codeImageNotReady = "InvalidAMIID.Unavailable"
 	// codeNoneSuch is IAM's code for a profile, role or policy that does not exist.
 	codeNoneSuch = "NoSuchEntity"
+	codeExists   = "EntityAlreadyExists"
+	// codeForeignBucket says that another account has a bucket of this name.
+	codeForeignBucket = "BucketAlreadyExists"
 )
 
 // codes are the kinds of errors by code (EC2 and Elastic Load Balancing API references, error
@@ -51,6 +54,7 @@ var codes = map[string]fault.Kind{
 	"MaxSpotInstanceCountExceeded":             fault.Quota,
 	"VolumeLimitExceeded":                      fault.Quota,
 	"AddressLimitExceeded":                     fault.Quota,
+	"TooManyBuckets":                           fault.Quota,
 	"TooManyLoadBalancers":                     fault.Quota,
 	"PendingVerification":                      fault.Quota,
 	"MaxIOPSLimitExceeded":                     fault.Quota,
@@ -97,6 +101,11 @@ var codes = map[string]fault.Kind{
 	"OptInRequired":              fault.Unauthorized,
 	"Blocked":                    fault.Unauthorized,
 
+	codeExists:                        fault.Conflict,
+	"DeleteConflict":                  fault.NotYet,
+	"ConcurrentModification":          fault.NotYet,
+	"OperationAborted":                fault.NotYet,
+	"BucketAlreadyOwnedByYou":         fault.Conflict,
 	"DependencyViolation":             fault.Conflict,
 	"ResourceInUse":                   fault.Conflict,
 	"IncorrectState":                  fault.Conflict,
@@ -125,6 +134,9 @@ var codes = map[string]fault.Kind{
 
 	codeMismatch:                         fault.Invalid,
 	codeTerminated:                       fault.NotFound,
+	"MalformedPolicyDocument":            fault.Invalid,
+	codeForeignBucket:                    fault.Invalid,
+	"BucketNotEmpty":                     fault.Invalid,
 	"InvalidTarget":                      fault.Invalid,
 	"InvalidSubnet":                      fault.Invalid,
 	"InvalidSubnet.Range":                fault.Invalid,
@@ -174,6 +186,7 @@ var absentCodes = map[string]bool{
 	"ListenerNotFound":                   true,
 	"ResourceNotFound":                   true,
 	"NoSuchResource":                     true,
+	"NoSuchBucket":                       true,
 }
 
 // classify is the httpcall.Classifier of these APIs.

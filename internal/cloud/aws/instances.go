@@ -26,7 +26,8 @@ type instance struct {
 	state                   types.InstanceStateName
 	stateCode, stateMessage string // why it is stopped or terminated
 	launched                time.Time
-	hopLimit                int32 // of the metadata service
+	profile                 string // the ARN of its instance profile
+	hopLimit                int32  // of the metadata service
 	tags                    map[string]string
 	details                 cloud.MachineDetails
 }
@@ -41,6 +42,9 @@ func instanceOf(i *types.Instance) instance {
 	if i.Placement != nil {
 		out.zone = sdk.ToString(i.Placement.AvailabilityZone)
 		out.details.InPlacementGroup = sdk.ToString(i.Placement.GroupName) != ""
+	}
+	if i.IamInstanceProfile != nil {
+		out.profile = sdk.ToString(i.IamInstanceProfile.Arn)
 	}
 	if i.MetadataOptions != nil {
 		out.hopLimit = sdk.ToInt32(i.MetadataOptions.HttpPutResponseHopLimit)

@@ -124,20 +124,6 @@ func launchRequest(s cloud.MachineSpec, userData []byte) *ec2.RunInstancesInput 
 	return in
 }
 
-func instanceProfile(s cloud.MachineSpec) *types.IamInstanceProfileSpecification {
-	profile := cloud.TagValue(s.Params, paramProfile)
-	if own := cloud.TagValue(s.Params, paramControlPlaneProfile); own != "" && s.Role == cluster.RoleControlPlane {
-		profile = own
-	}
-	switch {
-	case profile == "":
-		return nil
-	case strings.HasPrefix(profile, "arn:"):
-		return &types.IamInstanceProfileSpecification{Arn: sdk.String(profile)}
-	}
-	return &types.IamInstanceProfileSpecification{Name: sdk.String(profile)}
-}
-
 // optional is nil for an empty string: the API refuses empty values.
 func optional(s string) *string {
 	if s == "" {

@@ -53,7 +53,7 @@ type Options struct {
 	Credentials secrets.Value
 	// Profile is the profile of the shared files that the SDK uses.
 	Profile string
-	// Endpoints replaces the URLs of services ("ec2", "elasticloadbalancing", "ebs", "iam", "sts",
+	// Endpoints replaces the URLs of services ("ec2", "elasticloadbalancing", "ebs", "iam", "sts", "s3",
 	// "servicequotas", "pricing"), for example by those of interface endpoints. Other services have the
 	// SDK's own, or those of AWS_ENDPOINT_URL_EC2 and the like.
 	Endpoints map[string]string
@@ -85,8 +85,10 @@ type Provider struct {
 	*endpoint
 	*flavorCache
 	*images
+	*issuers
 	*machines
 	*machineRoles
+	*ownRoles
 	*priceList
 	*spotNotices
 }
@@ -159,7 +161,7 @@ func newProvider(cfg sdk.Config, o Options) *Provider {
 	e := &endpoint{account: a, network: n}
 	i := &images{
 		account: a, factory: httpcall.Factory{URL: o.FactoryURL, Transport: rt},
-		blocks: a.caller(blockRate, a.calls.Waits), uploads: newUploads(uploadIdleTimeout),
+		blocks: a.limitedTo(blockRate, a.calls.Waits), uploads: newUploads(uploadIdleTimeout),
 	}
 	m := newMachines(a, i)
 	return &Provider{
@@ -169,7 +171,7 @@ func newProvider(cfg sdk.Config, o Options) *Provider {
 		},
 		Clock: clock, account: a, accountCheck: &accountCheck{account: a, flavors: f, images: i, network: n},
 		endpoint: e, flavorCache: f, images: i, machines: m, machineRoles: &machineRoles{a}, spotNotices: &spotNotices{account: a},
-		priceList: &priceList{a},
+		priceList: &priceList{a}, ownRoles: &ownRoles{a}, issuers: &issuers{a},
 	}
 }
 

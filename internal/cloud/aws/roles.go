@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -16,18 +17,31 @@ var _ cloud.Roles = (*Provider)(nil)
 // machineRoles are the roles in the instance profiles of machines, by their ARNs.
 type machineRoles struct{ *account }
 
-// call makes one call to IAM, as queryClient.do does.
-func (r *machineRoles) call(ctx context.Context, verb httpcall.Verb, op string, out any, action string, parameters ...string) error {
-	return r.calls.Call(ctx, httpcall.Request{Op: op, Action: action, Verb: verb}, func(ctx context.Context) error {
-		return r.iam.do(ctx, out, action, parameters...)
+// callIAM makes one call to IAM, as queryClient.do does.
+func (a *account) callIAM(ctx context.Context, verb httpcall.Verb, op string, out any, action string, parameters ...string) error {
+	return a.iamCalls.Call(ctx, httpcall.Request{Op: op, Action: action, Verb: verb}, func(ctx context.Context) error {
+		return a.iam.do(ctx, out, action, parameters...)
 	})
 }
 
 // MachineRoles implements cloud.Roles.
 func (r *machineRoles) MachineRoles(ctx context.Context) ([]string, error) {
-	var out []string
-	for _, param := range []string{paramProfile, paramControlPlaneProfile} {
-		name := lastPart(r.profiles[param])
+	return r.rolesOf(ctx, r.profiles[paramProfile], r.profiles[paramControlPlaneProfile])
+}
+
+// ControlPlaneRole implements cloud.OwnRoles.
+func (r *machineRoles) ControlPlaneRole(ctx context.Context) (string, error) {
+	roles, err := r.rolesOf(ctx, cmp.Or(r.profiles[paramControlPlaneProfile], r.profiles[paramProfile]))
+	if err != nil {
+		return "", err
+	}
+	return roles[0], nil
+}
+
+// rolesOf returns the roles of some profiles, at least one.
+func (r *machineRoles) rolesOf(ctx context.Context, profiles ...string) (out []string, _ error) {
+	for _, profile := range profiles {
+		name := lastPart(profile)
 		if name == "" {
 			continue
 		}
@@ -35,7 +49,7 @@ func (r *machineRoles) MachineRoles(ctx context.Context) ([]string, error) {
 		var got struct {
 			Roles []string `xml:"GetInstanceProfileResult>InstanceProfile>Roles>member>Arn"`
 		}
-		err := r.call(ctx, httpcall.Read, op, &got, "GetInstanceProfile", "InstanceProfileName", name)
+		err := r.callIAM(ctx, httpcall.Read, op, &got, "GetInstanceProfile", "InstanceProfileName", name)
 		switch {
 		case fault.Is(err, fault.Unauthorized):
 			return nil, refused(op, "GetInstanceProfile", remedy.AttachWorkerPolicy(), err)
@@ -60,36 +74,22 @@ func (r *machineRoles) MachineRoles(ctx context.Context) ([]string, error) {
 // HasPolicy implements cloud.Roles.
 func (r *machineRoles) HasPolicy(ctx context.Context, role, policy string) (bool, error) {
 	op := "list the policies of role " + lastPart(role)
-	for next := ""; ; {
-		var page struct {
-			Policies []string `xml:"ListAttachedRolePoliciesResult>AttachedPolicies>member>PolicyArn"`
-			More     bool     `xml:"ListAttachedRolePoliciesResult>IsTruncated"`
-			Marker   string   `xml:"ListAttachedRolePoliciesResult>Marker"`
-		}
-		err := r.call(ctx, httpcall.Read, op, &page, "ListAttachedRolePolicies", "RoleName", lastPart(role), "Marker", next)
-		switch {
-		case fault.Is(err, fault.Unauthorized):
-			return false, refused(op, "ListAttachedRolePolicies", permitting(role), err)
-		case err != nil:
-			return false, err
-		case slices.Contains(page.Policies, policyARN(role, policy)):
-			return true, nil
-		case !page.More || page.Marker == "":
-			return false, nil
-		}
-		next = page.Marker
+	has, err := r.list(ctx, op, "ListAttachedRolePolicies", "RoleName", lastPart(role))
+	if fault.Is(err, fault.Unauthorized) {
+		return false, refused(op, "ListAttachedRolePolicies", permitting(role), err)
 	}
+	return slices.Contains(has.Attached, policyARN(role, policy)), err
 }
 
 // AttachPolicy implements cloud.Roles.
 func (r *machineRoles) AttachPolicy(ctx context.Context, role, policy string) error {
 	op := "attach the policy " + lastPart(policy) + " to role " + lastPart(role)
-	err := r.call(ctx, httpcall.Change, op, nil, "AttachRolePolicy", "RoleName", lastPart(role), "PolicyArn", policyARN(role, policy))
+	err := r.callIAM(ctx, httpcall.Change, op, nil, "AttachRolePolicy", "RoleName", lastPart(role), "PolicyArn", policyARN(role, policy))
 	switch {
 	case fault.Is(err, fault.Unauthorized):
 		return refused(op, "AttachRolePolicy", permitting(role), err)
 	case codeOf(err) == codeNoneSuch && strings.HasPrefix(policy, cloud.OwnPolicy):
-		return fault.New(fault.Invalid, op, "the account has no such policy; create it from the document that docs/guides/aws.md names: %s",
+		return fault.New(fault.Invalid, op, "the account has no such policy; create it from the document that docs/reference/aws.md names: %s",
 			remedy.CreatePolicy(policy))
 	}
 	return err
@@ -98,7 +98,7 @@ func (r *machineRoles) AttachPolicy(ctx context.Context, role, policy string) er
 // DetachPolicy implements cloud.Roles.
 func (r *machineRoles) DetachPolicy(ctx context.Context, role, policy string) error {
 	op, arn := "detach the policy "+lastPart(policy)+" from role "+lastPart(role), policyARN(role, policy)
-	err := r.call(ctx, httpcall.Remove, op, nil, "DetachRolePolicy", "RoleName", lastPart(role), "PolicyArn", arn)
+	err := r.callIAM(ctx, httpcall.Remove, op, nil, "DetachRolePolicy", "RoleName", lastPart(role), "PolicyArn", arn)
 	switch {
 	case fault.Is(err, fault.NotFound):
 		return nil

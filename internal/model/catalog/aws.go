@@ -4,6 +4,9 @@ import (
 	_ "embed"
 	"regexp"
 	"strconv"
+	"strings"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
 // Parameters of machines on AWS.
@@ -16,6 +19,9 @@ const (
 
 // PodMetadata is the parameter of machines with the values of spec.network.podMetadata, on clouds that limit this themselves.
 const PodMetadata = "podMetadata"
+
+// MachineRoles is the parameter of machines with the value of cluster.Roles.Machines.
+const MachineRoles = "roles"
 
 // Settings of the worker for AWS.
 const (
@@ -45,11 +51,15 @@ func AWS() Cloud {
 		UserDataMax: 16 << 10, UserDataGzip: true, MinDiskGiB: 10, AMD64DiskGiB: 11, SpreadLimit: 7, HypervisorMiB: 128, HypervisorPercent: 3,
 		NetworkBits: [2]int{16, 25}, ZoneBits: 3, ZoneTaken: 6, PrivatePath: true, PrivateNodes: true, Spot: true,
 		Unbootable: []string{"t2."}, Chain: true, NeedsController: true,
-		Params: []string{AWSInstanceProfile, PodMetadata, AWSSecurityGroup},
+		Params: []string{AWSInstanceProfile, PodMetadata, AWSSecurityGroup}, OwnFields: []string{FieldIAM}, Issuer: AWSIssuer,
 		Specifics: Specifics{
 			Platform: "aws", ProviderID: "aws:///ZONE/INSTANCE", NamedEndpoint: true,
 			Controllers: []string{"provider-aws/cloud-controller-manager", "aws-ebs-csi-driver"},
 			Secrets:     []string{"kube-system/aws-secret"},
+			Fields: []SpecificField{
+				{"cluster.apiServer.extraArgs.service-account-issuer", ValueWhole, awsIssuerReason},
+				{"KubeAPIServerConfig.extraArgs.service-account-issuer", ValueWhole, awsIssuerReason},
+			},
 		},
 		Defaults: Defaults{Credentials: "chain:", CIDR: "10.200.0.0/16", Controller: Controller{
 			Manifest: awsController,
@@ -62,19 +72,35 @@ func AWS() Cloud {
 				{"v1.36", "v1.36.1"},
 				{"v1.37", "v1.37.0"},
 			},
-			Check: "check that the control planes have an instance profile (the worker's ICHOR_AWS_INSTANCE_PROFILE) " +
-				"whose role has docs/reference/aws-iam-node-policy.json",
+			Check: "check that the control planes have an instance profile; the role of a shared one (the worker's ICHOR_AWS_INSTANCE_PROFILE) " +
+				"needs docs/reference/aws-iam-node-policy.json",
 		}},
 		Environment: Environment{
 			Prefix: "AWS_", OpensStores: true, Region: []string{"AWS_REGION", "AWS_DEFAULT_REGION"},
 			Identity:     []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE"},
 			IdentityKeys: []string{"AWS_ACCESS_KEY_ID", "AWS_PROFILE"},
 			Settings: []Setting{
-				{Name: AWSNodeProfile, Usage: "instance profile of machines on AWS; empty for none"},
+				{Name: AWSNodeProfile, Usage: "instance profile of machines on AWS whose cluster has no roles of its own"},
 				{Name: AWSControlPlaneProfile, Usage: "instance profile of control planes on AWS, if it differs"},
 			},
 		},
 	}
+}
+
+const awsIssuerReason = "service accounts assume roles by the cluster's OIDC issuer"
+
+// AWSIssuerBucket returns the name of the bucket with a cluster's OIDC documents. Others cannot know it before the cluster exists.
+func AWSIssuerBucket(uid string) string {
+	return "ichor-oidc-" + cluster.Digest([]byte("issuer " + uid))[:16]
+}
+
+// AWSIssuer returns the URL of that bucket. Tokens and trust policies have it, so it must never change.
+func AWSIssuer(uid, region string) string {
+	domain := "amazonaws.com"
+	if strings.HasPrefix(region, "cn-") {
+		domain += ".cn"
+	}
+	return "https://" + AWSIssuerBucket(uid) + ".s3." + region + "." + domain
 }
 
 // The name of a zone starts with its region. Ichor creates machines in Availability Zones only,

@@ -77,6 +77,8 @@ type Cloud struct {
 	Transparent []string
 	// OwnFields are the fields of the spec that it has, of those that only some clouds have.
 	OwnFields []string
+	// Issuer returns the URL of a cluster's OIDC issuer. It is set with FieldIAM.
+	Issuer func(uid, region string) string
 	// PrivateNodes says that machines and the load balancer can be without public addresses.
 	PrivateNodes bool
 	// Translates says that a machine may be dialled at an address of which Talos does not learn, so that its config has to name it.

@@ -14,6 +14,7 @@ const (
 	FieldPublicAddresses  = "spec.network.publicAddresses"
 	FieldNameServers      = "spec.network.nameServers"
 	FieldBalancerProvider = "spec.endpoint.loadBalancer.provider"
+	FieldIAM              = "spec.iam"
 )
 
 // Has reports whether the cloud has one of those fields.
@@ -27,3 +28,12 @@ func (k Cloud) KeepsClients(lb *cluster.LoadBalancer) bool {
 // OpensNodes reports whether control planes have to accept connections to the Kubernetes API from any address: nodes reach a public load
 // balancer from public addresses, which are not known in advance.
 func (k Cloud) OpensNodes(lb *cluster.LoadBalancer) bool { return k.KeepsClients(lb) && !lb.Private }
+
+// IssuerOf returns the URL that the OIDC issuer of a cluster has, if it gets one; empty on clouds without FieldIAM.
+func IssuerOf(ref cluster.Ref, c cluster.Cloud) string {
+	k, _ := Named(c.Provider)
+	if k.Issuer == nil {
+		return ""
+	}
+	return k.Issuer(ref.UID, k.RegionOf(c.Zone))
+}

@@ -78,6 +78,8 @@ type Rendering struct {
 	Preset string `json:"preset,omitempty"`
 	// Patches are the preset's strategic merge patches for the chart's objects. Each applies to all objects of its kind.
 	Patches string `json:"patches,omitempty" text:"verbatim"`
+	// ServiceAccount is that of the controller, if the preset has permissions in the cloud.
+	ServiceAccount string `json:"serviceAccount,omitempty"`
 }
 
 // OfPreset returns the part that comes from the preset.

@@ -37,7 +37,7 @@ func (n Network) DeniesMetadata() bool { return n.PodMetadata == PodMetadataDeny
 
 // WithoutIsolation returns the cluster as a release without these fields has read its file.
 func (c Cluster) WithoutIsolation() Cluster {
-	c.Spec.Network.PodMetadata, c.Spec.ControlPlane.Namespaces = "", ""
+	c.Spec.Network.PodMetadata, c.Spec.ControlPlane.Namespaces, c.Spec.IAM = "", "", IAM{}
 	return c
 }
 

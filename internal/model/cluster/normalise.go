@@ -26,6 +26,7 @@ func (s Spec) normalise() Spec {
 	s.Talos = s.Talos.normalise()
 	s.Network = s.Network.normalise()
 	s.Endpoint = s.Endpoint.normalise()
+	s.IAM = s.IAM.normalise()
 
 	s.ControlPlane.DiskGiB = cmp.Or(s.ControlPlane.DiskGiB, DefaultDiskGiB)
 	s.ControlPlane.Zones = copyList(s.ControlPlane.Zones)

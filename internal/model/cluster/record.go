@@ -82,6 +82,8 @@ type Record struct {
 	FormerDrains map[string]DrainSettings `json:"formerDrains,omitempty"`
 	// Policies are those that Ichor has attached to roles for addons, or is about to, and has not detached.
 	Policies []RolePolicy `json:"policies,omitempty"`
+	// Roles are those of machines and pods in the cloud.
+	Roles Roles `json:"roles,omitzero"`
 	// Due is what the recorded spec demands and no upgrade has confirmed: "groups" have to be told their
 	// settings, "manifest/NAME" has to be applied, as has "addon/NAME", "secret/NAMESPACE/NAME#KEY" has to be set, and machines
 	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced; see DueRenewal, too. "bootstrap-manifests"

@@ -38,6 +38,7 @@ type Spec struct {
 	Kubernetes Kubernetes `json:"kubernetes"`
 	Network    Network    `json:"network"`
 	Endpoint   Endpoint   `json:"endpoint,omitzero"`
+	IAM        IAM        `json:"iam,omitzero"`
 	// Datastore holds the objects of Kubernetes: "etcd" (default), "kine" for a
 	// PostgreSQL database, or "sqlite" for a file on the only control plane that is
 	// replicated to an S3 bucket. It cannot be changed.

@@ -42,6 +42,7 @@ func (c Cluster) Validate() Problems {
 	s.Network.validate(s.MaxMachines(), s.Cloud.HasPool(), &p)
 	s.validateBase(&p)
 	s.Endpoint.validate(&p)
+	s.IAM.validate(&p)
 	s.validatePrivate(&p)
 	s.validatePool(&p)
 	s.validateDatastore(&p)

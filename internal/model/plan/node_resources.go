@@ -192,4 +192,6 @@ type NodeSettings struct {
 	Volumes []string
 	// PodSecurity is that of a control plane's API server.
 	PodSecurity cluster.PodSecurity `json:"-"`
+	// Issuer is the one that it names in the tokens of service accounts.
+	Issuer string `json:"-"`
 }

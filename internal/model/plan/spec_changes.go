@@ -62,7 +62,7 @@ func ChangedFields(was, want cluster.Spec, sizes map[string]int) []FieldChange {
 			c.Effect, c.Note = EffectRefused, TalosStays(d.From, d.To)
 		case d.key == "kubernetes.version" && Newer(d.From, d.To):
 			c.Effect, c.Note = EffectRefused, KubernetesStays(d.From)
-		case d.key == "network.podMetadata" || d.key == "controlPlane.namespaces":
+		case d.key == "network.podMetadata" || d.key == "controlPlane.namespaces" || d.key == "iam.roles":
 			c.Note = isolationNotes[d.To]
 		case d.key == "secrets":
 			c.Effect, c.Note = secretsEffect(was.Secrets, want.Secrets)
@@ -87,7 +87,17 @@ var isolationNotes = map[string]string{
 	cluster.NamespacesPrivileged: "only kube-system and namespaces whose Pod Security is privileged can place pods on dedicated control planes; " +
 		"other DaemonSets leave them",
 	cluster.NamespacesAll: "whoever may create a pod can place it on a control plane",
+	cluster.RolesServiceAccounts: leavesSharedRoles + "; API servers restart and name a new issuer in tokens, which verifiers outside the " +
+		"cluster must accept",
+	cluster.RolesControlPlanes: leavesSharedRoles,
+	cluster.RolesShared:        "all machines have the worker's instance profiles, whose permissions reach the volumes and load balancers of other clusters",
 }
+
+// RolesNote says what a cluster notices when it gets a value of spec.iam.roles.
+func RolesNote(roles string) string { return isolationNotes[roles] }
+
+const leavesSharedRoles = "nodes, and pods that use their role, lose the policies that you gave the worker's instance profile; " +
+	"list those in spec.iam.nodePolicies or spec.iam.serviceAccounts"
 
 // affected returns how many machines a difference affects, nil when there are none or it is not known.
 func affected(e Effect, d difference, was, want cluster.Spec, sizes map[string]int) *int {
@@ -216,6 +226,8 @@ func compareSpecs(was, want cluster.Spec) []difference {
 func (d difference) within(was, want cluster.Spec) difference {
 	const crowded = "those beyond an even share of their zone"
 	switch {
+	case d.key == "iam.roles" && d.From != "" && d.From != cluster.RolesServiceAccounts && d.To != cluster.RolesServiceAccounts: // the issuers stay
+		d.rule = fieldRule{effect: EffectNow, seen: by(CheckRecord)}
 	case slices.Contains(d.rule.seen, CheckAntiAffinity) && catalog.Of(was.Cloud).NoPlacement:
 		d.rule = fieldRule{effect: EffectRefused, note: "it has no effect on a pool, whose machines would be erased for nothing; keep the previous value"}
 	case !slices.Contains(d.rule.seen, CheckSpread) || !spreads(was, want):
@@ -265,7 +277,7 @@ func compareFields(at difference, was, want reflect.Value) []difference {
 		name, _, _ := strings.Cut(was.Type().Field(i).Tag.Get("json"), ",")
 		d := at
 		d.key, d.Field, d.path = strings.TrimPrefix(at.key+"."+name, "."), at.Field+"."+name, at.path+"."+name
-		if d.key == "controlPlane" || d.key == "kine" {
+		if d.key == "controlPlane" || d.key == "kine" || d.key == "iam" {
 			d.group = cluster.ControlPlaneGroup
 		}
 		a, b := was.Field(i).Interface(), want.Field(i).Interface()

@@ -78,6 +78,10 @@ var fieldRules = map[string]fieldRule{
 	"endpoint":  {effect: EffectRefused, note: "it is part of certificates and of every kubeconfig" + secondCluster},
 	"datastore": {effect: EffectRefused, note: "objects do not move between datastores" + secondCluster},
 
+	"iam.roles":           {effect: EffectConfig, seen: by(CheckConfig)},
+	"iam.nodePolicies":    {effect: EffectNow, seen: by(CheckRecord)},
+	"iam.serviceAccounts": {effect: EffectNow, seen: by(CheckRecord), note: "pods get a new role when they are created"},
+
 	"kine.url":   kineChanged,
 	"kine.ca":    kineChanged,
 	"kine.image": kineChanged,

@@ -43,6 +43,14 @@ func valueText(value any) string {
 		return listText(v, func(s cluster.KubeSecret) string {
 			return fmt.Sprintf("%s/%s#%s from %s", s.Namespace, s.Name, s.Key, s.From)
 		})
+	case []cluster.ServiceAccount:
+		return listText(v, func(s cluster.ServiceAccount) string {
+			may := slices.Clone(s.Policies)
+			for _, a := range s.Allow {
+				may = append(may, strings.Join(a.Actions, " ")+" on "+strings.Join(a.Resources, " "))
+			}
+			return s.String() + " (" + strings.Join(may, "; ") + ")"
+		})
 	case []cluster.Receiver:
 		return listText(v, cluster.Receiver.String)
 	case *cluster.ExistingNetwork:

@@ -14,10 +14,10 @@ addon:
             annotations: {storageclass.kubernetes.io/is-default-class: "true"}
             allowVolumeExpansion: true
             parameters: {type: gp3, encrypted: "true"}
-    # The controller has the role of a control plane, from the metadata service, which only the host's network reaches. A host has room
-    # for one of its pods. The node service needs no role, and finds what it needs in the Node object.
+    # Without an OIDC issuer the controller has the role of a control plane, from the metadata service, which only the host's network reaches.
+    # A host has room for one of its pods. Its role reaches only volumes and snapshots with this tag. The node service needs no role.
     - inline: |
-        controller: {replicaCount: CONTROLLER_REPLICAS}
+        controller: {replicaCount: CONTROLLER_REPLICAS, extraVolumeTags: {ichor/volumes-of: "CLUSTER_NAME"}}
         node: {metadataSources: kubernetes}
 objectPatches: |
   apiVersion: apps/v1
@@ -30,5 +30,6 @@ objectPatches: |
         nodeSelector: {$patch: replace, node-role.kubernetes.io/control-plane: ""}
         affinity: {nodeAffinity: null}
         tolerations: [{key: node-role.kubernetes.io/control-plane, effect: NoSchedule}]
+controller: ebs-plugin
 policies: [service-role/AmazonEBSCSIDriverPolicy]
 tried: {version: 2.64.0, objects: 20, clouds: [aws]}

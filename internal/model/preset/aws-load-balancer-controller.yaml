@@ -12,7 +12,8 @@ addon:
     - inline: |
         clusterName: "CLUSTER_NAME"
         enableServiceMutatorWebhook: false
-    # It has the role of a control plane, from the metadata service, which only the host's network reaches. A host has room for one of its pods.
+    # It finds its VPC, and without an OIDC issuer its role, in the metadata service, which only the host's network reaches. A host has room
+    # for one of its pods.
     - inline: |
         hostNetwork: true
         replicaCount: CONTROLLER_REPLICAS
@@ -29,8 +30,7 @@ objectPatches: |
         tolerations: [{key: node-role.kubernetes.io/control-plane, effect: NoSchedule}]
 ports:
   - {name: aws-load-balancer-webhook, protocol: tcp, ports: [9443]}
+controller: aws-load-balancer-controller
 policies: [ichor-load-balancer-controller]
-needs: >-
-  that policy in the account, created once as the guide for AWS says; subnets in two zones; for public subnets, Ingresses with the scheme
-  internet-facing
+needs: subnets in two zones; for public subnets, Ingresses with the scheme internet-facing
 tried: {version: 3.5.0, objects: 19, clouds: [aws]}

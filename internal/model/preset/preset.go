@@ -38,7 +38,9 @@ type Preset struct {
 	ObjectPatches string `json:"objectPatches,omitempty" text:"verbatim"`
 	// Ports of the nodes are opened to the cluster.
 	Ports []Port `json:"ports,omitempty"`
-	// Policies are what the role of the machines needs, as cloud.Roles names them. The worker attaches them.
+	// Controller is the container of its Deployment that needs permissions in the cloud. The provider has a policy with the preset's name.
+	Controller string `json:"controller,omitempty"`
+	// Policies take the place of that one on shared roles, as cloud.Roles names them. The worker attaches them.
 	Policies []string `json:"policies,omitempty"`
 	// Needs says what has to exist beside the spec.
 	Needs string `json:"needs,omitempty" text:"free"`
@@ -109,18 +111,14 @@ func NeedsOf(a cluster.Addon) string {
 	return ""
 }
 
-// AllNeeds returns the other presets that a preset needs, its rights in the cloud, and what has to exist beside the spec.
+// AllNeeds returns the other presets that a preset needs, and what has to exist beside the spec.
 func (p Preset) AllNeeds() []string { return append(slices.Clone(p.With), p.needs(true)...) }
 
-// needs are the rights of a preset, which the worker may give it, and its Needs.
+// needs are the role of a preset, unless the worker gives it that, and its Needs.
 func (p Preset) needs(given bool) []string {
 	var out []string
-	for _, policy := range p.Policies {
-		text := "the policy " + policy[strings.LastIndexByte(policy, '/')+1:] + " in the role of the nodes"
-		if given {
-			text += ", which the worker attaches"
-		}
-		out = append(out, text)
+	if p.Controller != "" && !given {
+		out = append(out, "a role for its controller in spec.iam.serviceAccounts")
 	}
 	if p.Needs != "" {
 		out = append(out, p.Needs)
@@ -134,6 +132,14 @@ func Policies(a cluster.Addon) []string {
 		return nil
 	}
 	return All()[a.Rendered.Preset].Policies
+}
+
+// Controller returns the container of an addon that needs a role; empty unless the addon came from such a preset.
+func Controller(a cluster.Addon) string {
+	if a.Rendered.Preset == "" {
+		return ""
+	}
+	return All()[a.Rendered.Preset].Controller
 }
 
 // Expand replaces the presets of a spec by their settings, for the config contract of the cluster. Fields of the spec

@@ -57,6 +57,17 @@ func APIs(manifest []byte) []string {
 	return slices.Compact(out)
 }
 
+// ServiceAccount returns that of the first Deployment in a manifest; empty if it names none.
+func ServiceAccount(manifest []byte) string {
+	docs, _ := documents(manifest) // an error is reported elsewhere
+	for _, d := range docs {
+		if textAt(d, "kind") == "Deployment" {
+			return textAt(d, "spec", "template", "spec", "serviceAccountName")
+		}
+	}
+	return ""
+}
+
 // Namespaces returns the names of the namespaces in a manifest.
 func Namespaces(manifest []byte) []string {
 	objects, err := Objects(manifest)

@@ -26,6 +26,7 @@ func (k cloudLimits) ownFields(s cluster.Spec, p *cluster.Problems) {
 	refuse(s.Network.PublicNetwork != "", catalog.FieldPublicNetwork, "the cloud chooses the public addresses")
 	refuse(len(s.Network.NameServers) > 0, catalog.FieldNameServers, "nodes use the cloud's DNS servers, unless a config patch sets others")
 	refuse(lb != nil && lb.Provider != "" && !k.Pool, catalog.FieldBalancerProvider, "load balancers have no providers")
+	refuse(s.IAM.IsSet(), catalog.FieldIAM, "machines and service accounts have no roles")
 }
 
 // tags refuses the keys that the cloud would refuse when it creates a machine.

@@ -192,6 +192,9 @@ func steps(a, b cluster.Spec, kinds []string) []step {
 		if to.Cloud.HasPool() != from.Cloud.HasPool() {
 			to.Network.PodMetadata = from.Network.PodMetadata
 		}
+		if to.Cloud.Provider != from.Cloud.Provider {
+			to.IAM = from.IAM
+		}
 		to.Cloud = from.Cloud
 	}}}
 	add := func(field string, part func(*cluster.Spec) any, move func(to *cluster.Spec, from cluster.Spec)) {

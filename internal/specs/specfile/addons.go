@@ -152,6 +152,9 @@ func (r Reader) addon(ctx context.Context, l *Loaded, i int, rec cluster.Record,
 	if a.Rendered.APIs = check.APIs(made.Manifest); a.Chart.File != "" {
 		a.Chart = cluster.Chart{Name: made.Name, Version: made.Version, SHA256: sum}
 	}
+	if preset.Controller(*a) != "" {
+		a.Rendered.ServiceAccount = check.ServiceAccount(made.Manifest)
+	}
 	if made.Undecided != "" {
 		l.Warnings.Add(field, "it needs objects or APIs of the cluster, so only a worker can check it: %s", made.Undecided)
 	}

@@ -49,6 +49,9 @@ func (r Reader) isolation(ctx context.Context, c *cluster.Cluster, published boo
 		}
 	}
 	c.Spec = c.Spec.WithIsolation()
+	if k, _ := catalog.Named(c.Spec.Cloud.Provider); k.Has(catalog.FieldIAM) && !c.Spec.Talos.IsPlain() {
+		c.Spec.IAM.Roles = cmp.Or(c.Spec.IAM.Roles, cluster.RolesServiceAccounts)
+	}
 	return nil
 }
 

@@ -34,9 +34,10 @@ var aws = cloudFacts{
 			// The control planes' image is published; that of the group is imported.
 			stack.Images: 1, "snapshots": 1,
 			stack.LoadBalancers: 1, targetGroups: 1, "listeners": 1,
+			stack.Roles: 2, stack.InstanceProfiles: 2, stack.OIDCProviders: 1, stack.Buckets: 1,
 		}
 	},
-	untagged: []string{stack.Images, "snapshots", interfaces, volumes},
+	untagged: []string{stack.Images, "snapshots", interfaces, volumes, stack.Buckets},
 	// Load balancers and their parts have unique names.
 	creates: map[string]string{
 		"RunInstances": stack.Machines, "CreateVpc": stack.Networks, "CreateInternetGateway": "internet gateways",

@@ -46,6 +46,11 @@ var notHere = map[string]string{
 	"FollowCluster": "for clusters that follow Git",
 	"ReportSource":  "for clusters that follow Git",
 
+	// TestRolesFollowWhatTheAccountAllows of testsuite/lives loses their results, and TestRolesSurviveEachLostWrite of internal/cloud/aws each request.
+	"PublishIssuer": "for clusters on AWS",
+	"GrantRoles":    "for clusters on AWS",
+	"RevokeRoles":   "for clusters on AWS",
+
 	"InstallMachine": "for machines of a pool, see TestKillMatrixPool",
 
 	"ClaimDatabase": "for clusters with kine, see testsuite/kine",

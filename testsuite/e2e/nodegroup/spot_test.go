@@ -151,15 +151,16 @@ func wantSpot(s *e2e.System) {
 	}
 	want := map[string]instance{}
 	for _, m := range s.MachinesOf(scaled) {
-		i := instance{m.ID, "spot", stack.Profile}
+		i := instance{m.ID, "spot", "workers"}
 		if m.Tags[cluster.TagGroup] == cluster.ControlPlaneGroup {
-			i = instance{m.ID, "", stack.PlaneProfile}
+			i = instance{m.ID, "", "control-planes"}
 		}
 		want[m.ID] = i
 	}
 	have := map[string]instance{}
 	for _, i := range got.Instances {
-		_, i.Profile, _ = strings.Cut(i.Profile, ":instance-profile/")
+		_, i.Profile, _ = strings.Cut(i.Profile, "/ichor-"+scaled+"-")
+		i.Profile = strings.TrimSuffix(i.Profile, i.Profile[max(strings.LastIndexByte(i.Profile, '-'), 0):]) // a digest ends it
 		have[i.ID] = i
 	}
 	if diff := cmp.Diff(want, have); diff != "" {

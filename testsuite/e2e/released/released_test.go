@@ -165,6 +165,9 @@ func isolatesPods(e *e2e.Edited) {
 		e.T.Fatalf("before an apply: %v", err)
 	}
 	changes := []string{"spec.network.podMetadata", "lose the node's cloud role", "spec.controlPlane.namespaces", "other DaemonSets leave them"}
+	if e.Provider.Name == "aws" {
+		changes = append(changes, "spec.iam.roles", "lose the policies that you gave the worker's instance profile")
+	}
 	e.T.Log(e.Ichor(e2e.OK, changes, "plan", "-f", e.Path).Stdout)
 	e.Apply([]string{"2 nodes got a new machine config"})
 	e.WantKept(machines, boots)

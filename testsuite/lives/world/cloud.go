@@ -72,7 +72,7 @@ func (a account) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, strin
 		return nil, "", fault.New(fault.Unauthorized, "open the account", "the credentials were revoked")
 	}
 	if c.Provider == "aws" {
-		return a.of(amazon()), "aws", nil
+		return withRoles{a.of(amazon())}, "aws", nil
 	}
 	k, _ := catalog.Named(c.Provider)
 	a.translates = k.Translates

@@ -12,6 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/cloudtest"
 	"github.com/ichor-project/ichor/internal/cloud/httpcall"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 )
 
 // Times of machines.
@@ -239,6 +240,7 @@ func (a account) build(op string, req cloud.EnsureMachineRequest) (*machine, err
 		built: Built{
 			DiskGiB: s.DiskGiB, Spot: s.Spot, Placed: s.PlacementGroup != "" && !a.w.faults[PlacementIgnored],
 			Networks: strings.Join(s.Networks, " "), Tags: fmt.Sprint(s.Tags),
+			Role: roleOf(s.Owner.Cluster, s.Role, cloud.TagValue(s.Params, catalog.MachineRoles)),
 		},
 		hidesDisk: a.vendor.isAWS,
 		ephemeral: a.vendor.isAWS && public != "",

@@ -43,6 +43,8 @@ type Built struct {
 	DiskGiB        int
 	Spot, Placed   bool
 	Networks, Tags string
+	// Role is that of a machine on AWS.
+	Role string
 }
 
 // Machines returns the machines of all clusters, oldest first.

@@ -171,6 +171,7 @@ func (a machineAPI) Apply(ctx context.Context, bundle secrets.Value, address str
 				return err
 			}
 			a.w.note(callerOf(ctx), Applied, m)
+			a.w.checkIssuer(m, c)
 			a.w.activate(m, c)
 		case !staged && c.text != m.active.text: // a node keeps the bytes that it was given
 			a.w.activate(m, c)

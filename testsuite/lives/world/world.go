@@ -32,6 +32,7 @@ type World struct {
 	unrouted     string
 	serial       int
 	cloud        cloudState
+	iam          iamState
 	machines     []*machine // oldest first, with those that are gone
 	planes       []*machine // those of them that Ichor has created as control planes
 	boxes        []*box
@@ -77,6 +78,7 @@ func New(t testing.TB) *World {
 func newCloud(t testing.TB) *World {
 	t.Helper()
 	w := &World{t: t, configs: &configs{}, faults: map[Fault]bool{}, repositories: map[string]*Repository{}}
+	w.iam = iamState{policies: map[string][]string{}, issuers: map[string]string{}}
 	w.firstCalls, w.drains = map[string]time.Time{}, map[string]drain{}
 	w.bucket = &Bucket{w: w, generations: map[string]*generation{}, kept: map[string]bool{}}
 	w.databases, w.secrets = map[string]*Database{}, map[secrets.Ref]string{}

@@ -243,6 +243,10 @@ spec:
                           description: Preset is the one of which the addon has its
                             settings.
                           type: string
+                        serviceAccount:
+                          description: ServiceAccount is that of the controller, if
+                            the preset has permissions in the cloud.
+                          type: string
                       required:
                       - from
                       type: object
@@ -572,6 +576,77 @@ spec:
                       that the control planes share, for the provider "machines".
                       Address defaults to it.
                     type: string
+                type: object
+              iam:
+                description: IAM says which roles of the cloud account the cluster's
+                  machines and service accounts have, on AWS.
+                properties:
+                  nodePolicies:
+                    description: NodePolicies are the ARNs of managed policies for
+                      the roles of all nodes.
+                    items:
+                      type: string
+                    maxItems: 10
+                    type: array
+                  roles:
+                    description: Roles is "serviceAccounts" (default) for roles of
+                      this cluster, which service accounts assume by its OIDC issuer;
+                      "controlPlanes" for such roles without an issuer; or "shared"
+                      for the worker's instance profiles.
+                    enum:
+                    - serviceAccounts
+                    - controlPlanes
+                    - shared
+                    type: string
+                  serviceAccounts:
+                    description: ServiceAccounts get a role each.
+                    items:
+                      description: ServiceAccount is a Kubernetes service account
+                        with the permissions of its role.
+                      properties:
+                        allow:
+                          description: Allow are the statements of an inline policy.
+                          items:
+                            description: Permission allows actions on resources.
+                            properties:
+                              actions:
+                                description: Actions are those of IAM, for example
+                                  "s3:GetObject".
+                                items:
+                                  type: string
+                                minItems: 1
+                                type: array
+                              resources:
+                                description: Resources are ARNs, which may have wildcards,
+                                  or "*".
+                                items:
+                                  type: string
+                                minItems: 1
+                                type: array
+                            required:
+                            - actions
+                            - resources
+                            type: object
+                          type: array
+                        name:
+                          description: Name of the service account, which Ichor does
+                            not create.
+                          type: string
+                        namespace:
+                          description: Namespace of the service account.
+                          type: string
+                        policies:
+                          description: Policies are the ARNs of managed policies.
+                          items:
+                            type: string
+                          maxItems: 10
+                          type: array
+                      required:
+                      - namespace
+                      - name
+                      type: object
+                    maxItems: 100
+                    type: array
                 type: object
               kine:
                 description: Kine names the database of the datastore "kine", or the

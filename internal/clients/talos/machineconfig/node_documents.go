@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -79,6 +80,9 @@ type identity struct {
 	unchecked bool
 	// deniesMetadata keeps pods from the metadata service.
 	deniesMetadata bool
+	// issuer is the cluster's OIDC issuer, if this is a control plane that accepts it. signs is that of the request.
+	issuer string
+	signs  bool
 	// pool is nil on a cloud, and for an imported node.
 	pool *poolNode
 	// fixed is nil unless the pool has a network for the machine.
@@ -102,6 +106,9 @@ func (req RenderRequest) identity(contract *coreconfig.VersionContract) (identit
 	if req.Role == cluster.RoleControlPlane {
 		net, err := req.network()
 		id.labels, id.field, id.subnet = req.Spec.ControlPlane.Labels, "spec.controlPlane", net.subnet
+		if id.signs = req.Signs; req.Signs || req.Spec.IAM.IsSet() {
+			id.issuer = catalog.IssuerOf(req.Cluster, req.Spec.Cloud)
+		}
 		return id, err
 	}
 	i := slices.IndexFunc(req.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == req.Group })
@@ -180,6 +187,9 @@ func (id identity) applyFacts(cfg coreconfig.Provider) (coreconfig.Provider, err
 	}
 	if err == nil && id.deniesMetadata {
 		cfg, err = withMetadataRules(cfg)
+	}
+	if err == nil && id.issuer != "" {
+		cfg, err = withIssuer(cfg, id.contract, id.issuer, id.signs)
 	}
 	if err == nil && id.subnet.IsValid() {
 		cfg, err = withFlannelInside(cfg, id.contract, id.subnet)

@@ -45,6 +45,9 @@ func nodeSettings(cfg coreconfig.Provider) (plan.NodeSettings, error) {
 	out.Kubelet = plan.DefaultKubelet(role)
 	out.hardware(cfg)
 	out.podSecurity(cfg)
+	if issuers := issuersOf(cfg); len(issuers) > 0 {
+		out.Issuer = issuers[0]
+	}
 	labels := map[string]string{}
 	if n := cfg.K8sNodeConfig(); n != nil {
 		maps.Copy(labels, n.Labels())

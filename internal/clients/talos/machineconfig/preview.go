@@ -28,6 +28,7 @@ func RequestOf(rec cluster.Record, bundle secrets.Value, role cluster.Role) (Ren
 	return RenderRequest{
 		Bundle: bundle, Cluster: rec.Ref, Spec: rec.Spec, Pinned: rec.Pinned, Role: role, Nodes: rec.Nodes, PodsOnControlPlanes: rec.PodsOnControlPlanes,
 		Endpoint: rec.Endpoint, EndpointHosts: hosts, EndpointSources: endpointSources(u.Hostname()), EndpointPrivate: rec.EndpointPrivate,
+		Signs: rec.Roles.Signs,
 	}, nil
 }
 

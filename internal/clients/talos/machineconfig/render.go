@@ -53,6 +53,8 @@ type RenderRequest struct {
 	// Nodes and PodsOnControlPlanes are those of the record. On a pool, a node that Nodes lacks gets a config that installs nothing.
 	Nodes               map[string]cluster.NodeRecord
 	PodsOnControlPlanes bool
+	// Signs is that of the record's roles.
+	Signs bool
 	// Held keeps the node out of Kubernetes and etcd, while it serves the machine API and can be upgraded.
 	Held bool
 	// Patches in order: all nodes, role, group, machine.

@@ -37,7 +37,7 @@ func (s Stage) Installs() bool { return s.Kind == StageTalos || s.Kind == StageK
 func WithConfigs(spec, of cluster.Spec) cluster.Spec {
 	spec.Talos.Patches, spec.Network.AdminCIDRs, spec.Cloud.Pool = of.Talos.Patches, of.Network.AdminCIDRs, of.Cloud.Pool
 	spec.ControlPlane.Patches, spec.ControlPlane.Labels, spec.Network.PodMetadata = of.ControlPlane.Patches, of.ControlPlane.Labels, of.Network.PodMetadata
-	spec.NodeGroups = slices.Clone(spec.NodeGroups)
+	spec.IAM, spec.NodeGroups = of.IAM, slices.Clone(spec.NodeGroups)
 	for i := range spec.NodeGroups {
 		g := &spec.NodeGroups[i]
 		if other, ok := plan.GroupNamed(of, g.Name); ok {

@@ -61,7 +61,15 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
-	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips, s.loss, openEndpoint(s.record))
+	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips, s.loss, openEndpoint(s.record), lacksRoles(s.record))
+}
+
+// lacksRoles tells of a cluster that its account has refused roles or an issuer.
+func lacksRoles(rec cluster.Record) []report.Problem {
+	if rec.Roles.Lacks == "" || rec.Phase != cluster.PhaseReady {
+		return nil
+	}
+	return []report.Problem{{What: rec.Roles.Lacks, Do: "when the account allows it, or spec.iam.roles asks for less, run: " + remedy.ApplyEdited(remedy.File)}}
 }
 
 func openEndpoint(rec cluster.Record) []report.Problem {

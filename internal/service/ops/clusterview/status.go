@@ -57,6 +57,9 @@ type ClusterStatus struct {
 	BackupAttempts []BackupAttempt `json:"backupAttempts,omitempty"`
 	// Addons are those of the record.
 	Addons []Addon `json:"addons,omitempty"`
+	// Issuer is the cluster's OIDC issuer if the cloud trusts it, and Roles are those of its pods.
+	Issuer string            `json:"issuer,omitempty"`
+	Roles  []cluster.PodRole `json:"roles,omitempty"`
 	// ControlPlanes are addresses of the machine API, from the record.
 	ControlPlanes []cluster.NodeAddress `json:"controlPlanes,omitempty"`
 	// Survivors are the worker nodes that are protected since a restore.
@@ -163,12 +166,16 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 
 // stateOf returns what the record says.
 func stateOf(name string, rec cluster.Record) ClusterStatus {
+	if rec.Phase == cluster.PhaseDeleted { // the record keeps them for a recovery
+		rec.Roles = cluster.Roles{}
+	}
 	return ClusterStatus{
 		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
 		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
 		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
 		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, Holds: sourceview.HoldsOf(rec, time.Now()), Addons: addonsOf(rec),
 		Unfinished: outdated.UnfinishedChange(rec), KeptVolumes: cluster.KeptResources(name, rec.KeptVolumes()),
+		Issuer: rec.Roles.Web.Issuer, Roles: rec.Roles.Pods,
 	}
 }
 

@@ -1,0 +1,65 @@
+package apply
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/workflows/runbook"
+	"github.com/ichor-project/ichor/workflows/upgrade"
+)
+
+// cloudRoles gives a cluster its roles in an order in which no controller is without permissions, and no API server refuses a token: all API
+// servers accept the issuer, the cloud trusts it, they sign with it, machines and addons get their roles, and former permissions go.
+type cloudRoles struct {
+	book    *runbook.Runbook
+	cluster *upgrade.Cluster
+	planner *planner
+	addons  *releases
+	outcome *outcome
+}
+
+func (r cloudRoles) areRecorded(workflow.Context) bool {
+	return r.cluster.Resolved.Record.Spec.IAM.IsSet()
+}
+
+// publish publishes the issuer, when all nodes are as recorded. It reports whether control planes need another config now.
+func (r cloudRoles) publish(ctx workflow.Context) (bool, error) {
+	if !r.areRecorded(ctx) || r.planner.driftOnly || r.planner.state.Back != "" {
+		return false, nil
+	}
+	out, err := runbook.CallRoles(ctx, r.book, "publish the OIDC issuer", runbook.ARoles.PublishIssuer)
+	has := &r.cluster.Resolved.Record.Roles
+	if err != nil || out.Signs == has.Signs {
+		return false, err
+	}
+	has.Signs, r.planner.state.NewIssuer = out.Signs, true
+	return true, nil
+}
+
+// grant runs in each change, so that a cluster gets its roles as soon as the account allows them.
+func (r cloudRoles) grant(ctx workflow.Context) error {
+	out, err := runbook.CallRoles(ctx, r.book, "create the roles", runbook.ARoles.GrantRoles)
+	if r.warn(out.Warnings); out.Changed {
+		r.planner.state.Begun, r.outcome.others = true, append(r.outcome.others, "its roles in the cloud have changed")
+	}
+	rec := &r.cluster.Resolved.Record
+	rec.Due = slices.Concat(rec.Due, plan.Except(plan.DueOf(out.Addons), rec.Due))
+	r.addons.tried = plan.Except(r.addons.tried, plan.Except(out.Addons, r.outcome.failedAddons))
+	return err
+}
+
+func (r cloudRoles) revoke(ctx workflow.Context) error {
+	out, err := runbook.CallRoles(ctx, r.book, "delete former roles", runbook.ARoles.RevokeRoles)
+	r.warn(out.Warnings)
+	return err
+}
+
+func (r cloudRoles) warn(all []string) {
+	for _, why := range all {
+		if w := (plan.Refusal{Field: "spec.iam", Reason: why}); !slices.Contains(r.outcome.warnings, w) {
+			r.outcome.warnings = append(r.outcome.warnings, w)
+		}
+	}
+}
