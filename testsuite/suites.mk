@@ -71,7 +71,7 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 
 # The packages below testsuite that can share one pool. Those that cannot keep two cores busy begin early, and
 # short ones come last.
-E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool images addons gitops backup lifecycle repair alerts buttons console datastore sqlite kine)
+E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool roles images addons gitops backup lifecycle repair alerts buttons console datastore sqlite kine)
 SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/guides e2e/released peers-talos standalone provider programs kine devcloud/machines browser
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
 ON_AWS  := e2e/cloud

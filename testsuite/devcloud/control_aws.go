@@ -123,6 +123,13 @@ func (d *Devcloud) controlIAM(mux *http.ServeMux) {
 		}
 		return d.aws.Roles().Allows(r.PathValue("name"), n)
 	})
+	serve("POST /_devcloud/aws/volumes", func(_ *http.Request, body []byte) (any, error) {
+		var tags []account.Tag
+		if err := json.Unmarshal(body, &tags); err != nil {
+			return nil, err
+		}
+		return d.AWS().Consistent().AddVolume(account.Zones()[0].Name, "", tags).ID, nil
+	})
 	serve("POST /_devcloud/aws/volumes/{id}/snapshots", func(r *http.Request, body []byte) (any, error) {
 		var tags []account.Tag
 		if err := json.Unmarshal(body, &tags); err != nil {

@@ -35,10 +35,19 @@ func (s *Stack) RoleAllows(ctx context.Context, role, action, resource string, k
 
 // AddSnapshot makes a snapshot of a volume on AWS, as a CSI driver does, and returns its id.
 func (s *Stack) AddSnapshot(ctx context.Context, volume string, tags map[string]string) (id string, err error) {
+	return s.addTagged(ctx, "volumes/"+volume+"/snapshots", tags)
+}
+
+// AddVolume does the same for a volume.
+func (s *Stack) AddVolume(ctx context.Context, tags map[string]string) (id string, err error) {
+	return s.addTagged(ctx, "volumes", tags)
+}
+
+func (s *Stack) addTagged(ctx context.Context, route string, tags map[string]string) (id string, err error) {
 	list := []map[string]string{}
 	for k, v := range tags {
 		list = append(list, map[string]string{"key": k, "value": v})
 	}
-	err = s.Cloud(ctx, http.MethodPost, "_devcloud/aws/volumes/"+volume+"/snapshots", list, &id)
+	err = s.Cloud(ctx, http.MethodPost, "_devcloud/aws/"+route, list, &id)
 	return id, err
 }
