@@ -317,6 +317,7 @@ func TestRealAPI(t *testing.T) {
 	t.Run("personal credentials", func(t *testing.T) { personalCredentials(t, c, bundle, url) })
 	t.Run("removed APIs", func(t *testing.T) { removedAPIs(t, c, clientset) })
 	t.Run("control planes", func(t *testing.T) { reservesControlPlanes(t, c, clientset) })
+	t.Run("pods isolated at every moment", func(t *testing.T) { isolatesAtEveryMoment(t, kubeconfig, clientset) })
 
 	t.Run("foreign bundle", func(t *testing.T) {
 		other, err := pki.NewBundle("v1.13", time.Now())
