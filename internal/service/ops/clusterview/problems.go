@@ -61,7 +61,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
-	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips, s.loss, openEndpoint(s.record), lacksRoles(s.record))
+	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
 }
 
 // lacksRoles tells of a cluster that its account has refused roles or an issuer.
@@ -70,6 +70,26 @@ func lacksRoles(rec cluster.Record) []report.Problem {
 		return nil
 	}
 	return []report.Problem{{What: rec.Roles.Lacks, Do: "when the account allows it, or spec.iam.roles asks for less, run: " + remedy.ApplyEdited(remedy.File)}}
+}
+
+// lacksIsolation tells of a cluster of an earlier release that has not got the defaults which keep pods from its keys.
+func lacksIsolation(s ClusterStatus) []report.Problem {
+	has, wanted := s.record.Spec, s.record.Spec.WithIsolation()
+	var can []string
+	if has.Network.PodMetadata != wanted.Network.PodMetadata {
+		can = append(can, "read their node's machine config from the metadata service (spec.network.podMetadata)")
+	}
+	if has.ControlPlane.Namespaces != wanted.ControlPlane.Namespaces {
+		can = append(can, "run on control planes (spec.controlPlane.namespaces)")
+	}
+	if len(can) == 0 || s.record.Phase != cluster.PhaseReady || s.Lifecycle != nil && s.Lifecycle.Running {
+		return nil
+	}
+	do := "the next apply of its file ends that, and its plan says what stops working: " + remedy.ApplyEdited(remedy.File)
+	if source := s.record.Owner.Source; source != "" {
+		do = unfinished{s}.byOwner(remedy.Remedy(fmt.Sprintf("that ends when its source %q next applies its spec", source)))
+	}
+	return []report.Problem{{What: "the cluster lacks the default isolation of pods: those of every namespace can " + strings.Join(can, ", and "), Do: do}}
 }
 
 func openEndpoint(rec cluster.Record) []report.Problem {

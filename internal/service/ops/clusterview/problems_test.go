@@ -1,6 +1,7 @@
 package clusterview
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -108,6 +109,32 @@ func TestOnlyNodesThatMayBeSkippedAreAdvised(t *testing.T) {
 		s.Nodes = []api.NodeRoll{{RolloutNode: upgradeplan.RolloutNode{Name: "a", Role: tc.role, State: upgradeplan.RolloutRunning}, Blocked: true}}
 		if got := unblockAdvice("demo", s); strings.Contains(string(got), "skip-node demo a;") != tc.want {
 			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestAClusterWithoutIsolationIsAProblem(t *testing.T) {
+	onCloud, onPool := cluster.Spec{}, cluster.Spec{Cloud: cluster.Cloud{Provider: "machines", Pool: cluster.Source{File: "pool.yaml"}}}
+	var declined cluster.Spec
+	declined.Network.PodMetadata, declined.ControlPlane.Namespaces = cluster.PodMetadataAllow, cluster.NamespacesAll
+	for name, tc := range map[string]struct {
+		spec         cluster.Spec
+		source, want string
+	}{
+		"on a cloud":        {spec: onCloud, want: `podMetadata.*namespaces.*ichor apply -f FILE$`},
+		"on a pool":         {spec: onPool, want: `can run on control planes.*ichor apply -f FILE$`},
+		"from a source":     {spec: onCloud, source: "fleet", want: `its source "fleet" next applies its spec$`},
+		"with the defaults": {spec: onCloud.WithIsolation(), want: `^$`},
+		"by choice":         {spec: declined, want: `^$`},
+	} {
+		s := ClusterStatus{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Phase: cluster.PhaseReady}
+		s.record.Phase, s.record.Spec, s.record.Owner.Source = s.Phase, tc.spec, tc.source
+		got := ""
+		for _, p := range s.problems(opstest.T0) {
+			got += p.String()
+		}
+		if !regexp.MustCompile(tc.want).MatchString(got) {
+			t.Errorf("%s: %q", name, got)
 		}
 	}
 }

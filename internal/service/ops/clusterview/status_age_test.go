@@ -74,7 +74,7 @@ func TestUnknownIsNeverReady(t *testing.T) {
 			ref := cluster.Ref{Name: "demo", UID: "uid"}
 			s := stateOf("demo", cluster.Record{
 				Ref: ref, Phase: cluster.PhaseReady, GroupWorkflows: []string{cluster.GroupID("demo", "worker")},
-				Spec: cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "worker"}}},
+				Spec: cluster.Spec{NodeGroups: []cluster.NodeGroup{{Name: "worker"}}}.WithIsolation(),
 			})
 			s.unlocked, s.Groups = true, []api.GroupStatus{{
 				GroupFacts: api.GroupFacts{Cluster: ref, Group: "worker"}, Target: 1, Members: []api.GroupMember{{MemberStatus: node}},

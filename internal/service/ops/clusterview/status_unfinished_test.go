@@ -18,6 +18,7 @@ func settled() ClusterStatus {
 		GroupWorkflows: []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker")},
 	}
 	rec.Spec.ControlPlane.Replicas, rec.Spec.NodeGroups = 3, []cluster.NodeGroup{{Name: "worker"}}
+	rec.Spec = rec.Spec.WithIsolation()
 	planes := opstest.WorkerGroup("demo", "cp", 3)
 	planes.Role = cluster.RoleControlPlane
 	for _, m := range planes.Members {
