@@ -49,9 +49,12 @@ func newResolver(c config, st *store.Store) secrets.Resolver {
 			own = append(own, secrets.Ref("file:"+file))
 		}
 	}
-	return resolve.New(resolve.Options{
-		Objects: st, Kube: resolve.NewKube(""), EnvNames: settings.Split(c.SecretEnv), FileRoots: settings.Split(c.SecretFiles), Own: own,
-	})
+	o := resolve.Options{Objects: st, EnvNames: settings.Split(c.SecretEnv), FileRoots: settings.Split(c.SecretFiles), Own: own}
+	// The worker of ichor up runs in no cluster, and the default kubeconfig is its owner's.
+	if os.Getenv("ICHOR_LOCAL_CONFIG") == "" || os.Getenv("KUBECONFIG") != "" {
+		o.Kube = resolve.NewKube("")
+	}
+	return resolve.New(o)
 }
 
 // settingsResolver returns a resolver for the references in the worker's settings.

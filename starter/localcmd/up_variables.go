@@ -42,6 +42,9 @@ func (u *upCommand) saveVariables(ctx context.Context, c *local.Config, protect 
 	}
 	c.Env = u.merge(c.Env, shell, append(local.Referenced(c.CodecKeys), u.needed...)...)
 	c.Name(used, u.env...)
+	if kept := c.LimitFiles(used, u.from != "" || u.adoptStore); len(kept) > 0 {
+		fmt.Fprintf(u.app.Err, "Specs may still refer to these files, while clusters or sources use them: %s\n", strings.Join(kept, ", "))
+	}
 	if missing := used.Missing(c.Env); u.from != "" && len(missing) > 0 {
 		fmt.Fprintf(u.app.Err, "Warning: clusters or sources refer to variables that this shell lacks. Export them, and run: %s\n",
 			remedy.SaveVariables(missing...))

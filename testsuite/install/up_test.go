@@ -101,6 +101,9 @@ func TestUpAndDown(t *testing.T) {
 	if !workerHas("ICHOR_LOCAL_CONFIG="+u.folder.ConfigFile()) || !workerHas("ICHOR_LOCAL_KEY="+u.folder.KeyFile()) {
 		t.Error("the worker does not know the files with its credentials and their key, so a spec could refer to them")
 	}
+	if !workerHas("ICHOR_SECRET_FILES=/etc/ichor") {
+		t.Error("a spec could refer to every file of the owner")
+	}
 	writeScript(t, worker, fmt.Sprintf(`NEWER=1 exec '%s/ichor-worker' "$@"`, bin))
 	restarted("an update", func() { u.ichor(0, "restarted", up...) }, local.Worker)
 	restarted("a crash of the worker", func() {

@@ -42,6 +42,9 @@ type Config struct {
 	Env Env `json:"env,omitempty"`
 	// Named are the variables of Env that people have asked for, and that nothing has needed yet.
 	Named []string `json:"named,omitempty"`
+	// LimitsFiles is false in the files of older releases, whose specs could refer to every file. Files are the exceptions: see LimitFiles.
+	LimitsFiles bool     `json:"limitsFiles,omitempty"`
+	Files       []string `json:"files,omitempty"`
 	// Clear says that the file is not encrypted, as those of 0.8.0. Up ends that, but a failed Up puts back what that release can read.
 	Clear bool `json:"-"`
 }

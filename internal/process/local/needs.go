@@ -3,6 +3,7 @@ package local
 import (
 	"encoding/json"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ type Needs struct {
 	referred, identities []string
 	// prefixes are those of the clouds whose SDK reads its settings.
 	prefixes []string
+	// files are the paths in references.
+	files []string
 }
 
 var (
@@ -35,6 +38,9 @@ func union(a []string, b ...string) []string {
 func (n *Needs) Add(cloud string, settings any) {
 	text, err := json.Marshal(settings)
 	n.Partial, n.referred = n.Partial || err != nil, union(n.referred, Referenced(string(text))...)
+	for _, m := range fileReference.FindAllSubmatch(text, -1) {
+		n.files = union(n.files, path.Clean(string(m[1])))
+	}
 	finds := chain.Match(text)
 	for _, k := range catalog.Clouds() {
 		if k.Chain && (k.Name == cloud || cloud == "" && finds) {

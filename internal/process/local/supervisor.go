@@ -57,6 +57,7 @@ func fileVersion(name string) string {
 func (c *Config) workerEnv() Env {
 	return c.Env.Merge(Env{
 		"ICHOR_STORE": c.Store, "ICHOR_STORE_KEY": c.StoreKey, "ICHOR_TASK_QUEUE": c.TaskQueue, CodecKeysVariable: c.CodecKeys,
+		secretFilesVariable: c.secretFiles(),
 	})
 }
 

@@ -41,8 +41,8 @@ type Options struct {
 	Kube SecretReader
 	// EnvNames, when not nil, are the only environment variables that are read.
 	EnvNames []string
-	// FileRoots, when not nil, are the folders out of which files are read;
-	// symbolic links may not lead outside. They are none by default once EnvNames
+	// FileRoots, when not nil, are the files that are read, and the folders out of which they are;
+	// symbolic links may not lead outside a folder. They are none by default once EnvNames
 	// are given: a file such as a shell's profile holds variables, too.
 	FileRoots []string
 	// Own are the references of the settings of this process, such as payload
@@ -164,7 +164,7 @@ func (r *Resolver) file(name string) (secrets.Value, error) {
 // openFile opens name, below one of the roots when there are any. Names that
 // would block on opening (a pipe without a writer) are refused before.
 func (r *Resolver) openFile(name string) (*os.File, error) {
-	if r.o.FileRoots == nil {
+	if r.o.FileRoots == nil || slices.Contains(r.o.FileRoots, name) {
 		info, err := os.Stat(name)
 		if err != nil {
 			return nil, err
@@ -186,8 +186,8 @@ func (r *Resolver) openFile(name string) (*os.File, error) {
 		f, err := openIn(root, rel)
 		return f, errors.Join(err, root.Close())
 	}
-	return nil, fault.New(fault.Unsafe, "",
-		"the file is outside the folders that specs may read secrets from; --secret-files lists them, and with only --secret-env no folder is allowed")
+	return nil, fault.New(fault.Unsafe, "", "the file is outside the folders that specs may read secrets from; "+
+		"--secret-files or ICHOR_SECRET_FILES lists them, and with only --secret-env no folder is allowed")
 }
 
 func openIn(root *os.Root, rel string) (*os.File, error) {
