@@ -106,7 +106,7 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 	if err != nil {
 		return err
 	}
-	if err := a.Config.Local.PassCredentials(ctx, a.Err, cli.SpecNeeds(l.Cluster.Spec)); err != nil {
+	if err := a.Config.Local.PassCredentialsToPlan(ctx, a.Err, cli.SpecNeeds(l.Cluster.Spec)); err != nil {
 		return err
 	}
 	t, err := a.Temporal.Dial(ctx)
@@ -126,6 +126,9 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 	}
 	if err == nil {
 		err = u.secureStore(ctx, a, st, p)
+	}
+	if err == nil {
+		err = a.Config.Local.PassCredentials(ctx, a.Err, cli.SpecNeeds(l.Cluster.Spec))
 	}
 	if err != nil {
 		return err

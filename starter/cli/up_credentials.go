@@ -99,38 +99,69 @@ func WarnOfOtherValues(w io.Writer, names []string) {
 	}
 }
 
-// PassCredentials gives the local worker, if there is one, this shell's variables that are needed. Once the store has clusters it only
-// adds variables: another value could select another cloud account, in which their machines seem to be gone.
-// It comes before the confirmation, since the worker needs the credentials for the plan.
+// PassCredentials gives the local worker, if there is one, this shell's variables that are needed. Once the store has clusters it replaces no
+// value that is in use: another one could select another cloud account, in which their machines seem to be gone.
 func (l *localInstallation) PassCredentials(ctx context.Context, w io.Writer, needs local.Needs) error {
-	return l.pass(ctx, w, needs, false)
+	return l.pass(ctx, w, needs, forUse)
 }
 
 // PassCredentialsAhead is PassCredentials for a cluster that a later command creates. Until then, ichor up does not remove them.
 func (l *localInstallation) PassCredentialsAhead(ctx context.Context, w io.Writer, needs local.Needs) error {
-	return l.pass(ctx, w, needs, true)
+	return l.pass(ctx, w, needs, forLater)
 }
 
-func (l *localInstallation) pass(ctx context.Context, w io.Writer, needs local.Needs, ahead bool) error {
+// PassCredentialsToPlan is PassCredentials before a confirmation. It does not count as their first use.
+func (l *localInstallation) PassCredentialsToPlan(ctx context.Context, w io.Writer, needs local.Needs) error {
+	return l.pass(ctx, w, needs, forPlan)
+}
+
+// purpose is what credentials are passed for.
+type purpose int
+
+const (
+	forUse purpose = iota
+	forLater
+	forPlan
+)
+
+// correctable returns the named variables that have another value in the shell, such as a mistyped token, and that nothing uses. An operation
+// may have a spec that is not recorded yet.
+func (l *localInstallation) correctable(ctx context.Context, used local.Needs, shell local.Env, names []string) []string {
+	spare := (&local.Config{Env: l.saved.Env, CodecKeys: l.saved.CodecKeys}).Unused(used)
+	spare = slices.DeleteFunc(spare, func(name string) bool { return !slices.Contains(names, name) || shell[name] == l.saved.Env[name] })
+	if len(spare) == 0 || !l.isIdle(ctx) {
+		return nil
+	}
+	return spare
+}
+
+func (l *localInstallation) pass(ctx context.Context, w io.Writer, needs local.Needs, why purpose) error {
 	if l == nil || !l.Folder.State(local.Supervisor).Running {
 		return nil
 	}
 	shell, current := local.Shell(), l.Folder.State(local.Supervisor).Private
-	names, firstUse := needs.In(shell), current && !ahead && slices.ContainsFunc(l.saved.Named, needs.Has)
+	names, firstUse := needs.In(shell), current && why == forUse && slices.ContainsFunc(l.saved.Named, needs.Has)
 	if len(l.saved.Env.Outdated(shell, names...)) == 0 && !firstUse {
 		return nil
 	}
 	used, inUse := UsedVariables(ctx, l.saved)
+	var corrected []string
+	if inUse {
+		corrected = l.correctable(ctx, used, shell, names)
+	}
 	update := func(c local.Config) *local.Config {
 		if inUse {
-			c.Env = c.Env.Complete(c.Env.Protect(shell, used, nil), names...)
+			offered := c.Env.Protect(shell, used, corrected)
+			c.Env = c.Env.Replace(offered, corrected...).Complete(offered, names...)
 		} else {
 			c.Env = c.Env.Merge(shell, names...)
 		}
-		if ahead {
+		switch why {
+		case forLater:
 			c.Name(used, names...)
-		} else {
+		case forUse:
 			c.Name(needs)
+		case forPlan:
 		}
 		return &c
 	}

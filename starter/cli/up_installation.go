@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/process/local"
 	"github.com/ichor-project/ichor/internal/secrets/store"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
@@ -23,6 +25,8 @@ type localInstallation struct {
 	Folder local.Folder
 	saved  *local.Config
 	warned bool
+	// settings are those of the command.
+	settings *Config
 }
 
 // LocalFolder returns the folder of ichor up.
@@ -67,7 +71,7 @@ func (c *Config) findLocal() error {
 
 // UseLocal completes the settings with those of ichor up.
 func (c *Config) UseLocal(f local.Folder, saved *local.Config) {
-	c.Local = &localInstallation{Folder: f, saved: saved}
+	c.Local = &localInstallation{Folder: f, saved: saved, settings: c}
 	c.Store, c.StoreKey, c.CodecKeys = cmp.Or(c.Store, saved.Store), cmp.Or(c.StoreKey, saved.StoreKey), cmp.Or(c.CodecKeys, saved.CodecKeys)
 	if c.TaskQueue == api.TaskQueue {
 		c.TaskQueue = saved.TaskQueue
@@ -87,6 +91,21 @@ func (l *localInstallation) address() (string, error) {
 			"the local installation is not running. To use your own Temporal, set TEMPORAL_ADDRESS; otherwise start it with: %s", remedy.Up())
 	}
 	return s.Address, nil
+}
+
+// isIdle reports whether Temporal is known to run no operation.
+func (l *localInstallation) isIdle(ctx context.Context) bool {
+	settings := *l.settings
+	settings.Local = &localInstallation{Folder: l.Folder, warned: true}
+	t, err := (&Connection{cfg: &settings, ui: &Terminal{Err: io.Discard}}).Dial(ctx)
+	if err != nil {
+		return false
+	}
+	defer t.Close()
+	ctx, cancel := context.WithTimeout(ctx, runs.QueryTimeout)
+	defer cancel()
+	running, err := runs.ListRunning(ctx, t, api.AttrKind.GetName()+" = 'lifecycle'")
+	return err == nil && len(running) == 0
 }
 
 // warnIfOutdated says once that the worker has another version than this command or, if the command has a spec, other credentials.

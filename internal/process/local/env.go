@@ -92,9 +92,13 @@ func (e Env) settings() (names []string) {
 // Merge returns e, updated from a shell: the worker's settings, the variables already in e, and the named ones. An identity on a cloud is taken
 // as a whole. A variable that the shell lacks keeps its value, so credentials survive a reboot.
 func (e Env) Merge(shell Env, names ...string) Env {
-	out := Env{}
+	return e.Replace(shell, slices.AppendSeq(slices.Concat(names, shell.settings()), maps.Keys(e))...)
+}
+
+// Replace is Merge for the named variables alone.
+func (e Env) Replace(shell Env, names ...string) Env {
+	out, names := Env{}, slices.Clone(names)
 	maps.Copy(out, e)
-	names = slices.AppendSeq(slices.Concat(names, shell.settings()), maps.Keys(e))
 	for _, name := range names {
 		if of, _ := cloudOf(name); identityOf(name) != nil && slices.ContainsFunc(of.IdentityKeys, func(key string) bool { return shell[key] != "" }) {
 			maps.DeleteFunc(out, func(part, _ string) bool { return slices.Contains(of.Identity, part) })
