@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/process/local"
+	"github.com/ichor-project/ichor/internal/process/owner"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -92,6 +93,12 @@ func (l *localInstallation) address() (string, error) {
 	}
 	return s.Address, nil
 }
+
+// TrustedAccounts says what TrustsAll means.
+const TrustedAccounts = owner.TrustVariable + " is set, so every account of this machine can delete your clusters and read their credentials"
+
+// TrustsAll reports whether there is an installation, and every account of the machine can use it.
+func (l *localInstallation) TrustsAll() bool { return l != nil && l.saved.TrustsAll() }
 
 // isIdle reports whether Temporal is known to run no operation.
 func (l *localInstallation) isIdle(ctx context.Context) bool {

@@ -23,6 +23,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/connect"
 	"github.com/ichor-project/ichor/internal/process/installation"
+	"github.com/ichor-project/ichor/internal/process/owner"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
@@ -119,6 +120,12 @@ func (e *doctor) all(ctx context.Context, l *cli.Loaded) {
 	st := e.store(ctx)
 	if st != nil {
 		defer func() { _ = st.Close() }() // nothing is buffered
+	}
+	if e.app.Config.Local.TrustsAll() {
+		e.findings = append(e.findings, finding{
+			Name: "accounts", State: report.StateWarning, Detail: cli.TrustedAccounts,
+			Remedy: "to end that, run: " + remedy.ForgetVariables(owner.TrustVariable),
+		})
 	}
 	if l != nil {
 		e.spec(ctx, st, *l)

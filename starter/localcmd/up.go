@@ -19,6 +19,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/process/local"
+	"github.com/ichor-project/ichor/internal/process/owner"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/starter/cli"
@@ -137,6 +138,9 @@ func (u *upCommand) run(ctx context.Context) error {
 	if err == nil {
 		if err := u.removeUnused(ctx, c, &r); err != nil {
 			fmt.Fprintf(u.app.Err, "Warning: unused credentials stay saved until the next start: %v\n", err)
+		}
+		if c.TrustsAll() {
+			fmt.Fprintf(u.app.Err, "Warning: %s. To end that, run: %s\n", cli.TrustedAccounts, remedy.ForgetVariables(owner.TrustVariable))
 		}
 		outdated := c.Env.Outdated(local.Shell(), u.needed...)
 		cli.WarnOfOtherValues(u.app.Err, slices.DeleteFunc(outdated, func(name string) bool { return slices.Contains(u.unset, name) }))

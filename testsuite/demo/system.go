@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -366,6 +367,9 @@ func (d demo) nodes(ctx context.Context, s *system) error {
 }
 
 func (d demo) next(s *system) {
+	if slices.Contains(s.Env, owner.TrustVariable+"=true") {
+		fmt.Println("\nWarning: every account of this machine can use the demo and its simulated clouds; see docs/guides/local.md.")
+	}
 	fmt.Printf(`
 The console:    %s
 Watch the run:  %s/namespaces/default/workflows/cluster%%2Fdemo%%2Flifecycle

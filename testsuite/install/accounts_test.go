@@ -251,7 +251,14 @@ func TestWithoutNamespaces(t *testing.T) {
 	u.program = filepath.Join(bin, "ichor")
 	u.ichor(0, "No clusters", "list")
 	u.wantStatus(http.StatusOK, 0, nil, "GET", u.folder.State(local.Temporal).UI+"/api/v1/namespaces")
+	const warning = owner.TrustVariable + " is set, so every account"
+	if _, out := u.try(u.program, "doctor"); !strings.Contains(out, warning) {
+		t.Errorf("ichor doctor does not warn:\n%s", out)
+	}
+	u.ichor(0, warning, "up")
 	u.ichor(0, "stopped", "down") // the supervisor has the limit
-	u.ichor(0, "Ichor is running.", "up", "--unset", owner.TrustVariable)
+	if out := u.ichor(0, "Ichor is running.", "up", "--unset", owner.TrustVariable); strings.Contains(out, warning) {
+		t.Errorf("the warning stays:\n%s", out)
+	}
 	u.wantOnlyGuardedPorts()
 }

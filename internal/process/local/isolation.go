@@ -44,12 +44,13 @@ func (f Folder) TemporalAddress() string {
 	return (&url.URL{Scheme: "unix", Path: f.path(frontendSocket)}).String()
 }
 
-func (c *Config) trustsAll() bool { return owner.TrustsAll(c.Env[owner.TrustVariable]) }
+// TrustsAll reports whether every account of the machine may use the installation.
+func (c *Config) TrustsAll() bool { return owner.TrustsAll(c.Env[owner.TrustVariable]) }
 
 // command returns the process that calls Run.
 func (i Isolation) command(c *Config, step string) (*exec.Cmd, error) {
 	cmd := &exec.Cmd{Path: c.Ichor, Args: []string{c.Ichor, "up", "--" + StepFlag, step}, Env: i.Folder.supervisorEnv().environ(), SysProcAttr: tiedToParent()}
-	if c.trustsAll() {
+	if c.TrustsAll() {
 		return cmd, nil
 	}
 	return cmd, isolate(cmd.SysProcAttr)
@@ -62,7 +63,7 @@ func (i Isolation) Check(c *Config) error {
 		return fault.New(fault.Unavailable, op, "the path %s is %d bytes too long for Temporal's socket; move the folder within its disk, and set %s",
 			i.Folder, excess, FolderVariable)
 	}
-	if c.trustsAll() {
+	if c.TrustsAll() {
 		return nil
 	}
 	var out []byte
@@ -90,7 +91,7 @@ func (i Isolation) Run(ctx context.Context, step string) error {
 		return raiseLoopback()
 	}
 	c, err := f.savedConfig()
-	if err == nil && !c.trustsAll() {
+	if err == nil && !c.TrustsAll() {
 		err = raiseLoopback()
 	}
 	if err != nil {

@@ -30,7 +30,7 @@ func (c *Config) digest(p Process) string {
 	parts := []any{c.Temporal, c.Port}
 	switch p {
 	case Temporal:
-		if c.trustsAll() {
+		if c.TrustsAll() {
 			parts = append(parts, owner.TrustVariable)
 		}
 	case Supervisor:
