@@ -56,6 +56,7 @@ type Server struct {
 	directories        *directories
 	limits             *limits
 	pages              *pages
+	logReads           recordedReads
 
 	// table has the routes by method and pattern.
 	table   map[string]route
