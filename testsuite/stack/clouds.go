@@ -177,6 +177,15 @@ func (c Cloud) Credentials(secret func(what string) string) (reference string, s
 	return c.credentials(secret)
 }
 
+// SecondCredentials is Credentials for ones that Accept takes beside those of the worker.
+func (c Cloud) SecondCredentials(secret func(what string) string) (reference string, settings map[string]string) {
+	reference, settings = c.credentials(secret)
+	for name, value := range settings {
+		settings[name] = strings.ReplaceAll(value, workerKey, secondKey)
+	}
+	return reference, settings
+}
+
 // Accept has the emulated account take the credentials in settings.
 func (c Cloud) Accept(ctx context.Context, s *Stack, settings map[string]string) error {
 	return c.accept(ctx, s, settings)

@@ -214,17 +214,20 @@ func lackCapacity(ctx context.Context, s *Stack, what string) error {
 	return s.SetAWS(ctx, "capacity", map[string]int{what: 0})
 }
 
-// workerKey is the id of the worker's key.
-const workerKey = "AKIADEVCLOUDWORKER00"
+// The ids of the worker's key, and of one that the account has beside it.
+const (
+	workerKey = "AKIADEVCLOUDWORKER00"
+	secondKey = "AKIADEVCLOUDSECOND00"
+)
 
-// acceptKeys gives the worker's key another secret.
+// acceptKeys gives one of these keys another secret, which revokes its previous one.
 func acceptKeys(ctx context.Context, s *Stack, settings map[string]string) error {
 	var key struct{ AccessKeyID, SecretAccessKey, SessionToken string }
 	if err := json.Unmarshal([]byte(settings["AWS_CREDENTIALS"]), &key); err != nil {
 		return err
 	}
 	all := maps.Clone(s.awsKeys)
-	if all[key.AccessKeyID] == "" {
+	if all[key.AccessKeyID] == "" && key.AccessKeyID != secondKey {
 		return fmt.Errorf("devcloud knows no key %s", key.AccessKeyID)
 	}
 	all[key.AccessKeyID] = key.SecretAccessKey + ":" + key.SessionToken

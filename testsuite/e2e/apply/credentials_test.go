@@ -11,7 +11,7 @@ import (
 // otherCredentials gives a cluster another reference for credentials, creates a machine with them, and takes them back.
 func otherCredentials(e *e2e.Edited) {
 	s, spec := e.System, e.Cluster
-	reference, settings := s.Provider.Credentials(func(string) string { return "renewed-for-" + changed })
+	reference, settings := s.Provider.SecondCredentials(func(string) string { return "renewed-for-" + changed })
 	if err := s.Provider.Accept(s.T.Context(), s.Stack, settings); err != nil {
 		s.T.Fatal(err)
 	}
