@@ -283,6 +283,9 @@ type KubeAPI interface {
 	// Ready returns nil when the API serves requests.
 	Ready(ctx context.Context) error
 	EnsureSecret(ctx context.Context, namespace, name, key string, value secrets.Value) error
+	// EnsureCredentials is EnsureSecret for a key that pods read when they start. If it replaces a value, the workloads that name the Secret
+	// roll out again, once. It returns these workloads, also if nothing has changed.
+	EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]cluster.WorkloadRef, error)
 	// Apply sends manifests by server-side apply.
 	Apply(ctx context.Context, name string, manifest []byte) error
 	// Prune deletes the objects of former manifests that the current ones lack, and returns what became

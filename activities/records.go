@@ -33,6 +33,8 @@ type Records struct {
 	// Claims and Clouds may be nil in tests of other activities.
 	Claims MachineClaims
 	Clouds Clouds
+	// References may be nil in tests with one cluster.
+	References secrets.Resolver
 	// Namespace returns the id of the activity's Temporal namespace. It may be nil in tests of other activities.
 	Namespace func(context.Context) (string, error)
 	// Now returns the time for records.
@@ -99,7 +101,8 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		}
 		return OpenRecordResult{Record: old, Ready: old.Phase == cluster.PhaseReady, Resumed: old.Ref.UID != in.UID}, nil
 	}
-	if err := cmp.Or(RefuseUsedVIP(ctx, r.Store, name, spec.Spec), HaveBodies(ctx, r, spec)); err != nil {
+	sharing := Sharing{Store: r.Store, Secrets: r.References, Clouds: r.Clouds}
+	if err := cmp.Or(RefuseUsedVIP(ctx, r.Store, name, spec.Spec), HaveBodies(ctx, r, spec), sharing.Refuse(ctx, name, spec.Spec)); err != nil {
 		return out, err
 	}
 	now := r.Now().UTC()

@@ -61,9 +61,11 @@ type ForgetClusterInput struct {
 type ForgetClusterResult struct {
 	// Kept are policies that Ichor has attached to roles and could not detach, each with the reason.
 	Kept []string `json:"kept,omitempty"`
+	// Credentials are those that Ichor has created for the cluster and could not delete, with the reason.
+	Credentials []string `json:"credentials,omitempty"`
 }
 
-// ForgetCluster detaches the policies that were attached for the addons of a cluster, deletes its roles, PKI bundle, configs and files,
+// ForgetCluster detaches the policies that were attached for the addons of a cluster, deletes its roles or cloud credential, PKI bundle, configs and files,
 // and sets the record's phase to deleted. Its backups stay for the time that the spec says. Safe to repeat. Errors: Unsafe
 // while the cluster is ready.
 func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (ForgetClusterResult, error) {
@@ -85,6 +87,9 @@ func (r *Records) ForgetCluster(ctx context.Context, in ForgetClusterInput) (For
 		if out.Kept, err = r.Policies.DetachAll(ctx, rec); err != nil {
 			return out, err
 		}
+	}
+	if out.Credentials, err = (revocation{store: r.Store, clouds: r.Clouds, rec: rec}).run(ctx); err != nil {
+		return out, err
 	}
 	if err := EndBackups(ctx, r.Backups, rec, r.Now()); err != nil {
 		return out, err

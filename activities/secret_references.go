@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
 	"github.com/ichor-project/ichor/internal/secrets"
@@ -22,30 +23,71 @@ type SecretValues struct {
 	Spec  cluster.Spec
 }
 
-// Of returns the value of a Secret. Errors: those of its reference, or of the cloud that writes it.
+// Of returns the value of a Secret. It creates nothing. Errors: those of its reference, or of the cloud that writes it; NotFound with the
+// reason NotIssued if the cluster has had a credential of its own, and the cloud lacks the one that it should have now.
 func (v SecretValues) Of(ctx context.Context, s cluster.KubeSecret) (secrets.Value, error) {
-	credentials, ok := s.CloudCredentials()
-	if !ok {
+	if _, ok := s.CloudCredentials(); !ok {
 		return v.Secrets.Resolve(ctx, secrets.Ref(s.From))
 	}
-	access := v.Spec.Cloud
-	access.Credentials = credentials
-	p, account, err := v.Clouds.Open(ctx, access)
+	files, err := v.writer(ctx, s)
 	if err != nil {
 		return secrets.Value{}, err
 	}
+	var own cloud.Credential
+	if issuer, ok := files.(cloud.CredentialIssuer); ok && s.WantsOwn() && v.Store != nil {
+		if own, err = findCredential(ctx, v.Store, v.Ref, issuer); err != nil {
+			return secrets.Value{}, err
+		}
+	}
+	return v.file(ctx, files, s, own)
+}
+
+// writer opens the account that writes a Secret.
+func (v SecretValues) writer(ctx context.Context, s cluster.KubeSecret) (cloud.ControllerConfigurer, error) {
+	access := v.Spec.Cloud
+	access.Credentials, _ = s.CloudCredentials()
+	p, account, err := v.Clouds.Open(ctx, access)
+	if err != nil {
+		return nil, err
+	}
 	files, ok := p.(cloud.ControllerConfigurer)
 	if !ok {
-		return secrets.Value{}, fault.New(fault.Invalid, "open cloud", "cloud %q has no files for its controllers", access.Provider)
+		return nil, fault.New(fault.Invalid, "open cloud", "cloud %q has no files for its controllers", access.Provider)
 	}
-	if err := v.ownAccount(ctx, p, account); err != nil {
-		return secrets.Value{}, err
-	}
-	spec := cloud.ControllerSpec{Cluster: v.Ref, Network: v.Spec.Network}
+	return files, v.ownAccount(ctx, p, account)
+}
+
+// file has the credentials of the account if own is zero.
+func (v SecretValues) file(ctx context.Context, files cloud.ControllerConfigurer, s cluster.KubeSecret, own cloud.Credential) (secrets.Value, error) {
+	spec := cloud.ControllerSpec{Cluster: v.Ref, Network: v.Spec.Network, Credential: own}
 	if lb := v.Spec.Endpoint.LoadBalancer; lb != nil {
 		spec.LoadBalancerProvider = lb.Provider
 	}
 	return files.ControllerFile(ctx, s.Key, spec)
+}
+
+// Set sets a Secret of the recorded spec in the cluster. Controllers restart if they get other credentials. Safe to repeat.
+func (v SecretValues) Set(ctx context.Context, api KubeAPI, s cluster.KubeSecret) error {
+	if s.WantsOwn() {
+		return v.setOwn(ctx, api, s)
+	}
+	value, err := v.Of(ctx, s)
+	if err != nil {
+		return v.unresolved(s, err)
+	}
+	if !controllerOf(v.Spec).HasCredentials(s) {
+		return api.EnsureSecret(ctx, s.Namespace, s.Name, s.Key, value)
+	}
+	return v.handOver(ctx, api, s, value, cloud.Credential{}, "")
+}
+
+func (v SecretValues) unresolved(s cluster.KubeSecret, err error) error {
+	return fault.New(fault.KindOf(err), "resolve secret", "spec.secrets[%d].from: %v", slices.Index(v.Spec.Secrets, s), err)
+}
+
+func controllerOf(spec cluster.Spec) catalog.Controller {
+	k, _ := catalog.Named(spec.Cloud.Provider)
+	return k.Defaults.Controller
 }
 
 // ownAccount refuses another account than the cluster's. A controller finds no machine there, and deletes the Nodes that are not ready.
@@ -63,7 +105,7 @@ func (v SecretValues) ownAccount(ctx context.Context, p cloud.Provider, account 
 // Check fails if the reference of a Secret cannot be read, or is new and names a file that another tool has encrypted. One that is
 // in use passes, so that it stops neither another change nor a recovery.
 func (v SecretValues) Check(ctx context.Context, s cluster.KubeSecret, inUse []cluster.KubeSecret) error {
-	if s.From == cluster.FromCloud+v.Spec.Cloud.Credentials {
+	if from, ok := s.CloudCredentials(); ok && from == v.Spec.Cloud.Credentials {
 		return nil // the check of the account reports these problems, with the fields that people have written
 	}
 	value, err := v.Of(ctx, s)

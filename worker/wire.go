@@ -83,7 +83,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	sharedRoles := addons.Policies{Clouds: accounts, Store: kept}
 	ownRoles := roles.Account{Store: kept, Clouds: accounts, KeySet: talos.TokenKeySet, Timing: c.Timing}
 	records := &activities.Records{
-		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now, Clouds: accounts,
+		Store: kept, Checker: checker{st}, Configs: configs, Secrets: sys.Rotating, Backups: stores, Now: time.Now, Clouds: accounts, References: resolver,
 		Policies: sharedRoles, Roles: ownRoles, Namespace: kept.namespace, Claims: st.Claims(), Databases: databases,
 	}
 	return workflows.Activities{

@@ -110,7 +110,8 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 			out = append(out, activities.LackOf(fmt.Sprintf("spec.secrets[%d].from", i), err))
 		}
 	}
-	return append(out, unreadableReceivers(ctx, c.Secrets, spec.Notify)...), nil
+	shared, err := activities.Sharing{Store: c.Store, Secrets: c.Secrets, Clouds: c.Clouds}.Check(ctx, in.Name, spec)
+	return slices.Concat(out, shared, unreadableReceivers(ctx, c.Secrets, spec.Notify)), err
 }
 
 // awaitsControlPlanes reports whether it is certain that a creation or recovery has yet to make a cluster's control planes. Those that

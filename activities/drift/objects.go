@@ -150,6 +150,12 @@ func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 	case fault.Is(err, fault.Unavailable, fault.RateLimited):
 		c.unknown("Secret "+activities.SecretName(s), err)
 		return
+	case fault.Is(err, fault.NotFound) && fault.ReasonOf(err) == fault.NotIssued:
+		c.add(driftplan.Difference{
+			Where: "Secret " + s.Namespace + "/" + s.Name, What: "is outdated: " + fault.MessageOf(err),
+			Remedy: driftplan.RemedyRestore, Check: plan.CheckSecrets,
+		})
+		return
 	case err == nil:
 		object["data"] = map[string][]byte{s.Key: bytes.TrimRight(value.Reveal(), "\r\n")} // as EnsureSecret sets it
 	}

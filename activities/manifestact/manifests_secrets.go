@@ -6,7 +6,6 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/attempt"
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
@@ -19,13 +18,18 @@ type SetKubeSecretsInput struct {
 	Before []cluster.KubeSecret `json:"before,omitempty"`
 }
 
+// OnlyOwnCredential returns the input that sets only the Secret with the cluster's own cloud credential.
+func OnlyOwnCredential(ref cluster.Ref, spec cluster.Spec) SetKubeSecretsInput {
+	return SetKubeSecretsInput{Ref: ref, Before: slices.DeleteFunc(slices.Clone(spec.Secrets), cluster.KubeSecret.WantsOwn)}
+}
+
 // SetKubeSecretsResult names the keys that were set, as "namespace/name#key".
 type SetKubeSecretsResult struct {
 	Set []string `json:"set,omitempty"`
 }
 
 // SetKubeSecrets sets the changed Kubernetes Secrets of the record's spec. It keeps their other keys, and
-// deletes nothing. Safe to repeat. Errors: those of the reference, naming its field.
+// deletes only the cloud credentials that new ones replace. Safe to repeat. Errors: those of the reference, naming its field.
 func (a *Manifests) SetKubeSecrets(ctx context.Context, in SetKubeSecretsInput) (SetKubeSecretsResult, error) {
 	defer attempt.Heartbeat(ctx, "setting secrets")()
 	var out SetKubeSecretsResult
@@ -45,11 +49,7 @@ func (a *Manifests) secretValues(rec cluster.Record) activities.SecretValues {
 func SetSecrets(ctx context.Context, from activities.SecretValues, api activities.KubeAPI, list []cluster.KubeSecret) ([]string, error) {
 	var out []string
 	for _, s := range list {
-		value, err := from.Of(ctx, s)
-		if err != nil {
-			return out, fault.New(fault.KindOf(err), "resolve secret", "spec.secrets[%d].from: %v", slices.Index(from.Spec.Secrets, s), err)
-		}
-		if err := api.EnsureSecret(ctx, s.Namespace, s.Name, s.Key, value); err != nil {
+		if err := from.Set(ctx, api, s); err != nil {
 			return out, err
 		}
 		out = append(out, activities.SecretName(s))

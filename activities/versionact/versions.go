@@ -212,7 +212,7 @@ func (v *Versions) resolveSpec(ctx context.Context, rec cluster.Record, in Resol
 	if len(problems) > 0 {
 		return cluster.Spec{}, "", fault.Wrap(fault.Invalid, "check the upgrade", problems)
 	}
-	return checked.Spec, digest, nil
+	return checked.Spec, digest, v.refuseShared(ctx, rec, in.Change, checked.Spec)
 }
 
 // lockedOut reports administrators without this worker, as far as it knows its own address: behind

@@ -106,6 +106,15 @@ func (v *Versions) unresolved(ctx context.Context, was, want cluster.Spec) (acti
 	return out, nil
 }
 
+// refuseShared refuses a spec whose controllers share credentials without a consent. Changes without a spec go on, as do those that an earlier
+// release has read, unless they change Secrets.
+func (v *Versions) refuseShared(ctx context.Context, rec cluster.Record, c wire.UpgradeChange, want cluster.Spec) error {
+	if c.Spec == nil || !want.HasIsolation() && len(plan.ChangedSecrets(rec.Spec.Secrets, want.Secrets)) == 0 {
+		return nil
+	}
+	return activities.Sharing{Store: v.Store, Secrets: v.Secrets, Clouds: v.Clouds}.Refuse(ctx, rec.Ref.Name, want)
+}
+
 // sameConfig reports whether the configs of two specs differ only in versions.
 func sameConfig(a, b cluster.Spec) bool {
 	return reflect.DeepEqual(activities.ConfigOnly(a, b), activities.ConfigOnly(b, a))

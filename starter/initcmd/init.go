@@ -93,6 +93,7 @@ func addInitFlags(f *pflag.FlagSet) {
 	words := cli.CloudWordsOf(catalog.Clouds())
 	f.String("cloud", "", "cloud provider: "+words.Names)
 	f.String("credentials", "", "reference to the cloud credentials (default: "+words.Credentials+")")
+	f.String(shareFlag, "", "yes: let the cluster's controllers hold the same cloud credentials as those of another cluster (default: no)")
 	f.String("region", "", "region (default on "+words.Regional+": that of --zone, "+words.RegionVariables+"; elsewhere that of the credentials)")
 	f.String("zone", "", "zone of the machines (default: the account's first zone)")
 	f.String("public-network", "", "network of the public addresses, if the account has several")
@@ -203,23 +204,33 @@ func (s *setup) run(ctx context.Context, specs specfile.Reader) (initResult, err
 	if err := s.questions(ctx); err != nil {
 		return initResult{}, s.ended(ctx, err)
 	}
-	text, write := s.render(), func(text []byte) error { return writeNewFile(s.file, text) }
+	write := func(text []byte) error { return writeNewFile(s.file, text) }
 	if s.pool != nil {
 		specs.Files, write = unwrittenPool(s.pool.poolFile()), s.pool.write
 	}
-	l, err := specs.Read(ctx, text)
-	var result initResult
-	if err == nil {
-		result = s.review(ctx, l, specs)
-		err = ctx.Err()
+	result, err := checkAnswers(ctx, s, specs)
+	if i := slices.IndexFunc(result.Warnings, func(w plan.Refusal) bool { return w.Field == cluster.ShareField }); err == nil && i >= 0 && s.asks(shareFlag) {
+		if err = askSharing(ctx, s, result.Warnings[i].Reason); err == nil && s.spec.Cloud.ShareCredentials {
+			result, err = checkAnswers(ctx, s, specs)
+		}
 	}
 	if err == nil {
-		err = write(text)
+		err = write(s.render())
 	}
 	if err != nil && s.interactive {
 		fmt.Fprintf(s.out, "\nTo try again with the same answers: %s\n", remedy.InitAgain(s.name, s.answers...))
 	}
 	return result, s.ended(ctx, err)
+}
+
+// checkAnswers reads and reviews the spec of the answers.
+func checkAnswers(ctx context.Context, s *setup, specs specfile.Reader) (initResult, error) {
+	l, err := specs.Read(ctx, s.render())
+	if err != nil {
+		return initResult{}, err
+	}
+	result := s.review(ctx, l, specs)
+	return result, ctx.Err()
 }
 
 // ended returns the error of a run that has written nothing.

@@ -126,11 +126,14 @@ func renderAddons(addons []cluster.Addon, line func(comment, format string, args
 func (s *setup) cloudFields() string {
 	c := s.spec.Cloud
 	place := "zone: " + cli.YAMLScalar(c.Zone) + yamlField("region", c.Region)
-	switch {
-	case s.pool != nil:
+	if s.pool != nil {
 		return "pool: {file: " + cli.YAMLScalar(c.Pool.File) + "}"
-	case c.Credentials != s.cloud.Defaults.Credentials:
-		return place + yamlField("credentials", c.Credentials)
+	}
+	if c.Credentials != s.cloud.Defaults.Credentials {
+		place += yamlField("credentials", c.Credentials)
+	}
+	if c.ShareCredentials {
+		place += ", shareCredentials: true"
 	}
 	return place
 }

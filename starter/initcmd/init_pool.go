@@ -29,7 +29,7 @@ type poolSetup struct {
 
 // Flags that only clouds use, and that only pools use.
 var (
-	cloudFlags = []string{"credentials", "region", "zone", "control-plane-flavor", "nodes", "node-flavor", "public-network"}
+	cloudFlags = []string{"credentials", shareFlag, "region", "zone", "control-plane-flavor", "nodes", "node-flavor", "public-network"}
 	poolFlags  = []string{"machines", "disk", "erase", "cidr", "vip", "gateway"}
 )
 

@@ -73,6 +73,11 @@ func (s *setup) questions(ctx context.Context) error {
 	if err := s.refuseFlags(unused); err != nil {
 		return err
 	}
+	if _, given := s.given(shareFlag); given {
+		if err := askSharing(ctx, s, ""); err != nil {
+			return err
+		}
+	}
 	for _, step := range append(steps, s.askOpenEndpoint, s.askDatastore) {
 		if err := step(ctx); err != nil {
 			return err
@@ -107,6 +112,22 @@ func (s *setup) askCloud(ctx context.Context) error {
 				return errors.New("must be " + choices)
 			}
 			s.cloud, s.spec.Cloud.Provider, s.spec.Talos.Extensions = k, k.Name, k.ImageExtensions
+			return nil
+		},
+	})
+}
+
+const shareFlag = "share-credentials"
+
+// askSharing takes the flag, or asks a person when the check of the account has found a reason to.
+func askSharing(ctx context.Context, s *setup, reason string) error {
+	return s.ask(ctx, initQuestion{
+		flag: shareFlag, fallback: "no", optional: true,
+		title: cluster.ShareField + " " + phrase.Printable(reason) + ".\nShare the credentials? Enter yes or no",
+		accept: func(answer string) error {
+			if s.spec.Cloud.ShareCredentials = answer == "yes"; answer != "yes" && answer != "no" {
+				return errors.New("must be yes or no")
+			}
 			return nil
 		},
 	})

@@ -508,3 +508,23 @@ func TestInitRemovesWhatKilledRunsHaveLeft(t *testing.T) {
 	}
 	clitest.WantFolder(t, otherCluster, "shop.yaml", usersOwn)
 }
+
+func TestInitAsksBeforeItSharesCredentials(t *testing.T) {
+	const flags = "--cloud cloudscale --credentials env:A --zone lpg1 --control-planes 1 --control-plane-flavor flex-4-2 --nodes 1 --node-flavor flex-4-2 " +
+		"--talos v1.14.1 --admin-cidrs 192.0.2.1 --addons none --datastore etcd"
+	for answer, shares := range map[string]bool{"yes": true, "no": false, "": false} {
+		r := initTrial{edit: func(in api.CheckAccountInput, out *api.CheckAccountResult) error {
+			if in.Spec.ControlPlane.Replicas > 0 && !in.Spec.Cloud.ShareCredentials {
+				out.Lacks = append(out.Lacks, cloud.AccountProblem{Field: cluster.ShareField, Problem: "is not set"})
+			}
+			return nil
+		}}
+		result, err := r.try(t, strings.NewReader("\n"+answer+"\n"), flags) // after the version of Kubernetes
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := writtenSpec(t); strings.Contains(text, "shareCredentials: true") != shares || result.Refused == shares {
+			t.Errorf("after %q it is refused: %t\n%s\n%s", answer, result.Refused, text, r.screen.String())
+		}
+	}
+}

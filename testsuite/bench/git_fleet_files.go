@@ -51,7 +51,7 @@ func fleetBase(repository, version string, groups ...string) string {
 	text := `apiVersion: ichor.dev/v1alpha1
 kind: ClusterBase
 spec:
-  cloud: {provider: cloudscale, zone: ` + fleetZone + `, credentials: "env:CLOUDSCALE_API_TOKEN"}
+  cloud: {provider: cloudscale, zone: ` + fleetZone + `, credentials: "env:CLOUDSCALE_API_TOKEN", shareCredentials: true}
   cloudControllerManager: builtin
   talos:
     version: v1.13.5

@@ -309,6 +309,7 @@ func behaviourCases() []fieldCase {
 				return credentials != "" && s.of(general)[0].ID != old.ID
 			},
 		},
+		{field: "cloud.shareCredentials", to: "true", has: func(s *initial) bool { return s.record().Spec.Cloud.ShareCredentials }},
 		{field: "network.allowWorld", to: "true", also: "network.adminCIDRs: [0.0.0.0/0]", has: inConfigs("", "subnet: 0.0.0.0/0")},
 		{field: "nodeGroups[].resources", to: `{example.com/fpga: "2"}`, has: func(s *initial) bool {
 			return strings.Contains(fmt.Sprint(s.statusOfGroup(general).Template), "example.com/fpga")

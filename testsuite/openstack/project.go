@@ -50,7 +50,7 @@ type ProjectOptions struct {
 	Quotas Quotas
 }
 
-// Project is a project with one user, who has its name, and an application credential of that user.
+// Project is a project with one user, who has its name, and an unrestricted application credential of that user.
 type Project struct {
 	ID, Name, UserID, Password, CredentialID, CredentialSecret string
 
@@ -116,7 +116,7 @@ func (p *Project) addUser(ctx context.Context, roles []string) error {
 			return err
 		}
 	}
-	credential := object{"application_credential": object{"name": "ichor"}}
+	credential := object{"application_credential": object{"name": "ichor", "unrestricted": true}}
 	err := p.member.Do(ctx, http.MethodPost, "/identity/v3/users/"+p.UserID+"/application_credentials", credential, &made)
 	p.CredentialID, p.CredentialSecret = made.Credential.ID, made.Credential.Secret
 	return err

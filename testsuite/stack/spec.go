@@ -28,6 +28,7 @@ func Example(root, example, name string) (cluster.Cluster, error) {
 		return c, fmt.Errorf("examples/%s: %w", example, err)
 	}
 	c.Metadata.Name = name
+	c.Spec.Cloud.ShareCredentials = c.Spec.Cloud.Provider == "cloudscale" // the clusters of a stack have one token
 	for _, s := range c.Sources() {
 		if s.Source.File != "" && !filepath.IsAbs(s.Source.File) {
 			s.Source.File = filepath.Join(filepath.Dir(file), s.Source.File)

@@ -260,6 +260,9 @@ func (d *deletion) closeRecord(ctx workflow.Context) error {
 	if d.attached = out.Kept; len(out.Kept) > 0 {
 		d.result.Message += "; not detached: " + strings.Join(out.Kept, "; ")
 	}
+	if len(out.Credentials) > 0 {
+		d.result.Message += "; still valid, so delete them in the cloud: " + strings.Join(out.Credentials, "; ")
+	}
 	d.Phase(ctx, cluster.PhaseDeleted)
 	return nil
 }

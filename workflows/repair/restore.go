@@ -392,6 +392,7 @@ func (s *restoration) waitVoters(ctx workflow.Context) error { return s.allVote(
 // waitReady leaves failed nodes to an unfinished recovery or creation, if their etcd works. The recorded spec may be the cause, and can be
 // corrected only after this restore. It needs no version gate, since older releases restore only ready clusters.
 func (s *restoration) waitReady(ctx workflow.Context) error {
+	renewCredential(ctx, s)
 	err := s.awaitNew(ctx, runbook.Ready)
 	failed := slices.ContainsFunc(s.controlPlanes().Members(), func(m api.MemberStatus) bool { return m.Phase == api.MemberFailed })
 	if err == nil || ctx.Err() != nil || !failed || s.record.Phase == cluster.PhaseReady {

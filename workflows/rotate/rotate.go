@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/rotate"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -27,6 +28,8 @@ const (
 	stepPlan   = "check the machine configs"
 	stepBefore = "snapshot of etcd before the first change"
 	stepAfter  = "snapshot of etcd after the last change"
+
+	stepCredential = "replace the cluster's cloud credential"
 )
 
 // RotateSecrets replaces certificate authorities and keys of a cluster. It runs under cluster.LifecycleID, the lock of the cluster, so that
@@ -43,6 +46,9 @@ func RotateSecrets(ctx workflow.Context, in api.RotateInput) (api.RotateResult, 
 	}
 	for err == nil && len(r.left) > 0 {
 		err = r.replace(ctx, r.left[0])
+	}
+	if err == nil && slices.ContainsFunc(r.Spec.Secrets, cluster.KubeSecret.WantsOwn) { // no run of an older release has such a spec
+		err = r.Step(ctx, stepCredential, r.cloudCredential)
 	}
 	if err == nil {
 		err = r.Step(ctx, stepAfter, r.lastSnapshot)
@@ -230,6 +236,21 @@ func (r *rotation) backUp(ctx workflow.Context) error {
 		err = runbook.Fail(fault.Invalid, "the backup %s is damaged", out.Backup.Key)
 	}
 	return err
+}
+
+// credentialWithin limits the attempts to replace the cloud credential.
+const credentialWithin = 5 * time.Minute
+
+// cloudCredential gives the controllers the credential that follows from the new secrets. As with lastSnapshot, a failure is only noted.
+func (r *rotation) cloudCredential(ctx workflow.Context) error {
+	r.BlocksOnRefusal = false
+	defer func() { r.BlocksOnRefusal = true }()
+	_, err := runbook.Call(ctx, &r.Caller, r.Waiting(stepCredential, credentialWithin), runbook.AManifests.SetKubeSecrets,
+		manifestact.OnlyOwnCredential(r.Ref(), r.Spec))
+	if err != nil && ctx.Err() == nil {
+		r.Note(ctx, "the cluster's cloud credential is not replaced: %s; then run: %s", runbook.MessageOf(err), remedy.Reapply(remedy.File))
+	}
+	return ctx.Err()
 }
 
 // lastSnapshot only notes a failure. Everything is replaced by then, and a failed run would have people replace it once more.

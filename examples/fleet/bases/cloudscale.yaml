@@ -5,7 +5,7 @@ kind: ClusterBase
 metadata:
   labels: {cloud: cloudscale}
 spec:
-  cloud: {provider: cloudscale, zone: rma1}
+  cloud: {provider: cloudscale, zone: rma1, shareCredentials: true} # their controllers hold the same token
   controlPlane: {flavor: flex-4-2}
   nodeGroups:
     - {name: worker, flavor: flex-4-2}

@@ -97,6 +97,8 @@ const (
 	Paused Reason = "Paused"
 	// NoCredentials says that a source of credentials does not answer and never has, so that there may be none.
 	NoCredentials Reason = "NoCredentials"
+	// NotIssued says that a cloud gives a cluster no credential of its own.
+	NotIssued Reason = "NotIssued"
 	// GroupNotRunning says that the workflow of a node group was not found, which tells nothing about its machines.
 	GroupNotRunning Reason = "GroupNotRunning"
 	// Unidentified says that a node answers at an address, but not with the name of the one that is meant.

@@ -74,3 +74,8 @@ func DeletePorts(ids ...string) Remedy {
 func KeepImage(id, tag string) Remedy {
 	return Remedy("delete those disks, or keep the image: openstack image unset --tag " + tag + " " + id)
 }
+
+// SeparateOrShare lets a cluster be created or changed whose controllers would hold the credentials of another.
+func SeparateOrShare() Remedy {
+	return "set spec.cloud.credentials to other credentials, best of a project of its own; or allow this with spec.cloud.shareCredentials: true"
+}

@@ -241,6 +241,8 @@ func TestRealAPI(t *testing.T) {
 		}
 	})
 
+	t.Run("credentials", func(t *testing.T) { replacesCredentials(t, c, clientset) })
+
 	t.Run("nodes", func(t *testing.T) {
 		for _, name := range []string{"b", "a"} {
 			if _, err := clientset.CoreV1().Nodes().Create(ctx, &corev1.Node{

@@ -87,7 +87,7 @@ type restartTurns struct {
 
 // restartTurns reads workloads and budgets. The rollout of a workload that was restarted with a stamp lasts until all its pods are available.
 func (r Rotation) restartTurns(ctx context.Context, stamp string) (*restartTurns, error) {
-	all, err := r.workloads(ctx)
+	all, err := r.workloads(ctx, metav1.NamespaceAll)
 	if err != nil {
 		return nil, err
 	}

@@ -101,14 +101,14 @@ func (w restartable) tier() cluster.ClientTier {
 	return cluster.TierOthers
 }
 
-func (r Rotation) workloads(ctx context.Context) ([]*restartable, error) {
+func (r Rotation) workloads(ctx context.Context, namespace string) ([]*restartable, error) {
 	const op = "list workloads"
 	apps, opts := r.all.AppsV1(), metav1.PatchOptions{FieldManager: FieldManager}
 	var out []*restartable
 	add := func(kind string, m metav1.ObjectMeta, of *metav1.LabelSelector, pods corev1.PodTemplateSpec, how rollout, patch patchFunc) {
 		out = append(out, &restartable{cluster.WorkloadRef{Kind: kind, Namespace: m.Namespace, Name: m.Name}, of, pods, how, patch})
 	}
-	deployments, err := apps.Deployments(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	deployments, err := apps.Deployments(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
 	}
@@ -118,7 +118,7 @@ func (r Rotation) workloads(ctx context.Context) ([]*restartable, error) {
 			return err
 		})
 	}
-	daemons, err := apps.DaemonSets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	daemons, err := apps.DaemonSets(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
 	}
@@ -128,7 +128,7 @@ func (r Rotation) workloads(ctx context.Context) ([]*restartable, error) {
 			return err
 		})
 	}
-	sets, err := apps.StatefulSets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	sets, err := apps.StatefulSets(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, apiError(op, err)
 	}

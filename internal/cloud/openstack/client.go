@@ -37,6 +37,8 @@ var (
 	glance  = service{kind: "image", versions: []string{"v2/"}}
 	octavia = service{kind: "load-balancer", versions: []string{"v2.0/", "v2/"}}
 	cinder  = service{kind: "block-storage", preferred: []string{"volumev3"}}
+	// keystone is at auth_url, whatever the catalog says.
+	keystone = service{kind: "identity"}
 )
 
 // client makes the requests of all parts of a Provider.

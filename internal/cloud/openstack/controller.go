@@ -42,6 +42,9 @@ func (p *Provider) ControllerFile(ctx context.Context, name string, spec cloud.C
 	if err != nil {
 		return secrets.Value{}, err
 	}
+	if c := spec.Credential; c.ID != "" {
+		found.Auth = loginOf(found.Auth.IdentityEndpoint, c)
+	}
 	var f configFile
 	f.global(found, s.where.Region)
 	if spec.Network.PublicAddresses == cluster.PublicAddressesDirect {

@@ -135,6 +135,14 @@ func (l *login) logIn(ctx context.Context) (*session, error) {
 	return sessionOf(provider, found.Endpoint)
 }
 
+// try logs in with other options, over the connections of a session.
+func (l *login) try(ctx context.Context, s *session, auth gophercloud.AuthOptions) error {
+	keystone := &gophercloud.ServiceClient{
+		ProviderClient: &gophercloud.ProviderClient{HTTPClient: s.provider.HTTPClient, UserAgent: s.provider.UserAgent}, Endpoint: s.provider.IdentityEndpoint,
+	}
+	return l.calls.Call(ctx, httpcall.Request{Op: opLogin}, func(ctx context.Context) error { return tokens.Create(ctx, keystone, &auth).Err })
+}
+
 // sessionOf reads the project and the regions from the answer to a login.
 func sessionOf(provider *gophercloud.ProviderClient, where gophercloud.EndpointOpts) (*session, error) {
 	s := &session{provider: provider, where: where, began: time.Now()}
@@ -183,6 +191,9 @@ func (s *session) inRegion() error {
 
 // clientOf returns the client of a service, or nil if the region has none. It makes no request for versions.
 func (s *session) clientOf(of service) *gophercloud.ServiceClient {
+	if of.kind == keystone.kind {
+		return &gophercloud.ServiceClient{ProviderClient: s.provider, Endpoint: s.provider.IdentityEndpoint, Type: of.kind}
+	}
 	where := s.where
 	where.Version = 0
 	where.ApplyDefaults(of.kind)

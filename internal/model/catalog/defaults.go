@@ -22,6 +22,7 @@ type Controller struct {
 	// Secret is where it reads the cloud's credentials, without From. It is zero if it needs none.
 	Secret cluster.KubeSecret
 	// Files are the keys of Secret, if it needs more than the credentials as they are. The provider writes them, as a cloud.ControllerConfigurer.
+	// The first has the credentials.
 	Files []string
 	// Check says what to check if it does not initialise a node; it may be empty.
 	Check string
@@ -40,4 +41,13 @@ func (c Controller) For(kubernetes string) []byte {
 		}
 	}
 	return []byte(strings.ReplaceAll(c.Manifest, "CONTROLLER_VERSION", tag))
+}
+
+// HasCredentials reports whether a key of a Secret is the one from which the controller reads the cloud's credentials.
+func (c Controller) HasCredentials(s cluster.KubeSecret) bool {
+	want := c.Secret
+	if want.From = s.From; len(c.Files) > 0 {
+		want.Key = c.Files[0]
+	}
+	return want.Name != "" && want == s
 }

@@ -43,9 +43,41 @@ func (s Spec) validateController(p *Problems) {
 	}
 }
 
+// ShareField is the field by which a spec allows its controllers to hold the cloud credentials of another cluster.
+const ShareField = "spec.cloud.shareCredentials"
+
 // FromCloud begins the reference of a Secret that the cloud's provider writes for its controllers. A reference to credentials follows, so
 // that other credentials change the Secret, too.
 const FromCloud = "cloud:"
 
-// CloudCredentials returns the reference that follows FromCloud. For another Secret it returns From and false.
-func (s KubeSecret) CloudCredentials() (string, bool) { return strings.CutPrefix(s.From, FromCloud) }
+// FromOwn is FromCloud for a file with a credential of the cluster's own, which the credentials that follow create. Where the cloud
+// refuses that, the file has these themselves.
+const FromOwn = FromCloud + "own:"
+
+// CloudCredentials returns the reference that follows FromCloud or FromOwn. For another Secret it returns From and false.
+func (s KubeSecret) CloudCredentials() (string, bool) {
+	if s.WantsOwn() {
+		return strings.CutPrefix(s.From, FromOwn)
+	}
+	return strings.CutPrefix(s.From, FromCloud)
+}
+
+// WantsOwn reports whether the reference of a Secret begins with FromOwn.
+func (s KubeSecret) WantsOwn() bool { return strings.HasPrefix(s.From, FromOwn) }
+
+// OwnCredential is what a record has about the credential of a Secret with FromOwn. Its name and secret follow from the PKI bundle.
+type OwnCredential struct {
+	// InUse says that the Secret has one. Otherwise it may have the credentials that its reference names.
+	InUse bool `json:"inUse,omitempty"`
+	// Refusal is the reason for which the cloud has last refused one.
+	Refusal string `json:"refusal,omitempty"`
+	// Issuers may have credentials of the cluster. Each is recorded before its first create.
+	Issuers []CredentialIssuer `json:"issuers,omitempty"`
+}
+
+// CredentialIssuer is a user of a cloud.
+type CredentialIssuer struct {
+	User string `json:"user"`
+	// Credentials is the reference by which Ichor has last logged in as that user.
+	Credentials string `json:"credentials"`
+}

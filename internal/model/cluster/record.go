@@ -122,6 +122,8 @@ type Record struct {
 	Revoked Revoked `json:"revoked,omitzero"`
 	// Survivors may have local volumes that the restored etcd lacks.
 	Survivors Survivors `json:"survivors,omitzero"`
+	// Credential is about the cloud credential that Ichor creates for the cluster's controllers.
+	Credential OwnCredential `json:"credential,omitzero"`
 	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
 	Made Made `json:"made,omitzero"`
 	// FormerVolumes are what earlier deletions of clusters with this name have kept, until it is gone; see KeptVolumes.

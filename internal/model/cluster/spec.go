@@ -87,6 +87,9 @@ type Cloud struct {
 	// resolves, never the credential itself. Default: env:CLOUDSCALE_API_TOKEN on
 	// cloudscale.ch, "chain:" on AWS and OpenStack.
 	Credentials string `json:"credentials,omitempty"`
+	// ShareCredentials allows the cluster's controllers to hold the same cloud
+	// credentials as those of another cluster.
+	ShareCredentials bool `json:"shareCredentials,omitempty"`
 	// VolumeType is the type of the volumes from which machines boot, on OpenStack.
 	// With it, every machine boots from a volume; without it, only those whose
 	// flavor's disk is smaller than diskGiB.
@@ -360,7 +363,8 @@ type KubeSecret struct {
 	Key string `json:"key"`
 	// From is a reference (env:, file:, kube:, store:) that the worker resolves. On
 	// OpenStack, "cloud:" before a reference to credentials gives the file with the
-	// name Key for the cloud's controllers.
+	// name Key for the cloud's controllers; with "cloud:own:" it has a credential that
+	// these create for the cluster.
 	From string `json:"from"`
 }
 

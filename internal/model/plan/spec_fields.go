@@ -54,6 +54,8 @@ var fieldRules = map[string]fieldRule{
 	"cloud.credentials": {effect: EffectNow, seen: by(CheckRecord), note: "keep the previous ones valid until the run has ended and no pod uses them"},
 	"cloud.pool":        {effect: EffectNow, seen: by(CheckConfig)},
 
+	"cloud.shareCredentials": {effect: EffectNow, seen: by(CheckRecord)},
+
 	"talos.version":    {effect: EffectReboot, seen: by(CheckTalos), staged: true},
 	"talos.contract":   {effect: EffectRefused, note: setAtCreation},
 	"talos.base":       {effect: EffectRefused, note: setAtCreation},

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
@@ -14,10 +15,15 @@ func ChangedSecrets(was, want []cluster.KubeSecret) []cluster.KubeSecret {
 
 // secretsEffect returns what a change of a spec's secrets does, with a note.
 func secretsEffect(was, want []cluster.KubeSecret) (Effect, string) {
-	note := ""
-	if slices.ContainsFunc(was, func(s cluster.KubeSecret) bool { return !hasKey(want, s) }) {
-		note = "Secrets that were removed from the spec stay in the cluster"
+	var notes []string
+	if slices.ContainsFunc(want, cluster.KubeSecret.WantsOwn) && !slices.ContainsFunc(was, cluster.KubeSecret.WantsOwn) {
+		notes = append(notes, "the cloud's controllers get a credential of the cluster's own where the cloud allows it, and restart; "+
+			"renew the credentials that they had, since older backups have them")
 	}
+	if slices.ContainsFunc(was, func(s cluster.KubeSecret) bool { return !hasKey(want, s) }) {
+		notes = append(notes, "Secrets that were removed from the spec stay in the cluster")
+	}
+	note := strings.Join(notes, "; ")
 	if len(ChangedSecrets(was, want)) > 0 {
 		return EffectNow, note
 	}

@@ -89,6 +89,9 @@ func References(s cluster.Spec, opt Options) cluster.Review {
 			out.Problems.Add(field+".from", "needs a reference to credentials after it, for example %s", cluster.FromCloud+k.Defaults.Credentials)
 		case !slices.Contains(files, secret.Key):
 			out.Problems.Add(field+".key", "is not a file that Ichor writes on %s; write one of %s", k.Name, strings.Join(files, ", "))
+		case secret.WantsOwn() && !k.Defaults.Controller.HasCredentials(secret):
+			out.Problems.Add(field+".from", "begins with %s, which is only for the key %s of the Secret %s/%s; write %s", cluster.FromOwn,
+				files[0], k.Defaults.Controller.Secret.Namespace, k.Defaults.Controller.Secret.Name, cluster.FromCloud)
 		}
 	}
 	for _, r := range references(s) {

@@ -48,6 +48,7 @@ func TestFieldsOfSomeClouds(t *testing.T) {
 		{openStack, "", secret + "key: cloud.conf, from: 'cloud:'}]\n", "spec.secrets[0].from (line 10): needs a reference to credentials after it"},
 		{openStack, "", secret + "key: cloud.conf, from: 'cloud:file:a'}]\n", "spec.secrets[0].from (line 10): must have an absolute path"},
 		{openStack, "", secret + "key: cloud.conf, from: 'chain:'}]\n", "spec.secrets[0].from (line 10): is not a reference"},
+		{openStack, "", secret + "key: ca.crt, from: 'cloud:own:chain:'}]\n", "begins with cloud:own:, which is only for the key cloud.conf"},
 		{cloudscale, "", secret + "key: cloud.conf, from: 'cloud:env:A'}]\n", "spec.secrets[0].from (line 10): begins with cloud:, but"},
 	} {
 		text := withFields(tc.cloud, tc.network, tc.lines)
@@ -60,10 +61,12 @@ func TestFieldsOfSomeClouds(t *testing.T) {
 
 func TestControllerFilesFollowTheCredentials(t *testing.T) {
 	const own = "  secrets: [{namespace: kube-system, name: cloud-config, key: cloud.conf, from: 'cloud:env:CONTROLLER'}]\n"
+	workers := strings.Replace(own, "env:CONTROLLER", "chain:", 1)
 	for text, want := range map[string][]string{
-		withFields(openStack, "", ""):                            {"cloud.conf cloud:chain:", "ca.crt cloud:chain:", "cluster-name cloud:chain:"},
-		withFields(openStack+", credentials: 'file:/a'", "", ""): {"cloud.conf cloud:file:/a", "ca.crt cloud:file:/a", "cluster-name cloud:file:/a"},
+		withFields(openStack, "", ""):                            {"cloud.conf cloud:own:chain:", "ca.crt cloud:chain:", "cluster-name cloud:chain:"},
+		withFields(openStack+", credentials: 'file:/a'", "", ""): {"cloud.conf cloud:own:file:/a", "ca.crt cloud:file:/a", "cluster-name cloud:file:/a"},
 		withFields(openStack, "", own):                           {"cloud.conf cloud:env:CONTROLLER", "ca.crt cloud:chain:", "cluster-name cloud:chain:"},
+		withFields(openStack, "", none+workers):                  {"cloud.conf cloud:own:chain:"},
 		withFields(openStack, "", none):                          nil,
 	} {
 		var got []string

@@ -23,6 +23,7 @@ func (e undecidedError) Unwrap() error { return e.error }
 // come last, so that the fields of the file keep their paths. Errors are cluster.Problems, or those of the store.
 func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	s := &l.Cluster.Spec
+	defer askForOwn(s) // also for the Secret of another controller
 	known, _ := catalog.Named(s.Cloud.Provider)
 	k := known.Defaults.Controller
 	if k.Manifest == "" || s.CloudControllerManager == cluster.ControllerNone {
@@ -54,6 +55,17 @@ func (r Reader) controller(ctx context.Context, l *Loaded) error {
 	s.Manifests[i].BuiltinFor, s.Manifests[i].Source = minor, cluster.Source{Inline: string(body)}
 	l.Documents[fmt.Sprintf("spec.manifests[%d]", i)] = body
 	return err
+}
+
+// askForOwn gives the controllers a credential of the cluster's own where they would get the worker's in a file. A cluster gets that
+// together with the isolation of its pods.
+func askForOwn(s *cluster.Spec) {
+	known, _ := catalog.Named(s.Cloud.Provider)
+	i := slices.IndexFunc(s.Secrets, known.Defaults.Controller.HasCredentials)
+	if i >= 0 && s.HasIsolation() && s.Secrets[i].From == cluster.FromCloud+s.Cloud.Credentials {
+		s.Secrets = slices.Clone(s.Secrets)
+		s.Secrets[i].From = cluster.FromOwn + s.Cloud.Credentials
+	}
 }
 
 // addSecrets fills the controller's Secret from the cloud's credentials, except for the keys that the spec fills. This needs no policy of

@@ -37,6 +37,14 @@ type Options struct {
 	NoOctavia, NoCinder, NoBalancerRole bool
 	// VolumeTypes are by default "__DEFAULT__". The first is Cinder's default.
 	VolumeTypes []string
+
+	// MoreRoles are those that users have beside the default ones.
+	MoreRoles []string
+	// CredentialLimit is Keystone's user_limit, without CredentialID; zero is none.
+	CredentialLimit int
+	// NoNewCredentials is a policy against the creation of application credentials, and Federated gives users their roles only by a mapping.
+	// NoCredentialLogin leaves them out of the methods to log in.
+	NoNewCredentials, Federated, NoCredentialLogin bool
 }
 
 // Network is a network of the operator, with one subnet. An external one has floating IPs. Servers can have ports in a shared one.
@@ -61,6 +69,8 @@ const (
 	Password         = "a-password"
 	CredentialID     = "9a8b7c6d5e4f4a3b8c1d0e9f8a7b6c50"
 	CredentialSecret = "a-secret"
+	OtherUserID      = "1b3d5f7a9c0e4b2d8f6a4c2e0b9d7f51"
+	OtherPassword    = "another-password"
 	StockImage       = "11111111-1111-4111-8111-111111111111"
 
 	operator = "0c0c0c0c0c0c4c0c8c0c0c0c0c0c0c0c"

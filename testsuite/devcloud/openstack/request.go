@@ -58,7 +58,7 @@ func (c *Cloud) handle(below, route string, f func(*request) answer) {
 	method, path, _ := strings.Cut(route, " ")
 	c.mux.HandleFunc(method+" "+c.prefix+below+path, func(rw http.ResponseWriter, r *http.Request) {
 		q, a := parse(r), unauthorized
-		if r.Header.Get("X-Auth-Token") == c.keystone.token() {
+		if _, valid := c.keystone.callerOf(r); valid {
 			c.locked(func() { a = f(q); a.body = a.body.plain() })
 		}
 		a.write(rw)

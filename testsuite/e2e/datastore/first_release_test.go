@@ -31,6 +31,7 @@ func TestClusterOfTheFirstRelease(t *testing.T) {
 	link(append(current, releasedProgram(t, firstWithKine, "ichor-kine"))...)
 
 	s := kinetest.StartWithoutWorker(t, e2e.Options{CloudArgs: []string{"--tools", tools}}, 3)
+	s.Edit(func(spec *cluster.Spec) { spec.Cloud.ShareCredentials = false }) // the release does not know it
 	s.Use(released)
 	s.StartWorker()
 	s.Create()

@@ -34,6 +34,7 @@ func TestLife(t *testing.T) {
 		s.WantAccess(name, "127.0.0.1", true)
 		s.WantAccess(name, "127.0.0.2", false)
 		secrets.addKeys(s, name)
+		secrets.wantOwnCredential(s, name)
 	})
 	stack.Step(t, "scale from zero", func(t *testing.T) {
 		s := s.On(t)
@@ -97,6 +98,9 @@ func TestLife(t *testing.T) {
 			if left := clientLists(s, kind); len(left) > 0 {
 				promise.NoLeak.Errorf(t, "openstack %s list: %q", kind, left)
 			}
+		}
+		if left := clientLists(s, "application credential"); len(left) != 1 {
+			promise.NoLeak.Errorf(t, "want only the worker's application credential: %q", left)
 		}
 		s.WantEmpty()
 		secrets.wantNowhere(s, "in the end")

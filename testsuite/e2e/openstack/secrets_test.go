@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/canary"
@@ -39,6 +42,20 @@ func (all *secrets) addKeys(s *e2e.System, name string) {
 		s.T.Fatal(err)
 	}
 	all.AddDocument("the PKI bundle", bundle.Reveal())
+}
+
+// wantOwnCredential requires that the controllers of a cluster have a credential that is not the worker's, and adds it.
+func (all *secrets) wantOwnCredential(s *e2e.System, name string) {
+	s.T.Helper()
+	secret, err := s.Kube(name).CoreV1().Secrets(metav1.NamespaceSystem).Get(s.T.Context(), "cloud-config", metav1.GetOptions{})
+	if err != nil {
+		s.T.Fatal(err)
+	}
+	own := regexp.MustCompile(`application-credential-secret="(.+)"`).FindSubmatch(secret.Data["cloud.conf"])
+	if own == nil || string(own[1]) == s.OpenStack.CredentialSecret {
+		s.T.Fatal("the controllers have no application credential of their own")
+	}
+	all.Add("the cluster's application credential", string(own[1]))
 }
 
 // wantNowhere searches histories, logs, the store and all that the commands have printed.

@@ -124,7 +124,7 @@ type addons struct {
 // equip creates the cluster equipped with the programs that the system uses.
 func equip(s *e2e.System) *addons {
 	s.T.Helper()
-	a := &addons{System: s, spec: s.Upgradable(equipped, 0)}
+	a := &addons{System: s, spec: ofRelease(s.Upgradable(equipped, 0))}
 	a.spec.Spec.NodeGroups[0].Min, a.spec.Spec.Addons = 0, []cluster.Addon{addonOf(s, shop), addonOf(s, till)}
 	s.Ichor(e2e.OK, nil, "apply", "-f", s.Write(a.spec), "--yes")
 	wantReleases(s, equipped, map[string]string{})

@@ -91,7 +91,7 @@ func createdBy(t *testing.T, commit string, withAddon bool) *e2e.Edited {
 	e.Limit("any_tag_keys", true) // the first release needs it
 	e.Use(folder)
 	e.StartWorker()
-	spec := e.Upgradable(changed, 1)
+	spec := ofRelease(e.Upgradable(changed, 1))
 	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32", e2e.OldOffice + "/32"}
 	if withAddon {
 		spec.Spec.Addons = []cluster.Addon{addonOf(e.System, till)}
@@ -102,6 +102,12 @@ func createdBy(t *testing.T, commit string, withAddon bool) *e2e.Edited {
 	e.Ichor(e2e.OK, nil, "status", changed, "--drift") // the current command finds out which workflows these workers have
 	e.Use(folder)
 	return e
+}
+
+// ofRelease returns a spec without the fields that released programs do not know.
+func ofRelease(c cluster.Cluster) cluster.Cluster {
+	c.Spec.Cloud.ShareCredentials = false
+	return c
 }
 
 // firstRuns are the ids of the runs with which the workflows of the first groups began, before any takeover.
@@ -148,6 +154,10 @@ func update(e *e2e.Edited, commit string) {
 	e.WantKept(machines, before)
 	e.WantReleased(changed)
 	e.WantVersions(changed, e2e.OldTalos, e2e.NewKubernetes)
+	if commit == rendersAddons { // the release has created a second cluster with the same token
+		e.Ichor(e2e.Invalid, []string{cluster.ShareField, equipped}, e.Command()...)
+		e.Edit(func(s *cluster.Spec) { s.Cloud.ShareCredentials = true })
+	}
 	isolatesPods(e)
 }
 

@@ -28,6 +28,8 @@ type cloudState struct {
 	refusals         Refusals
 	// checkTime is how long a load balancer needs to find a new member healthy.
 	checkTime time.Duration
+	// credentials are the names of those that were created for clusters.
+	credentials []string
 }
 
 // scaled returns a time of the cloud at its speed.
@@ -75,7 +77,9 @@ func (a account) Open(_ context.Context, c cluster.Cloud) (cloud.Provider, strin
 		return withRoles{a.of(amazon())}, "aws", nil
 	}
 	k, _ := catalog.Named(c.Provider)
-	a.translates = k.Translates
+	if a.translates = k.Translates; len(k.Defaults.Controller.Files) > 0 {
+		return issuer{a, c.Credentials}, "account", nil
+	}
 	return a, "account", nil
 }
 

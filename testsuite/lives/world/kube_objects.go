@@ -102,6 +102,10 @@ func (k kubeAPI) EnsureSecret(ctx context.Context, namespace, name, key string, 
 		namespace, name, key, base64.StdEncoding.EncodeToString(value.Reveal())))
 }
 
+func (k kubeAPI) EnsureCredentials(ctx context.Context, namespace, name, key string, value secrets.Value) ([]cluster.WorkloadRef, error) {
+	return nil, k.EnsureSecret(ctx, namespace, name, key, value)
+}
+
 // dropped returns the objects of former manifests that the current ones lack, each once.
 func dropped(former, current [][]byte) (out []manifestObject, err error) {
 	kept, err := decode("of the spec", current...)

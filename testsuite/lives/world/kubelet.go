@@ -102,6 +102,7 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 	switch {
 	case m.isCutOff(), m.services != nil && (m.services.held || m.isStalled(n)):
 	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
+	case n == nil && w.lacksCredential(state):
 	case m.exits(upgradeplan.ComponentKubelet) && time.Since(m.kubeletExited) < nodeGrace:
 	case m.services != nil && !m.exits(upgradeplan.ComponentKubelet) && (!m.controlPlane() || m.etcd != nil):
 		if !slices.Contains(m.services.kubeCAs, m.kubeletCA) {

@@ -94,6 +94,7 @@ func run(ctx context.Context, what, out, prefix, keep, programs string) (err err
 	}
 	defer c.Close()
 	r := &recorder{runner: &runner{Stack: s, temporal: c, home: home, reference: reference, root: root, dir: dir, prefix: prefix, worker: worker}}
+	r.released = programs != ""
 	for _, scenario := range r.scenarios(what) {
 		if err := scenario(ctx); err != nil {
 			return fmt.Errorf("%w\n%s", err, s.Tail(20))

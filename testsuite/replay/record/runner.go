@@ -27,6 +27,8 @@ type runner struct {
 	prefix    string // the first two octets of the machines' addresses, unless another system has them
 	// worker is the one that is started first.
 	worker *proc.Process
+	// released says that it runs the programs of a release, which refuse newer fields.
+	released bool
 }
 
 // spec is the smallest cluster, with a secret in each field that may hold one.
@@ -36,7 +38,7 @@ func (r *runner) spec(name string) (cluster.Cluster, error) {
 		return c, err
 	}
 	c = r.home.Small(c)
-	c.Spec.Cloud.Credentials = r.reference
+	c.Spec.Cloud.Credentials, c.Spec.Cloud.ShareCredentials = r.reference, c.Spec.Cloud.ShareCredentials && !r.released
 	c.Spec.Talos.Patches = []cluster.Source{{Inline: "machine: {env: {CANARY: " + replay.PlantedSecrets["an inline patch"] + "}}"}}
 	c.Spec.Manifests = append(c.Spec.Manifests, cluster.Manifest{Name: "canary", Source: cluster.Source{
 		Inline: "{apiVersion: v1, kind: ConfigMap, metadata: {name: canary, namespace: default}, data: {note: " +

@@ -393,6 +393,10 @@ spec:
                       on OpenStack. Default: the one that the credentials name, or
                       the only one.'
                     type: string
+                  shareCredentials:
+                    description: ShareCredentials allows the cluster's controllers
+                      to hold the same cloud credentials as those of another cluster.
+                    type: boolean
                   volumeType:
                     description: VolumeType is the type of the volumes from which
                       machines boot, on OpenStack. With it, every machine boots from
@@ -1097,7 +1101,8 @@ spec:
                       description: From is a reference (env:, file:, kube:, store:)
                         that the worker resolves. On OpenStack, "cloud:" before a
                         reference to credentials gives the file with the name Key
-                        for the cloud's controllers.
+                        for the cloud's controllers; with "cloud:own:" it has a credential
+                        that these create for the cluster.
                       type: string
                     key:
                       description: Key in the Secret.
