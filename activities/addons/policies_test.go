@@ -239,7 +239,7 @@ func TestLastTryToDetachPolicies(t *testing.T) {
 	s.CloudErr = fault.New(fault.Unavailable, "detach", "no answer")
 	r := Policies{fixture.Roles{Cluster: s}, fixture.Store{Cluster: s}}
 	for _, last := range []bool{false, true} {
-		kept, err := r.detach(t.Context(), s.Rec, func(string) bool { return true }, last)
+		kept, err := r.detach(t.Context(), s.Rec, func(cluster.RolePolicy) bool { return true }, last)
 		if (err == nil) != last || (len(kept) == 1) != last {
 			t.Errorf("last try %v: %v, kept %v", last, err, kept)
 		}

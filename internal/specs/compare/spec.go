@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -100,7 +101,7 @@ func (w scenario) cloudReason(other scenario, path string, d Difference) string 
 	case within(path, "spec.endpoint") && endpointsFollowClouds(w.spec, other.spec):
 		return "a pool has no load balancer, so the control planes share a virtual IP address"
 	}
-	if w.cloud.Has(path) != other.cloud.Has(path) {
+	if w.cloud.Has(path) != other.cloud.Has(path) || within(path, catalog.FieldIAM) && w.cloud.Has(catalog.FieldIAM) != other.cloud.Has(catalog.FieldIAM) {
 		return "only one of the clouds has this setting"
 	}
 	zonal := w.cloud.ZonalNetworks || other.cloud.ZonalNetworks
