@@ -57,7 +57,7 @@ func (i *issuers) EnsureIssuer(ctx context.Context, owner cluster.Ref, keys []by
 		"id_token_signing_alg_values_supported": []string{"RS256", "ES256"}, "claims_supported": []string{"sub", "iss"},
 	})
 	documents := map[string][]byte{discoveryKey: discovery, keysKey: keys}
-	err = i.callIAM(ctx, httpcall.Read, "read the OIDC provider", nil, "GetOpenIDConnectProvider", "OpenIDConnectProviderArn", in.provider(owner))
+	err = i.readProvider(ctx, in, owner)
 	trusted := err == nil
 	if !trusted && !fault.Is(err, fault.NotFound) {
 		return withRemedy(err)
@@ -77,6 +77,10 @@ func (i *issuers) EnsureIssuer(ctx context.Context, owner cluster.Ref, keys []by
 	}
 	return withRemedy(i.write(ctx, "create the OIDC provider", "CreateOpenIDConnectProvider",
 		append(iamTags(owner), "Url", url, "ClientIDList.member.1", audience)...))
+}
+
+func (i *issuers) readProvider(ctx context.Context, in partition, owner cluster.Ref) error {
+	return i.callIAM(ctx, httpcall.Read, "read the OIDC provider", nil, "GetOpenIDConnectProvider", "OpenIDConnectProviderArn", in.provider(owner))
 }
 
 // isPublic reads the documents as STS does, without credentials. Errors: NotYet if they differ.
@@ -169,13 +173,22 @@ func (i *issuers) distrust(ctx context.Context, in partition, owner cluster.Ref)
 	return i.erase(ctx, "delete the OIDC provider", "DeleteOpenIDConnectProvider", "OpenIDConnectProviderArn", in.provider(owner))
 }
 
+// hasNoProvider reports whether that is certain. An organization may forbid all requests for providers; one exists only while its bucket does.
+func (i *issuers) hasNoProvider(ctx context.Context, in partition, owner cluster.Ref) bool {
+	err := i.readProvider(ctx, in, owner)
+	if fault.Is(err, fault.Unauthorized) {
+		err = i.isPublic(ctx, in, catalog.AWSIssuerBucket(owner.UID), map[string][]byte{keysKey: nil})
+	}
+	return codeOf(err) == codeNoneSuch || codeOf(err) == "NoSuchBucket"
+}
+
 // DeleteIssuer implements cloud.OwnRoles.
 func (i *issuers) DeleteIssuer(ctx context.Context, owner cluster.Ref) error {
 	in, err := i.caller(ctx)
-	if err == nil {
-		err = i.distrust(ctx, in, owner)
-	}
 	if err != nil {
+		return withRemedy(err)
+	}
+	if err := i.distrust(ctx, in, owner); err != nil && (!fault.Is(err, fault.Unauthorized) || !i.hasNoProvider(ctx, in, owner)) {
 		return withRemedy(err)
 	}
 	bucket := catalog.AWSIssuerBucket(owner.UID)

@@ -42,10 +42,7 @@ func newRolesStory(t *testing.T) *rolesStory {
 	s := &rolesStory{testCloud: startCloud(t), t: t, ref: testOwner.Cluster, callers: 1}
 	s.must(s.front.Roles().SetBoundary([]byte(readText(t, boundaryFile))))
 	s.must(s.front.Roles().SetPolicy("photos", []byte(`{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:Get*", "Resource": "*"}]}`)))
-	s.must(s.front.Admit(standin.Principal{
-		Name: "worker", Key: account.DefaultKey, Secret: account.DefaultSecret,
-		Policy: []byte(readText(t, policyFile)), RolesPolicy: []byte(readText(t, rolesFile)),
-	}))
+	s.allow(readText(t, rolesFile))
 	var last cloud.MachineResult
 	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleWorker} {
 		m := s.Machine(testOwner, string(role))
@@ -64,6 +61,13 @@ func newRolesStory(t *testing.T) *rolesStory {
 	time.Sleep(time.Minute)
 	s.Injector.ClearRequests()
 	return s
+}
+
+// allow gives the worker a policy for roles, and forgets what it was refused.
+func (s *rolesStory) allow(policy string) {
+	s.must(s.front.Admit(standin.Principal{
+		Name: "worker", Key: account.DefaultKey, Secret: account.DefaultSecret, Policy: []byte(readText(s.t, policyFile)), RolesPolicy: []byte(policy),
+	}))
 }
 
 func (s *rolesStory) must(err error) {
@@ -256,6 +260,23 @@ func TestNoTrustWithoutAPublicBucketOfTheAccount(t *testing.T) {
 				s.account.SetSettings(settings)
 				if err := s.publish("{}"); !fault.Is(err, fault.Invalid) || len(s.front.State().Providers) > 0 {
 					t.Errorf("%v, with the providers %v", err, s.front.State().Providers)
+				}
+				s.deleteAll()
+			})
+		})
+	}
+}
+
+// Organizations forbid identity providers. A cluster that never got one can still be deleted.
+func TestDeletionWhereProvidersAreForbidden(t *testing.T) {
+	for name, forbidden := range map[string]string{"changes": "Create|Delete", "all requests": "Create|Delete|Get"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newRolesStory(t)
+				s.allow(regexp.MustCompile(`"iam:(`+forbidden+`)OpenIDConnectProvider",`).ReplaceAllString(readText(t, rolesFile), ""))
+				defer s.allow(readText(t, rolesFile))
+				if err := s.publish("{}"); !fault.Is(err, fault.Unauthorized) {
+					t.Fatal(err)
 				}
 				s.deleteAll()
 			})
