@@ -17,6 +17,9 @@ import (
 func (a *Roles) PublishIssuer(ctx context.Context, in Input) (out Result, _ error) {
 	defer attempt.Heartbeat(ctx, "publishing the issuer")()
 	rec, account, err := a.Account.open(ctx, in.Ref)
+	if err == nil {
+		err = checkShared(ctx, rec, account) // while controllers can still use the issuer
+	}
 	if err != nil {
 		return out, err
 	}

@@ -66,6 +66,8 @@ func (a *Roles) GrantRoles(ctx context.Context, in Input) (out Result, _ error) 
 		if isRefusal(ctx, rec, err) && rec.Roles.Machines != cluster.MachinesOwn && !rec.Spec.IAM.Grants() {
 			next, err = shared(ctx, rec, account, err)
 		}
+	} else {
+		err = checkShared(ctx, rec, account)
 	}
 	if err == nil && next.Claiming {
 		err = a.claim(ctx, rec, account)
@@ -105,6 +107,12 @@ func (a *Roles) create(ctx context.Context, rec cluster.Record, account cloud.Ow
 		}
 	}
 	want := wanted(rec)
+	if rec.Phase == cluster.PhaseReady && rec.Roles.Machines != cluster.MachinesOwn {
+		// Running controllers use the role of their machine until they get their own, which may wait for hours or fail. RevokeRoles ends this.
+		for _, r := range want.roles[1:] {
+			want.roles[0].Presets = append(want.roles[0].Presets, r.Presets...)
+		}
+	}
 	var made cloud.RolesResult
 	err = a.Account.until(ctx, "create the cluster's roles", func(ctx context.Context) (err error) {
 		made, err = account.EnsureRoles(ctx, rec.Ref, want.roles, false)
@@ -130,6 +138,20 @@ func shared(ctx context.Context, rec cluster.Record, account cloud.OwnRoles, ref
 		Machines: cluster.MachinesControlPlanes, ControlPlanes: role,
 		Lacks: "the cluster has no roles of its own, so its control planes share their role with other clusters: " + refusal.Error(),
 	}, nil
+}
+
+// checkShared returns an error if a cluster is to give up its own roles, and its cloud controller manager would then have none.
+func checkShared(ctx context.Context, rec cluster.Record, account cloud.OwnRoles) error {
+	if rec.Spec.IAM.WantsOwn() || rec.Roles.Machines != cluster.MachinesOwn || !slices.ContainsFunc(rec.Spec.Manifests, cluster.Manifest.IsBuiltin) {
+		return nil
+	}
+	switch _, err := account.ControlPlaneRole(ctx); {
+	case fault.Is(err, fault.Invalid) && fault.HTTPStatusOf(err) == 0:
+		return fault.New(fault.Invalid, "change to shared roles", "%v; or cancel the change, and remove spec.iam.roles", err)
+	case err != nil && fault.Retryable(err):
+		return err
+	}
+	return nil // a worker may pass a profile that it cannot read
 }
 
 // claim lets the cluster's own roles reach the volumes that it has from before them.

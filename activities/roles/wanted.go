@@ -1,6 +1,7 @@
 package roles
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ichor-project/ichor/internal/cloud"
@@ -32,11 +33,16 @@ func wanted(rec cluster.Record) (w wish) {
 	for _, p := range rec.Roles.Pods {
 		left := func(f cluster.FormerAddon) bool { return cluster.AddonOf(f.Manifest) == p.Addon }
 		if _, has := rec.Spec.Addon(p.Addon); p.Addon != "" && !has && (p.Kept || slices.ContainsFunc(rec.FormerAddons, left)) {
+			if !rec.Roles.Signs {
+				p.Name = ""
+			}
 			w.pods = append(w.pods, p)
 		}
 	}
-	for _, s := range rec.Spec.IAM.ServiceAccounts {
-		w.roles, w.pods = append(w.roles, cloud.Role{ServiceAccount: s}), append(w.pods, cluster.PodRole{Namespace: s.Namespace, Name: s.Name})
+	if rec.Roles.Signs {
+		for _, s := range rec.Spec.IAM.ServiceAccounts {
+			w.roles, w.pods = append(w.roles, cloud.Role{ServiceAccount: s}), append(w.pods, cluster.PodRole{Namespace: s.Namespace, Name: s.Name})
+		}
 	}
 	for _, p := range w.pods {
 		if w.roleOf(p) < 0 {
@@ -74,6 +80,8 @@ func (w wish) recorded(rec cluster.Record, made cloud.RolesResult) cluster.Roles
 	}
 	if rec.Roles.Signs {
 		out.Web = made.Web
+	} else if rec.Spec.IAM.Roles == cluster.RolesServiceAccounts { // a way back and an unfinished creation change no issuer
+		out.Lacks = cmp.Or(out.Lacks, "the cluster does not use its OIDC issuer yet, so service accounts have no roles until the next apply")
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -152,5 +153,94 @@ func TestServiceAccountsNeedTheIssuer(t *testing.T) {
 		s.withDriver()
 		s.exits(0, applyInitial)
 		s.wantRoles(planesRole, "demo/worker", planesRole)
+	})
+}
+
+// wantRights wants the driver's controller to get a role with its permissions, on whichever control plane it runs or asks for a token.
+func (s *initial) wantRights(when string) {
+	s.t.Helper()
+	for _, m := range s.of(planes) {
+		role := m.Role
+		if inObjects(`"ichor.dev/role":"` + ebsRole + `"`)(s) {
+			if role = ebsRole; world.Signs(m.Config) == "" {
+				s.t.Errorf("%s, STS refuses the tokens of %s", when, m.Name)
+			}
+		}
+		if !hasPolicy(role, ebs)(s) && !hasPolicy(role, ebsPolicy)(s) {
+			s.t.Errorf("%s, the controller on %s has the role %q, which lacks its permissions", when, m.Name, role)
+		}
+	}
+}
+
+// approveAll applies the spec, and checks the controller's rights whenever the change waits for a person.
+func (s *initial) approveAll() {
+	s.t.Helper()
+	s.exits(0, applyInitial+" --detach")
+	for {
+		s.soon("the change asks or ends", func() bool { time.Sleep(5 * time.Second); return s.idle() || s.progress().Asks != "" })
+		if s.idle() {
+			return
+		}
+		s.wantRights("before " + s.progress().Asks)
+		s.exits(0, "approve demo")
+	}
+}
+
+func TestControllersKeepTheirRightsWhileAChangeWaits(t *testing.T) {
+	fromInit(t, initAWS, "", func(s *initial) {
+		s.withDriver()
+		s.set("controlPlane.replicas: 3\ncontrolPlane.namespaces: all\niam.roles: shared\nupdates.approve: node")
+		s.exits(0, applyInitial)
+		s.world.AddAgent()
+
+		s.set("controlPlane.namespaces: null\niam: null")
+		s.approveAll()
+		s.wantRoles(planesRole, "demo/worker", ebsRole)
+
+		s.set("iam.roles: controlPlanes")
+		if out := s.exits(0, "plan -f demo.yaml", "new issuer"); strings.Contains(out, "instance profile") {
+			t.Errorf("the cluster has left the shared roles already:\n%s", out)
+		}
+		s.approveAll()
+		s.wantRoles(planesRole, "demo/worker", planesRole)
+	})
+}
+
+// Without a role, the cloud controller manager would initialise no further node.
+func TestOwnRolesStayIfTheWorkerHasNoSharedOne(t *testing.T) {
+	fromInit(t, initAWS, "", func(s *initial) {
+		s.withDriver()
+		s.exits(0, applyInitial)
+		s.world.Set(world.NoSharedRole, true)
+		s.set("iam.roles: shared")
+		s.exits(0, applyInitial+" --detach")
+		time.Sleep(time.Hour)
+		s.exits(0, "status demo", "names no instance profile")
+		s.wantRights("while the change is blocked")
+		s.exits(0, "cancel demo")
+		s.soon("the change ends", s.idle)
+		s.set("iam: null")
+		s.exits(0, applyInitial)
+		s.wantRoles(planesRole, "demo/worker", ebsRole)
+	})
+}
+
+// A way back changes no issuer. Without one, the admission policy would make the pods of a service account invalid.
+func TestServiceAccountsWaitForTheIssuer(t *testing.T) {
+	fromInit(t, initAWS, "", func(s *initial) {
+		s.set("iam.roles: controlPlanes")
+		s.exits(0, applyInitial)
+		s.set("nodeGroups[].labels: {tier: one}")
+		s.exits(0, applyInitial)
+		s.set("nodeGroups[].labels: null\niam: {serviceAccounts: [{namespace: shop, name: web}]}")
+		s.exits(0, applyInitial, "does not use its OIDC issuer yet")
+		if has := s.record().Roles; len(has.Pods) > 0 {
+			t.Errorf("pods get roles that they cannot assume: %+v", has)
+		}
+		s.exits(0, "status demo", "does not use its OIDC issuer yet")
+		s.exits(0, applyInitial)
+		if has := s.record().Roles; len(has.Pods) != 1 || has.Web.Issuer == "" || has.Lacks != "" {
+			t.Errorf("the cluster has %+v", has)
+		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 // cloudRoles gives a cluster its roles in an order in which no controller is without permissions, and no API server refuses a token: all API
 // servers accept the issuer, the cloud trusts it, they sign with it, machines and addons get their roles, and former permissions go.
+// To give up the issuer, controllers get another role first.
 type cloudRoles struct {
 	book    *runbook.Runbook
 	cluster *upgrade.Cluster
@@ -34,8 +35,14 @@ func (r cloudRoles) publish(ctx workflow.Context) (bool, error) {
 	if err != nil || out.Signs == has.Signs {
 		return false, err
 	}
-	has.Signs, r.planner.state.NewIssuer = out.Signs, true
-	return true, nil
+	if has.Signs, r.planner.state.NewIssuer = out.Signs, true; out.Signs {
+		return true, nil
+	}
+	// The cloud refuses the tokens of the first API server that changes, and the rollout may wait for hours after that one.
+	if err = r.grant(ctx); err == nil {
+		_, err = r.addons.installAddons(ctx)
+	}
+	return true, err
 }
 
 // grant runs in each change, so that a cluster gets its roles as soon as the account allows them.

@@ -62,6 +62,8 @@ func ChangedFields(was, want cluster.Spec, sizes map[string]int) []FieldChange {
 			c.Effect, c.Note = EffectRefused, TalosStays(d.From, d.To)
 		case d.key == "kubernetes.version" && Newer(d.From, d.To):
 			c.Effect, c.Note = EffectRefused, KubernetesStays(d.From)
+		case d.key == "iam.roles" && was.IAM.WantsOwn() && want.IAM.WantsOwn():
+			c.Note = namesNewIssuer
 		case d.key == "network.podMetadata" || d.key == "controlPlane.namespaces" || d.key == "iam.roles":
 			c.Note = isolationNotes[d.To]
 		case d.key == "secrets":
@@ -86,15 +88,16 @@ var isolationNotes = map[string]string{
 	cluster.PodMetadataAllow: "each pod can read its node's machine config, which on a control plane has all of the cluster's keys",
 	cluster.NamespacesPrivileged: "only kube-system and namespaces whose Pod Security is privileged can place pods on dedicated control planes; " +
 		"other DaemonSets leave them",
-	cluster.NamespacesAll: "whoever may create a pod can place it on a control plane",
-	cluster.RolesServiceAccounts: leavesSharedRoles + "; API servers restart and name a new issuer in tokens, which verifiers outside the " +
-		"cluster must accept",
-	cluster.RolesControlPlanes: leavesSharedRoles,
-	cluster.RolesShared:        "all machines have the worker's instance profiles, whose permissions reach the volumes and load balancers of other clusters",
+	cluster.NamespacesAll:        "whoever may create a pod can place it on a control plane",
+	cluster.RolesServiceAccounts: leavesSharedRoles + "; " + namesNewIssuer,
+	cluster.RolesControlPlanes:   leavesSharedRoles,
+	cluster.RolesShared:          "all machines have the worker's instance profiles, whose permissions reach the volumes and load balancers of other clusters",
 }
 
 // RolesNote says what a cluster notices when it gets a value of spec.iam.roles.
 func RolesNote(roles string) string { return isolationNotes[roles] }
+
+const namesNewIssuer = "API servers restart and name a new issuer in tokens, which verifiers outside the cluster must accept"
 
 const leavesSharedRoles = "nodes, and pods that use their role, lose the policies that you gave the worker's instance profile; " +
 	"list those in spec.iam.nodePolicies or spec.iam.serviceAccounts"

@@ -19,6 +19,7 @@ import (
 const (
 	RolesRefused  Fault = "the worker may not create roles"
 	IssuerRefused Fault = "the account forbids a public issuer"
+	NoSharedRole  Fault = "the worker has no instance profile"
 )
 
 // SharedRole is that of the worker's instance profile.
@@ -135,6 +136,9 @@ func (a withRoles) ClaimVolumes(ctx context.Context, _ cluster.Ref, _ []string) 
 }
 
 func (a withRoles) ControlPlaneRole(ctx context.Context) (string, error) {
+	if a.w.has(NoSharedRole) {
+		return "", fault.New(fault.Invalid, "find the role of machines", "the worker names no instance profile")
+	}
 	return SharedRole, a.read(ctx, func() error { return nil })
 }
 
