@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"path"
 	"slices"
 	"strings"
 
@@ -104,6 +105,9 @@ func (o *CloudObjects) driverVolumes(ctx context.Context, driver string) ([]clus
 	users := map[string]int{}
 	err := eachObject(ctx, o.dynamic, corev1.SchemeGroupVersion.WithResource("persistentvolumes"), func(v *corev1.PersistentVolume) {
 		csi := v.Spec.CSI
+		if old := v.Spec.AWSElasticBlockStore; old != nil { // Kubernetes hands these to that driver; their id may be aws://ZONE/ID
+			csi = &corev1.CSIPersistentVolumeSource{Driver: "ebs.csi.aws.com", VolumeHandle: path.Base(old.VolumeID)}
+		}
 		if csi == nil || csi.Driver != driver || len(csi.VolumeHandle) > maxCloudID {
 			return
 		}
