@@ -60,7 +60,7 @@ func loseTheMachine(t *testing.T) {
 	}
 	for _, name := range []string{"shop", "lab"} {
 		lost.ichor(0, "Wrote", "init", name, "--yes", "--cloud", c.Name, "--zone", c.Zones[0], "--admin-cidrs", oldOffice.Addr().String(),
-			"--talos", example.Spec.Talos.Version, "--kubernetes", example.Spec.Kubernetes.Version)
+			"--talos", example.Spec.Talos.Version, "--kubernetes", example.Spec.Kubernetes.Version, "--share-credentials", "yes")
 	}
 	shop, lab := read(t, filepath.Join(lost.home, "shop.yaml")), read(t, filepath.Join(lost.home, "lab.yaml"))
 	push := func(file string) {
