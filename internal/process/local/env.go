@@ -23,7 +23,7 @@ var (
 	// reserved matches the variables that only concern commands, or that Config has a field for.
 	reserved = regexp.MustCompile(`^(TEMPORAL_.*|ICHOR_(CONFIG|OUTPUT|LOCAL_DIR|STORE|STORE_KEY|TASK_QUEUE|CODEC_KEYS))$`)
 	// reference matches a secret reference in a setting, or in a spec as JSON.
-	reference = regexp.MustCompile(`(?:^|[", =])(?:cloud:)?env:([A-Za-z_][A-Za-z0-9_]*)`)
+	reference = regexp.MustCompile(`(?:^|[", =])(?:cloud:(?:own:)?)?env:([A-Za-z_][A-Za-z0-9_]*)`)
 
 	// inherited describe the session. They are passed on and not saved, so a difference between two shells restarts nothing.
 	inherited = []string{"HOME", "PATH", "USER", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_DATA_HOME", "GOGC", "GOMEMLIMIT"}

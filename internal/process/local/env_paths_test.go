@@ -19,6 +19,11 @@ func TestFilesOfCloudsAreSavedWithAbsolutePaths(t *testing.T) {
 }
 
 func TestCredentialsOfControllersAreReferenced(t *testing.T) {
+	var own Needs
+	own.Add("openstack", []string{"cloud:own:env:ISSUER", "cloud:own:file:/home/a/clouds.yaml", "cloud:own:chain:"})
+	if !own.Has("ISSUER") || !own.Has("OS_PASSWORD") || len(own.files) != 1 {
+		t.Errorf("references after cloud:own: need %+v", own)
+	}
 	if got := Referenced(`{"from":"cloud:env:CONTROLLER"}`); !slices.Equal(got, []string{"CONTROLLER"}) {
 		t.Errorf("got %v", got)
 	}

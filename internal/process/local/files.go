@@ -16,7 +16,7 @@ const (
 
 // fileReference matches, in JSON, a reference to a file or a source's permission for a folder, but no file:// URL. The worker's setting has
 // no way to name a path with a comma.
-var fileReference = regexp.MustCompile(`"(?:cloud:)?file:(/[^/",][^",]*)"`)
+var fileReference = regexp.MustCompile(`"(?:cloud:(?:own:)?)?file:(/[^/",][^",]*)"`)
 
 // LimitFiles allows specs only the files of the worker's setting, and those that were in use when the limit began or the installation took
 // over a store, for as long as they are. It returns those that it has added.

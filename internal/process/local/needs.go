@@ -25,7 +25,7 @@ type Needs struct {
 
 var (
 	// chain matches a reference, in JSON, to the credentials that a cloud's SDK finds.
-	chain = regexp.MustCompile(`"(?:cloud:)?chain:`)
+	chain = regexp.MustCompile(`"(?:cloud:(?:own:)?)?chain:`)
 	// inCloud matches the URL of a store or a key that the SDK of a cloud opens.
 	inCloud = regexp.MustCompile(`^(?:s3|awskms)://`)
 )
