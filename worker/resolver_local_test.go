@@ -23,7 +23,7 @@ func TestSpecsReachOnlyWhatTheOwnerOfIchorUpAllows(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := r.Resolve(t.Context(), "kube:default/a#b"); err == nil || !strings.Contains(err.Error(), "has no access to a Kubernetes API") {
+	if _, err := r.Resolve(t.Context(), "kube:default/a#b"); err == nil || !strings.Contains(err.Error(), "ichor up --env KUBECONFIG") {
 		t.Errorf("the owner's kubeconfig is used: %v", err)
 	}
 }

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"os"
 	"time"
 
@@ -24,6 +25,8 @@ import (
 	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/activities/versionact"
 	"github.com/ichor-project/ichor/activities/watch"
+	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/base/settings"
 	"github.com/ichor-project/ichor/internal/clients/gitsource"
 	"github.com/ichor-project/ichor/internal/clients/talos"
@@ -51,10 +54,18 @@ func newResolver(c config, st *store.Store) secrets.Resolver {
 	}
 	o := resolve.Options{Objects: st, EnvNames: settings.Split(c.SecretEnv), FileRoots: settings.Split(c.SecretFiles), Own: own}
 	// The worker of ichor up runs in no cluster, and the default kubeconfig is its owner's.
-	if os.Getenv("ICHOR_LOCAL_CONFIG") == "" || os.Getenv("KUBECONFIG") != "" {
-		o.Kube = resolve.NewKube("")
+	if o.Kube = resolve.NewKube(""); os.Getenv("ICHOR_LOCAL_CONFIG") != "" && os.Getenv("KUBECONFIG") == "" {
+		o.Kube = noKubeconfig{}
 	}
 	return resolve.New(o)
+}
+
+// noKubeconfig refuses the kube: references of specs.
+type noKubeconfig struct{}
+
+func (noKubeconfig) ReadSecret(context.Context, string, string, string) (secrets.Value, error) {
+	return secrets.Value{}, fault.New(fault.Invalid, "", "the local worker has no kubeconfig; export KUBECONFIG, and run: %s",
+		remedy.SaveVariables("KUBECONFIG"))
 }
 
 // settingsResolver returns a resolver for the references in the worker's settings.
