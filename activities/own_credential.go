@@ -220,8 +220,9 @@ func (r revocation) run(ctx context.Context) (stay []string, _ error) {
 	return stay, err
 }
 
+// mayPass is false also for a reference that the worker no longer allows.
 func mayPass(err error) bool {
-	return !fault.Is(err, fault.Unauthorized, fault.Invalid, fault.NotFound)
+	return !fault.Is(err, fault.Unauthorized, fault.Invalid, fault.NotFound, fault.Unsafe)
 }
 
 // ofUser deletes those of one user, and reports whether the one that stays is among them.

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -40,6 +41,8 @@ type project struct {
 	rollout func()
 	// losesAnswers makes Keystone fail after each of so many writes.
 	losesAnswers atomic.Int32
+	// lacks is the kind of error for a reference without a login, unless it is NotFound.
+	lacks fault.Kind
 }
 
 func newProject(t *testing.T, o openstack.Options) *project {
@@ -70,7 +73,7 @@ func (p *project) Resolve(_ context.Context, ref secrets.Ref) (secrets.Value, er
 	if text, ok := p.logins[ref]; ok {
 		return secrets.NewValue([]byte(text)), nil
 	}
-	return secrets.Value{}, fault.New(fault.NotFound, "resolve", "nothing at %s", ref)
+	return secrets.Value{}, fault.New(cmp.Or(p.lacks, fault.NotFound), "resolve", "nothing at %s", ref)
 }
 
 func (p *project) EnsureCredentials(_ context.Context, _, _, _ string, value secrets.Value) ([]cluster.WorkloadRef, error) {
@@ -254,6 +257,22 @@ func TestCredentialIsReplaced(t *testing.T) {
 	out, err := p.forget("one")
 	if left := strings.Join(out.Credentials, ""); err != nil || len(p.Credentials()) != 1 || !strings.Contains(left, openstack.OtherUserID) {
 		t.Errorf("the deletion leaves %v, and names %q: %v", p.Credentials(), left, err)
+	}
+}
+
+// The chart and the systemd unit allow only the variables that the worker has.
+func TestFormerLoginIsNoLongerAllowed(t *testing.T) {
+	p := newProject(t, openstack.Options{})
+	p.add("one", cluster.PhaseReady, specWith(cluster.FromOwn, byPassword))
+	p.must(p.set("one"))
+	p.lacks = fault.Unsafe
+	delete(p.logins, byPassword)
+	p.logIn("one", byOtherUser)
+	if err := p.set("one"); err != nil {
+		t.Errorf("the apply: %v", err)
+	}
+	if out, err := p.forget("one"); err != nil || len(p.Credentials()) != 1 || len(out.Credentials) != 1 {
+		t.Errorf("the deletion leaves %d, and names %q: %v", len(p.Credentials()), out.Credentials, err)
 	}
 }
 
