@@ -19,6 +19,17 @@ import (
 // credentialPrefix begins the names of all credentials of a cluster.
 func credentialPrefix(ref cluster.Ref) string { return "ichor-" + ref.Name + "-" + ref.UID + "-" }
 
+// GetsOwnCredential reports whether a Secret of a spec gets a credential of the cluster's own where the cloud allows it. Specs of release 0.8.0
+// ask for a copy of the worker's, which may have been replaced by stronger ones since.
+func GetsOwnCredential(spec cluster.Spec, s cluster.KubeSecret) bool {
+	return s.WantsOwn() || controllerOf(spec).HasCredentials(s) && s.From == cluster.FromCloud+spec.Cloud.Credentials
+}
+
+// HasOwnCredential reports whether a cluster has a credential of its own, or its spec asks for one. That is so in no record of release 0.8.0.
+func HasOwnCredential(rec cluster.Record) bool {
+	return rec.Credential.InUse || slices.ContainsFunc(rec.Spec.Secrets, cluster.KubeSecret.WantsOwn)
+}
+
 // wantedCredential derives the name and the secret of a cluster's credential from its PKI bundle. So all workers and a recovery agree
 // on them, and each rotation gives new ones.
 func wantedCredential(ctx context.Context, store Store, rec cluster.Record, user string) (cloud.Credential, error) {
@@ -56,7 +67,7 @@ func findCredential(ctx context.Context, store Store, ref cluster.Ref, issuer cl
 	return want, nil
 }
 
-// setOwn is Set for a Secret that asks for a credential of the cluster's own.
+// setOwn is Set for a Secret that gets a credential of the cluster's own.
 func (v SecretValues) setOwn(ctx context.Context, api KubeAPI, s cluster.KubeSecret) error {
 	files, err := v.writer(ctx, s)
 	if err != nil {
@@ -128,7 +139,7 @@ func withoutIssuers(all []cluster.CredentialIssuer, users ...string) []cluster.C
 func (v SecretValues) mayCopy(ctx context.Context, s cluster.KubeSecret, refusal string) error {
 	const op = "give the cluster's controllers a credential"
 	rec, _, err := ReadRecord(ctx, v.Store, v.Ref)
-	if err != nil || rec.Recovery != nil {
+	if err != nil || rec.Recovery != nil || !HasOwnCredential(rec) {
 		return err
 	}
 	if rec.Phase == cluster.PhaseReady && slices.Contains(AppliedSecrets(rec), s) {

@@ -34,7 +34,7 @@ func (v SecretValues) Of(ctx context.Context, s cluster.KubeSecret) (secrets.Val
 		return secrets.Value{}, err
 	}
 	var own cloud.Credential
-	if issuer, ok := files.(cloud.CredentialIssuer); ok && s.WantsOwn() && v.Store != nil {
+	if issuer, ok := files.(cloud.CredentialIssuer); ok && GetsOwnCredential(v.Spec, s) && v.Store != nil {
 		if own, err = findCredential(ctx, v.Store, v.Ref, issuer); err != nil {
 			return secrets.Value{}, err
 		}
@@ -68,7 +68,7 @@ func (v SecretValues) file(ctx context.Context, files cloud.ControllerConfigurer
 
 // Set sets a Secret of the recorded spec in the cluster. Controllers restart if they get other credentials. Safe to repeat.
 func (v SecretValues) Set(ctx context.Context, api KubeAPI, s cluster.KubeSecret) error {
-	if s.WantsOwn() {
+	if GetsOwnCredential(v.Spec, s) {
 		return v.setOwn(ctx, api, s)
 	}
 	value, err := v.Of(ctx, s)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/activities"
+	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud/registry"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -273,6 +274,26 @@ func TestFormerLoginIsNoLongerAllowed(t *testing.T) {
 	}
 	if out, err := p.forget("one"); err != nil || len(p.Credentials()) != 1 || len(out.Credentials) != 1 {
 		t.Errorf("the deletion leaves %d, and names %q: %v", len(p.Credentials()), out.Credentials, err)
+	}
+}
+
+// A restore, a recovery and a published spec set the Secret as release 0.8.0 has recorded it, when the worker's login may be a stronger one.
+func TestOlderSpecGetsNoCopyOfARenewedLogin(t *testing.T) {
+	p := newProject(t, openstack.Options{})
+	older := cluster.Cluster{Spec: specWith(cluster.FromCloud, byRestricted)}.WithoutIsolation().Spec
+	p.add("one", cluster.PhaseReady, older)
+	p.add("two", cluster.PhaseCreating, older)
+	if p.must(p.set("two")); p.has() != openstack.CredentialSecret {
+		t.Fatalf("a creation of that release has %q", p.has())
+	}
+	p.logins[byRestricted] = p.logins[byPassword]
+	if p.must(p.set("one")); p.has() == openstack.Password {
+		t.Fatal("the controllers have the worker's password")
+	}
+	p.wantOwn("one", 1)
+	rec := p.edit("one", func(*cluster.Record) {})
+	if !activities.HasOwnCredential(rec) || len(manifestact.OnlyOwnCredential(rec.Ref, rec.Spec).Before) > 0 {
+		t.Error("a rotation or a restore would leave it out")
 	}
 }
 

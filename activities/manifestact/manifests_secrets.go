@@ -20,7 +20,8 @@ type SetKubeSecretsInput struct {
 
 // OnlyOwnCredential returns the input that sets only the Secret with the cluster's own cloud credential.
 func OnlyOwnCredential(ref cluster.Ref, spec cluster.Spec) SetKubeSecretsInput {
-	return SetKubeSecretsInput{Ref: ref, Before: slices.DeleteFunc(slices.Clone(spec.Secrets), cluster.KubeSecret.WantsOwn)}
+	own := func(s cluster.KubeSecret) bool { return activities.GetsOwnCredential(spec, s) }
+	return SetKubeSecretsInput{Ref: ref, Before: slices.DeleteFunc(slices.Clone(spec.Secrets), own)}
 }
 
 // SetKubeSecretsResult names the keys that were set, as "namespace/name#key".

@@ -14,7 +14,6 @@ import (
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -97,9 +96,9 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 }
 
 // renewCredential replaces the cluster's own cloud credential in the restored objects. A rotation may have deleted it since, and no new node
-// becomes ready without the cloud's controller. reapply reports a failure. No run of an older release has such a spec.
+// becomes ready without the cloud's controller. reapply reports a failure. No run of an older release has such a record.
 func renewCredential(ctx workflow.Context, s *restoration) {
-	if slices.ContainsFunc(s.record.Spec.Secrets, cluster.KubeSecret.WantsOwn) {
+	if activities.HasOwnCredential(s.record) {
 		defer func(blocks bool) { s.BlocksOnRefusal = blocks }(s.BlocksOnRefusal)
 		s.BlocksOnRefusal = false
 		_, _ = runbook.Call(ctx, &s.Caller, s.Waiting("the cluster's cloud credential", min(reapplyWithin, s.Timing().Joined)),

@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/backup"
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/activities/rotate"
@@ -47,7 +48,7 @@ func RotateSecrets(ctx workflow.Context, in api.RotateInput) (api.RotateResult, 
 	for err == nil && len(r.left) > 0 {
 		err = r.replace(ctx, r.left[0])
 	}
-	if err == nil && slices.ContainsFunc(r.Spec.Secrets, cluster.KubeSecret.WantsOwn) { // no run of an older release has such a spec
+	if err == nil && activities.HasOwnCredential(r.record) { // no run of an older release has such a record
 		err = r.Step(ctx, stepCredential, r.cloudCredential)
 	}
 	if err == nil {
