@@ -115,6 +115,9 @@ func ifPassing(err error) error {
 func credentialsIn(spec cluster.Spec) []cluster.KubeSecret {
 	k := controllerOf(spec)
 	return slices.DeleteFunc(slices.Clone(spec.Secrets), func(s cluster.KubeSecret) bool {
+		if _, written := s.CloudCredentials(); written { // in whichever Secret
+			s.Namespace, s.Name = k.Secret.Namespace, k.Secret.Name
+		}
 		return !k.HasCredentials(s) && (k.Secret.Name == "" || s.From != spec.Cloud.Credentials)
 	})
 }
@@ -122,7 +125,7 @@ func credentialsIn(spec cluster.Spec) []cluster.KubeSecret {
 // with returns the name of a cluster with which a spec would share credentials without a consent. copies selects the Secrets that get what their
 // reference names. had is the record before the spec, or nil if the spec is accepted already.
 func (s Sharing) with(ctx context.Context, name string, spec cluster.Spec, copies func(cluster.KubeSecret) bool, had *cluster.Record) (string, error) {
-	if spec.Cloud.ShareCredentials {
+	if spec.Cloud.ShareCredentials || !slices.ContainsFunc(credentialsIn(spec), copies) {
 		return "", nil
 	}
 	others, err := s.others(ctx, name, spec.Cloud.Provider)

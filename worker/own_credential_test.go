@@ -297,6 +297,26 @@ func TestOlderSpecGetsNoCopyOfARenewedLogin(t *testing.T) {
 	}
 }
 
+// countingStore counts the records that are read.
+type countingStore struct {
+	activities.Store
+	reads int
+}
+
+func (s *countingStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
+	s.reads++
+	return s.Store.Record(ctx, name)
+}
+
+func TestClusterWithItsOwnCredentialReadsNoOtherRecord(t *testing.T) {
+	p := newProject(t, openstack.Options{})
+	spec, store := specWith(cluster.FromOwn, byPassword), &countingStore{Store: p.store}
+	p.add("other", cluster.PhaseReady, spec)
+	if p.must(activities.Sharing{Store: store, Secrets: p, Clouds: p.clouds}.Refuse(t.Context(), "this", spec)); store.reads != 1 {
+		t.Errorf("%d records were read", store.reads)
+	}
+}
+
 func second(_ secrets.Value, err error) error { return err }
 
 func TestOwnCredentialGivesWayToNoCopy(t *testing.T) {
@@ -359,6 +379,8 @@ func TestWhoMustConsentToSharing(t *testing.T) {
 	older, copies, own := specWith(cluster.FromCloud, byRestricted), specWith(cluster.FromOwn, byRestricted), specWith(cluster.FromOwn, byPassword)
 	consents, renamed := older, specWith(cluster.FromCloud, "env:SAME")
 	consents.Cloud.ShareCredentials = true
+	manila := specWith(cluster.FromOwn, byPassword)
+	manila.Secrets = append(manila.Secrets, cluster.KubeSecret{Namespace: "manila", Name: "config", Key: "cloud.conf", From: cluster.FromCloud + byPassword})
 	for name, tc := range map[string]struct {
 		other cluster.Spec
 		phase cluster.Phase
@@ -377,6 +399,7 @@ func TestWhoMustConsentToSharing(t *testing.T) {
 		"and the other has consented":      {other: consents, phase: cluster.PhaseReady, had: &older, want: copies},
 		"and it is to get its own":         {other: specWith(cluster.FromCloud, byPassword), phase: cluster.PhaseReady, had: &older, want: own},
 		"other credentials of the project": {other: specWith(cluster.FromCloud, byPassword), phase: cluster.PhaseReady, want: copies},
+		"a copy in another Secret":         {other: manila, phase: cluster.PhaseReady, want: manila, refused: true},
 		"the other's cannot be read":       {other: specWith(cluster.FromCloud, "env:LOST"), phase: cluster.PhaseReady, want: copies},
 	} {
 		t.Run(name, func(t *testing.T) {
