@@ -77,5 +77,6 @@ func KeepImage(id, tag string) Remedy {
 
 // SeparateOrShare lets a cluster be created or changed whose controllers would hold the credentials of another.
 func SeparateOrShare() Remedy {
-	return "set spec.cloud.credentials to other credentials, best of a project of its own; or allow this with spec.cloud.shareCredentials: true"
+	return "name other credentials in spec.cloud.credentials, and in spec.secrets if that has them, for a new cluster best those of another project; " +
+		"or allow this with spec.cloud.shareCredentials: true"
 }
