@@ -77,7 +77,7 @@ func (v SecretValues) setOwn(ctx context.Context, api KubeAPI, s cluster.KubeSec
 	var refusal string
 	if fault.ReasonOf(err) == fault.NotIssued {
 		own, refusal = cloud.Credential{}, fault.MessageOf(err)
-		err = v.mayCopy(ctx, s, refusal)
+		err = v.mayCopy(ctx, files, s, refusal)
 	}
 	if err != nil {
 		return err
@@ -135,8 +135,8 @@ func withoutIssuers(all []cluster.CredentialIssuer, users ...string) []cluster.C
 }
 
 // mayCopy decides whether a cluster to which the cloud refuses a credential gets those that its Secret names. One that has had its own gets them
-// only with a changed spec or a recovery, and one that has them already keeps them.
-func (v SecretValues) mayCopy(ctx context.Context, s cluster.KubeSecret, refusal string) error {
+// only with a changed spec or a recovery, and one that has them already keeps them. A login that is not restricted needs the spec's consent.
+func (v SecretValues) mayCopy(ctx context.Context, files cloud.ControllerConfigurer, s cluster.KubeSecret, refusal string) error {
 	const op = "give the cluster's controllers a credential"
 	rec, _, err := ReadRecord(ctx, v.Store, v.Ref)
 	if err != nil || rec.Recovery != nil || !HasOwnCredential(rec) {
@@ -148,6 +148,15 @@ func (v SecretValues) mayCopy(ctx context.Context, s cluster.KubeSecret, refusal
 				"credentials that can create one, or to others of which they may get a copy", refusal)
 		}
 		return nil
+	}
+	if issuer, ok := files.(cloud.CredentialIssuer); ok && !v.Spec.Cloud.ShareCredentials {
+		switch _, restricted, err := issuer.Issuer(ctx); {
+		case err != nil:
+			return err
+		case restricted == "":
+			return fault.New(fault.Invalid, op, "the cloud refuses one of their own (%s), and the worker's login is not restricted; %s",
+				refusal, remedy.SeparateOrShare())
+		}
 	}
 	sharing := Sharing{Store: v.Store, Secrets: v.Secrets, Clouds: v.Clouds}
 	other, err := sharing.with(ctx, v.Ref.Name, v.Spec, func(cluster.KubeSecret) bool { return true }, nil)

@@ -351,6 +351,12 @@ func TestKeystoneRefusesACredential(t *testing.T) {
 			p := newProject(t, tc.cloud)
 			spec := specWith(cluster.FromOwn, tc.login)
 			p.add("one", cluster.PhaseCreating, spec)
+			if !tc.early { // a password reaches more than the project
+				if err := p.set("one"); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "is not restricted") {
+					t.Fatalf("without consent: %v", err)
+				}
+				p.edit("one", func(r *cluster.Record) { r.Spec.Cloud.ShareCredentials = true })
+			}
 			p.must(p.set("one"))
 			found, err := activities.Sharing{Store: p.store, Secrets: p, Clouds: p.clouds}.Check(t.Context(), "one", spec)
 			if p.has() != tc.copied || len(p.Credentials()) > 0 || len(found) != 1 || !found[0].Uncertain {
@@ -362,7 +368,7 @@ func TestKeystoneRefusesACredential(t *testing.T) {
 				t.Errorf("the check of a second cluster: %v", err)
 			}
 			p.add("two", cluster.PhaseCreating, spec)
-			if err := p.set("two"); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), `cluster "one"`) {
+			if err := p.set("two"); !fault.Is(err, fault.Invalid) || strings.Contains(err.Error(), `cluster "one"`) != tc.early {
 				t.Errorf("a second cluster: %v", err)
 			}
 			p.must(p.set("one")) // as a restore does
