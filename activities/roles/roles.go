@@ -124,9 +124,14 @@ func (a *Roles) create(ctx context.Context, rec cluster.Record, account cloud.Ow
 	return want.recorded(rec, made), made.Limited, nil
 }
 
-// shared returns what the record of a cluster is to have that was refused its own roles. Errors: that refusal, if its nodes would never
-// be initialised.
+// shared returns what the record of a cluster is to have that was refused its own roles. Without an answer, its machines keep theirs.
+// Errors: that refusal, if its nodes would never be initialised.
 func shared(ctx context.Context, rec cluster.Record, account cloud.OwnRoles, refusal error) (cluster.Roles, error) {
+	lacks := "the cluster has no roles of its own, so it shares them with other clusters: " + refusal.Error()
+	if fault.Is(refusal, fault.Unavailable) && rec.Phase == cluster.PhaseReady {
+		rec.Roles.Lacks = lacks
+		return rec.Roles, nil
+	}
 	role, err := account.ControlPlaneRole(ctx)
 	switch {
 	case fault.Is(err, fault.Invalid) && rec.Phase != cluster.PhaseReady && slices.ContainsFunc(rec.Spec.Manifests, cluster.Manifest.IsBuiltin):
@@ -134,10 +139,7 @@ func shared(ctx context.Context, rec cluster.Record, account cloud.OwnRoles, ref
 	case err != nil && !isRefusal(ctx, rec, err):
 		return cluster.Roles{}, err
 	}
-	return cluster.Roles{
-		Machines: cluster.MachinesControlPlanes, ControlPlanes: role,
-		Lacks: "the cluster has no roles of its own, so its control planes share their role with other clusters: " + refusal.Error(),
-	}, nil
+	return cluster.Roles{Machines: cluster.MachinesControlPlanes, ControlPlanes: role, Lacks: lacks}, nil
 }
 
 // checkShared returns an error if a cluster is to give up its own roles, and its cloud controller manager would then have none.

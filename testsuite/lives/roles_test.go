@@ -244,3 +244,16 @@ func TestServiceAccountsWaitForTheIssuer(t *testing.T) {
 		}
 	})
 }
+
+// A worker in a private network may never reach IAM.
+func TestSilenceOfIAMTakesNoRole(t *testing.T) {
+	fromInit(t, initAWS, "", func(s *initial) {
+		s.withDriver()
+		s.set("iam.roles: shared")
+		s.exits(0, applyInitial)
+		s.world.Set(world.RolesAway, true)
+		s.set("iam: null")
+		s.exits(0, applyInitial, "has no roles of its own")
+		s.wantRoles(world.SharedRole, world.SharedRole, world.SharedRole)
+	})
+}

@@ -18,6 +18,7 @@ import (
 // Faults of an account on AWS.
 const (
 	RolesRefused  Fault = "the worker may not create roles"
+	RolesAway     Fault = "IAM does not answer"
 	IssuerRefused Fault = "the account forbids a public issuer"
 	NoSharedRole  Fault = "the worker has no instance profile"
 )
@@ -69,6 +70,9 @@ func roleOf(owner cluster.Ref, role cluster.Role, machines string) string {
 func (a withRoles) allowed(ctx context.Context, same func() bool, change func()) error {
 	var done bool
 	err := a.read(ctx, func() error {
+		if a.w.faults[RolesAway] {
+			return fault.New(fault.Unavailable, "call IAM", "no answer")
+		}
 		if done = same(); a.w.faults[RolesRefused] {
 			return fault.New(fault.Unauthorized, "call IAM", "access is denied; %s", remedy.AllowOwnRoles())
 		}
