@@ -103,7 +103,7 @@ func lacking(rec cluster.Record) (out []string) {
 	}
 	if len(rec.Spec.IAM.ServiceAccounts) > 0 && plan.Newer("v1.36.0", rec.Spec.Kubernetes.Version) {
 		out = append(out, "before Kubernetes v1.36, pods do not get the roles of their service accounts by themselves; "+
-			"give them the token and the variables that docs/reference/aws.md lists")
+			"upgrade it, or give them the token and the variables that the reference of the cloud lists")
 	}
 	return out
 }

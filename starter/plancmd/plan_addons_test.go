@@ -14,9 +14,8 @@ func TestPlanSaysWhatAddonsNeed(t *testing.T) {
 	for _, name := range []string{"aws-ebs-csi-driver", "metrics-server", "cilium"} {
 		p.Wanted.Spec.Addons = append(p.Wanted.Spec.Addons, cluster.Addon{Name: "my-" + name, Chart: cluster.Chart{Name: name}})
 	}
-	p.Wanted.Spec.Addons[0].Rendered.Preset = "aws-ebs-csi-driver"
 	change := plan.FieldChange{SettingChange: plan.SettingChange{Field: "spec.addons[my-aws-ebs-csi-driver]", To: "2.64.0"}}
-	const want = "\nNew addons need:\n  my-aws-ebs-csi-driver: the policy AmazonEBSCSIDriverPolicy in the role of the nodes, which the worker attaches\n"
+	const want = "\nNew addons need:\n  my-aws-ebs-csi-driver: a role for its controller in spec.iam.serviceAccounts\n"
 	for name, tc := range map[string]struct {
 		create  []planned
 		changes []plan.FieldChange

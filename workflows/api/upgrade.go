@@ -105,10 +105,10 @@ type UpgradeState struct {
 	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.
 	RolloutDue bool `json:"rolloutDue,omitempty"`
 	// KineRecorded says that the upgrade has recorded settings of kine, and Reconnected names the control planes that have got them.
-	KineRecorded bool     `json:"kineRecorded,omitempty"`
+	KineRecorded bool `json:"kineRecorded,omitempty"`
 	// NewIssuer says that the record has got another issuer of tokens, so that control planes need another config.
-	NewIssuer bool `json:"newIssuer,omitempty"`
-	Reconnected  []string `json:"reconnected,omitempty"`
+	NewIssuer   bool     `json:"newIssuer,omitempty"`
+	Reconnected []string `json:"reconnected,omitempty"`
 	// Unreachable are the names of nodes that did not answer before a change that needs none of them.
 	Unreachable []string `json:"unreachable,omitempty"`
 }

@@ -87,7 +87,7 @@ func (p *provision) steps() [][]runbook.Phase {
 	lines := [][]runbook.Phase{
 		{{Name: "check spec, open record", Do: p.openRecord}},
 		{{Name: "resolve cloud, versions and image", Do: p.resolve}},
-		{{Name: stepSecrets, Do: p.identity}, {Name: stepImage, Do: p.image}, {Name: stepInfra, Do: infrastructure{p}.create}},
+		{{Name: stepSecrets, Do: identity{p}.create}, {Name: stepImage, Do: p.image}, {Name: stepInfra, Do: infrastructure{p}.create}},
 		{{Name: stepConfigs, Do: p.baseConfigs, When: p.canRender}},
 		{{Name: stepControl, Do: c.machines, When: p.After(stepImage, stepConfigs)}},
 		{{Name: stepEndpoint, Do: c.endpointMembers, When: c.canSyncMembers}, {Name: stepMachineAPI, Do: c.machineAPI, When: c.canAsk}},
@@ -228,35 +228,6 @@ func (p *provision) save(ctx workflow.Context, change activities.RecordChange) e
 	change.Ref = p.Ref()
 	_, err := runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.ARecords.UpdateRecord, change)
 	return err
-}
-
-// identity creates the cluster's keys, and its roles in the cloud, which trust them.
-func (p *provision) identity(ctx workflow.Context) error {
-	if err := p.secrets(ctx); err != nil || !p.Spec.IAM.IsSet() {
-		return err
-	}
-	p.SetDetail(ctx, stepSecrets, "OIDC issuer and roles")
-	if _, err := runbook.CallRoles(ctx, &p.Runbook, "publish the OIDC issuer", runbook.ARoles.PublishIssuer); err != nil {
-		return err
-	}
-	out, err := runbook.CallRoles(ctx, &p.Runbook, "create the roles", runbook.ARoles.GrantRoles)
-	for _, why := range out.Warnings {
-		p.Note(ctx, "%s", why)
-	}
-	return err
-}
-
-func (p *provision) secrets(ctx workflow.Context) error {
-	if p.pinned.Bundle != "" {
-		return nil
-	}
-	out, err := runbook.Call(ctx, &p.Caller, p.Short("ensure the PKI bundle"), runbook.ARecords.EnsureSecrets,
-		activities.EnsureSecretsInput{Ref: p.Ref(), Contract: p.pinned.Contract})
-	if err != nil {
-		return err
-	}
-	p.pinned.Bundle = out.Bundle
-	return p.save(ctx, activities.RecordChange{Pinned: &p.pinned})
 }
 
 // image imports or adopts the cluster's images, each under its own lock.

@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/cloud/aws"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/testsuite/advice"
 	standin "github.com/ichor-project/ichor/testsuite/devcloud/aws"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/account"
 	"github.com/ichor-project/ichor/testsuite/devcloud/aws/iam"
@@ -282,4 +284,31 @@ func TestDeletionWhereProvidersAreForbidden(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRemediesForRoles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRolesStory(t)
+		settings := s.account.Settings()
+		settings.MissingPolicies = []string{"ichor-boundary"}
+		s.account.SetSettings(settings)
+		advice.Follow(t, advice.Person{
+			Sees: func() string { return fmt.Sprint(s.open(t).CheckRoles(t.Context())) },
+			Types: func([]string) string {
+				settings.MissingPolicies = nil
+				s.account.SetSettings(settings)
+				return ""
+			},
+		}, "read the policy ichor-boundary", remedy.AllowOwnRoles())
+
+		role := cloud.Role{ServiceAccount: cluster.ServiceAccount{Namespace: "shop", Name: "web", Policies: []string{usersPolicy}}}
+		advice.Follow(t, advice.Person{
+			Sees: func() string { return fmt.Sprint(s.ensure(false, role).Limited) },
+			Types: func([]string) string {
+				wider := strings.Replace(readText(t, boundaryFile), `"ecr:BatchGetImage"`, `"ecr:BatchGetImage", "s3:GetObject"`, 1)
+				s.must(s.front.Roles().SetBoundary([]byte(wider)))
+				return ""
+			},
+		}, "the permissions boundary keeps role", remedy.WidenBoundary())
+	})
 }

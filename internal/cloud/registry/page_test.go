@@ -228,7 +228,7 @@ func TestPageIsGenerated(t *testing.T) {
 func TestPageLeavesNothingOut(t *testing.T) {
 	about := map[string]bool{"Name": true, "Specifics": true, "Fields": true} // headings and the last table
 	about["Pool"], about["StartTimeout"] = true, true                         // of pools only
-	for _, field := range []string{"Title", "Capabilities", "Defaults", "Environment", "AMD64", "ImageSchematic"} {
+	for _, field := range []string{"Title", "Capabilities", "Defaults", "Environment", "AMD64", "ImageSchematic", "Issuer"} {
 		about[field] = true // the guides and spec.md have what users need
 	}
 	for _, s := range sections {
@@ -282,7 +282,10 @@ func cloudFields(clouds []catalog.Cloud) []row {
 				if i < 0 {
 					return "not cloud-specific"
 				}
-				return "contains the " + string(c.limits.Specifics.AllFields()[i].Holds)
+				if holds := c.limits.Specifics.AllFields()[i].Holds; holds != catalog.ValueWhole {
+					return "contains the " + string(holds)
+				}
+				return "cloud-specific"
 			}})
 		}
 	}

@@ -124,7 +124,7 @@ func TestPolicies(t *testing.T) {
 		t.Errorf("policies %v, want %s", got, want)
 	}
 	own := cluster.Addon{Chart: c.Spec.Addons[0].Chart}
-	if got, needs := Policies(own), NeedsOf(own); len(got) > 0 || needs != "the policy AmazonEBSCSIDriverPolicy in the role of the nodes" {
+	if got, needs := Policies(own), NeedsOf(own); len(got) > 0 || needs != "a role for its controller in spec.iam.serviceAccounts" {
 		t.Errorf("the same chart without the preset gets %v and needs %q", got, needs)
 	}
 	policy, err := os.ReadFile("../../../docs/reference/aws-iam-policy.json")

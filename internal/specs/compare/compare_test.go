@@ -46,6 +46,9 @@ func load(t *testing.T, name string, edits ...string) File {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if k, _ := catalog.Named(c.Spec.Cloud.Provider); k.Has(catalog.FieldIAM) { // the default
+		c.Spec.IAM.Roles = cluster.RolesServiceAccounts
+	}
 	f := File{Name: name, Cluster: c, Bodies: map[string][]byte{}}
 	for _, s := range c.Sources() {
 		body := []byte(s.Source.Inline)

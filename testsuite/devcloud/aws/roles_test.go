@@ -331,6 +331,8 @@ func TestSnapshotsOfAVolume(t *testing.T) {
 	must(v.AddSnapshot(v.AddVolume(zones[0], "", nil).ID, nil))(t)
 	tag := &ec2.CreateTagsInput{Resources: []string{volume, snapshot}, Tags: []types.Tag{{Key: p("ichor/volumes-of"), Value: p("demo")}}}
 	must(worker.CreateTags(ctx, tag))(t)
+	must(worker.CreateTags(ctx, tag))(t)
+	tag.Tags[0].Value = p("other")
 	_, err := worker.CreateTags(ctx, tag)
 	refused(t, err, "UnauthorizedOperation")
 	got := must(worker.DescribeSnapshots(ctx, &ec2.DescribeSnapshotsInput{Filters: []types.Filter{{Name: p("volume-id"), Values: []string{volume}}}}))(t)
