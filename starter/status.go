@@ -195,12 +195,7 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 	if s.Endpoint != "" {
 		row("Endpoint", "%s", s.Endpoint)
 	}
-	if s.Issuer != "" {
-		row("OIDC issuer", "%s", s.Issuer)
-	}
-	for _, r := range s.Roles {
-		row("Role", "%s: %s", cmp.Or(r.Addon, r.Namespace+"/"+r.Name), r.Role)
-	}
+	printRoles(row, s)
 	if !s.Created.IsZero() {
 		row("Created", "%s, record of %s", s.Created.Local().Format(time.DateTime), s.Updated.Local().Format(time.DateTime))
 	}
@@ -225,4 +220,13 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 		}
 	}
 	return w.Flush()
+}
+
+func printRoles(row func(title, format string, args ...any), s clusterview.ClusterStatus) {
+	if s.Issuer != "" {
+		row("OIDC issuer", "%s", s.Issuer)
+	}
+	for _, r := range s.Roles {
+		row("Role", "%s: %s", cmp.Or(r.Addon, r.Namespace+"/"+r.Name), r.Role)
+	}
 }

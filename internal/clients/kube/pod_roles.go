@@ -89,7 +89,8 @@ func podRolesPolicy(web cluster.WebIdentity, roles map[string]string, version st
 		object("MutatingAdmissionPolicy", map[string]any{
 			"reinvocationPolicy": "IfNeeded", "matchConstraints": map[string]any{"resourceRules": []any{pods}}, "mutations": mutations,
 			"matchConditions": []any{map[string]any{"name": "has-a-role", "expression": fmt.Sprintf(
-				"!('kubernetes.io/config.mirror' in object.metadata.?annotations.orValue({})) && (%[1]s in %[2]s || %[1]s == '%[3]s' && request.?dryRun.orValue(false))",
+				"!('kubernetes.io/config.mirror' in object.metadata.?annotations.orValue({})) && "+
+					"(%[1]s in %[2]s || %[1]s == '%[3]s' && request.?dryRun.orValue(false))",
 				account, names, probeAccount)}},
 			"variables": []any{map[string]any{"name": "role", "expression": fmt.Sprintf("%s[?%s].orValue('%s')", names, account, version)}},
 		}),

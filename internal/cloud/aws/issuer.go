@@ -149,7 +149,8 @@ func (i *issuers) publish(ctx context.Context, in partition, bucket string, docu
 	for n := 1; ; n++ {
 		err := change(ctx, i.iamCalls, op, i.s3.PutPublicAccessBlock, unblock)
 		if err == nil {
-			err = change(ctx, i.iamCalls, op, i.s3.PutBucketPolicy, &s3.PutBucketPolicyInput{Bucket: &bucket, ExpectedBucketOwner: &in.account, Policy: &policy})
+			err = change(ctx, i.iamCalls, op, i.s3.PutBucketPolicy,
+				&s3.PutBucketPolicyInput{Bucket: &bucket, ExpectedBucketOwner: &in.account, Policy: &policy})
 		}
 		if err == nil {
 			err = i.isPublic(ctx, in, bucket, documents)

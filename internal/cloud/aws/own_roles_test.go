@@ -165,7 +165,8 @@ func (s *rolesStory) deleteAll() {
 func (s *rolesStory) tell() {
 	const driver = "aws-ebs-csi-driver"
 	planes, workers := cloud.Role{Machines: cluster.RoleControlPlane, Presets: []string{driver}}, cloud.Role{Machines: cluster.RoleWorker}
-	controller := cloud.Role{ServiceAccount: cluster.ServiceAccount{Namespace: "kube-system", Name: "ebs", Policies: []string{usersPolicy}}, Presets: planes.Presets}
+	controller := cloud.Role{Presets: planes.Presets}
+	controller.Namespace, controller.Name, controller.Policies = "kube-system", "ebs", []string{usersPolicy}
 
 	s.must(s.do(func(ctx context.Context, p *aws.Provider) error { return p.CheckRoles(ctx) }))
 	s.must(s.publish(`{"keys": [1]}`))

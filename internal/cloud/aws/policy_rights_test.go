@@ -141,7 +141,7 @@ func (o owner) balancers(balancer, listener string) []right {
 			{false, rules, arnGroup, "has:" + o.other},
 			{false, rules, arnGroup, ofIchorOther},
 			{false, rules, arnGroup, ""},
-			{true, "iam:CreateServiceLinkedRole", arnIAM + "role/aws-service-role/elasticloadbalancing.amazonaws.com/AWSServiceRoleForElasticLoadBalancing", ""},
+			{true, "iam:CreateServiceLinkedRole", arnIAM + "role/aws-service-role/elasticloadbalancing.amazonaws.com/AWSServiceRole", ""},
 			{false, "iam:CreateServiceLinkedRole", arnIAM + "role/aws-service-role/spot.amazonaws.com/AWSServiceRoleForEC2Spot", ""},
 		})
 }
@@ -152,7 +152,8 @@ func ofCloudController() []right {
 	return slices.Concat(o.balancers(arnNLB, arnNLBListener), o.creates("elb:CreateLoadBalancer", arnClassic),
 		o.changes("elb:AddTags ApplySecurityGroupsToLoadBalancer AttachLoadBalancerToSubnets ConfigureHealthCheck CreateLoadBalancerListeners "+
 			"CreateLoadBalancerPolicy DeleteLoadBalancer DeleteLoadBalancerListeners DeregisterInstancesFromLoadBalancer DetachLoadBalancerFromSubnets "+
-			"ModifyLoadBalancerAttributes RegisterInstancesWithLoadBalancer SetLoadBalancerPoliciesForBackendServer SetLoadBalancerPoliciesOfListener", arnClassic),
+			"ModifyLoadBalancerAttributes RegisterInstancesWithLoadBalancer SetLoadBalancerPoliciesForBackendServer "+
+			"SetLoadBalancerPoliciesOfListener", arnClassic),
 		[]right{{true, "ec2:DescribeInstanceTopology", "*", ""}, {true, "elb:DescribeLoadBalancerPolicies DescribeTargetGroupAttributes", "*", ""}})
 }
 

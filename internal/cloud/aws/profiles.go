@@ -142,7 +142,8 @@ func (m *machines) ClaimVolumes(ctx context.Context, owner cluster.Ref, volumes 
 		}
 		for ids := range slices.Chunk(unclaimed, maxFilter) {
 			if err == nil {
-				err = change(ctx, m.calls, op, m.ec2.CreateTags, &ec2.CreateTagsInput{Resources: ids, Tags: ec2Tags(map[string]string{tagVolumesOf: owner.Name})})
+				err = change(ctx, m.calls, op, m.ec2.CreateTags,
+					&ec2.CreateTagsInput{Resources: ids, Tags: ec2Tags(map[string]string{tagVolumesOf: owner.Name})})
 			}
 		}
 		if err != nil {

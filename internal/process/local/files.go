@@ -11,7 +11,7 @@ import (
 const (
 	secretFilesVariable = "ICHOR_SECRET_FILES" //nolint:gosec // a name
 	secretEnvVariable   = "ICHOR_SECRET_ENV"   //nolint:gosec // a name
-	defaultSecretFiles  = "/etc/ichor"
+	defaultFolder       = "/etc/ichor"
 )
 
 // fileReference matches, in JSON, a reference to a file or a source's permission for a folder, but no file:// URL. The worker's setting has
@@ -38,7 +38,7 @@ func (c *Config) setsLimit() bool { return c.Env[secretFilesVariable]+c.Env[secr
 func (c *Config) secretFiles() string {
 	own := c.Env[secretFilesVariable]
 	if c.LimitsFiles && !c.setsLimit() {
-		own = defaultSecretFiles
+		own = defaultFolder
 	}
 	return strings.TrimPrefix(strings.Join(append([]string{own}, c.Files...), ","), ",")
 }

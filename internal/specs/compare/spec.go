@@ -11,7 +11,6 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
@@ -101,7 +100,7 @@ func (w scenario) cloudReason(other scenario, path string, d Difference) string 
 	case within(path, "spec.endpoint") && endpointsFollowClouds(w.spec, other.spec):
 		return "a pool has no load balancer, so the control planes share a virtual IP address"
 	}
-	if w.cloud.Has(path) != other.cloud.Has(path) || within(path, catalog.FieldIAM) && w.cloud.Has(catalog.FieldIAM) != other.cloud.Has(catalog.FieldIAM) {
+	if w.has(path) != other.has(path) {
 		return "only one of the clouds has this setting"
 	}
 	zonal := w.cloud.ZonalNetworks || other.cloud.ZonalNetworks
@@ -118,6 +117,11 @@ func (w scenario) cloudReason(other scenario, path string, d Difference) string 
 		return ownSecret
 	}
 	return ""
+}
+
+// has reports whether a path is in one of the fields that only some clouds have, and this one does.
+func (w scenario) has(path string) bool {
+	return slices.ContainsFunc(w.cloud.OwnFields, func(field string) bool { return within(path, field) })
 }
 
 // named returns the element that a path names in a list.

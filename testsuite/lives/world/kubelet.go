@@ -101,7 +101,7 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 	n := state.nodes[m.Name]
 	switch {
 	case m.isCutOff(), m.services != nil && (m.services.held || m.isStalled(n)):
-	case m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]: // it gets no certificate
+	case m.getsNoCertificate(state):
 	case n == nil && w.lacksCredential(state):
 	case m.exits(upgradeplan.ComponentKubelet) && time.Since(m.kubeletExited) < nodeGrace:
 	case m.services != nil && !m.exits(upgradeplan.ComponentKubelet) && (!m.controlPlane() || m.etcd != nil):
@@ -119,6 +119,11 @@ func (w *World) runKubelet(m *machine, servers []*machine) {
 	default:
 		n.Ready, n.Reason = false, "NodeStatusUnknown: Kubelet stopped posting node status."
 	}
+}
+
+// getsNoCertificate reports whether its kubelet needs one, and the cluster lacks its bootstrap token.
+func (m *machine) getsNoCertificate(state *kubeState) bool {
+	return m.services != nil && !slices.Contains(m.services.kubeCAs, m.kubeletCA) && !state.tokens[m.services.bootstrapToken]
 }
 
 // makeTokensOf creates the bootstrap tokens of control planes, each once.

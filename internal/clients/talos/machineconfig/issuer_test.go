@@ -16,7 +16,8 @@ func TestIssuersOfTokens(t *testing.T) {
 		own := catalog.IssuerOf(req.Cluster, req.Spec.Cloud)
 		patch := "cluster: {apiServer: {extraArgs: {service-account-issuer: 'https://own.test'}}}"
 		if v.contract != "v1.13" {
-			patch = "{apiVersion: v1alpha1, kind: KubeServiceAccountConfig, issuer: {issuerURL: 'https://own.test'}, accepted: {audiences: ['" + req.Endpoint + "']}}"
+			patch = "{apiVersion: v1alpha1, kind: KubeServiceAccountConfig, issuer: {issuerURL: 'https://own.test'}, " +
+				"accepted: {audiences: ['" + req.Endpoint + "']}}"
 		}
 		for _, tc := range []struct {
 			roles, patch string
@@ -33,7 +34,8 @@ func TestIssuersOfTokens(t *testing.T) {
 				req.Patches = []cluster.Patch{{Field: "patch", Body: []byte(tc.patch)}}
 			}
 			cfg := load(t, mustRender(t, req).UserData.Reveal())
-			if got, audiences := issuersOf(cfg), cfg.K8sServiceAccountConfig().APIAudiences(); !slices.Equal(got, tc.want) || !slices.Contains(audiences, req.Endpoint) {
+			got, audiences := issuersOf(cfg), cfg.K8sServiceAccountConfig().APIAudiences()
+			if !slices.Equal(got, tc.want) || !slices.Contains(audiences, req.Endpoint) {
 				t.Errorf("%s, %+v: the issuers are %v, and the audiences %v", v.contract, tc, got, audiences)
 			}
 		}
