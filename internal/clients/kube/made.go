@@ -32,7 +32,7 @@ func (o *CloudObjects) Made(ctx context.Context, of cluster.Controllers) (cluste
 	if err != nil {
 		return cluster.Made{}, err
 	}
-	volumes, err := o.driverVolumes(ctx, of.VolumeDriver)
+	volumes, err := o.driverVolumes(ctx, of)
 	if err != nil {
 		return cluster.Made{}, err
 	}
@@ -100,13 +100,14 @@ func (o *CloudObjects) balancers(ctx context.Context, idAnnotation string) ([]cl
 	return out, nil
 }
 
-func (o *CloudObjects) driverVolumes(ctx context.Context, driver string) ([]cluster.MadeVolume, error) {
+func (o *CloudObjects) driverVolumes(ctx context.Context, of cluster.Controllers) ([]cluster.MadeVolume, error) {
+	driver := of.VolumeDriver
 	var out []cluster.MadeVolume
 	users := map[string]int{}
 	err := eachObject(ctx, o.dynamic, corev1.SchemeGroupVersion.WithResource("persistentvolumes"), func(v *corev1.PersistentVolume) {
 		csi := v.Spec.CSI
-		if old := v.Spec.AWSElasticBlockStore; old != nil { // Kubernetes hands these to that driver; their id may be aws://ZONE/ID
-			csi = &corev1.CSIPersistentVolumeSource{Driver: "ebs.csi.aws.com", VolumeHandle: path.Base(old.VolumeID)}
+		if old := v.Spec.AWSElasticBlockStore; old != nil && of.InTreeEBS { // its id may be aws://ZONE/ID
+			csi = &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: path.Base(old.VolumeID)}
 		}
 		if csi == nil || csi.Driver != driver || len(csi.VolumeHandle) > maxCloudID {
 			return

@@ -23,7 +23,7 @@ const maxFilterValues = 200
 
 // Controllers implements cloud.Cleaner.
 func (*Provider) Controllers() cluster.Controllers {
-	return cluster.Controllers{VolumeDriver: "ebs.csi.aws.com"}
+	return cluster.Controllers{VolumeDriver: "ebs.csi.aws.com", InTreeEBS: true}
 }
 
 // FindVolumes implements cloud.Cleaner.

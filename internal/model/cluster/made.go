@@ -64,6 +64,8 @@ func (v MadeVolume) String() string {
 type Controllers struct {
 	// VolumeDriver is the name of the CSI driver.
 	VolumeDriver string
+	// InTreeEBS says that Kubernetes hands PersistentVolumes with awsElasticBlockStore to that driver.
+	InTreeEBS bool
 	// BalancerID is the annotation of a Service with the id of its load balancer.
 	BalancerID string
 }
