@@ -203,6 +203,8 @@ func TestWhatOneFileAsks(t *testing.T) {
 			"spec.endpoint.loadBalancer: {} -> (nothing)",
 			"control plane: NetworkRuleConfig[ichor-kubernetes-api].ingress: subnet: LOAD-BALANCER-ADDRESS/32 -> (nothing) because of spec.endpoint",
 			"control plane: cluster.apiServer.certSANs: LOAD-BALANCER-ADDRESS -> api.example.com because of spec.endpoint",
+			"control plane: cluster.apiServer.extraArgs.service-account-issuer: (nothing) -> [https://api.example.com:6443, " +
+				"https://ichor-oidc-2008e32bfc3786cc.s3.eu-central-1.amazonaws.com] because of spec.endpoint",
 			"control plane, general, batch, gpu: cluster.controlPlane.endpoint: https://LOAD-BALANCER-ADDRESS:6443 -> https://api.example.com:6443 because " +
 				"of spec.endpoint",
 			"control plane, general, batch, gpu: machine.certSANs: LOAD-BALANCER-ADDRESS -> api.example.com because of spec.endpoint",
@@ -364,8 +366,8 @@ func TestUndeclared(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := r.Of(Unexplained); len(got) != 1 || got[0].Field != rule {
-		t.Errorf("without the declaration of %s these are unexplained: %+v", rule, got)
+	if got := r.Of(Unexplained); len(got) != 2 || got[0].Field != rule || got[1].Field != "cluster.apiServer.extraArgs.service-account-issuer" {
+		t.Errorf("without the declarations of %s and the issuer these are unexplained: %+v", rule, got)
 	}
 
 	a, b = worlds()
