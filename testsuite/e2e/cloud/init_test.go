@@ -31,6 +31,15 @@ func initWritesASpec(t *testing.T, s *e2e.System) {
 	if aws {
 		const remedy = "ICHOR_AWS_INSTANCE_PROFILE=NAME"
 		s.RestartWorker("ICHOR_AWS_INSTANCE_PROFILE=", "ICHOR_AWS_CONTROL_PLANE_PROFILE=")
+		if got := run("own"); strings.Contains(got, remedy) || !strings.Contains(got, "ichor apply") {
+			t.Errorf("a cluster with roles of its own is said to need the worker's instance profile:\n%s", got)
+		}
+		allowRoles := func(allow bool) {
+			if err := s.AllowAWSRoles(t.Context(), allow); err != nil {
+				t.Fatal(err)
+			}
+		}
+		allowRoles(false)
 		if got := run("bare"); strings.Count(got, remedy) != 1 || strings.Contains(got, "ichor apply") {
 			t.Errorf("the missing instance profile is not reported once, or apply is recommended:\n%s", got)
 		}
@@ -38,6 +47,7 @@ func initWritesASpec(t *testing.T, s *e2e.System) {
 		s.Ichor(e2e.Failed, []string{remedy}, "doctor", "-f", bare)
 		s.Ichor(e2e.Invalid, []string{"Missing, and needed now", remedy}, "plan", "-f", bare)
 		s.Ichor(e2e.Invalid, []string{remedy}, "apply", "-f", bare, "--yes")
+		allowRoles(true)
 		s.RestartWorker()
 	}
 	s.WantEmpty()
