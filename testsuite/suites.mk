@@ -74,7 +74,7 @@ soak: $(RUNNER) $(DEMO_TOOLS) ## The packages of a change, ROUNDS=10 times under
 E2E     := $(addprefix e2e/,apply upgrade rotate nodegroup cloud pool roles images addons gitops backup lifecycle repair alerts buttons console datastore sqlite kine)
 SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/guides e2e/released peers-talos standalone provider programs kine devcloud/machines browser
 # Those that depend most on the cloud. make systems CLOUD=aws runs all.
-ON_AWS  := e2e/cloud
+ON_AWS  := e2e/cloud e2e/released
 
 PROGRAMS := $(RUNNER) $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/cluster-autoscaler
 suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-released test-presets \
@@ -125,6 +125,8 @@ systems: ## All suites of the pool, with the newest release, or some as SUITES='
 	$(call suite,$(call below,$(SUITES)))
 
 systems-aws: ICHOR_TEST_CLOUD = aws
+systems-aws: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
+systems-aws: $(newest_release)
 systems-aws: ## The suites that depend most on the cloud, on the simulated AWS
 	$(call suite,$(call below,$(ON_AWS)))
 

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -178,10 +179,21 @@ func isolatesPods(e *e2e.Edited) {
 	if e.Provider.Name == "aws" {
 		changes = append(changes, "spec.iam.roles", "lose the policies that you gave the worker's instance profile")
 	}
-	e.T.Log(e.Ichor(e2e.OK, changes, "plan", "-f", e.Path).Stdout)
-	e.Apply([]string{"2 nodes got a new machine config"})
+	e.T.Log(e.Ichor(e2e.OK, changes, append([]string{"plan", "-f", e.Path}, consent(e)...)...).Stdout)
+	e.Apply([]string{"2 nodes got a new machine config"}, consent(e)...)
 	e.WantKept(machines, boots)
 	e.Until("the control plane refuses the pod", func() bool { return apierrors.IsForbidden(place()) })
+	if a := e.Account(); e.Provider.Name == "aws" && (len(a.Kind(stack.InstanceProfiles)) != 2 || len(a.Kind(stack.OIDCProviders)) != 1) {
+		e.T.Errorf("the cluster lacks its profiles or its issuer: %s", a)
+	}
+}
+
+// consent returns the flags that the first apply needs: on AWS, the only API server restarts for its new issuer.
+func consent(e *e2e.Edited) []string {
+	if e.Provider.Name == "aws" {
+		return []string{"--single-control-plane"}
+	}
+	return nil
 }
 
 // approveUntil approves the work on the control plane, until the upgrade asks for a worker node.

@@ -119,7 +119,7 @@ func wantWorkDone(e *e2e.Edited, seen map[string]stack.Resource, drained string,
 	e.WantReady(changed, map[string]int{cluster.ControlPlaneGroup: 1, "general": 3})
 	e.WantNodes(changed, 4)
 	e.WantReleased(changed)
-	e.Apply(nil) // a machine that was created during the upgrade may have joined after it
+	e.Apply(nil, consent(e)...) // a machine that was created during the upgrade may have joined after it
 	e.WantVersions(changed, e2e.NewTalos, e2e.OldKubernetes)
 }
 
