@@ -85,10 +85,17 @@ func TestAdviceOfTheLocalInstallation(t *testing.T) {
 	person := u.reading(remedy.ForgetVariables("ICHOR_ACTIVITIES"))
 	person.Sees = func() string { return saving + read(t, u.workerFile("environ")) }
 	advice.Follow(t, person, "ICHOR_ACTIVITIES=199", remedy.ForgetVariables("ICHOR_ACTIVITIES"))
-	if strings.Contains(read(t, u.workerFile("environ")), token) {
-		t.Error("ichor up has kept the token of a cluster that was not created")
-	}
 	export()
+	// The apply was no use of the token, which so stays until it is forgotten.
+	forget := remedy.ForgetVariables("CLOUDSCALE_API_TOKEN")
+	person = u.reading(forget)
+	person.Sees = func() string { return read(t, u.workerFile("environ")) }
+	if !strings.Contains(person.Sees(), token) {
+		t.Error("a declined apply has let the token go")
+	}
+	if person.Types(nil); strings.Contains(person.Sees(), token) {
+		t.Errorf("the worker has the token after: %s", forget)
+	}
 
 	location := "file://" + filepath.Join(u.home, ".local/share/ichor/store")
 	u.followWithAWorker(location)
