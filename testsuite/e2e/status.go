@@ -69,7 +69,7 @@ func (s *System) WantReady(name string, groups map[string]int) {
 	}
 }
 
-// WantAccess requires that an address reaches the endpoint and the API of every node, or none of them.
+// WantAccess requires that an address reaches the endpoint and the API of every node, or none of them. An open endpoint answers all.
 func (s *System) WantAccess(name, from string, answers bool) {
 	s.T.Helper()
 	st := s.wholeStatus(name)
@@ -84,8 +84,9 @@ func (s *System) WantAccess(name, from string, answers bool) {
 		}
 	}
 	for server, address := range servers {
-		if err := stack.Knock(s.T.Context(), from, address); (err == nil) != answers {
-			s.T.Errorf("%s answers %s: %t, want %t (%v)", server, from, err == nil, answers, err)
+		want := answers || s.OpenEndpoint && address == st.Endpoint
+		if err := stack.Knock(s.T.Context(), from, address); (err == nil) != want {
+			s.T.Errorf("%s answers %s: %t, want %t (%v)", server, from, err == nil, want, err)
 		}
 	}
 }

@@ -65,6 +65,8 @@ type System struct {
 	Temporal client.Client
 	// Provider is the cloud of its clusters.
 	Provider stack.Cloud
+	// OpenEndpoint says that the load balancer of its cluster has no filter, and cannot get one.
+	OpenEndpoint bool
 
 	owner    *testing.T    // the test that started it, which outlasts its subtests
 	worker   *proc.Process // the last that was started

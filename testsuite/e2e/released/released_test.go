@@ -90,6 +90,7 @@ func createdBy(t *testing.T, commit string, withAddon bool) *e2e.Edited {
 	folder := programsOf(t, commit)
 	e := e2e.NewEdited(e2e.StartWithoutWorker(t, e2e.Options{Settings: e2e.UpgradeSettings}))
 	e.Limit("any_tag_keys", true) // the first release needs it
+	e.OpenEndpoint = e.Provider.Name == "aws"
 	e.Use(folder)
 	e.StartWorker()
 	spec := ofRelease(e.Upgradable(changed, 1))
