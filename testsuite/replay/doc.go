@@ -25,6 +25,7 @@
 //	release3       the scenario update, with the released commit 677e4566 and runs of runbook.Release3
 //	release3-addons
 //	               that scenario, in which each change isolates pods
+//	release3-roles runs of launches and apply on AWS, whose clusters have roles and an issuer
 //	release3-bad-days
 //	               creations that fail before and after their API has served, a stopped machine, and a worker that is locked out
 //
