@@ -67,7 +67,7 @@ func TestTypedFiles(t *testing.T) {
 		{"c4-nbsp-zone.yaml", spec(clean), nil},
 		{"c6-chain-unquoted.yaml", spec(clean), []string{"line 9: ", "put the value in quotes"}},
 		{"c7-cp1252-comment.yaml", spec(clean), []string{"line 8: is not UTF-8; save the file as UTF-8"}},
-		{"c8-utf16-without-mark.yaml", spec(clean), []string{"looks like UTF-16", "save the file as UTF-8"}},
+		{"c8-utf16-without-mark.yaml", spec(clean), []string{"line 1: has a zero byte", "save the file as UTF-8"}},
 		{"c10-version-float.yaml", spec(clean), []string{"spec.kubernetes.version (line 13): must be a complete version such as v1.36.3"}},
 		{"c11-letters-counted-twice.yaml", spec(clean), []string{"metadata.name (line 4): must be a DNS label: lower-case letters a to z, digits and '-'"}},
 		{"c12-json-comment.json", spec(clean), []string{"line 1: JSON has no comments"}},

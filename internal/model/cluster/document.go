@@ -22,8 +22,8 @@ func CanonicalBody(raw []byte, known func(sha256 string) bool) ([]byte, *Problem
 	for _, form := range []func() []byte{
 		func() []byte { return raw },
 		windows,
-		func() []byte { return bytes.Join([][]byte{markUTF8, text}, nil) },
-		func() []byte { return bytes.Join([][]byte{markUTF8, windows()}, nil) },
+		func() []byte { return append([]byte("\ufeff"), text...) },
+		func() []byte { return append([]byte("\ufeff"), windows()...) },
 	} {
 		if f := form(); known(Digest(f)) {
 			return f, nil

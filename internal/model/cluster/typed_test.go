@@ -57,6 +57,23 @@ func utf16Text(s string, order binary.ByteOrder, mark bool) string {
 	return string(b)
 }
 
+// halfAPair is the spec in UTF-16, with a lone surrogate in a comment.
+func halfAPair(t *testing.T) string {
+	t.Helper()
+	return strings.Replace(utf16Text(swap(t, "lpg1", "lpg1 # \ufffd"), binary.BigEndian, true), "\xff\xfd", "\xd8\x00", 1)
+}
+
+func TestStoredUTF16KeepsItsMeaning(t *testing.T) {
+	var c cluster.Cluster
+	if _, err := decode.Stored([]byte(halfAPair(t)), &c); err != nil || c.Spec.Cloud.Zone != "lpg1" {
+		t.Errorf("zone %q, error %v", c.Spec.Cloud.Zone, err)
+	}
+	want, _ := decode.ContentDigest([]byte(typed))
+	if got, ok := decode.ContentDigest([]byte(halfAPair(t))); !ok || got != want {
+		t.Errorf("digest %q, want %q", got, want)
+	}
+}
+
 // TestTypedAlike: each of these has the same meaning as the plain form.
 func TestTypedAlike(t *testing.T) {
 	want, _, err := decode.Cluster([]byte(typed))
@@ -68,6 +85,8 @@ func TestTypedAlike(t *testing.T) {
 		"UTF-8 with a mark":                  "\ufeff" + typed,
 		"UTF-16 with a mark, little-endian":  utf16Text(typed, binary.LittleEndian, true),
 		"UTF-16 with a mark, big-endian":     utf16Text(crlf, binary.BigEndian, true),
+		"UTF-16 that grows as UTF-8":         utf16Text("# "+strings.Repeat("語", 5000)+"😀\n"+typed, binary.LittleEndian, true),
+		"a replacement character":            typed + "# \ufffd\n",
 		"Windows line ends":                  crlf,
 		"old Mac line ends":                  strings.ReplaceAll(typed, "\n", "\r"),
 		"both kinds of line ends":            strings.Replace(typed, "\n", "\r\n", 9),
@@ -132,6 +151,7 @@ func TestMergeKeysGiveWhatIsNotThere(t *testing.T) {
 
 // TestTypedWrong: what has no meaning, or two, is named with what to write.
 func TestTypedWrong(t *testing.T) {
+	const zero, damaged = "has a zero byte; delete it, or save the file as UTF-8", "has a damaged character; write it again"
 	const filled = "is a placeholder that was never filled in: write the value itself, since Ichor replaces no variables in files"
 	one := func(field string, line int, reason string) cluster.Problems {
 		return cluster.Problems{{Field: field, Line: line, Reason: reason}}
@@ -140,14 +160,14 @@ func TestTypedWrong(t *testing.T) {
 		name, doc string
 		want      cluster.Problems
 	}{
-		{
-			"UTF-16 without a mark", utf16Text(typed, binary.LittleEndian, false),
-			one("", 0, "looks like UTF-16 without a byte-order mark; save the file as UTF-8"),
-		},
-		{"UTF-32", "\xff\xfe\x00\x00a\x00\x00\x00", one("", 0, "is UTF-32; save the file as UTF-8")},
+		{"UTF-16 without a mark", utf16Text(typed, binary.LittleEndian, false), one("", 1, zero)},
+		{"UTF-16 with half a pair", halfAPair(t), one("", 8, damaged)},
+		{"UTF-16 that is cut off", utf16Text("a:\n  b: c", binary.BigEndian, true) + "\x00", one("", 2, damaged)},
+		{"a code page behind a mark", "\ufeff# \ufffd\r# f\xfcr", one("", 2, "is not UTF-8; save the file as UTF-8")},
+		{"UTF-32", "\xff\xfe\x00\x00a\x00\x00\x00", one("", 1, zero)},
 		{"a code page", swap(t, "lpg1", "lpg1 # f\xfcr Z\xfcrich"), one("", 8, "is not UTF-8; save the file as UTF-8")},
-		{"zero byte", swap(t, "lpg1", "lpg1\x00"), one("", 8, "has a zero byte, so it is not a text file")},
-		{"gzip", "\x1f\x8b\x08", one("", 0, "is compressed (gzip); unpack it first")},
+		{"zero byte", swap(t, "lpg1", "lpg1\x00"), one("", 8, zero)},
+		{"gzip", "\x1f\x8b\x08", one("", 1, "is not UTF-8; save the file as UTF-8")},
 		{"escape character", swap(t, "lpg1", "lpg1\x1b"), one("", 8, "has a control character (U+001B); delete it")},
 		{"web page", "<!DOCTYPE html>\n<title>x: y</title>\n  <p>", one("", 1, "is HTML or XML; was a web page saved instead of the file?")},
 		{"fence", "```yaml\n" + typed + "```\n", one("", 1, "has the fence of a code block (```); delete it, and the one at the end")},

@@ -58,7 +58,11 @@ func decodeAs(data []byte, out any, stored bool) *decoder {
 	if len(data) > MaxDocument {
 		return &decoder{problems: cluster.Problems{{Reason: fmt.Sprintf("the document has %d bytes; the limit is %d", len(data), MaxDocument)}}}
 	}
-	text, bad := cluster.Text(data)
+	read := cluster.Text
+	if stored {
+		read = cluster.StoredText
+	}
+	text, bad := read(data)
 	if bad != nil {
 		return &decoder{problems: cluster.Problems{*bad}}
 	}

@@ -18,7 +18,7 @@ import (
 // keys, quotes, indentation and empty documents do not change it. Numbers count as they are written,
 // since a field for text may tell 1.10 from 1.1. ok is false when the document is not YAML, or has an Expansion.
 func ContentDigest(body []byte) (digest string, ok bool) {
-	text, bad := cluster.Text(body)
+	text, bad := cluster.StoredText(body)
 	if bad != nil {
 		return "", false
 	}
