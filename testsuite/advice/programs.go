@@ -2,16 +2,16 @@ package advice
 
 import (
 	"bytes"
-	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/tool"
 )
 
-// Programs returns Person.Types for the real programs of bin/tools, or of ICHOR_TOOLS_DIR. They run in a folder, which is also their home, and
+// Programs returns Person.Types for the real programs of bin/tools. They run in a folder, which is also their home, and
 // have no other settings than env.
 func Programs(t testing.TB, dir string, env ...string) func(words []string) string {
 	t.Helper()
@@ -19,13 +19,10 @@ func Programs(t testing.TB, dir string, env ...string) func(words []string) stri
 	for err == nil && root != filepath.Dir(root) && !exists(filepath.Join(root, "go.work")) {
 		root = filepath.Dir(root)
 	}
-	tools := cmp.Or(os.Getenv("ICHOR_TOOLS_DIR"), filepath.Join(root, "bin", "tools"))
 	return func(words []string) string {
 		t.Helper()
-		program := filepath.Join(tools, words[0])
-		if !exists(program) {
-			t.Fatalf("%s is missing; run: make tools", program)
-		}
+		program := filepath.Join(root, "bin", "tools", words[0])
+		tool.Need(t, program)
 		var out bytes.Buffer
 		cmd := exec.CommandContext(t.Context(), program, words[1:]...)
 		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append([]string{"HOME=" + dir, "PATH=" + os.Getenv("PATH")}, env...), &out, &out

@@ -2,7 +2,6 @@ package devserver
 
 import (
 	"net/netip"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -10,6 +9,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	"github.com/ichor-project/ichor/testsuite/proc"
+	"github.com/ichor-project/ichor/testsuite/tool"
 )
 
 // Server is a server of one test.
@@ -47,9 +47,7 @@ func Keywords(keys ...temporal.SearchAttributeKeyKeyword) []string {
 
 func testOptions(t testing.TB, program string, args ...string) Options {
 	t.Helper()
-	if _, err := os.Stat(program); err != nil {
-		t.Fatalf("%v; build it with: make bin/tools/temporal", err)
-	}
+	tool.Need(t, program)
 	port, err := proc.FreePort(netip.MustParseAddr("127.0.0.1"))
 	if err != nil {
 		t.Fatal(err)
