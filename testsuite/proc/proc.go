@@ -14,8 +14,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/ichor-project/ichor/testsuite/cputime"
 )
 
 // DefaultGrace is how long a process may take to end after SIGTERM before it
@@ -108,7 +106,6 @@ func Start(spec Spec) (*Process, error) {
 		if err := errors.Join(cmd.Wait(), closeErr); err != nil {
 			p.exit = fmt.Errorf("%s (pid %d): %w", p.name, p.pid, err)
 		}
-		cputime.Note(cmd.Path, cmd.ProcessState)
 		close(p.done)
 	}()
 	if err := <-started; err != nil {
@@ -135,9 +132,7 @@ func Run(cmd *exec.Cmd) error {
 	}
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	defer stay()()
-	err := cmd.Run()
-	cputime.Note(cmd.Path, cmd.ProcessState)
-	return err
+	return cmd.Run()
 }
 
 // stay keeps the thread of a goroutine until the returned function is called: the

@@ -29,7 +29,7 @@ func concerned(ctx context.Context, since string, candidates []string) ([]string
 	})
 	others := strings.Join(slices.DeleteFunc(changed, func(pkg string) bool { return slices.Contains(candidates, pkg) }), " ")
 	if len(selected) == 0 {
-		return nil, fmt.Errorf("no package of make unit has changed since %s; for the others, run: make soak PACKAGES='%s'", since, others)
+		return nil, fmt.Errorf("no package of make test has changed since %s; for the others, run: make soak PACKAGES='%s'", since, others)
 	}
 	fmt.Printf("Changed since %s, or importing what has changed: %s\n", since, strings.Join(selected, " "))
 	if others != "" {
@@ -40,7 +40,8 @@ func concerned(ctx context.Context, since string, candidates []string) ([]string
 
 // importsByPackage has the packages of the module and what they or their tests import from it, all as ./folder.
 func importsByPackage(ctx context.Context) (map[string][]string, error) {
-	list, err := lines(ctx, "go", "list", "-e", "-f", `{{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}}`, "./...")
+	const format = `{{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}}`
+	list, err := lines(ctx, "go", "list", "-e", "-tags=systems", "-f", format, "./...")
 	imports := map[string][]string{}
 	for _, line := range list {
 		names := strings.Fields(strings.ReplaceAll(line, module, "./"))

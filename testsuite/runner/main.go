@@ -1,5 +1,4 @@
-// Command runner runs go test, shows its progress, and prints the wall and processor time of each package, and the
-// processor time of each program that the tests start:
+// Command runner runs go test by the rules of CI, and ends with a line of counts:
 //
 //	runner [-name NAME] [-v] [-split FOLDER] [-reruns FOLDER -systems 'PACKAGE…'] -- [FLAG OF GO TEST…] PACKAGE…
 //	runner -reruns FOLDER
@@ -21,12 +20,9 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/ichor-project/ichor/testsuite/cputime"
 )
 
 func main() {
@@ -44,7 +40,7 @@ func main() {
 	flag.StringVar(&s.since, "since", "", "soak only the packages that the changes since this `commit` concern")
 	flag.DurationVar(&t.pause, "pause", 0, "stop each test binary for so long, every few seconds")
 	flag.StringVar(&t.split, "split", "", "the `folder` of a package whose tests two processes share")
-	timed := flag.Bool("timed", false, "run the arguments as a command and print its times; go test calls this")
+	wrap := flag.Bool("exec", false, "run the arguments as a command and print its exit code; go test calls this")
 	flag.Parse()
 	t.Env = os.Environ()
 	for _, arg := range flag.Args() {
@@ -58,8 +54,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
 	switch {
-	case *timed:
-		err = t.runTimed(ctx, flag.Args())
+	case *wrap:
+		err = t.runBinary(ctx, flag.Args())
 	case s.rounds > 0:
 		err = s.run(ctx, t)
 	case r.dir == "":
@@ -91,20 +87,14 @@ func (t tests) run(ctx context.Context) result {
 	if err != nil {
 		return result{faults: []error{err}}
 	}
-	times, err := os.CreateTemp("", "ichor-times")
-	if err != nil {
-		return result{faults: []error{err}}
-	}
-	defer func() { _, _ = times.Close(), os.Remove(times.Name()) }() // nothing depends on it
-	cmd := command(ctx, "go", "test", "-json", "-count=1", "-exec", fmt.Sprintf("'%s' -timed -pause %s -split=%s --", self, t.pause, t.split))
+	cmd := command(ctx, "go", "test", "-json", "-count=1", "-exec", fmt.Sprintf("'%s' -exec -pause %s -split=%s --", self, t.pause, t.split))
 	cmd.Args = append(append(cmd.Args, t.Flags...), t.Packages...)
 	events, out := io.Pipe()
-	cmd.Env, cmd.Stdout = append(slices.Clip(t.Env), cputime.Variable+"="+times.Name()), out
+	cmd.Env, cmd.Stdout = t.Env, out
 	go func() { _ = out.CloseWithError(cmd.Run()) }() // always nil
 	r := newReport(os.Stdout, t.Name, t.verbose)
 	err = r.read(events)
-	notes, _ := io.ReadAll(times) // without them, one line is missing
-	res := r.end(string(notes))
+	res := r.end()
 	// Exit code 1 is what go test says about failed tests, too.
 	var exit *exec.ExitError
 	if testsFailed := errors.As(err, &exit) && exit.ExitCode() == 1 && len(res.failures) > 0 && ctx.Err() == nil; err != nil && !testsFailed {

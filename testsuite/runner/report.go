@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ichor-project/ichor/testsuite/cputime"
 	"github.com/ichor-project/ichor/testsuite/promise"
 )
 
@@ -34,7 +33,6 @@ type suite struct {
 	// failed is the output of failed tests, and final their failure.Final, by the name of the top-level test.
 	failed, final             map[string]string
 	tests, failures, exitCode int
-	wall, processor           float64
 }
 
 // report prints events as they come, and counts them.
@@ -47,7 +45,6 @@ type report struct {
 
 	result
 	passed, failed, skipped int
-	processor               float64
 }
 
 func newReport(out io.Writer, name string, verbose bool) *report {
@@ -84,7 +81,7 @@ func (r *report) take(e event) {
 		if isRace(e.Output) {
 			r.faults = append(r.faults, fmt.Errorf("a data race: %s %s", pkg, e.Test))
 		}
-		if _, err := fmt.Sscanf(e.Output, timesFormat, &s.wall, &s.processor, &s.exitCode); err != nil && !strings.HasPrefix(e.Output, "=== ") {
+		if _, err := fmt.Sscanf(e.Output, exitFormat, &s.exitCode); err != nil && !strings.HasPrefix(e.Output, "=== ") {
 			s.output[e.Test] += e.Output
 		}
 	case "pass", "fail", "skip":
@@ -136,7 +133,6 @@ func resultFirst(output string) string {
 
 // endSuite prints what a package that failed has left: the output of tests that were cut off by a panic or the timeout.
 func (r *report) endSuite(pkg string, s *suite, e event) {
-	r.processor += s.processor
 	if e.Action == "fail" {
 		for _, test := range slices.Backward(slices.Sorted(maps.Keys(s.output))) {
 			fmt.Fprint(r.out, s.output[test])
@@ -149,7 +145,7 @@ func (r *report) endSuite(pkg string, s *suite, e event) {
 		}
 	}
 	if e.Action != "skip" { // which go test says of a package without test files
-		r.say("%s %-40s %4d tests %5.0f s wall %5.0f s processor", e.Action, pkg, s.tests, s.wall, s.processor)
+		r.say("%s %-40s %4d tests %5.0f s", e.Action, pkg, s.tests, e.Elapsed)
 	}
 }
 
@@ -158,12 +154,8 @@ func (r *report) say(format string, args ...any) {
 	fmt.Fprintf(r.out, "%s %2d:%02d  %s\n", r.name, took/60, took%60, fmt.Sprintf(format, args...))
 }
 
-// end prints the totals. notes are those of package cputime.
-func (r *report) end(notes string) result {
-	if shares := cputime.Shares(r.processor, notes); shares != nil {
-		r.say("processor time by program: %s", strings.Join(shares, ", "))
-	}
-	r.say("done; the tests took %.0f s of processor time, without compiling", r.processor)
+// end prints the counts.
+func (r *report) end() result {
 	fmt.Fprintf(r.out, "%s: %d passed, %d failed, %d skipped\n", r.name, r.passed, r.failed, r.skipped)
 	if r.err() == nil && r.passed == 0 {
 		r.faults = append(r.faults, errors.New("no test ran"))

@@ -91,7 +91,7 @@ func TestExitCode(t *testing.T) {
 		ok   bool
 		want string
 	}{
-		"a pass":     {[]string{"-run=Passes"}, true, `^tests .* pass sample +1 tests +\d+ s wall +\d+ s processor\n.*\ntests: 1 passed, 0 failed, 0 skipped\n$`},
+		"a pass":     {[]string{"-run=Passes"}, true, `^tests .* pass sample +1 tests +\d+ s\ntests: 1 passed, 0 failed, 0 skipped\n$`},
 		"a failure":  {[]string{"-run=Passes|Fails"}, false, `(?s)--- FAIL: TestFails.*the cause.*failed: sample TestFails`},
 		"a hang":     {[]string{"-run=Hangs", "-timeout=1s"}, false, `(?s)test timed out.*failed: sample`},
 		"a skip":     {[]string{"-run=Passes|Skips"}, false, `skipped, which no test may be: sample TestSkips/part`},

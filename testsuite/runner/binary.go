@@ -12,15 +12,13 @@ import (
 	"runtime"
 	"syscall"
 	"time"
-
-	"github.com/ichor-project/ichor/testsuite/cputime"
 )
 
-// timesFormat is the last line of a package's output.
-const timesFormat = "runner: %f s wall, %f s processor, exit code %d\n"
+// exitFormat is the last line of a package's output. go test does not report the code, by which a panic differs from a failed test.
+const exitFormat = "runner: exit code %d\n"
 
-// runTimed runs a test binary. Its processor time includes that of all processes that it has waited for.
-func (t tests) runTimed(ctx context.Context, args []string) error {
+// runBinary runs a test binary for go test.
+func (t tests) runBinary(ctx context.Context, args []string) error {
 	parts, err := split(ctx, t.split, args)
 	if err != nil {
 		return err
@@ -30,7 +28,7 @@ func (t tests) runTimed(ctx context.Context, args []string) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0) // without it, tests only take longer
-	began, running, held := time.Now(), make([]*exec.Cmd, len(parts)), make([]bytes.Buffer, len(parts))
+	running, held := make([]*exec.Cmd, len(parts)), make([]bytes.Buffer, len(parts))
 	for i, part := range parts {
 		cmd := command(ctx, part[0], part[1:]...)
 		if cmd.Stdout = os.Stdout; i > 0 { // go test gives each line to the test that was named last
@@ -46,18 +44,17 @@ func (t tests) runTimed(ctx context.Context, args []string) error {
 			go stall(cmd.Process, t.pause)
 		}
 	}
-	processor, code := 0.0, 0
+	code := 0
 	for i, cmd := range running {
 		err = errors.Join(err, cmd.Wait())
 		if fmt.Print(held[i].String()); cmd.ProcessState == nil {
 			return err
 		}
-		processor += cputime.Seconds(cmd.ProcessState)
 		if code == 0 || code == 1 { // a failed test must not hide a panic
 			code = cmp.Or(cmd.ProcessState.ExitCode(), code)
 		}
 	}
-	fmt.Printf(timesFormat, time.Since(began).Seconds(), processor, code)
+	fmt.Printf(exitFormat, code)
 	return err
 }
 
