@@ -77,7 +77,7 @@ SYSTEMS := realcloud peers-aws install peers $(E2E) e2e/guides e2e/released peer
 ON_AWS  := e2e/cloud e2e/released
 
 PROGRAMS := $(RUNNER) $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/cluster-autoscaler
-suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-released test-presets \
+suite_targets := systems systems-aws e2e matrix matrix-short demos chaos chaos-upgrade never-lost autoscaler e2e-long test-presets \
 	autoscaler-templates test-peers test-peers-aws test-install test-tctl test-devcloud test-drain buttons guides
 .PHONY: smoke $(suite_targets)
 $(suite_targets): $(PROGRAMS)
@@ -93,17 +93,14 @@ export ICHOR_CHAOS_SEED = $(SEED)
 export ICHOR_SCALE_SEED = $(SEED)
 export ICHOR_SCALE_OPERATIONS = $(OPERATIONS)
 
-# The released commits, the newest last. RELEASES=c9df9038 tests one alone.
-RELEASES := f8892d5 885e331 7cfed41 c9df9038 7630e8e9 31e08832 e5e22c8a 677e4566
-export ICHOR_TEST_RELEASES = $(RELEASES)
-newest_release := $(BIN)/released/$(lastword $(RELEASES))/ichor-worker
-# e2e/datastore runs the last worker that does not know kine.
-without_kine := $(BIN)/released/31e08832/ichor-worker
-# It and the suite kine also run the first release that does.
-first_kine := $(addprefix $(BIN)/released/e5e22c8a/,ichor-kine ichor-worker)
-kine_tools := $(TOOLBIN)/weed $(TOOLBIN)/newest/etcdutl $(first_kine)
+# The last released commit, whose programs tests run. testsuite/replay/stored has what the earlier ones stored.
+RELEASE := 677e4566
+export ICHOR_TEST_RELEASE = $(RELEASE)
+released      := $(BIN)/released/$(RELEASE)/ichor-worker
+released_kine := $(BIN)/released/$(RELEASE)/ichor-kine
+kine_tools    := $(TOOLBIN)/weed $(TOOLBIN)/newest/etcdutl $(released_kine)
 
-soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(newest_release) $(without_kine) $(kine_tools))
+soak: $(if $(filter $(NOT_UNIT),$(PACKAGES)),$(PROGRAMS) $(AUTOSCALERS) $(released) $(kine_tools))
 
 # with-dex SUITES is Dex if one of the suites signs in. These also need Chromium.
 with-dex = $(if $(filter %browser %e2e/console,$(1)),$(TOOLBIN)/dex)
@@ -113,24 +110,22 @@ soak: $(call with-dex,$(PACKAGES))
 test_ichor_kine = GOWORK=off $(GO) test -C cmd/ichor-kine -vet=off .
 
 SUITES ?= $(SYSTEMS)
-systems: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
-systems: $(if $(filter e2e/released install,$(SUITES)),$(newest_release))
-systems: $(if $(filter e2e/datastore,$(SUITES)),$(without_kine) $(first_kine))
+systems: $(if $(filter e2e/released install,$(SUITES)),$(released))
+systems: $(if $(filter e2e/datastore,$(SUITES)),$(released) $(released_kine))
 systems: $(if $(filter e2e/sqlite install,$(SUITES)),$(TOOLBIN)/weed)
 systems: $(if $(filter kine,$(SUITES)),$(kine_tools))
 systems: $(if $(filter programs,$(SUITES)),$(ETCDS))
 systems: $(call with-dex,$(SUITES))
-systems: ## All suites of the pool, with the newest release, or some as SUITES='e2e/apply peers'; CLOUD=aws
+systems: ## All suites of the pool, or some as SUITES='e2e/apply peers'; CLOUD=aws
 	$(if $(filter %kine,$(SUITES)),$(test_ichor_kine))
 	$(call suite,$(call below,$(SUITES)))
 
 systems-aws: ICHOR_TEST_CLOUD = aws
-systems-aws: ICHOR_TEST_RELEASES = $(lastword $(RELEASES))
-systems-aws: $(newest_release)
+systems-aws: $(released)
 systems-aws: ## The suites that depend most on the cloud, on the simulated AWS
 	$(call suite,$(call below,$(ON_AWS)))
 
-e2e: $(if $(filter e2e/datastore,$(E2E)),$(without_kine))
+e2e: $(if $(filter e2e/datastore,$(E2E)),$(released) $(released_kine))
 e2e: $(if $(filter e2e/sqlite,$(E2E)),$(TOOLBIN)/weed)
 e2e: $(call with-dex,$(E2E))
 e2e: ## The end-to-end suites, or some as E2E='e2e/apply e2e/backup'; CLOUD=aws
@@ -202,15 +197,9 @@ endef
 $(BIN)/released/%/ichor $(BIN)/released/%/ichor-worker:
 	$(call build-released,ichor ichor-worker)
 
-$(BIN)/released/%/ichor-grpcprovider:
-	$(call build-released,ichor-grpcprovider)
-
 $(BIN)/released/%/ichor-kine:
 	$(call build-released,tools/ichor-kine)
 	@mv $(@D)/tools/ichor-kine $@
-
-test-released: $(RELEASES:%=$(BIN)/released/%/ichor-worker) ## Change clusters that released commits created; needs their history
-	$(call suite,./testsuite/e2e/released)
 
 test-presets: export ICHOR_TEST_CHARTS = $(abspath $(CHARTS))
 test-presets: ## Apply the presets of addons; CHARTS=folder has the archives of their charts
@@ -250,7 +239,7 @@ test-drain: ## The same pods and budgets, drained by Ichor and by kubectl with t
 test-tctl: ## The documented commands for tctl work
 	$(call suite,-tags tctl -run Tctl ./starter)
 
-test-install: $(newest_release) $(TOOLBIN)/weed $(TOOLBIN)/tctl ## Clusters made by the commands as people install and update them
+test-install: $(released) $(TOOLBIN)/weed $(TOOLBIN)/tctl ## Clusters made by the commands as people install and update them
 	$(call suite,./testsuite/install)
 
 ## ---------------------------------------------------------------- recordings and measurements
@@ -261,8 +250,8 @@ histories: build $(TEST_TOOLS) ## Record the histories that the replay test keep
 
 bench = $(GO) run ./testsuite/bench $(BENCH_FLAGS) -out docs/reference/benchmarks.md
 
-# The real OpenStack comes last, since it needs root on Debian 12. The sections "loop" and "scale-up" compare with these commits; testsuite/bench names them, too.
-bench: $(TOOLBIN)/weed $(BIN)/released/31e08832/ichor-grpcprovider $(addprefix $(BIN)/released/e5e22c8a/,ichor-worker ichor-grpcprovider)
+# The real OpenStack comes last, since it needs root on Debian 12.
+bench: $(TOOLBIN)/weed
 bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups, datastores and OpenStack into docs/reference/benchmarks.md; ONLY=section, BENCH_FLAGS='-runs 1'
 	$(if $(ONLY),,$(MAKE) bench-console)
 	$(if $(filter openstack,$(ONLY)),,$(bench) $(if $(ONLY),-only $(ONLY)))

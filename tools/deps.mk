@@ -1,7 +1,7 @@
 # What make test and CI download, with the targets that need it. The Makefile includes this file; paths are relative
 # to the root. tools/download explains the lines, and testsuite/ci compares them with the recipes.
 
-system_targets := guides test-tctl autoscaler systems systems-aws matrix-short test-install test-released test-openstack
+system_targets := guides test-tctl autoscaler systems systems-aws matrix-short test-install test-openstack
 server_targets := demo test charts test-releases $(system_targets)
 
 # Where conda-forge does not deliver a server, it is compiled, so that its modules are needed instead.
@@ -33,7 +33,7 @@ systems real-talos: modules tools/etcd .
 real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
-systems test-install test-released: release $(lastword $(RELEASES))
+systems test-install: release $(RELEASE)
 systems test-install: package awscli-chromium-prometheus-alertmanager-postgresql-and-pgbouncer .ci/packages
 endef
 

@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [autoscaler, changes, clouds, console, datastore, guides, openstack, openstack-clusters, packaging, released]
+        part: [autoscaler, changes, clouds, console, datastore, guides, openstack, openstack-clusters, packaging]
     uses: ./.github/workflows/suites.yaml
     with:
       command: .ci/full ${{ matrix.part }}

@@ -23,21 +23,18 @@ func main() { stack.Main("bench", run) }
 
 // settings are the command's flags.
 type settings struct {
-	out  string
-	only []string
-	runs int
-	bin  string
-	// product is the folder of ichor and ichor-worker, if it is not bin.
-	product string
-	keep    string
-	prefix  string
+	out    string
+	only   []string
+	runs   int
+	bin    string
+	keep   string
+	prefix string
 
 	shapes []shape
 	speed  float64
 
 	sizes []size
 	calls int
-	loops int
 
 	burst int
 
@@ -143,7 +140,6 @@ func parse(args []string) (s settings, err error) {
 	fs.StringVar(&s.keep, "keep", "", "folder in which state and logs of every run stay; without it they are removed")
 	fs.StringVar(&s.prefix, "loopback-prefix", "127.91", "first two octets of the emulated public addresses")
 	fs.IntVar(&s.calls, "calls", 2000, "calls of each of the provider's answers")
-	fs.IntVar(&s.loops, "loops", 21, "loops of the autoscaler with the current provider, and with the released one")
 	fs.IntVar(&s.burst, "burst", 100, "machines of the scale-up")
 	fs.IntVar(&s.idle, "idle", 1000, "groups of the idle worker")
 	fs.DurationVar(&s.idleEvery, "idle-every", 3*time.Minute, "reconcile interval of the idle groups")
@@ -183,8 +179,8 @@ func parse(args []string) (s settings, err error) {
 		return s, err
 	}
 	if s.runs < 1 || s.speed < 1 || s.calls < 1 || s.burst < 1 || s.idle < 1 || s.idleRounds < 1 || s.window < 1 || s.rollSpeed < 1 ||
-		s.loops < 1 || s.idleEvery < time.Second {
-		return s, errors.New("numbers of runs, calls, loops, machines, groups and rounds, windows and speeds must be at least 1, and idle-every a second")
+		s.idleEvery < time.Second {
+		return s, errors.New("numbers of runs, calls, machines, groups and rounds, windows and speeds must be at least 1, and idle-every a second")
 	}
 	s.bin, err = filepath.Abs(s.bin)
 	return s, err

@@ -21,7 +21,6 @@ var sections = []section{
 	{peersName, peers},
 	{openStackName, peersOnOpenStack},
 	{"provider", provider},
-	{"loop", loop},
 	{"scale-up", scaleUp},
 	{"idle", idle},
 	{"quiet", quiet},
@@ -36,7 +35,7 @@ var sections = []section{
 // names are those of the sections. The functions in sections use them, so they are written down again.
 func names() []string {
 	return []string{
-		"provisioning", "aws", "machines", peersName, openStackName, "provider", "loop", "scale-up", "idle", "quiet", "fleet", "size", "upgrade",
+		"provisioning", "aws", "machines", peersName, openStackName, "provider", "scale-up", "idle", "quiet", "fleet", "size", "upgrade",
 		"upgrade-size", "backup", "datastore",
 	}
 }

@@ -69,7 +69,6 @@ func TestParseSections(t *testing.T) {
 		{"-sizes", "0x5"},
 		{"-sizes", "5x-1"},
 		{"-calls", "0"},
-		{"-loops", "0"},
 		{"-burst", "0"},
 		{"-idle", "0"},
 		{"-large", "1000"},
@@ -121,15 +120,6 @@ func TestTexts(t *testing.T) {
 				"-only provider -sizes 2x10 -calls 100 -out", "| Slowest read method | 1.00 ms |",
 				"| – cloud API unresponsive | 0.99 s, 7 of 1000 refused |",
 				"| Autoscaler loop, median | 11.00 s |", "| Resident memory of `ichor-grpcprovider` | 50 MiB |",
-			},
-		},
-		// The ratio is the median of those of the rounds, not that of the medians.
-		"loop": {
-			loopText("a machine", contender{took: []time.Duration{sec, 3 * sec, 8 * sec}, processor: 3 * sec, refreshes: []time.Duration{sec}},
-				contender{took: []time.Duration{2 * sec, 10 * sec, 4 * sec}, processor: 12 * sec, refreshes: []time.Duration{5 * sec}}),
-			[]string{
-				"-only loop -loops 3 -out", "5083 calls", "| **One loop** | **0.50** |",
-				"| `ichor-grpcprovider` CPU time per loop | 0.25 |", "| `Refresh` without a change, median | 0.20 (1.00 s against 5.00 s) |",
 			},
 		},
 		"scale-up": {

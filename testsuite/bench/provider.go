@@ -82,7 +82,7 @@ func (s settings) measureProvider(ctx context.Context, z size) (out served, err 
 	if err != nil {
 		return out, err
 	}
-	c, err := sys.serveFleet(ctx, f, s.bin)
+	c, err := sys.serveFleet(ctx, f)
 	if err != nil {
 		return out, err
 	}
@@ -107,9 +107,9 @@ type caller struct {
 	out      *served
 }
 
-// serveFleet starts the provider of a folder, and waits until it shows the whole fleet.
-func (s *system) serveFleet(ctx context.Context, f *fleet, bin string) (*caller, error) {
-	p, err := s.serve(ctx, bin, "--cluster", fleetCluster, "--refresh-every", "1h")
+// serveFleet starts the provider, and waits until it shows the whole fleet.
+func (s *system) serveFleet(ctx context.Context, f *fleet) (*caller, error) {
+	p, err := s.serve(ctx, "--cluster", fleetCluster, "--refresh-every", "1h")
 	if err != nil {
 		return nil, err
 	}

@@ -19,8 +19,6 @@ const (
 	// requestRate is the worker's default, in requests per second and account.
 	requestRate = 10
 	scaledGroup = "burst/worker"
-	// scaleUpBaseline is the released commit with whose commands a scale-up is compared. make bench builds them.
-	scaleUpBaseline = "e5e22c8a"
 )
 
 // burst is one scale-up from zero, and the way back. Its times begin with each request.
@@ -35,24 +33,13 @@ type burst struct {
 type variant struct {
 	title  string
 	spread bool
-	// product is the folder of the commands.
-	product string
-	runs    []burst
+	runs   []burst
 }
 
 // scaleUp measures scale-ups of one group, with its machines spread over hosts and without.
 func scaleUp(ctx context.Context, s settings) (string, error) {
-	released := filepath.Join(s.bin, "released", scaleUpBaseline)
-	if _, err := os.Stat(filepath.Join(released, "ichor-grpcprovider")); err != nil {
-		return "", fmt.Errorf("%w; make bench ONLY=scale-up builds it", err)
-	}
 	host := watchHost()
-	all := []variant{
-		{title: "Spread over hosts (default)", spread: true, product: s.bin},
-		{title: "– as released", spread: true, product: released},
-		{title: "Not spread", product: s.bin},
-		{title: "– as released", product: released},
-	}
+	all := []variant{{title: "Spread over hosts (default)", spread: true}, {title: "Not spread"}}
 	for run := range s.runs {
 		for i := range all {
 			one, err := s.measureScaleUp(ctx, all[i], fmt.Sprintf("scale-up-%d-%d", i+1, run+1))
@@ -70,7 +57,6 @@ func scaleUp(ctx context.Context, s settings) (string, error) {
 func (s settings) measureScaleUp(ctx context.Context, v variant, name string) (out burst, err error) {
 	ctx, cancel := context.WithTimeout(ctx, scaleUpTimeout)
 	defer cancel()
-	s.product = v.product
 	sys, err := s.begin(ctx, name, 1, nil)
 	if err != nil {
 		return out, err
@@ -80,7 +66,7 @@ func (s settings) measureScaleUp(ctx context.Context, v variant, name string) (o
 	if err := os.WriteFile(file, []byte(groupFile(s.burst, v.spread)), 0o600); err != nil {
 		return out, err
 	}
-	provider, err := sys.serve(ctx, v.product, "--config", file)
+	provider, err := sys.serve(ctx, "--config", file)
 	if err != nil {
 		return out, err
 	}
@@ -213,6 +199,6 @@ func scaleUpText(s settings, host string, all []variant) string {
 	perMachine("– API calls per machine", func(b burst) int { return b.callsDown })
 	return introduction(fmt.Sprintf("Scale-up by %d machines", s.burst), fmt.Sprintf("-only scale-up -burst %d -runs %d", s.burst, s.runs), host,
 		fmt.Sprintf("One `IncreaseSize` call scales up an empty stand-alone group on cloudscale.ch in real time, at the default rate limit of %d API calls per second.\n"+
-			"One `DeleteNodes` call then empties it. Runs alternate between the current commands and those of a released commit.", requestRate)) +
+			"One `DeleteNodes` call then empties it.", requestRate)) +
 		t.String()
 }

@@ -50,7 +50,6 @@ func (s settings) begin(ctx context.Context, name string, speed float64, worker 
 	if err != nil {
 		return nil, errors.Join(err, out.end())
 	}
-	out.Use(s.product)
 	if out.temporal, err = out.Dial(ctx); err != nil {
 		return nil, errors.Join(err, out.end())
 	}
@@ -162,8 +161,8 @@ type serving struct {
 	process *proc.Process
 }
 
-// serve starts the provider of a folder behind mutual TLS and waits until it answers.
-func (s *system) serve(ctx context.Context, bin string, args ...string) (*serving, error) {
+// serve starts the provider behind mutual TLS and waits until it answers.
+func (s *system) serve(ctx context.Context, args ...string) (*serving, error) {
 	address, err := proc.FreeAddress()
 	if err != nil {
 		return nil, err
@@ -174,7 +173,7 @@ func (s *system) serve(ctx context.Context, bin string, args ...string) (*servin
 		}
 	}
 	p, err := proc.Start(proc.Spec{
-		Name: "ichor-grpcprovider", Path: filepath.Join(bin, "ichor-grpcprovider"), Log: s.Log("provider"), Env: s.Env(),
+		Name: "ichor-grpcprovider", Path: s.Program("ichor-grpcprovider"), Log: s.Log("provider"), Env: s.Env(),
 		Args: append([]string{
 			"--listen", address, "--metrics-listen", "",
 			"--tls-cert", s.certificates.Cert, "--tls-key", s.certificates.Key, "--tls-client-ca", s.certificates.CA,

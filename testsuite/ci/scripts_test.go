@@ -27,7 +27,7 @@ func TestGateBeginsWithLint(t *testing.T) {
 func TestVariantsRun(t *testing.T) {
 	t.Parallel()
 	all := targets(slices.Concat(slices.Concat(makes(t, "run"), makes(t, "full"))...))
-	for _, target := range []string{"systems-aws", "matrix-short", "test-released", "image"} {
+	for _, target := range []string{"systems-aws", "matrix-short", "image"} {
 		if !slices.Contains(all, target) {
 			t.Errorf("CI does not make %s, only %v", target, all)
 		}
@@ -145,8 +145,8 @@ func targets(args []string) []string {
 func dryRun(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "make", "-C", root, "--dry-run", "-f", "Makefile", "-f", "-", "BIN="+t.TempDir(), "SERVERS=source", "MAKE=true")
-	// With several releases, make would unpack them even in a dry run.
-	cmd.Args = append(append(cmd.Args, "RELEASES=none"), args...)
+	// make would unpack a release even in a dry run.
+	cmd.Args = append(append(cmd.Args, "RELEASE=none"), args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return !slices.ContainsFunc([]string{"PATH=", "HOME=", "GO", "XDG_"}, func(kept string) bool { return strings.HasPrefix(v, kept) })
 	})

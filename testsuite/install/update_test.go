@@ -7,20 +7,17 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/base/build"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestUpdate creates a cluster with ichor up of the newest release. The current ichor up then continues in that folder, with its
 // credentials, store and Temporal database. Until then the current command names the release by its number.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
-	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
-	if len(releases) == 0 {
-		t.Fatal("no released commit is named; the Makefile lists them and builds their programs: make test-install")
-	}
-	newest := releases[len(releases)-1]
-	s := firstCluster(t, filepath.Join(bin, "released", newest), cloud)
+	released := filepath.Dir(stack.Released(t, bin, "ichor-worker"))
+	s := firstCluster(t, released, cloud)
 	s.program = filepath.Join(bin, "ichor")
-	s.ichor(0, "was started by ichor "+build.Number(newest)+",", "status", "shop")
+	s.ichor(0, "was started by ichor "+build.Number(filepath.Base(released))+",", "status", "shop")
 	unused := map[string]string{"cloudscale": "AWS_SECRET_ACCESS_KEY", "aws": "CLOUDSCALE_API_TOKEN"}[cloud.Name]
 	out := s.ichor(0, "restarted", "up")
 	s.signsIn(out)

@@ -16,6 +16,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/postgres"
 	"github.com/ichor-project/ichor/testsuite/promise"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // The default search_path is "$user", public.
@@ -222,13 +223,13 @@ func TestTheSQLOfTheGuide(t *testing.T) {
 }
 
 // Control planes get a new image one after the other, and some people keep the old one.
-func TestTheFirstImageWorksBesideThisOne(t *testing.T) {
+func TestTheReleasedImageWorksBesideThisOne(t *testing.T) {
 	t.Parallel()
 	d, older := claimed(t, shared), newPlane(t)
 	newer := startPlane(t, d.Database)
 	const countIndexes = `SELECT count(*) FROM pg_indexes WHERE tablename = 'kine'`
 	indexes := d.number(countIndexes)
-	older.path = tool(t, "../released/e5e22c8a/ichor-kine")
+	older.path = stack.Released(t, "../../bin", "ichor-kine")
 	older.serving(d.Database)
 	if n := d.number(countIndexes); n != indexes {
 		t.Errorf("it has added %d indexes", n-indexes)

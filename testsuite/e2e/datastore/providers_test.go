@@ -20,16 +20,14 @@ import (
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// TestOtherProvidersAndAnOlderWorker creates a cluster of one machine on AWS, and one on a pool.
-func TestOtherProvidersAndAnOlderWorker(t *testing.T) {
+// TestOtherProviders creates a cluster of one machine on AWS, and one on a pool.
+func TestOtherProviders(t *testing.T) {
 	t.Parallel()
-	s := kinetest.StartWithoutWorker(t, e2e.Options{Cloud: "aws"}, 1)
+	s := kinetest.Start(t, e2e.Options{Cloud: "aws"}, 1)
 	s.Edit(func(spec *cluster.Spec) { spec.NodeGroups[0].Min, spec.NodeGroups[0].Count = 0, new(0) })
-	s.Step("15 an older worker refuses a new spec", olderWorkerRefusesTheSpec)
-	s.StartWorker()
 	s.Step("a pool", readyOnAPool)
 	s.Step("AWS with a bundle of CAs", readyOnAWS)
-	s.Step("15 an older worker refuses the record", olderWorkerRefusesTheRecord)
+	s.StopWorker()
 	s.Step("without the flag the API server starts on etcd", withoutTheFlag)
 }
 

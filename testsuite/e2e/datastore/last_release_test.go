@@ -8,15 +8,13 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/testsuite/e2e/kinetest"
+	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// firstWithKine is the first release that knows the datastore.
-const firstWithKine = "e5e22c8a"
-
-// TestClusterOfTheFirstRelease lets that release create a cluster. The current worker takes it over, first with the image of that release.
-func TestClusterOfTheFirstRelease(t *testing.T) {
+// TestClusterOfTheLastRelease lets that release create a cluster. The current worker continues with it, first with the image of that release.
+func TestClusterOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	tools, released := t.TempDir(), filepath.Dir(releasedProgram(t, firstWithKine, "ichor-worker"))
+	tools, released := t.TempDir(), filepath.Dir(stack.Released(t, e2e.Bin, "ichor-worker"))
 	link := func(programs ...string) {
 		for _, program := range programs {
 			if err := os.Symlink(program, tools+"/new"); err != nil {
@@ -28,7 +26,7 @@ func TestClusterOfTheFirstRelease(t *testing.T) {
 		}
 	}
 	current, _ := filepath.Glob(filepath.Join(e2e.Bin, "tools", "*")) // the pattern is right
-	link(append(current, releasedProgram(t, firstWithKine, "ichor-kine"))...)
+	link(append(current, stack.Released(t, e2e.Bin, "ichor-kine"))...)
 
 	s := kinetest.StartWithoutWorker(t, e2e.Options{CloudArgs: []string{"--tools", tools}}, 3)
 	s.Edit(func(spec *cluster.Spec) { spec.Cloud.ShareCredentials = false }) // the release does not know it
@@ -41,6 +39,7 @@ func TestClusterOfTheFirstRelease(t *testing.T) {
 	s.StartWorker()
 
 	s.Step("it goes on with its image", func(s *kinetest.System) {
+		s.Apply([]string{"spec.controlPlane.namespaces"})
 		s.WantNothingToDo()
 		s.Ichor(e2e.OK, nil, "backup", kinetest.Name)
 		s.Ichor(e2e.OK, nil, "replace", kinetest.Name, s.ControlPlanes()[0])
@@ -58,14 +57,4 @@ func TestClusterOfTheFirstRelease(t *testing.T) {
 		s.WantObjects("second")
 		s.WantEmptyEtcd()
 	})
-}
-
-// releasedProgram returns the path of one of a released commit.
-func releasedProgram(t *testing.T, commit, name string) string {
-	t.Helper()
-	path := filepath.Join(e2e.Bin, "released", commit, name)
-	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("%v; build it from the history of the repository, and run this test, with: make systems SUITES=e2e/datastore", err)
-	}
-	return path
 }
