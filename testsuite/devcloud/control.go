@@ -31,6 +31,13 @@ func (d *Devcloud) control(mux *http.ServeMux) {
 		rw.WriteHeader(http.StatusNoContent)
 	})
 	mux.HandleFunc("POST /_devcloud/save", d.serverAction(func(string) error { return d.save() }))
+	mux.HandleFunc("GET /_devcloud/project", func(rw http.ResponseWriter, _ *http.Request) {
+		if saved, err := d.cloudscale.Save(); err != nil {
+			d.refuse(rw, err)
+		} else {
+			d.reply(rw, http.StatusOK, json.RawMessage(saved))
+		}
+	})
 	mux.HandleFunc("GET /_devcloud/timeline", func(rw http.ResponseWriter, _ *http.Request) {
 		d.reply(rw, http.StatusOK, d.timeline())
 	})

@@ -10,3 +10,6 @@ var PlantedSecrets = map[string]string{
 	"an inline manifest":             "recorded-canary-inline-manifest",
 	"any private key":                "PRIVATE KEY-----",
 }
+
+// StoredPrefix is the first two octets of the machines' addresses in the folder stored. Systems of tests take it last.
+const StoredPrefix = "127.249"

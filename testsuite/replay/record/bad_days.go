@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"syscall"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/proc"
@@ -26,6 +27,7 @@ func recordInNamespace(args []string) error {
 		return err
 	}
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUTS
 	return proc.Run(cmd)
 }
 

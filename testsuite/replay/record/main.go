@@ -1,5 +1,5 @@
 // Command record runs Ichor on loopback, has its workflows end in every possible way, and
-// writes their histories for the replay test.
+// writes their histories for the replay test. It also records what a release stores.
 package main
 
 import (
@@ -29,13 +29,12 @@ func record(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("record", flag.ContinueOnError)
 	out := flags.String("out", "testsuite/replay/histories/release3-upgrade", "where the histories go, below the repository's root")
 	what := flags.String("what", "upgrade", "which scenarios: one of "+strings.Join(whats, ", ")+"; life has all others")
-	keep := flags.String("keep", "", "a folder for the store and Temporal's database as they are at the end")
 	prefix := flags.String("loopback-prefix", "127.98", "first two octets of the emulated public addresses")
 	programs := flags.String("programs", "", "where ichor and ichor-worker are, below the repository's root; empty for bin")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if *what == whatBadDays {
+	if *what == whatBadDays || *what == whatStored {
 		if os.Getenv(inNamespace) == "" {
 			return recordInNamespace(args)
 		}
@@ -43,10 +42,13 @@ func record(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	return run(ctx, *what, *out, *prefix, *keep, *programs)
+	if *what == whatStored {
+		return recordStored(ctx, *programs, *out)
+	}
+	return run(ctx, *what, *out, *prefix, *programs)
 }
 
-func run(ctx context.Context, what, out, prefix, keep, programs string) (err error) {
+func run(ctx context.Context, what, out, prefix, programs string) (err error) {
 	if !slices.Contains(whats, what) {
 		return fmt.Errorf("-what %s: is none of %v", what, whats)
 	}
@@ -59,11 +61,6 @@ func run(ctx context.Context, what, out, prefix, keep, programs string) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	defer func() {
-		if err == nil && keep != "" {
-			err = keepState(dir, keep)
-		}
-	}()
 	reference, keys := home.Credentials(func(what string) string { return replay.PlantedSecrets[what] })
 	settings := stack.Scaled(speed)
 	maps.Copy(settings, keys)
@@ -139,7 +136,7 @@ const whatPhases = "phases"
 
 var whats = []string{
 	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool, whatLaunches, whatBadDays,
+	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool, whatLaunches, whatBadDays, whatStored,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.

@@ -1,14 +1,7 @@
 package main
 
 import (
-	"compress/gzip"
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/wire"
@@ -77,46 +70,4 @@ func (r *recorder) running(ctx context.Context) error {
 		},
 		r.saving("provision-parked", cluster.LifecycleID(begun)),
 	)
-}
-
-// keepState copies the state of an installation after everything has stopped: the store with its key, and
-// Temporal's database.
-func keepState(from, to string) error {
-	if info, err := os.Stat(filepath.Join(from, "temporal.db-wal")); err == nil && info.Size() > 0 {
-		return errors.New("a part of Temporal's database is still in its log")
-	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := os.CopyFS(filepath.Join(to, "store"), os.DirFS(filepath.Join(from, "store"))); err != nil {
-		return err
-	}
-	key, err := os.ReadFile(filepath.Join(from, "store.key"))
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(to, "store.key"), key, 0o600); err != nil {
-		return err
-	}
-	return pack(filepath.Join(from, "temporal.db"), filepath.Join(to, "temporal.db.gz"))
-}
-
-func pack(from, to string) (err error) {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = in.Close() }() // opened for reading
-	out, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, out.Close()) }()
-	z, err := gzip.NewWriterLevel(out, gzip.BestCompression)
-	if err != nil {
-		return err
-	}
-	if _, err := io.Copy(z, in); err != nil {
-		return fmt.Errorf("pack %s: %w", from, err)
-	}
-	return z.Close()
 }
