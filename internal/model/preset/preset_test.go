@@ -1,13 +1,11 @@
 package preset
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -51,27 +49,28 @@ func TestPresets(t *testing.T) {
 	}
 }
 
-// The guide lists all presets, and the page on tests has what is known of each.
+// The guide lists all presets, and the page on tests names those that are untried or not wholly healthy.
 func TestGuideListsPresets(t *testing.T) {
-	all := All()
-	var listed, tried strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		p := all[name]
-		objects, state, clouds := strconv.Itoa(p.Tried.Objects), cmp.Or(p.Tried.Lacks, "yes"), strings.Join(p.Tried.Clouds, ", ")
-		if p.Tried.Version != p.Addon.Chart.Version {
-			objects, state, clouds = "", "not tried", ""
-		}
-		fmt.Fprintf(&listed, "| `%s` | %s | %s |\n", name, p.Summary, p.Addon.Chart.Version)
-		fmt.Fprintf(&tried, "| `%s` | %s | %s | %s |\n", name, objects, clouds, state)
-	}
-	for file, want := range map[string]string{"docs/guides/addons.md": listed.String(), "docs/reference/tested.md": tried.String()} {
+	read := func(file string) string {
 		page, err := os.ReadFile("../../../" + file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(string(page)+"\n", "|---|\n"+want+"\n") {
-			t.Errorf("%s needs these lines:\n%s", file, want)
+		return string(page)
+	}
+	const guide, gaps = "docs/guides/addons.md", "docs/reference/tested.md"
+	all := All()
+	var listed strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p := all[name]
+		fmt.Fprintf(&listed, "| `%s` | %s | %s |\n", name, p.Summary, p.Addon.Chart.Version)
+		isGap := p.Tried.Version != p.Addon.Chart.Version || p.Tried.Lacks != ""
+		if named := strings.Contains(read(gaps), "`"+name+"`"); named != isGap {
+			t.Errorf("%s names %s as a gap: %t, want %t", gaps, name, named, isGap)
 		}
+	}
+	if !strings.Contains(read(guide)+"\n", "|---|\n"+listed.String()+"\n") {
+		t.Errorf("%s needs these lines:\n%s", guide, &listed)
 	}
 }
 
