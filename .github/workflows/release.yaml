@@ -94,6 +94,6 @@ jobs:
           sha256sum --check SHA256SUMS
           cp "../charts/ichor-$VERSION.tgz" .
           sha256sum "ichor-$VERSION.tgz" images.txt >>SHA256SUMS
-          page=$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/docs/guides/update.md
+          page=$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "Ichor $VERSION" \
-            --notes "Read [Update Ichor]($page#${VERSION//./}) before you update. images.txt has the digests of the images." ./*
+            --notes "Read [the changelog]($page#${VERSION//./}) before you update. images.txt has the digests of the images." ./*

@@ -43,15 +43,12 @@ func TestReleasesAgree(t *testing.T) {
 		}
 		return out
 	}
-	const page, chart = "docs/guides/update.md", "deploy/charts/ichor/Chart.yaml"
+	const page, chart = "CHANGELOG.md", "deploy/charts/ichor/Chart.yaml"
 	inPage := func(pattern string) []string {
 		found := matches(t, page, pattern)
 		slices.Reverse(found)
 		return found
 	}
-	const heading = `^## (\d+\.\d+\.\d+)$`
-	sections := slices.Concat(matches(t, "CHANGELOG.md", heading), matches(t, page, heading))
-	slices.Reverse(sections)
 	for _, tc := range []struct {
 		place     string
 		got, want []string
@@ -61,7 +58,7 @@ func TestReleasesAgree(t *testing.T) {
 		{"appVersion in " + chart, matches(t, chart, `^appVersion: "(.*)"`), []string{Source}},
 		{"the versions in the table of " + page, inPage(`^\| (\d+\.\d+\.\d+) \|`), all},
 		{"the commits in the table of " + page, numbers(inPage("^\\| [\\d.]+ \\| `(\\w+)` \\|")), versions},
-		{"the sections of the changelog and " + page, sections, versions[1:]},
+		{"the sections of " + page, inPage(`^## (\d+\.\d+\.\d+)$`), versions[1:]},
 	} {
 		if diff := cmp.Diff(tc.want, tc.got); diff != "" {
 			t.Errorf("%s (-table +there):\n%s", tc.place, diff)
