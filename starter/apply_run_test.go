@@ -130,7 +130,7 @@ func TestApplyCluster(t *testing.T) {
 			"stage 1 of 2")
 
 		// Plans and drift need no lock.
-		s.ichor(t, "upgrade", "demo", "--plan").wants(t, report.ExitOK, "Nothing was changed.")
+		s.ichor(t, "upgrade", "demo", "--dry-run").wants(t, report.ExitOK, "Nothing was changed.")
 		s.ichor(t, "status", "demo", "--drift", "-o", "json").wants(t, report.ExitOK, `"type": "ApplyCluster"`)
 		s.ichor(t, "status", "demo", "--drift").wants(t, report.ExitOK, "ApplyCluster has been running since")
 		s.showsAllDrift(t)
@@ -149,7 +149,7 @@ func TestApplyCluster(t *testing.T) {
 		s.signal(t, "demo", string(fault.Unsafe))
 		c.wants(t, report.ExitConflict, `"kind":"Unsafe"`)
 		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "✘ ApplyCluster has failed: it went wrong", "→ fix the cause and run again: ichor apply -f FILE")
-		s.ichor(t, "upgrade", "refused", "--plan").wants(t, report.ExitConflict, "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed")
+		s.ichor(t, "upgrade", "refused", "--dry-run").wants(t, report.ExitConflict, "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed")
 	})
 
 	t.Run("a new cluster is controlled like a creation", func(t *testing.T) {
@@ -259,7 +259,7 @@ func TestInterruptedPlansEnd(t *testing.T) {
 		return api.UpgradeResult{}, ctx.Err()
 	}, workflow.RegisterOptions{Name: api.TypePlanCluster})
 	s.runWorker(t, w)
-	c := s.ichor(t, "upgrade", "demo", "--plan")
+	c := s.ichor(t, "upgrade", "demo", "--dry-run")
 	select {
 	case id := <-began:
 		if !strings.HasPrefix(id, "cluster/demo/plan-") {

@@ -24,8 +24,9 @@ import (
 
 func newBackup(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "backup NAME",
-		Short: "Back up a cluster's Kubernetes objects now",
+		Use:        "backup NAME",
+		SuggestFor: []string{"snapshot"},
+		Short:      "Back up a cluster's Kubernetes objects now",
 		Long: `backup stores an encrypted backup of etcd, or of the database of a cluster with kine, and
 verifies it.
 

@@ -17,7 +17,7 @@ func TestMistypedFleetCommands(t *testing.T) {
 		"fleet approve fleet":                 "which wave? ichor fleet approve SOURCE WAVE",
 		"fleet skip fleet":                    "which cluster?",
 		"fleet expedite fleet":                "name the clusters to expedite, or give --all",
-		"fleet release fleet shop --all":      "one of the two",
+		"fleet expedite fleet shop --all":     "one of the two",
 		"fleet approve fleet prod --digest=":  "--digest must be the digest of a wave",
 		"fleet approve fleet prod --digest 1": "its first twelve digits",
 		"fleet pause fleet --timeout 0":       "--timeout must be positive",

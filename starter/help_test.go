@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ichor-project/ichor/internal/service/ops/report"
-	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
 
@@ -37,29 +36,10 @@ func TestHelpGroupsEveryCommand(t *testing.T) {
 	opstest.WantText(t, help, "\nGet started:\n", "--store ")
 }
 
-func TestOlderFlagsKeepWorking(t *testing.T) {
-	for _, tc := range []struct{ command, older, newer string }{
-		{"apply", "restore", "reapply"}, {"upgrade", "plan", "dry-run"}, {"export", "release", "unmanage"},
-	} {
-		c, _, err := commandTree().Find([]string{tc.command})
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = c.ParseFlags([]string{"--" + tc.older})
-		if set, _ := c.Flags().GetBool(tc.newer); err != nil || !set {
-			t.Errorf("%s --%s does not set --%s: %v", tc.command, tc.older, tc.newer, err)
-		}
-		if help, _ := ichor(t, report.ExitOK, tc.command, "--help"); strings.Contains(help, "--"+tc.older+" ") || !strings.Contains(help, "--"+tc.newer+" ") {
-			t.Errorf("the help of %s should have only --%s:\n%s", tc.command, tc.newer, help)
-		}
-	}
-}
-
-// TestFleetReleaseIsHidden leaves it to testsuite/lives to use both names on a source.
-func TestFleetReleaseIsHidden(t *testing.T) {
-	help, _ := ichor(t, report.ExitOK, "fleet", "--help")
-	if strings.Contains(help, "release") || !strings.Contains(help, "\n  expedite ") {
-		t.Errorf("the help of fleet should have only expedite:\n%s", help)
+func TestRemovedCommandsNameTheirSuccessors(t *testing.T) {
+	for call, want := range map[string]string{"snapshot demo": "backup", "diff-clouds a b": "compare", "fleet release fleet --all": "expedite"} {
+		_, errOut := ichor(t, report.ExitUsage, strings.Fields(call)...)
+		opstest.WantText(t, errOut, "unknown command", "did you mean "+want+"?")
 	}
 }
 
@@ -91,9 +71,8 @@ func TestReferenceIsCurrent(t *testing.T) {
 // referenceOf describes all commands in Markdown. Flags that three or more commands share are described once.
 func referenceOf(root *cobra.Command) string {
 	uses := map[string]int{}
-	var shared, older []string
+	var shared []string
 	for _, c := range runnable(root) {
-		older = append(older, olderNamesOf(c)...)
 		for _, f := range visibleFlags(c.LocalNonPersistentFlags()) {
 			if uses[flagLine(f)]++; uses[flagLine(f)] == 3 {
 				shared = append(shared, flagLine(f))
@@ -115,7 +94,7 @@ func referenceOf(root *cobra.Command) string {
 			}
 		}
 	}
-	return out.String() + "\n## Older names\n\nThese still work.\n\n| Older name | Use instead |\n|---|---|\n" + strings.Join(older, "")
+	return out.String()
 }
 
 // runnable returns a command, or all commands below it if it only groups them.
@@ -128,23 +107,6 @@ func runnable(c *cobra.Command) []*cobra.Command {
 		out = append(out, runnable(sub)...)
 	}
 	return out
-}
-
-func olderNamesOf(c *cobra.Command) []string {
-	var rows []string
-	row := func(older, newer string) { rows = append(rows, fmt.Sprintf("| `%s` | `%s` |\n", older, newer)) }
-	if newer := c.Annotations[cli.NewerName]; newer != "" {
-		row(strings.TrimPrefix(c.CommandPath(), "ichor "), newer)
-	}
-	for _, alias := range c.Aliases {
-		row(alias, c.Name())
-	}
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		for _, newer := range f.Annotations[cli.NewerName] {
-			row(c.Name()+" --"+f.Name, "--"+newer)
-		}
-	})
-	return rows
 }
 
 // commandSection has the first two paragraphs of a command's help, and its flags.

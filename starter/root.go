@@ -59,7 +59,7 @@ applied), 130 interrupted (the operation continues).`,
 		speccmd.NewSpec(a), newStatus(a), newWatch(a), newResume(a), newList(a),
 		newGroups(a), newGroup(a), newScale(a), newPause(a),
 		changecmd.NewUpgrade(a), newApprove(a), newSkipNode(a), newCancel(a), newRollback(a), newReplace(a),
-		newBackup(a), newBackups(a), newSnapshot(a), newRestore(a), newRecover(a), newUnprotect(a), newRotate(a), newNotify(a),
+		newBackup(a), newBackups(a), newRestore(a), newRecover(a), newUnprotect(a), newRotate(a), newNotify(a),
 		accesscmd.NewKubeconfig(a), accesscmd.NewTalosconfig(a), newDelete(a), sourcecmd.NewSource(a), sourcecmd.NewFleet(a), localcmd.NewStore(a),
 		localcmd.NewCodecServer(a), speccmd.NewAddons(a),
 	)

@@ -136,7 +136,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 			"doctor":        report.ExitFailed,
 			"group demo/cp": report.ExitUnavailable, "watch demo/cp": report.ExitUnavailable, "scale demo/cp --to 1": report.ExitUnavailable,
 			"resume demo/cp":    report.ExitUnavailable,
-			"provision -f FILE": report.ExitConflict, "upgrade demo": report.ExitConflict, "upgrade demo --plan": report.ExitConflict,
+			"provision -f FILE": report.ExitConflict, "upgrade demo": report.ExitConflict, "upgrade demo --dry-run": report.ExitConflict,
 			"delete demo --yes":   report.ExitConflict,
 			"status demo --drift": report.ExitConflict,
 		})

@@ -24,9 +24,9 @@ import (
 // directTrail.do. The others read, or change only this machine or the installation.
 var (
 	commandsInTheTrail = []string{
-		"apply", "approve", "backup", "cancel", "delete", "export", "fleet approve", "fleet pause", "fleet release", "fleet resume", "fleet skip",
+		"apply", "approve", "backup", "cancel", "delete", "export", "fleet approve", "fleet pause", "fleet resume", "fleet skip",
 		"import", "kubeconfig", "machines allow-reset", "machines forget", "machines trust", "pause", "provision", "recover", "replace", "restore",
-		"resume", "rollback", "rotate", "scale", "skip-node", "snapshot", "source add", "source pause", "source remove", "source resume",
+		"resume", "rollback", "rotate", "scale", "skip-node", "source add", "source pause", "source remove", "source resume",
 		"spec publish", "talosconfig", "unprotect", "upgrade", "credential", "logout", "fleet expedite", "token create", "token revoke",
 		"store key", "store mirror", "logs", "support",
 	}

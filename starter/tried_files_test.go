@@ -171,6 +171,6 @@ func TestKubernetesThatDoesNotExist(t *testing.T) {
 		opstest.WantText(t, out+errOut, "spec.kubernetes.version", tc.says)
 	}
 	recorded(t, specWithManifest(t, manifestText))
-	_, errOut := ichor(t, report.ExitInvalid, "upgrade", "demo", "--kubernetes", "v1.36.77", "--plan")
+	_, errOut := ichor(t, report.ExitInvalid, "upgrade", "demo", "--kubernetes", "v1.36.77", "--dry-run")
 	opstest.WantText(t, errOut, "Kubernetes has no release v1.36.77")
 }

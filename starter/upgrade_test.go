@@ -35,11 +35,11 @@ func TestUpgrading(t *testing.T) {
 	recorded(t, file, "silent", "refused")
 
 	t.Run("the plan, as a table and as JSON", func(t *testing.T) {
-		s.ichor(t, "upgrade", "demo", "--talos", "1.14.1", "--plan").wants(t, report.ExitOK,
+		s.ichor(t, "upgrade", "demo", "--talos", "1.14.1", "--dry-run").wants(t, report.ExitOK,
 			"Upgrade of cluster demo, which runs Talos v1.13.5, schematic aaaaaaaaaaaa, Kubernetes v1.36.3",
 			"1      Talos v1.13.5 to v1.14.1 with schematic bbbbbbbbbbbb  3      3        Talos first",
 			"2      Kubernetes v1.36.3 to v1.37.0", "demo-cp-aaaa0", "Unchanged: demo-a-zzzzz", "snapshots: the last one is old", "Nothing was changed.")
-		c := s.ichor(t, "upgrade", "demo", "--plan", "-o", "json")
+		c := s.ichor(t, "upgrade", "demo", "--dry-run", "-o", "json")
 		c.wants(t, report.ExitOK)
 		var r api.UpgradeResult
 		if err := json.Unmarshal([]byte(c.out.String()), &r); err != nil || len(r.Plan.Stages) != 2 || r.To != newVersions {
@@ -48,13 +48,13 @@ func TestUpgrading(t *testing.T) {
 	})
 
 	t.Run("a plan that is refused has its own exit code and everything that is known", func(t *testing.T) {
-		s.ichor(t, "upgrade", "refused", "--plan").wants(t, report.ExitConflict,
+		s.ichor(t, "upgrade", "refused", "--dry-run").wants(t, report.ExitConflict,
 			"2      Kubernetes v1.36.3", "Problems:", "refused-a-aaaa1: nothing is known of it", "1 problem; nothing was changed (Unsafe)")
 		c := s.ichor(t, "upgrade", "refused")
 		if c.wants(t, report.ExitConflict, "refused-a-aaaa1: nothing is known of it", "(Unsafe)"); strings.Contains(c.err.String(), "Problems:") {
 			t.Errorf("the only problem is in the error, and is listed again:\n%s", c.err.String())
 		}
-		s.ichor(t, "upgrade", "silent", "--plan", "-o", "json").wants(t, report.ExitConflict, `"reason": "nothing is known of it`, `"kind":"Unsafe"`)
+		s.ichor(t, "upgrade", "silent", "--dry-run", "-o", "json").wants(t, report.ExitConflict, `"reason": "nothing is known of it`, `"kind":"Unsafe"`)
 	})
 
 	t.Run("drift, node by node", s.showsDrift)
@@ -66,7 +66,7 @@ func TestUpgrading(t *testing.T) {
 	// The upgrade of demo that was started above still runs.
 	t.Run("only one run at a time", func(t *testing.T) {
 		s.ichor(t, "upgrade", "demo").wants(t, report.ExitConflict, "RollingUpgrade, running since", "holds the lock", "run ", "ichor watch demo")
-		s.ichor(t, "upgrade", "demo", "--plan").wants(t, report.ExitConflict, "holds the lock")
+		s.ichor(t, "upgrade", "demo", "--dry-run").wants(t, report.ExitConflict, "holds the lock")
 		s.ichor(t, "status", "demo", "--drift").wants(t, report.ExitConflict, "RollingUpgrade, running since", "ichor status demo")
 		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "unknown (recorded as ready), upgrading", "RollingUpgrade, running",
 			"Upgrade: nothing was changed yet",
@@ -165,7 +165,7 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 		t.Errorf("machines are shown instead of the roll:\n%s", c.out.String())
 	}
 	s.ichor(t, "status", "demo").wants(t, report.ExitOK, "RollingUpgrade, completed", "Last upgrade", "3 nodes were upgraded")
-	s.ichor(t, "upgrade", "demo", "--plan").wants(t, report.ExitOK)
+	s.ichor(t, "upgrade", "demo", "--dry-run").wants(t, report.ExitOK)
 	until(t, "the report of the last upgrade outlives a plan", func() bool { // lists lag behind
 		c := s.ichor(t, "status", "demo")
 		return c.wait(t) == report.ExitOK && strings.Contains(c.out.String(), "3 nodes were upgraded")

@@ -82,7 +82,7 @@ func parseConfig(args []string, getenv func(string) string, out io.Writer) (conf
 	if errors.Is(err, flag.ErrHelp) || errors.Is(err, settings.ErrVersion) {
 		return c, err
 	}
-	c.keepOlderSettings(args, getenv)
+	err = errors.Join(err, c.completeBackups(args, getenv))
 	return c, errors.Join(append([]error{err}, c.validate()...)...)
 }
 

@@ -1,20 +1,21 @@
 package worker
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/activities/backup"
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/base/settings"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// backupEvery is the flag with the time between two backups, and snapshotEvery its older name.
-const backupEvery, snapshotEvery = "backup-every", "snapshot-every"
+// backupEvery is the flag with the time between two backups.
+const backupEvery = "backup-every"
 
 func (c *config) defineBackups(s *settings.Set) {
-	s.DurationOrOff(snapshotEvery, &c.Backups.Every, "older name of --"+backupEvery)
 	s.Count("snapshots-kept", &c.SnapshotsKept, 0,
 		"how many backups to keep for each cluster, unless its spec sets it; 0 keeps those of the last 24 hours, 7 days and 4 weeks")
 	s.Text("backup-stores", &c.BackupStores,
@@ -23,19 +24,24 @@ func (c *config) defineBackups(s *settings.Set) {
 	s.Text("etcd", &c.EtcdPrograms, "folder with the etcd and etcdutl programs for restore tests; empty for the worker's own folder, or PATH")
 }
 
-// keepOlderSettings gives --snapshots-kept the meaning that it had when one snapshot a day was the default.
-func (c *config) keepOlderSettings(args []string, getenv func(string) string) {
+// completeBackups makes backups daily if only their number is set.
+func (c *config) completeBackups(args []string, getenv func(string) string) error {
+	const removed = "ICHOR_SNAPSHOT_EVERY" // ignoring it might make backups rarer
+	if getenv(removed) != "" {
+		return fmt.Errorf("%s: remove it, and set ICHOR_BACKUP_EVERY; a local installation forgets it with: %s", removed, remedy.ForgetVariables(removed))
+	}
 	if c.SnapshotsKept == 0 {
-		return
+		return nil
 	}
 	c.Backups.Keep = cluster.BackupKeep{Hourly: c.SnapshotsKept}
-	given := getenv("ICHOR_BACKUP_EVERY")+getenv("ICHOR_SNAPSHOT_EVERY") != "" || slices.ContainsFunc(args, func(arg string) bool {
+	given := getenv("ICHOR_BACKUP_EVERY") != "" || slices.ContainsFunc(args, func(arg string) bool {
 		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		return arg != name && (name == backupEvery || name == snapshotEvery)
+		return arg != name && name == backupEvery
 	})
 	if !given {
 		c.Backups.Every = 24 * time.Hour
 	}
+	return nil
 }
 
 // snapshots are the settings for schedules of older releases, until they are renewed.

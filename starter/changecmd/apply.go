@@ -63,7 +63,6 @@ JSON: the first line is the event "plan", the last one the event "result".`,
 	c.Flags().BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	planFile := c.Flags().String("plan", "", "apply a plan saved from ichor plan -o json, without confirmation")
 	c.Flags().BoolVar(&u.reapply, "reapply", false, "apply all manifests, addons and Secrets again, overwriting changes in the cluster")
-	cli.OlderFlag(c, "restore", "reapply")
 	prune := c.Flags().Bool("prune", false, "delete objects that were removed from the manifests")
 	fingerprints := c.Flags().StringSlice("fingerprint", nil, "NAME=FINGERPRINT of a machine in the pool, as its console shows it; repeatable")
 	u.AddStrategyFlags(c)

@@ -34,7 +34,8 @@ func NewProvision(a *cli.App) *cobra.Command {
 stops watching. It never changes an existing cluster, and refuses if that has another spec.
 
 Prefer ichor apply, which both creates and updates clusters.`,
-		Args: cobra.NoArgs,
+		Args:   cobra.NoArgs,
+		Hidden: true,
 	}
 	file := cli.FileFlag(c)
 	detach := c.Flags().Bool("detach", false, "start the operation and return")
@@ -62,7 +63,7 @@ Prefer ichor apply, which both creates and updates clusters.`,
 		defer t.Close()
 		return createCluster(ctx, a, t, st, l, *detach)
 	}
-	return cli.OlderCommand(c, "apply")
+	return c
 }
 
 // createCluster starts the creation of a cluster, and shows it until it ends.

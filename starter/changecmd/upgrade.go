@@ -179,7 +179,6 @@ func (u *changeFlags) add(c *cobra.Command) {
 	f.StringVar(&u.schematic, "schematic", "", "Image Factory schematic, instead of --extensions")
 	f.StringVarP(&u.file, "file", "f", "", "cluster spec, or - for standard input; other flags override it")
 	f.BoolVar(&u.plan, "dry-run", false, "run the pre-flight checks and print the plan")
-	cli.OlderFlag(c, "plan", "dry-run")
 	f.BoolVar(&u.detach, "detach", false, "start the operation and return")
 	f.BoolVarP(&u.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	u.AddStrategyFlags(c)

@@ -64,7 +64,6 @@ the last event, and release has the result of the workflow ReleaseCluster.`,
 	c.Flags().StringVar(&o.out, "out", "", "the folder to write; it must be new or empty")
 	c.Flags().DurationVar(&o.ttl, "ttl", exportTTL, "how long the exported credentials are valid")
 	c.Flags().BoolVar(&o.unmanage, "unmanage", false, "then stop managing the cluster, and delete nothing")
-	cli.OlderFlag(c, "release", "unmanage")
 	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "skip confirmation; required without a terminal")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {

@@ -25,7 +25,7 @@ clusters fail.`,
 		Args: cobra.NoArgs,
 	}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
-	c.AddCommand(newFleetShow(a), newFleetPause(a), newFleetResume(a), newFleetApprove(a), newFleetSkip(a), newFleetExpedite(a), newFleetRelease(a))
+	c.AddCommand(newFleetShow(a), newFleetPause(a), newFleetResume(a), newFleetApprove(a), newFleetSkip(a), newFleetExpedite(a))
 	return c
 }
 
@@ -157,8 +157,9 @@ that a halt has paused stays paused.`,
 
 func newFleetExpedite(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "expedite SOURCE [CLUSTER...]",
-		Short: "Change held clusters now, in an emergency",
+		Use:        "expedite SOURCE [CLUSTER...]",
+		SuggestFor: []string{"release"},
+		Short:      "Change held clusters now, in an emergency",
 		Long: `expedite prints the changes of held clusters and lets all of them start at once. It ignores the
 order of waves, their soak times, gates, approvals and maxParallel, and a halt. An expedited
 cluster that fails causes no halt. The limits in its own spec.updates still apply, and
@@ -179,13 +180,6 @@ replaces nodes, run ichor plan.`,
 		return flags.control(cmd.Context(), a, ops.FleetRequest{Source: args[0], Action: gitops.FleetExpedite, Clusters: args[1:], All: *all})
 	}
 	return c
-}
-
-// newFleetRelease is the name of expedite in older releases.
-func newFleetRelease(a *cli.App) *cobra.Command {
-	c := newFleetExpedite(a)
-	c.Use = "release SOURCE [CLUSTER...]"
-	return cli.OlderCommand(c, "fleet expedite")
 }
 
 // control prints the changes that a request allows, has it confirmed, and sends it for exactly these.

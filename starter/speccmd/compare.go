@@ -20,9 +20,9 @@ import (
 // NewCompare returns the command compare.
 func NewCompare(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "compare FILE FILE",
-		Aliases: []string{"diff-clouds"},
-		Short:   "Compare two specs, for example for two clouds",
+		Use:        "compare FILE FILE",
+		SuggestFor: []string{"diff-clouds"},
+		Short:      "Compare two specs, for example for two clouds",
 		Long: `compare renders the machine configs of two specs offline and classifies each difference:
 cloud-specific, set in the specs, or unexplained (a bug in Ichor).
 

@@ -80,7 +80,7 @@ func (s settings) measureBackups(ctx context.Context, megabytes int64) (out data
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(links)) }()
 	programs, worker := filepath.Join(links, "etcd"), waits(backupSpeed, onCloudscale)
-	worker["ICHOR_ETCD"], worker["ICHOR_SNAPSHOT_EVERY"] = programs, "off"
+	worker["ICHOR_ETCD"], worker["ICHOR_BACKUP_EVERY"] = programs, "off"
 	delete(worker, "ICHOR_HEARTBEAT")
 	sys, err := s.begin(ctx, fmt.Sprint("backup-", megabytes), backupSpeed, worker)
 	if err != nil {

@@ -38,7 +38,7 @@ func (d demo) disaster(ctx context.Context) (err error) {
 		return err
 	}
 	settings := stack.Scaled(d.speed)
-	settings["ICHOR_SNAPSHOT_EVERY"] = backupEvery.String()
+	settings["ICHOR_BACKUP_EVERY"] = backupEvery.String()
 	s, err := stack.Start(ctx, stack.Options{
 		Bin: d.bins, Worker: d.worker, Dir: d.dir, Speed: d.speed, UIPort: -1,
 		Settings: settings,

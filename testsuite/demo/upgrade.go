@@ -82,7 +82,7 @@ func (d demo) roll(ctx context.Context, sys *system, config *rest.Config, api ku
 		"upgrade", "demo", "--talos", toTalos, "--extensions", strings.Join(toExtensions, ","), "--kubernetes", toKubernetes,
 		"--strategy", filepath.Join("examples", "upgrade", "demo-strategy.yaml"),
 	}
-	if err := d.ichor(ctx, sys, append(slices.Clone(change), "--plan")...); err != nil {
+	if err := d.ichor(ctx, sys, append(slices.Clone(change), "--dry-run")...); err != nil {
 		return err
 	}
 	fmt.Printf("\nWatch it: %s/namespaces/default/workflows/cluster%%2Fdemo%%2Flifecycle\n\n", sys.UI)

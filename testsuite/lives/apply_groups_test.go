@@ -43,13 +43,13 @@ func (s *applyStory) refusesAnotherNetwork() {
 func (s *applyStory) asksBeforeAnOutageOnly() {
 	spec, labels := &s.spec.Spec, map[string]string{"example.com/a": "b"}
 	spec.NodeGroups[0].Labels = labels
-	a := s.command(0, "upgrade demo -f - --plan", "example.com/a=b", "Run without --dry-run to start the upgrade")
+	a := s.command(0, "upgrade demo -f - --dry-run", "example.com/a=b", "Run without --dry-run to start the upgrade")
 	if strings.Contains(a.out+a.errOut, "single-control-plane") {
 		s.t.Errorf("it asks for consent to an outage:\n%s%s", a.out, a.errOut)
 	}
 	patches := spec.ControlPlane.Patches
 	spec.ControlPlane.Patches = append(slices.Clip(patches), cluster.Source{Inline: "cluster: {apiServer: {extraArgs: {v: '2'}}}"})
-	s.command(exitConflict, "upgrade demo -f - --plan", "allow this with --single-control-plane")
+	s.command(exitConflict, "upgrade demo -f - --dry-run", "allow this with --single-control-plane")
 	spec.NodeGroups[0].Labels, spec.ControlPlane.Patches = nil, patches
 }
 
@@ -63,14 +63,14 @@ func (s *applyStory) raisesMaxByUpgrade() {
 	if strings.Contains(a.errOut, "delete") {
 		s.t.Errorf("the advice for a living cluster is to delete it: %s", a.errOut)
 	}
-	s.command(0, "upgrade demo -f - --plan", bounds, "nothing was changed")
+	s.command(0, "upgrade demo -f - --dry-run", bounds, "nothing was changed")
 	s.command(0, "upgrade demo -f - --yes", bounds)
 }
 
 func (s *applyStory) addsAndRemovesGroupByUpgrade() {
 	s.addGroup("db")
 	s.spec.Spec.NodeGroups[1].Labels = map[string]string{"example.com/db": "yes"}
-	s.wantEffects(effects{}, func() { s.command(0, "upgrade demo -f - --plan", "spec.nodeGroups[db] is new") })
+	s.wantEffects(effects{}, func() { s.command(0, "upgrade demo -f - --dry-run", "spec.nodeGroups[db] is new") })
 	s.command(0, "upgrade demo -f - --yes", "spec.nodeGroups[db] is new")
 	s.wantGroups(map[string]int{planes: 1, workers: 1, "db": 1})
 	s.command(0, "upgrade demo -f - --yes", "nothing was changed")
@@ -78,7 +78,7 @@ func (s *applyStory) addsAndRemovesGroupByUpgrade() {
 	s.scaleTo("db", 2)
 
 	s.removeGroup("db")
-	s.wantEffects(effects{}, func() { s.command(0, "upgrade demo -f - --plan", "spec.nodeGroups[db] is removed") })
+	s.wantEffects(effects{}, func() { s.command(0, "upgrade demo -f - --dry-run", "spec.nodeGroups[db] is removed") })
 	s.command(0, "upgrade demo -f - --yes", "spec.nodeGroups[db] is removed")
 	s.wantGroups(map[string]int{planes: 1, workers: 1})
 	s.command(0, "upgrade demo -f - --yes", "nothing was changed")

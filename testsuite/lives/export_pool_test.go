@@ -26,7 +26,7 @@ func TestExportAndReleaseOfAPool(t *testing.T) {
 		p.wantTexts("the page", alone.read(p.t, "README.md"), "replace each `unknown`")
 
 		since := len(p.world.Events())
-		p.does("export "+demo+" --release --yes", "have no claims")
+		p.does("export "+demo+" --unmanage --yes", "have no claims")
 		p.wantLeftAlone(since)
 		for _, name := range []string{"node1", "node2", "node3"} {
 			if !p.claim(name).Free() || p.world.Box(name).Maintenance {

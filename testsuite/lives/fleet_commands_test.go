@@ -42,9 +42,7 @@ func TestFleetCommands(t *testing.T) {
 		typed(0, "status b", "wave rest", "its change is held", string(remedy.FleetApprove(fleet, "rest")))
 		typed(0, "source list", "wave rest waits for an approval")
 		typed(2, "source add fleet --waves=", "starts the changes of 1 held cluster at once", "--yes")
-		for _, name := range []string{"expedite", "release"} {
-			typed(2, "fleet "+name+" fleet --all", "1 cluster: b", "spec.controlPlane.patches", "confirm with --yes")
-		}
+		typed(2, "fleet expedite fleet --all", "1 cluster: b", "spec.controlPlane.patches", "confirm with --yes")
 		reviewed := digest()
 		f.push("A commit follows the review.", patch, "b")
 		typed(4, "fleet approve fleet rest --digest "+reviewed, "have changed since they were shown")

@@ -255,7 +255,7 @@ func TestImport(t *testing.T) {
 				f.does(f.first(demo))
 				f.does(f.second())
 				f.wantTexts("the contract", f.record().Spec.Talos.Contract, map[string]string{"v1.6.7": "v1.13", "v1.14.0": "v1.14"}[contract])
-				f.does("export demo --release --yes --out " + f.t.TempDir())
+				f.does("export demo --unmanage --yes --out " + f.t.TempDir())
 				f.says(false, f.second(), "is unmanaged")
 				f.does("delete demo --forget --yes")
 				f.does(f.second())

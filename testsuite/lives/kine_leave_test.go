@@ -85,8 +85,8 @@ func TestAnExportKeepsKine(t *testing.T) {
 	e := export{Folder: t.TempDir()} // talosctl runs after the story, in real time
 	beforeLeaving(t, func(l *leaving) {
 		l.refusesTypedURL()
-		l.types(unconfirmed, "export demo --release", "cannot be imported again")
-		l.types(0, "export demo --release --yes --out "+e.Folder, "Talos' etcd snapshots hold no objects")
+		l.types(unconfirmed, "export demo --unmanage", "cannot be imported again")
+		l.types(0, "export demo --unmanage --yes --out "+e.Folder, "Talos' etcd snapshots hold no objects")
 		page, plane := e.read(l.t, "README.md"), l.machines(planes)[0]
 		texts := map[string]string{"the config": e.read(l.t, "nodes/"+plane.Name+".yaml"), "the patch": e.read(l.t, "patches/role/controlplane.yaml")}
 		for name, text := range texts {

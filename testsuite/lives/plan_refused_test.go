@@ -38,9 +38,9 @@ func TestARefusedPlanFails(t *testing.T) {
 			}
 		}
 		var out api.UpgradeResult
-		a := l.runWith(file{planes: 1, max: 3, talos: 1}.String(), "upgrade", demo, "-f", "-", "--plan", "-o", "json")
+		a := l.runWith(file{planes: 1, max: 3, talos: 1}.String(), "upgrade", demo, "-f", "-", "--dry-run", "-o", "json")
 		if err := json.NewDecoder(strings.NewReader(a.out)).Decode(&out); err != nil || a.code == 0 || len(out.Plan.Refusals) == 0 || len(out.Nodes) == 0 {
-			l.t.Errorf("ichor upgrade --plan exits with %d:\n%s%s", a.code, a.out, a.errOut)
+			l.t.Errorf("ichor upgrade --dry-run exits with %d:\n%s%s", a.code, a.out, a.errOut)
 		}
 	})
 }

@@ -44,7 +44,7 @@ func TestPoolRestoresAtAFixedAddressWithAnInstaller(t *testing.T) {
 	onPool(t, poolCluster{planes: 1}, boxes(1), func(p *pool) {
 		p.spec.Network, p.entry("node1").StaticAddress = labNetwork(), "10.0.0.51"
 		p.does(applyFile)
-		p.does("snapshot " + demo)
+		p.does("backup " + demo)
 		p.world.PowerBox("node1", false)
 		spare := boxes(2)[1]
 		p.world.AddBox(spare)

@@ -182,7 +182,7 @@ func TestPoolGivesInstalledMachinesTheirImages(t *testing.T) {
 func TestPoolRestoresOnMachinesWithTheirOwnImages(t *testing.T) {
 	onPool(t, poolCluster{planes: 1}, boxes(1), func(p *pool) {
 		p.does(applyFile)
-		p.does("snapshot " + demo)
+		p.does("backup " + demo)
 		p.world.PowerBox("node1", false)
 		spare, amd := boxes(2)[1], p.schematic("amd-ucode")
 		p.world.AddBox(spare)

@@ -95,7 +95,7 @@ func TestRelease(t *testing.T) {
 		for _, command := range []string{
 			"delete demo --yes", "apply -f - --yes", "plan -f -", "provision -f -", "recover demo --yes", "recover demo --take-over --yes",
 			"restore demo --snapshot latest --yes", "rotate demo --yes", "upgrade demo", "backup demo", "status demo --drift",
-			"scale demo/" + workers + " --to 1", "replace demo " + orphan, "rollback demo " + orphan, "snapshot demo",
+			"scale demo/" + workers + " --to 1", "replace demo " + orphan, "rollback demo " + orphan,
 		} {
 			if a := l.tell(strings.Fields(command)...); a.code != exitConflict || !strings.Contains(a.errOut, released) {
 				l.t.Errorf("%s exits with %d: %s", command, a.code, a.errOut)
@@ -140,7 +140,7 @@ func TestRelease(t *testing.T) {
 		l.dies(l.names(workers)[0], l.world.Kill)
 		told(30*time.Minute, "RepairStopped begun")
 		since := len(l.world.Events())
-		l.ichor("export", demo, "--release", "--yes")
+		l.ichor("export", demo, "--unmanage", "--yes")
 		told(time.Minute, "RepairStopped over")
 		l.wantLeftAlone(since)
 	})

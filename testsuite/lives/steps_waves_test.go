@@ -218,7 +218,7 @@ func (l *life) releaseCluster() {
 
 func (w *drawnWaves) release(name string) {
 	w.say("The cluster %s is released.", name)
-	w.request(func(specs map[string]wanted) { w.released[name] = specs[name] }, "release", name, "--yes")
+	w.request(func(specs map[string]wanted) { w.released[name] = specs[name] }, "expedite", name, "--yes")
 }
 
 func (l *life) loseResults() {

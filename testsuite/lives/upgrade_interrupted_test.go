@@ -34,7 +34,7 @@ func (u *upgradeStory) removedFeatureGate() {
 	const gone, known = "UserNamespacesPodSecurityStandards", "UserNamespacesSupport"
 	patch := `{inline: 'cluster: {apiServer: {extraArgs: {feature-gates: "` + gone + "=true," + known + `=true"}}}'}`
 	out := u.command(strings.Replace(u.spec, "'}]}", "'}, "+patch+"]}", 1), exitInvalid,
-		"upgrade demo -f - --single-control-plane --plan --kubernetes "+kubernetesVersions[0],
+		"upgrade demo -f - --single-control-plane --dry-run --kubernetes "+kubernetesVersions[0],
 		"spec.controlPlane.patches[1]: sets the feature gate "+gone+" of kube-apiserver, which Kubernetes 1.35 has removed")
 	if strings.Contains(out, known) {
 		u.t.Fatalf("the plan names %s, which Kubernetes 1.35 knows: %s", known, out)

@@ -50,7 +50,7 @@ const shelfLife = 12 * time.Hour
 // settings give emulated machines on a busy host time, and leave them the processor.
 var settings = map[string]string{
 	"ICHOR_BOOTSTRAP_DEADLINE": "2h", "ICHOR_JOINED_DEADLINE": "2h", "ICHOR_PROVISION_DEADLINE": "4h", "ICHOR_DRAIN_DEADLINE": "1h",
-	"ICHOR_POLL": "5s", "ICHOR_SETTLE": "6s", "ICHOR_ABSENCE_WINDOW": "12s", "ICHOR_SNAPSHOT_EVERY": "off",
+	"ICHOR_POLL": "5s", "ICHOR_SETTLE": "6s", "ICHOR_ABSENCE_WINDOW": "12s", "ICHOR_BACKUP_EVERY": "off",
 	"ICHOR_BOOT_DEADLINE": "8m",
 }
 

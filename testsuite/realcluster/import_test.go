@@ -47,7 +47,7 @@ func TestImport(t *testing.T) {
 	c.ichor("apply", "-f", spec, "--yes")
 	wantUnbooted("talosconfig", "424242")
 
-	c.ichor("export", name, "--out", "exported", "--release", "--yes")
+	c.ichor("export", name, "--out", "exported", "--unmanage", "--yes")
 	if !strings.Contains(c.ichor("list"), string(ichor.PhaseReleased)) {
 		t.Error("the cluster is not listed as released")
 	}

@@ -18,12 +18,11 @@ var Commands = map[string]Served{
 	"logs": {Needs: access.View}, "source show": {Needs: access.View}, "status": {Needs: access.View}, "support": {Needs: access.View},
 	"watch": {Needs: access.View}, "kubeconfig": {access.Kubeconfig, []string{"ttl"}},
 
-	"approve": {Needs: access.Approve}, "backup": {Needs: access.Backup}, "snapshot": {Needs: access.Backup}, "cancel": {Needs: access.Cancel},
+	"approve": {Needs: access.Approve}, "backup": {Needs: access.Backup}, "cancel": {Needs: access.Cancel},
 	"pause": {Needs: access.Pause}, "resume": {Needs: access.Resume}, "scale": {Needs: access.Scale}, "skip-node": {Needs: access.Skip},
 	"source pause": {Needs: access.Pause}, "source resume": {Needs: access.Resume},
 	"fleet pause": {Needs: access.Pause}, "fleet resume": {Needs: access.Resume},
-	"fleet approve": {Needs: access.Approve}, "fleet expedite": {Needs: access.Approve}, "fleet release": {Needs: access.Approve},
-	"fleet skip": {Needs: access.Skip},
+	"fleet approve": {Needs: access.Approve}, "fleet expedite": {Needs: access.Approve}, "fleet skip": {Needs: access.Skip},
 
 	"access": {Needs: access.ViewAccess}, "delete": {access.Delete, []string{"forget", "delete-volumes-of"}},
 	"machines allow-reset": {Needs: access.AllowReset},

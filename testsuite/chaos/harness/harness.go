@@ -64,7 +64,7 @@ func Scaled() map[string]string {
 	s["ICHOR_HEARTBEAT"] = "3s"
 	s["ICHOR_SETTLE"] = "1s"
 	s["ICHOR_ABSENCE_WINDOW"] = "1s"
-	s["ICHOR_SNAPSHOT_EVERY"] = "off" // the first backup would take kills that are meant for the operation beside it
+	s["ICHOR_BACKUP_EVERY"] = "off" // the first backup would take kills that are meant for the operation beside it
 	return s
 }
 

@@ -43,7 +43,7 @@ func TestKillMatrixImport(t *testing.T) {
 			exported, described := t.TempDir(), t.TempDir()
 			login := "--talosconfig=" + filepath.Join(exported, "talosconfig")
 			p.enter("release")
-			ichor(t, h, "export", harness.Cluster, "--out", exported, "--release", "--yes")
+			ichor(t, h, "export", harness.Cluster, "--out", exported, "--unmanage", "--yes")
 			h.MustBeReleased(t, 5)
 			ichor(t, h, "delete", harness.Cluster, "--forget", "--yes")
 

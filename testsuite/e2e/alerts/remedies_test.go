@@ -20,7 +20,7 @@ const broken = "broken"
 func TestStatusNamesRemedies(t *testing.T) {
 	t.Parallel()
 	r := startReceivers(t)
-	settings := map[string]string{"ICHOR_NODE_INTERVAL": "1s", "ICHOR_NOTIFY_AFTER": "1s", "ICHOR_SNAPSHOT_EVERY": "40s"}
+	settings := map[string]string{"ICHOR_NODE_INTERVAL": "1s", "ICHOR_NOTIFY_AFTER": "1s", "ICHOR_BACKUP_EVERY": "40s"}
 	maps.Copy(settings, r.settings())
 	s := e2e.Start(t, e2e.Options{Settings: settings})
 	spec := s.Spec(broken)

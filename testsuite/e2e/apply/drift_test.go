@@ -77,7 +77,7 @@ func TestDrift(t *testing.T) {
 	if strings.Count(r.Stdout, string(driftplan.RemedyApply)) != 1 {
 		t.Errorf("there is more: %s", r)
 	}
-	s.Ichor(e2e.OK, []string{"corrected: manifests"}, "apply", "-f", file, "--restore")
+	s.Ichor(e2e.OK, []string{"corrected: manifests"}, "apply", "-f", file, "--reapply")
 	s.Ichor(e2e.OK, nil, "status", name, "--drift")
 	s.Ichor(e2e.OK, []string{"nothing was changed"}, "apply", "-f", file)
 	s.Ichor(e2e.OK, nil, "delete", "--yes", name)

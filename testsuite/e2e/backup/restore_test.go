@@ -72,7 +72,7 @@ func TestRestore(t *testing.T) {
 		})
 	}
 	s.Ichor(e2e.Conflict, []string{"Etcd works"}, "restore", "--yes", name, "--snapshot", "latest")
-	s.Ichor(e2e.OK, []string{"is stored", "/etcd/asked-"}, "snapshot", name)
+	s.Ichor(e2e.OK, []string{"is stored", "/etcd/asked-"}, "backup", name)
 	s.Ichor(e2e.OK, nil, "delete", "--yes", name)
 	s.WantEmpty()
 }

@@ -75,7 +75,7 @@ var table = map[string][]row{
 		},
 		{kind: api.TypeReplaceNode, prepare: replace, id: lifecycleID, activity: "ReplaceMember"},
 		{kind: api.TypeCheckAccount, prepare: checkAccount, id: prefix + "check-", activity: "CheckAccount"},
-		{kind: api.TypePlanCluster, prepare: asks("upgrade", name, "--plan"), id: prefix + "plan-", activity: "ObserveNodes"},
+		{kind: api.TypePlanCluster, prepare: asks("upgrade", name, "--dry-run"), id: prefix + "plan-", activity: "ObserveNodes"},
 		{kind: api.TypeCheckDrift, prepare: asks("status", name, "--drift"), id: prefix + "drift-", activity: "CompareCloud"},
 		{kind: api.TypeBackupCluster, prepare: asks("backup", name), id: cluster.SnapshotID(name), activity: "TakeBackup"},
 		{kind: api.TypeSnapshotCluster, prepare: snapshot, id: cluster.SnapshotID(name), activity: "StoreSnapshot"},

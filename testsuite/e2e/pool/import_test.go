@@ -42,7 +42,7 @@ func (s *story) release() {
 	if got := fmt.Sprint(exported.Nodes); got != "[{confirmed} {confirmed} {confirmed} {confirmed}]" {
 		s.T.Errorf("the configs of the nodes are %s", got)
 	}
-	s.Ichor(e2e.OK, []string{"Exported"}, "export", name, "--out", "exported", "--release", "--yes")
+	s.Ichor(e2e.OK, []string{"Exported"}, "export", name, "--out", "exported", "--unmanage", "--yes")
 	s.Ichor(e2e.OK, nil, "delete", name, "--forget", "--yes")
 }
 

@@ -34,14 +34,14 @@ func (u *upgrades) allAtOnce() {
 		"spec.nodeGroups[0].patches[0]: sets the flag pod-infra-container-image of kubelet" + gone,
 		"sets the feature gate SizeMemoryBackedVolumes of kubelet" + gone,
 		"sets the feature gate UserNamespacesPodSecurityStandards of kube-apiserver" + gone,
-	}, "upgrade", upgraded, "-f", u.Write(spec), "--kubernetes", e2e.OldKubernetes, "--plan")
+	}, "upgrade", upgraded, "-f", u.Write(spec), "--kubernetes", e2e.OldKubernetes, "--dry-run")
 
 	texts := []string{
 		u.workers[0], "has 0 MiB free for images, but this upgrade needs", "free up space",
 		u.workers[1], "its kubelet client certificate expires at", "should have been renewed by",
 		"default/frozen", "relax it or add replicas", "--single-control-plane",
 	}
-	u.Ichor(e2e.Conflict, texts, "upgrade", upgraded, "-f", u.Write(u.spec0), "--kubernetes", e2e.OldKubernetes, "--extensions", rounds[0][0], "--plan")
+	u.Ichor(e2e.Conflict, texts, "upgrade", upgraded, "-f", u.Write(u.spec0), "--kubernetes", e2e.OldKubernetes, "--extensions", rounds[0][0], "--dry-run")
 	u.WantBoots(upgraded, before, 0)
 	u.WantReleased(upgraded)
 

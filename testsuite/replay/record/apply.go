@@ -42,7 +42,7 @@ func (r *recorder) apply(ctx context.Context) error {
 		func(ctx context.Context) error {
 			return r.upgradeIs(ctx, id, func(s api.UpgradeStatus) bool { return s.Asks != "" })
 		},
-		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "upgrade", applied, "--plan") },
+		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "upgrade", applied, "--dry-run") },
 		func(ctx context.Context) error { return r.keepLatest(ctx, "plan", api.TypePlanCluster) },
 		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "approve", applied) },
 		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "watch", applied) },

@@ -27,7 +27,7 @@ func (r *recorder) moveIn(ctx context.Context) error {
 		repeating(ichor("import", imported, "--talosconfig", "talosconfig", "--out", imported)), // until the nodes are ready
 		ichor("import", "-f", spec, "--talosconfig", "talosconfig"),
 		r.saving("import", id),
-		ichor("export", imported, "--release", "--yes", "--out", "exported"),
+		ichor("export", imported, "--unmanage", "--yes", "--out", "exported"),
 		r.saving("release-imported", id),
 		r.saving("group-imported", cluster.GroupID(imported, "workers")),
 	)

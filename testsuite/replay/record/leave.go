@@ -17,7 +17,7 @@ func (r *recorder) leave(ctx context.Context) error {
 	}
 	c.Spec.ControlPlane.Replicas = 3
 	id := cluster.LifecycleID(mended)
-	release := func(ctx context.Context) error { return r.ichor(ctx, codeOK, "export", mended, "--release", "--yes") }
+	release := func(ctx context.Context) error { return r.ichor(ctx, codeOK, "export", mended, "--unmanage", "--yes") }
 	var plane string
 	return all(ctx,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
