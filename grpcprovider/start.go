@@ -75,6 +75,9 @@ func standaloneGroups(ctx context.Context, c config, st *store.Store, t client.C
 		return nil, fault.New(fault.Invalid, "read "+c.File, "--cluster is %s, but the file is for %s", c.Cluster, s.Cluster.Name)
 	}
 	err = retryUnavailable(ctx, l, "start the groups of "+c.File, func(ctx context.Context) error {
+		if err := installation.RequireUpdatedWorkers(ctx, t, c.TaskQueue); err != nil {
+			return err
+		}
 		return standalone.Start(ctx, t, s, standalone.StartOptions{TaskQueue: c.TaskQueue, Converter: cfg.Converter, Log: l})
 	})
 	if err != nil {

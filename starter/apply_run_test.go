@@ -25,11 +25,9 @@ import (
 // queryApplied is the query for the input of a fake ApplyCluster.
 const queryApplied = "applied"
 
-// fakeAccount answers as the workers of these releases do.
-func fakeAccount(types ...string) func(workflow.Context, api.CheckAccountInput) (api.CheckAccountResult, error) {
-	return func(ctx workflow.Context, _ api.CheckAccountInput) (api.CheckAccountResult, error) {
-		return api.CheckAccountResult{At: workflow.Now(ctx), Workflows: types}, nil
-	}
+// fakeAccount finds nothing that an account lacks.
+func fakeAccount(ctx workflow.Context, _ api.CheckAccountInput) (api.CheckAccountResult, error) {
+	return api.CheckAccountResult{At: workflow.Now(ctx)}, nil
 }
 
 // runFakeApply creates the cluster fresh until it gets the signal go, and changes others as a fake upgrade does.
@@ -86,7 +84,7 @@ func (s *temporalServer) newWorker(t *testing.T) {
 		return runFakeUpgrade(ctx, in)
 	}, workflow.RegisterOptions{Name: api.TypePlanCluster})
 	w.RegisterWorkflowWithOptions(fakeDrift, workflow.RegisterOptions{Name: api.TypeCheckDrift})
-	w.RegisterWorkflowWithOptions(fakeAccount(api.LaterTypes...), workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	s.runWorker(t, w)
 }
 
@@ -237,7 +235,7 @@ func TestInterruptedPlansEnd(t *testing.T) {
 	s.searchAttributes(t)
 	recorded(t, specNamed(t, "demo"))
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
-	w.RegisterWorkflowWithOptions(fakeAccount(api.LaterTypes...), workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	began, ended := make(chan string, 1), make(chan struct{}, 1)
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, _ api.UpgradeInput) (api.UpgradeResult, error) {
 		// The run may begin before the command hears of it. It has when it asks for the progress.

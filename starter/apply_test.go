@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
@@ -30,7 +31,12 @@ func (s *temporalServer) applyWorker(t *testing.T) {
 		workflow.GetSignalChannel(ctx, api.SignalResume).Receive(ctx, nil)
 		return api.ProvisionResult{Message: "made " + in.Metadata.Name}, nil
 	}, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
-	w.RegisterWorkflowWithOptions(fakeAccount(api.TypeApplyCluster), workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	for _, kind := range []string{api.TypeCheckDrift, api.TypePlanCluster} {
+		w.RegisterWorkflowWithOptions(func(workflow.Context, any) error {
+			return temporal.NewNonRetryableApplicationError("no answer", string(fault.Unavailable), nil)
+		}, workflow.RegisterOptions{Name: kind})
+	}
+	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	s.runWorker(t, w)
 }
 
@@ -162,18 +168,33 @@ func TestApplyAsksForConsent(t *testing.T) {
 	})
 }
 
-func TestApplyRefusesWorkersWithoutItsWorkflow(t *testing.T) {
+func TestOlderWorkersGetNoChanges(t *testing.T) {
 	s := startServer(t)
 	s.searchAttributes(t)
-	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
-	w.RegisterWorkflowWithOptions(fakeAccount(), workflow.RegisterOptions{Name: api.TypeCheckAccount})
-	s.runWorker(t, w)
 	file := specWithManifest(t, manifestText)
 	recorded(t, file)
-	s.ichor(t, "apply", "-f", file, "--yes").wants(t, report.ExitUnavailable, "start ichor-worker of this one")
+	edit(t, file, "max: 6", "max: 8")
+	w := worker.New(s.client, api.TaskQueue, worker.Options{
+		WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute, Identity: "ichor-worker@host/1 0.8.0",
+	})
+	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	w.RegisterWorkflowWithOptions(fakeDrift, workflow.RegisterOptions{Name: api.TypeCheckDrift})
+	s.runWorker(t, w)
+	const update = "update ichor-worker first"
+	for _, args := range [][]string{
+		{"apply", "-f", file, "--yes"}, {"upgrade", "demo"}, {"upgrade", "demo", "--dry-run"}, {"delete", "demo", "--yes"}, {"rotate", "demo", "--yes"},
+		{"export", "demo", "--unmanage", "--yes"}, {"source", "add", "fleet", "--repository", "https://git.example/fleet.git", "--yes"},
+	} {
+		s.ichor(t, args...).wants(t, report.ExitUnavailable, "they have version 0.8.0", update)
+	}
 	if l, err := runs.DescribeRun(t.Context(), s.client, "demo"); err != nil || l != nil {
 		t.Errorf("there is a run: %+v, %v", l, err)
 	}
+	s.ichor(t, "source", "list").wants(t, report.ExitOK, "No sources.")
+	s.ichor(t, "plan", "-f", file).wants(t, report.ExitOK, "max: 6 -> 8", update)
+	s.ichor(t, "status", "demo").wants(t, report.ExitOK)
+	s.ichor(t, "status", "demo", "--drift").wants(t, report.ExitOK)
+	s.ichor(t, "doctor").wants(t, report.ExitFailed, "has version 0.8.0")
 }
 
 // The machines of an interrupted creation count against the quota, which may have no room for the cluster twice.

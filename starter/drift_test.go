@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// fakeDrift finds differences in the clusters "refused" and "drifted" only.
+// fakeDrift finds differences in the clusters "refused", "silent" and "drifted" only.
 func fakeDrift(_ workflow.Context, in api.CheckDriftInput) (api.DriftReport, error) {
 	out := api.DriftReport{Cluster: cluster.Ref{Name: in.Cluster, UID: "u1"}, Want: oldVersions, Nodes: fakeNodes(in.Cluster)}
 	if in.Cluster == "refused" {
@@ -22,6 +22,10 @@ func fakeDrift(_ workflow.Context, in api.CheckDriftInput) (api.DriftReport, err
 			{Where: "listener refused-api", What: "does not admit 192.0.2.0/24 to the Kubernetes API", Remedy: driftplan.RemedyApply, Correctable: true},
 		}
 		out.Unknown = []string{"the objects in Kubernetes: no answer"}
+	}
+	if in.Cluster == "silent" {
+		out.Nodes[1].Problem, out.Nodes[2].WantSHA256 = "it does not answer", "other"
+		out.Differences, out.Unknown = driftplan.NodeDrift(in.Cluster, out.Nodes[2], oldVersions), []string{"node " + out.Nodes[1].Name + ": no answer"}
 	}
 	if in.Cluster == "drifted" {
 		out.Differences = []driftplan.Difference{rolledBack, byController}
@@ -39,7 +43,7 @@ func (s *temporalServer) showsAllDrift(t *testing.T) {
 	c.wants(t, report.ExitFailed)
 	var d ops.Drift
 	if err := json.Unmarshal([]byte(c.out.String()), &d); err != nil || d.Drifted != 0 || len(d.Nodes) != 3 || len(d.Differences) != 1 ||
-		!d.Differences[0].Correctable || !cmp.Equal(d.Unknown, []string{"the objects in Kubernetes: no answer"}) || d.NodesOnly {
+		!d.Differences[0].Correctable || !cmp.Equal(d.Unknown, []string{"the objects in Kubernetes: no answer"}) {
 		t.Errorf("%+v, %v", d, err)
 	}
 }

@@ -184,13 +184,18 @@ func (u *fakeUpgrade) run(ctx workflow.Context) (api.UpgradeResult, error) {
 	return r, nil
 }
 
-// upgradeWorker runs the fake workflows as a worker of an earlier release.
+// upgradeWorker runs the fake workflows of ichor upgrade.
 func (s *temporalServer) upgradeWorker(t *testing.T) {
 	t.Helper()
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
 	w.RegisterWorkflowWithOptions(runFakeUpgrade, workflow.RegisterOptions{Name: api.TypeRollingUpgrade})
 	w.RegisterWorkflowWithOptions(fakeImage, workflow.RegisterOptions{Name: api.TypeProvisionCluster})
-	w.RegisterWorkflowWithOptions(fakeAccount(), workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResult, error) {
+		return runFakeUpgrade(ctx, in)
+	},
+		workflow.RegisterOptions{Name: api.TypePlanCluster})
+	w.RegisterWorkflowWithOptions(fakeDrift, workflow.RegisterOptions{Name: api.TypeCheckDrift})
+	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	s.runWorker(t, w)
 }
 

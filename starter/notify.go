@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/client"
 
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/connect"
@@ -43,8 +42,8 @@ func testReceivers(ctx context.Context, a *cli.App, name string) error {
 		return err
 	}
 	defer t.Close()
-	if has, err := a.Queue.WorkerHas(ctx, t, api.TypeSendNotices); err != nil || !has {
-		return fault.New(fault.Unavailable, "send a test notification", "no running worker can send notifications; start ichor-worker of this version")
+	if err := a.Queue.NeedWorker(ctx, t, "send a test notification"); err != nil {
+		return err
 	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: cluster.NoticesID(name) + "-test-" + uuid.NewString(), TaskQueue: a.Config.TaskQueue, WorkflowExecutionTimeout: ops.PlanTimeout,

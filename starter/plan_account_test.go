@@ -30,7 +30,7 @@ func (s *temporalServer) answers(t *testing.T, location string, found func() (ap
 	})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.CheckAccountInput) (api.CheckAccountResult, error) {
 		if in.Spec.Cloud.Provider == "" {
-			return api.CheckAccountResult{At: workflow.Now(ctx), Workflows: []string{api.TypeApplyCluster}}, nil
+			return api.CheckAccountResult{At: workflow.Now(ctx)}, nil
 		}
 		if strings.Contains(fmt.Sprintf("%+v", in.Spec), "canary-body") {
 			return api.CheckAccountResult{}, errors.New("a body reached Temporal")

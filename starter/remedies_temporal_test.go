@@ -98,7 +98,7 @@ func TestAdvisedCommandsOfTemporal(t *testing.T) {
 	}, workflow.RegisterOptions{Name: api.TypeDeleteCluster})
 	w.RegisterActivityWithOptions(func(any) error { return nil }, activity.RegisterOptions{Name: "FindHolder"})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context) (api.CheckAccountResult, error) {
-		return api.CheckAccountResult{At: workflow.Now(ctx), Workflows: api.LaterTypes}, nil
+		return api.CheckAccountResult{At: workflow.Now(ctx)}, nil
 	}, workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	s.runWorker(t, w)
 	ctx, status, group := t.Context(), s.person(t, "status", "demo"), cluster.GroupID("demo", "cp")

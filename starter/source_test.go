@@ -106,7 +106,7 @@ func TestSourceCommands(t *testing.T) {
 	s.run(report.ExitNotFound, []string{"no such source"}, "source", "show", "fleet")
 
 	// Without a worker the source waits for one.
-	s.run(report.ExitOK, []string{"Source fleet syncs from branch main of " + repository, "No running worker supports Git sources"},
+	s.run(report.ExitOK, []string{"Source fleet syncs from branch main of " + repository, "No worker is running"},
 		"source", "add", "fleet", "--repository", repository, "--folder", "./clusters/", "--login", "env:FLEET_TOKEN",
 		"--allow", "env:CLOUDSCALE_API_TOKEN,file:/etc/ichor/fleet/", "--every", "5m")
 	first := s.source()
@@ -116,12 +116,12 @@ func TestSourceCommands(t *testing.T) {
 	s.requests()
 
 	w := worker.New(s.client, api.TaskQueue, worker.Options{WorkerStopTimeout: time.Second, DeadlockDetectionTimeout: time.Minute})
-	w.RegisterWorkflowWithOptions(fakeAccount(api.LaterTypes...), workflow.RegisterOptions{Name: api.TypeCheckAccount})
+	w.RegisterWorkflowWithOptions(fakeAccount, workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	w.RegisterWorkflowWithOptions(func(workflow.Context, api.FollowSourceInput) (api.FollowSourceResult, error) {
 		return api.FollowSourceResult{}, nil
 	}, workflow.RegisterOptions{Name: api.TypeFollowSource})
 	s.runWorker(t, w)
-	if out := s.run(report.ExitOK, nil, "source", "add", "fleet", "--adopt", "demo"); strings.Contains(out, "No running worker") {
+	if out := s.run(report.ExitOK, nil, "source", "add", "fleet", "--adopt", "demo"); strings.Contains(out, "No worker") {
 		t.Errorf("a worker is not seen: %s", out)
 	}
 	want := first

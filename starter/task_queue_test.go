@@ -48,7 +48,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 	s.searchAttributes(t)
 	s.work(t, func(w worker.Worker) {
 		w.RegisterWorkflowWithOptions(func(ctx workflow.Context) (api.CheckAccountResult, error) {
-			return api.CheckAccountResult{At: workflow.Now(ctx), Workflows: api.LaterTypes}, nil
+			return api.CheckAccountResult{At: workflow.Now(ctx)}, nil
 		}, workflow.RegisterOptions{Name: api.TypeCheckAccount})
 	})
 	file := specNamed(t, "demo")

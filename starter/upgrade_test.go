@@ -66,8 +66,6 @@ func TestUpgrading(t *testing.T) {
 	// The upgrade of demo that was started above still runs.
 	t.Run("only one run at a time", func(t *testing.T) {
 		s.ichor(t, "upgrade", "demo").wants(t, report.ExitConflict, "RollingUpgrade, running since", "holds the lock", "run ", "ichor watch demo")
-		s.ichor(t, "upgrade", "demo", "--dry-run").wants(t, report.ExitConflict, "holds the lock")
-		s.ichor(t, "status", "demo", "--drift").wants(t, report.ExitConflict, "RollingUpgrade, running since", "ichor status demo")
 		s.ichor(t, "status", "demo").wants(t, report.ExitOK, "unknown (recorded as ready), upgrading", "RollingUpgrade, running",
 			"Upgrade: nothing was changed yet",
 			"2      Kubernetes v1.36.3 to v1.37.0")
@@ -230,7 +228,7 @@ func (s *temporalServer) showsDrift(t *testing.T) {
 	c.wants(t, report.ExitOK, "Recorded versions of cluster demo: Talos v1.13.5, Kubernetes v1.36.3", "ok 1234567890ab")
 	c = s.ichor(t, "status", "silent", "--drift")
 	c.wants(t, report.ExitFailed, "no answer: it does not answer", "drifted 1234567890ab", "1 difference, 1 unknown",
-		"another machine config  ichor apply -f FILE", "only versions and machine configs were compared")
+		"another machine config  ichor apply -f FILE")
 	c = s.ichor(t, "status", "silent", "--drift", "-o", "json")
 	c.wants(t, report.ExitFailed)
 	var d ops.Drift

@@ -113,6 +113,9 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 		return err
 	}
 	defer t.Close()
+	if err := a.Queue.RequireUpdatedWorkers(ctx, t); err != nil {
+		return err
+	}
 	if done, err := u.applyLabels(ctx, a, t, st, rec, l, reviewed, prune); done || err != nil {
 		return err
 	}
@@ -132,9 +135,10 @@ func (u *changeFlags) applyFile(ctx context.Context, a *cli.App, file, planFile 
 	if err != nil {
 		return err
 	}
-	in.Shrink, in.Prune = p.Removals.Has(preview.AboveMax), in.Prune && len(p.Removed) > 0 // older workers refuse these fields
+	in.Shrink, in.Prune = p.Removals.Has(preview.AboveMax), in.Prune && len(p.Removed) > 0
 	u.configs = p.Configs
-	return u.apply(ctx, a, t, st, rec, l, in)
+	in.From = rec.SpecDigest // the agreement is to a change of this record
+	return u.applyCluster(ctx, a, t, st, rec, l, in)
 }
 
 // recordToChange returns the record of a spec's cluster, which is empty for a new one. It refuses a spec that the cluster cannot take now.
@@ -157,15 +161,6 @@ func (u *changeFlags) secureStore(ctx context.Context, a *cli.App, st *store.Sto
 		return err
 	}
 	return cli.PrepareForLoss(ctx, a, st)
-}
-
-// apply starts ApplyCluster. Without any worker, that waits for one.
-func (u *changeFlags) apply(ctx context.Context, a *cli.App, t client.Client, st *store.Store, rec cluster.Record, l cli.Loaded, in api.UpgradeInput) error {
-	if err := a.Queue.Served(ctx, t, api.TypeApplyCluster); err != nil {
-		return err
-	}
-	in.From = rec.SpecDigest // the agreement is to a change of this record
-	return u.applyCluster(ctx, a, t, st, rec, l, in)
 }
 
 // takeOver ends the run that a confirmed plan supersedes, and returns the record and the plan after that. All questions come before the

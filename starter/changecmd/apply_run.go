@@ -44,7 +44,7 @@ func (u *changeFlags) applyCluster(
 	if in.Cluster, err = cli.Publish(ctx, st, l); err != nil {
 		return err
 	}
-	if err := passLabels(ctx, a, t, st, &in.Metadata); err != nil {
+	if err := passLabels(ctx, a, st, &in.Metadata); err != nil {
 		return err
 	}
 	name := in.Metadata.Name

@@ -67,7 +67,7 @@ func supersede(ctx context.Context, rc *cli.RunControl, t client.Client, p planc
 }
 
 // supersedeByFile ends an idle run with another spec than that of an upgrade, after a person has confirmed that. Any other run is an error.
-func (u *changeFlags) supersedeByFile(ctx context.Context, a *cli.App, t client.Client, rec cluster.Record, wanted cluster.Cluster, in api.UpgradeInput) error {
+func (u *changeFlags) supersedeByFile(ctx context.Context, a *cli.App, t client.Client, wanted cluster.Cluster, in api.UpgradeInput) error {
 	run, err := checkIdle(ctx, a.Runs, t, in.Cluster)
 	if err != nil || run == nil {
 		return err
@@ -77,7 +77,7 @@ func (u *changeFlags) supersedeByFile(ctx context.Context, a *cli.App, t client.
 		return a.Queue.Locked(ctx, t, in.Cluster, run.RunID)
 	}
 	// An invalid request leaves the run alone. Other refusals may end with it.
-	if _, err := PlanOnly(ctx, a, t, rec, in); err != nil && (report.KindOf(err) == fault.Invalid || ctx.Err() != nil) {
+	if _, err := plancmd.PlanCluster(ctx, a, t, in); err != nil && (report.KindOf(err) == fault.Invalid || ctx.Err() != nil) {
 		return err
 	}
 	if !u.yes {

@@ -58,25 +58,17 @@ func (u *changeFlags) applyLabels(
 }
 
 // passLabels records the labels of a spec that a run is about to get, and takes them out of it. Only a new cluster gets them from its run.
-func passLabels(ctx context.Context, a *cli.App, t client.Client, st *store.Store, m *cluster.Metadata) error {
+func passLabels(ctx context.Context, a *cli.App, st *store.Store, m *cluster.Metadata) error {
 	rec, _, err := st.Record(ctx, m.Name)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
-	if plancmd.TakesLabels(rec) {
-		changed, err := recordLabels(ctx, a, st, rec, m.Labels)
-		if m.Labels = nil; changed {
-			fmt.Fprintln(a.Err, "The labels are recorded.")
-		}
-		return err
-	}
-	if len(m.Labels) == 0 {
+	if !plancmd.TakesLabels(rec) {
 		return nil
 	}
-	older, err := a.Queue.WorkersLack(ctx, t, api.TypeImportCluster) // labels came with the same release
-	if older {
-		m.Labels = nil // such workers refuse the field
-		fmt.Fprintln(a.Err, "The workers are of an older release, and create the cluster without labels. Apply the spec again to record them.")
+	changed, err := recordLabels(ctx, a, st, rec, m.Labels)
+	if m.Labels = nil; changed {
+		fmt.Fprintln(a.Err, "The labels are recorded.")
 	}
 	return err
 }

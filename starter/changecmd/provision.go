@@ -70,7 +70,7 @@ Prefer ichor apply, which both creates and updates clusters.`,
 func createCluster(ctx context.Context, a *cli.App, t client.Client, st *store.Store, l cli.Loaded, detach bool) error {
 	published, err := cli.Publish(ctx, st, l)
 	if err == nil {
-		err = passLabels(ctx, a, t, st, &published.Metadata)
+		err = passLabels(ctx, a, st, &published.Metadata)
 	}
 	if err != nil {
 		return err

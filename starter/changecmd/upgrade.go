@@ -93,7 +93,7 @@ of the network, labels and taints.`,
 			return err
 		}
 		defer t.Close()
-		if err := u.checkLock(ctx, a, t, name); err != nil {
+		if err := cmp.Or(a.Queue.RequireUpdatedWorkers(ctx, t), u.checkLock(ctx, a, t, name)); err != nil {
 			return err
 		}
 		if err := u.consentPatches(ctx, a, t, st, rec, l, in.TalosVersion); err != nil {
@@ -134,13 +134,13 @@ func (u *changeFlags) start(ctx context.Context, a *cli.App, t client.Client, st
 		return err
 	}
 	if u.plan {
-		return planUpgrade(ctx, a, t, rec, in)
+		return planUpgrade(ctx, a, t, in)
 	}
 	if l != nil {
-		if err := u.supersedeByFile(ctx, a, t, rec, l.Cluster, in); err != nil {
+		if err := u.supersedeByFile(ctx, a, t, l.Cluster, in); err != nil {
 			return err
 		}
-		if err := passLabels(ctx, a, t, st, &l.Cluster.Metadata); err != nil {
+		if err := passLabels(ctx, a, st, &l.Cluster.Metadata); err != nil {
 			return err
 		}
 	}
@@ -307,8 +307,8 @@ func startUpgrade(ctx context.Context, a *cli.App, t client.Client, rec cluster.
 
 // planUpgrade runs a workflow that only plans. If the upgrade would be refused, it prints the known
 // part of the plan and returns an error.
-func planUpgrade(ctx context.Context, a *cli.App, t client.Client, rec cluster.Record, in api.UpgradeInput) error {
-	r, err := PlanOnly(ctx, a, t, rec, in)
+func planUpgrade(ctx context.Context, a *cli.App, t client.Client, in api.UpgradeInput) error {
+	r, err := plancmd.PlanCluster(ctx, a, t, in)
 	if err != nil && len(r.Plan.Refusals)+len(r.Plan.Stages) == 0 {
 		return err
 	}
@@ -328,36 +328,6 @@ func planUpgrade(ctx context.Context, a *cli.App, t client.Client, rec cluster.R
 	}
 	return &report.RunError{Kind: report.KindOf(err), Message: fmt.Sprintf("cluster %q cannot be upgraded: %s; nothing was changed", in.Cluster,
 		phrase.Count(n, "problem"))}
-}
-
-// PlanOnly runs an upgrade that ends after the pre-flight. If it is refused, the known part of the plan is
-// returned with the error.
-func PlanOnly(ctx context.Context, a *cli.App, t client.Client, rec cluster.Record, in api.UpgradeInput) (api.UpgradeResult, error) {
-	in.PlanOnly = true
-	if older, err := a.Queue.WorkersLack(ctx, t, api.TypePlanCluster); err != nil {
-		return api.UpgradeResult{}, err
-	} else if !older {
-		return plancmd.PlanCluster(ctx, a, t, in)
-	}
-	// Workers of earlier releases plan under the cluster's lock.
-	if err := a.Queue.CheckUnlocked(ctx, t, in.Cluster); err != nil {
-		return api.UpgradeResult{}, fmt.Errorf("%w; check its progress with: %s", err, remedy.Status(in.Cluster))
-	}
-	run, err := startUpgrade(ctx, a, t, rec, in)
-	if err != nil {
-		return api.UpgradeResult{}, err
-	}
-	var r api.UpgradeResult
-	if err = cli.FollowQuietly(ctx, a, t, in.Cluster, run, &r); err == nil {
-		return r, nil
-	}
-	if _, failed := errors.AsType[*report.RunError](err); !failed {
-		return r, err
-	}
-	if s, serr := runs.UpgradeOf(ctx, t, in.Cluster, run.GetRunID()); serr == nil {
-		r = plancmd.KnownPlan(s, err)
-	}
-	return r, err
 }
 
 // FollowUpgrade shows an upgrade until it ends.

@@ -15,7 +15,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/service/ops"
-	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/starter/show"
@@ -118,17 +117,6 @@ func (h Hindered) Silence(ctx context.Context, cause error) string {
 	h.Query.Unanswered = cause.Error()
 	texts, _ := h.Obstacles(ctx) // the cause will do
 	return cmp.Or(strings.Join(texts, "; "), cause.Error())
-}
-
-// FollowQuietly waits for a run that only plans. It shows nothing but why the run is blocked.
-func FollowQuietly(ctx context.Context, a *App, c client.Client, name string, run client.WorkflowRun, result any) error {
-	progress := clusterview.ProgressQuery(c, name, api.TypeRollingUpgrade, run.GetRunID())
-	err := WatchRun(ctx, progress, run, result, &QuietView{Out: a.Err}, a.Queue.Watching(c, run.GetID()))
-	if err != nil && ctx.Err() != nil {
-		fmt.Fprintf(a.Err, "\nStopped waiting; the run continues, and changes nothing.\n  watch it:  %s\n", remedy.Watch(name))
-		return report.InterruptedError{}
-	}
-	return err
 }
 
 // WatchRun shows a run until it ends, and reads its result.

@@ -36,7 +36,7 @@ func releaseCluster(ctx context.Context, a *cli.App, name string, folder *Export
 		return err
 	}
 	defer t.Close()
-	if err := a.Queue.Served(ctx, t, api.TypeReleaseCluster); err != nil {
+	if err := a.Queue.RequireUpdatedWorkers(ctx, t); err != nil {
 		return err
 	}
 	result := exportResult{Cluster: rec.Ref}

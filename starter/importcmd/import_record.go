@@ -41,7 +41,7 @@ func (i importSteps) record(ctx context.Context, file string) error {
 		return err
 	}
 	defer t.Close()
-	if err := i.queue.Served(ctx, t, api.TypeImportCluster); err != nil {
+	if err := i.queue.RequireUpdatedWorkers(ctx, t); err != nil {
 		return err
 	}
 	if err := i.queue.CheckUnlocked(ctx, t, name); err != nil {

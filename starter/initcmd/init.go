@@ -141,7 +141,7 @@ func (w *initWorker) connect(ctx context.Context) error {
 		return err
 	}
 	w.temporal = t
-	if cfg := &w.app.Config; w.app.Queue.ListsNoWorker(ctx, t) {
+	if cfg := &w.app.Config; runs.IsIdle(ctx, t, cfg.TaskQueue) {
 		return fault.New(fault.Unavailable, opOffer, "no worker is running on task queue %s; start one with: %s",
 			cfg.TaskQueue, cfg.StartWorker("", cfg.TaskQueue))
 	}

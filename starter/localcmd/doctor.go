@@ -221,7 +221,7 @@ func (e *doctor) worker(ctx context.Context, t client.Client, st *store.Store) b
 		return false
 	}
 	var versions, stores []string
-	pollers := runs.ActiveWorkers(d)
+	pollers := installation.ActiveWorkers(d)
 	for _, p := range pollers {
 		w := installation.ParseIdentity(p.GetIdentity())
 		versions = append(versions, cmp.Or(w.Version, "unknown"))

@@ -1,6 +1,7 @@
 package plancmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,8 @@ import (
 // error.
 func PlanCluster(ctx context.Context, a *cli.App, t client.Client, in api.UpgradeInput) (api.UpgradeResult, error) {
 	var r api.UpgradeResult
-	if err := a.Queue.RefuseMistaken(ctx, t, in.Cluster); err != nil {
+	in.PlanOnly = true
+	if err := cmp.Or(a.Queue.RefuseMistaken(ctx, t, in.Cluster), a.Queue.RequireUpdatedWorkers(ctx, t)); err != nil {
 		return r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.PlanTimeout)
@@ -54,14 +56,14 @@ func PlanCluster(ctx context.Context, a *cli.App, t client.Client, in api.Upgrad
 	}
 	if _, failed := errors.AsType[*report.RunError](err); failed {
 		if s, serr := answerOf[api.UpgradeStatus](ctx, t, run.GetID(), run.GetRunID(), api.QueryUpgrade); serr == nil {
-			r = KnownPlan(s, err)
+			r = knownPlan(s, err)
 		}
 	}
 	return r, err
 }
 
-// KnownPlan is the known part of a plan that was refused.
-func KnownPlan(s api.UpgradeStatus, err error) api.UpgradeResult {
+// knownPlan is the known part of a plan that was refused.
+func knownPlan(s api.UpgradeStatus, err error) api.UpgradeResult {
 	return api.UpgradeResult{Cluster: s.Cluster, Plan: s.Plan, From: s.State.From, Warnings: s.Warnings, Manifests: s.Manifests, Message: err.Error()}
 }
 

@@ -56,7 +56,7 @@ func (p *Plan) askWorker(ctx context.Context, a *cli.App, l cli.Loaded, strategy
 // CompareCluster adds to a plan how a ready cluster differs from its record. It fails only when it is interrupted.
 func (p *Plan) CompareCluster(ctx context.Context, a *cli.App, t client.Client) error {
 	var r api.DriftReport
-	err := a.Queue.NeedWorker(ctx, t, api.TypeCheckDrift)
+	err := a.Queue.NeedWorker(ctx, t, "")
 	if err == nil {
 		r, err = ops.RunDriftCheck(ctx, a.Queue, t, p.Cluster, driftWithin)
 	}
@@ -83,7 +83,7 @@ func (p *Plan) PlanByWorker(
 	case slices.ContainsFunc(p.Drift, func(d driftplan.Difference) bool { return d.Early }):
 		return r, errors.New("they run after apply has corrected the drift of groups and cloud resources")
 	}
-	if err := a.Queue.NeedWorker(ctx, t, api.TypePlanCluster); err != nil {
+	if err := a.Queue.NeedWorker(ctx, t, ""); err != nil {
 		return r, err
 	}
 	st, err := a.Store.OpenStore(ctx)
@@ -95,7 +95,7 @@ func (p *Plan) PlanByWorker(
 	if err != nil {
 		return r, err
 	}
-	in := api.UpgradeInput{Cluster: p.Cluster, PlanOnly: true}
+	in := api.UpgradeInput{Cluster: p.Cluster}
 	in.SetStrategy(strategy)
 	in.Spec = &published.Spec
 	r, err = PlanCluster(ctx, a, t, in)

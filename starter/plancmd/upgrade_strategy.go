@@ -63,7 +63,7 @@ func (s *StrategyFlags) Strategy(a *cli.App, spec cluster.Spec, recorded func() 
 		rec = recorded()
 	}
 	merged := upgradeplan.StrategyOverride{Strategy: out, Cleared: upgradeplan.ClearedFields(out, written), Replace: s.replace, Lose: s.lose}
-	merged.Strategy = merged.Over(spec, rec) // older workers do not merge
+	merged.Strategy = merged.Over(spec, rec)
 	names := make([]string, 0, len(spec.NodeGroups))
 	for _, g := range spec.NodeGroups {
 		names = append(names, g.Name)

@@ -67,8 +67,5 @@ func PrintDriftFound(out io.Writer, d ops.Drift) error {
 			fmt.Fprintf(out, "  %s\n", phrase.Printable(u))
 		}
 	}
-	if d.NodesOnly {
-		fmt.Fprintln(out, "\nThe workers are of an earlier release, so only versions and machine configs were compared.")
-	}
 	return nil
 }

@@ -25,9 +25,9 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/ops"
+	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
 	"github.com/ichor-project/ichor/starter/cli"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // NewSource returns the command source.
@@ -127,6 +127,9 @@ func addSource(ctx context.Context, a *cli.App, f sourceFlags, changed func(flag
 		return err
 	}
 	defer t.Close()
+	if err := a.Queue.RequireUpdatedWorkers(ctx, t); err != nil {
+		return err
+	}
 	every := f.every
 	if !changed("every") {
 		every = 0
@@ -152,8 +155,8 @@ func addSource(ctx context.Context, a *cli.App, f sourceFlags, changed func(flag
 	}); err != nil {
 		return err
 	}
-	if has, err := a.Queue.WorkerHas(ctx, t, api.TypeFollowSource); err != nil || !has {
-		fmt.Fprintln(a.Err, "No running worker supports Git sources; syncing starts once an ichor-worker of this release runs.")
+	if runs.IsIdle(ctx, t, a.Queue.Name()) {
+		fmt.Fprintln(a.Err, "No worker is running; syncing starts once ichor-worker runs.")
 	}
 	if a.IsJSON() {
 		return a.PrintJSON(src)
@@ -175,17 +178,14 @@ func storedOrNew(ctx context.Context, st *store.Store, src gitops.GitSource) (gi
 	return stored, err
 }
 
-// changeWaves refuses waves that the workers would ignore or watch too seldom, and asks before the removal of waves lets held changes
+// changeWaves refuses waves that the workers would watch too seldom, and asks before the removal of waves lets held changes
 // begin. every is zero if the schedule keeps its interval.
 func changeWaves(ctx context.Context, a *cli.App, t client.Client, st *store.Store, was, src gitops.GitSource, every time.Duration, yes bool) error {
 	if src.Waves != "" && cmp.Or(every, time.Duration(sourceview.ReadSchedule(ctx, t, src.Name).Every)) > ops.FollowEvery {
 		return cli.UsageError{Err: errors.New("--every must be at most 1m for a source with waves, since each poll also checks their gates")}
 	}
-	if src.Waves == was.Waves {
+	if src.Waves != "" || was.Waves == "" || yes {
 		return nil
-	}
-	if src.Waves != "" || yes {
-		return a.Queue.ServesWaves(ctx, t, src)
 	}
 	v, err := sourceview.ReadFleet(ctx, st, was, sourceview.Schedule{})
 	held := v.Names(func(c sourceview.FleetCluster) bool { return c.State == gitops.FollowHeld })

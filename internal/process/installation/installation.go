@@ -76,9 +76,6 @@ func Identity(name, location string) string {
 	return fmt.Sprintf("%s@%s/%d %s%s%s", name, host, os.Getpid(), build.Version(), storeSeparator, location)
 }
 
-// NamesStore reports whether the identity of a worker has the location of its store, as it has since the second release.
-func NamesStore(identity string) bool { return strings.Contains(identity, storeSeparator) }
-
 // Stores returns the locations of the stores of all workers that polled within the last minutes, sorted. Workers
 // without a location in their identity are left out.
 func Stores(ctx context.Context, c client.Client, taskQueue string) ([]string, error) {

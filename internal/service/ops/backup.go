@@ -27,20 +27,12 @@ func (a operator) Backup(ctx context.Context, r ClusterRequest) (Started, error)
 	if err != nil {
 		return Started{}, err
 	}
-	kind, in := api.TypeBackupCluster, any(api.BackupInput{Cluster: name})
-	older, err := a.queue.WorkersLack(ctx, t, kind)
-	if err != nil {
-		return Started{}, err
-	}
-	if older { // older workers store a snapshot beside the cluster's keys
-		kind, in = api.TypeSnapshotCluster, api.SnapshotClusterInput{Cluster: name}
-	}
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: cluster.SnapshotID(name), TaskQueue: a.queue.Name(), StaticSummary: name + ": backup", Memo: runs.RequestMemo(r.ID),
 		WorkflowIDConflictPolicy: enumspb.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING, // a running backup will do
-	}, kind, in)
+	}, api.TypeBackupCluster, api.BackupInput{Cluster: name})
 	if err != nil {
-		return Started{}, connect.CLI.Fault("start "+kind, err)
+		return Started{}, connect.CLI.Fault("start "+api.TypeBackupCluster, err)
 	}
 	return Started{Run: Run{Cluster: name, Type: api.TypeBackupCluster, RunID: run.GetRunID()}}, nil
 }

@@ -91,6 +91,9 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 		r.Seen.UID, r.WasGone = rec.Ref.UID, !runs.IsLive(rec)
 	}
 	if held != nil && held.Running && !r.Stopped {
+		if err := a.queue.RequireUpdatedWorkers(ctx, t); err != nil {
+			return out, err
+		}
 		if err := a.stopForDeletion(ctx, t, r, held, &out); err != nil || out.Run.RunID != "" {
 			return out, err
 		}

@@ -9,7 +9,6 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/gitops"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -37,8 +36,6 @@ type Drift struct {
 	// Differences are all that were found. Unknown says what could not be compared, and why.
 	Differences []driftplan.Difference `json:"differences"`
 	Unknown     []string               `json:"unknown,omitempty"`
-	// NodesOnly says that the workers are of an earlier release, which compares versions and machine configs only.
-	NodesOnly bool `json:"nodesOnly,omitempty"`
 	// Running is the operation that changes the cluster now. Nodes that it has not reached yet differ.
 	Running *runs.Lifecycle `json:"running,omitempty"`
 	report.Warned
@@ -63,7 +60,6 @@ func (a reader) LastDrift(ctx context.Context, r ClusterQuery) (out LastDrift, e
 	return out, f.Err
 }
 
-// CheckDrift returns nothing but NodesOnly if the workers are too old for it.
 func (a reader) CheckDrift(ctx context.Context, q ClusterQuery) (d Drift, err error) {
 	name := q.Cluster
 	t, _, err := a.withRecord(ctx, name, report.Seen{})
@@ -73,27 +69,19 @@ func (a reader) CheckDrift(ctx context.Context, q ClusterQuery) (d Drift, err er
 	if err := a.queue.RefuseMistaken(ctx, t, name); err != nil {
 		return d, err
 	}
-	if d.NodesOnly, err = a.queue.WorkersLack(ctx, t, api.TypeCheckDrift); err != nil || d.NodesOnly {
+	if err := a.queue.NeedWorker(ctx, t, "compare "+name+" with its record"); err != nil {
 		return d, err
-	}
-	if why := runs.NoWorkers(ctx, t, a.queue.Name()); why != "" {
-		return d, fault.New(fault.Unavailable, "compare "+name+" with its record", "%s", why)
 	}
 	r, err := RunDriftCheck(ctx, a.queue, t, name, 0)
 	if err != nil {
 		return d, err
 	}
-	d = DriftOf(name, r.Want, r.Nodes)
+	d = driftOf(name, r.Want, r.Nodes)
 	d.Differences, d.Unknown = append(d.Differences, r.Differences...), r.Unknown
-	d.ReadRunning(ctx, t)
-	return d, nil
-}
-
-// ReadRunning sets Running, if Temporal answers.
-func (d *Drift) ReadRunning(ctx context.Context, t client.Client) {
-	if l, err := runs.DescribeRun(ctx, t, d.Cluster); err == nil && l != nil && l.Running {
+	if l, err := runs.DescribeRun(ctx, t, name); err == nil && l != nil && l.Running {
 		d.Running = l
 	}
+	return d, nil
 }
 
 // RunDriftCheck runs CheckDrift. within limits the time for each part of the cluster; 0 is the workflow's default.
@@ -118,8 +106,8 @@ func RunDriftCheck(ctx context.Context, q *runs.TaskQueue, t client.Client, name
 	return r, report.RunFailure(err)
 }
 
-// DriftOf compares nodes with the versions that they should have.
-func DriftOf(name string, want plan.Versions, nodes []upgradeplan.UpgradeNode) Drift {
+// driftOf compares nodes with the versions that they should have.
+func driftOf(name string, want plan.Versions, nodes []upgradeplan.UpgradeNode) Drift {
 	d := Drift{Cluster: name, Want: want, Nodes: []NodeDrift{}, Differences: []driftplan.Difference{}}
 	for _, n := range nodes {
 		row := NodeDrift{UpgradeNode: n, Differs: differsIn(n, want)}

@@ -3,22 +3,17 @@ package ops
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/model/gitops"
-	"github.com/ichor-project/ichor/internal/process/installation"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
-	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/internal/service/ops/sourceview"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
-	"github.com/ichor-project/ichor/workflows/api"
 )
 
 func TestAFleetAsJSON(t *testing.T) {
@@ -96,21 +91,5 @@ func TestOrdersAreForTheSpecsShown(t *testing.T) {
 		if text, err := order.effect(later.Fleet(opstest.T0)); !fault.Is(err, fault.Conflict) {
 			t.Errorf("%s had no effect, and says %q, %v", order.op, text, err)
 		}
-	}
-}
-
-func TestWavesNeedWorkersThatKnowThem(t *testing.T) {
-	older := slices.DeleteFunc(slices.Clone(api.LaterTypes), func(s string) bool { return s == api.FeatureWaves })
-	for _, tc := range []struct {
-		types []string
-		waves string
-		want  fault.Kind
-	}{{api.LaterTypes, "waves.yaml", ""}, {older, "waves.yaml", fault.Unavailable}, {older, "", ""}} {
-		synctest.Test(t, func(t *testing.T) {
-			worker := lateWorker{identity: installation.Identity("ichor-worker", "s3://clusters"), types: tc.types}
-			if err := New(runs.Opened{}).TaskQueue().ServesWaves(t.Context(), worker, gitops.GitSource{Waves: tc.waves}); fault.KindOf(err) != tc.want {
-				t.Errorf("%+v: %v", tc, err)
-			}
-		})
 	}
 }

@@ -131,12 +131,9 @@ func (a direct) repair(ctx context.Context, r NodeRequest, kind, summary string,
 	return out, err
 }
 
-// start starts a run of a type that the workers may lack, and returns it with its id.
+// start starts a run, and returns it with its id.
 func (a direct) start(ctx context.Context, t client.Client, id string, r Run, summary string, phase cluster.Phase, rec cluster.Record, in any,
 ) (Run, error) {
-	if err := a.queue.Served(ctx, t, r.Type); err != nil {
-		return Run{}, err
-	}
 	run, err := a.queue.StartFor(ctx, t, id, r.Cluster, r.Type, r.Cluster+": "+summary, "", []temporal.SearchAttributeUpdate{
 		api.AttrPhase.ValueSet(string(phase)), api.AttrCloud.ValueSet(rec.Spec.Cloud.Provider),
 	}, in)

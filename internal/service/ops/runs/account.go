@@ -24,8 +24,6 @@ type AccountCheck struct {
 	// Behind is how far the worker's clock is behind this one, negative when it is ahead. A difference
 	// that may be the time of the call does not count.
 	Behind time.Duration
-	// id is the workflow that was asked, also if it has not answered.
-	id string
 }
 
 // AskAccount lets a worker check the account of a spec, or, without a name, return its time.
@@ -49,17 +47,15 @@ func RunAccountCheck(ctx context.Context, t client.Client, taskQueue string, in 
 		id, what = "clock/", "read the worker's clock"
 	}
 	sent := time.Now()
-	out.id = id + uuid.NewString()
 	run, err := t.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: out.id, TaskQueue: taskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
+		ID: id + uuid.NewString(), TaskQueue: taskQueue, WorkflowExecutionTimeout: accountCheckTimeout, StaticSummary: what,
 	}, api.TypeCheckAccount, in)
 	if err != nil {
 		return out, connect.CLI.Fault(op, err)
 	}
 	err = AwaitOutcome(ctx, run, &out.CheckAccountResult)
 	if ctx.Err() != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		return out, fault.New(fault.Unavailable, op, "no worker answered within %s; workers of an older version cannot check accounts, so upgrade ichor-worker",
-			accountCheckTimeout)
+		return out, fault.New(fault.Unavailable, op, "no worker answered within %s; check that ichor-worker runs", accountCheckTimeout)
 	}
 	if err != nil {
 		return out, report.RunFailure(err)

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ func (q *TaskQueue) Start(ctx context.Context, c client.Client, name, kind, summ
 func (q *TaskQueue) StartFor(ctx context.Context, c client.Client, requestID, name, kind, summary, details string,
 	attributes []temporal.SearchAttributeUpdate, in any,
 ) (client.WorkflowRun, error) {
-	if err := q.RefuseMistaken(ctx, c, name); err != nil {
+	if err := cmp.Or(q.RefuseMistaken(ctx, c, name), q.RequireUpdatedWorkers(ctx, c)); err != nil {
 		return nil, err
 	}
 	attributes = append(attributes, api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("lifecycle"))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflowservice/v1"
@@ -22,12 +21,10 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// TaskQueue finds out which workers run, what they can do, and which runs have no worker. It starts runs and sends requests to them.
+// TaskQueue finds out which workers run, and which runs have no worker. It starts runs and sends requests to them.
 type TaskQueue struct {
 	Installation Installation
-	// workerTypes is the last answer of the workers; nil until they were asked.
-	workerTypes atomic.Pointer[askedTypes]
-	Monitors    Monitors
+	Monitors     Monitors
 	// Compared are comparisons without nodes, Members the nodes of groups, and Unmet and Slips problems of the last apply and of documents.
 	Compared     Kept[preview.Documents]
 	Members      Kept[[]api.MemberStatus]

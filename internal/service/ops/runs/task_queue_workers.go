@@ -4,21 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	enumspb "go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/taskqueue/v1"
-	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/process/connect"
+	"github.com/ichor-project/ichor/internal/process/installation"
 )
-
-// A worker that waits for tasks asks at least once a minute.
-const workerPollInterval = 70 * time.Second
 
 // NoWorkers returns that no worker runs and what to do, or nothing while one runs.
 func NoWorkers(ctx context.Context, t client.Client, taskQueue string) string {
@@ -37,26 +33,28 @@ func listWorkers(ctx context.Context, t client.Client, taskQueue string) ([]*tas
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 	q, err := t.DescribeTaskQueue(ctx, taskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
-	return ActiveWorkers(q), err
-}
-
-// ActiveWorkers are the workers that wait for tasks; the server remembers others for minutes.
-func ActiveWorkers(q *workflowservice.DescribeTaskQueueResponse) []*taskqueue.PollerInfo {
-	var out []*taskqueue.PollerInfo
-	for _, p := range q.GetPollers() {
-		if time.Since(p.GetLastAccessTime().AsTime()) < workerPollInterval {
-			out = append(out, p)
-		}
-	}
-	return out
+	return installation.ActiveWorkers(q), err
 }
 
 // IsIdle reports whether Temporal says that no worker runs on a task queue.
 func IsIdle(ctx context.Context, t client.Client, taskQueue string) bool {
+	workers, err := listWorkers(ctx, t, taskQueue)
+	return err == nil && len(workers) == 0
+}
+
+// NeedWorker returns an error (Unavailable) if no worker runs.
+func (q *TaskQueue) NeedWorker(ctx context.Context, t client.Client, op string) error {
+	if why := NoWorkers(ctx, t, q.Name()); why != "" {
+		return fault.New(fault.Unavailable, op, "%s", why)
+	}
+	return nil
+}
+
+// RequireUpdatedWorkers is installation.RequireUpdatedWorkers. Start calls it; a command that writes or cancels something before calls it earlier.
+func (q *TaskQueue) RequireUpdatedWorkers(ctx context.Context, t client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
-	q, err := t.DescribeTaskQueue(ctx, taskQueue, enumspb.TASK_QUEUE_TYPE_WORKFLOW)
-	return err == nil && len(ActiveWorkers(q)) == 0
+	return installation.RequireUpdatedWorkers(ctx, t, q.Name())
 }
 
 // NoAnswerReason returns why a workflow gives no answer, as far as that is known.
