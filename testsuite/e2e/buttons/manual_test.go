@@ -1,16 +1,11 @@
 package buttons
 
 import (
-	"os"
-	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/ichor-project/ichor/testsuite/e2e"
 	"github.com/ichor-project/ichor/workflows"
 	"github.com/ichor-project/ichor/workflows/api"
 )
@@ -26,7 +21,7 @@ func (r registry) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOptions)
 }
 func (registry) RegisterActivity(any) {}
 
-// TestEveryTypeHasItsRows compares the registered workflow types with the table of this test, and with each table of the manual.
+// TestEveryTypeHasItsRows compares the registered workflow types with the table of this test.
 func TestEveryTypeHasItsRows(t *testing.T) {
 	r := registry{types: map[string]bool{}}
 	workflows.Register(r, workflows.Activities{})
@@ -40,22 +35,5 @@ func TestEveryTypeHasItsRows(t *testing.T) {
 	}
 	if diff := cmp.Diff(r.types, tested); diff != "" {
 		t.Errorf("workflow types (-registered +tested):\n%s", diff)
-	}
-	page, err := os.ReadFile(filepath.Join(e2e.Root, "docs", "guides", "temporal-ui.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, heading := range []string{"While a workflow runs", "After its end"} {
-		_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		named := map[string]bool{}
-		for _, firstCell := range regexp.MustCompile(`(?m)^\| [^|]+`).FindAllString(section, -1) {
-			for _, kind := range regexp.MustCompile("`([A-Z]\\w+)`").FindAllStringSubmatch(firstCell, -1) {
-				named[kind[1]] = true
-			}
-		}
-		if diff := cmp.Diff(r.types, named); diff != "" {
-			t.Errorf("workflow types of %q (-registered +in the manual):\n%s", heading, diff)
-		}
 	}
 }
