@@ -1,8 +1,7 @@
 // Package worker is the command ichor-worker, which runs Ichor's workflows and activities. It has the
 // settings of the command and the clients with which activities call Temporal, Kubernetes and the Image
 // Factory; wire.go puts all together. Clients that test suites use, too, are in package adapter, and
-// the controller of the Cluster custom resource is in package controller. Package takeover replaces the runs of
-// older releases.
+// the controller of the Cluster custom resource is in package controller.
 package worker
 
 import (
@@ -17,7 +16,6 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/worker"
-	"google.golang.org/grpc"
 
 	"github.com/ichor-project/ichor/internal/base/build"
 	"github.com/ichor-project/ichor/internal/base/settings"
@@ -27,7 +25,6 @@ import (
 	"github.com/ichor-project/ichor/internal/process/telemetry"
 	"github.com/ichor-project/ichor/internal/secrets"
 	"github.com/ichor-project/ichor/worker/controller"
-	"github.com/ichor-project/ichor/worker/takeover"
 )
 
 // Main is the command.
@@ -74,8 +71,7 @@ func run(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	older := &takeover.Runs{Queue: c.TaskQueue, Log: seen.Logger()}
-	temporal, opts, err := dial(ctx, c, st.Location(), sys.Own, seen, older.Hold)
+	temporal, opts, err := dial(ctx, c, st.Location(), sys.Own, seen)
 	if err != nil {
 		return err
 	}
@@ -87,7 +83,6 @@ func run(ctx context.Context, args []string) (err error) {
 	}
 	// Histories name the version then. Otherwise the SDK reads the whole program at each start to name its MD5 sum.
 	worker.SetBinaryChecksum(build.Version())
-	defer older.Start(ctx, temporal, opts)()
 	w := newWorker(context.WithoutCancel(ctx), c, st, sys, from, temporal, seen.Logger())
 	if err := w.Start(); err != nil {
 		return err
@@ -122,7 +117,7 @@ func awaitNamespace(ctx context.Context, temporal client.Client, namespace strin
 // dial connects to Temporal by the same settings as the temporal CLI, and encrypts payloads if
 // there are keys.
 func dial(
-	ctx context.Context, c config, store string, resolver secrets.Resolver, seen *telemetry.Telemetry, calls ...grpc.UnaryClientInterceptor,
+	ctx context.Context, c config, store string, resolver secrets.Resolver, seen *telemetry.Telemetry,
 ) (t client.Client, opts client.Options, err error) {
 	opts, err = connect.Options("")
 	if err != nil {
@@ -132,7 +127,6 @@ func dial(
 	opts.Logger = log.NewStructuredLogger(seen.Logger())
 	opts.MetricsHandler = seen.MetricsHandler()
 	opts.Interceptors = seen.Interceptors()
-	opts.ConnectionOptions.DialOptions = append(opts.ConnectionOptions.DialOptions, grpc.WithChainUnaryInterceptor(calls...))
 	keys, err := codec.LoadKeys(ctx, resolver, references(c.CodecKeys))
 	if err != nil {
 		return nil, opts, err

@@ -8,13 +8,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	workflowpb "go.temporal.io/api/workflow/v1"
-	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -79,25 +76,8 @@ func TestReleasedRunsGoOn(t *testing.T) {
 	if r.query(cluster.LifecycleID("begun"), api.QueryProgress, &creation); !strings.Contains(strings.Join(creation.Notes, " "), "of Ichor 0.1.0") {
 		t.Errorf("the creation does not tell of its takeover: %+v", creation)
 	}
-	for _, id := range []string{lifecycle, group, cluster.LifecycleID("begun")} {
-		r.wantOneTakeover(id)
-	}
 	if latest, err := (lifecycleRuns{r.client}).Latest(t.Context(), "roll"); err != nil || latest.ID == latest.Current {
 		t.Errorf("a source would not know the run as its own: %+v, %v", latest, err)
-	}
-}
-
-// wantOneTakeover requires that the run of a workflow has directly followed the terminated one.
-func (r *runsOfThen) wantOneTakeover(id string) {
-	r.t.Helper()
-	var all []*workflowpb.WorkflowExecutionInfo
-	r.until("Temporal lists the takeover of "+id, func() bool {
-		list, err := r.client.ListWorkflow(r.t.Context(), &workflowservice.ListWorkflowExecutionsRequest{Query: "WorkflowId = '" + id + "'"})
-		all = slices.DeleteFunc(list.GetExecutions(), func(e *workflowpb.WorkflowExecutionInfo) bool { _, ok := api.TakeoverIn(e.GetMemo()); return !ok })
-		return err == nil && len(all) > 0
-	})
-	if len(all) != 1 {
-		r.t.Errorf("%s was taken over %d times", id, len(all))
 	}
 }
 

@@ -38,9 +38,6 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (source.C
 	out := source.ClusterRun{Type: info.GetType().GetName(), Current: info.GetExecution().GetRunId(), Running: api.Running(info.GetStatus())}
 	out.ID, out.Deletes = cmp.Or(info.GetFirstRunId(), out.Current), out.Type == api.TypeDeleteCluster
 	out.Parent = info.GetParentExecution().GetWorkflowId()
-	if t, ok := api.TakeoverIn(info.GetMemo()); ok { // for its source it is the run that it continues
-		out.ID, out.Parent = t.FirstRunID, t.Parent
-	}
 	out.Upkeep = out.Type == api.TypeReplaceNode || out.Type == api.TypeRotateSecrets
 	if !out.Running {
 		return out, nil
@@ -127,7 +124,7 @@ func (r lifecycleRuns) Outcome(ctx context.Context, clusterName, runID string) (
 		return source.RunOutcome{Kind: fault.Unsafe, Message: "its run was cancelled", Stopped: true}, nil
 	}
 	if _, ok := errors.AsType[*temporal.TerminatedError](err); ok {
-		return r.afterTermination(ctx, clusterName, runID)
+		return source.RunOutcome{Kind: fault.Unsafe, Message: "its run was terminated", Stopped: true}, nil
 	}
 	if app, ok := errors.AsType[*temporal.ApplicationError](err); ok {
 		kind := fault.Kind(app.Type())
@@ -156,15 +153,6 @@ func (r lifecycleRuns) losses(ctx context.Context, clusterName, runID string) (o
 		}
 	}
 	return out
-}
-
-// afterTermination returns the outcome of the run that has taken a terminated one over, if one has.
-func (r lifecycleRuns) afterTermination(ctx context.Context, clusterName, runID string) (source.RunOutcome, error) {
-	info, err := runs(r).info(ctx, cluster.LifecycleID(clusterName))
-	if t, ok := api.TakeoverIn(info.GetMemo()); ok && t.FirstRunID == runID {
-		return r.Outcome(ctx, clusterName, info.GetFirstRunId())
-	}
-	return source.RunOutcome{Kind: fault.Unsafe, Message: "its run was terminated", Stopped: true}, err
 }
 
 // Size implements source.LifecycleRuns.

@@ -37,7 +37,6 @@ import (
 	"github.com/ichor-project/ichor/internal/specs/check"
 	"github.com/ichor-project/ichor/worker/adapter"
 	"github.com/ichor-project/ichor/worker/controller"
-	"github.com/ichor-project/ichor/worker/takeover"
 	"github.com/ichor-project/ichor/workflows"
 )
 
@@ -134,10 +133,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 			Leases: groups{temporal}, Replacements: groups{temporal}, States: groups{temporal}, Paused: runs{temporal}.changeIsPaused, Timing: c.Timing,
 			Resets: kube.Resets, Kube: kube,
 		},
-		Locks: &temporalact.Locks{
-			Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal},
-			Former: takeover.Histories{Temporal: temporal, Payloads: sys.Payloads}.Former,
-		},
+		Locks: &temporalact.Locks{Runs: runs{temporal}, Store: kept, Paused: runs{temporal}.changeIsPaused, Stopper: runs{temporal}},
 		Rotations: &rotate.Rotations{
 			Store: kept, Configs: configs, Secrets: sys.Rotating, Machines: machines, Kube: kube, Objects: sys.Kube, Timing: c.Timing, Now: time.Now,
 			Verifiers: ownRoles,

@@ -128,7 +128,6 @@ func (f *fakeFleet) wantReleased(t *testing.T) {
 
 func (f *fakeFleet) register(env *testsuite.TestWorkflowEnvironment) {
 	for name, fn := range map[string]any{
-		"ReadFormerRun":  f.ReadFormerRun,
 		"ResolveUpgrade": f.ResolveUpgrade, "FreezeLeg": f.FreezeLeg, "CommitLeg": f.CommitLeg, "UpdateRecord": f.UpdateRecord,
 		"ObserveNodes": f.ObserveNodes, "CheckUpgrade": f.CheckUpgrade, "SnapshotEtcd": f.SnapshotEtcd, "PullImage": f.PullImage,
 		"PullComponentImages": f.PullComponentImages, "InstallTalos": f.InstallTalos, "UpgradeTalosWhole": f.UpgradeTalosWhole,

@@ -51,7 +51,7 @@ func TestRegisteredActivities(t *testing.T) {
 		"ObserveNodes", "OpenAccount", "OpenImport",
 		"OpenRecord", "PlaceDaemonSets", "PlanNetworkChange", "PlanRotation", "PrepareDatabase", "PrepareEtcdRemoval", "PrepareReplacement",
 		"ProbeCluster", "ProbeDatabase", "ProveEtcdLost", "ProveRotation", "PruneAddons",
-		"PruneBackups", "PruneManifests", "PublishIssuer", "PublishNotices", "PullComponentImages", "PullImage", "ReadFormerRun", "ReadGroup",
+		"PruneBackups", "PruneManifests", "PublishIssuer", "PublishNotices", "PullComponentImages", "PullImage", "ReadGroup",
 		"ReadSource", "RebootNode",
 		"RecordAdministrators", "RecordDatabase", "RecordPatches",
 		"ReleaseImage", "ReleaseNode", "ReleaseRecord", "RemoveEtcdMember", "RenewRestoredTokens", "RenewTokens", "ReopenRecord",

@@ -2,11 +2,9 @@ package workflows
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/mock"
 	"go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
@@ -39,27 +37,21 @@ func TestEndlessWorkflowsTakeUpTheRelease(t *testing.T) {
 	} {
 		t.Run(c.kind, func(t *testing.T) {
 			for _, older := range []bool{false, true} {
-				replaced, barred := false, false
+				replaced := false
 				c.prepare = func(env *testsuite.TestWorkflowEnvironment) {
-					answer := func(change string, _, newest workflow.Version) workflow.Version {
-						if older && (change == "release" || change == "release-of-task-0" && !replaced) {
-							return workflow.DefaultVersion
+					answer := func(change string, oldest, newest workflow.Version) workflow.Version {
+						if older && (change == "release" || !replaced) {
+							return oldest
 						}
-						barred = barred || !strings.HasPrefix(change, "release") && newest == 2
 						return newest
 					}
-					env.OnGetVersion(mock.Anything, workflow.Version(1), workflow.Version(1)).Return(answer).Maybe()
-					for newest := range workflow.Version(runbook.Release3) {
-						env.OnGetVersion(mock.Anything, workflow.DefaultVersion, newest+1).Return(answer).Maybe()
-					}
+					env.OnGetVersion("release", workflow.Version(runbook.Release2), workflow.Version(runbook.Release3)).Return(answer)
+					env.OnGetVersion("release-of-task-0", workflow.DefaultVersion, workflow.Version(runbook.Release3)).Return(answer).Maybe()
 				}
 				replace := func(*testsuite.TestWorkflowEnvironment, *outcome) { replaced = true }
 				got := c.run(t, payloadOf(c.input), slices.Concat(c.wake, []delivery{replace})...)
 				if !replaced || workflow.IsContinueAsNewError(got.err) != older || !older && got.err != nil || len(got.Refused) > 0 {
 					t.Errorf("of an older release: %t, on a new worker: %t; it ends with %v, and has refused %v", older, replaced, got.err, got.Refused)
-				}
-				if barred != (!older && c.kind == api.TypeScaleNodeGroup) {
-					t.Errorf("of an older release: %t; it bars older workers: %t", older, barred)
 				}
 			}
 		})

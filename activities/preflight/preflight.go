@@ -75,9 +75,8 @@ type CheckUpgradeInput struct {
 	Groups []plan.Refusal `json:"groups,omitempty"`
 	// Runs has the lowest versions that the nodes of each group run.
 	Runs map[string]plan.Versions `json:"runs,omitempty"`
-	// MayReorder says that the caller carries out the Early of the result. Early is that of the calls for other nodes.
-	MayReorder bool                      `json:"mayReorder,omitempty"`
-	Early      []upgradeplan.EarlyConfig `json:"early,omitempty"`
+	// Early is that of the calls for other nodes.
+	Early []upgradeplan.EarlyConfig `json:"early,omitempty"`
 	// ConfigsFirst asks for the wanted configs before all stages, unless a version on the way refuses them.
 	ConfigsFirst bool `json:"configsFirst,omitempty"`
 	// OnlyNodes leaves out the checks that depend on neither Nodes nor Drained: a call for other nodes has made them.

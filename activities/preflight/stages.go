@@ -32,7 +32,7 @@ func (c *findings) configs(ctx context.Context) {
 // corrections finds out whether a change takes a setting from an unhealthy cluster with which one of its components does not run. An
 // upgrade of an earlier release may have finished with it. Configs that cannot be checked have been reported.
 func (c *findings) corrections(ctx context.Context) {
-	if !c.in.MayReorder || len(c.in.Stages) == 0 || !c.isUnhealthy() || slices.ContainsFunc(c.in.Stages, upgradeplan.Stage.RaisesVersions) {
+	if len(c.in.Stages) == 0 || !c.isUnhealthy() || slices.ContainsFunc(c.in.Stages, upgradeplan.Stage.RaisesVersions) {
 		return
 	}
 	k := c.stageCheck()
@@ -151,7 +151,7 @@ func (k *stageCheck) judgeLast(ctx context.Context, spec cluster.Spec) (verdict,
 // changeBefore adds a change of configs after which a stage passes, if there is one: the wanted configs, or, while the older versions
 // refuse those, the present ones without the refused settings.
 func (k *stageCheck) changeBefore(ctx context.Context, refused verdict) (found bool, err error) {
-	if !k.in.MayReorder || !refused.stage.Installs() {
+	if !refused.stage.Installs() {
 		return false, nil
 	}
 	e := upgradeplan.EarlyConfig{

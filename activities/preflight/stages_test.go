@@ -65,15 +65,11 @@ func TestConfigsOfEachStage(t *testing.T) {
 		},
 		{name: "the spec keeps it", have: "k:gone-in-1.36", want: "k:gone-in-1.36", refused: "edit the spec"},
 		{name: "no order", have: "fixed k:gone-in-1.37", want: "k:new-in-1.37", refused: "two edits: first the spec with Talos v1.14.1 and Kubernetes v1.36.2"},
-		{
-			name: "a run of an older release", have: "k:gone-in-1.36", want: "b", change: func(in *CheckUpgradeInput) { in.MayReorder = false },
-			refused: "two edits: first the spec with Talos v1.14.1 and Kubernetes v1.35.1",
-		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := fixture.New()
 			in := checkInput(s)
-			in.Stages, in.Last.Pinned.KubernetesVersion, in.MayReorder = stages, "v1.37.0", true
+			in.Stages, in.Last.Pinned.KubernetesVersion = stages, "v1.37.0"
 			s.Bodies["p@h"], s.Nodes[fixture.Workers[1].Node.Address].Facts.ConfigSHA256 = tc.have, tc.runs
 			s.Rec.Spec.NodeGroups = slices.Clone(s.Rec.Spec.NodeGroups)
 			s.Rec.Spec.NodeGroups[0].Patches = []cluster.Source{fixture.Source("p", "h")}

@@ -12,13 +12,12 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// RestartClientsInput names the workloads to restart. Without a tier, these are all.
+// RestartClientsInput names the workloads to restart.
 type RestartClientsInput struct {
 	RotationInput
 	Tier cluster.ClientTier `json:"tier,omitempty"`
-	// InParts says that the caller understands More. Done are the workloads of the parts before.
-	InParts bool                  `json:"inParts,omitempty"`
-	Done    []cluster.WorkloadRef `json:"done,omitempty"`
+	// Done are the workloads of the parts before.
+	Done []cluster.WorkloadRef `json:"done,omitempty"`
 }
 
 // RestartClientsResult names workloads whose rollout has to be awaited.
@@ -58,7 +57,7 @@ func (a *Rotations) RestartClients(ctx context.Context, in RestartClientsInput) 
 		}
 		return err == nil, "restarting clients", err
 	})
-	if out.More = in.InParts && fault.Is(err, fault.NotYet) && len(out.Workloads) > len(in.Done); out.More {
+	if out.More = fault.Is(err, fault.NotYet) && len(out.Workloads) > len(in.Done); out.More {
 		return out, nil
 	}
 	return out, err

@@ -19,8 +19,6 @@ type Locks struct {
 	Stopper Stopper
 	// Paused reports whether the run with a cluster's lock is a change that a person has paused. Errors: Unavailable.
 	Paused func(ctx context.Context, workflowID string) (bool, error)
-	// Former reads a run that was taken over.
-	Former func(context.Context, FormerRunInput) (FormerRun, error)
 }
 
 // FindHolderInput names a lock by its workflow id.

@@ -30,8 +30,6 @@ type WatchNodesInput struct {
 	Known NodesSeen `json:"known,omitzero"`
 	// Etcd says that they are control planes, whose etcd and its backups are read now and then, too.
 	Etcd bool `json:"etcd,omitempty"`
-	// Once asks for a result even if nothing has changed. Workers of older releases ignore it.
-	Once bool `json:"once,omitempty"`
 	// First is the read for which the monitor has woken the group. It stands for the first of the two reads that a change needs.
 	First *Sighting `json:"first,omitempty"`
 	// read is the number of a read by the monitor, which stands for that of the attempt.
@@ -125,7 +123,7 @@ func (w *Watch) WatchNodes(ctx context.Context, in WatchNodesInput) (NodesSeen, 
 		return NodesSeen{}, err
 	}
 	if seen.same(in.Known) {
-		if in.Once && w.Monitored != nil {
+		if w.Monitored != nil {
 			asking, cancel := attempt.Within(ctx, attempt.NodeTimeout)
 			defer cancel()
 			followed := w.Monitored.IsFollowed(asking, activity.GetInfo(ctx).WorkflowExecution.ID)

@@ -73,7 +73,7 @@ func (t *temporal) describe(ctx context.Context, id string) (description, error)
 		return d, nil
 	}
 	fields := info.GetMemo().GetFields()
-	if fields[api.MemoTakeover] != nil && fields[api.MemoState] == nil { // it does not know its size yet, and its input has an old one
+	if fields[api.MemoHealed] != nil && fields[api.MemoState] == nil { // it does not know its size yet, and its input has another
 		d.closed = true
 		t.forget(id)
 		return d, nil

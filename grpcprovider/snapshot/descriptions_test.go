@@ -113,9 +113,9 @@ func TestKnownGroupsAreNotListed(t *testing.T) {
 	}
 }
 
-// The input of a run that takes another over has the size at which that one began.
-func TestGroupIsLeftOutDuringItsTakeover(t *testing.T) {
-	for leftOut, fields := range map[bool][]string{true: {api.MemoTakeover}, false: {api.MemoTakeover, api.MemoState}} {
+// The input of a group that a worker has started again does not have its size.
+func TestHealedGroupIsLeftOutUntilItKnowsItsSize(t *testing.T) {
+	for leftOut, fields := range map[bool][]string{true: {api.MemoHealed}, false: {api.MemoHealed, api.MemoState}} {
 		w := &oneWorkflow{DataConverter: converter.GetDefaultDataConverter(), current: "a", length: 5, fields: fields}
 		if d, err := (&temporal{client: w, converter: w}).describe(t.Context(), "id"); err != nil || d.closed != leftOut {
 			t.Errorf("with %v: %+v, %v", fields, d, err)

@@ -16,7 +16,6 @@ import (
 var generatesNames = map[string]string{
 	"starter/exportcmd/export_nodes.go":               "it names the config for a further node",
 	"workflows/nodegroup/members.go":                  "it names a member until its machine has a name",
-	"workflows/nodegroup/takeover_members.go":         "the memo has no names, and the releases that are taken over had no pools",
 	"workflows/api/cluster.go":                        "a member keeps answering to that name",
 	"grpcprovider/snapshot/from_memo.go":              "the memo has no names, and the cloud's list corrects them",
 	"activities/renderer_samples.go":                  sampleNode,

@@ -223,10 +223,9 @@ var table = []layer{
 
 	{path: "worker/adapter", may: []string{"activities/...", "internal/..."}},
 	{path: "worker/controller", may: []string{"activities/...", "workflows/api", "worker/adapter", "internal/..."}},
-	{path: "worker/takeover", may: []string{"activities/...", "workflows", "workflows/api", "workflows/runbook", "internal/..."}},
 	// The commands that go install builds start the package with their code.
 	{path: "cmd/...", may: []string{"grpcprovider", "starter", "worker"}},
-	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/adapter", "worker/controller", "worker/takeover", "internal/..."}},
+	{path: "worker", may: []string{"activities/...", "workflows/...", "worker/adapter", "worker/controller", "internal/..."}},
 	{
 		path: "internal/service/ops/...",
 		may: []string{

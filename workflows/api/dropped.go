@@ -15,7 +15,7 @@ import (
 )
 
 // Dropped names a part of an input or message that decoding accepts and does not use; empty if there is none. It is apart from
-// Decode because histories of releases up to 0.7.0 may have such payloads.
+// Decode because the inputs that workers write may have such parts.
 //
 //workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
 func Dropped[T any](payload converter.RawValue) string {

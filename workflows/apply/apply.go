@@ -40,11 +40,6 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Metadata.Name), api.TypeApplyCluster); err != nil {
 		return out, err
 	}
-	runbook.BarOlderWorkers(ctx, changeCorrects)
-	former, err := readFormer(ctx, &in.From)
-	if err != nil {
-		return out, err
-	}
 	a := &application{in: in}
 	if err := a.begin(ctx); err != nil {
 		return out, err
@@ -55,9 +50,8 @@ func ApplyCluster(ctx workflow.Context, in api.ApplyInput) (api.ApplyResult, err
 		return workflow.NewContinueAsNewError(ctx, api.TypeApplyCluster, in)
 	})
 	c.planner.driftOnly = in.DriftOnly
-	c.inherit(ctx, former)
 	all := order(a, c)
-	err = all.run(ctx, &a.Runbook, finding)
+	err := all.run(ctx, &a.Runbook, finding)
 	if err == nil && !a.isMissing(ctx) {
 		a.result, err = a.change(ctx, c, all)
 	}

@@ -268,7 +268,7 @@ func (m *membership) read(ctx workflow.Context) ([]plan.ControlPlane, error) {
 
 // readVIPs sets LacksVIP, so that the control planes that stay can serve the endpoint.
 func readVIPs(ctx workflow.Context, book *runbook.Runbook, all []plan.ControlPlane) error {
-	if book.Spec.Endpoint.VIP == "" || !runbook.Since(ctx, runbook.Release2) {
+	if book.Spec.Endpoint.VIP == "" {
 		return nil
 	}
 	for i, c := range all {

@@ -141,10 +141,8 @@ func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member
 		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
 		return err
 	}
-	if runbook.Since(ctx, runbook.Release2) {
-		if err := x.HandOverLeases(ctx, kubeact.HandOverInput{Ref: gate.Ref, Nodes: gate.Nodes, Leaving: member.Name}); err != nil {
-			return err
-		}
+	if err := x.HandOverLeases(ctx, kubeact.HandOverInput{Ref: gate.Ref, Nodes: gate.Nodes, Leaving: member.Name}); err != nil {
+		return err
 	}
 	var machines []string
 	if member.ProviderID != "" {

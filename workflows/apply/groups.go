@@ -115,7 +115,7 @@ func (s *settings) applySettings(ctx workflow.Context) error {
 // meanwhile. New groups and other settings wait for no window and no approval.
 func (s *settings) awaitFirstRemoval(ctx workflow.Context) error {
 	removed := s.cluster.RemovedGroups()
-	if len(removed) == 0 || !runbook.Since(ctx, runbook.Release1) {
+	if len(removed) == 0 {
 		return nil
 	}
 	if s.control.TakesTurns() {

@@ -13,8 +13,7 @@ import (
 // labels themselves and pass none, so an input without labels removes none.
 func (a *application) relabel(ctx workflow.Context) error {
 	rec, labels := a.record, a.in.Metadata.Labels
-	if len(labels) == 0 || a.in.State != nil || rec.Ref.UID == "" || !rec.Phase.Managed() || sameLabels(rec.Labels, labels) ||
-		!runbook.Since(ctx, runbook.Release1) {
+	if len(labels) == 0 || a.in.State != nil || rec.Ref.UID == "" || !rec.Phase.Managed() || sameLabels(rec.Labels, labels) {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &a.Caller, a.Short("record the labels"), runbook.ARecords.UpdateRecord, activities.RecordChange{Ref: rec.Ref, Labels: labels})

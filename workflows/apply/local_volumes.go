@@ -15,7 +15,7 @@ import (
 // cordoned, so a Kubernetes API that does not answer refuses nothing here: the change may be its cure.
 func (p *planner) checkVolumes(ctx workflow.Context) error {
 	in := p.deletedNodes()
-	resets := len(in.Resets.Nodes)+len(in.Resets.Groups) > 0 && catalog.Of(p.book.Spec.Cloud).Resets && runbook.Since(ctx, runbook.Release2)
+	resets := len(in.Resets.Nodes)+len(in.Resets.Groups) > 0 && catalog.Of(p.book.Spec.Cloud).Resets
 	if p.state.Begun || len(in.Nodes)+len(in.Groups) == 0 && !resets {
 		return nil
 	}

@@ -16,7 +16,7 @@ func (a *application) awaitOverdue(ctx workflow.Context, groups runbook.Answered
 	names := slices.DeleteFunc(slices.Clone(groups.Names), func(group string) bool {
 		return !slices.ContainsFunc(groups.Members, func(m runbook.AnsweredMember) bool { return m.Group == group && m.Overdue != "" })
 	})
-	if len(names) == 0 || a.result.Created || !runbook.Since(ctx, runbook.Release1) {
+	if len(names) == 0 || a.result.Created {
 		return false
 	}
 	a.retryFirstMachines(ctx, names)

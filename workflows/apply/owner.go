@@ -10,8 +10,7 @@ import (
 
 // source is the name of the source that has started the run; empty if a person has, whatever the input says.
 func (a *application) source(ctx workflow.Context) string {
-	t, _ := runbook.TakenOver(ctx)
-	if a.in.Origin == nil || workflow.GetInfo(ctx).ParentWorkflowExecution == nil && t.Parent == "" {
+	if a.in.Origin == nil || workflow.GetInfo(ctx).ParentWorkflowExecution == nil {
 		return ""
 	}
 	return a.in.Origin.Source

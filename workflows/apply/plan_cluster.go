@@ -5,7 +5,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // PlanCluster plans an upgrade as RollingUpgrade does with planOnly. It needs no lock, so it also answers
@@ -24,10 +23,10 @@ func PlanCluster(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResult, 
 	return c.reporter.finish(ctx, c.planner.verdict(all.run(ctx, c.book, planning)))
 }
 
-// failsIfRefused reports whether a plan with refusals fails, so that a pipeline stops. Commands of every release read the whole result
+// failsIfRefused reports whether a plan with refusals fails, so that a pipeline stops. Commands read the whole result
 // instead, and set the exit code themselves. They start their runs with a kind, so ask before the run sets its own.
 func failsIfRefused(ctx workflow.Context) bool {
-	return runbook.Since(ctx, runbook.Release2) && !workflow.GetTypedSearchAttributes(ctx).ContainsKey(api.AttrKind)
+	return !workflow.GetTypedSearchAttributes(ctx).ContainsKey(api.AttrKind)
 }
 
 // verdict returns the error of a run, or else that of a plan whose refusals are all collected.

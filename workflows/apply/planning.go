@@ -55,8 +55,6 @@ type planner struct {
 	planOnly, failsIfRefused bool
 	// driftOnly refuses every stage. Nodes differ for a reason that the comparison of a source has not seen, such as a rollback since then.
 	driftOnly bool
-	// former is nil once the nodes have been read.
-	former *formerRun
 }
 
 // isUnresolved reports whether the change is still to be resolved, which a run does once.
@@ -82,8 +80,8 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	p.book.Spec, *p.strategy = out.Record.Spec, p.override.Over(out.Spec, out.Record)
 	p.override = upgradeplan.Complete(*p.strategy)
 	p.control.Holds.Inherit(out.Record)
-	p.book.Spec.Cloud = out.Spec.Cloud                            // it may have other credentials
-	if !p.state.Begun || p.former != nil && p.state.Rounds == 0 { // later the record already has some of the changes
+	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
+	if !p.state.Begun {                // later the record already has some of the changes
 		p.state.Changes, p.state.Again = out.Changes, plan.LeftAddons(out.Record, out.Spec)
 	}
 	p.book.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
@@ -121,11 +119,7 @@ func (p *planner) observeAll(ctx workflow.Context) error {
 		}
 	}
 	for {
-		observe := p.cluster.ObserveFinal
-		if p.former != nil {
-			observe = p.observeAfterFormer
-		}
-		if err := observe(ctx); err != nil {
+		if err := p.cluster.ObserveFinal(ctx); err != nil {
 			return err
 		}
 		if err := p.awaitNodeWork(ctx); err != nil {
@@ -175,7 +169,7 @@ func (p *planner) makePlan(ctx workflow.Context) error {
 	p.course.Done = 0
 	configs := p.cluster.Resolved.ConfigChanged || p.state.NewIssuer || p.drifted(to)
 	p.course.Plan = upgradeplan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
-	p.passOverUnreachable(ctx, from, to, configs)
+	p.passOverUnreachable(from, to, configs)
 	if p.isUnchecked() {
 		p.state.Back = p.wayBack()
 	}
@@ -257,9 +251,9 @@ func (p *planner) preflight(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	cures = cures || p.cureUnderway(ctx)
+	cures = cures || p.cureUnderway()
 	p.acceptUnhealthy()
-	p.adviseWayOut(ctx)
+	p.adviseWayOut()
 	switch n := len(p.course.Plan.Refusals); {
 	case n == 0 || p.planOnly:
 	case p.state.Begun:
@@ -293,7 +287,7 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]upgradeplan.
 		preflight.CheckUpgradeInput{
 			Ref: p.book.Ref(), Nodes: nodes, Stages: p.course.Plan.Steps(), Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
 			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,
-			Runs: upgradeplan.LowestByGroup(p.cluster.Observed), MayReorder: runbook.Since(ctx, runbook.Release2), ConfigsFirst: configsFirst,
+			Runs: upgradeplan.LowestByGroup(p.cluster.Observed), ConfigsFirst: configsFirst,
 		})
 	if err != nil {
 		return nil, err

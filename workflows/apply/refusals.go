@@ -31,7 +31,7 @@ func (p *planner) cureFirst(ctx workflow.Context) (bool, error) {
 	rec, whole, back := p.cluster.Resolved.Record, p.course.Plan, cmp.Or(p.state.Cure, p.cluster.Resolved.Back)
 	from, to := activities.VersionsOf(rec.Pinned), activities.VersionsOf(p.cluster.Resolved.Pinned)
 	if back == "" || from.Talos != to.Talos || from.Kubernetes != to.Kubernetes || !whole.RaisesVersions() ||
-		!slices.ContainsFunc(whole.Refusals, p.isAboutHealth) || !runbook.Since(ctx, runbook.Release1) {
+		!slices.ContainsFunc(whole.Refusals, p.isAboutHealth) {
 		return false, nil
 	}
 	// While an upgrade of Talos holds its former image, the configs of upgraded nodes still name the former installer.

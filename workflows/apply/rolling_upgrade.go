@@ -19,15 +19,10 @@ func RollingUpgrade(ctx workflow.Context, in api.UpgradeInput) (api.UpgradeResul
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Cluster), api.TypeRollingUpgrade); err != nil {
 		return api.UpgradeResult{}, err
 	}
-	former, err := readFormer(ctx, &in.From)
-	if err != nil {
-		return api.UpgradeResult{}, err
-	}
 	c := newChange(ctx, &in, func(ctx workflow.Context, state *api.UpgradeState) error {
 		in.State = state
 		return workflow.NewContinueAsNewError(ctx, api.TypeRollingUpgrade, in)
 	})
-	c.inherit(ctx, former)
 	return c.run(ctx, order(nil, c))
 }
 

@@ -145,8 +145,7 @@ func (r *round) replaceControlPlanes(ctx workflow.Context) error {
 	}
 	have, want := r.book.Spec, r.cluster.Resolved.Spec
 	patched := r.cluster.Uncommitted() && slices.Contains(r.cluster.Resolved.Renewed, cluster.ControlPlaneGroup)
-	moved := runbook.Since(ctx, runbook.Release2) &&
-		(have.ControlPlane.Zone != want.ControlPlane.Zone || !slices.Equal(have.ControlPlane.Zones, want.ControlPlane.Zones))
+	moved := have.ControlPlane.Zone != want.ControlPlane.Zone || !slices.Equal(have.ControlPlane.Zones, want.ControlPlane.Zones)
 	if patched || moved || upgrade.MachineSettings(have, cluster.ControlPlaneGroup) != upgrade.MachineSettings(want, cluster.ControlPlaneGroup) {
 		if err := r.members.awaitFirstTurn(ctx); err != nil {
 			return err

@@ -181,7 +181,7 @@ func (s *sizes) setTarget(ctx workflow.Context, x *runbook.Disruption, g cluster
 // waitGone waits until a group has deleted a machine. When a disruption budget holds up its drain, an operator
 // is told, and the group continues.
 func (s *sizes) waitGone(ctx workflow.Context, m api.MemberStatus) error {
-	in := temporalact.ReplaceInput{Ref: s.book.Ref(), Group: m.Group, Machine: m.ID, Pausable: runbook.Since(ctx, runbook.Release2)}
+	in := temporalact.ReplaceInput{Ref: s.book.Ref(), Group: m.Group, Machine: m.ID, Pausable: true}
 	return runbook.WithRetries(ctx, func(ctx workflow.Context) error {
 		limit := upgrade.DrainLimit(*s.strategy, s.book.Timing()) + s.book.Timing().Delete
 		return runbook.Do(ctx, &s.book.Caller, s.book.Waiting("wait until "+m.Name+" is deleted", limit), runbook.AGroups.WaitReplaced, in)

@@ -5,15 +5,13 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // overrideOf returns what an input says about the strategy, whoever has sent it. Only that of the run before is merged already, and may
 // leave out what is false or empty.
 func overrideOf(ctx workflow.Context, in *api.UpgradeInput) upgradeplan.StrategyOverride {
 	continued := in.State != nil && workflow.GetInfo(ctx).ContinuedExecutionRunID != "" // a copied input has a state, too
-	_, takenOver := runbook.TakenOver(ctx)
-	if !in.ReplaceStrategy && (continued || takenOver || !runbook.Since(ctx, runbook.Release1)) {
+	if !in.ReplaceStrategy && continued {
 		return upgradeplan.Complete(in.Strategy)
 	}
 	return in.Override(in.Strategy)

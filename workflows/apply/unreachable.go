@@ -15,12 +15,12 @@ import (
 
 // passOverUnreachable plans without the nodes whose state is not known, if the change only makes up for dead machines and no other node needs work.
 // Such a node can often be replaced or removed only after that change. One that goes silent later is not passed over: the change may be the cause.
-func (p *planner) passOverUnreachable(ctx workflow.Context, from, to plan.Versions, configs bool) {
+func (p *planner) passOverUnreachable(from, to plan.Versions, configs bool) {
 	r := p.cluster.Resolved
 	if !p.state.Begun {
 		p.state.Unreachable = nil
 	}
-	first := !p.state.Begun && from == to && poolplan.OnlyResizes(r.Record.Spec, r.Spec) && runbook.Since(ctx, runbook.Release2)
+	first := !p.state.Begun && from == to && poolplan.OnlyResizes(r.Record.Spec, r.Spec)
 	var others, unknown []upgradeplan.UpgradeNode
 	for _, n := range p.cluster.Observed {
 		if n.Problem != "" && (first || slices.Contains(p.state.Unreachable, n.Name)) {
@@ -57,7 +57,7 @@ func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 		}
 	}
 	refused := runbook.KindOf(refusal) == fault.Unsafe && len(p.course.Plan.Refusals) > 0 && !p.planOnly && !p.state.Begun
-	if !refused || len(in.Answering) == len(p.cluster.Observed) || !want.Cloud.HasPool() || !runbook.Since(ctx, runbook.Release2) {
+	if !refused || len(in.Answering) == len(p.cluster.Observed) || !want.Cloud.HasPool() {
 		return refusal
 	}
 	if err := p.resize(ctx, in); err != nil {

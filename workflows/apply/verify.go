@@ -43,7 +43,7 @@ func (a *application) verify(ctx workflow.Context) error {
 			out.Unknown = []string{"the whole cluster: " + runbook.MessageOf(err)}
 		}
 		var ignored []string
-		if runbook.Since(ctx, runbook.Release2) && out.Created {
+		if out.Created {
 			ignored = driftplan.UnverifiedAtCreation(out.Differences)
 			out.Differences = driftplan.Demand(out.Differences, ignored)
 		}
@@ -67,7 +67,7 @@ func (a *application) verify(ctx workflow.Context) error {
 
 // recordVerdict tells later runs which settings of machines they have to demand. An error does not change the verdict of this one.
 func (a *application) recordVerdict(ctx workflow.Context, in activities.SettleRecordInput) {
-	if in.Ref = a.Ref(); len(in.Verified)+len(in.Unverified) > 0 && runbook.Since(ctx, runbook.Release2) {
+	if in.Ref = a.Ref(); len(in.Verified)+len(in.Unverified) > 0 {
 		_, _ = runbook.Call(ctx, &a.Caller, a.Short("record what was verified"), runbook.ARecords.SettleRecord, in)
 	}
 }

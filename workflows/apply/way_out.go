@@ -10,13 +10,12 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // isUnderway reports whether the plan continues an upgrade of versions that has reached nodes, and has not finished.
-func (p *planner) isUnderway(ctx workflow.Context) bool {
+func (p *planner) isUnderway() bool {
 	known, stages := p.cluster.Resolved, p.course.Plan.Stages
-	if !runbook.Since(ctx, runbook.Release2) || !p.course.Plan.RaisesVersions() {
+	if !p.course.Plan.RaisesVersions() {
 		return false
 	}
 	mixed := slices.ContainsFunc(p.cluster.Observed, func(n upgradeplan.UpgradeNode) bool { return n.IsAhead(stages[0].From) })
@@ -32,7 +31,7 @@ func (p *planner) changedNodes() []upgradeplan.UpgradeNode {
 
 // configsComeFirst reports whether the wanted configs may correct an unfinished upgrade, so that no further node gets its versions without them.
 func (p *planner) configsComeFirst(ctx workflow.Context) (bool, error) {
-	if !p.isUnderway(ctx) {
+	if !p.isUnderway() {
 		return false, nil
 	}
 	first := p.course.Plan.Stages[0].Stage
@@ -57,9 +56,9 @@ func (p *planner) configsComeFirst(ctx workflow.Context) (bool, error) {
 
 // cureUnderway cuts the plan for an upgrade that has broken nodes down to its first stage, if that may cure them: with other configs, or
 // with a newer patch release. The other stages need a healthy cluster, and wait for a later plan.
-func (p *planner) cureUnderway(ctx workflow.Context) bool {
+func (p *planner) cureUnderway() bool {
 	stages, nodes, rec := p.course.Plan.Stages, p.changedNodes(), p.cluster.Resolved.Record
-	if !p.isUnderway(ctx) || !slices.ContainsFunc(nodes, upgradeplan.UpgradeNode.Broken) && !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
+	if !p.isUnderway() || !slices.ContainsFunc(nodes, upgradeplan.UpgradeNode.Broken) && !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
 		return false
 	}
 	begun := plan.Versions{Talos: rec.Pinned.TalosVersion, Kubernetes: cmp.Or(rec.Ahead.APIServer, rec.Pinned.KubernetesVersion)}
@@ -75,8 +74,8 @@ func (p *planner) cureUnderway(ctx workflow.Context) bool {
 }
 
 // adviseWayOut adds to the refusals of an unhealthy cluster how to get out of its unfinished upgrade.
-func (p *planner) adviseWayOut(ctx workflow.Context) {
-	if !p.isUnderway(ctx) || !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
+func (p *planner) adviseWayOut() {
+	if !p.isUnderway() || !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
 		return
 	}
 	previous := p.course.Plan.Stages[0].From.Talos

@@ -34,7 +34,7 @@ func BackupCluster(ctx workflow.Context, in api.BackupInput) (api.BackupResult, 
 		return out, runbook.Fail(fault.Invalid, "cluster: is required, the name of the cluster")
 	}
 	// A schedule sets them at the start, where they cost no action.
-	if !runbook.Since(ctx, runbook.Release1) || !workflow.GetTypedSearchAttributes(ctx).ContainsKey(api.AttrKind) {
+	if !workflow.GetTypedSearchAttributes(ctx).ContainsKey(api.AttrKind) {
 		_ = workflow.UpsertTypedSearchAttributes(ctx, Attributes(in.Cluster)...)
 	}
 	b := &job{in: in}

@@ -18,7 +18,7 @@ import (
 
 // checkResets refuses a deletion before it begins, if it would destroy a volume without a consent. One that has begun waits for such machines.
 func (d *deletion) checkResets(ctx workflow.Context) error {
-	if !catalog.Of(d.Spec.Cloud).Resets || d.record.Phase == cluster.PhaseDeleting || d.rollsBack || !runbook.Since(ctx, runbook.Release2) {
+	if !catalog.Of(d.Spec.Cloud).Resets || d.record.Phase == cluster.PhaseDeleting || d.rollsBack {
 		return nil
 	}
 	found, err := runbook.Call(ctx, &d.Caller, d.Short("check what the resets destroy"), runbook.AKube.FindLocalVolumes,

@@ -97,8 +97,5 @@ func (p infrastructure) createResource(ctx workflow.Context, step cloud.Step) (c
 	req := cloud.EnsureResourceRequest{Owner: p.Owner(), Step: step, Have: p.resources}
 	ev := &plan.CreateAttempt{Unanswered: p.resumed, SentAt: workflow.Now(ctx)} // of creates of an earlier run
 	p.creates = append(p.creates, ev)
-	p.onRollback("delete "+step.Title, func(ctx workflow.Context) error {
-		return runbook.RemoveResource(ctx, &p.Caller, p.Spec.Cloud, req, ev)
-	})
 	return runbook.EnsureResource(ctx, &p.Caller, p.Spec.Cloud, req, ev)
 }

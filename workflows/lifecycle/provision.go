@@ -61,7 +61,6 @@ func (p *provision) run(ctx workflow.Context) (api.ProvisionResult, error) {
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(name), api.TypeProvisionCluster); err != nil {
 		return api.ProvisionResult{}, err
 	}
-	runbook.BarOlderWorkers(ctx, changeOverlap)
 	p.control = &controlPlane{provision: p}
 	p.Spec, p.tables.book = in.Spec, &p.Runbook
 	ref := cluster.Ref{Name: name, UID: cluster.UIDOf(name, workflow.GetInfo(ctx).OriginalRunID)}
@@ -148,7 +147,6 @@ type provision struct {
 	// recorded says that this run has opened a record, which a rollback closes.
 	recorded bool
 	tables   newTables
-	undo     []undo
 	// creates are the attempts for the infrastructure. rolledBack is the outcome of a rollback, if the list of resources does not tell it.
 	creates    []*plan.CreateAttempt
 	rolledBack runbook.Advised
@@ -192,12 +190,6 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	if p.resumed {
 		// A run from before runbook.Release3 also rolls back the resources of an earlier one.
 		p.BlocksOnRefusal, p.CreatesPending, p.tables.claimed = true, true, true
-		if p.pinned.Image != "" {
-			p.onRollback("clean up the image", p.releaseImage)
-		}
-		for _, id := range out.Record.GroupWorkflows {
-			p.endOnRollback(runbook.GroupOf(id))
-		}
 	}
 	p.Phase(ctx, cluster.PhaseCreating)
 	return nil
@@ -232,7 +224,6 @@ func (p *provision) save(ctx workflow.Context, change activities.RecordChange) e
 
 // image imports or adopts the cluster's images, each under its own lock.
 func (p *provision) image(ctx workflow.Context) error {
-	p.onRollback("clean up the image", p.releaseImage)
 	for _, f := range p.pinned.Images() {
 		out, err := runbook.HoldImage(ctx, &p.Caller, runbook.ImageInput(p.Ref(), p.Spec, f, p.CloudContext))
 		if err != nil {
@@ -261,7 +252,6 @@ func (p *provision) baseConfigs(ctx workflow.Context) error {
 // publish makes the cluster ready in the record. Credentials are created from the stored bundle on
 // demand.
 func (p *provision) publish(ctx workflow.Context) error {
-	p.onRollback("end the sweeps", func(ctx workflow.Context) error { return endSweeps(ctx, &p.Runbook) })
 	err := runbook.Do(ctx, &p.Caller, p.Short("schedule sweeps for orphaned machines"), runbook.ASweeps.EnsureSweep, sweep.EnsureSweepInput{Ref: p.Ref()})
 	if err != nil {
 		return err

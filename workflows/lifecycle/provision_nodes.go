@@ -30,7 +30,6 @@ func (p *provision) startGroups(ctx workflow.Context, groups ...api.GroupInput) 
 	var ids []string
 	for _, in := range groups {
 		ids = append(ids, cluster.GroupID(p.Ref().Name, in.Group))
-		p.endOnRollback(in.Group)
 	}
 	if err := p.save(ctx, activities.RecordChange{GroupWorkflows: ids}); err != nil {
 		return err
@@ -89,8 +88,7 @@ func (p *provision) awaitNodes(ctx workflow.Context, ok func(api.MemberStatus) b
 	for _, ng := range p.Spec.NodeGroups {
 		names = append(names, ng.Name)
 	}
-	goesOn := runbook.Since(ctx, runbook.Release1)
-	return p.WaitGroups(ctx, stepReady, names, func(m api.MemberStatus) bool { return ok(m) || goesOn && m.Overdue != "" })
+	return p.WaitGroups(ctx, stepReady, names, func(m api.MemberStatus) bool { return ok(m) || m.Overdue != "" })
 }
 
 // nodesText counts the nodes of the result.

@@ -37,8 +37,8 @@ func RecoverCluster(ctx workflow.Context, in api.RecoverInput) (api.RecoverResul
 	switch {
 	case in.Problem != "":
 		return none, runbook.Fail(fault.Invalid, "the input of %s is not valid: %s", api.TypeRecoverCluster, in.Problem)
-	case in.Cluster == "" || in.Key == "" && !runbook.Since(ctx, runbook.Release1):
-		return none, runbook.Fail(fault.Invalid, "cluster and key: are required, the name of the cluster and the store key of a backup")
+	case in.Cluster == "":
+		return none, runbook.Fail(fault.Invalid, "cluster: is required, the name of the cluster")
 	}
 	if err := runbook.CheckID(ctx, cluster.LifecycleID(in.Cluster), api.TypeRecoverCluster); err != nil {
 		return none, err

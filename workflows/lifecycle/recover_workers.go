@@ -24,7 +24,7 @@ func (r *recovery) rejoinLeft(ctx workflow.Context) error {
 
 // restoreLeft gives the Node objects of the backup the labels and taints of the record, and ends holds of that time. A failure is only noted.
 func (r *recovery) restoreLeft(ctx workflow.Context) error {
-	if len(r.left.Nodes) == 0 || !runbook.Since(ctx, runbook.Release1) {
+	if len(r.left.Nodes) == 0 {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &r.Caller, r.Short("labels and taints"), runbook.ADrift.RestoreNodes,

@@ -17,50 +17,15 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// undo is a step of a rollback in runs from before runbook.Release1.
-type undo struct {
-	what string // for the note of a failure
-	do   func(workflow.Context) error
-}
-
-// onRollback says how to remove a resource. It is called before the resource is created.
-func (p *provision) onRollback(what string, do func(workflow.Context) error) {
-	p.undo = append(p.undo, undo{what, do})
-}
-
-func (p *provision) endOnRollback(group string) {
-	p.onRollback("end group "+group, func(ctx workflow.Context) error {
-		return p.EndGroup(ctx, p.Disruption(plan.ForDeletion), group, "rollback")
-	})
-}
-
-func (p *provision) releaseImage(ctx workflow.Context) error { return p.ReleaseImage(ctx, p.pinned) }
-
 // rollback deletes the cluster by the steps of DeleteCluster; what a failure leaves is listed. It deletes nothing unless the record has
-// accepted the deletion, and returns the record's error then. A run that has created nothing only closes the record, and one from before
-// runbook.Release1 removes the created resources, newest first, and then everything else with the cluster's tags.
+// accepted the deletion, and returns the record's error then. A run that has created nothing only closes the record.
 func (p *provision) rollback(ctx workflow.Context, cause error) error {
 	p.Phase(ctx, cluster.PhaseDeleting)
 	if err := p.recordFailure(ctx, cluster.PhaseDeleting, cause); err != nil {
 		return err
 	}
-	if runbook.Since(ctx, runbook.Release1) && (p.CloudContext.Account != "" || p.resumed) {
+	if p.CloudContext.Account != "" || p.resumed {
 		p.deleteCluster(ctx, cause)
-		return nil
-	}
-	clean := true
-	for _, u := range slices.Backward(p.undo) {
-		clean = p.attempt(ctx, u.what, u.do) && clean
-	}
-	if p.CloudContext.Account != "" {
-		clean = p.attempt(ctx, "delete the remaining resources", func(ctx workflow.Context) error {
-			return proveEmpty(ctx, &p.Runbook, p.releaseImage)
-		}) && clean
-	}
-	if clean = p.listRemaining(ctx) && clean; !clean {
-		// The deletion has not finished; ichor delete continues it.
-		_ = p.recordFailure(ctx, cluster.PhaseDeleting, cause) // it is noted
-		p.Phase(ctx, cluster.PhaseFailed)
 		return nil
 	}
 	p.tables.drop(ctx)
@@ -175,29 +140,26 @@ func (p *provision) awaitCreates(ctx workflow.Context) {
 		func() bool { return !slices.ContainsFunc(p.groups, creates) })
 }
 
-// listRemaining lists the cluster's resources and reports whether there are none.
-func (p *provision) listRemaining(ctx workflow.Context) bool {
+// listRemaining lists the cluster's resources.
+func (p *provision) listRemaining(ctx workflow.Context) {
 	if p.CloudContext.Account == "" { // the account was never opened
 		if p.resumed {
 			p.Progress.Remaining = []string{"resources of an earlier run of this cluster: the account could not be read"}
 		}
-		return !p.resumed
+		return
 	}
 	owned, err := p.Owned(ctx)
 	if p.listFailed = err != nil; p.listFailed {
 		p.Note(ctx, "could not list the remaining resources: %s", runbook.MessageOf(err))
-		return false
+		return
 	}
 	p.Progress.Remaining = describe(owned)
-	return owned.Empty()
 }
 
-func (p *provision) attempt(ctx workflow.Context, what string, f func(workflow.Context) error) bool {
+func (p *provision) attempt(ctx workflow.Context, what string, f func(workflow.Context) error) {
 	if err := f(ctx); err != nil {
 		p.Note(ctx, "%s failed: %s", what, runbook.MessageOf(err))
-		return false
 	}
-	return true
 }
 
 // outcome describes in one sentence which resources are left.

@@ -44,7 +44,7 @@ func (r *remover) deleteUntilGone(ctx workflow.Context, id string) error {
 		}
 		r.setPhase(workflow.Now(ctx), id, m.Phase, runbook.MessageOf(err)+r.uncheckedAdvice(m))
 		consents := len(m.Lose)
-		seen, drains, pausable := r.Resumed, m.Drain, m.Reason == plan.ForChange && runbook.Since(ctx, runbook.Release1)
+		seen, drains, pausable := r.Resumed, m.Drain, m.Reason == plan.ForChange
 		_, err = runbook.Await(ctx, r.retryDelay(failures), "try again to delete "+m.Name, func() bool {
 			return r.Resumed > seen || drains && !m.Drain || pausable && m.Reason != plan.ForChange || len(m.Lose) > consents
 		})
@@ -96,7 +96,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if err != nil {
 		return err
 	}
-	if m.CloudID == "" && !m.Found || !r.ownsNode(m) { // after a takeover only the Node object may be left
+	if m.CloudID == "" && !m.Found || !r.ownsNode(m) { // of one that was found, only the Node object may be left
 		return nil
 	}
 	opts := r.Short("delete the Node object " + m.Name)

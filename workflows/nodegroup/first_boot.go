@@ -43,7 +43,7 @@ type firstBoot struct {
 // plane has signed its certificate.
 func (b *firstBoot) isSuspect(m *api.Member) bool {
 	switch {
-	case !b.mindsSilence, catalog.Of(b.in.Cloud).NoPowerControl, b.in.Standalone != nil, b.state.Paused != nil,
+	case catalog.Of(b.in.Cloud).NoPowerControl, b.in.Standalone != nil, b.state.Paused != nil,
 		m.Lease != nil, m.Found, m.Node, m.Boot.Answered:
 		return false
 	case b.in.Role == cluster.RoleWorker && b.beforeAPI():

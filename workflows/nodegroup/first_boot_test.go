@@ -39,7 +39,7 @@ type remedies struct {
 
 func newSilentGroup(role cluster.Role, boot api.FirstBoot) *silentGroup {
 	r := workers(0, 0, 3)
-	r.in.Role, r.mindsSilence = role, true
+	r.in.Role = role
 	m := r.addMember(began, api.GroupMember{Accepted: began})
 	create(r, m, began)
 	m.Address, m.Boot = "192.0.2.1", boot
@@ -101,7 +101,6 @@ func TestSilentMachinesThatAreLeftAlone(t *testing.T) {
 		"has answered":         {func(g *silentGroup) { g.m.Boot.Answered = true }, both},
 		"does not run":         {func(g *silentGroup) { g.m.CloudState = cloud.MachineStopped }, both},
 		"has no address":       {func(g *silentGroup) { g.m.Address = "" }, both},
-		"older release":        {func(g *silentGroup) { g.mindsSilence = false }, both},
 		"before the API":       {func(g *silentGroup) { g.in.BeforeAPI = true }, worker},
 		"after the API":        {func(g *silentGroup) { g.in.BeforeAPI, g.state.APISeen = true, began }, nil},
 		"nodes are unreadable": {func(g *silentGroup) { g.joins.nodesUnreadable = true }, worker},

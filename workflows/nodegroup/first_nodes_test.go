@@ -12,7 +12,7 @@ import (
 func TestFirstNodeIsNeverReady(t *testing.T) {
 	for _, otherIsReady := range []bool{true, false} {
 		in := api.GroupInput{Cluster: cluster.Ref{Name: "demo", UID: "u"}, Group: "workers", Role: cluster.RoleWorker, Target: 2, BeforeAPI: true}
-		r := newParts(&group{memberList: newMemberList(in, "seed"), isNew: true, mindsSilence: true})
+		r := newParts(&group{memberList: newMemberList(in, "seed"), isNew: true})
 		r.initMembers(began)
 		r.beginJoining(began)
 		for _, m := range r.state.Members {

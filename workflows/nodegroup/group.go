@@ -24,12 +24,8 @@ type group struct {
 	// adopting says that the group has restarted, and has not seen the nodes of its machines yet. It reports nothing until then: an
 	// operation would leave out members that seem to boot. lostTarget says that it has dropped its first target.
 	adopting, lostTarget bool
-	// takesOver says that the run takes the place of one of an older release.
-	takesOver bool
 	// requestApplied says that a request was applied since the memo was last written.
 	requestApplied bool
-	// mindsSilence is false in runs that began before runbook.Release1.
-	mindsSilence bool
 	// replacesFirstNodes is false in runs that began before runbook.Release3. There a first worker node that loses its machine fails.
 	replacesFirstNodes bool
 	// asksConsent is false in runs that began before runbook.Release3. There a removal by hand is the consent to any loss.

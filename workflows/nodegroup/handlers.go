@@ -32,7 +32,7 @@ func (r *run) registerHandlers(ctx workflow.Context) error {
 	}
 	for _, op := range ScaleOps {
 		err := handleUpdate(ctx, r, op, func(ctx workflow.Context, req api.ScaleRequest) (api.ScaleResult, error) {
-			out := r.requests.receive(ctx, op, withUpdateID(ctx, req), true)
+			out := r.requests.handleRequest(workflow.Now(ctx), op, withUpdateID(ctx, req), true)
 			// Write the memo in the same workflow task as the answer: without a worker,
 			// readers cannot see the effect of an update in the history.
 			r.limits.enforceMax()
@@ -153,9 +153,7 @@ func (r *run) handleScaleSignal(ctx workflow.Context, op string, req api.ScaleRe
 	case r.initialized:
 		r.requests.handleSignal(ctx, op, req)
 	case op == api.SignalResume:
-		if r.Resumed++; r.takesOver { // the pause of the former run is not known yet
-			r.state.Inbox = append(r.state.Inbox, api.QueuedRequest{Op: op, Request: req})
-		}
+		r.Resumed++
 	default:
 		r.state.Inbox = append(r.state.Inbox, api.QueuedRequest{Op: op, Request: req})
 	}

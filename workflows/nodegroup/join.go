@@ -110,7 +110,7 @@ func (w *joinWatch) advance(ctx workflow.Context, m *api.Member, f wire.MemberFa
 	switch {
 	case f.NodeReady:
 		w.handleNodeReady(workflow.Now(ctx), m)
-	case refused && runbook.Since(ctx, runbook.Release2):
+	case refused:
 		w.replacer.handleRefusal(workflow.Now(ctx), m, f.Refusal)
 	case f.State == cloud.MachineFailed && !m.Adopted:
 		err := runbook.Fail(fault.Internal, "the cloud says that the machine failed")

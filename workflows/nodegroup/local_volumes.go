@@ -114,7 +114,7 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 		s.Instance, s.Aliases, other = "", nil, s
 	} else if how.Any {
 		ready := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return !c.Ready })
-		last := g.mindsSilence && !m.NotReady.IsZero() && len(ready) == 1
+		last := !m.NotReady.IsZero() && len(ready) == 1
 		rest := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return g.member(c.ID).Spared != "" || last && c.Ready })
 		for _, id := range plan.MembersToRemove(rest, 1) {
 			other = g.member(id)

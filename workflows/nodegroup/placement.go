@@ -78,15 +78,8 @@ func (c *creator) placementStep(ctx workflow.Context, d *runbook.Caller, shard i
 // deletes those that are known, and here only creates without an answer are resolved.
 func (c *creator) deletePlacementGroups(ctx workflow.Context, whole bool) error {
 	shards := slices.DeleteFunc(slices.Clone(c.state.Shards), func(s *api.Shard) bool { return (s.ID == "" || whole) && !s.Evidence.Unanswered })
-	if runbook.Since(ctx, runbook.Release2) { // at the same time, so that they share their lists
-		return runbook.ForEach(ctx, "delete placement groups", maxParallelDeletes, shards, c.deletePlacementGroup)
-	}
-	for _, shard := range shards {
-		if err := c.deletePlacementGroup(ctx, shard); err != nil {
-			return err
-		}
-	}
-	return nil
+	// At the same time, so that they share their lists.
+	return runbook.ForEach(ctx, "delete placement groups", maxParallelDeletes, shards, c.deletePlacementGroup)
 }
 
 func (c *creator) deletePlacementGroup(ctx workflow.Context, shard *api.Shard) error {

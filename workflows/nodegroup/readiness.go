@@ -49,13 +49,13 @@ func (w *readiness) watchReadyNodes() {
 }
 
 // readNodes reads the ready nodes, and rests if they are unchanged and the monitor follows the group. It reports whether the next read is due
-// at once. In runs or on workers of older releases, Temporal repeats the read at the interval until it finds a change.
+// at once.
 func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 	nodes := w.readyNodeNames()
 	if len(nodes) == 0 {
 		return false
 	}
-	in := w.watchInput(ctx, nodes)
+	in := w.watchInput(nodes)
 	ctx, stop := workflow.WithCancel(ctx)
 	defer stop()
 	opts := w.Short("watch the ready nodes of " + w.in.Group)
@@ -84,7 +84,7 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 		if names := w.replaceEnding(workflow.Now(ctx), out.Ending); len(names) > 0 {
 			workflow.GetLogger(ctx).Info("the cloud takes back spot machines", "cluster", w.in.Cluster.Name, "group", w.in.Group, "nodes", names)
 		}
-	case in.Once && temporal.IsCanceledError(err): // the run ends, which says nothing about the nodes
+	case temporal.IsCanceledError(err): // the run ends, which says nothing about the nodes
 	case runbook.KindOf(err) != fault.NotYet && !runbook.Unserved(err):
 		w.nodeWatchFailures++
 		// An error counts as a Kubernetes API that cannot be read.
@@ -97,11 +97,10 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 	return false
 }
 
-func (w *readiness) watchInput(ctx workflow.Context, nodes []string) watch.WatchNodesInput {
+func (w *readiness) watchInput(nodes []string) watch.WatchNodesInput {
 	in := watch.WatchNodesInput{
 		Cluster: w.in.Cluster, Group: w.in.Group, Kube: w.kubeTarget(), Prefix: w.nodeNamePrefix(), Nodes: nodes,
 		Known: w.lastNodeStatus(nodes), Etcd: w.in.Role == cluster.RoleControlPlane && w.in.Standalone == nil,
-		Once: runbook.Since(ctx, runbook.Release1),
 	}
 	if in.Spot = w.spotMachines(nodes); in.Spot != nil || w.in.Cloud.HasPool() {
 		in.Cloud = w.in.Cloud
@@ -203,7 +202,7 @@ func (w *readiness) markNotReady(ctx workflow.Context, m *api.Member, why string
 // of the nodes has seen that, the watch reports no change.
 func (w *readiness) confirmNotReady(ctx workflow.Context, m *api.Member) {
 	watched := w.nodeStatus != nil && slices.Contains(w.nodeStatus.Down, strings.TrimPrefix(m.Name, w.nodeNamePrefix()))
-	if now := workflow.Now(ctx); !watched && now.Sub(m.NotReady) < 2*w.watchInterval() && runbook.Since(ctx, runbook.Release2) {
+	if now := workflow.Now(ctx); !watched && now.Sub(m.NotReady) < 2*w.watchInterval() {
 		w.compareSoon(now)
 	}
 }

@@ -65,7 +65,7 @@ func (r *replacer) replaceFirst(ctx workflow.Context, m *api.Member, err error) 
 // is not ready counts as the fault of its machine only if another of the group is ready.
 func (r *replacer) failFirst(now time.Time, m *api.Member, why *api.Failure) {
 	noneReady := r.findMember(func(o *api.Member) bool { return o.Phase == api.MemberReady }) == nil
-	if !r.mindsSilence || r.in.Role != cluster.RoleWorker || r.state.APISeen.IsZero() || m.Node && noneReady || m.Found {
+	if r.in.Role != cluster.RoleWorker || r.state.APISeen.IsZero() || m.Node && noneReady || m.Found {
 		r.failMember(now, m.ID, runbook.Fail(why.Kind, "%s", runbook.Advised{Text: withCauses(m, why.Message), Remedy: why.Remedy}))
 		return
 	}
@@ -168,9 +168,6 @@ func (r *replacer) keepUnansweredCreate(now time.Time, m *api.Member, err error)
 func (r *replacer) replaceMember(ctx workflow.Context, in temporalact.ReplaceInput) (temporalact.ReplaceResult, error) {
 	var out temporalact.ReplaceResult
 	m := r.member(in.Machine)
-	if m == nil && r.takesOver { // an operation that was taken over knows a leaving member only by its name
-		m = r.member(r.memberID(in.Machine))
-	}
 	switch {
 	case in.Ref.UID != "" && in.Ref.UID != r.in.Cluster.UID:
 		return out, runbook.Fail(fault.Conflict, "this is group %s of cluster %s with uid %s, not %s", r.in.Group, r.in.Cluster.Name, r.in.Cluster.UID,
@@ -215,8 +212,7 @@ func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in tempora
 		}
 		return temporalact.ReplaceResult{By: s.Name, Message: "already requested", InPlace: s.Retakes != ""}, nil
 	}
-	inPlace := in.InPlace && runbook.Since(ctx, runbook.Release2)
-	if inPlace {
+	if in.InPlace {
 		if err := r.mayReinstall(m); err != nil {
 			return out, err
 		}
@@ -227,10 +223,10 @@ func (r *replacer) replaceWorker(ctx workflow.Context, m *api.Member, in tempora
 	}
 	s := r.addSurgeMachine(workflow.Now(ctx), m)
 	s.ReplacesWith, s.Named, s.Reason, s.Lose = in.Drain, in.Named, reasonOf(in), in.Lose
-	if inPlace {
+	if in.InPlace {
 		s.Retakes, s.Note = m.ID, "will get the machine of "+m.Name+", which is reinstalled in place"
 	}
-	return temporalact.ReplaceResult{By: s.Name, Message: "added", InPlace: inPlace}, nil
+	return temporalact.ReplaceResult{By: s.Name, Message: "added", InPlace: in.InPlace}, nil
 }
 
 // amendRemoval applies a request for a replacement to the next attempt to delete a member that has left the target.

@@ -25,16 +25,16 @@ type reporter struct {
 
 // sparing reports whether the reports are kept short and few, since two histories store each: a group of worker nodes names the
 // members that have left instead of all that stay, and collects the changes of leases.
-func (p *reporter) sparing(ctx workflow.Context) bool {
-	return p.in.Role == cluster.RoleWorker && !p.state.Ending && runbook.Since(ctx, runbook.Release1)
+func (p *reporter) sparing() bool {
+	return p.in.Role == cluster.RoleWorker && !p.state.Ending
 }
 
 // isUrgent reports whether changes are sent without waiting for more.
-func (p *reporter) isUrgent(ctx workflow.Context) bool {
+func (p *reporter) isUrgent() bool {
 	if p.fullReportDue || p.forgot || p.state.Failure != nil {
 		return true
 	}
-	return p.samePhase() && (!p.sparing(ctx) || p.findMember(func(m *api.Member) bool { return m.Lease != nil }) == nil)
+	return p.samePhase() && (!p.sparing() || p.findMember(func(m *api.Member) bool { return m.Lease != nil }) == nil)
 }
 
 // takeLeft returns the ids of reported members that are deleted or being deleted, and forgets that they were reported.
@@ -56,7 +56,7 @@ func (p *reporter) report(ctx workflow.Context) {
 		p.updateDetails(ctx)
 		return
 	}
-	if p.forgot && !p.sparing(ctx) {
+	if p.forgot && !p.sparing() {
 		p.fullReportDue = true
 	}
 	r := p.nextReport()
@@ -65,7 +65,7 @@ func (p *reporter) report(ctx workflow.Context) {
 		return
 	}
 	pause := 2 * p.Timing().Poll
-	if wait := pause - workflow.Now(ctx).Sub(p.reportedAt); wait > 0 && !p.isUrgent(ctx) {
+	if wait := pause - workflow.Now(ctx).Sub(p.reportedAt); wait > 0 && !p.isUrgent() {
 		if !p.reportTimerRuns {
 			p.reportTimerRuns = true
 			workflow.GoNamed(ctx, "report", func(ctx workflow.Context) {

@@ -39,14 +39,6 @@ const maxStoredResults = 256
 // spec allows.
 const maxPerRequest = 500
 
-// receive applies a request as the release of the run does.
-func (q *requests) receive(ctx workflow.Context, op string, req api.ScaleRequest, asked bool) api.ScaleResult {
-	if req.Drain != nil && !runbook.Since(ctx, runbook.Release1) {
-		req.Drain = req.Drain.Settings().Request() // what it leaves out has the default
-	}
-	return q.handleRequest(workflow.Now(ctx), op, req, asked)
-}
-
 // handleRequest applies one request, whether it came as a signal or an update. asked says that the
 // sender waits for the answer. It never yields.
 func (q *requests) handleRequest(now time.Time, op string, req api.ScaleRequest, asked bool) api.ScaleResult {
@@ -63,7 +55,7 @@ func (q *requests) handleRequest(now time.Time, op string, req api.ScaleRequest,
 // handleSignal applies a request that came as a signal. A group with max 0 does not scale, and enforceMax leaves it alone, so there
 // an increase is refused as an update would be.
 func (q *requests) handleSignal(ctx workflow.Context, op string, req api.ScaleRequest) {
-	q.receive(ctx, op, req, op == api.SignalIncreaseSize && q.in.Max == 0)
+	q.handleRequest(workflow.Now(ctx), op, req, op == api.SignalIncreaseSize && q.in.Max == 0)
 }
 
 // applyOnce applies a request and stores the result for repetitions, which get it without an effect. A

@@ -17,11 +17,11 @@ import (
 // opRestart stands among a group's requests for a reset, or a start by hand.
 const opRestart = "restart"
 
-// restart replaces the input of a group that was reset, started by hand or taken over, which may be out of date. A group of a
+// restart replaces the input of a group that was reset or started by hand, which may be out of date. A group of a
 // cluster takes its settings and its pause from the record, and ends if that does not have the group. Its machines are adopted afterwards.
 func (r *run) restart(ctx workflow.Context) error {
 	reset := workflow.GetInfo(ctx).ContinuedExecutionRunID != ""
-	if !reset && !r.takesOver && (r.in.Standalone != nil || !runbook.StartedByHand(ctx)) {
+	if !reset && (r.in.Standalone != nil || !runbook.StartedByHand(ctx)) {
 		return nil
 	}
 	r.adopting = true
@@ -29,9 +29,6 @@ func (r *run) restart(ctx workflow.Context) error {
 	if reset {
 		how = "reset"
 		_ = workflow.UpsertMemo(ctx, map[string]any{api.MemoState: nil, api.MemoFacts: nil}) // they are those of the point of the reset
-	}
-	if r.takesOver {
-		how = "taken over"
 	}
 	if r.in.Standalone != nil {
 		settings = "the input of the run that was reset"
@@ -49,9 +46,6 @@ func (r *run) restart(ctx workflow.Context) error {
 		}
 		r.waitAfterStartFailure(ctx, err)
 	}
-	if r.takesOver { // it keeps the requests
-		return nil
-	}
 	r.applyOnce(workflow.Now(ctx), opRestart, workflow.GetInfo(ctx).OriginalRunID, func(string) (string, error) {
 		return "the workflow was " + how + ": its settings are those of " + settings + ", its machines those that exist; earlier requests are dropped", nil
 	})
@@ -62,7 +56,7 @@ func (r *run) restart(ctx workflow.Context) error {
 // of an operation that was cut off.
 func (r *run) pauseIfHealedBelowMin(ctx workflow.Context) {
 	info := workflow.GetInfo(ctx)
-	healed := info.Memo.GetFields()[api.MemoHealed] != nil && info.ContinuedExecutionRunID == "" && !r.takesOver
+	healed := info.Memo.GetFields()[api.MemoHealed] != nil && info.ContinuedExecutionRunID == ""
 	if healed && r.in.Role == cluster.RoleWorker && r.state.Paused == nil && !r.state.Ending && r.targetSize() < r.in.Min {
 		r.state.Paused = &api.PauseStatus{Since: workflow.Now(ctx), Reason: "it was started again with fewer machines than its min"}
 	}
@@ -71,7 +65,7 @@ func (r *run) pauseIfHealedBelowMin(ctx workflow.Context) {
 // findCutOffRestore connects adopted control planes as a restore had them, if none of the recorded ones runs and there are others. Repair
 // then starts no old one, whose etcd is another, and the next restore continues with the new ones.
 func (r *run) findCutOffRestore(ctx workflow.Context) {
-	if r.in.Role != cluster.RoleControlPlane || r.in.Standalone != nil || r.in.BeforeAPI || r.takesOver || r.state.Ending || len(r.state.Members) == 0 ||
+	if r.in.Role != cluster.RoleControlPlane || r.in.Standalone != nil || r.in.BeforeAPI || r.state.Ending || len(r.state.Members) == 0 ||
 		!runbook.Since(ctx, runbook.Release3) {
 		return
 	}
@@ -126,7 +120,7 @@ func (r *run) readRecord(ctx workflow.Context) (gone string, err error) {
 	r.in = all[slices.IndexFunc(all, func(in api.GroupInput) bool { return in.Group == r.in.Group })]
 	if rec.Phase == cluster.PhaseReady {
 		r.in.Target, r.lostTarget, r.state.Settled = 0, true, true
-		if p, paused := rec.Temporal.Paused[cluster.GroupID(ref.Name, r.in.Group)]; paused && !r.takesOver {
+		if p, paused := rec.Temporal.Paused[cluster.GroupID(ref.Name, r.in.Group)]; paused {
 			r.state.Paused = &api.PauseStatus{Since: p.Since, Reason: p.Reason, By: p.By}
 		}
 	} else { // a creation or recovery waits for the first machines

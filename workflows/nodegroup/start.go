@@ -13,8 +13,7 @@ import (
 )
 
 // start finds the settings and the machines of a group that has no state.
-func (r *run) start(ctx workflow.Context, former *formerRun) error {
-	r.takesOver = former != nil
+func (r *run) start(ctx workflow.Context) error {
 	if err := r.restart(ctx); err != nil {
 		return err
 	}
@@ -22,9 +21,6 @@ func (r *run) start(ctx workflow.Context, former *formerRun) error {
 	r.adoptMachines(ctx)
 	r.pauseIfHealedBelowMin(ctx)
 	r.findCutOffRestore(ctx)
-	if r.takesOver {
-		takeover{r, former}.inherit(ctx)
-	}
 	return nil
 }
 
@@ -70,10 +66,7 @@ func (r *run) adoptMachines(ctx workflow.Context) {
 		list, err := r.listMachines(ctx)
 		if err == nil {
 			r.state.Failure, r.adopted = nil, true
-			if runbook.Since(ctx, runbook.Release2) {
-				list = withoutFailedDuplicates(list)
-			}
-			r.addExistingMachines(workflow.Now(ctx), list)
+			r.addExistingMachines(workflow.Now(ctx), withoutFailedDuplicates(list))
 			return
 		}
 		r.waitAfterStartFailure(ctx, err)

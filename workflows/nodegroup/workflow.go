@@ -21,12 +21,8 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 	}
 	// Cancellation is ignored: without the workflow nothing would manage or delete the machines.
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
-	former := formerOf(ctx, &in)
 	r := newRun(ctx, in)
-	runbook.BarOlderWorkers(ctx, changeScaling)
-	workflow.GetVersion(ctx, changeOldest, 1, 1)
-	r.mindsSilence, r.asksConsent = runbook.Since(ctx, runbook.Release1), runbook.Since(ctx, runbook.Release3)
-	r.replacesFirstNodes = runbook.Since(ctx, runbook.Release3)
+	r.replacesFirstNodes, r.asksConsent = runbook.Since(ctx, runbook.Release3), runbook.Since(ctx, runbook.Release3)
 	if err := r.registerHandlers(ctx); err != nil {
 		return err
 	}
@@ -35,7 +31,7 @@ func ScaleNodeGroup(ctx workflow.Context, in api.GroupInput) error {
 		api.AttrCluster.ValueSet(in.Cluster.Name), api.AttrCloud.ValueSet(in.Cloud.Provider), api.AttrKind.ValueSet("group"))
 	if in.State != nil {
 		r.openAccount(ctx)
-	} else if err := r.start(ctx, former); err != nil {
+	} else if err := r.start(ctx); err != nil {
 		return err
 	}
 	r.applyQueuedRequests(ctx)

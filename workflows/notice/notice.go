@@ -48,7 +48,7 @@ func SendNotices(ctx workflow.Context, in api.SendNoticesInput) (api.SendNotices
 		if err != nil {
 			return api.SendNoticesResult{}, err
 		}
-		s.unread = to.Unread != "" && workflow.GetVersion(ctx, changeWithoutStore, workflow.DefaultVersion, 1) >= 1
+		s.unread = to.Unread != ""
 		if !s.unread {
 			s.takeLeave(ctx, to.Receivers)
 		}

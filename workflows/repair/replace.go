@@ -104,7 +104,7 @@ func (p *replacement) runbook(ctx workflow.Context) error {
 
 // warnOfFaults adds to the result which volumes the new node of a pool cannot use. The replacement is done all the same.
 func (p *replacement) warnOfFaults(ctx workflow.Context) {
-	if p.result.By == "" || !catalog.Of(p.record.Spec.Cloud).Resets || !runbook.Since(ctx, runbook.Release2) {
+	if p.result.By == "" || !catalog.Of(p.record.Spec.Cloud).Resets {
 		return
 	}
 	in := cloudact.FindMachineFaultsInput{Ref: p.Ref(), Cloud: p.record.Spec.Cloud, Node: p.result.By}
@@ -273,7 +273,7 @@ func (p *replacement) removeEtcdMember(ctx workflow.Context) error {
 
 // leaveEtcd is not cancelled between the endpoint and etcd.
 func (p *replacement) leaveEtcd(ctx workflow.Context, x *runbook.Disruption, in etcdact.RemoveEtcdMemberInput) error {
-	if runbook.Since(ctx, runbook.Release2) && ctx.Err() == nil {
+	if ctx.Err() == nil {
 		ctx, _ = workflow.NewDisconnectedContext(ctx)
 	}
 	err := p.controlPlanes().RemoveFromEtcd(ctx, x, "remove "+p.old.Name+" from etcd", p.old.MachineID, in)

@@ -26,11 +26,9 @@ func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruptio
 	if m, _ := p.FindMember(p.old.MachineID); p.isMember && !m.HasNoMachine() {
 		in.Volumes = p.volumeCheck(m)
 	}
-	if runbook.Since(ctx, runbook.Release2) {
-		etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.AEtcd.PrepareEtcdRemoval, in)
-		if err != nil || etcd.ReadOnly {
-			return etcd.ReadOnly, err
-		}
+	etcd, err := runbook.Call(ctx, &p.Caller, p.Waiting("check that etcd can spare "+in.Name, p.Timing().Bootstrap), runbook.AEtcd.PrepareEtcdRemoval, in)
+	if err != nil || etcd.ReadOnly {
+		return etcd.ReadOnly, err
 	}
 	return false, p.drainControlPlane(ctx, x, in.Nodes)
 }
@@ -39,11 +37,11 @@ func (p *replacement) drainIfWritable(ctx workflow.Context, x *runbook.Disruptio
 // keep etcd short of a member. It is not drained either while too few others answer for etcd to let it go.
 func (p *replacement) drainControlPlane(ctx workflow.Context, x *runbook.Disruption, nodes []wire.UpgradeTarget) error {
 	m, _ := p.FindMember(p.old.MachineID)
-	if !p.isMember || !runbook.Ready(m) || !runbook.Since(ctx, runbook.Release1) {
+	if !p.isMember || !runbook.Ready(m) {
 		return nil
 	}
 	seen, err := p.ObserveNodes(ctx, p.Short("read the state of the control planes"),
-		talosact.ObserveNodesInput{Ref: p.Ref(), Nodes: nodes, Leases: runbook.Since(ctx, runbook.Release2)})
+		talosact.ObserveNodesInput{Ref: p.Ref(), Nodes: nodes, Leases: true})
 	if err != nil {
 		return err
 	}

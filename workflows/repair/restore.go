@@ -42,7 +42,6 @@ const (
 // end the record names the old machines, so that a repetition finds their replacements. With kine
 // the snapshot is optional; see kineRestoration and replicaRestoration.
 func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResult, error) {
-	runbook.BarOlderWorkers(ctx, changeKeepOld) // they would delete the old control planes first
 	s := &restoration{in: in, keepsOld: true}
 	steps := []runbook.Phase{
 		{Name: stepOpen, Do: func(ctx workflow.Context) error { return openAndAdmit(ctx, s) }},
@@ -51,6 +50,7 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		{Name: "new control plane machines", Do: s.machines},
 		{Name: "endpoint members", Do: s.syncEndpoint},
 		{Name: "machine API", Do: s.waitMachineAPIs},
+		{Name: stepProtect, Do: s.protect},
 		{Name: stepRestore, Do: s.restoreEtcd},
 		{Name: "Kubernetes API", Do: s.waitKubernetes},
 		{Name: stepVoteAll, Do: s.waitVoters},
@@ -60,10 +60,6 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 		{Name: stepRejoin, Do: s.rejoin},
 		{Name: "record the control planes", Do: s.recordControlPlanes},
 		{Name: stepReapply, Do: s.reapply},
-	}
-	if runbook.Since(ctx, runbook.Release1) {
-		at := slices.IndexFunc(steps, func(p runbook.Phase) bool { return p.Name == stepRestore })
-		steps = slices.Insert(steps, at, runbook.Phase{Name: stepProtect, Do: s.protect})
 	}
 	if err := s.begin(ctx, api.TypeRestoreCluster, in.Cluster, "", in.Problem, steps); err != nil {
 		return api.RestoreResult{}, err
@@ -81,10 +77,6 @@ func RestoreCluster(ctx workflow.Context, in api.RestoreInput) (api.RestoreResul
 
 // run takes the steps, of which the first one tells the datastore.
 func (s *restoration) run(ctx workflow.Context, steps []runbook.Phase) error {
-	unnamed := runbook.Fail(fault.Invalid, "snapshot.key: is required for a cluster with etcd, the store key of a snapshot")
-	if s.in.Snapshot.Key == "" && !runbook.Since(ctx, runbook.Release1) {
-		return unnamed
-	}
 	switch err := s.Sequential(ctx, steps[:1]); {
 	case err != nil:
 		return err
@@ -93,7 +85,7 @@ func (s *restoration) run(ctx workflow.Context, steps []runbook.Phase) error {
 	case s.Spec.HasDatabase():
 		return (&kineRestoration{restoration: s}).run(ctx, steps[1:])
 	case s.in.Snapshot.Key == "":
-		return unnamed
+		return runbook.Fail(fault.Invalid, "snapshot.key: is required for a cluster with etcd, the store key of a snapshot")
 	}
 	if runbook.Since(ctx, runbook.Release3) {
 		steps = append(steps, runbook.Phase{Name: stepSaveAgain, Do: s.saveAgain})

@@ -49,7 +49,7 @@ func (s *restoration) proveLost(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	in.MayBeCorrupt = runbook.Since(ctx, runbook.Release2)
+	in.MayBeCorrupt = true
 	loss, err := runbook.Call(ctx, &s.Caller, s.Waiting(stepConfirm, s.Timing().Bootstrap), runbook.AEtcd.ProveEtcdLost, in)
 	if err != nil {
 		return err

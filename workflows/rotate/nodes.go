@@ -75,7 +75,7 @@ func forNodes(ctx workflow.Context, role cluster.Role, nodes []wire.UpgradeTarge
 	if role == cluster.RoleControlPlane {
 		parallel = 1
 	}
-	if len(nodes) > 1 && workflow.GetVersion(ctx, changeOneFirst, workflow.DefaultVersion, 1) >= 1 {
+	if len(nodes) > 1 {
 		if err := f(ctx, nodes[0]); err != nil {
 			return err
 		}

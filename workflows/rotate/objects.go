@@ -80,7 +80,7 @@ func (o objects) encrypt(ctx workflow.Context) error {
 // revoke removes the old secret from the objects of the cluster that still accept it.
 func (o objects) revoke(ctx workflow.Context) error {
 	inObjects := []cluster.SecretName{cluster.KubernetesCA, cluster.AggregatorCA, cluster.BootstrapToken}
-	if !slices.Contains(inObjects, o.secret) || workflow.GetVersion(ctx, changeRevoke, workflow.DefaultVersion, 1) < 1 {
+	if !slices.Contains(inObjects, o.secret) {
 		return nil
 	}
 	what := "revoke the old " + string(o.secret)

@@ -19,7 +19,7 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 	ofWorkers := slices.DeleteFunc(slices.Clone(r.left), func(name cluster.SecretName) bool {
 		return !slices.ContainsFunc(rotationplan.RotationSteps(name), func(s rotationplan.RotationStep) bool { return s.Role == cluster.RoleWorker })
 	})
-	if r.in.State != nil || len(ofWorkers) == 0 || workflow.GetVersion(ctx, changeOtherNodes, workflow.DefaultVersion, 1) < 1 {
+	if r.in.State != nil || len(ofWorkers) == 0 {
 		return nil
 	}
 	begun := r.record.Rotation != nil && slices.Equal(ofWorkers, []cluster.SecretName{r.record.Rotation.Secret})
@@ -46,7 +46,7 @@ func (r *rotation) checkOtherNodes(ctx workflow.Context) error {
 		return nil
 	})
 	r.result.OtherNodes = out.Nodes
-	if len(out.Unlisted) > 0 { // no older history has any
+	if len(out.Unlisted) > 0 {
 		return runbook.Fail(fault.Invalid, "the pool lacks %s, which is still a node of the cluster; replace it, or put its entry back and run: %s",
 			out.Unlisted[0], remedy.ApplyEdited(remedy.File))
 	}

@@ -5,7 +5,6 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/api"
@@ -30,8 +29,8 @@ func (p *pauses) disruption() *runbook.Disruption {
 func (p *pauses) holds() bool { return p.last != nil && p.book.Resumed == p.resumed }
 
 // inherit pauses the rotation if the cluster's changes are paused. A resume ends only the pause of the rotation.
-func (p *pauses) inherit(ctx workflow.Context, recorded cluster.Pause) {
-	if recorded.Active() && !p.holds() && runbook.Since(ctx, runbook.Release1) {
+func (p *pauses) inherit(recorded cluster.Pause) {
+	if recorded.Active() && !p.holds() {
 		p.last, p.resumed = api.PauseOf(recorded), p.book.Resumed
 	}
 }
@@ -59,11 +58,8 @@ func (p *pauses) interrupt(ctx workflow.Context, work func(workflow.Context) err
 // handle takes pause as a signal and as an update.
 func (p *pauses) handle(ctx workflow.Context) error {
 	validate := func(workflow.Context, api.UpgradeRequest) error {
-		switch name := p.book.Ref().Name; {
-		case !runbook.Since(ctx, runbook.Release1):
-			return runbook.Fail(fault.Conflict, "an older release has begun this rotation, which cannot be paused; stop it with: %s", remedy.Cancel(name))
-		case p.holds():
-			return runbook.Fail(fault.Conflict, "the rotation of %s is paused already", name)
+		if p.holds() {
+			return runbook.Fail(fault.Conflict, "the rotation of %s is paused already", p.book.Ref().Name)
 		}
 		return nil
 	}

@@ -14,12 +14,8 @@ import (
 
 // restartClients restarts what may still trust only the old authority, one tier after the other.
 func (o objects) restartClients(ctx workflow.Context) error {
-	tiers := []cluster.ClientTier{""}
-	if workflow.GetVersion(ctx, changeTiers, workflow.DefaultVersion, 1) >= 1 {
-		tiers = []cluster.ClientTier{cluster.TierNetwork, cluster.TierDNS, cluster.TierOthers}
-	}
 	o.result.Restarted = nil
-	for _, tier := range tiers {
+	for _, tier := range []cluster.ClientTier{cluster.TierNetwork, cluster.TierDNS, cluster.TierOthers} {
 		if err := o.restartOrBlock(ctx, tier); err != nil {
 			return err
 		}
@@ -30,11 +26,7 @@ func (o objects) restartClients(ctx workflow.Context) error {
 // restartOrBlock waits for a person when disruption budgets have let no workload restart for a whole deadline. The old secret is still accepted then.
 func (o objects) restartOrBlock(ctx workflow.Context, tier cluster.ClientTier) error {
 	var done []cluster.WorkloadRef
-	restart := func(ctx workflow.Context) error { return o.restartTier(ctx, tier, &done) }
-	if !runbook.Since(ctx, runbook.Release1) {
-		return restart(ctx)
-	}
-	return o.RetryWhenResumed(ctx, "restart workloads", restart)
+	return o.RetryWhenResumed(ctx, "restart workloads", func(ctx workflow.Context) error { return o.restartTier(ctx, tier, &done) })
 }
 
 // pauseNotice is the time within which a pause reaches the restarts: an activity learns of its cancellation by a heartbeat.
@@ -48,7 +40,7 @@ func (o objects) restartTier(ctx workflow.Context, tier cluster.ClientTier, done
 	var out rotate.RestartClientsResult
 	err := o.pauses.interrupt(ctx, func(ctx workflow.Context) (err error) {
 		out, err = runbook.CallDisruptive(ctx, o.pauses.disruption(), opts, runbook.ARotations.RestartClients,
-			rotate.RestartClientsInput{RotationInput: o.id, Tier: tier, InParts: runbook.Since(ctx, runbook.Release1), Done: *done})
+			rotate.RestartClientsInput{RotationInput: o.id, Tier: tier, Done: *done})
 		return err
 	})
 	if err != nil {

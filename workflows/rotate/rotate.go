@@ -202,7 +202,7 @@ func (r *rotation) conflictIsFinal(summary string) workflow.ActivityOptions {
 
 // prepare waits for the end of a pause while a cancellation still leaves nothing unfinished, and then stores a snapshot.
 func (r *rotation) prepare(ctx workflow.Context) error {
-	r.pauses.inherit(ctx, r.record.Pause)
+	r.pauses.inherit(r.record.Pause)
 	if err := r.pauses.disruption().AwaitTurn(ctx); err != nil {
 		return err
 	}
@@ -256,11 +256,7 @@ func (r *rotation) cloudCredential(ctx workflow.Context) error {
 
 // lastSnapshot only notes a failure. Everything is replaced by then, and a failed run would have people replace it once more.
 func (r *rotation) lastSnapshot(ctx workflow.Context) error {
-	store := r.snapshot
-	if workflow.GetVersion(ctx, changeBackUp, workflow.DefaultVersion, 1) >= 1 {
-		store = r.backUp
-	}
-	if err := store(ctx); err != nil && ctx.Err() == nil {
+	if err := r.backUp(ctx); err != nil && ctx.Err() == nil {
 		r.Note(ctx, "there is no snapshot of etcd with the new secrets: %s; take one with: %s", runbook.MessageOf(err), remedy.Backup(r.in.Cluster))
 	}
 	return ctx.Err()

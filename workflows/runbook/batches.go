@@ -17,9 +17,9 @@ import (
 // Temporal refuses a payload of more than 2 MB.
 const NodesPerCall = 100
 
-// batches splits a list for several calls. An empty list is one batch, and so is any in a run from before Release1.
-func batches[T any](ctx workflow.Context, all []T) (out [][]T) {
-	for len(all) > NodesPerCall && Since(ctx, Release1) {
+// batches splits a list for several calls. An empty list is one batch.
+func batches[T any](all []T) (out [][]T) {
+	for len(all) > NodesPerCall {
 		out, all = append(out, all[:NodesPerCall]), all[NodesPerCall:]
 	}
 	return append(out, all)
@@ -28,7 +28,7 @@ func batches[T any](ctx workflow.Context, all []T) (out [][]T) {
 // ObserveNodes calls that activity for any number of nodes, one batch after the other. Unseen may concern only some of them.
 func (d *Caller) ObserveNodes(ctx workflow.Context, opts workflow.ActivityOptions, in talosact.ObserveNodesInput) (talosact.ObserveNodesResult, error) {
 	var all talosact.ObserveNodesResult
-	for _, in.Nodes = range batches(ctx, in.Nodes) {
+	for _, in.Nodes = range batches(in.Nodes) {
 		out, err := Call(ctx, d, opts, ATalos.ObserveNodes, in)
 		if err != nil {
 			return talosact.ObserveNodesResult{}, err
@@ -40,7 +40,7 @@ func (d *Caller) ObserveNodes(ctx workflow.Context, opts workflow.ActivityOption
 
 // CheckUpgrade calls that activity for any number of nodes. The first batch has the control planes, and the checks of the whole cluster.
 func (d *Caller) CheckUpgrade(ctx workflow.Context, opts workflow.ActivityOptions, in preflight.CheckUpgradeInput) (preflight.CheckUpgradeResult, error) {
-	nodes, drained := batches(ctx, controlPlanesFirst(in.Nodes)), batches(ctx, slices.Compact(slices.Sorted(slices.Values(in.Drained))))
+	nodes, drained := batches(controlPlanesFirst(in.Nodes)), batches(slices.Compact(slices.Sorted(slices.Values(in.Drained))))
 	calls := max(len(nodes), len(drained))
 	if calls == 1 {
 		return Call(ctx, d, opts, APreflight.CheckUpgrade, in)

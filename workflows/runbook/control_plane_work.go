@@ -32,9 +32,6 @@ func (c ControlPlanes) NotWorking(ctx workflow.Context) string {
 }
 
 func (c ControlPlanes) waitWorking(ctx workflow.Context, m api.MemberStatus, limit time.Duration) error {
-	if !Since(ctx, Release2) {
-		return nil
-	}
 	return Do(ctx, &c.Caller, c.Waiting("control plane "+m.Name, limit), AKube.WaitGates,
 		kubeact.GatesInput{Ref: c.Ref(), Node: m.Name, Target: TargetOf(m)})
 }

@@ -176,7 +176,7 @@ func (c ControlPlanes) WaitVoters(ctx workflow.Context, stable time.Duration) (e
 // fails requests but passes the load balancer's check. If etcd or the endpoint cannot spare it, or a limit keeps it, the endpoint forwards to it again.
 func (c ControlPlanes) RemoveFromEtcd(ctx workflow.Context, x *Disruption, summary, id string, in etcdact.RemoveEtcdMemberInput) error {
 	rest := ControlPlanes{Runbook: c.Runbook, Without: append(slices.Clone(c.Without), id)}
-	withdraws := Since(ctx, Release2) && len(rest.Members()) > 0
+	withdraws := len(rest.Members()) > 0
 	var err error
 	if withdraws {
 		final := x.final

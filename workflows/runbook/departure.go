@@ -17,14 +17,14 @@ const departureAttempts = 3
 // Departed returns which of some nodes have left the cluster, according to their groups and the cloud. Control planes never
 // count: etcd still has their members.
 func (d *Caller) Departed(ctx workflow.Context, ref cluster.Ref, nodes []wire.UpgradeTarget) watch.FindDepartedResult {
-	if nodes = mayDepart(ctx, nodes); len(nodes) == 0 || ctx.Err() != nil {
+	if nodes = mayDepart(nodes); len(nodes) == 0 || ctx.Err() != nil {
 		return watch.FindDepartedResult{}
 	}
 	own := &Caller{CloudContext: d.CloudContext} // a refused credential blocks nothing here
 	opts := own.Short("check whether nodes have left the cluster")
 	opts.RetryPolicy.MaximumAttempts, opts.WaitForCancellation = departureAttempts, false
 	var all watch.FindDepartedResult
-	for _, some := range batches(ctx, nodes) {
+	for _, some := range batches(nodes) {
 		out, err := Call(ctx, own, opts, AWatch.FindDeparted, watch.FindDepartedInput{Ref: ref, Nodes: some})
 		if err != nil && ctx.Err() == nil {
 			workflow.GetLogger(ctx).Warn("it is not known whether nodes have left", "cluster", ref.Name, "error", MessageOf(err))
@@ -34,10 +34,7 @@ func (d *Caller) Departed(ctx workflow.Context, ref cluster.Ref, nodes []wire.Up
 	return all
 }
 
-func mayDepart(ctx workflow.Context, nodes []wire.UpgradeTarget) []wire.UpgradeTarget {
-	if !Since(ctx, Release1) {
-		return nil
-	}
+func mayDepart(nodes []wire.UpgradeTarget) []wire.UpgradeTarget {
 	return slices.DeleteFunc(slices.Clone(nodes), func(t wire.UpgradeTarget) bool { return t.Role != cluster.RoleWorker })
 }
 
@@ -64,7 +61,7 @@ const checksPerWait = 8
 // Watch runs work, and cancels it when a node has left. It reports whether the work has failed or was cancelled with a node that
 // has left; the error is nil then.
 func (d *Departure) Watch(ctx workflow.Context, work func(workflow.Context) error) (left bool, err error) {
-	if len(mayDepart(ctx, d.Nodes)) == 0 {
+	if len(mayDepart(d.Nodes)) == 0 {
 		return false, work(ctx)
 	}
 	workCtx, stop := workflow.WithCancel(ctx)

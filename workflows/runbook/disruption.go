@@ -135,9 +135,9 @@ func (x *Disruption) call(ctx workflow.Context, opts workflow.ActivityOptions, a
 type deletion struct{}
 
 // admit lets a step with this input pass when the limits of the reason allow it. A window that closes does not keep a drained node, but a
-// pause does. Runs of older releases wait only where they call AwaitTurn.
+// pause does.
 func (x *Disruption) admit(ctx workflow.Context, step any) error {
-	if x.final || !Since(ctx, Release1) {
+	if x.final {
 		return nil
 	}
 	binding, deletes := x.reason.Limits(), deletesMachines(step)

@@ -14,8 +14,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// refusalOf starts a workflow of a release with an input, and sends it a signal. It returns why either was refused.
-func refusalOf[T any](t *testing.T, r Release, input, signal string) (out string) {
+// refusalOf starts a workflow with an input, and sends it a signal. It returns why either was refused.
+func refusalOf[T any](t *testing.T, input, signal string) (out string) {
 	synctest.Test(t, func(*testing.T) {
 		env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
 		env.RegisterWorkflowWithOptions(Receiving(func(ctx workflow.Context, in T) (int, error) {
@@ -32,7 +32,6 @@ func refusalOf[T any](t *testing.T, r Release, input, signal string) (out string
 			}
 			return 0, err
 		}, "signal"), workflow.RegisterOptions{Name: "run"})
-		env.OnGetVersion(changeRelease, workflow.DefaultVersion, workflow.Version(thisRelease)).Return(workflow.Version(r))
 		env.RegisterDelayedCallback(func() { env.SignalWorkflow("signal", json.RawMessage(signal)) }, time.Second)
 		if env.ExecuteWorkflow("run", json.RawMessage(input)); env.GetWorkflowError() != nil {
 			out = fmt.Sprint(env.GetWorkflowError())
@@ -41,9 +40,9 @@ func refusalOf[T any](t *testing.T, r Release, input, signal string) (out string
 	return out
 }
 
-func TestOnlyNewRunsRefuseWhatWouldBeDropped(t *testing.T) {
+func TestRunsRefuseWhatWouldBeDropped(t *testing.T) {
 	for _, tc := range []struct {
-		run           func(*testing.T, Release, string, string) string
+		run           func(*testing.T, string, string) string
 		payload, want string
 	}{
 		{refusalOf[api.ProvisionInput], `{"spec": {"backup": {"keep": {"daily:14": null}}}}`, "spec.backup.keep.daily (line 1): has its value in its name"},
@@ -53,10 +52,8 @@ func TestOnlyNewRunsRefuseWhatWouldBeDropped(t *testing.T) {
 		{refusalOf[api.ProvisionInput], `{"status": {}, "spec": {"controlPlane": {"tags": {"Name": "a", "name": "b"}}}}`, ""},
 	} {
 		for _, sent := range [][2]string{{tc.payload, "{}"}, {"{}", tc.payload}} {
-			for r, want := range map[Release]string{Release1: "", Release2: tc.want} {
-				if got := tc.run(t, r, sent[0], sent[1]); !strings.Contains(got, want) || (got == "") != (want == "") {
-					t.Errorf("%s in release %d: got %q, want %q", sent, r, got, want)
-				}
+			if got := tc.run(t, sent[0], sent[1]); !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") {
+				t.Errorf("%s: got %q, want %q", sent, got, tc.want)
 			}
 		}
 	}

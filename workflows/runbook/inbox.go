@@ -22,7 +22,7 @@ type Inbox struct {
 	refused []api.RefusedSignal
 	// Refusals counts those of this run.
 	Refusals int
-	// byClient says that neither a workflow nor a takeover has started this run.
+	// byClient says that no workflow has started this run.
 	byClient bool
 }
 
@@ -52,8 +52,7 @@ func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset
 		var none Out
 		ctx = learnRelease(ctx, thisRelease)
 		info := workflow.GetInfo(ctx)
-		_, takenOver := TakenOver(ctx)
-		b := &Inbox{signals: signals, byClient: info.ParentWorkflowExecution == nil && info.ContinuedExecutionRunID == "" && !takenOver}
+		b := &Inbox{signals: signals, byClient: info.ParentWorkflowExecution == nil && info.ContinuedExecutionRunID == ""}
 		ctx = workflow.WithValue(workflow.WithValue(ctx, inboxKey{}, b), waitsKey{}, &Waits{})
 		in, problem := api.DecodeInput[In](input, startedByIchor(ctx))
 		if info.ContinuedExecutionRunID != "" {
@@ -62,7 +61,7 @@ func receiving[In, Out any](run func(workflow.Context, In) (Out, error), onReset
 			problem = "it must be one JSON object, not several"
 		}
 		if problem == "" && !startedByIchor(ctx) {
-			problem = dropped[In](ctx, input)
+			problem = api.Dropped[In](input)
 		}
 		if problem != "" {
 			return none, Fail(fault.Invalid, "the input of %s is not valid: %s; nothing was changed", info.WorkflowType.Name, problem)
@@ -102,12 +101,9 @@ func ReceivingGroup(run func(workflow.Context, api.GroupInput) error, signals ..
 	}
 }
 
-// startedByIchor reports whether a worker has written the input, which may be of another release: for a child, a schedule, a takeover
+// startedByIchor reports whether a worker has written the input, which may be of another release: for a child, a schedule
 // or the next run. A deletion is started so only by other tools.
 func startedByIchor(ctx workflow.Context) bool {
-	if _, ok := TakenOver(ctx); ok {
-		return true
-	}
 	info := workflow.GetInfo(ctx)
 	scheduled := workflow.GetTypedSearchAttributes(ctx).ContainsKey(temporal.NewSearchAttributeKeyKeyword("TemporalScheduledById"))
 	return info.WorkflowType.Name != api.TypeDeleteCluster && (scheduled || info.ParentWorkflowExecution != nil || info.ContinuedExecutionRunID != "")

@@ -13,18 +13,10 @@ import (
 // readSignal returns the message of a signal, or false if it is refused.
 func readSignal[T any](ctx workflow.Context, signal string, payload converter.RawValue) (T, bool) {
 	message, problem := api.Decode[T](payload, false)
-	if problem = cmp.Or(problem, dropped[T](ctx, payload)); problem != "" {
+	if problem = cmp.Or(problem, api.Dropped[T](payload)); problem != "" {
 		InboxOf(ctx).Refuse(ctx, signal, api.EnvelopeOf(payload).RequestID, problem)
 	}
 	return message, problem == ""
-}
-
-// dropped is api.Dropped, except in the runs of releases that accepted such payloads.
-func dropped[T any](ctx workflow.Context, payload converter.RawValue) string {
-	if problem := api.Dropped[T](payload); problem != "" && Since(ctx, Release2) {
-		return problem
-	}
-	return ""
 }
 
 // OnSignal calls apply for every message of a signal that is understood, in a coroutine.

@@ -9,11 +9,8 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// PrepareReplacement finds out where the next machine of a node on a pool comes from. Runs of earlier releases count on a free one.
+// PrepareReplacement finds out where the next machine of a node on a pool comes from.
 func PrepareReplacement(ctx workflow.Context, c *Caller, ref cluster.Ref, group string, node cluster.NodeAddress) (cloudact.ReplacementSource, error) {
-	if !Since(ctx, Release2) {
-		return cloudact.ReplacementSource{}, nil
-	}
 	return Call(ctx, c, c.Short("find a machine for "+node.Name), ACloud.PrepareReplacement,
 		cloudact.PrepareReplacementInput{Ref: ref, Group: group, Machine: node.MachineID})
 }

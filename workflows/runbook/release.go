@@ -11,35 +11,34 @@ import (
 )
 
 // Release stands for the order of commands that the workflows of one release make. Histories hold the numbers, so they never change.
-// Runs of 31e08832 have workflow.DefaultVersion. Those of earlier releases are taken over; see package worker/takeover.
 type Release workflow.Version
 
 const (
-	// Release1 is e5e22c8a, the first release after 31e08832.
-	Release1 Release = 1
-	// Release2 is 677e4566, the first release after e5e22c8a.
+	// Release2 is 677e4566.
 	Release2 Release = 2
 	// Release3 is the first release after 677e4566.
 	Release3 Release = 3
 
-	// thisRelease is the one that new runs follow.
-	thisRelease = Release3
+	// oldestRelease is the oldest whose runs workers replay, and thisRelease the one that new runs follow.
+	oldestRelease, thisRelease = Release2, Release3
 )
+
+// The change ids of version markers. Histories hold them, so they never change.
+const (
+	// changeRelease says which release a run follows; with a suffix, which one ran a task of an older run. See Since and NewRunDue.
+	changeRelease = "release"
+	// changeReset ends a run that comes from a reset; the length of the history follows it.
+	changeReset = "end-after-reset-"
+)
+
+// memoTakeover is the memo field of a run with which a worker of Release2 has replaced an older one. Later runs inherit it.
+const memoTakeover = "ichorTakeover"
 
 // Since reports whether a run follows the order of a release, or of a later one: that of the worker which began it. The answer is
 // the same throughout a run, and asking makes no command. A child and the next run learn their own release.
 //
 // Queries and validators of updates may ask with the context of the workflow, but not with one that the SDK has passed to them.
 func Since(ctx workflow.Context, r Release) bool { return releaseOf(ctx).ofRun >= r }
-
-// BarOlderWorkers keeps workers of 31e08832 from a run of a later release. They skip the marker of the release and would continue it in
-// their own order, which no newer worker can replay. So the run records version 2 of a change that they ask for at the start of
-// the workflow, and do not support: they fail the workflow task, and Temporal gives it to another worker.
-func BarOlderWorkers(ctx workflow.Context, change string) {
-	if Since(ctx, Release1) {
-		workflow.GetVersion(ctx, change, workflow.DefaultVersion, 2)
-	}
-}
 
 // NewRunDue reports whether a workflow that never ends should continue as new at its next safe point: its history is long, or a
 // worker of a newer release runs it. The workflow must not sleep for long without a signal in worker/older_runs.go that wakes it.
@@ -49,7 +48,8 @@ func NewRunDue(ctx workflow.Context) bool {
 		return true
 	}
 	// The SDK keeps its answer for a marker, so each workflow task asks for another one. Those of older workers have none.
-	return known.ofRun < known.ofCode && recordedRelease(ctx, fmt.Sprint("-of-task-", info.GetCurrentHistoryLength()), known.ofCode) > known.ofRun
+	ofTask := fmt.Sprint(changeRelease, "-of-task-", info.GetCurrentHistoryLength())
+	return known.ofRun < known.ofCode && Release(workflow.GetVersion(ctx, ofTask, workflow.DefaultVersion, workflow.Version(known.ofCode))) > known.ofRun
 }
 
 // FollowsOlderRelease reports whether a run has not begun with this release or a later one.
@@ -76,8 +76,15 @@ type releases struct{ ofRun, ofCode Release }
 type releasesKey struct{}
 
 // learnRelease must be called in the first workflow task of a run. Later, a run of an older release would take itself for a new one.
+//
+// It fails the workflow task of a run that this code cannot replay, and Temporal gives that to another worker. A replay alone compares only
+// the kinds of commands, so such a run might go on with the results of other activities.
 func learnRelease(ctx workflow.Context, ofCode Release) workflow.Context {
-	return workflow.WithValue(ctx, releasesKey{}, releases{ofRun: recordedRelease(ctx, "", ofCode), ofCode: ofCode})
+	if info := workflow.GetInfo(ctx); info.Memo.GetFields()[memoTakeover] != nil && info.ContinuedExecutionRunID == "" {
+		panic("this run continues one of a release that is no longer supported")
+	}
+	ofRun := Release(workflow.GetVersion(ctx, changeRelease, workflow.Version(oldestRelease), workflow.Version(ofCode)))
+	return workflow.WithValue(ctx, releasesKey{}, releases{ofRun: ofRun, ofCode: ofCode})
 }
 
 // releaseOf returns what the run has learned. Handlers of updates get a context without that, so for them the SDK repeats its answer.
@@ -87,10 +94,4 @@ func releaseOf(ctx workflow.Context) releases {
 	}
 	known, _ := ctx.Value(releasesKey{}).(releases)
 	return known
-}
-
-// recordedRelease returns the release of the worker that first ran this point of a run, and records it if that is this worker.
-// A worker that finds a release after its own fails the workflow task, and Temporal gives that to another.
-func recordedRelease(ctx workflow.Context, point string, ofCode Release) Release {
-	return Release(workflow.GetVersion(ctx, fmt.Sprint(changeRelease, point), workflow.DefaultVersion, workflow.Version(ofCode)))
 }

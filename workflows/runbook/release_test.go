@@ -2,13 +2,11 @@ package runbook
 
 import (
 	"context"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	historypb "go.temporal.io/api/history/v1"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
@@ -16,27 +14,21 @@ import (
 	simulator "github.com/ichor-project/ichor/testsuite/lives/temporal"
 )
 
-// noRelease is that of workers from before the gate.
-const noRelease = Release(workflow.DefaultVersion)
-
 // tally is what the workflow endless knows.
 type tally struct {
-	Signals        int
-	Since1, Since2 bool
+	Signals int
+	Since3  bool
 }
 
 // endless counts signals as a worker of a release does. Its safe point is a minute after the decision to continue as new.
 func endless(code Release) func(workflow.Context, int) error {
 	return func(ctx workflow.Context, signals int) error {
-		gated := code != noRelease
-		if gated {
-			ctx = learnRelease(ctx, code)
-		}
+		ctx = learnRelease(ctx, code)
 		err := workflow.SetQueryHandler(ctx, "tally", func() (tally, error) {
-			return tally{signals, gated && Since(ctx, Release1), gated && Since(ctx, Release2)}, nil
+			return tally{signals, Since(ctx, Release3)}, nil
 		})
 		ch := workflow.GetSignalChannel(ctx, "count")
-		for err == nil && (!gated || !NewRunDue(ctx)) {
+		for err == nil && !NewRunDue(ctx) {
 			ch.Receive(ctx, nil)
 			signals++
 			workflow.NewTimer(ctx, 24*time.Hour) // a command that must replay
@@ -63,12 +55,9 @@ func TestRunsTakeUpNewerReleases(t *testing.T) {
 		workers []Release
 		want    outcome
 	}{
-		{"a run of the same release stays", []Release{Release1, Release1, Release1}, outcome{tally{3, true, false}, []int{1}}},
-		{"a run from before the gate", []Release{noRelease, noRelease, Release1}, outcome{tally{3, true, false}, []int{1, 1}}},
-		{"the decision replays", []Release{noRelease, Release1, Release1}, outcome{tally{3, true, false}, []int{1, 1}}},
-		{"the next release", []Release{Release1, Release1, Release2, Release2}, outcome{tally{4, true, true}, []int{2, 1}}},
-		{"the next release replays the decision", []Release{noRelease, Release1, Release2}, outcome{tally{3, true, true}, []int{1, 1}}},
-		{"a worker from before the gate ignores the marker", []Release{Release1, noRelease, Release1}, outcome{tally{3, true, false}, []int{1}}},
+		{"a run of the same release stays", []Release{Release2, Release2, Release2}, outcome{tally{3, false}, []int{1}}},
+		{"the next release", []Release{Release2, Release2, Release3, Release3}, outcome{tally{4, true}, []int{2, 1}}},
+		{"a later release replays the decision", []Release{Release2, Release3, Release3 + 1}, outcome{tally{3, true}, []int{2, 1}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -110,62 +99,6 @@ func TestRunsTakeUpNewerReleases(t *testing.T) {
 					t.Errorf("(-want +got):\n%s", diff)
 				}
 			})
-		})
-	}
-}
-
-// asking is a workflow of a release that asks an old gate and waits.
-func asking(code Release, bars bool) func(workflow.Context) error {
-	return func(ctx workflow.Context) error {
-		if code != noRelease {
-			ctx = learnRelease(ctx, code)
-		}
-		if bars {
-			BarOlderWorkers(ctx, "change")
-		} else {
-			workflow.GetVersion(ctx, "change", workflow.DefaultVersion, 1)
-		}
-		return workflow.Sleep(ctx, time.Minute)
-	}
-}
-
-// TestOlderWorkersAreBarred replays runs with the code from before the gate, and with the current one.
-func TestOlderWorkersAreBarred(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		code Release
-		bars bool
-	}{{"an older run", noRelease, false}, {"the marker of the release alone", Release1, false}, {"a run that bars them", Release1, true}} {
-		t.Run(c.name, func(t *testing.T) {
-			options, history := workflow.RegisterOptions{Name: "asking"}, &historypb.History{}
-			synctest.Test(t, func(t *testing.T) {
-				server := simulator.New(t)
-				server.StartWorker(client.Options{}, func(temporal client.Client, _ context.Context) worker.Worker {
-					w := worker.New(temporal, "queue", worker.Options{DeadlockDetectionTimeout: time.Hour})
-					w.RegisterWorkflowWithOptions(asking(c.code, c.bars), options)
-					return w
-				})
-				run, err := server.Dial(client.Options{}).ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: "a", TaskQueue: "queue"}, "asking")
-				if err != nil {
-					t.Fatal(err)
-				}
-				time.Sleep(time.Hour)
-				history.Events = server.History(run.GetRunID())
-			})
-			replay := func(code func(workflow.Context) error) error {
-				replayer, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{DisableDeadlockDetection: true})
-				if err != nil {
-					t.Fatal(err)
-				}
-				replayer.RegisterWorkflowWithOptions(code, options)
-				return replayer.ReplayWorkflowHistory(slog.New(slog.DiscardHandler), history)
-			}
-			if err := replay(asking(noRelease, false)); (err != nil) != c.bars {
-				t.Errorf("an older worker replays it with the error %v", err)
-			}
-			if err := replay(asking(Release1, true)); err != nil {
-				t.Errorf("a current worker cannot replay it: %v", err)
-			}
 		})
 	}
 }

@@ -22,9 +22,6 @@ func (l *Runbook) RedoRotations(ctx workflow.Context, revoked cluster.Revoked) s
 
 // renewTokens asks the cluster itself, since the record does not say whether the service account key was rotated.
 func renewTokens(ctx workflow.Context, l *Runbook) string {
-	if !Since(ctx, Release1) {
-		return ""
-	}
 	renewed, err := Call(ctx, &l.Caller, l.Waiting("renew tokens of service accounts", revokeWithin), ARotations.RenewRestoredTokens,
 		rotate.RevokeAgainInput{Ref: l.Ref()})
 	switch {

@@ -42,9 +42,6 @@ func (l *Runbook) Begin(ctx workflow.Context, kind string, ref cluster.Ref, phas
 	for _, s := range steps {
 		l.Progress.Steps = append(l.Progress.Steps, api.StepStatus{Name: s.Name, State: api.StepPending})
 	}
-	if t, ok := TakenOver(ctx); ok {
-		l.Progress.Notes = []string{t.String()}
-	}
 	l.ShowWaits(ctx)
 	l.HandleResume(ctx)
 	// A report that arrives after the end of the workflow may be lost: groups send a full one to the next

@@ -39,9 +39,6 @@ func (c ControlPlanes) AwaitBoot(
 	ctx workflow.Context, m api.MemberStatus, wait func(workflow.Context, api.MemberStatus) error,
 	replace func(workflow.Context, api.MemberStatus) (api.MemberStatus, error),
 ) (api.MemberStatus, error) {
-	if !Since(ctx, Release1) {
-		return m, wait(ctx, m)
-	}
 	for replaced := 0; ; {
 		inVain, err := c.waitUnlessInVain(ctx, m, wait)
 		switch {

@@ -42,11 +42,8 @@ func InBackground(ctx workflow.Context) workflow.Context {
 
 type backgroundKey struct{}
 
-// listen takes the causes. Runs of older releases have no coroutine for them, and their activities send none.
+// listen takes the causes.
 func (w *Waits) listen(ctx workflow.Context) {
-	if !Since(ctx, Release1) {
-		return
-	}
 	OnSignal(ctx, api.SignalWait, func(ctx workflow.Context, got api.Wait) {
 		i := slices.IndexFunc(w.pending, func(p *pendingCall) bool { return p.call.ID == got.ID })
 		if i < 0 {
@@ -88,10 +85,8 @@ func execute(ctx workflow.Context, opts workflow.ActivityOptions, activity, in, 
 	if !ok || opts.HeartbeatTimeout == 0 || ctx.Value(backgroundKey{}) != nil {
 		return run()
 	}
-	if Since(ctx, Release1) {
-		w.calls++
-		opts.ActivityID = wire.CallPrefix + strconv.Itoa(w.calls)
-	}
+	w.calls++
+	opts.ActivityID = wire.CallPrefix + strconv.Itoa(w.calls)
 	return Waiting(ctx, opts.ActivityID, opts.Summary, run)
 }
 
@@ -152,7 +147,7 @@ func (d *Caller) ShowBlocks(clusterName string) {
 func TellParent(ctx workflow.Context) {
 	info, w := workflow.GetInfo(ctx), WaitsOf(ctx)
 	parent := info.ParentWorkflowExecution
-	if parent == nil || !Since(ctx, Release1) {
+	if parent == nil {
 		return
 	}
 	first := func() (cause api.Wait) {

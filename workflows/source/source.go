@@ -55,7 +55,7 @@ func FollowSource(ctx workflow.Context, in api.FollowSourceInput) (api.FollowSou
 	}
 	opts := d.Short("store and report the results")
 	opts.RetryPolicy.MaximumAttempts = reportAttempts
-	for runbook.Since(ctx, runbook.Release1) && len(changed) > reportBatch {
+	for len(changed) > reportBatch {
 		batch := source.ReportSourceInput{Source: in.Source, Clusters: changed[:reportBatch]}
 		if err := runbook.Do(ctx, d, opts, aSources.ReportSource, batch); err != nil {
 			return out, err

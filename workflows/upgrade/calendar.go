@@ -8,7 +8,6 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // calendar tells when maintenance windows open. Workers may have different time zone databases, so the history records each opening of
@@ -25,12 +24,8 @@ type calendar struct {
 //workflowcheck:ignore The time zone database is read only within the side effect.
 func (c *calendar) nextWindow(ctx workflow.Context, windows []upgradeplan.Window, now time.Time) (time.Time, bool) {
 	zoned := func(w upgradeplan.Window) bool { return w.TimeZone != "" }
-	switch {
-	case !slices.ContainsFunc(windows, zoned):
+	if !slices.ContainsFunc(windows, zoned) {
 		return upgradeplan.NextWindow(windows, now)
-	case !runbook.Since(ctx, runbook.Release1): // for the worker that began this run, such windows never open
-		opens := upgradeplan.NextOpening(slices.DeleteFunc(slices.Clone(windows), zoned), now).From
-		return opens, !opens.IsZero()
 	}
 	if of := fmt.Sprint(windows); of != c.of || now.Before(c.asked) || !now.Before(c.next.Until) {
 		c.of, c.asked = of, now

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // A workflow goes by the openings in its history, here of a worker that has Zurich elsewhere, and records one for each.
@@ -21,17 +20,14 @@ func TestCalendarGoesByTheHistory(t *testing.T) {
 	zoned := upgradeplan.Window{Start: "22:00", Length: utc.Length, TimeZone: "Europe/Zurich"}
 	for name, c := range map[string]struct {
 		windows  []upgradeplan.Window
-		release  workflow.Version
 		recorded []int // the hours at which openings begin
 		want     []time.Time
 	}{
-		"in a zone":                {[]upgradeplan.Window{zoned}, 1, []int{15, 39}, []time.Time{at(15), at(15), at(16), at(39)}},
-		"in UTC":                   {[]upgradeplan.Window{utc}, 1, nil, []time.Time{at(22), at(22), at(22), at(22)}},
-		"in a run of an older one": {[]upgradeplan.Window{zoned, utc}, workflow.DefaultVersion, nil, []time.Time{at(22), at(22), at(22), at(22)}},
+		"in a zone": {[]upgradeplan.Window{zoned}, []int{15, 39}, []time.Time{at(15), at(15), at(16), at(39)}},
+		"in UTC":    {[]upgradeplan.Window{utc}, nil, []time.Time{at(22), at(22), at(22), at(22)}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
-			env.OnGetVersion("release", workflow.DefaultVersion, workflow.Version(runbook.Release3)).Return(c.release).Maybe()
 			for _, hour := range c.recorded {
 				env.OnSideEffect().Return(upgradeplan.Opening{From: at(hour), Until: at(hour + 2)}).Once()
 			}

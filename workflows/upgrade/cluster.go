@@ -71,7 +71,7 @@ func (c *Cluster) Observe(ctx workflow.Context, stage *wire.PinnedStage) ([]upgr
 
 func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes []wire.UpgradeTarget) ([]upgradeplan.UpgradeNode, error) {
 	out, err := c.Book.ObserveNodes(ctx, c.Book.Waiting("read the versions of every node", c.Book.Timing().Joined),
-		talosact.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes, Stage: stage, Leases: len(c.ControlPlanes()) > 1 && runbook.Since(ctx, runbook.Release2)})
+		talosact.ObserveNodesInput{Ref: c.Book.Ref(), Nodes: nodes, Stage: stage, Leases: len(c.ControlPlanes()) > 1})
 	left := c.forgetDeparted(ctx, unanswered(out.Nodes))
 	out.Nodes = slices.DeleteFunc(out.Nodes, func(n upgradeplan.UpgradeNode) bool { return slices.Contains(left, n.Name) })
 	former := map[string][]string{}

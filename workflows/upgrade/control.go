@@ -49,8 +49,6 @@ type Control struct {
 	nodeAdvice string
 	// idle says that the upgrade is within whileIdle, and stale that it has replaced a node since its plan.
 	idle, stale bool
-	// besideDrains says that the run replaces control planes while drains are blocked. Those of earlier releases refuse that.
-	besideDrains bool
 	// replacements are the latest requests for one, and replaced counts all that have ended.
 	replacements []api.NodeReplacement
 	replaced     int
@@ -94,7 +92,6 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	})
 	c.handleReplacements(ctx)
 	c.Holds.start(ctx, c)
-	c.besideDrains = runbook.Since(ctx, runbook.Release1)
 	return nil
 }
 
@@ -212,7 +209,7 @@ func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest)
 	switch op {
 	case api.SignalPause:
 		c.State.Paused, c.State.Pause = true, &api.PauseStatus{Since: workflow.Now(ctx), Reason: req.Reason, By: req.By}
-		return "paused: " + c.pauseEffect() + c.Holds.outlives(), nil
+		return "paused: " + pauseEffect + c.Holds.outlives(), nil
 	case api.SignalResume:
 		c.Book.Resumed++ // handleResumed does the rest
 		if c.replacing() != "" && c.Book.Blocked != "" {

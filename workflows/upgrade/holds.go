@@ -20,7 +20,7 @@ import (
 type Holds struct {
 	book  *runbook.Runbook
 	state *api.UpgradeState
-	// on is false for plans, and for runs of earlier releases. continued says that the state has the pause already, which one in the
+	// on is false for plans. continued says that the state has the pause already, which one in the
 	// copied input of another run has not.
 	on, continued bool
 	// pause and soak are the latest that the run knows, and unsaved says that the record may lack them.
@@ -35,7 +35,7 @@ const saveAgain = time.Minute
 
 // start begins to write every change of the pause and the soak. The run obeys them also while the store is away.
 func (h *Holds) start(ctx workflow.Context, c *Control) {
-	if c.PlanOnly || !runbook.Since(ctx, runbook.Release1) {
+	if c.PlanOnly {
 		return
 	}
 	h.book, h.state, h.on, h.continued = c.Book, c.State, true, c.Continued && workflow.GetInfo(ctx).ContinuedExecutionRunID != ""
@@ -97,13 +97,8 @@ func (h *Holds) Inherit(rec cluster.Record) {
 	}
 }
 
-// pauseEffect says what a pause stops. Runs of earlier releases finish their deletions.
-func (c *Control) pauseEffect() string {
-	if !c.Holds.on {
-		return "nodes in progress will finish, and no new ones start"
-	}
-	return "nodes that are being upgraded in place will finish, no new ones start, and the change deletes no machine"
-}
+// pauseEffect says what a pause stops.
+const pauseEffect = "nodes that are being upgraded in place will finish, no new ones start, and the change deletes no machine"
 
 // outlives is the end of the answer to a pause.
 func (h *Holds) outlives() string {

@@ -37,7 +37,7 @@ func (c *Control) replacing() string { return c.Book.Progress.Replacing }
 
 // takesReplacement reports whether the upgrade only waits. While the drains of workers are blocked, it replaces only control planes.
 func (c *Control) takesReplacement() bool {
-	return c.idle && c.replacing() == "" && (c.Course.running() == 0 || c.besideDrains && c.Course.onlyBlockedDrains())
+	return c.idle && c.replacing() == "" && (c.Course.running() == 0 || c.Course.onlyBlockedDrains())
 }
 
 func (c *Control) validateReplacement(node string) error {

@@ -31,7 +31,6 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	if err := runbook.RefuseByHand(ctx, "To upgrade nodes, run: %s", remedy.ApplyEdited(remedy.File)); err != nil {
 		return api.NodeUpgradeResult{}, err
 	}
-	ctx = limitTakeover(ctx)
 	n := &nodeUpgrade{nodeSteps: nodeSteps{leasedNode: leasedNode{in: in, note: "nothing was changed", stopped: ctx.Err}}}
 	n.CloudContext, n.BlocksOnRefusal = in.CloudContext, true
 	n.Show, n.Cancelled = n.reportBlocked, func() bool { return ctx.Err() != nil }
@@ -40,14 +39,14 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Ref.Name), api.AttrKind.ValueSet("node"))
 	err := n.unlessLeft(ctx, n.leaseAndRun)
 	// The work that broke the node had no API to release it.
-	n.cordoned = n.cordoned || err == nil && in.Damage.Undrained && runbook.Since(ctx, runbook.Release2)
+	n.cordoned = n.cordoned || err == nil && in.Damage.Undrained
 	n.release(ctx)
 	return n.result(err)
 }
 
 func (n *nodeUpgrade) leaseAndRun(ctx workflow.Context) error {
-	err := n.takeOver(ctx)
-	if err == nil && n.in.Work != api.WorkReplace { // the group replaces machines itself
+	var err error
+	if n.in.Work != api.WorkReplace { // the group replaces machines itself
 		err = n.lease(ctx, false)
 		if err == nil {
 			err = n.step(ctx, "read the node's versions", n.observe)
@@ -120,7 +119,7 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 
 // annotate keeps the autoscaler from the node, unless the work is to bring the Kubernetes API back.
 func (n *nodeUpgrade) annotate(ctx workflow.Context) error {
-	if n.in.Damage.Undrained && runbook.Since(ctx, runbook.Release2) {
+	if n.in.Damage.Undrained {
 		return nil
 	}
 	return n.cordon(ctx, false)
@@ -130,7 +129,7 @@ func (n *nodeUpgrade) annotate(ctx workflow.Context) error {
 func (n *nodeUpgrade) config(ctx workflow.Context) error {
 	seen := n.in.Seen // it has the config if an earlier attempt has failed after sending it
 	n.keepsAPI = len(n.in.ControlPlanes) == 1 && n.controlPlane() && !n.in.Strategy.SingleControlPlane &&
-		(seen.KeepsAPI || seen.ConfigSHA256 == seen.WantSHA256) && runbook.Since(ctx, runbook.Release1)
+		(seen.KeepsAPI || seen.ConfigSHA256 == seen.WantSHA256)
 	if err := n.step(ctx, "etcd has quorum without it", n.waitQuorumWithout); err != nil {
 		return err
 	}
@@ -223,7 +222,7 @@ func (n *nodeUpgrade) replace(ctx workflow.Context) error {
 		return err
 	}
 	n.note = "a new machine was requested; the group continues the replacement"
-	in.Pausable = runbook.Since(ctx, runbook.Release2)
+	in.Pausable = true
 	limit := n.Timing().Joined + DrainLimit(n.in.Strategy, n.Timing())
 	if in.InPlace {
 		limit += n.Timing().Delete

@@ -70,9 +70,6 @@ func (r *nodeRollback) prepare(ctx workflow.Context) error {
 
 // check refuses a slot whose Talos cannot read the node's config, and finds out which checks cannot hold.
 func (r *nodeRollback) check(ctx workflow.Context) error {
-	if !runbook.Since(ctx, runbook.Release2) {
-		return nil
-	}
 	return r.step(ctx, "the other slot can read its config", func(ctx workflow.Context) (err error) {
 		r.found, err = runbook.Call(ctx, &r.Caller, r.Waiting("check the rollback of "+r.name(), r.Timing().Joined), runbook.ATalos.CheckRollback,
 			talosact.CheckRollbackInput{NodeWorkInput: r.work(), Other: r.in.OtherSlot, ControlPlanes: r.in.ControlPlanes})

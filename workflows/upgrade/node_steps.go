@@ -115,7 +115,7 @@ func (n *nodeSteps) moveLeadership(ctx workflow.Context) error {
 // handOver keeps the last control plane as it is until a changed one has led. A standby is healthy with settings on which a leader exits,
 // and afterwards no node would have the former ones. With a new Talos, etcd's data would be too new for a rollback, too.
 func (n *nodeSteps) handOver(ctx workflow.Context) error {
-	if !n.in.Last || n.in.Damage.Broken || !runbook.Since(ctx, runbook.Release2) {
+	if !n.in.Last || n.in.Damage.Broken {
 		return nil
 	}
 	return n.step(ctx, "a changed control plane leads", func(ctx workflow.Context) error {

@@ -20,7 +20,7 @@ func (c *Control) Page(ctx workflow.Context) {
 	}
 	page := runbook.ProgressPage(p, c.Book.GroupCauses())
 	if c.State.Paused {
-		page.Holds = append(page.Holds, runbook.PausedLine(c.State.Pause, c.pauseEffect()))
+		page.Holds = append(page.Holds, runbook.PausedLine(c.State.Pause, pauseEffect))
 	}
 	if c.approvalFor.text != "" {
 		page.Holds = append(page.Holds, runbook.Line{Text: "for the approval of " + c.approvalFor.text, Do: remedy.SendSignal(api.SignalApprove)})

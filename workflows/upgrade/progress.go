@@ -7,11 +7,9 @@ import (
 
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// The state of an upgrade has what it has done for each stage, so that neither a resume nor the next run repeats it. Runs from
-// before Release1 add nothing to it.
+// The state of an upgrade has what it has done for each stage, so that neither a resume nor the next run repeats it.
 
 // workPull stands in the state for the pull of a stage's images.
 const workPull api.NodeWork = "pull"
@@ -35,7 +33,7 @@ func (s *Stages) saveOnce(ctx workflow.Context, stage upgradeplan.Stage) error {
 		return nil
 	}
 	err := s.SaveEtcd(ctx)
-	if err == nil && runbook.Since(ctx, runbook.Release1) {
+	if err == nil {
 		s.State.Saved = append(s.State.Saved, stageKey(stage))
 	}
 	return err
@@ -46,8 +44,8 @@ func hasFinished(state *api.UpgradeState, stage upgradeplan.Stage, work api.Node
 }
 
 // noteFinished notes that work has succeeded on a machine, and reports whether that is the first time.
-func noteFinished(ctx workflow.Context, state *api.UpgradeState, stage upgradeplan.Stage, work api.NodeWork, machine string) bool {
-	if !runbook.Since(ctx, runbook.Release1) || hasFinished(state, stage, work, machine) {
+func noteFinished(state *api.UpgradeState, stage upgradeplan.Stage, work api.NodeWork, machine string) bool {
+	if hasFinished(state, stage, work, machine) {
 		return false
 	}
 	if state.Finished == nil {
@@ -65,5 +63,5 @@ func workKey(stage upgradeplan.Stage, work api.NodeWork) string {
 // newRunDue reports whether the workflow continues as new when no node is in progress. That needs progress in this run: a node
 // that no earlier run has finished. Otherwise a cluster whose reading alone fills a history would be read for ever.
 func (r *rollout) newRunDue(ctx workflow.Context) bool {
-	return r.historyFull(ctx) && (*r.advanced || !runbook.Since(ctx, runbook.Release1))
+	return r.historyFull(ctx) && *r.advanced
 }

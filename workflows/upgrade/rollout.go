@@ -89,7 +89,7 @@ func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.P
 		if err != nil {
 			return err
 		}
-		r.course.nodes, r.course.work = r.outdated(ctx, stage, work, seen), work
+		r.course.nodes, r.course.work = r.outdated(stage, work, seen), work
 		r.serves = slices.ContainsFunc(seen, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
 		if len(r.course.nodes) == 0 {
 			return nil
@@ -105,7 +105,7 @@ func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.P
 // read reads the nodes that may need some work. A way back reads all in any case, to learn whether one serves.
 func (r *rollout) read(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) ([]upgradeplan.UpgradeNode, error) {
 	groups, targets := r.cluster.ReportingGroups(), func() []wire.UpgradeTarget { return r.cluster.Targets(nil) }
-	if slices.Contains(controlPlaneWork, work) && r.state.Back == "" && runbook.Since(ctx, runbook.Release1) {
+	if slices.Contains(controlPlaneWork, work) && r.state.Back == "" {
 		groups, targets = []string{cluster.GroupID(r.book.Ref().Name, cluster.ControlPlaneGroup)}, r.cluster.ControlPlanes
 	}
 	if err := r.book.AskGroups(ctx, groups); err != nil {
@@ -122,7 +122,7 @@ var controlPlaneWork = []api.NodeWork{api.WorkAPIServer, api.WorkControllerManag
 const maxRollouts = 5
 
 // outdated are the nodes that still need the work, in order.
-func (r *rollout) outdated(ctx workflow.Context, stage upgradeplan.Stage, work api.NodeWork, seen []upgradeplan.UpgradeNode) []*rollingNode {
+func (r *rollout) outdated(stage upgradeplan.Stage, work api.NodeWork, seen []upgradeplan.UpgradeNode) []*rollingNode {
 	need := slices.DeleteFunc(slices.Clone(upgradeplan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)),
 		func(n upgradeplan.UpgradeNode) bool {
 			return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Behind, n.Machine) || !needsWork(n, stage, work)
@@ -140,9 +140,7 @@ func (r *rollout) outdated(ctx workflow.Context, stage upgradeplan.Stage, work a
 	}
 	var out []*rollingNode
 	for _, item := range items {
-		if runbook.Since(ctx, runbook.Release1) { // a percentage is of the whole group, also in a run that continues an earlier one
-			item.GroupSize = sizes[item.Group]
-		}
+		item.GroupSize = sizes[item.Group] // a percentage is of the whole group, also in a run that continues an earlier one
 		i := slices.IndexFunc(need, func(n upgradeplan.UpgradeNode) bool { return n.Machine == item.Machine })
 		out = append(out, &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: item}, observed: need[i]})
 	}
@@ -267,7 +265,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 		if err := once(ctx, &r.proven); err != nil {
 			return err
 		}
-		if len(ids) > 0 && runbook.Since(ctx, runbook.Release1) {
+		if len(ids) > 0 {
 			r.course.changed = true // a pause may have begun meanwhile, or the window closed
 			return nil
 		}
@@ -342,7 +340,7 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 			n.State, n.Note = upgradeplan.RolloutDone, out.Note
 			r.warnings.AddDrain(n.Name, out.Note)
 			r.upgraded(n, runbook.CurrentName(r.book, out.By))
-			*r.advanced = noteFinished(ctx, r.state, r.stage, r.course.work, n.Machine) || *r.advanced
+			*r.advanced = noteFinished(r.state, r.stage, r.course.work, n.Machine) || *r.advanced
 		}
 		r.course.changed = true
 		r.control.Page(detached)

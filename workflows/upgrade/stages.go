@@ -133,7 +133,7 @@ func (s *Stages) kubernetesStage(ctx workflow.Context, stage upgradeplan.Stage, 
 func (s *Stages) configStage(ctx workflow.Context, stage upgradeplan.Stage, want wire.PinnedStage, work api.NodeWork) error {
 	r := s.newRollout()
 	record := func(ctx workflow.Context) error { return s.CommitAndApply(ctx, want.Recorded()) }
-	if wanted := stage.Early == nil || stage.Early.Wanted; work == api.WorkConfig && wanted && s.needsTrial(ctx) {
+	if wanted := stage.Early == nil || stage.Early.Wanted; work == api.WorkConfig && wanted && s.needsTrial() {
 		r.trials, r.proven, record = s.Cluster.Resolved.Trials, s.afterTrial(record), s.beforeTrial
 	} else if had := s.Book.Spec.Network.AdminCIDRs; work == api.WorkConfig && removesAdministrators(had, want.Spec) {
 		r.proven, record = record, func(ctx workflow.Context) error {

@@ -7,13 +7,12 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // needsTrial reports whether a node has to keep the wanted patches before they are recorded: it can roll back what cuts it off, and a
 // new machine cannot. A revert has been tried before, and beside a broken control plane no worker node would pass its health gates.
-func (s *Stages) needsTrial(ctx workflow.Context) bool {
-	return len(s.Cluster.Resolved.Trials) > 0 && s.State.Back != upgradeplan.Reverts && !s.HasBrokenControlPlane() && runbook.Since(ctx, runbook.Release1)
+func (s *Stages) needsTrial() bool {
+	return len(s.Cluster.Resolved.Trials) > 0 && s.State.Back != upgradeplan.Reverts && !s.HasBrokenControlPlane()
 }
 
 // beforeTrial records only that a change has begun, so that a revert is accepted if the trial leaves a node unhealthy.

@@ -19,7 +19,7 @@ type adviser struct{ *Control }
 // wayOut returns the end of the message of a run that has stopped: how to get on if a new version does not work. It is empty where
 // that cannot be the cause. n is the node that has stopped the run, or nil. For Talos it reads what the nodes run now.
 func (c adviser) wayOut(ctx workflow.Context, n *rollingNode) string {
-	if c.Course.stage >= len(c.Course.Plan.Stages) || !runbook.Since(ctx, runbook.Release2) {
+	if c.Course.stage >= len(c.Course.Plan.Stages) {
 		return ""
 	}
 	switch stage := c.Course.Plan.Stages[c.Course.stage].Stage; {

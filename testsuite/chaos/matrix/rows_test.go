@@ -41,7 +41,6 @@ var notHere = map[string]string{
 	"FindOrphans":   "for sweeps, which a schedule starts",
 	"CheckAccount":  "for specs of which nothing is created yet",
 	"FindHolder":    "for existing clusters, and for workflows that were started under a wrong id",
-	"ReadFormerRun": "for runs of older releases, see TestWorkOfReleaseGoesOn of testsuite/e2e/released",
 	"ReadSource":    "for clusters that follow Git, see TestGit of testsuite/e2e",
 	"FollowCluster": "for clusters that follow Git",
 	"ReportSource":  "for clusters that follow Git",

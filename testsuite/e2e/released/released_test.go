@@ -1,7 +1,6 @@
 package released
 
 import (
-	"cmp"
 	"maps"
 	"os"
 	"path/filepath"
@@ -112,14 +111,13 @@ func ofRelease(c cluster.Cluster) cluster.Cluster {
 	return c
 }
 
-// firstRuns are the ids of the runs with which the workflows of the first groups began, before any takeover.
+// firstRuns are the ids of the runs with which the workflows of the first groups began.
 func firstRuns(e *e2e.Edited) map[string]string {
 	e.T.Helper()
 	out := map[string]string{}
 	for _, group := range []string{cluster.ControlPlaneGroup, "general"} {
 		info := infoOf(e, cluster.GroupID(changed, group))
-		taken, _ := api.TakeoverIn(info.GetMemo())
-		out[group] = cmp.Or(taken.FirstRunID, info.GetFirstRunId())
+		out[group] = info.GetFirstRunId()
 	}
 	return out
 }

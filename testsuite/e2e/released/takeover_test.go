@@ -56,9 +56,7 @@ func TestWorkOfReleaseGoesOn(t *testing.T) {
 			e.StartWorker()
 			e.Until("the current worker has begun with a group", func() bool {
 				return slices.ContainsFunc([]string{cluster.GroupID(changed, cluster.ControlPlaneGroup), group}, func(id string) bool {
-					info := infoOf(e, id)
-					_, taken := api.TakeoverIn(info.GetMemo())
-					return taken || !runbook.FollowsOlderRelease(info.GetSearchAttributes())
+					return !runbook.FollowsOlderRelease(infoOf(e, id).GetSearchAttributes())
 				})
 			})
 			e.KillWorker()
