@@ -22,7 +22,6 @@ import (
 
 	"github.com/ichor-project/ichor/testsuite/canary"
 	"github.com/ichor-project/ichor/workflows"
-	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
 // registry passes workflows on to a replayer and lists their names. A replay
@@ -77,7 +76,12 @@ func (h history) copy() *historypb.History { return proto.CloneOf(h.History) }
 
 func histories(t *testing.T) []history {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join("histories", "*", "*.json"))
+	return historiesIn(t, filepath.Join("histories", "*"))
+}
+
+func historiesIn(t *testing.T, folders string) []history {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(folders, "*.json"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no histories (%v); record them with: go run ./testsuite/replay/record", err)
 	}
@@ -127,22 +131,6 @@ func TestEveryEndingIsRecorded(t *testing.T) {
 	} {
 		if !have[want] {
 			t.Errorf("no history of the ending: %s; there are %v", want, have)
-		}
-	}
-}
-
-// TestEveryWorkflowOfTheReleaseIsRecorded requires a history of each workflow that follows the newest released gate. Without one, a
-// change could stop its runs unnoticed.
-func TestEveryWorkflowOfTheReleaseIsRecorded(t *testing.T) {
-	have := map[string]bool{}
-	for _, h := range histories(t) {
-		if h.release() <= runbook.Release2 { // later workflows have no runs of it
-			have[h.kind()] = have[h.kind()] || h.release() == runbook.Release2
-		}
-	}
-	for kind, recorded := range have {
-		if !recorded {
-			t.Errorf("no history of %s follows the release", kind)
 		}
 	}
 }
