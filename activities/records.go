@@ -188,6 +188,8 @@ type RecordChange struct {
 	Holding  *cluster.FormerImage `json:"holding,omitempty"`
 	// LeftTalos is the version of a former image that is not needed any more. That of a pool has no name.
 	LeftTalos string `json:"leftTalos,omitempty"`
+	// RepairOn ends cluster.TemporalNamespace.RepairOff.
+	RepairOn bool `json:"repairOn,omitempty"`
 	// Labels take the place of the cluster's.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Pool takes the place of that of the spec.
@@ -217,6 +219,7 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 		if err := relabel(rec, in.Labels); err != nil {
 			return false, err
 		}
+		rec.Temporal.RepairOff = rec.Temporal.RepairOff && !in.RepairOn
 		if in.Survivors != nil {
 			rec.Survivors = *in.Survivors
 		}

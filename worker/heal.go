@@ -28,7 +28,7 @@ const (
 )
 
 // healer is a worker that, from Start until Stop, keeps the marks of its clusters, copies to the store what only Temporal has, and starts
-// what Temporal lacks. All workers of a namespace do, so each step is safe to repeat.
+// what Temporal lacks, after it has ended the runs of older releases. All workers of a namespace do, so each step is safe to repeat.
 //
 // To it, a Temporal that has lost its data looks like a second installation on the same store. So it asks in the record: an owner that
 // lives answers, and bars it. The record decides between an answer and a succession, and fences the former owner if that comes back.
@@ -44,6 +44,8 @@ type healer struct {
 	// passes counts those that have read the store.
 	passes  int
 	streaks streaks
+	// olderRuns says that the last search has found runs of older releases, or has failed.
+	olderRuns bool
 
 	life    context.Context
 	end     context.CancelFunc
@@ -107,6 +109,9 @@ func (h *healer) pass(ctx context.Context) error {
 	listed, err := h.store.Records(ctx)
 	if err != nil {
 		return err
+	}
+	if h.olderRuns || h.passes%schedulePasses == 0 {
+		h.olderRuns = h.endOlderRuns(ctx, own)
 	}
 	var all []*tended
 	for _, s := range listed {

@@ -25,7 +25,7 @@ var sleepers = []struct{ workflow, signal string }{
 	{api.TypeSendNotices, api.SignalNotices},
 }
 
-// wakeOlderRuns gives idle runs of older releases a workflow task, in which they continue as new; see runbook.NewRunDue. It repeats that
+// wakeOlderRuns gives idle runs of the release before a workflow task, in which they continue as new; see runbook.NewRunDue. It repeats that
 // until stop is called, since an older worker may get the task, and a list may lack a run. The pauses double, so that a run which cannot
 // continue gets few signals.
 func wakeOlderRuns(ctx context.Context, temporal client.Client, queue string, log *slog.Logger) (stop func()) {

@@ -8,20 +8,20 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
-	"go.temporal.io/sdk/client"
-
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/testsuite/devserver"
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// TestReleasedRunsGoOn runs two current workers on a Temporal database with running workflows of f8892d5. Each run is taken over once.
-// Their cloud does not answer, which proves nothing about machines.
-func TestReleasedRunsGoOn(t *testing.T) {
+// TestOlderRunsEnd runs two current workers on a Temporal database with running workflows of f8892d5. Neither cloud nor cluster answers, so the
+// groups do not come back, and the record has to say that they are due.
+func TestOlderRunsEnd(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(released)); err != nil {
 		t.Fatal(err)
@@ -29,7 +29,11 @@ func TestReleasedRunsGoOn(t *testing.T) {
 	if err := os.Chmod(filepath.Join(dir, "store.key"), 0o600); err != nil { // Git keeps no modes
 		t.Fatal(err)
 	}
-	cloud := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	cloud := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if w.WriteHeader(http.StatusServiceUnavailable); r.Method != http.MethodGet {
+			t.Errorf("the cloud gets %s %s", r.Method, r.URL)
+		}
+	}))
 	t.Cleanup(cloud.Close)
 	for k, v := range map[string]string{
 		"HOME": dir, "XDG_CONFIG_HOME": filepath.Join(dir, "config"), "AWS_CONFIG_FILE": "/dev/null", "AWS_SHARED_CREDENTIALS_FILE": "/dev/null",
@@ -39,45 +43,56 @@ func TestReleasedRunsGoOn(t *testing.T) {
 	}
 	s := formerServer(t, dir)
 	t.Setenv("TEMPORAL_ADDRESS", s.Address)
-	r := &runsOfThen{t: t, client: s.Client}
-	lifecycle, group := cluster.LifecycleID("roll"), cluster.GroupID("roll", "general")
-	for id, request := range map[string]any{lifecycle: api.UpgradeRequest{Reason: "a test"}, group: api.ScaleRequest{Reason: "a test"}} {
-		if err := r.client.SignalWorkflow(t.Context(), id, "", api.SignalPause, request); err != nil {
-			t.Fatal(err)
+	url := "file://" + filepath.Join(dir, "store")
+	st, err := store.Open(t.Context(), store.Options{URL: url})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = st.Close() }) // nothing is buffered
+	// workUntil runs the workers until the record of roll is as wanted, with a time limit that only matters when something is broken.
+	workUntil := func(done func(cluster.Record) bool) {
+		ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
+		var workers sync.WaitGroup
+		defer func() { stop(); workers.Wait() }()
+		for range 2 {
+			workers.Go(func() {
+				err := run(ctx, []string{"--store", url, "--cloudscale-url", cloud.URL + "/", "--metrics-listen", "", "--log-level", "error"})
+				if err != nil && ctx.Err() == nil {
+					t.Errorf("the worker ended: %v", err)
+				}
+			})
+		}
+		for ; ; time.Sleep(50 * time.Millisecond) {
+			if rec, _, err := st.Record(ctx, "roll"); err != nil || ctx.Err() != nil {
+				t.Fatalf("the record has %+v: %v", rec.Temporal, err)
+			} else if done(rec) {
+				return
+			}
 		}
 	}
-	for range 2 {
-		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() {
-			ended <- run(ctx, []string{
-				"--store", "file://" + filepath.Join(dir, "store"), "--cloudscale-url", cloud.URL + "/", "--metrics-listen", "",
-				"--log-level", "error",
-			})
-		}()
-		t.Cleanup(func() {
-			stop()
-			if err := <-ended; err != nil {
-				t.Errorf("the worker ended: %v", err)
-			}
-		})
+	stillRuns := func(id string) bool {
+		info, err := runs{s.Client}.info(t.Context(), id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return api.Running(info.GetStatus())
 	}
 
-	r.until("the upgrade goes on, and is paused", func() bool {
-		var st api.UpgradeStatus
-		r.query(lifecycle, api.QueryUpgrade, &st)
-		return st.Paused && st.State.Begun && st.State.Pause.Reason == "a test"
+	upgrade, creation := cluster.LifecycleID("roll"), cluster.LifecycleID("begun")
+	workUntil(func(rec cluster.Record) bool { return rec.Temporal.Store != "" }) // the claim follows the search for older runs
+	for _, id := range []string{upgrade, creation, cluster.GroupID("roll", "general"), cluster.GroupID("roll", cluster.ControlPlaneGroup)} {
+		if !stillRuns(id) {
+			t.Fatalf("%s has ended", id)
+		}
+	}
+	if err := s.Client.TerminateWorkflow(t.Context(), upgrade, "", "as advised"); err != nil {
+		t.Fatal(err)
+	}
+	workUntil(func(rec cluster.Record) bool {
+		return rec.Temporal.Restart && rec.Temporal.RepairOff && !slices.ContainsFunc(rec.GroupWorkflows, stillRuns)
 	})
-	var members api.GroupStatus
-	if r.query(group, api.QueryGroup, &members); !members.Adopting || len(members.Members) > 0 {
-		t.Errorf("the group claims to know its machines: %+v", members)
-	}
-	var creation api.Progress
-	if r.query(cluster.LifecycleID("begun"), api.QueryProgress, &creation); !strings.Contains(strings.Join(creation.Notes, " "), "of Ichor 0.1.0") {
-		t.Errorf("the creation does not tell of its takeover: %+v", creation)
-	}
-	if latest, err := (lifecycleRuns{r.client}).Latest(t.Context(), "roll"); err != nil || latest.ID == latest.Current {
-		t.Errorf("a source would not know the run as its own: %+v, %v", latest, err)
+	if !stillRuns(creation) {
+		t.Error("the creation has ended")
 	}
 }
 
@@ -102,38 +117,4 @@ func formerServer(t *testing.T, dir string) devserver.Server {
 		t.Fatal(err)
 	}
 	return devserver.Test(t, "../bin/tools/temporal", "--db-filename", db)
-}
-
-// runsOfThen calls running workflows.
-type runsOfThen struct {
-	t      *testing.T
-	client client.Client
-}
-
-// until waits for a condition, with a time limit that only matters when something is broken.
-func (r *runsOfThen) until(what string, ok func() bool) {
-	r.t.Helper()
-	for end := time.Now().Add(3 * time.Minute); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			r.t.Fatalf("it never happened: %s", what)
-		}
-	}
-}
-
-func (r *runsOfThen) query(id, kind string, out any) {
-	r.t.Helper()
-	var last error
-	r.until(id+" answers "+kind, func() bool {
-		ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
-		defer cancel()
-		v, err := r.client.QueryWorkflow(ctx, id, "", kind)
-		if err == nil {
-			err = v.Get(out)
-		}
-		if err != nil && (last == nil || err.Error() != last.Error()) {
-			r.t.Logf("%s of %s: %v", kind, id, err)
-		}
-		last = err
-		return err == nil
-	})
 }

@@ -93,7 +93,7 @@ func newWorker(ctx context.Context, c config, st *store.Store, sys Systems, from
 		WorkerStopTimeout:                  10 * time.Second,
 		StickyScheduleToStartTimeout:       2 * time.Second, // limits the pause after a worker is lost
 		Interceptors: []interceptor.WorkerInterceptor{
-			&sys.Boundary, newResetRuns(temporal.WorkflowService()), &attempt.Waits{Signal: signalWait(temporal)}, &ownSignals{}, fresh,
+			&sys.Boundary, newResetRuns(temporal), &attempt.Waits{Signal: signalWait(temporal)}, &ownSignals{}, fresh,
 		},
 	})
 	workflows.Register(w, acts)

@@ -26,6 +26,7 @@ type Temporal interface {
 	DescribeWorkflowExecution(ctx context.Context, workflowID, runID string) (*workflowservice.DescribeWorkflowExecutionResponse, error)
 	GetWorkflowHistory(ctx context.Context, workflowID, runID string, isLongPoll bool, filter enumspb.HistoryEventFilterType) client.HistoryEventIterator
 	SignalWorkflow(ctx context.Context, workflowID, runID, signalName string, arg any) error
+	TerminateWorkflow(ctx context.Context, workflowID, runID, reason string, details ...any) error
 }
 
 // StartOptions say where workflows are started.
@@ -78,7 +79,13 @@ func (o StartOptions) ensure(ctx context.Context, c Temporal, in api.GroupInput)
 		if err != nil {
 			return err
 		}
-		if run != nil && run.running {
+		var memo map[string]any
+		if run != nil && run.older {
+			if in, err = o.endOlder(ctx, c, id, run, in); err != nil {
+				return err
+			}
+			memo = map[string]any{api.MemoHealed: true}
+		} else if run != nil && run.running {
 			err := o.configure(ctx, c, id, run, in, log)
 			var ended *serviceerror.NotFound
 			if errors.As(err, &ended) {
@@ -87,7 +94,7 @@ func (o StartOptions) ensure(ctx context.Context, c Temporal, in api.GroupInput)
 			return err
 		}
 		in.Resumed = run != nil
-		runID, err := o.start(ctx, c, id, in)
+		runID, err := o.start(ctx, c, id, in, memo)
 		if err == nil {
 			log.InfoContext(ctx, "started the group's workflow", "run", runID, "min", in.Min, "max", in.Max)
 			return nil
@@ -100,9 +107,24 @@ func (o StartOptions) ensure(ctx context.Context, c Temporal, in api.GroupInput)
 	return fault.New(fault.Unavailable, "start "+id, "the workflow keeps ending and restarting; another program seems to control it")
 }
 
-func (o StartOptions) start(ctx context.Context, c Temporal, id string, in api.GroupInput) (runID string, err error) {
+// endOlder ends a run that no worker can replay, unless a worker has. It returns the input of a group that has the same machines, and adds none.
+func (o StartOptions) endOlder(ctx context.Context, c Temporal, id string, run *latestRun, in api.GroupInput) (api.GroupInput, error) {
+	was, err := o.read(ctx, c, id, run, in.Cluster.Name)
+	if err != nil {
+		return in, err
+	}
+	in = was.keepIdentity(in)
+	in.Target = 0
+	err = c.TerminateWorkflow(ctx, id, run.id, "it "+api.OlderRunText)
+	if _, ended := errors.AsType[*serviceerror.NotFound](err); ended {
+		return in, nil
+	}
+	return in, connect.Provider.Fault("terminate "+id, err)
+}
+
+func (o StartOptions) start(ctx context.Context, c Temporal, id string, in api.GroupInput, memo map[string]any) (runID string, err error) {
 	run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: id, TaskQueue: o.TaskQueue,
+		ID: id, TaskQueue: o.TaskQueue, Memo: memo,
 		WorkflowIDConflictPolicy:                 enumspb.WORKFLOW_ID_CONFLICT_POLICY_FAIL,
 		WorkflowIDReusePolicy:                    enumspb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE,
 		WorkflowExecutionErrorWhenAlreadyStarted: true,
@@ -126,8 +148,9 @@ func (o StartOptions) start(ctx context.Context, c Temporal, id string, in api.G
 
 // latestRun is the latest run under a workflow id.
 type latestRun struct {
-	id      string
-	running bool
+	id string
+	// older says that no worker can replay it.
+	running, older bool
 }
 
 func latest(ctx context.Context, c Temporal, id string) (*latestRun, error) {
@@ -140,5 +163,6 @@ func latest(ctx context.Context, c Temporal, id string) (*latestRun, error) {
 		return nil, connect.Provider.Fault("find "+id, err)
 	}
 	info := d.GetWorkflowExecutionInfo()
-	return &latestRun{id: info.GetExecution().GetRunId(), running: api.Running(info.GetStatus())}, nil
+	older, err := api.IsOlderRun(ctx, c, info)
+	return &latestRun{id: info.GetExecution().GetRunId(), running: api.Running(info.GetStatus()), older: older}, connect.Provider.Fault("find "+id, err)
 }

@@ -140,6 +140,14 @@ func (s *server) SignalWorkflow(_ context.Context, id, runID, name string, arg a
 	return nil
 }
 
+func (s *server) TerminateWorkflow(_ context.Context, id, runID, _ string, _ ...any) error {
+	if !s.runs[id].running || runID != "old" {
+		return serviceerror.NewNotFound("workflow execution already completed")
+	}
+	s.runs[id].running = false
+	return nil
+}
+
 func payloads(t *testing.T, arg any) *commonpb.Payloads {
 	t.Helper()
 	p, err := converter.GetDefaultDataConverter().ToPayloads(arg)
@@ -205,6 +213,27 @@ func TestStart(t *testing.T) {
 	}
 }
 
+// A worker may have ended the older run before.
+func TestStartReplacesAnOlderRunWithoutAddingMachines(t *testing.T) {
+	for _, running := range []bool{true, false} {
+		s, setup := newServer(t), load(t, "testdata/groups.yaml")
+		setup.Groups = setup.Groups[:1]
+		was := setup.Groups[0]
+		was.Cluster.UID = "of-the-machines"
+		s.begin(workerID, running, was).more = []*historypb.HistoryEvent{{Attributes: &historypb.HistoryEvent_WorkflowTaskCompletedEventAttributes{
+			WorkflowTaskCompletedEventAttributes: &historypb.WorkflowTaskCompletedEventAttributes{Identity: "ichor-worker@host/1"},
+		}}}
+		for range 2 {
+			if err := Start(t.Context(), s, setup, StartOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if in := s.runs[workerID].in; len(s.started) != 1 || s.started[0].Memo[api.MemoHealed] != true || in.Target != 0 || in.Cluster != was.Cluster {
+			t.Errorf("running: %t; started %+v with %+v", running, s.started, in)
+		}
+	}
+}
+
 func TestStartAfterATerminationFindsTheMachines(t *testing.T) {
 	s, setup := newServer(t), load(t, "testdata/groups.yaml")
 	s.begin(workerID, false, setup.Groups[0])
@@ -253,7 +282,7 @@ func TestErrorsOfTemporal(t *testing.T) {
 	}
 	s.err = serviceerror.NewInvalidArgument("Namespace default has no mapping defined for search attribute IchorKind")
 	o := StartOptions{TaskQueue: "q"}
-	if _, err := o.start(t.Context(), s, workerID, api.GroupInput{}); !fault.Is(err, fault.Unavailable) {
+	if _, err := o.start(t.Context(), s, workerID, api.GroupInput{}, nil); !fault.Is(err, fault.Unavailable) {
 		t.Error(err)
 	}
 }

@@ -117,6 +117,15 @@ func (a *application) find(ctx workflow.Context) error {
 	return a.relabel(ctx)
 }
 
+// enableRepair ends the wait of repair for an apply. No record of runbook.Release2 has that, so it needs no version gate.
+func (a *application) enableRepair(ctx workflow.Context) error {
+	if !a.record.Temporal.RepairOff {
+		return nil
+	}
+	_, err := runbook.Call(ctx, &a.Caller, a.Short("enable repair"), runbook.ARecords.UpdateRecord, activities.RecordChange{Ref: a.record.Ref, RepairOn: true})
+	return err
+}
+
 // isMissing reports whether there is no cluster to change. One whose creation has not finished is created further.
 func (a *application) isMissing(workflow.Context) bool {
 	switch a.record.Phase {

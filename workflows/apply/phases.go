@@ -71,6 +71,7 @@ func order(a *application, c *change) phases {
 
 		{in: restoring, do: a.correctNodes}, // labels and taints; if asked, also all manifests, Secrets and addons
 
+		{in: comparing, do: a.enableRepair},
 		{in: comparing, do: a.verify},
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 )
 
+// changeReset begins the change id of the marker that ends a run after a reset. Histories hold it, so it never changes.
+const changeReset = "end-after-reset-"
+
 // comesFromReset reports whether a reset has made this run. That is true also while the events from before the reset are
 // replayed, so no command may depend on it alone.
 func comesFromReset(ctx workflow.Context) bool {

@@ -2,12 +2,11 @@ package runbook
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 
 	commonpb "go.temporal.io/api/common/v1"
-	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/workflow"
+
+	"github.com/ichor-project/ichor/workflows/api"
 )
 
 // Release stands for the order of commands that the workflows of one release make. Histories hold the numbers, so they never change.
@@ -19,20 +18,9 @@ const (
 	// Release3 is the first release after 677e4566.
 	Release3 Release = 3
 
-	// oldestRelease is the oldest whose runs workers replay, and thisRelease the one that new runs follow.
-	oldestRelease, thisRelease = Release2, Release3
+	// thisRelease is the one that new runs follow.
+	thisRelease = Release3
 )
-
-// The change ids of version markers. Histories hold them, so they never change.
-const (
-	// changeRelease says which release a run follows; with a suffix, which one ran a task of an older run. See Since and NewRunDue.
-	changeRelease = "release"
-	// changeReset ends a run that comes from a reset; the length of the history follows it.
-	changeReset = "end-after-reset-"
-)
-
-// memoTakeover is the memo field of a run with which a worker of Release2 has replaced an older one. Later runs inherit it.
-const memoTakeover = "ichorTakeover"
 
 // Since reports whether a run follows the order of a release, or of a later one: that of the worker which began it. The answer is
 // the same throughout a run, and asking makes no command. A child and the next run learn their own release.
@@ -48,26 +36,13 @@ func NewRunDue(ctx workflow.Context) bool {
 		return true
 	}
 	// The SDK keeps its answer for a marker, so each workflow task asks for another one. Those of older workers have none.
-	ofTask := fmt.Sprint(changeRelease, "-of-task-", info.GetCurrentHistoryLength())
+	ofTask := fmt.Sprint(api.ReleaseMarker, "-of-task-", info.GetCurrentHistoryLength())
 	return known.ofRun < known.ofCode && Release(workflow.GetVersion(ctx, ofTask, workflow.DefaultVersion, workflow.Version(known.ofCode))) > known.ofRun
 }
 
 // FollowsOlderRelease reports whether a run has not begun with this release or a later one.
 func FollowsOlderRelease(attributes *commonpb.SearchAttributes) bool {
-	return ReleaseIn(attributes) < thisRelease
-}
-
-// ReleaseIn returns the release of a run by the markers in its search attributes. A run that has not begun has none.
-func ReleaseIn(attributes *commonpb.SearchAttributes) Release {
-	var markers []string
-	_ = converter.GetDefaultDataConverter().FromPayload(attributes.GetIndexedFields()["TemporalChangeVersion"], &markers) // a run may have none
-	for _, entry := range markers {
-		number, found := strings.CutPrefix(entry, changeRelease+"-")
-		if r, err := strconv.Atoi(number); found && err == nil {
-			return Release(r)
-		}
-	}
-	return Release(workflow.DefaultVersion)
+	return Release(api.ReleaseIn(attributes)) < thisRelease
 }
 
 // releases are the release that a run follows, and that of the code which runs or replays it.
@@ -80,10 +55,10 @@ type releasesKey struct{}
 // It fails the workflow task of a run that this code cannot replay, and Temporal gives that to another worker. A replay alone compares only
 // the kinds of commands, so such a run might go on with the results of other activities.
 func learnRelease(ctx workflow.Context, ofCode Release) workflow.Context {
-	if info := workflow.GetInfo(ctx); info.Memo.GetFields()[memoTakeover] != nil && info.ContinuedExecutionRunID == "" {
-		panic("this run continues one of a release that is no longer supported")
+	if info := workflow.GetInfo(ctx); info.Memo.GetFields()[api.MemoTakeover] != nil && info.ContinuedExecutionRunID == "" {
+		panic("this run " + api.OlderRunText)
 	}
-	ofRun := Release(workflow.GetVersion(ctx, changeRelease, workflow.Version(oldestRelease), workflow.Version(ofCode)))
+	ofRun := Release(workflow.GetVersion(ctx, api.ReleaseMarker, api.OldestRelease, workflow.Version(ofCode)))
 	return workflow.WithValue(ctx, releasesKey{}, releases{ofRun: ofRun, ofCode: ofCode})
 }
 

@@ -25,6 +25,8 @@ type TemporalNamespace struct {
 	Outdated bool `json:"outdated,omitempty"`
 	// Restart says that the namespace has got the cluster without its workflows, and has not started them yet.
 	Restart bool `json:"restart,omitempty"`
+	// RepairOff says that no node is repaired until the next apply, since the node groups of an older release were ended.
+	RepairOff bool `json:"repairOff,omitempty"`
 	// LockedOut says that the nodes seem to refuse the workers, while no group of the control planes runs that would tell.
 	LockedOut bool `json:"lockedOut,omitempty"`
 	// Paused has the pauses of node groups and schedules, by their ids.

@@ -21,6 +21,9 @@ const MinRepairAfter = 5 * time.Minute
 // RepairOf returns the setting repair of a group. Clusters that were created before there was one have none in their
 // record, and their nodes are repaired only if their spec says so.
 func (r Record) RepairOf(group string) string {
+	if r.Temporal.RepairOff {
+		return RepairNever
+	}
 	if group == ControlPlaneGroup {
 		return cmp.Or(r.Spec.ControlPlane.Repair, RepairNever)
 	}

@@ -54,7 +54,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 			Actions: report.Actions(report.ActionResume),
 		})
 	}
-	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), unfinished{s}.leftWork(), s.cutOff)
+	out = slices.Concat(out, s.unmet, pausedWork(s.Doing), s.lostGroups(), repairOff(s), unfinished{s}.leftWork(), s.cutOff)
 	if !lockedOut {
 		out = slices.Concat(out, s.backupProblem(now), s.failedBackup())
 	}
@@ -62,6 +62,17 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 		return out // no group can work
 	}
 	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
+}
+
+// repairOff tells of a cluster whose node groups were those of an older release.
+func repairOff(s ClusterStatus) []report.Problem {
+	if !s.record.Temporal.RepairOff || s.Phase != cluster.PhaseReady {
+		return nil
+	}
+	return []report.Problem{{
+		What: "repair is off, since the node groups were started again after an update",
+		Do:   unfinished{s}.byOwner("the next apply of the cluster's file turns it on: " + remedy.ApplyEdited(remedy.File)),
+	}}
 }
 
 // lacksRoles tells of a cluster that its account has refused roles or an issuer.

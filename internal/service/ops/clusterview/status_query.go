@@ -64,7 +64,7 @@ func (s *ClusterStatus) query(ctx context.Context, q *runs.TaskQueue, t client.C
 		queryNodeWork(ctx, t, s)
 		return
 	}
-	if l != nil && (servedThere || l.Queue == q.Name()) && !l.ChangedNothing && (l.Running || !s.brief) &&
+	if l != nil && (servedThere || l.Queue == q.Name()) && !l.ChangedNothing && !l.Older && (l.Running || !s.brief) &&
 		!s.misplaced.Has(cluster.LifecycleID(name)) {
 		s.queryRun(ctx, t, *l)
 	}

@@ -42,6 +42,8 @@ type Lifecycle struct {
 	phase cluster.Phase
 	// Ended is when it has ended, by Temporal's clock.
 	Ended time.Time `json:"-"`
+	// Older says that no worker can replay it; only DescribeRun sets it.
+	Older bool `json:"-"`
 	// Queue is its task queue.
 	Queue string `json:"-"`
 	// Children are the workflows that it has started and that still run.
@@ -87,6 +89,9 @@ func DescribeRun(ctx context.Context, c client.Client, name string) (*Lifecycle,
 	}
 	l := LifecycleOf(d.GetWorkflowExecutionInfo())
 	l.Children = d.GetPendingChildren()
+	if l.Older, err = api.IsOlderRun(ctx, c, d.GetWorkflowExecutionInfo()); err != nil && !Ended(err) {
+		return nil, connect.CLI.Fault("look for runs of cluster "+name, err)
+	}
 	return &l, nil
 }
 
