@@ -87,7 +87,7 @@ func TestSQLiteDrop(t *testing.T) {
 	}
 }
 
-// Situation 8. Neither the worker nor a control plane takes such a replica.
+// Neither the worker nor a control plane takes a damaged replica.
 func TestSQLiteDamagedReplica(t *testing.T) {
 	t.Parallel()
 	const first = "0000/0000000000000001-0000000000000001.ltx"

@@ -21,7 +21,6 @@ import (
 
 const oneKey, otherKey, lateKey = "/registry/configmaps/one", "/registry/configmaps/other", "/registry/configmaps/late"
 
-// Situations 3 and 7.
 func TestSQLiteRestartsLoseNothing(t *testing.T) {
 	t.Parallel()
 	b := newBucket(t)
@@ -60,7 +59,6 @@ func TestSQLiteIdleNodeShowsThatItReplicates(t *testing.T) {
 	})
 }
 
-// Situation 5.
 func TestSQLiteClosingLosesNothing(t *testing.T) {
 	t.Parallel()
 	b := newBucket(t)
@@ -88,7 +86,6 @@ func TestSQLiteClosingLosesNothing(t *testing.T) {
 	old.wantRefusal("restarted kube-apiserver", 1)
 }
 
-// Situation 6.
 func TestSQLiteOldNodeReturns(t *testing.T) {
 	t.Parallel()
 	for name, comeBack := range map[string]func(*node){"after a partition": func(*node) {}, "after a boot": (*node).restart} {
@@ -122,7 +119,6 @@ func TestSQLiteOldNodeReturns(t *testing.T) {
 	}
 }
 
-// Situation 9.
 func TestSQLiteReplicaWins(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(n *node, rollBack func()){

@@ -17,7 +17,7 @@ import (
 // firstFile is the one with which the worker fills a generation.
 const firstFile = "/0000/0000000000000001-0000000000000001.ltx"
 
-// TestKilledWorker is situation 10.
+// TestKilledWorker kills the worker during a restore, which must continue. An unused generation may stay in the bucket.
 func TestKilledWorker(t *testing.T) {
 	t.Parallel()
 	s := start(t, e2e.Options{})

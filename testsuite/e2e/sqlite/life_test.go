@@ -21,13 +21,13 @@ import (
 func TestLife(t *testing.T) {
 	t.Parallel()
 	s := start(t, e2e.Options{Settings: e2e.UpgradeSettings, Cloud: "cloudscale"})
-	s.step("1 a key that cannot replicate is refused", s.wrongKeys)
+	s.step("a key that cannot replicate is refused", s.wrongKeys)
 	s.step("create", s.Create)
-	s.step("3 a reboot, an upgrade, a new image and a new key lose no write", s.changes)
-	s.step("2 there is never a second control plane", s.noSecond)
-	s.step("5 the restore of a running control plane loses no write", s.restoreRunning)
-	s.step("11 a deletion and a recovery lose no write", s.deleteAndRecover)
-	s.step("12 the secret is in no history, log, plan or pod", s.secretIsNowhere)
+	s.step("a reboot, an upgrade, a new image and a new key lose no write", s.changes)
+	s.step("there is never a second control plane", s.noSecond)
+	s.step("the restore of a running control plane loses no write", s.restoreRunning)
+	s.step("a deletion and a recovery lose no write", s.deleteAndRecover)
+	s.step("the secret is in no history, log, plan or pod", s.secretIsNowhere)
 }
 
 func (s *system) wrongKeys() {

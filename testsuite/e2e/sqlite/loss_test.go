@@ -24,10 +24,10 @@ func TestLosses(t *testing.T) {
 	s.Create()
 	s.Put("saved")
 	s.Ichor(e2e.OK, nil, "backup", name)
-	s.step("9 the replica wins over a disk that is rolled back or wiped", s.replicaWins)
-	s.step("4 the machine is destroyed", s.destroyed)
-	s.step("6 the old control plane returns", s.oldReturns)
-	s.step("8 an empty replica is not served", s.emptyReplica)
+	s.step("the replica wins over a disk that is rolled back or wiped", s.replicaWins)
+	s.step("the machine is destroyed", s.destroyed)
+	s.step("the old control plane returns", s.oldReturns)
+	s.step("an empty replica is not served", s.emptyReplica)
 }
 
 // endProtection waits until the worker node is protected.
@@ -104,7 +104,8 @@ func (s *system) emptyReplica() {
 	s.WantNoObjects("later")
 }
 
-// TestBucketOutage is situation 7. ICHOR_OUTAGE sets its least length: `make e2e-long` uses ten minutes.
+// TestBucketOutage makes the bucket unreachable, while the API must keep working.
+// ICHOR_OUTAGE sets its least length: `make e2e-long` uses ten minutes.
 func TestBucketOutage(t *testing.T) {
 	t.Parallel()
 	var told atomic.Bool

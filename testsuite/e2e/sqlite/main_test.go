@@ -1,5 +1,4 @@
-// Package sqlite tests clusters with the datastore sqlite, with real API servers, the real ichor-kine and a real S3 server. The numbers of the steps
-// are those of the situations in docs/reference/sqlite.md.
+// Package sqlite tests clusters with the datastore sqlite, with real API servers, the real ichor-kine and a real S3 server.
 package sqlite
 
 import (
