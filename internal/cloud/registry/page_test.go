@@ -29,10 +29,7 @@ import (
 
 var update = flag.Bool("update", false, "write generated files")
 
-const (
-	root     = "../../.."
-	pageFile = root + "/docs/reference/clouds.md"
-)
+const root = "../../.."
 
 // column has the values of one cloud.
 type column struct {
@@ -208,19 +205,24 @@ func (c column) placement(t *testing.T) string {
 }
 
 func TestPageIsGenerated(t *testing.T) {
-	want := page(t, columns(t))
-	if *update {
-		if err := os.WriteFile(pageFile, want, 0o644); err != nil {
+	clouds := columns(t)
+	fields := section{"Fields of machine configs that depend on the cloud", cloudFields(realClouds())}
+	for file, want := range map[string][]byte{
+		"docs/reference/clouds.md":   page(t, clouds, intro, sections),
+		"docs/development/clouds.md": page(t, clouds, internalsIntro, slices.Concat(internals, []section{fields})),
+	} {
+		if *update {
+			if err := os.WriteFile(filepath.Join(root, file), want, 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		have, err := os.ReadFile(filepath.Join(root, file))
+		if err != nil {
 			t.Fatal(err)
 		}
-		return
-	}
-	have, err := os.ReadFile(pageFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), string(have)); diff != "" {
-		t.Errorf("docs/reference/clouds.md is out of date; run: go generate ./internal/cloud/registry\n%s", diff)
+		if diff := cmp.Diff(string(want), string(have)); diff != "" {
+			t.Errorf("%s is out of date; run: go generate ./internal/cloud/registry\n%s", file, diff)
+		}
 	}
 }
 
@@ -231,7 +233,7 @@ func TestPageLeavesNothingOut(t *testing.T) {
 	for _, field := range []string{"Title", "Capabilities", "Defaults", "Environment", "AMD64", "ImageSchematic", "Issuer"} {
 		about[field] = true // the guides and spec.md have what users need
 	}
-	for _, s := range sections {
+	for _, s := range slices.Concat(sections, internals) {
 		for _, r := range s.rows {
 			for _, field := range strings.Fields(r.about) {
 				about[field] = true
@@ -247,11 +249,11 @@ func TestPageLeavesNothingOut(t *testing.T) {
 	}
 }
 
-func page(t *testing.T, clouds []column) []byte {
+func page(t *testing.T, clouds []column, head string, tables []section) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	b.WriteString(intro)
-	for _, s := range slices.Concat(sections, []section{{"Fields of machine configs that depend on the cloud", cloudFields(realClouds())}}) {
+	b.WriteString(head)
+	for _, s := range tables {
 		fmt.Fprintf(&b, "\n## %s\n\n|", s.title)
 		for _, c := range clouds {
 			fmt.Fprintf(&b, " | [%[1]s](../guides/%[1]s.md)", c.limits.Name)

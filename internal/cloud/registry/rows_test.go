@@ -10,11 +10,12 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-const intro = `# Clouds side by side
+const (
+	intro = "# Clouds side by side\n\nA spec creates the same cluster on every cloud, except for `spec.cloud`, the flavors and the differences below.\n"
 
-A spec creates the same cluster on every cloud, except for ` + "`spec.cloud`" + `, the flavors and the differences below.
-` + "`go generate ./internal/cloud/registry`" + ` writes this page.
-`
+	internalsIntro = "# Providers side by side\n\nHow the providers differ, beyond [what users see](../reference/clouds.md). " +
+		"`go generate ./internal/cloud/registry` writes both pages.\n"
+)
 
 // row is a property of all clouds, with the value of each. The explanation is the same for all.
 type row struct {
@@ -85,20 +86,8 @@ var sections = []section{{"In the spec", []row{
 		}
 		return gib(c.limits.AMD64DiskGiB) + " on amd64, " + gib(c.limits.MinDiskGiB) + " on arm64"
 	}},
-	{"HypervisorMiB HypervisorPercent", "Maximum hypervisor overhead", "subtracted from the autoscaler's node template", func(_ *testing.T, c column) string {
-		if c.limits.HypervisorMiB == 0 && c.limits.HypervisorPercent == 0 {
-			return "none"
-		}
-		return fmt.Sprintf("%d MiB plus %d%% of the flavor's memory", c.limits.HypervisorMiB, c.limits.HypervisorPercent)
-	}},
 	{"Unbootable", "Refused flavors", "Talos does not boot on flavors with this prefix", func(_ *testing.T, c column) string {
 		return words(c.limits.Unbootable)
-	}},
-	{"Suggested", "Suggested flavors", "`ichor init` lists them first", func(_ *testing.T, c column) string {
-		if c.limits.Suggested == nil {
-			return "all"
-		}
-		return "`" + strings.ReplaceAll(c.limits.Suggested.String(), "|", `\|`) + "`"
 	}},
 	{"Preferred", "Default flavor", "`ichor init` proposes it", func(_ *testing.T, c column) string {
 		if c.limits.Preferred == "" {
@@ -125,23 +114,7 @@ var sections = []section{{"In the spec", []row{
 		return "not required"
 	}},
 }}, {"Machines", []row{
-	{
-		"Idempotency", "Duplicate machines are prevented by", "see [never twice](../explanation/never-twice.md)",
-		func(_ *testing.T, c column) string { return modes[c.caps.Idempotency] },
-	},
-	{"", "After an unanswered create request", "", func(_ *testing.T, c column) string {
-		if c.caps.Idempotency == cloud.NativeToken {
-			return "the same request is sent again"
-		}
-		return "if no machine appears within " + span(c.caps.Settle+c.caps.AbsenceWindow) + ", a new request is sent"
-	}},
 	{"SpreadLimit", "Spread over hosts", "for groups with `antiAffinity`", func(t *testing.T, c column) string { return c.placement(t) }},
-	{"SpreadAtOnce", "Machines in these groups are created", "", func(_ *testing.T, c column) string {
-		if c.caps.SpreadAtOnce {
-			return "at the same time"
-		}
-		return "one after the other"
-	}},
 	{"Spot", "Spot machines", "", func(_ *testing.T, c column) string { return yes(c.caps.Spot) }},
 	{"ProviderIDPrefix ProviderID", "Provider ID", "`spec.providerID` of the node", func(t *testing.T, c column) string {
 		if !strings.HasPrefix(c.limits.Specifics.ProviderID, c.caps.ProviderIDPrefix) {
@@ -149,29 +122,11 @@ var sections = []section{{"In the spec", []row{
 		}
 		return "`" + c.limits.Specifics.ProviderID + "`"
 	}},
-	{
-		"NodesByProviderID", "The cloud controller finds a node by", "Ichor sets the node's provider ID if the controller needs it",
-		func(_ *testing.T, c column) string {
-			if c.caps.NodesByProviderID {
-				return "its provider ID"
-			}
-			return "its name"
-		},
-	},
-	{"", "Cloud controller image in the examples", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
-	{
-		"Controllers", "Images of the vendor's controllers", "`ichor compare` searches manifests for these substrings",
-		func(_ *testing.T, c column) string { return words(c.limits.Specifics.Controllers) },
-	},
-	{"Secrets", "Secrets of these controllers", "as namespace/name", func(_ *testing.T, c column) string { return words(c.limits.Specifics.Secrets) }},
 	{"Firewall", "Traffic is filtered by", "a port must be open in each", func(_ *testing.T, c column) string {
 		if c.caps.Firewall {
 			return "the cloud, and Talos ingress rules on each node"
 		}
 		return "Talos ingress rules on each node"
-	}},
-	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare fallback flavors", func(_ *testing.T, c column) string {
-		return yes(c.limits.SizeOf != nil)
 	}},
 	{"VolumeZoneLabel", "Labels by zone", "added to the autoscaler's node template for empty groups", func(t *testing.T, c column) string {
 		var labels []cluster.Tag
@@ -196,7 +151,84 @@ var sections = []section{{"In the spec", []row{
 	{"Params", "`params` of standalone groups", "cloud-specific machine settings", func(_ *testing.T, c column) string {
 		return words(c.limits.Params)
 	}},
-}}, {"Images", []row{
+}}, {"Network and endpoint", []row{
+	{"NamedEndpoint", "The load balancer has", "", func(_ *testing.T, c column) string {
+		if c.limits.Specifics.NamedEndpoint {
+			return "a DNS name"
+		}
+		return "an IP address"
+	}},
+	{"PrivateNodes", "Private nodes and endpoint", "[without public addresses](../guides/private.md)", func(_ *testing.T, c column) string {
+		return yes(c.limits.PrivateNodes)
+	}},
+	{"Transparent", "The load balancer admits", "the Kubernetes API always requires authentication", func(_ *testing.T, c column) string {
+		if len(c.limits.Transparent) > 0 {
+			return "`spec.network.adminCIDRs` and the nodes; any address with the provider " + words(c.limits.Transparent) + ", which needs `allowWorld`"
+		}
+		return "`spec.network.adminCIDRs` and the nodes"
+	}},
+}}, {"Waits", []row{
+	{"Settle", "`--settle`", "how long an unanswered create request may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
+	{
+		"AbsenceWindow", "`--absence-window`", "how long lookups must find nothing before an unanswered create request counts as failed",
+		func(_ *testing.T, c column) string { return span(c.caps.AbsenceWindow) },
+	},
+	{"CreateTimeout", "`--create-timeout`", "timeout of one create request", func(_ *testing.T, c column) string { return span(c.caps.CreateTimeout) }},
+	{
+		"PostWindow", "`--post-window`", "maximum time between starting an attempt and sending its create request",
+		func(_ *testing.T, c column) string { return span(c.caps.PostWindow) },
+	},
+	{"Poll", "`--cloud-poll`", "polling interval for cloud resources", func(_ *testing.T, c column) string { return span(c.caps.Poll) }},
+}}}
+
+// internals are the rows that only contributors need.
+var internals = []section{{"Behaviour", []row{
+	{"HypervisorMiB HypervisorPercent", "Maximum hypervisor overhead", "subtracted from the autoscaler's node template", func(_ *testing.T, c column) string {
+		if c.limits.HypervisorMiB == 0 && c.limits.HypervisorPercent == 0 {
+			return "none"
+		}
+		return fmt.Sprintf("%d MiB plus %d%% of the flavor's memory", c.limits.HypervisorMiB, c.limits.HypervisorPercent)
+	}},
+	{"Suggested", "Suggested flavors", "`ichor init` lists them first", func(_ *testing.T, c column) string {
+		if c.limits.Suggested == nil {
+			return "all"
+		}
+		return "`" + strings.ReplaceAll(c.limits.Suggested.String(), "|", `\|`) + "`"
+	}},
+	{
+		"Idempotency", "Duplicate machines are prevented by", "see [never twice](../explanation/never-twice.md)",
+		func(_ *testing.T, c column) string { return modes[c.caps.Idempotency] },
+	},
+	{"", "After an unanswered create request", "", func(_ *testing.T, c column) string {
+		if c.caps.Idempotency == cloud.NativeToken {
+			return "the same request is sent again"
+		}
+		return "if no machine appears within " + span(c.caps.Settle+c.caps.AbsenceWindow) + ", a new request is sent"
+	}},
+	{"SpreadAtOnce", "Machines in these groups are created", "", func(_ *testing.T, c column) string {
+		if c.caps.SpreadAtOnce {
+			return "at the same time"
+		}
+		return "one after the other"
+	}},
+	{
+		"NodesByProviderID", "The cloud controller finds a node by", "Ichor sets the node's provider ID if the controller needs it",
+		func(_ *testing.T, c column) string {
+			if c.caps.NodesByProviderID {
+				return "its provider ID"
+			}
+			return "its name"
+		},
+	},
+	{"", "Cloud controller image in the examples", "", func(_ *testing.T, c column) string { return "`" + cmp.Or(c.controller, "none") + "`" }},
+	{
+		"Controllers", "Images of the vendor's controllers", "`ichor compare` searches manifests for these substrings",
+		func(_ *testing.T, c column) string { return words(c.limits.Specifics.Controllers) },
+	},
+	{"Secrets", "Secrets of these controllers", "as namespace/name", func(_ *testing.T, c column) string { return words(c.limits.Specifics.Secrets) }},
+	{"SizeOf", "Flavor names encode the size", "lets `ichor validate` compare fallback flavors", func(_ *testing.T, c column) string {
+		return yes(c.limits.SizeOf != nil)
+	}},
 	{"TalosPlatform Platform ImageFormat", "From the Image Factory", "", func(_ *testing.T, c column) string {
 		return "`" + c.caps.TalosPlatform + "-ARCH." + c.caps.ImageFormat + "`"
 	}},
@@ -210,7 +242,6 @@ var sections = []section{{"In the spec", []row{
 		}
 		return words(c.limits.ImageExtensions)
 	}},
-}}, {"Network and endpoint", []row{
 	{"", "A cluster's resources, in creation order", "", func(t *testing.T, c column) string {
 		return c.kinds(t, func(*cloud.InfrastructureSpec) {})
 	}},
@@ -222,23 +253,8 @@ var sections = []section{{"In the spec", []row{
 	{"", "… with an endpoint of your own", "", func(t *testing.T, c column) string {
 		return c.kinds(t, func(s *cloud.InfrastructureSpec) { s.LoadBalancer = nil })
 	}},
-	{"NamedEndpoint", "The load balancer has", "", func(_ *testing.T, c column) string {
-		if c.limits.Specifics.NamedEndpoint {
-			return "a DNS name"
-		}
-		return "an IP address"
-	}},
-	{"PrivateNodes", "Private nodes and endpoint", "[without public addresses](../guides/private.md)", func(_ *testing.T, c column) string {
-		return yes(c.limits.PrivateNodes)
-	}},
 	{"Translates", "Public addresses can be floating IPs", "Ichor then names each in its node's certificate", func(_ *testing.T, c column) string {
 		return yes(c.limits.Translates)
-	}},
-	{"Transparent", "The load balancer admits", "the Kubernetes API always requires authentication", func(_ *testing.T, c column) string {
-		if len(c.limits.Transparent) > 0 {
-			return "`spec.network.adminCIDRs` and the nodes; any address with the provider " + words(c.limits.Transparent) + ", which needs `allowWorld`"
-		}
-		return "`spec.network.adminCIDRs` and the nodes"
 	}},
 	{"PrivatePath", "Nodes reach a public load balancer at", "", func(_ *testing.T, c column) string {
 		if c.limits.PrivatePath {
@@ -252,16 +268,4 @@ var sections = []section{{"In the spec", []row{
 }}, {"Requests", []row{
 	{"", "To list the machines of a cluster", "plus one request per additional page", func(t *testing.T, c column) string { return c.listing(t) }},
 	{"", "To look up several machines at the same time", "", func(t *testing.T, c column) string { return c.together(t) }},
-}}, {"Waits", []row{
-	{"Settle", "`--settle`", "how long an unanswered create request may still take effect", func(_ *testing.T, c column) string { return span(c.caps.Settle) }},
-	{
-		"AbsenceWindow", "`--absence-window`", "how long lookups must find nothing before an unanswered create request counts as failed",
-		func(_ *testing.T, c column) string { return span(c.caps.AbsenceWindow) },
-	},
-	{"CreateTimeout", "`--create-timeout`", "timeout of one create request", func(_ *testing.T, c column) string { return span(c.caps.CreateTimeout) }},
-	{
-		"PostWindow", "`--post-window`", "maximum time between starting an attempt and sending its create request",
-		func(_ *testing.T, c column) string { return span(c.caps.PostWindow) },
-	},
-	{"Poll", "`--cloud-poll`", "polling interval for cloud resources", func(_ *testing.T, c column) string { return span(c.caps.Poll) }},
 }}}
