@@ -1,6 +1,8 @@
 package workflows
 
 import (
+	"reflect"
+
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
@@ -101,10 +103,7 @@ func Register(r Registry, a Activities) {
 	register(api.TypeRotateSecrets, runbook.Receiving(runbook.Announcing(rotate.RotateSecrets), rotate.Signals...))
 	register(api.TypeFollowSource, runbook.Receiving(source.FollowSource))
 	register(api.TypeSendNotices, runbook.Receiving(notice.SendNotices, api.SignalNotices))
-	for _, s := range []any{
-		a.Records, a.Cloud, a.Watch, a.Talos, a.Etcd, a.Kube, a.Versions, a.Preflight, a.Groups, a.Sweeps, a.Locks, a.Sources,
-		a.Notices, a.Backups, a.Rotations, a.Manifests, a.Addons, a.Roles, a.Drift, a.Snapshots, a.Restores, a.Imports, a.Datastore,
-	} {
-		r.RegisterActivity(s)
+	for _, instance := range reflect.ValueOf(a).Fields() {
+		r.RegisterActivity(instance.Interface())
 	}
 }

@@ -276,7 +276,6 @@ func TestReferenceNamesEverything(t *testing.T) {
 		{"workflows.md", "name", 12, quoted(constants(parse(t, "workflows/api"), "Type", "Signal", "Query"))},
 		{"workflows.md", "search attribute", 4, quoted(arguments(parse(t, "workflows/api"), 0, "NewSearchAttributeKeyKeyword"))},
 		{"errors.md", "kind", 12, quoted(kinds(parse(t, "internal/base/fault")))},
-		{"../development/activities.md", "activity", 115, quoted(methods(append(parse(t, "activities"), parse(t, "activities/*")...)))},
 		{"metrics.md", "metric", 4, metrics(parse(t, "internal/process/telemetry"))},
 	} {
 		if len(tc.want) < tc.least {

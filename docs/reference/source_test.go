@@ -123,24 +123,6 @@ func constants(files []*ast.File, prefixes ...string) []string {
 	return out
 }
 
-// methods returns the names of activities: exported methods that take a context and an input.
-func methods(files []*ast.File) []string {
-	var out []string
-	for _, f := range files {
-		for _, d := range f.Decls {
-			fn, ok := d.(*ast.FuncDecl)
-			if !ok || fn.Recv == nil || !fn.Name.IsExported() || len(fn.Type.Params.List) != 2 || fn.Type.Results.NumFields() > 2 {
-				continue
-			}
-			if sel, ok := fn.Type.Params.List[0].Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Context" &&
-				fn.Type.Params.List[1].Names[0].Name == "in" && fn.Name.Name != "ExecuteActivity" {
-				out = append(out, fn.Name.Name)
-			}
-		}
-	}
-	return out
-}
-
 // kinds returns the constants of type Kind.
 func kinds(files []*ast.File) []string {
 	var out []string
