@@ -248,11 +248,11 @@ test-install: $(released) $(TOOLBIN)/weed $(TOOLBIN)/tctl ## Clusters made by th
 histories: build $(TEST_TOOLS) ## Record the histories that the replay test keeps, after a version gate
 	$(GO) run ./testsuite/replay/record
 
-bench = $(GO) run ./testsuite/bench $(BENCH_FLAGS) -out docs/reference/benchmarks.md
+bench = $(GO) run ./testsuite/bench $(BENCH_FLAGS)
 
 # The real OpenStack comes last, since it needs root on Debian 12.
 bench: $(TOOLBIN)/weed
-bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Measure provisioning, imports, provider, scale-up, idle groups, an idle cluster, fleets, upgrades, their histories, backups, datastores and OpenStack into docs/reference/benchmarks.md; ONLY=section, BENCH_FLAGS='-runs 1'
+bench: $(COMMANDS) $(TEST_TOOLS) $(TOOLBIN)/newest/etcdutl $(TOOLBIN)/ichor-kine ## Print the figures that docs/reference/benchmarks.md quotes; ONLY=section, BENCH_FLAGS='-runs 1'
 	$(if $(ONLY),,$(MAKE) bench-console)
 	$(if $(filter openstack,$(ONLY)),,$(bench) $(if $(ONLY),-only $(ONLY)))
 	$(if $(filter-out openstack,$(ONLY)),,$(MAKE) bench-openstack)

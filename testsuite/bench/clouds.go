@@ -11,7 +11,7 @@ import (
 type cloudModel struct {
 	// provider is what spec.cloud.provider says.
 	provider string
-	// section and title are those of the page.
+	// section and title are those of the report.
 	section, title    string
 	machine, balancer stages
 	// create is the path of the request that creates a machine, member of the one that adds a machine to the

@@ -35,7 +35,7 @@ func TestDatastoreText(t *testing.T) {
 	}
 	text := datastoreText(s.datastore, "a machine", roundFigures())
 	for _, want := range []string{
-		"-only datastore -pods 3,30 -datastore-rounds 2 -datastore-rest 2m0s -objects 20 -out", "pod has 4.5 KB", "| What | etcd, 30 pods | kine, 30 pods |",
+		"-only datastore -pods 3,30 -datastore-rounds 2 -datastore-rest 2m0s -objects 20\n", "pod has 4.5 KB", "| What | etcd, 30 pods | kine, 30 pods |",
 		"| Writes per second | 200 | 200 |", "per write | 2.00 ms | 2.00 ms |", "median | **0.20 s** | **0.10 s** |",
 		"| – 99th percentile | 0.50 s | 0.50 s |", "watch cache | 20 ms | 20 ms |", "| List from the datastore | 40 ms | 40 ms |",
 		"one core) | 0.5% | 1.0% |", "together | – | 2.0% |", "| Transactions per second | – | 45 |", "| Connections to PostgreSQL | – | 12 |",

@@ -20,20 +20,8 @@ func watchHost() func() string {
 		if allNow > all {
 			busy = 1 - (idleNow-idle)/(allNow-all)
 		}
-		return hostText(machine(), busy)
+		return fmt.Sprintf("Measured with %s. CPU utilisation was %.0f%%.", machine(), 100*busy)
 	}
-}
-
-// usualHost is named once at the top of the page. Only sections that were measured elsewhere name their host.
-const usualHost = "2 processors (AMD EPYC), 24 GiB of memory and Go 1.26.8"
-
-// hostText is the first line of a section's notes.
-func hostText(host string, busy float64) string {
-	text := fmt.Sprintf("CPU utilisation was %.0f%%.", 100*busy)
-	if host == usualHost {
-		return text
-	}
-	return "Measured with " + host + ". " + text
 }
 
 // processorTime is all and idle processor time since boot; idle includes waiting for disks.

@@ -1,6 +1,6 @@
 // Command bench measures the time and the cost that Ichor adds to those of a cluster, and how fast its autoscaler
-// provider answers. It starts the real commands with a real Temporal server and devcloud, and writes
-// docs/reference/benchmarks.md. With -only it measures some sections of that page and keeps the others.
+// provider answers. It starts the real commands with a real Temporal server and devcloud, and prints a report, whose main
+// figures docs/reference/benchmarks.md quotes. With -only it measures some sections of the report.
 package main
 
 import (
@@ -8,7 +8,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,7 +22,6 @@ func main() { stack.Main("bench", run) }
 
 // settings are the command's flags.
 type settings struct {
-	out    string
 	only   []string
 	runs   int
 	bin    string
@@ -133,8 +131,7 @@ func parse(args []string) (s settings, err error) {
 	only := fs.String("only", strings.Join(usual(), ","), "sections to measure, comma-separated; also "+peersName+" and "+openStackName)
 	shapes := fs.String("shapes", "3+10,3+50", "control planes + workers of the clusters, comma-separated")
 	sizes := fs.String("sizes", "20x50,20x250", "groups x machines in each that the provider serves, comma-separated")
-	fs.StringVar(&s.out, "out", "", "page whose sections are replaced; standard output without it")
-	fs.IntVar(&s.runs, "runs", 3, "runs of each provisioning, import and scale-up; the page shows medians")
+	fs.IntVar(&s.runs, "runs", 3, "runs of each provisioning, import and scale-up; the report shows medians")
 	fs.Float64Var(&s.speed, "speed", 1, "how many times faster than real time the cloud of provisioning runs")
 	fs.StringVar(&s.bin, "bin", "bin", "folder of the commands")
 	fs.StringVar(&s.keep, "keep", "", "folder in which state and logs of every run stay; without it they are removed")
@@ -186,7 +183,7 @@ func parse(args []string) (s settings, err error) {
 	return s, err
 }
 
-// errMissed comes with the text of a section whose figure is beyond its bound. The page shows the figure, and the command fails in the end.
+// errMissed comes with the text of a section whose figure is beyond its bound. The report shows the figure, and the command fails in the end.
 var errMissed = errors.New("a bound is missed")
 
 func run(ctx context.Context, args []string) error {
@@ -196,14 +193,6 @@ func run(ctx context.Context, args []string) error {
 	s, err := parse(args)
 	if err != nil {
 		return err
-	}
-	page := ""
-	if s.out != "" {
-		old, err := os.ReadFile(s.out)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		page = string(old)
 	}
 	var missed error
 	for _, section := range sections {
@@ -216,16 +205,7 @@ func run(ctx context.Context, args []string) error {
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", section.name, err)
 		}
-		page = replace(page, section.name, text)
-		// Each section is written at once, so that it is kept if the next one fails.
-		if s.out != "" {
-			if err := os.WriteFile(s.out, []byte(page), 0o644); err != nil {
-				return err
-			}
-		}
-	}
-	if s.out == "" {
-		fmt.Print(page)
+		fmt.Print(text)
 	}
 	return missed
 }

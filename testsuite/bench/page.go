@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// section is a part of the page that is measured by itself.
+// section is a part of the report that is measured by itself.
 type section struct {
 	name    string
 	measure func(context.Context, settings) (string, error)
 }
 
-// sections are in the order of the page.
+// sections are in the order of the report.
 var sections = []section{
 	{"provisioning", clusters(onCloudscale)},
 	{"aws", clusters(onAWS)},
@@ -51,60 +51,10 @@ func usual() []string {
 	return slices.DeleteFunc(names(), func(name string) bool { return name == peersName || name == openStackName })
 }
 
-const head = `# Benchmarks
-
-<!-- Written by ` + "`make bench`" + `; do not edit. -->
-
-` + "`make bench`" + ` measures Ichor's commands with a real Temporal server and real Kubernetes API servers.
-The clouds and their machines are simulated by [devcloud](../../testsuite/devcloud/README.md). Everything shares one host.
-Unless a section says otherwise, that host has ` + usualHost + `.
-
-The critical path is how long an operation would take if every step started as soon as its dependencies were ready.
-Each step lasts as long as the cloud, Talos or Kubernetes took in that run. The dependencies are:
-
-- A machine needs the image, its subnet and the endpoint's address. The clouds return that address before
-  the load balancer is running.
-- All machines are created at the same time. Kubelets on worker nodes retry until the API answers.
-- etcd starts on the first control plane that boots. The other control planes join one by one.
-- The endpoint needs an API server, the load balancer and one backend. A node needs the endpoint and the cloud
-  controller manager.
-- The machines and the load balancer are deleted at the same time. On AWS, the network must be deleted after them.
-
-Temporal actions are what Temporal Cloud [bills](https://docs.temporal.io/cloud/actions). They are counted from workflow histories,
-so the counts exclude queries by ` + "`ichor watch`" + ` and ` + "`ichor-grpcprovider`" + `. API calls are Ichor's calls to the cloud.
-`
-
-func opening(name string) string { return "<!-- begin " + name + " -->\n" }
-
-func closing(name string) string { return "<!-- end " + name + " -->\n" }
-
-// find returns the text of a section of a page.
-func find(page, name string) (string, bool) {
-	_, rest, begins := strings.Cut(page, opening(name))
-	text, _, ends := strings.Cut(rest, closing(name))
-	return text, begins && ends
-}
-
-// replace returns the page with another text for one section. Sections that were never measured are left out.
-func replace(page, name, text string) string {
-	var b strings.Builder
-	b.WriteString(head)
-	for _, n := range names() {
-		old, ok := find(page, n)
-		if n == name {
-			old, ok = text, true
-		}
-		if ok {
-			b.WriteString("\n" + opening(n) + old + closing(n))
-		}
-	}
-	return b.String()
-}
-
 // introduction is the beginning of a section: its title, the command that measures it, the machine, and
 // further notes.
 func introduction(title, args, host, notes string) string {
-	return fmt.Sprintf("## %s\n\n```sh\ngo run ./testsuite/bench %s -out docs/reference/benchmarks.md\n```\n\n%s\n%s\n\n", title, args, host, notes)
+	return fmt.Sprintf("## %s\n\n```sh\ngo run ./testsuite/bench %s\n```\n\n%s\n%s\n\n", title, args, host, notes)
 }
 
 // table writes a row for each name, with a cell for each column.

@@ -18,45 +18,6 @@ func TestNamesOfSections(t *testing.T) {
 	}
 }
 
-// A section that is measured again replaces its old text and no other, wherever
-// in the order it belongs.
-func TestReplaceSections(t *testing.T) {
-	page := replace("", "idle", "idle 1\n")
-	page = replace(page, "provisioning", "provisioning 1\n")
-	page = replace(page, "provider", "provider 1\n")
-	page = replace(page, "provisioning", "provisioning 2\n")
-	want := head + `
-<!-- begin provisioning -->
-provisioning 2
-<!-- end provisioning -->
-
-<!-- begin provider -->
-provider 1
-<!-- end provider -->
-
-<!-- begin idle -->
-idle 1
-<!-- end idle -->
-`
-	if diff := cmp.Diff(want, page); diff != "" {
-		t.Error(diff)
-	}
-	if text, ok := find(page, "scale-up"); ok {
-		t.Errorf("a section that was never written is %q", text)
-	}
-	if text, ok := find(strings.TrimSuffix(page, closing("idle")), "idle"); ok {
-		t.Errorf("half a section is %q", text)
-	}
-}
-
-func TestHostText(t *testing.T) {
-	for host, want := range map[string]string{usualHost: "CPU utilisation was 17%.", "a machine": "Measured with a machine. CPU utilisation was 17%."} {
-		if got := hostText(host, 0.17); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
-
 func TestParseSections(t *testing.T) {
 	s, err := parse([]string{"-only", "idle,provider", "-sizes", "2x3"})
 	if err != nil || !cmp.Equal(s.only, []string{"idle", "provider"}) || !cmp.Equal(s.sizes, []size{{2, 3}}, cmp.AllowUnexported(size{})) {
@@ -106,7 +67,7 @@ func TestTexts(t *testing.T) {
 				provisioned: operation{46 * sec, 40 * sec}, deleted: operation{6 * sec, 5 * sec}, spent: spending{actions: 9, requests: calls(6)},
 			}}}}),
 			[]string{
-				"-only provisioning -shapes 1+2 -runs 1 -speed 10 -out", "\n\na machine\n", "| What | 1 control planes, 2 workers |",
+				"-only provisioning -shapes 1+2 -runs 1 -speed 10\n", "\n\na machine\n", "| What | 1 control planes, 2 workers |",
 				"| Provisioned in | 46.00 s |",
 				"| – **ratio** | **1.15** |", "| Deleted in | 6.00 s |", "| – **ratio** | **1.20** |", "| Temporal actions per node, for provisioning | 3.0 |",
 				"| API calls per node, for provisioning | 2.0 |",
@@ -117,7 +78,7 @@ func TestTexts(t *testing.T) {
 				size: size{2, 10}, reads: latency{time.Millisecond}, quiet: latency{sec}, noCloud: refreshed{upTo(1000), 7}, loop: 11 * sec, memory: 50 << 20,
 			}}),
 			[]string{
-				"-only provider -sizes 2x10 -calls 100 -out", "| Slowest read method | 1.00 ms |",
+				"-only provider -sizes 2x10 -calls 100\n", "| Slowest read method | 1.00 ms |",
 				"| – cloud API unresponsive | 0.99 s, 7 of 1000 refused |",
 				"| Autoscaler loop, median | 11.00 s |", "| Resident memory of `ichor-grpcprovider` | 50 MiB |",
 			},
@@ -126,7 +87,7 @@ func TestTexts(t *testing.T) {
 			scaleUpText(s, "a machine",
 				[]variant{{title: "Spread", runs: []burst{run(9 * sec), run(4 * sec), run(5 * sec)}}, {title: "Not spread", runs: []burst{run(2 * sec)}}}),
 			[]string{
-				"-only scale-up -burst 10 -runs 1 -out", "| **Time until the last create call** | 5.00 s | 2.00 s |",
+				"-only scale-up -burst 10 -runs 1\n", "| **Time until the last create call** | 5.00 s | 2.00 s |",
 				"| – API calls per machine until then | 2.00 | 2.00 |", "| – API calls per machine until then | 2.50 | 2.50 |",
 				"| Time until all machines run | 35.00 s | 32.00 s |", "| – Temporal actions per machine | 2.30 | 2.30 |",
 			},
@@ -136,7 +97,7 @@ func TestTexts(t *testing.T) {
 			idleText(s, "a machine",
 				idleness{groups: 100, memoryBefore: 50 << 20, memory: 60 << 20, processor: 9 * sec, actions: 600, shared: 90, cloudCalls: 300}),
 			[]string{
-				"-only idle -idle 100 -idle-every 1m0s -idle-rounds 3 -out", "every 15m", "| Worker CPU usage (100% is one core) | 0.33% |",
+				"-only idle -idle 100 -idle-every 1m0s -idle-rounds 3\n", "every 15m", "| Worker CPU usage (100% is one core) | 0.33% |",
 				"| Temporal actions per group per hour | 8.0 |", "| API calls per group per hour | 4.0 |",
 				"| Temporal actions of the node monitor per hour | 120 |",
 			},
@@ -144,7 +105,7 @@ func TestTexts(t *testing.T) {
 		"fleet": {
 			gitFleetsText("a machine", []gitFleet{{clusters: 20, base: cost{4 * sec, 6 * sec, 90 << 20}, list: cost{took: sec}}}),
 			[]string{
-				"-only fleet -fleets 20 -out", "| **Commit to the base, read and planned by the worker** | **4.00 s** |", "| – CPU time per cluster | 0.30 s |",
+				"-only fleet -fleets 20\n", "| **Commit to the base, read and planned by the worker** | **4.00 s** |", "| – CPU time per cluster | 0.30 s |",
 				"| – peak memory | 90 MiB |", "| **`ichor list`** | **1.00 s** |",
 			},
 		},
@@ -155,7 +116,7 @@ func TestTexts(t *testing.T) {
 				deleted: effort{took: 12 * sec, spent: spending{requests: calls(10)}, events: 200},
 			}}),
 			[]string{
-				"-only size -large 2x5 -out", "| What | 10 workers in 2 groups |", "| **API calls per node**: creation | **60.0** |",
+				"-only size -large 2x5\n", "| What | 10 workers in 2 groups |", "| **API calls per node**: creation | **60.0** |",
 				"| – deletion | **1.0** |", "| Total API calls divided by the rate limit: creation | 1m |",
 				"| Elapsed time: creation | 1m30s |",
 				"| Temporal actions per node: creation | 1.5 |", "| Largest workflow history | 200 events, 1.5 MB |",
@@ -165,7 +126,7 @@ func TestTexts(t *testing.T) {
 		"upgrade": {
 			upgradeText(s, "a machine", []rollout{someRollout(), someRollout()}),
 			[]string{
-				"-only upgrade -rolls 3 -window 2 -pod-stop 10s -roll-speed 4 -out", "| Time to upgrade all worker nodes | 13.00 s | 13.00 s |",
+				"-only upgrade -rolls 3 -window 2 -pod-stop 10s -roll-speed 4\n", "| Time to upgrade all worker nodes | 13.00 s | 13.00 s |",
 				"| Baseline | 12.00 s | 12.00 s |",
 				"| **Ratio** | **1.08** | **1.08** |", "| Time per node, median | 6.00 s | 6.00 s |", "| Temporal actions per node | 7.5 | 7.5 |",
 			},

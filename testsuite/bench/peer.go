@@ -74,11 +74,6 @@ func (p *peerSettings) flags(fs *flag.FlagSet) {
 		})
 }
 
-// complete says whether all phases of Ichor and OpenTofu are measured.
-func (p *peerSettings) complete() bool {
-	return p.until == phaseDestroy && slices.Contains(p.tools, toolIchor) && slices.Contains(p.tools, toolTofu)
-}
-
 // cloud is that of the comparison.
 func (s settings) cloud() cloudModel {
 	if s.project != nil {
@@ -135,9 +130,6 @@ type comparison map[string][]peerRun
 // peers measures the tools in turn, each on a system of its own. Runs that the folder of -keep has are not repeated, so
 // that a comparison can be continued.
 func peers(ctx context.Context, s settings) (text string, err error) {
-	if s.out != "" && !s.peer.complete() {
-		return "", errors.New("the page shows all phases of ichor and opentofu: leave out -until, have both in -tools, or leave out -out")
-	}
 	if s.keep == "" {
 		// State and logs stay after a failure.
 		if s.keep, err = os.MkdirTemp("", "ichor-bench-peers-"); err != nil {
@@ -166,11 +158,7 @@ func peers(ctx context.Context, s settings) (text string, err error) {
 			fmt.Fprintf(os.Stderr, "%s, run %d of %d: %s\n", tool, i+1, s.runsOf(tool), run)
 		}
 	}
-	text = peersText(s, host(), all)
-	if s.out != "" {
-		fmt.Print(text)
-	}
-	return text, nil
+	return peersText(s, host(), all), nil
 }
 
 // peerResult returns what an earlier comparison measured, or measures it. A run that failed is repeated.
@@ -397,7 +385,7 @@ firewalls, admits only the cluster and its administrators to the API, and checks
 
 const tunedNote = " Tuned, it runs everything at once (`%s`) and does not wait."
 
-// peersText is the section of the page.
+// peersText is the section of the report.
 func peersText(s settings, host string, c comparison) string {
 	titles := map[string]string{toolIchor: "Ichor", toolTofu: "OpenTofu", toolTuned: "OpenTofu, tuned"}
 	// A column is a tool, or Ichor's ratio to one.

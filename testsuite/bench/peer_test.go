@@ -22,24 +22,14 @@ func TestPeerFlags(t *testing.T) {
 	if err != nil || !cmp.Equal(s.peer.tools, []string{toolTofu}) || s.peer.until != phaseGrow {
 		t.Errorf("%+v %v", s.peer, err)
 	}
-	if s.peer.complete() {
-		t.Error("half a comparison counts as complete")
-	}
-	if s, err := parse(nil); err != nil || !s.peer.complete() || slices.Contains(s.only, peersName) {
+	if s, err := parse(nil); err != nil || s.peer.until != phaseDestroy || !slices.Contains(s.peer.tools, toolIchor) ||
+		!slices.Contains(s.peer.tools, toolTofu) || slices.Contains(s.only, peersName) {
 		t.Errorf("without flags: %+v %v", s, err)
 	}
 	for _, bad := range [][]string{{"-tools", "pulumi"}, {"-tools", ""}, {"-until", "upgrade"}} {
 		if _, err := parse(bad); err == nil {
 			t.Errorf("%q is accepted", bad)
 		}
-	}
-	// The page needs all figures, which must be said before anything runs.
-	s, err = parse([]string{"-tools", "ichor", "-out", "page.md"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := peers(t.Context(), s); err == nil {
-		t.Error("half a comparison is written into the page")
 	}
 }
 
@@ -152,7 +142,7 @@ func TestPeersText(t *testing.T) {
 	}
 	text := peersText(s, "a machine", c)
 	for _, want := range []string{
-		"-only peers -runs 3 -speed 1 -out", "The cloud runs in real time. Runs alternate between Ichor and OpenTofu 1.",
+		"-only peers -runs 3 -speed 1\n", "The cloud runs in real time. Runs alternate between Ichor and OpenTofu 1.",
 		"| What | Ichor | OpenTofu | Ratio | OpenTofu, tuned | Ratio |",
 		"| 3 control planes and 10 workers are ready | 80.00 s | 100.00 s | **0.80** | 80.00 s | **1.00** |",
 		"| 10 more workers are ready | 40.00 s | 50.00 s | **0.80** |", "| Everything is deleted | 8.00 s | 16.00 s | **0.50** | 4.00 s | **2.00** |",
