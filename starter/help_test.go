@@ -1,7 +1,6 @@
 package starter
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -109,26 +108,12 @@ func runnable(c *cobra.Command) []*cobra.Command {
 	return out
 }
 
-// commandSection has the first two paragraphs of a command's help, and its flags.
+// commandSection has a command's summary and its flags. The rest is left to --help.
 func commandSection(c *cobra.Command, shared []string) string {
 	if c.Hidden {
 		return ""
 	}
-	text := fmt.Sprintf("\n### `%s %s`\n", c.Parent().CommandPath(), c.Use)
-	paragraphs := strings.Split(cmp.Or(c.Long, c.Short+"."), "\n\n")
-	for i, p := range paragraphs[:min(len(paragraphs), 2)] {
-		if i > 0 && strings.HasSuffix(p, ":") || strings.HasPrefix(p, "JSON:") { // it introduces what is left out, or only --help has it
-			break
-		}
-		if strings.HasPrefix(p, " ") {
-			text += "\n```text\n" + p + "\n```\n"
-			continue
-		}
-		if rest, ok := strings.CutPrefix(p, c.Name()+" "); ok {
-			p = "`" + c.Name() + "` " + rest
-		}
-		text += "\n" + markCode(p) + "\n"
-	}
+	text := fmt.Sprintf("\n### `%s %s`\n\n%s.\n", c.Parent().CommandPath(), c.Use, markCode(c.Short))
 	var own, others []string
 	for _, f := range visibleFlags(c.LocalNonPersistentFlags()) {
 		switch {
