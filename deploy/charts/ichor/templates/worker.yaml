@@ -21,15 +21,9 @@ spec:
   selector:
     matchLabels:
       {{- include "ichor.selector" $ctx | nindent 6 }}
+  # Workers of two releases must not run at once: an older one refuses the records that a newer one has written.
   strategy:
-    {{- if $persistent }}
     type: Recreate
-    {{- else }}
-    type: RollingUpdate
-    rollingUpdate:
-      maxUnavailable: 0
-      maxSurge: 1
-    {{- end }}
   template:
     metadata:
       labels:
