@@ -9,6 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // Accounts distinguishes a cluster's cloud account from others: in a wrong account all
@@ -30,7 +31,10 @@ func (a Accounts) Seen(ctx context.Context, ref cluster.Ref, account string) err
 	if err != nil || rec == nil || slices.Contains(rec.Accounts, account) {
 		return err
 	}
-	_, err = (&Records{Store: a.Store, Now: time.Now}).UpdateRecord(ctx, RecordChange{Ref: ref, Account: account})
+	_, err = SwapRecord(ctx, a.Store, time.Now, ref, func(rec *cluster.Record) (bool, error) {
+		rec.Accounts = append(plan.Except(rec.Accounts, []string{account}), account)
+		return true, nil
+	})
 	return err
 }
 

@@ -136,7 +136,7 @@ type MachineConfigs interface {
 	// config.
 	NodeSettings(userData secrets.Value) (plan.NodeSettings, error)
 	// Rebase returns a base config of the cluster with the record's pinned versions and the
-	// administrators of its spec, without those of FormerAdmins. It changes nothing else: the
+	// administrators of its spec, without the former ones. It changes nothing else: the
 	// config of a cluster is generated only once.
 	Rebase(rec cluster.Record, base secrets.Value, role cluster.Role) (secrets.Value, error)
 	// WithAdmins returns a config whose firewall admits the administrators of a spec, and not some former ranges. It changes nothing else.

@@ -93,7 +93,7 @@ func OpenDeleted(ctx context.Context, s Store, clouds Clouds, ref cluster.Ref) (
 // InheritVolumes is Record.Inherit for a new cluster. Errors: Conflict when its record would be too large for workflows.
 func InheritVolumes(rec *cluster.Record, last cluster.Record) error {
 	rec.Inherit(last)
-	if n := len(cluster.KeptResources(rec.Ref.Name, rec.FormerVolumes)); n > cluster.MaxKeptVolumes {
+	if n := len(cluster.KeptResources(rec.Ref.Name, rec.Former.Volumes)); n > cluster.MaxKeptVolumes {
 		return fault.New(fault.Conflict, "open cluster record", "deleted clusters with this name have kept %d volumes, and the limit is %d; "+
 			"choose another name, or delete some of those that this lists: %s", n, cluster.MaxKeptVolumes, remedy.Status(rec.Ref.Name))
 	}

@@ -110,7 +110,6 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		Ref: cluster.Ref{Name: name, UID: in.UID}, Phase: cluster.PhaseCreating, Owner: cluster.Owner{Source: in.Source},
 		Labels: spec.Metadata.Labels, Spec: spec.Spec, SpecDigest: digest, Repair: cluster.RepairAuto, CreatedAt: now, UpdatedAt: now,
 	}
-	rec.Schema = cluster.SchemaOf(rec)
 	if err := InheritVolumes(&rec, old); err != nil {
 		return out, err
 	}
@@ -167,10 +166,9 @@ type RecordChange struct {
 	GroupWorkflows   []string              `json:"entities,omitempty"` // added
 	ControlPlanes    []cluster.NodeAddress `json:"controlPlanes,omitempty"`
 	// StillRestoring keeps the record's Restoring, which ControlPlanes end otherwise.
-	StillRestoring bool     `json:"stillRestoring,omitempty"`
-	Failure        string   `json:"failure,omitempty"`
-	Account        string   `json:"account,omitempty"` // added
-	Due            []string `json:"due,omitempty"`     // added
+	StillRestoring bool           `json:"stillRestoring,omitempty"`
+	Failure        string         `json:"failure,omitempty"`
+	Pending        []cluster.Work `json:"due,omitempty"` // added
 	// Unfinished says that nodes are about to get settings that the record lacks. Its own count as a way back from then on.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// UnlessReady refuses the change if the cluster is ready.
@@ -225,7 +223,7 @@ func (r *Records) UpdateRecord(ctx context.Context, in RecordChange) (cluster.Re
 		}
 		if in.Unfinished {
 			rec.HealthySettings = healthySettings(*rec)
-			rec.Due = plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
+			rec.AddPending(cluster.Work{Kind: cluster.WorkGroups})
 		}
 		return true, ApplyChange(rec, in)
 	})
@@ -294,25 +292,18 @@ func ApplyChange(rec *cluster.Record, in RecordChange) error {
 	if in.Failure != "" {
 		rec.Failure = in.Failure
 	}
-	if in.Account != "" && !slices.Contains(rec.Accounts, in.Account) {
-		rec.Accounts = append(rec.Accounts, in.Account)
-	}
-	for _, due := range in.Due {
-		if !slices.Contains(rec.Due, due) {
-			rec.Due = append(rec.Due, due)
-		}
-	}
+	rec.AddPending(in.Pending...)
 	changeFormer(rec, in)
 	return nil
 }
 
 // changeFormer adds a held image to the former ones, and removes a released one.
 func changeFormer(rec *cluster.Record, in RecordChange) {
-	if h := in.Holding; h != nil && h.Image != rec.Pinned.Image && !slices.Contains(rec.Former, *h) {
-		rec.Former = append(rec.Former, *h)
+	if h := in.Holding; h != nil && h.Image != rec.Pinned.Image && !slices.Contains(rec.Former.Images, *h) {
+		rec.Former.Images = append(rec.Former.Images, *h)
 	}
 	if in.Released+in.LeftTalos != "" {
-		rec.Former = slices.DeleteFunc(rec.Former, func(f cluster.FormerImage) bool {
+		rec.Former.Images = slices.DeleteFunc(rec.Former.Images, func(f cluster.FormerImage) bool {
 			return f.Image == in.Released && (f.Image != "" || f.TalosVersion == in.LeftTalos)
 		})
 	}

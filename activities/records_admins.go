@@ -23,13 +23,13 @@ func (r *Records) RecordAdministrators(ctx context.Context, in RecordAdminsInput
 		if SameAdmins(was, spec) && was.Network.AllowWorld == spec.Network.AllowWorld {
 			return false, nil
 		}
-		rec.FormerAdmins, rec.Spec = FormerAdmins(*rec, spec), spec
+		rec.Former.Admins, rec.Spec = FormerAdmins(*rec, spec), spec
 		rec.SpecDigest, rec.HealthySettings = SpecDigestOf(*rec), stillHealthy(*rec, was)
 		rec.Pinned.BaseConfig = slices.Clone(rec.Pinned.BaseConfig)
 		for i, b := range rec.Pinned.BaseConfig {
 			base, err := r.Store.Object(ctx, rec.Ref, b.Ref)
 			if err == nil {
-				base, err = r.Configs.WithAdmins(base, spec, rec.FormerAdmins)
+				base, err = r.Configs.WithAdmins(base, spec, rec.Former.Admins)
 			}
 			if err == nil {
 				b.Ref, b.SHA256, err = r.Store.EnsureObject(ctx, rec.Ref, "base-"+string(b.Role)+"-"+cluster.Digest(base.Reveal())[:16], base)

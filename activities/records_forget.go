@@ -28,7 +28,7 @@ func EndBackups(ctx context.Context, stores BackupExpiry, rec cluster.Record, no
 		return nil // an installation without backups
 	}
 	return stores.End(ctx, EndedBackups{
-		Ref: rec.Ref, Where: rec.Spec.Backup.Store(), Former: rec.FormerBackups, At: now, Until: now.Add(rec.Spec.Backup.Grace()),
+		Ref: rec.Ref, Where: rec.Spec.Backup.Store(), Former: rec.Former.Backups, At: now, Until: now.Add(rec.Spec.Backup.Grace()),
 	})
 }
 

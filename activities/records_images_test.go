@@ -32,13 +32,13 @@ func TestRetireImagesOfGroups(t *testing.T) {
 	}
 	rec := cluster.Record{Pinned: now}
 	activities.NoteFormer(&rec, was)
-	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "nvidia") || strings.Contains(rec.Former[0].Image, "zfs") {
-		t.Errorf("retired: %+v", rec.Former)
+	if len(rec.Former.Images) != 1 || !strings.Contains(rec.Former.Images[0].Image, "nvidia") || strings.Contains(rec.Former.Images[0].Image, "zfs") {
+		t.Errorf("retired: %+v", rec.Former.Images)
 	}
 	rec.Pinned = was
 	activities.NoteFormer(&rec, now)
-	if len(rec.Former) != 1 || !strings.Contains(rec.Former[0].Image, "zfs") {
-		t.Errorf("retired after going back: %+v", rec.Former)
+	if len(rec.Former.Images) != 1 || !strings.Contains(rec.Former.Images[0].Image, "zfs") {
+		t.Errorf("retired after going back: %+v", rec.Former.Images)
 	}
 	if activities.IDOf(was, "ucode/arm64") != "id of ucode/arm64" || activities.IDOf(was, "other") != "" {
 		t.Error("ids of images are mixed up")

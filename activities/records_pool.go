@@ -10,7 +10,6 @@ import (
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/cluster/decode"
-	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/poolplan"
 )
 
@@ -35,7 +34,8 @@ func (r *Records) replacePool(ctx context.Context, rec *cluster.Record, pool clu
 		return fault.New(fault.Invalid, op, "%s: %s", refusals[0].Field, refusals[0].Reason)
 	}
 	setPool(rec, pool, gets)
-	rec.SpecDigest, rec.Due = SpecDigestOf(*rec), plan.SortedSet(append(slices.Clip(rec.Due), dueGroups))
+	rec.SpecDigest = SpecDigestOf(*rec)
+	rec.AddPending(cluster.Work{Kind: cluster.WorkGroups})
 	return nil
 }
 

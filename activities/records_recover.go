@@ -50,7 +50,7 @@ func (r *Records) withFormer(ctx context.Context, rec cluster.Record, role clust
 		return base, nil
 	}
 	// Data names its key. The config that was used last comes first, since it has the right name of the key in use.
-	for _, f := range slices.Backward(rec.FormerKeys) {
+	for _, f := range slices.Backward(rec.Former.Keys) {
 		former, err := r.Store.Object(ctx, rec.Ref, f.Ref)
 		if err != nil {
 			return base, err

@@ -42,7 +42,6 @@ func (r *Records) ReleaseRecord(ctx context.Context, in ReleaseRecordInput) erro
 			return false, err
 		}
 		rec.Phase, rec.Released = cluster.PhaseReleased, in.Released
-		rec.Schema = cluster.SchemaOf(*rec)
 		rec.Pause, rec.Soak = cluster.Pause{}, cluster.Soak{}
 		rec.Epoch++ // so that a store from an older archive does not bring the cluster back
 		return true, nil

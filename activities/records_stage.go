@@ -3,7 +3,6 @@ package activities
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/ichor-project/ichor/activities/attempt"
 	"github.com/ichor-project/ichor/internal/base/fault"
@@ -25,7 +24,7 @@ type CommitStageInput struct {
 	// UnusedTalos is the recorded version of Talos, if all nodes were seen to run none newer than that of the stage. Only then
 	// it gives way to an older one.
 	UnusedTalos string `json:"unusedTalos,omitempty"`
-	// Renewed are those of the resolved change. They become due with the stage that has their patches.
+	// Renewed are those of the resolved change. They become pending with the stage that has their patches.
 	Renewed []string `json:"renewed,omitempty"`
 }
 
@@ -58,13 +57,16 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		was := rec.Pinned
 		keepDocuments(rec, in.Spec)
 		rec.HealthySettings = healthySettings(*rec)
-		rec.Due = plan.SortedSet(slices.Concat(dueAfter(*rec, in.Spec), dueRenewals(rec.Spec, in), dueRendering(*rec, in)))
+		rec.AddPending(workBetween(rec.Spec, in.Spec, in.Renewed)...)
+		if rendersAnew(*rec, in) {
+			rec.AddPending(cluster.Work{Kind: cluster.WorkBootstrap})
+		}
 		rec.Unverified = plan.SortedSet(slices.Concat(rec.Unverified, plan.Unverified(rec.Spec, in.Spec)))
-		rec.FormerAdmins = FormerAdmins(*rec, in.Spec)
-		rec.FormerManifests = cluster.FormerManifests(*rec, in.Spec)
-		rec.FormerAddons = cluster.FormerAddons(*rec, in.Spec)
-		rec.FormerBackups = cluster.FormerBackups(*rec, in.Spec)
-		rec.FormerDrains = cluster.FormerDrains(*rec, in.Spec)
+		rec.Former.Admins = FormerAdmins(*rec, in.Spec)
+		rec.Former.Manifests = cluster.FormerManifests(*rec, in.Spec)
+		rec.Former.Addons = cluster.FormerAddons(*rec, in.Spec)
+		rec.Former.Backups = cluster.FormerBackups(*rec, in.Spec)
+		rec.Former.Drains = cluster.FormerDrains(*rec, in.Spec)
 		rec.Spec, rec.SpecDigest, rec.Pinned = in.Spec, in.SpecDigest, in.Pinned
 		SawAhead(rec, cluster.Components{})
 		for _, had := range was.Images() {
@@ -84,7 +86,7 @@ func SetPatches(rec *cluster.Record, spec cluster.Spec, renewed []string) bool {
 	}
 	keepDocuments(rec, spec)
 	rec.HealthySettings = healthySettings(*rec)
-	rec.Due = plan.SortedSet(slices.Concat(dueAfter(*rec, spec), dueRenewals(rec.Spec, CommitStageInput{Spec: spec, Renewed: renewed})))
+	rec.AddPending(workBetween(rec.Spec, spec, renewed)...)
 	rec.Spec = spec
 	rec.SpecDigest = SpecDigestOf(*rec)
 	return true
@@ -106,60 +108,27 @@ func notOlder(rec cluster.Record, in CommitStageInput) error {
 	return nil
 }
 
-// Entries of a record's Due.
-const (
-	dueGroups   = "groups"
-	dueManifest = "manifest/"
-	dueSecret   = "secret/"
-	DueReplace  = "replace/"
-	// DueBootstrap stands for the manifests that Talos renders, and their rollout.
-	DueBootstrap = "bootstrap-manifests"
-	// DueFirstNodes stands for the nodes that a creation has not waited for, since a corrected spec follows.
-	DueFirstNodes = "first-nodes"
-)
-
-// DueAfterControlPlane returns the entries of a record's Due for all that a creation does once the Kubernetes API serves, except addons.
-func DueAfterControlPlane(spec cluster.Spec) []string {
-	out := append(DueManifests(spec.Manifests), DueUntilFirstNodes()...)
-	for _, s := range spec.Secrets {
-		out = append(out, dueSecret+SecretName(s))
-	}
-	return out
+// WorkAfterControlPlane returns all that a creation does once the Kubernetes API serves, except addons.
+func WorkAfterControlPlane(spec cluster.Spec) []cluster.Work {
+	return append(WorkOnObjects(spec.Manifests, spec.Secrets), WorkUntil(cluster.WorkFirstNodes)...)
 }
 
-// dueAfter returns what has to be done when a spec is recorded.
-func dueAfter(rec cluster.Record, spec cluster.Spec) []string {
-	out := append(slices.Clone(rec.Due), dueGroups)
-	for _, m := range ChangedManifests(rec.Spec.Manifests, spec.Manifests) {
-		out = append(out, dueManifest+m.Name)
-	}
-	out = append(out, plan.DueOf(plan.ChangedAddons(rec.Spec, spec))...)
-	for _, s := range plan.ChangedSecrets(rec.Spec.Secrets, spec.Secrets) {
-		out = append(out, dueSecret+SecretName(s))
-	}
-	for _, what := range plan.Withdrawn(rec.Spec, spec) {
-		out = append(out, DueReplace+what)
-	}
-	return plan.SortedSet(out)
-}
-
-// dueRenewals returns the entries of a record's Due for the renewed groups whose patches a stage changes.
-func dueRenewals(was cluster.Spec, in CommitStageInput) (out []string) {
-	for _, group := range in.Renewed {
-		if !samePatches(was, in.Spec, group) || !SamePool(was, in.Spec) {
-			out = append(out, cluster.DueRenewal(group))
+// workBetween returns what has to be done when a spec takes the place of another. Renewed groups get new machines if their patches change.
+func workBetween(was, spec cluster.Spec, renewed []string) []cluster.Work {
+	out := slices.Concat(WorkOnObjects(ChangedManifests(was.Manifests, spec.Manifests), plan.ChangedSecrets(was.Secrets, spec.Secrets)),
+		cluster.WorkOn(cluster.WorkAddon, plan.ChangedAddons(was, spec)...), plan.Withdrawn(was, spec))
+	for _, group := range renewed {
+		if !samePatches(was, spec, group) || !SamePool(was, spec) {
+			out = append(out, cluster.Work{Kind: cluster.WorkPatches, Group: group})
 		}
 	}
-	return out
+	return append(out, cluster.Work{Kind: cluster.WorkGroups})
 }
 
-// dueRendering returns DueBootstrap if a stage changes what control planes render their manifests from.
-func dueRendering(rec cluster.Record, in CommitStageInput) []string {
-	if SameVersions(rec.Pinned, in.Pinned) && slices.Equal(rec.Pinned.BaseConfig, in.Pinned.BaseConfig) &&
-		samePatches(rec.Spec, in.Spec, cluster.ControlPlaneGroup) {
-		return nil
-	}
-	return []string{DueBootstrap}
+// rendersAnew reports whether a stage changes what control planes render their manifests from.
+func rendersAnew(rec cluster.Record, in CommitStageInput) bool {
+	return !SameVersions(rec.Pinned, in.Pinned) || !slices.Equal(rec.Pinned.BaseConfig, in.Pinned.BaseConfig) ||
+		!samePatches(rec.Spec, in.Spec, cluster.ControlPlaneGroup)
 }
 
 func samePatches(a, b cluster.Spec, group string) bool {
@@ -176,40 +145,40 @@ func RoleOfGroup(group string) cluster.Role {
 	return cluster.RoleWorker
 }
 
-// DueManifests returns the entries of a record's Due for manifests.
-func DueManifests(list []cluster.Manifest) []string {
-	var out []string
-	for _, m := range list {
-		out = append(out, dueManifest+m.Name)
+// WorkOnObjects returns the work that applies manifests and sets Secrets.
+func WorkOnObjects(manifests []cluster.Manifest, secrets []cluster.KubeSecret) (out []cluster.Work) {
+	for _, m := range manifests {
+		out = append(out, cluster.Work{Kind: cluster.WorkManifest, Name: m.Name})
+	}
+	for _, s := range secrets {
+		out = append(out, cluster.Work{Kind: cluster.WorkSecret, Name: SecretName(s)})
 	}
 	return out
 }
 
-// DueBeforeNodes returns what is due in a record apart from the replacement of machines.
-func DueBeforeNodes(rec cluster.Record) []string {
-	return slices.DeleteFunc(slices.Clone(rec.Due), func(due string) bool { return strings.HasPrefix(due, DueReplace) })
+// WorkBeforeNodes returns the pending work of a record apart from the replacement of machines.
+func WorkBeforeNodes(rec cluster.Record) []cluster.Work {
+	return slices.DeleteFunc(slices.Clone(rec.Pending), func(w cluster.Work) bool { return w.Group != "" })
 }
 
-// DueWithoutGroups returns the entries of a record's Due without the one that every recorded stage adds.
-func DueWithoutGroups(due []string) []string {
-	return slices.DeleteFunc(slices.Clone(due), func(due string) bool { return due == dueGroups })
-}
-
-// DueUntilRollout returns the entries of a record's Due that stay until Talos' bootstrap manifests are rolled out. Without that of the
+// WorkUntil returns what stays pending until the bootstrap manifests are rolled out, or the first nodes are ready. Without the work on
 // groups, their settings would count as healthy.
-func DueUntilRollout() []string { return []string{DueBootstrap, dueGroups} }
-
-// DueUntilFirstNodes is the same for the first nodes of a corrected creation, until they are ready.
-func DueUntilFirstNodes() []string { return []string{DueFirstNodes, dueGroups} }
-
-// AppliedManifests returns the manifests of a record that are not due.
-func AppliedManifests(rec cluster.Record) []cluster.Manifest {
-	return slices.DeleteFunc(slices.Clone(rec.Spec.Manifests), func(m cluster.Manifest) bool { return slices.Contains(rec.Due, dueManifest+m.Name) })
+func WorkUntil(kind cluster.WorkKind) []cluster.Work {
+	return []cluster.Work{{Kind: kind}, {Kind: cluster.WorkGroups}}
 }
 
-// AppliedSecrets returns the Kubernetes Secrets of a record that are not due.
+// AppliedManifests returns the manifests of a record that are not pending.
+func AppliedManifests(rec cluster.Record) []cluster.Manifest {
+	return slices.DeleteFunc(slices.Clone(rec.Spec.Manifests), func(m cluster.Manifest) bool {
+		return slices.Contains(rec.Pending, cluster.Work{Kind: cluster.WorkManifest, Name: m.Name})
+	})
+}
+
+// AppliedSecrets returns the Kubernetes Secrets of a record that are not pending.
 func AppliedSecrets(rec cluster.Record) []cluster.KubeSecret {
-	return slices.DeleteFunc(slices.Clone(rec.Spec.Secrets), func(s cluster.KubeSecret) bool { return slices.Contains(rec.Due, dueSecret+SecretName(s)) })
+	return slices.DeleteFunc(slices.Clone(rec.Spec.Secrets), func(s cluster.KubeSecret) bool {
+		return slices.Contains(rec.Pending, cluster.Work{Kind: cluster.WorkSecret, Name: SecretName(s)})
+	})
 }
 
 // Upgradeable returns an error (Conflict) unless the cluster is ready.
@@ -252,18 +221,18 @@ func noteFormer(rec *cluster.Record, was cluster.Pinned) {
 	uses := func(image string) bool {
 		return slices.ContainsFunc(rec.Pinned.Images(), func(f cluster.Pinned) bool { return f.Image == image })
 	}
-	rec.Former = slices.DeleteFunc(slices.Clone(rec.Former), func(f cluster.FormerImage) bool {
+	rec.Former.Images = slices.DeleteFunc(slices.Clone(rec.Former.Images), func(f cluster.FormerImage) bool {
 		return uses(f.Image) || f == cluster.FormerImage{TalosVersion: rec.Pinned.TalosVersion}
 	})
 	// A pool holds no image, but its unfinished upgrade is known, and withdrawn, by the same entry.
 	if catalog.Of(rec.Spec.Cloud).Installs && plan.Newer(rec.Pinned.TalosVersion, was.TalosVersion) {
-		rec.Former = append(rec.Former, cluster.FormerImage{TalosVersion: was.TalosVersion})
+		rec.Former.Images = append(rec.Former.Images, cluster.FormerImage{TalosVersion: was.TalosVersion})
 	}
 	for _, w := range was.Images() {
-		if uses(w.Image) || slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Image == w.Image }) {
+		if uses(w.Image) || slices.ContainsFunc(rec.Former.Images, func(f cluster.FormerImage) bool { return f.Image == w.Image }) {
 			continue
 		}
-		rec.Former = append(rec.Former, cluster.FormerImage{
+		rec.Former.Images = append(rec.Former.Images, cluster.FormerImage{
 			Image: w.Image, ImageURL: w.ImageURL, Schematic: w.Schematic, TalosVersion: w.TalosVersion, Arch: w.Arch,
 		})
 	}
@@ -306,8 +275,8 @@ type SettleRecordInput struct {
 	Groups []string `json:"groups,omitempty"`
 	// Admins are address ranges of administrators that have no access any more.
 	Admins []string `json:"admins,omitempty"`
-	// Done are entries of the record's Due.
-	Done []string `json:"done,omitempty"`
+	// Done is removed from the record's pending work.
+	Done []cluster.Work `json:"done,omitempty"`
 	// Verified are removed from the record's Unverified, and Unverified are added.
 	Verified   []string `json:"verified,omitempty"`
 	Unverified []string `json:"unverified,omitempty"`
@@ -334,24 +303,24 @@ func (r *Records) SettleRecord(ctx context.Context, in SettleRecordInput) (clust
 			return slices.ContainsFunc(in.Groups, func(name string) bool { return id == cluster.GroupID(in.Ref.Name, name) })
 		}
 		groups := slices.DeleteFunc(slices.Clone(rec.GroupWorkflows), ended)
-		admins, due := plan.Except(rec.FormerAdmins, in.Admins), plan.Except(rec.Due, in.Done)
-		manifests := slices.DeleteFunc(slices.Clone(rec.FormerManifests), func(m cluster.Manifest) bool { return slices.Contains(in.Pruned, m.SHA256) })
-		addons := slices.DeleteFunc(slices.Clone(rec.FormerAddons), func(f cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, f.ID()) })
+		admins, due := plan.Except(rec.Former.Admins, in.Admins), plan.Except(rec.Pending, in.Done)
+		manifests := slices.DeleteFunc(slices.Clone(rec.Former.Manifests), func(m cluster.Manifest) bool { return slices.Contains(in.Pruned, m.SHA256) })
+		addons := slices.DeleteFunc(slices.Clone(rec.Former.Addons), func(f cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, f.ID()) })
 		unverified := plan.SortedSet(slices.Concat(plan.Except(rec.Unverified, in.Verified), in.Unverified))
-		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.FormerAdmins) || len(due) != len(rec.Due) ||
-			len(manifests) != len(rec.FormerManifests) || len(addons) != len(rec.FormerAddons) || !slices.Equal(unverified, rec.Unverified)
-		if IsUnfinished(*rec) && slices.Contains(in.Done, dueGroups) {
+		changed := len(groups) != len(rec.GroupWorkflows) || len(admins) != len(rec.Former.Admins) || len(due) != len(rec.Pending) ||
+			len(manifests) != len(rec.Former.Manifests) || len(addons) != len(rec.Former.Addons) || !slices.Equal(unverified, rec.Unverified)
+		if IsUnfinished(*rec) && slices.Contains(in.Done, cluster.Work{Kind: cluster.WorkGroups}) {
 			rec.HealthySettings = provenSettings(*rec, in.Unhealthy)
 		}
-		rec.GroupWorkflows, rec.FormerAdmins, rec.Due, rec.FormerManifests, rec.FormerAddons = groups, admins, due, manifests, addons
-		rec.FormerDrains, rec.Unverified = cluster.FormerDrains(*rec, rec.Spec), unverified
+		rec.GroupWorkflows, rec.Former.Admins, rec.Pending, rec.Former.Manifests, rec.Former.Addons = groups, admins, due, manifests, addons
+		rec.Former.Drains, rec.Unverified = cluster.FormerDrains(*rec, rec.Spec), unverified
 		return changed, nil
 	})
 }
 
 // FormerAdmins returns the address ranges to remove once a spec is recorded.
 func FormerAdmins(rec cluster.Record, spec cluster.Spec) []string {
-	return plan.Except(plan.SortedSet(slices.Concat(rec.FormerAdmins, rec.Spec.Network.AdminCIDRs)), spec.Network.AdminCIDRs)
+	return plan.Except(plan.SortedSet(slices.Concat(rec.Former.Admins, rec.Spec.Network.AdminCIDRs)), spec.Network.AdminCIDRs)
 }
 
 // SameAdmins reports whether two normalised specs admit the same administrators.

@@ -54,7 +54,7 @@ func TestAdministratorsInTheRecordAtEveryMoment(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fixture.EveryMoment(t, func() *fixture.Cluster {
 				s := fixture.New()
-				s.Rec.FormerAdmins = []string{home}
+				s.Rec.Former.Admins = []string{home}
 				return s
 			}, func(ctx context.Context, s *fixture.Cluster) error {
 				u := s.Activities()
@@ -64,8 +64,8 @@ func TestAdministratorsInTheRecordAtEveryMoment(t *testing.T) {
 				return tc.run(ctx, u, spec)
 			}, func(t *testing.T, s *fixture.Cluster) {
 				t.Helper()
-				if !slices.Equal(s.Rec.FormerAdmins, tc.want) {
-					t.Errorf("the record names %v, want %v", s.Rec.FormerAdmins, tc.want)
+				if !slices.Equal(s.Rec.Former.Admins, tc.want) {
+					t.Errorf("the record names %v, want %v", s.Rec.Former.Admins, tc.want)
 				}
 			})
 		})

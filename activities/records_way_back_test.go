@@ -70,7 +70,7 @@ func TestWayBack(t *testing.T) {
 				_, err := fixture.Act(t, records.CommitLeg,
 					activities.CommitStageInput{Ref: fixture.Ref, Spec: specOf(e.file), SpecDigest: fmt.Sprint(i), Pinned: s.Rec.Pinned})
 				fixture.WantType(t, err, "")
-				end := activities.SettleRecordInput{Ref: fixture.Ref, Done: s.Rec.Due}
+				end := activities.SettleRecordInput{Ref: fixture.Ref, Done: s.Rec.Pending}
 				if e.broken {
 					end.Unhealthy = []string{cluster.ControlPlaneGroup}
 				}

@@ -55,7 +55,7 @@ func OpenRenderer(ctx context.Context, s Store, configs MachineConfigs, ref clus
 		if stage, err = wholeStage(ctx, s, ref, stage); err != nil {
 			return nil, bundle, err
 		}
-		rec.FormerAdmins = FormerAdmins(rec, stage.Spec) // the stage may not be recorded yet
+		rec.Former.Admins = FormerAdmins(rec, stage.Spec) // the stage may not be recorded yet
 		was = rec.Pinned
 		rec.Spec, rec.SpecDigest, rec.Pinned = stage.Spec, stage.SpecDigest, stage.Pinned
 		noteFormer(&rec, was)

@@ -40,7 +40,7 @@ func TestRestoreFromFormerStores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rec.Spec.Backup, rec.FormerBackups = &cluster.Backup{Where: "file://" + dir + "/present"}, []string{"", "file://" + dir + "/former"}
+	rec.Spec.Backup, rec.Former.Backups = &cluster.Backup{Where: "file://" + dir + "/present"}, []string{"", "file://" + dir + "/former"}
 	if _, err := own.PutRecord(t.Context(), rec, revision); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func TestPlanOfAnAddonThatBecomesAManifest(t *testing.T) {
 	moved := object("ConfigMap", "ccm") + "---\n" + object("Namespace", "shop")
 	recorded(t, specWithManifest(t, moved+"---\n"+object("ConfigMap", "gone")))
 	changeRecord(t, func(rec *cluster.Record) {
-		rec.FormerAddons = []cluster.FormerAddon{{Manifest: cluster.Manifest{Name: "addon/shop", Source: rec.Spec.Manifests[0].Source}}}
+		rec.Former.Addons = []cluster.FormerAddon{{Manifest: cluster.Manifest{Name: "shop", Source: rec.Spec.Manifests[0].Source}}}
 		rec.Spec.Manifests = nil
 	})
 	out, _ := ichor(t, report.ExitOK, "plan", "-f", specWithManifest(t, moved), "--offline")

@@ -30,6 +30,6 @@ func TestPlanListsObjectsOfFormerManifests(t *testing.T) {
 	if out := plan(first); strings.Contains(out, "--prune") {
 		t.Errorf("nothing was removed:\n%s", out)
 	}
-	changeRecord(t, func(rec *cluster.Record) { rec.FormerManifests, rec.Spec.Manifests = rec.Spec.Manifests, nil })
+	changeRecord(t, func(rec *cluster.Record) { rec.Former.Manifests, rec.Spec.Manifests = rec.Spec.Manifests, nil })
 	opstest.WantText(t, plan(object("ConfigMap", "other")), title+"  ConfigMap ccm\n  ConfigMap gone\n\n")
 }

@@ -24,7 +24,7 @@ func recordFailure(ts *testscript.TestScript, _ bool, args []string) {
 	st, err := store.Open(context.Background(), store.Options{URL: ts.Getenv("ICHOR_STORE")})
 	ts.Check(err)
 	_, err = st.PutRecord(context.Background(), cluster.Record{
-		Schema: 1, Ref: cluster.Ref{Name: args[0], UID: "0123456789ab"}, Phase: cluster.Phase(args[1]), Failure: args[2], Spec: cluster.Spec{}.WithIsolation(),
+		Ref: cluster.Ref{Name: args[0], UID: "0123456789ab"}, Phase: cluster.Phase(args[1]), Failure: args[2], Spec: cluster.Spec{}.WithIsolation(),
 	}, 0)
 	ts.Check(err)
 	ts.Check(st.Close())

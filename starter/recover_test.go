@@ -86,7 +86,7 @@ func TestRecoverWithoutARecord(t *testing.T) {
 	defer func() { _ = st.Close() }() // nothing is buffered
 	lost := cluster.Ref{Name: "lost", UID: "u1"}
 	key := storedBackup(t, st, lost, 1, "")
-	held := store.ClusterCopy{Record: cluster.Record{Schema: 1, Ref: lost}, Objects: map[string][]byte{}}
+	held := store.ClusterCopy{Record: cluster.Record{Ref: lost}, Objects: map[string][]byte{}}
 	if err := st.Backups().CopyCluster(t.Context(), time.Now(), held); err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func TestBackupsInFormerStores(t *testing.T) {
 	}
 	defer func() { _ = remote.Close() }() // nothing is buffered
 	older, newer := storedBackup(t, st, rec.Ref, 1, ""), storedBackup(t, remote, rec.Ref, 2, "")
-	rec.Spec.Backup, rec.FormerBackups = &cluster.Backup{Where: present}, []string{"", gone}
+	rec.Spec.Backup, rec.Former.Backups = &cluster.Backup{Where: present}, []string{"", gone}
 	if _, err := st.PutRecord(t.Context(), rec, revision); err != nil {
 		t.Fatal(err)
 	}

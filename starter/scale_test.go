@@ -230,7 +230,6 @@ func withRecord(t *testing.T, rec cluster.Record) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rec.Schema = 1
 	_, err = st.PutRecord(t.Context(), rec, 0)
 	if err := errors.Join(err, st.Close()); err != nil {
 		t.Fatal(err)

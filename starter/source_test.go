@@ -215,7 +215,7 @@ func TestOneClusterOfASource(t *testing.T) {
 	if err := s.st.Sources().Put(t.Context(), gitops.GitSource{Name: "fleet", UID: "u1"}); err != nil {
 		t.Fatal(err)
 	}
-	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "c1"}, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: "fleet"}}
+	rec := cluster.Record{Ref: cluster.Ref{Name: "demo", UID: "c1"}, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: "fleet"}}
 	if _, err := s.st.PutRecord(t.Context(), rec, 0); err != nil {
 		t.Fatal(err)
 	}

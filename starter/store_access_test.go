@@ -72,7 +72,7 @@ func putRecord(t *testing.T, st *store.Store, file string) {
 	}
 	n := published.Normalise()
 	if _, err := st.PutRecord(ctx, cluster.Record{
-		Schema: 1, Ref: ref, Phase: cluster.PhaseReady, Spec: n.Spec, SpecDigest: published.Digest(),
+		Ref: ref, Phase: cluster.PhaseReady, Spec: n.Spec, SpecDigest: published.Digest(),
 		Pinned:   cluster.Pinned{Contract: "v1.13", TalosVersion: "v1.13.5", KubernetesVersion: "v1.36.3", Bundle: bundle},
 		Endpoint: "https://198.51.100.1:6443", GroupWorkflows: []string{cluster.GroupID(ref.Name, "cp")},
 		ControlPlanes: []cluster.NodeAddress{{MachineID: "abcde", Name: ref.Name + "-cp-abcde", Address: "203.0.113.7"}},

@@ -66,7 +66,7 @@ func TestRunsThatNoWorkerContinues(t *testing.T) {
 	t.Run("what is left is named without a history, and a refused reset is no problem", func(t *testing.T) {
 		const left = "a change has not finished"
 		id := cluster.LifecycleID("demo")
-		changeRecord(t, func(rec *cluster.Record) { rec.Due = []string{"groups"} })
+		changeRecord(t, func(rec *cluster.Record) { rec.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} })
 		s.ichor(t, "status", "demo").wants(t, report.ExitOK, left, "ichor upgrade demo")
 		s.ichor(t, "list").wants(t, report.ExitOK, left, "ichor upgrade demo", "neither scales nor repairs them: cp")
 

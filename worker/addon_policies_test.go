@@ -82,7 +82,7 @@ func TestClustersShareTheRoleOfMachines(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rec := cluster.Record{Schema: 1, Ref: ref, Phase: cluster.PhaseReady, Endpoint: "https://192.0.2.1:6443", Pinned: cluster.Pinned{Bundle: bundle}}
+		rec := cluster.Record{Ref: ref, Phase: cluster.PhaseReady, Endpoint: "https://192.0.2.1:6443", Pinned: cluster.Pinned{Bundle: bundle}}
 		rec.Spec.Cloud = cluster.Cloud{Provider: "aws", Zone: account.Region + "a", Credentials: "chain:"}
 		rec.Spec.Addons = []cluster.Addon{{Name: "ebs", Rendered: cluster.Rendering{
 			From: "x", Preset: "aws-ebs-csi-driver", Manifest: cluster.Source{Ref: body, SHA256: sum},

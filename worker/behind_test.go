@@ -85,7 +85,7 @@ func TestClustersThatAreBehind(t *testing.T) {
 		record := func(name, talos string, notify ...cluster.Receiver) {
 			_, rev, _ := st.Record(t.Context(), name) // there may be none
 			if _, err := st.PutRecord(t.Context(), cluster.Record{
-				Schema: 1, Ref: cluster.Ref{Name: name, UID: name}, Phase: cluster.PhaseReady, Spec: cluster.Spec{Notify: notify},
+				Ref: cluster.Ref{Name: name, UID: name}, Phase: cluster.PhaseReady, Spec: cluster.Spec{Notify: notify},
 				Pinned: cluster.Pinned{TalosVersion: talos, KubernetesVersion: outdated.NewestKubernetes(36)},
 			}, rev); err != nil {
 				t.Fatal(err)

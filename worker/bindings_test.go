@@ -52,7 +52,7 @@ func TestWorkersApplyBindingsOutsideActivities(t *testing.T) {
 		}
 		defer func() { _ = st.Close() }()
 		ref := cluster.Ref{Name: "demo", UID: "uid"}
-		rec := cluster.Record{Schema: 1, Ref: ref, Phase: cluster.PhaseReady, Endpoint: "https://127.0.0.1:6443"}
+		rec := cluster.Record{Ref: ref, Phase: cluster.PhaseReady, Endpoint: "https://127.0.0.1:6443"}
 		rec.Pinned.Bundle = store.BundleKey(ref)
 		if _, err := st.PutObject(t.Context(), rec.Pinned.Bundle, secrets.NewValue([]byte("keys"))); err != nil {
 			t.Fatal(err)

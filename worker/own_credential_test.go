@@ -104,7 +104,7 @@ func specWith(prefix, login string) cluster.Spec {
 // add records a cluster.
 func (p *project) add(name string, phase cluster.Phase, spec cluster.Spec) {
 	p.t.Helper()
-	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: name, UID: "u-" + name}, Phase: phase, Spec: spec}
+	rec := cluster.Record{Ref: cluster.Ref{Name: name, UID: "u-" + name}, Phase: phase, Spec: spec}
 	_, err := p.store.PutRecord(p.t.Context(), rec, 0)
 	p.must(err)
 	p.newBundle(name, "first")
@@ -132,7 +132,7 @@ func (p *project) newBundle(name, version string) {
 func (p *project) logIn(name, login string) {
 	p.edit(name, func(r *cluster.Record) {
 		r.Spec = specWith(cluster.FromOwn, login)
-		r.Due = activities.DueAfterControlPlane(r.Spec)
+		r.Pending = activities.WorkAfterControlPlane(r.Spec)
 	})
 }
 
@@ -328,7 +328,7 @@ func TestOwnCredentialGivesWayToNoCopy(t *testing.T) {
 	own := p.wantOwn("one", 1)
 
 	p.logIn("one", byPassword)
-	p.edit("one", func(r *cluster.Record) { r.Due = nil })
+	p.edit("one", func(r *cluster.Record) { r.Pending = nil })
 	p.newBundle("one", "second")
 	if err := p.set("one"); !fault.Is(err, fault.Invalid) || p.has() != own.Text("secret") || len(p.Credentials()) != 1 {
 		t.Errorf("a rotation at the limit: %v", err)

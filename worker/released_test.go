@@ -70,7 +70,7 @@ func TestReleasedStoreOpens(t *testing.T) {
 		t.Error(err)
 	}
 	records := &activities.Records{Store: kept, Now: time.Now}
-	after := ok(t, records.UpdateRecord, activities.RecordChange{Ref: rec.Ref, Account: "another"})
+	after := ok(t, records.UpdateRecord, activities.RecordChange{Ref: rec.Ref, Failure: "another"})
 	if after.Ref != rec.Ref || after.SpecDigest != rec.SpecDigest || after.Pinned.Bundle != rec.Pinned.Bundle {
 		t.Errorf("after a write the record is %+v, was %+v", after, rec)
 	}

@@ -91,7 +91,7 @@ func (noSchedules) RenewSchedule(context.Context, cluster.Ref, wire.SweepSetting
 func TestSweepNeedsEveryGroup(t *testing.T) {
 	st := keptStore(t)
 	ref := cluster.Ref{Name: "prod", UID: "u1"}
-	if _, err := st.PutRecord(t.Context(), cluster.Record{Schema: 1, Ref: ref, Phase: cluster.PhaseReady, GroupWorkflows: []string{"cluster/prod/group/cp"}},
+	if _, err := st.PutRecord(t.Context(), cluster.Record{Ref: ref, Phase: cluster.PhaseReady, GroupWorkflows: []string{"cluster/prod/group/cp"}},
 		0); err != nil {
 		t.Fatal(err)
 	}

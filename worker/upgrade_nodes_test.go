@@ -142,7 +142,7 @@ func newFleet(t *testing.T, count int) *fleet {
 	}
 	pinned.Bundle = ok(t, f.records.EnsureSecrets, activities.EnsureSecretsInput{Ref: f.ref, Contract: "v1.13"}).Bundle
 	rec := cluster.Record{
-		Schema: 1, Ref: f.ref, Phase: cluster.PhaseReady, Spec: spec, SpecDigest: "first", Pinned: pinned, Endpoint: "https://127.0.0.1:6443",
+		Ref: f.ref, Phase: cluster.PhaseReady, Spec: spec, SpecDigest: "first", Pinned: pinned, Endpoint: "https://127.0.0.1:6443",
 		BootstrapMachine: "c1",
 	}
 	if _, err := kept.PutRecord(t.Context(), rec, 0); err != nil {

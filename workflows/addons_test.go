@@ -24,7 +24,7 @@ func TestProvisionWithAddons(t *testing.T) {
 		addons []cluster.Addon
 		err    error
 		want   []string // among the problems
-		due    []string
+		due    []cluster.Work
 	}{
 		"healthy": {addons: []cluster.Addon{testAddon("cni", "1"), testAddon("csi", "2")}},
 		"not healthy": {
@@ -33,11 +33,11 @@ func TestProvisionWithAddons(t *testing.T) {
 		},
 		"not applied": {
 			addons: []cluster.Addon{testAddon("cni", "1"), testAddon("jobs", "waits")},
-			want:   []string{"addon jobs: a hook runs"}, due: []string{"addon/jobs"},
+			want:   []string{"addon jobs: a hook runs"}, due: []cluster.Work{{Kind: cluster.WorkAddon, Name: "jobs"}},
 		},
 		"no answer": {
 			addons: []cluster.Addon{testAddon("cni", "1")}, err: fault.New(fault.Invalid, "open", "no access"),
-			want: []string{"addon cni: open: no access"}, due: []string{"addon/cni"},
+			want: []string{"addon cni: open: no access"}, due: []cluster.Work{{Kind: cluster.WorkAddon, Name: "cni"}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -68,8 +68,8 @@ func TestProvisionWithAddons(t *testing.T) {
 					t.Errorf("%q has %s, want %s", out.Message, got, want)
 				}
 			}
-			if !slices.Equal(w.record.Due, tc.due) {
-				t.Errorf("due: %v, want %v", w.record.Due, tc.due)
+			if !slices.Equal(w.record.Pending, tc.due) {
+				t.Errorf("due: %v, want %v", w.record.Pending, tc.due)
 			}
 		})
 	}
@@ -92,14 +92,14 @@ func TestUpgradeChangesAddons(t *testing.T) {
 	}
 	f.wantOrder(t, "addon cni", "prune old db", "health")
 	f.wantOrder(t, "addon web", "prune old cni", "health")
-	if len(f.record.Due)+len(f.record.FormerAddons) != 0 || len(out.Warnings) != 1 || out.Warnings[0].Field != "addon web" ||
+	if len(f.record.Pending)+len(f.record.Former.Addons) != 0 || len(out.Warnings) != 1 || out.Warnings[0].Field != "addon web" ||
 		!strings.Contains(out.Message, "addon cni applied") {
-		t.Errorf("due %v, former %v, %+v", f.record.Due, f.record.FormerAddons, out)
+		t.Errorf("due %v, former %v, %+v", f.record.Pending, f.record.Former.Addons, out)
 	}
 
 	f = changed()
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || f.index("prune old db") >= 0 || len(f.record.FormerAddons) != 1 {
-		t.Errorf("without consent: %v, %v, former %v", err, f.log, f.record.FormerAddons)
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || f.index("prune old db") >= 0 || len(f.record.Former.Addons) != 1 {
+		t.Errorf("without consent: %v, %v, former %v", err, f.log, f.record.Former.Addons)
 	}
 }
 
@@ -109,14 +109,15 @@ func TestUpgradeKeepsFormerAddons(t *testing.T) {
 	f.record.Spec.Addons = []cluster.Addon{testAddon("cni", "old"), testAddon("db", "db")}
 	f.wanted = func(s *cluster.Spec) { s.Addons = []cluster.Addon{testAddon("cni", "waits")} }
 	out, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{RemoveAddons: []string{"db"}}}, nil)
-	if err != nil || f.index("prune old") >= 0 || f.index("prune db") < 0 || !slices.Equal(f.record.Due, []string{"addon/cni"}) || len(out.Warnings) != 1 ||
+	if err != nil || f.index("prune old") >= 0 || f.index("prune db") < 0 ||
+		!slices.Equal(f.record.Pending, []cluster.Work{{Kind: cluster.WorkAddon, Name: "cni"}}) || len(out.Warnings) != 1 ||
 		!slices.Equal(out.FailedAddons, []string{"cni"}) {
-		t.Fatalf("%v, %v, due %v, %+v", err, f.log, f.record.Due, out.Warnings)
+		t.Fatalf("%v, %v, due %v, %+v", err, f.log, f.record.Pending, out.Warnings)
 	}
 	f.record.Spec.Addons[0].Rendered.Manifest.SHA256 = "now it works"
 	f.wanted = func(s *cluster.Spec) { s.Addons = f.record.Spec.Addons }
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Due) != 0 {
-		t.Fatalf("%v, due %v", err, f.record.Due)
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Pending) != 0 {
+		t.Fatalf("%v, due %v", err, f.record.Pending)
 	}
 	f.wantOrder(t, "addon cni", "prune old", "health")
 }
@@ -148,16 +149,17 @@ func TestUpgradeBeginsWithAddons(t *testing.T) {
 	for name, to := range map[string]plan.Versions{"no stage": v13, "Talos and Kubernetes": v14} {
 		f := newFleet(3, 1, v13, to)
 		f.wanted = added
-		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Due) != 0 {
-			t.Errorf("%s: %v, due %v", name, err, f.record.Due)
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Pending) != 0 {
+			t.Errorf("%s: %v, due %v", name, err, f.record.Pending)
 		}
 		f.wantOrder(t, "addon cert-manager begun", "manifest cni", "addon cert-manager")
 	}
 	f := newFleet(3, 1, v13, v13)
 	added(&f.record.Spec)
-	f.record.SpecDigest, f.record.Due = fakeDigest(f.spec(f.to)), []string{"addon/cert-manager", "manifest/cni"}
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Due) != 0 {
-		t.Errorf("%v, due %v", err, f.record.Due)
+	f.record.SpecDigest = fakeDigest(f.spec(f.to))
+	f.record.Pending = []cluster.Work{{Kind: cluster.WorkAddon, Name: "cert-manager"}, {Kind: cluster.WorkManifest, Name: "cni"}}
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Pending) != 0 {
+		t.Errorf("%v, due %v", err, f.record.Pending)
 	}
 	f.wantOrder(t, "addon cert-manager begun", "manifest cni", "addon cert-manager")
 }

@@ -49,7 +49,7 @@ func TestDriftOfAWholeCluster(t *testing.T) {
 	f.drift.objects.Differences = []driftplan.Difference{{Where: "node demo-worker-01", What: "lacks the label a=b"}}
 	f.drift.objects.Omitted = 3
 	f.nodes[3].Kubelet, f.nodes[4].Talos = "v1.35.1", v14.Talos
-	f.record.FormerAdmins = []string{"198.51.100.0/24"}
+	f.record.Former.Admins = []string{"198.51.100.0/24"}
 	out, err = f.check(t)
 	want := []string{
 		"the last change: has left access to 198.51.100.0/24", "listener demo-api: does not admit 192.0.2.0/24",

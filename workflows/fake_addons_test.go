@@ -21,7 +21,7 @@ var addonSick = cluster.ObjectProblem{Object: "Deployment a/b", Problem: "no pod
 // installs and checks are what InstallAddons and WaitAddons answer for the addons of a spec.
 func installs(spec cluster.Spec, names []string) (out addons.InstallAddonsResult) {
 	for _, m := range spec.AddonManifests() {
-		switch name := cluster.AddonOf(m); {
+		switch name := m.Name; {
 		case names != nil && !slices.Contains(names, name):
 		case m.SHA256 == "waits":
 			out.Problems = append(out.Problems, wire.FailedAddon(name, "a hook runs"))
@@ -34,7 +34,7 @@ func installs(spec cluster.Spec, names []string) (out addons.InstallAddonsResult
 
 func checks(spec cluster.Spec, names []string) (out addons.WaitAddonsResult) {
 	for _, m := range spec.AddonManifests() {
-		if name := cluster.AddonOf(m); m.SHA256 == "sick" && slices.Contains(names, name) {
+		if name := m.Name; m.SHA256 == "sick" && slices.Contains(names, name) {
 			out.Problems = append(out.Problems, wire.AddonProblem{Addon: name, ObjectProblem: addonSick})
 		}
 	}
@@ -45,10 +45,10 @@ func checks(spec cluster.Spec, names []string) (out addons.WaitAddonsResult) {
 func (f *fakeFleet) noteAddons(spec cluster.Spec) {
 	for _, m := range spec.AddonManifests() {
 		if !slices.Contains(f.record.Spec.AddonManifests(), m) {
-			f.record.Due = append(f.record.Due, m.Name)
+			f.record.AddPending(cluster.Work{Kind: cluster.WorkAddon, Name: m.Name})
 		}
 	}
-	f.record.FormerAddons = cluster.FormerAddons(f.record, spec)
+	f.record.Former.Addons = cluster.FormerAddons(f.record, spec)
 }
 
 func (f *fakeFleet) InstallAddons(_ context.Context, in addons.InstallAddonsInput) (addons.InstallAddonsResult, error) {
@@ -82,8 +82,8 @@ func (f *fakeFleet) PruneAddons(_ context.Context, in addons.PruneAddonsInput) (
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var out wire.PruneManifestsResult
-	for _, m := range f.record.FormerAddons {
-		if slices.Contains(in.Names, cluster.AddonOf(m.Manifest)) {
+	for _, m := range f.record.Former.Addons {
+		if slices.Contains(in.Names, m.Name) {
 			f.log = append(f.log, "prune "+m.SHA256)
 			out.Done, out.Count = append(out.Done, m.SHA256), out.Count+1
 		}

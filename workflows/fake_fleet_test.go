@@ -159,10 +159,7 @@ func (f *fakeFleet) ResolveUpgrade(_ context.Context, in versionact.ResolveUpgra
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var former []string
-	withdrawn := plan.Withdrawn(f.record.Spec, f.spec(f.to))
-	for _, due := range f.record.Due {
-		withdrawn = append(withdrawn, strings.TrimPrefix(due, "replace/"))
-	}
+	withdrawn := append(plan.Withdrawn(f.record.Spec, f.spec(f.to)), f.record.Pending...)
 	for _, n := range f.nodes {
 		if plan.IsFormer(f.spec(f.to), withdrawn, plan.MachineTraits{Group: n.Group, Zone: n.zone}) {
 			former = append(former, n.Machine)
@@ -239,26 +236,16 @@ func (f *fakeFleet) CommitLeg(_ context.Context, in activities.CommitStageInput)
 		return f.record, fault.New(fault.Unsafe, "record a stage", "it is older")
 	}
 	if f.record.Pinned.Image != in.Pinned.Image {
-		f.record.Former = []cluster.FormerImage{{Image: f.record.Pinned.Image}}
+		f.record.Former.Images = []cluster.FormerImage{{Image: f.record.Pinned.Image}}
 	}
 	if !slices.Equal(f.record.Spec.Network.AdminCIDRs, in.Spec.Network.AdminCIDRs) {
-		f.record.FormerAdmins = f.record.Spec.Network.AdminCIDRs
+		f.record.Former.Admins = f.record.Spec.Network.AdminCIDRs
 	}
-	f.record.Due = append(slices.Clone(f.record.Due), "groups")
-	for _, m := range in.Spec.Manifests {
-		if !slices.Contains(f.record.Spec.Manifests, m) {
-			f.record.Due = append(f.record.Due, "manifest/"+m.Name)
-		}
-	}
-	for _, s := range plan.ChangedSecrets(f.record.Spec.Secrets, in.Spec.Secrets) {
-		f.record.Due = append(f.record.Due, "secret/"+s.Namespace+"/"+s.Name+"#"+s.Key)
-	}
-	for _, what := range plan.Withdrawn(f.record.Spec, in.Spec) {
-		f.record.Due = append(f.record.Due, "replace/"+what)
-	}
-	f.record.Due = slices.Compact(slices.Sorted(slices.Values(f.record.Due)))
-	f.record.FormerManifests = cluster.FormerManifests(f.record, in.Spec)
-	f.record.FormerDrains = cluster.FormerDrains(f.record, in.Spec)
+	f.record.AddPending(append(plan.Withdrawn(f.record.Spec, in.Spec), cluster.Work{Kind: cluster.WorkGroups})...)
+	f.record.AddPending(activities.WorkOnObjects(
+		plan.Except(in.Spec.Manifests, f.record.Spec.Manifests), plan.ChangedSecrets(f.record.Spec.Secrets, in.Spec.Secrets))...)
+	f.record.Former.Manifests = cluster.FormerManifests(f.record, in.Spec)
+	f.record.Former.Drains = cluster.FormerDrains(f.record, in.Spec)
 	f.noteAddons(in.Spec)
 	f.record.Spec, f.record.SpecDigest, f.record.Pinned = in.Spec, in.SpecDigest, in.Pinned
 	f.log = append(f.log, "commit "+in.Pinned.TalosVersion+" "+in.Pinned.KubernetesVersion)
@@ -268,7 +255,7 @@ func (f *fakeFleet) CommitLeg(_ context.Context, in activities.CommitStageInput)
 func (f *fakeFleet) UpdateRecord(_ context.Context, in activities.RecordChange) (cluster.Record, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.record.Former = slices.DeleteFunc(f.record.Former, func(o cluster.FormerImage) bool { return o.Image == in.Released })
+	f.record.Former.Images = slices.DeleteFunc(f.record.Former.Images, func(o cluster.FormerImage) bool { return o.Image == in.Released })
 	f.record.GroupWorkflows = append(slices.Clone(f.record.GroupWorkflows), in.GroupWorkflows...)
 	f.record.Ahead = upgradeplan.Ahead(f.record, in.Ahead)
 	return f.record, nil
@@ -472,7 +459,7 @@ func (f *fakeFleet) ApplyUpgradeManifests(_ context.Context, in manifestact.Appl
 			f.log = append(f.log, "manifest "+m.Name)
 			out.Applied = append(out.Applied, m.Name)
 		}
-		for _, former := range f.record.FormerManifests {
+		for _, former := range f.record.Former.Manifests {
 			if former.Name == m.Name { // it has the same objects
 				out.Covered = append(out.Covered, former.SHA256)
 			}
@@ -501,7 +488,7 @@ func (f *fakeFleet) PruneManifests(context.Context, manifestact.PruneManifestsIn
 			return out, err
 		}
 	}
-	for _, m := range f.record.FormerManifests {
+	for _, m := range f.record.Former.Manifests {
 		f.log = append(f.log, "prune "+m.Name)
 		out.Deleted, out.Done, out.Count = append(out.Deleted, "ConfigMap "+m.Name), append(out.Done, m.SHA256), out.Count+1
 	}

@@ -96,13 +96,13 @@ func (f *fakeFleet) SettleRecord(_ context.Context, in activities.SettleRecordIn
 	f.record.GroupWorkflows = slices.DeleteFunc(slices.Clone(f.record.GroupWorkflows),
 		func(id string) bool { return slices.Contains(in.Groups, runbook.GroupOf(id)) })
 	if len(in.Admins) > 0 {
-		f.record.FormerAdmins = nil
+		f.record.Former.Admins = nil
 	}
-	f.record.FormerManifests = slices.DeleteFunc(slices.Clone(f.record.FormerManifests),
+	f.record.Former.Manifests = slices.DeleteFunc(slices.Clone(f.record.Former.Manifests),
 		func(m cluster.Manifest) bool { return slices.Contains(in.Pruned, m.SHA256) })
-	f.record.FormerAddons = slices.DeleteFunc(slices.Clone(f.record.FormerAddons),
+	f.record.Former.Addons = slices.DeleteFunc(slices.Clone(f.record.Former.Addons),
 		func(m cluster.FormerAddon) bool { return slices.Contains(in.PrunedAddons, m.SHA256) })
-	f.record.Due = slices.DeleteFunc(slices.Clone(f.record.Due), func(due string) bool { return slices.Contains(in.Done, due) })
+	f.record.Pending = plan.Except(f.record.Pending, in.Done)
 	return f.record, nil
 }
 

@@ -94,8 +94,8 @@ func (r *restoring) UpdateRecord(ctx context.Context, in activities.RecordChange
 		r.record.Survivors = *in.Survivors
 		return r.record, nil
 	}
-	if len(in.Due) > 0 {
-		r.record.Due = in.Due
+	if len(in.Pending) > 0 {
+		r.record.Pending = in.Pending
 		return r.record, nil
 	}
 	return r.replacing.UpdateRecord(ctx, in)
@@ -252,13 +252,13 @@ func TestRestoreAppliesTheSpec(t *testing.T) {
 		r.record.Spec.Manifests, r.record.Spec.Secrets = []cluster.Manifest{{Name: "late"}}, []cluster.KubeSecret{{Key: "token"}}
 		r.record.Spec.Addons, r.drift.nodes, r.stuck = []cluster.Addon{testAddon("shop", "1")}, []string{"demo-worker-00"}, stuck
 		out, err := r.run(t, "etcd/one")
-		log, due := []string{"restore demo-worker-00", "secret token", "addon shop", "manifest late"}, []string(nil)
+		log, due := []string{"restore demo-worker-00", "secret token", "addon shop", "manifest late"}, []cluster.Work(nil)
 		if stuck != "" {
-			log, due = log[:2], []string{"addon/shop", "manifest/late"}
+			log, due = log[:2], []cluster.Work{{Kind: cluster.WorkAddon, Name: "shop"}, {Kind: cluster.WorkManifest, Name: "late"}}
 		}
-		if err != nil || !slices.Equal(r.log[len(r.log)-len(log):], log) || !slices.Equal(r.record.Due, due) ||
+		if err != nil || !slices.Equal(r.log[len(r.log)-len(log):], log) || !slices.Equal(r.record.Pending, due) ||
 			strings.Contains(out.Message, "ichor apply") != (stuck != "") {
-			t.Errorf("stuck %q: %v, %v, due %v: %s", stuck, err, r.log, r.record.Due, out.Message)
+			t.Errorf("stuck %q: %v, %v, due %v: %s", stuck, err, r.log, r.record.Pending, out.Message)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/testsuite"
 
-	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/wire"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/model/cluster"
@@ -86,14 +85,15 @@ func TestUpgradeAgainSyncsBootstrapManifests(t *testing.T) {
 func TestLeftBootstrapManifestsComeLast(t *testing.T) {
 	for name, tc := range map[string]struct {
 		applied, stuck bool
-		want, due      []string
+		want           []string
+		due            []cluster.Work
 	}{
 		"left":    {want: []string{"manifest cni", "sync ", rollout}},
 		"applied": {applied: true, want: []string{"manifest cni", rollout}},
-		"stuck":   {stuck: true, want: []string{"manifest cni", "sync "}, due: []string{activities.DueBootstrap, "groups"}},
+		"stuck":   {stuck: true, want: []string{"manifest cni", "sync "}, due: []cluster.Work{{Kind: cluster.WorkBootstrap}, {Kind: cluster.WorkGroups}}},
 	} {
 		f := newFleet(3, 1, v13, v13)
-		f.record.Due, f.wanted, f.synced = []string{activities.DueBootstrap, "groups"}, withManifest, someObjects
+		f.record.Pending, f.wanted, f.synced = []cluster.Work{{Kind: cluster.WorkBootstrap}, {Kind: cluster.WorkGroups}}, withManifest, someObjects
 		if tc.applied {
 			f.synced.Changed = nil
 		}
@@ -105,8 +105,8 @@ func TestLeftBootstrapManifestsComeLast(t *testing.T) {
 		}
 		_, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, cancelAt(100*time.Hour))
 		got := f.logged("manifest", "sync", "rollout")
-		if (err != nil) != tc.stuck || !slices.Equal(got, tc.want) || !slices.Equal(f.record.Due, tc.due) || f.told["worker"].Max != 8 {
-			t.Errorf("%s: %v, %q, due %v, told %v", name, err, got, f.record.Due, f.told)
+		if (err != nil) != tc.stuck || !slices.Equal(got, tc.want) || !slices.Equal(f.record.Pending, tc.due) || f.told["worker"].Max != 8 {
+			t.Errorf("%s: %v, %q, due %v, told %v", name, err, got, f.record.Pending, f.told)
 		}
 	}
 }
@@ -115,31 +115,31 @@ func TestLeftBootstrapManifestsComeLast(t *testing.T) {
 // for the rollout again.
 func TestPruneComesBeforeLeftBootstrapManifests(t *testing.T) {
 	f := oneManifestLess()
-	due := []string{activities.DueBootstrap, "groups"}
-	f.record.Due, f.synced = due, someObjects
+	due := []cluster.Work{{Kind: cluster.WorkBootstrap}, {Kind: cluster.WorkGroups}}
+	f.record.Pending, f.synced = due, someObjects
 	f.refuse = func(action, _ string, _ int) error {
-		if strings.HasPrefix(action, "rollout") && len(f.record.FormerManifests) > 0 {
+		if strings.HasPrefix(action, "rollout") && len(f.record.Former.Manifests) > 0 {
 			return temporal.NewNonRetryableApplicationError("1 of 2 pods are available", string(fault.NotYet), nil)
 		}
 		return nil
 	}
 	for range 2 {
-		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, cancelAt(100*time.Hour)); err == nil || !slices.Equal(f.record.Due, due) {
-			t.Errorf("without consent: %v, due %v", err, f.record.Due)
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, cancelAt(100*time.Hour)); err == nil || !slices.Equal(f.record.Pending, due) {
+			t.Errorf("without consent: %v, due %v", err, f.record.Pending)
 		}
 		f.wanted, f.log = nil, nil // the record has it
 	}
 	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, cancelAt(100*time.Hour))
-	if got := f.logged("prune", "sync", "rollout"); err != nil || !slices.Equal(got, []string{"prune old", "sync ", rollout}) || len(f.record.Due) > 0 {
-		t.Errorf("%v, %q, due %v", err, got, f.record.Due)
+	if got := f.logged("prune", "sync", "rollout"); err != nil || !slices.Equal(got, []string{"prune old", "sync ", rollout}) || len(f.record.Pending) > 0 {
+		t.Errorf("%v, %q, due %v", err, got, f.record.Pending)
 	}
 }
 
 // A resume tries the failed rollout again. Nothing is deleted while that fails.
 func TestResumePrunesNothingPastAFailedRollout(t *testing.T) {
 	f := newFleet(3, 1, v13, plan.Versions{Talos: v13.Talos, Schematic: v13.Schematic, Kubernetes: v14.Kubernetes})
-	f.record.FormerManifests, f.synced = []cluster.Manifest{{Name: "old", Source: cluster.Source{SHA256: "1"}}}, someObjects
-	f.record.Due = []string{activities.DueBootstrap}
+	f.record.Former.Manifests, f.synced = []cluster.Manifest{{Name: "old", Source: cluster.Source{SHA256: "1"}}}, someObjects
+	f.record.Pending = []cluster.Work{{Kind: cluster.WorkBootstrap}}
 	waits := 0
 	f.refuse = func(action, _ string, _ int) error {
 		if strings.HasPrefix(action, "rollout") {

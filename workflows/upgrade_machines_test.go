@@ -93,14 +93,14 @@ func TestUpgradeContinuesToReplaceMachines(t *testing.T) {
 	}
 	_, err := f.run(t, api.UpgradeInput{Cluster: "demo"},
 		map[time.Duration]act{time.Hour: func(env *testsuite.TestWorkflowEnvironment) { env.CancelWorkflow() }})
-	if err == nil || len(f.record.Due) == 0 {
-		t.Fatalf("%v, due %v", err, f.record.Due)
+	if err == nil || len(f.record.Pending) == 0 {
+		t.Fatalf("%v, due %v", err, f.record.Pending)
 	}
 	f.refuse, f.wanted = nil, nil
 	for _, want := range [][]string{{"commit v1.13.9 v1.35.2", "replace demo-worker-01"}, nil} {
 		f.log = nil
-		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Due) > 0 {
-			t.Errorf("%v, due %v", err, f.record.Due)
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.record.Pending) > 0 {
+			t.Errorf("%v, due %v", err, f.record.Pending)
 		}
 		if diff := cmp.Diff(want, f.log); diff != "" {
 			t.Errorf("done (-want +got):\n%s", diff)

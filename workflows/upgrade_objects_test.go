@@ -33,8 +33,8 @@ func TestUpgradeSetsSecrets(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.wantOrder(t, "secret token", "manifest cni")
-			if len(f.record.Due) != 0 {
-				t.Errorf("still due: %v", f.record.Due)
+			if len(f.record.Pending) != 0 {
+				t.Errorf("still due: %v", f.record.Pending)
 			}
 		})
 	}
@@ -45,13 +45,13 @@ func TestUpgradeSetsSecretsThatAreDue(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
 	withSecret(&f.record.Spec)
 	f.record.Spec.Secrets = append(f.record.Spec.Secrets, cluster.KubeSecret{Namespace: "kube-system", Name: "cni", Key: "url", From: "env:URL"})
-	f.record.SpecDigest, f.record.Due = fakeDigest(f.spec(f.to)), []string{"secret/kube-system/cni#url"}
+	f.record.SpecDigest, f.record.Pending = fakeDigest(f.spec(f.to)), []cluster.Work{{Kind: cluster.WorkSecret, Name: "kube-system/cni#url"}}
 	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.wantOrder(t, "secret url")
-	if f.index("secret token") >= 0 || f.index("manifest cni") >= 0 || len(f.record.Due) != 0 {
-		t.Errorf("%v, due %v", f.log, f.record.Due)
+	if f.index("secret token") >= 0 || f.index("manifest cni") >= 0 || len(f.record.Pending) != 0 {
+		t.Errorf("%v, due %v", f.log, f.record.Pending)
 	}
 }
 
@@ -107,12 +107,12 @@ func TestUpgradeKeepsFormerManifestsUntilTheyArePruned(t *testing.T) {
 			}
 			env.CancelWorkflow()
 		}})
-	if _, ok := errors.AsType[*temporal.CanceledError](err); !ok || len(f.record.FormerManifests) != 1 {
-		t.Fatalf("%v, the record has %v", err, f.record.FormerManifests)
+	if _, ok := errors.AsType[*temporal.CanceledError](err); !ok || len(f.record.Former.Manifests) != 1 {
+		t.Fatalf("%v, the record has %v", err, f.record.Former.Manifests)
 	}
 	f.refuse, f.wanted = nil, nil
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, nil); err != nil || len(f.record.FormerManifests) != 0 {
-		t.Errorf("%v, the record has %v", err, f.record.FormerManifests)
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", Removals: api.Removals{Prune: true}}, nil); err != nil || len(f.record.Former.Manifests) != 0 {
+		t.Errorf("%v, the record has %v", err, f.record.Former.Manifests)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestUpgradeForgetsEditedManifests(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if former := f.record.FormerManifests; len(former) != 1 || former[0].Name != "old" {
+	if former := f.record.Former.Manifests; len(former) != 1 || former[0].Name != "old" {
 		t.Errorf("the record keeps %v", former)
 	}
 }

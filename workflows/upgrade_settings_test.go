@@ -60,16 +60,16 @@ func withManifest(s *cluster.Spec) {
 func TestUpgradeFinishesTheLastChange(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
 	withManifest(&f.record.Spec)
-	f.record.SpecDigest, f.record.Due = fakeDigest(f.spec(f.to)), []string{"groups", "manifest/cni"}
-	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", PlanOnly: true}, nil); err != nil || len(f.record.Due) != 2 || len(f.log)+len(f.told) != 0 {
+	f.record.SpecDigest, f.record.Pending = fakeDigest(f.spec(f.to)), []cluster.Work{{Kind: cluster.WorkGroups}, {Kind: cluster.WorkManifest, Name: "cni"}}
+	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", PlanOnly: true}, nil); err != nil || len(f.record.Pending) != 2 || len(f.log)+len(f.told) != 0 {
 		t.Fatalf("a plan has done something: %v, %v, %v", err, f.log, f.told)
 	}
 	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	f.wantOrder(t, "manifest cni")
-	if f.told["worker"].Max != 8 || len(f.record.Due) != 0 {
-		t.Errorf("told %v, due %v", f.told, f.record.Due)
+	if f.told["worker"].Max != 8 || len(f.record.Pending) != 0 {
+		t.Errorf("told %v, due %v", f.told, f.record.Pending)
 	}
 	f.log = nil
 	if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil || len(f.log) != 0 {
@@ -80,18 +80,18 @@ func TestUpgradeFinishesTheLastChange(t *testing.T) {
 // An upgrade that continues another leaves something due until its last node, since ichor status has no other evidence without a history.
 func TestContinuedUpgradeStaysDue(t *testing.T) {
 	f := newFleet(3, 1, v13, v13)
-	f.record.Due, f.nodes[3].ConfigSHA256 = []string{"groups"}, "other"
-	var meanwhile []string
+	f.record.Pending, f.nodes[3].ConfigSHA256 = []cluster.Work{{Kind: cluster.WorkGroups}}, "other"
+	var meanwhile []cluster.Work
 	_, err := f.run(t, api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage}}, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 			f.mu.Lock()
-			meanwhile = f.record.Due
+			meanwhile = f.record.Pending
 			f.mu.Unlock()
 			env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
 		},
 	})
-	if err != nil || len(meanwhile) != 1 || len(f.record.Due) != 0 {
-		t.Errorf("due before the node %v, afterwards %v: %v", meanwhile, f.record.Due, err)
+	if err != nil || len(meanwhile) != 1 || len(f.record.Pending) != 0 {
+		t.Errorf("due before the node %v, afterwards %v: %v", meanwhile, f.record.Pending, err)
 	}
 }
 
@@ -99,9 +99,9 @@ func TestContinuedUpgradeStaysDue(t *testing.T) {
 func TestUpgradeReleasesImagesThatWereLeft(t *testing.T) {
 	for planOnly, left := range map[bool]int{true: 1, false: 0} {
 		f := newFleet(3, 1, v13, v13)
-		f.record.Former = []cluster.FormerImage{{Image: "former"}}
-		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", PlanOnly: planOnly}, nil); err != nil || len(f.record.Former) != left {
-			t.Errorf("plan only %t: the former images are %v, want %d: %v", planOnly, f.record.Former, left, err)
+		f.record.Former.Images = []cluster.FormerImage{{Image: "former"}}
+		if _, err := f.run(t, api.UpgradeInput{Cluster: "demo", PlanOnly: planOnly}, nil); err != nil || len(f.record.Former.Images) != left {
+			t.Errorf("plan only %t: the former images are %v, want %d: %v", planOnly, f.record.Former.Images, left, err)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func TestUpgradeCorrectsAManifestThatWasRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(3, 1, v13, v13)
 			f.record.Spec.Manifests = []cluster.Manifest{{Name: "cni", Source: cluster.Source{SHA256: "1"}}}
-			f.record.Due, f.wanted = []string{"groups", "manifest/cni"}, wanted
+			f.record.Pending, f.wanted = []cluster.Work{{Kind: cluster.WorkGroups}, {Kind: cluster.WorkManifest, Name: "cni"}}, wanted
 			if _, err := f.run(t, api.UpgradeInput{Cluster: "demo"}, nil); err != nil {
 				t.Fatal(err)
 			}
@@ -125,8 +125,8 @@ func TestUpgradeCorrectsAManifestThatWasRefused(t *testing.T) {
 			} else if f.index("manifest cni") >= 0 {
 				t.Errorf("the removed manifest was applied: %v", f.log)
 			}
-			if len(f.record.Due) != 0 || len(f.told) == 0 {
-				t.Errorf("still due: %v; told %v", f.record.Due, f.told)
+			if len(f.record.Pending) != 0 || len(f.told) == 0 {
+				t.Errorf("still due: %v; told %v", f.record.Pending, f.told)
 			}
 		})
 	}
@@ -143,8 +143,8 @@ func TestUpgradeAppliesManifestsWithAnyStage(t *testing.T) {
 				t.Fatal(err)
 			}
 			f.wantOrder(t, "manifest cni")
-			if len(f.record.Due) != 0 {
-				t.Errorf("still due: %v", f.record.Due)
+			if len(f.record.Pending) != 0 {
+				t.Errorf("still due: %v", f.record.Pending)
 			}
 		})
 	}

@@ -52,7 +52,7 @@ func ReadRelease(ctx context.Context, store activities.Store, rec cluster.Record
 		Manifest: out.Manifest, Installing: installing, Same: out.Manifest != nil && (out.Archive != nil || installing || !rec.LacksAddon(a.Name)),
 	}
 	for _, f := range cluster.FormerAddons(rec, spec) {
-		if cluster.AddonOf(f.Manifest) == a.Name && f.Ref != "" && !out.Earlier.Same {
+		if f.Name == a.Name && f.Ref != "" && !out.Earlier.Same {
 			out.Earlier.Manifest = read(f.Source)
 		}
 	}

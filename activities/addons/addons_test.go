@@ -26,7 +26,7 @@ func TestInstallAddons(t *testing.T) {
 			wire.FailedAddon("broken", "apply: refused"), wire.FailedAddon("jobs", "it has not finished: its kind is not served yet"),
 		},
 	}
-	s.Rec.Due = plan.DueOf([]string{"broken"})
+	s.Rec.Pending = cluster.WorkOn(cluster.WorkAddon, "broken")
 	if got := s.Rec.FailedAddons(); !slices.Equal(got, []string{"addon broken has failed: apply: refused"}) {
 		t.Errorf("the record has %q", got)
 	}
@@ -125,7 +125,7 @@ func TestPruneAddonsAtEveryMoment(t *testing.T) {
 	fixture.EveryMoment(t, func() *fixture.Cluster {
 		s := fixture.WithAddons("cni", "new cni")
 		s.Bodies["old@o1"] = "old cni"
-		s.Rec.FormerAddons = []cluster.FormerAddon{formerAddon("cni", "", fixture.Source("old", "o1")), formerAddon("db", "db", cluster.Source{})}
+		s.Rec.Former.Addons = []cluster.FormerAddon{formerAddon("cni", "", fixture.Source("old", "o1")), formerAddon("db", "db", cluster.Source{})}
 		return s
 	}, func(ctx context.Context, s *fixture.Cluster) error {
 		u := activitiesOf(s)
@@ -137,8 +137,8 @@ func TestPruneAddonsAtEveryMoment(t *testing.T) {
 	}, func(t *testing.T, s *fixture.Cluster) {
 		t.Helper()
 		want := []string{"old cni without cni+ccm", "release db"}
-		if got := plan.SortedSet(slices.Clone(s.Pruned)); !slices.Equal(got, want) || len(s.Rec.FormerAddons) != 0 {
-			t.Errorf("pruned %q, want %q; still in the record: %v", got, want, s.Rec.FormerAddons)
+		if got := plan.SortedSet(slices.Clone(s.Pruned)); !slices.Equal(got, want) || len(s.Rec.Former.Addons) != 0 {
+			t.Errorf("pruned %q, want %q; still in the record: %v", got, want, s.Rec.Former.Addons)
 		}
 	})
 }
@@ -147,8 +147,8 @@ func TestPruneAddonsAtEveryMoment(t *testing.T) {
 func TestPruneAddons(t *testing.T) {
 	s := fixture.WithAddons("cni", "new cni")
 	s.Bodies["old@o1"], s.Bodies["m0@s0"] = "old cni", "former manifest"
-	s.Rec.FormerAddons = []cluster.FormerAddon{formerAddon("cni", "cni", fixture.Source("old", "o1")), formerAddon("db", "", fixture.Source("db", "o2"))}
-	s.Rec.FormerManifests = []cluster.Manifest{{Name: "ccm", Source: fixture.Source("m0", "s0")}}
+	s.Rec.Former.Addons = []cluster.FormerAddon{formerAddon("cni", "cni", fixture.Source("old", "o1")), formerAddon("db", "", fixture.Source("db", "o2"))}
+	s.Rec.Former.Manifests = []cluster.Manifest{{Name: "ccm", Source: fixture.Source("m0", "s0")}}
 	s.Left = []cluster.ObjectChange{{Kind: "ConfigMap", Namespace: "a", Name: "gone", Change: cluster.ChangeDeleted}}
 	u := activitiesOf(s)
 	out, err := fixture.Act(t, u.PruneAddons, PruneAddonsInput{Ref: fixture.Ref, Names: []string{"cni"}})
@@ -157,19 +157,19 @@ func TestPruneAddons(t *testing.T) {
 		t.Errorf("pruned %q, %+v; want %q", s.Pruned, out, want)
 	}
 	rec, err := fixture.Act(t, u.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, PrunedAddons: out.Done})
-	if fixture.WantType(t, err, ""); len(rec.FormerAddons) != 1 || len(rec.FormerManifests) != 1 {
-		t.Errorf("the record has %v and %v", rec.FormerAddons, rec.FormerManifests)
+	if fixture.WantType(t, err, ""); len(rec.Former.Addons) != 1 || len(rec.Former.Manifests) != 1 {
+		t.Errorf("the record has %v and %v", rec.Former.Addons, rec.Former.Manifests)
 	}
 }
 
 func formerAddon(name, namespace string, manifest cluster.Source) cluster.FormerAddon {
-	return cluster.FormerAddon{Manifest: cluster.Manifest{Name: "addon/" + name, Source: manifest}, Namespace: namespace}
+	return cluster.FormerAddon{Manifest: cluster.Manifest{Name: name, Source: manifest}, Namespace: namespace}
 }
 
 // The last addon goes first, and one that fails does not stop the others.
 func TestPruneAddonsGoesOn(t *testing.T) {
 	s := fixture.WithAddons("operator", "", "stubborn", "", "database", "")
-	s.Rec.FormerAddons, s.Rec.Spec.Addons = cluster.FormerAddons(s.Rec, cluster.Spec{}), nil
+	s.Rec.Former.Addons, s.Rec.Spec.Addons = cluster.FormerAddons(s.Rec, cluster.Spec{}), nil
 	out, err := fixture.Act(t, activitiesOf(s).PruneAddons, PruneAddonsInput{Ref: fixture.Ref, Names: []string{"operator", "stubborn", "database"}})
 	if fixture.WantType(t, err, ""); !slices.Equal(s.Pruned, []string{"release database", "release stubborn", "release operator"}) || len(out.Done) != 2 ||
 		len(out.Problems) != 1 || !slices.Equal(s.Rec.FailedAddons(), []string{"addon stubborn is not removed: apply: refused"}) {

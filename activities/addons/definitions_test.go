@@ -21,7 +21,7 @@ func TestInstallAddonsForManifests(t *testing.T) {
 		if fixture.WantType(t, err, ""); !slices.Equal(s.Applied, want) {
 			t.Errorf("applied %q, want %q", s.Applied, want)
 		}
-		s.Applied, s.Rec.Due = nil, activities.DueManifests(s.Rec.Spec.Manifests[:1])
+		s.Applied, s.Rec.Pending = nil, activities.WorkOnObjects(s.Rec.Spec.Manifests[:1], nil)
 	}
 }
 

@@ -85,7 +85,7 @@ func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Ins
 		run.out.Problems = append(run.out.Problems, wire.FailedAddon(a.Name, "it has not finished: "+run.waits[a.Name]))
 	}
 	_, err = activities.SwapRecord(ctx, ad.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
-		was, due := rec.AddonProblems, len(rec.Due)
+		was, due := rec.AddonProblems, len(rec.Pending)
 		rec.AddonProblems = map[string]string{}
 		for name, why := range was {
 			if _, has := rec.Spec.Addon(name); has && !slices.Contains(run.out.Applied, name) {
@@ -94,10 +94,10 @@ func (ad *Addons) InstallAddons(ctx context.Context, in InstallAddonsInput) (Ins
 		}
 		for _, p := range run.out.Problems {
 			if rec.AddonProblems[p.Addon] = p.Problem; in.Restore && !rec.LacksAddon(p.Addon) { // as after any upgrade that has failed
-				rec.Due = slices.Concat(rec.Due, plan.DueOf([]string{p.Addon}))
+				rec.AddPending(cluster.Work{Kind: cluster.WorkAddon, Name: p.Addon})
 			}
 		}
-		return !maps.Equal(was, rec.AddonProblems) || len(rec.Due) > due, nil
+		return !maps.Equal(was, rec.AddonProblems) || len(rec.Pending) > due, nil
 	})
 	run.out.Problems = append(run.out.Problems, run.terminating...)
 	return run.out, err

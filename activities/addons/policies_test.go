@@ -30,7 +30,7 @@ func withEBS() *fixture.Cluster {
 // withoutEBS is the same cluster after the addon was removed from its spec.
 func withoutEBS() *fixture.Cluster {
 	s := withEBS()
-	s.Rec.FormerAddons = []cluster.FormerAddon{formerAddon("ebs", "ebs", fixture.Source("aebs", "rebs"))}
+	s.Rec.Former.Addons = []cluster.FormerAddon{formerAddon("ebs", "ebs", fixture.Source("aebs", "rebs"))}
 	s.Rec.Spec.Addons, s.Rec.Policies, s.Policies = s.Rec.Spec.Addons[:1], ebsOf, []string{ebsPolicy}
 	return s
 }
@@ -132,8 +132,8 @@ func TestPoliciesOfAddonsThatBecomeManifests(t *testing.T) {
 	s := moved()
 	_, err := prune(s, "ebs")
 	fixture.WantType(t, err, "")
-	gone := s.Rec.FormerAddons
-	s.Rec.FormerAddons = []cluster.FormerAddon{formerAddon("cni", "", fixture.Source("acni", "rcni"))}
+	gone := s.Rec.Former.Addons
+	s.Rec.Former.Addons = []cluster.FormerAddon{formerAddon("cni", "", fixture.Source("acni", "rcni"))}
 	out, err := prune(s, "cni")
 	if fixture.WantType(t, err, ""); len(out.Kept) > 0 {
 		t.Errorf("kept: %q", out.Kept)
@@ -141,7 +141,7 @@ func TestPoliciesOfAddonsThatBecomeManifests(t *testing.T) {
 	s.WantPolicies(t, taken, ebsPolicy)
 
 	// It has become an addon again, and is removed.
-	s.Rec.FormerAddons, s.Rec.Spec.Manifests = gone, nil
+	s.Rec.Former.Addons, s.Rec.Spec.Manifests = gone, nil
 	_, err = prune(s, "ebs")
 	fixture.WantType(t, err, "")
 	s.WantPolicies(t, nil)
@@ -188,7 +188,7 @@ func TestPoliciesThatStay(t *testing.T) {
 		"in another region":  {others: other(func(r *cluster.Record) { r.Accounts = []string{"1.us-east-1"} }), stays: true},
 		"on another cloud":   {others: other(func(r *cluster.Record) { r.Spec.Cloud.Provider = "another" })},
 		"being deleted":      {others: other(func(r *cluster.Record) { r.Phase = cluster.PhaseDeleting })},
-		"a record not read":  {others: other(func(r *cluster.Record) { r.Schema = 0 }), stays: true, kept: `cannot determine whether cluster "other" needs it`},
+		"a record not read":  {others: other(func(r *cluster.Record) { r.Ref.UID = "" }), stays: true, kept: `cannot determine whether cluster "other" needs it`},
 		"manifests need it": {others: other(func(r *cluster.Record) {
 			r.Spec.Addons, r.Policies = nil, []cluster.RolePolicy{{Addon: "manifests/volumes", Role: "nodes", Policy: ebsPolicy}}
 		}), stays: true},
@@ -210,7 +210,7 @@ func TestPoliciesThatStay(t *testing.T) {
 	}
 	t.Run("the removal is not confirmed", func(t *testing.T) {
 		s := withoutEBS()
-		s.Rec.FormerAddons = append(s.Rec.FormerAddons, formerAddon("cni", "", fixture.Source("acni", "rcni")))
+		s.Rec.Former.Addons = append(s.Rec.Former.Addons, formerAddon("cni", "", fixture.Source("acni", "rcni")))
 		_, err := fixture.Act(t, activitiesOf(s).PruneAddons, PruneAddonsInput{Ref: fixture.Ref, Names: []string{"cni"}})
 		fixture.WantType(t, err, "")
 		s.WantPolicies(t, ebsOf, ebsPolicy)

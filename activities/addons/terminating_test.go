@@ -22,7 +22,7 @@ func TestTerminatingObjectsFailTheRun(t *testing.T) {
 	}
 	installed, err := fixture.Act(t, activitiesOf(s).InstallAddons, InstallAddonsInput{Ref: fixture.Ref})
 	check(slices.Contains(installed.Applied, "held"), installed.Problems, err)
-	s.Rec.FormerAddons, s.Rec.Spec.Addons = cluster.FormerAddons(s.Rec, cluster.Spec{}), nil
+	s.Rec.Former.Addons, s.Rec.Spec.Addons = cluster.FormerAddons(s.Rec, cluster.Spec{}), nil
 	pruned, err := fixture.Act(t, activitiesOf(s).PruneAddons, PruneAddonsInput{Ref: fixture.Ref, Names: []string{"held"}})
 	check(len(pruned.Done) == 1, pruned.Problems, err)
 }

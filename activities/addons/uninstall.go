@@ -32,12 +32,12 @@ func (ad *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pr
 	if err != nil {
 		return out, err
 	}
-	unnamed := func(f cluster.FormerAddon) bool { return !slices.Contains(in.Names, cluster.AddonOf(f.Manifest)) }
-	former := slices.DeleteFunc(slices.Clone(rec.FormerAddons), unnamed)
+	unnamed := func(f cluster.FormerAddon) bool { return !slices.Contains(in.Names, f.Name) }
+	former := slices.DeleteFunc(slices.Clone(rec.Former.Addons), unnamed)
 	// gone are the addons whose objects were seen and deleted, and moved those whose objects are in manifests now.
 	gone, moved, failed := map[string]bool{}, []string{}, map[string]string{}
 	for n, f := range slices.Backward(former) {
-		name := cluster.AddonOf(f.Manifest)
+		name := f.Name
 		r, err := FormerRelease(ctx, ad.Store, rec, rec.Spec, f)
 		if err != nil {
 			return out, err
@@ -65,9 +65,9 @@ func (ad *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pr
 	}
 	out.Deleted, out.Kept = wire.FirstOf(out.Deleted, wire.MostNames), wire.FirstOf(out.Kept, wire.MostNames)
 	if _, err := activities.SwapRecord(ctx, ad.Store, time.Now, in.Ref, func(rec *cluster.Record) (bool, error) {
-		for i, f := range rec.FormerAddons {
+		for i, f := range rec.Former.Addons {
 			if why := failed[f.ID()]; why != "" {
-				rec.FormerAddons[i].Problem = why
+				rec.Former.Addons[i].Problem = why
 			}
 		}
 		return len(failed) > 0, nil
@@ -77,10 +77,10 @@ func (ad *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pr
 	kept, err := Policies{ad.Clouds, ad.Store}.detach(ctx, rec, func(p cluster.RolePolicy) bool {
 		name, taken := strings.CutPrefix(p.Addon, ofManifests)
 		left := func(f cluster.FormerAddon) bool {
-			return cluster.AddonOf(f.Manifest) == name && !slices.Contains(out.Done, f.ID())
+			return f.Name == name && !slices.Contains(out.Done, f.ID())
 		}
 		// One that manifests had taken over has been an addon again since.
-		return !slices.Contains(moved, name) && !slices.ContainsFunc(rec.FormerAddons, left) && (!taken || gone[name])
+		return !slices.Contains(moved, name) && !slices.ContainsFunc(rec.Former.Addons, left) && (!taken || gone[name])
 	}, lastTry(ctx))
 	out.Kept = append(out.Kept, kept...)
 	return out, err
@@ -88,7 +88,7 @@ func (ad *Addons) PruneAddons(ctx context.Context, in PruneAddonsInput) (wire.Pr
 
 // FormerRelease is the release of a former addon. It has no namespace if only a manifest is to be pruned.
 func FormerRelease(ctx context.Context, store activities.Store, rec cluster.Record, spec cluster.Spec, f cluster.FormerAddon) (cluster.Release, error) {
-	a := cluster.Addon{Name: cluster.AddonOf(f.Manifest), Namespace: f.Namespace, Rendered: cluster.Rendering{Manifest: f.Source}}
+	a := cluster.Addon{Name: f.Name, Namespace: f.Namespace, Rendered: cluster.Rendering{Manifest: f.Source}}
 	if f.StaysIn(spec) {
 		a.Namespace = ""
 	}

@@ -64,7 +64,7 @@ func (b *Backups) PruneBackups(ctx context.Context, in PruneBackupsInput) (Prune
 		return out, err
 	}
 	stores := []*keptBackups{own}
-	for _, where := range rec.FormerBackups {
+	for _, where := range rec.Former.Backups {
 		former, err := keptIn(ctx, in.Ref, where, b.Stores.OpenFormer)
 		if err != nil {
 			out.Unread = append(out.Unread, err.Error())
@@ -145,7 +145,7 @@ func (b *Backups) forgetEmpty(ctx context.Context, ref cluster.Ref, former []*ke
 		}
 	}
 	_, err = activities.SwapRecord(ctx, b.Store, b.Now, ref, func(rec *cluster.Record) (bool, error) {
-		rec.FormerBackups = slices.DeleteFunc(rec.FormerBackups, func(where string) bool {
+		rec.Former.Backups = slices.DeleteFunc(rec.Former.Backups, func(where string) bool {
 			return slices.ContainsFunc(former, func(p *keptBackups) bool { return p.where == where })
 		})
 		return true, nil

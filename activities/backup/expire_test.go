@@ -73,7 +73,7 @@ func TestPruneBackupsInFormerStores(t *testing.T) {
 	s := fixture.New()
 	next := s.Rec.Spec
 	next.Backup = &cluster.Backup{Where: "file:///new"}
-	s.Rec.FormerBackups = cluster.FormerBackups(s.Rec, next)
+	s.Rec.Former.Backups = cluster.FormerBackups(s.Rec, next)
 	s.Rec.Spec = next
 	stores := newStores(s)
 	b := backupsOf(s, stores, nil)
@@ -87,9 +87,9 @@ func TestPruneBackupsInFormerStores(t *testing.T) {
 		t.Helper()
 		out, err := fixture.Act(t, b.PruneBackups, PruneBackupsInput{Ref: fixture.Ref})
 		fixture.WantType(t, err, "")
-		if n := len(former.(*fakeStore).bodies); n != left || len(present.(*fakeStore).bodies) != in || !slices.Equal(s.Rec.FormerBackups, remembered) {
+		if n := len(former.(*fakeStore).bodies); n != left || len(present.(*fakeStore).bodies) != in || !slices.Equal(s.Rec.Former.Backups, remembered) {
 			t.Errorf("%d are left of the former ones, want %d; %d present ones, want %d; remembered: %q", n, left, len(present.(*fakeStore).bodies), in,
-				s.Rec.FormerBackups)
+				s.Rec.Former.Backups)
 		}
 		return out
 	}
@@ -98,13 +98,13 @@ func TestPruneBackupsInFormerStores(t *testing.T) {
 	add(present, "scheduled", 3)
 	prune(1, 1, "")
 	stores.broken = "file:///former"
-	s.Rec.FormerBackups = append(s.Rec.FormerBackups, stores.broken)
+	s.Rec.Former.Backups = append(s.Rec.Former.Backups, stores.broken)
 	add(present, "scheduled", 4)
 	if out := prune(2, 0, stores.broken); len(out.Unread) != 1 || !strings.Contains(out.Unread[0], "no answer") {
 		t.Errorf("the result lacks the store that cannot be read: %+v", out)
 	}
 	add(former, "asked", 0)
-	s.Rec.FormerBackups = []string{""}
+	s.Rec.Former.Backups = []string{""}
 	prune(2, 1, "")
 
 	// The end of the cluster is the end of all.
@@ -166,7 +166,7 @@ func TestPruneBackupsKeepsWhatADatabaseHasLost(t *testing.T) {
 // Two URLs may lead to one store, such as after a change of a parameter. No backup in it replaces itself.
 func TestPruneBackupsOfOneStoreWithTwoURLs(t *testing.T) {
 	s := fixture.New()
-	s.Rec.FormerBackups, s.Rec.Spec.Backup = []string{"s3://one"}, &cluster.Backup{Where: "s3://one?ssetype=AES256"}
+	s.Rec.Former.Backups, s.Rec.Spec.Backup = []string{"s3://one"}, &cluster.Backup{Where: "s3://one?ssetype=AES256"}
 	stores := newStores(s)
 	opened, _ := stores.Open(t.Context(), "s3://one")
 	one := opened.(*fakeStore)
@@ -300,7 +300,7 @@ func TestPruneFormerStoresAtEveryMoment(t *testing.T) {
 	var stores *fakeStores
 	fixture.EveryMoment(t, func() *fixture.Cluster {
 		s := fixture.New()
-		s.Rec.FormerBackups, s.Rec.Spec.Backup = []string{""}, &cluster.Backup{Where: present}
+		s.Rec.Former.Backups, s.Rec.Spec.Backup = []string{""}, &cluster.Backup{Where: present}
 		stores = newStores(s)
 		for hour, where := range []string{"", "", present, present} {
 			opened, _ := stores.Open(t.Context(), where)
@@ -313,8 +313,8 @@ func TestPruneFormerStoresAtEveryMoment(t *testing.T) {
 		return err
 	}, func(t *testing.T, s *fixture.Cluster) {
 		t.Helper()
-		if former, kept := len(stores.stores[""].bodies), len(stores.stores[present].bodies); former != 0 || kept != 2 || len(s.Rec.FormerBackups) > 0 {
-			t.Errorf("the former store has %d backups, the new one %d, remembered are %q", former, kept, s.Rec.FormerBackups)
+		if former, kept := len(stores.stores[""].bodies), len(stores.stores[present].bodies); former != 0 || kept != 2 || len(s.Rec.Former.Backups) > 0 {
+			t.Errorf("the former store has %d backups, the new one %d, remembered are %q", former, kept, s.Rec.Former.Backups)
 		}
 	})
 }

@@ -73,8 +73,8 @@ func (b *Backups) stopped(ctx context.Context, ref cluster.Ref, known *cluster.S
 func (b *Backups) noteNewest(ctx context.Context, backups BackupStore, rec cluster.Record) (time.Time, error) {
 	proven := cluster.StoredBackup.Sound
 	last, err := backups.LastBackup(ctx, rec.Ref, proven)
-	for i := len(rec.FormerBackups) - 1; i >= 0 && err == nil && last == nil; i-- {
-		last = b.newestFormer(ctx, rec.Ref, rec.FormerBackups[i], proven)
+	for i := len(rec.Former.Backups) - 1; i >= 0 && err == nil && last == nil; i-- {
+		last = b.newestFormer(ctx, rec.Ref, rec.Former.Backups[i], proven)
 	}
 	switch {
 	case err != nil:

@@ -73,7 +73,7 @@ func TestOverdue(t *testing.T) {
 		},
 		"it can be read again": {last: ago(1), known: &cluster.StoppedBackups{Unread: "read: refused"}},
 		"the store is new": {last: ago(1), change: func(s *fixture.Cluster, _ *fakeStores) {
-			s.Rec.Spec.Backup, s.Rec.FormerBackups = &cluster.Backup{Where: "s3://new"}, []string{""}
+			s.Rec.Spec.Backup, s.Rec.Former.Backups = &cluster.Backup{Where: "s3://new"}, []string{""}
 		}},
 		"switched off":        {last: ago(9), known: old, change: func(s *fixture.Cluster, _ *fakeStores) { s.Rec.Spec.Backup = &cluster.Backup{Off: true} }},
 		"it is being deleted": {last: ago(9), known: old, change: func(s *fixture.Cluster, _ *fakeStores) { s.Rec.Phase = cluster.PhaseDeleting }},

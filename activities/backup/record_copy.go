@@ -83,7 +83,7 @@ func (c recordCopies) refuseOutdated(ctx context.Context, ref cluster.Ref, kind 
 func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.Time, rec cluster.Record, bundle secrets.Value) error {
 	objects := map[string]secrets.Value{rec.Pinned.Bundle: bundle}
 	var keys []string
-	for _, c := range slices.Concat(rec.Pinned.BaseConfig, rec.FormerKeys) {
+	for _, c := range slices.Concat(rec.Pinned.BaseConfig, rec.Former.Keys) {
 		keys = append(keys, c.Ref)
 	}
 	if r := rec.Rotation; r != nil {
@@ -98,8 +98,8 @@ func (b *Backups) copyRecord(ctx context.Context, backups BackupStore, at time.T
 	}
 	spec := cluster.Cluster{Metadata: cluster.Metadata{Name: rec.Ref.Name}, Spec: rec.Spec}
 	documents := spec.Sources()
-	former := slices.Clone(rec.FormerManifests)
-	for _, f := range rec.FormerAddons {
+	former := slices.Clone(rec.Former.Manifests)
+	for _, f := range rec.Former.Addons {
 		if f.Ref != "" {
 			former = append(former, f.Manifest)
 		}

@@ -53,7 +53,7 @@ func (rs *Restores) storedBackup(ctx context.Context, rec cluster.Record, key st
 	if !fault.Is(missing, fault.NotFound) {
 		return backups, b, missing
 	}
-	for _, where := range slices.Backward(rec.FormerBackups) {
+	for _, where := range slices.Backward(rec.Former.Backups) {
 		former, b, err := rs.formerBackup(ctx, where, key)
 		if err == nil {
 			return former, b, nil

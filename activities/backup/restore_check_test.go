@@ -59,7 +59,7 @@ func TestReadSnapshotOfAFormerStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
-			s.Rec.Spec.Backup, s.Rec.FormerBackups = &cluster.Backup{Where: "s3://present"}, tc.former
+			s.Rec.Spec.Backup, s.Rec.Former.Backups = &cluster.Backup{Where: "s3://present"}, tc.former
 			stores := newStores(s)
 			stores.broken = silent
 			open, _ := stores.Open(t.Context(), "s3://old")

@@ -167,7 +167,7 @@ func recorded(ctx context.Context, p cloud.Provider, account string, rec cluster
 	for _, f := range rec.Pinned.Images() {
 		names[f.Image+"-"+rec.Spec.Cloud.Zone] = true
 	}
-	for _, f := range rec.Former {
+	for _, f := range rec.Former.Images {
 		names[f.Image+"-"+rec.Spec.Cloud.Zone] = true
 	}
 	if im, ok := p.(cloud.Images); ok {

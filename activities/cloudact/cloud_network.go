@@ -44,9 +44,9 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 			return false, nil
 		}
 		open := plan.Except(in.Spec.Network.AdminCIDRs, rec.Spec.Network.AdminCIDRs)
-		all := plan.SortedSet(slices.Concat(rec.FormerAdmins, open))
-		changed := !slices.Equal(all, rec.FormerAdmins)
-		rec.FormerAdmins = all
+		all := plan.SortedSet(slices.Concat(rec.Former.Admins, open))
+		changed := !slices.Equal(all, rec.Former.Admins)
+		rec.Former.Admins = all
 		return changed, nil
 	})
 	if err != nil {
@@ -63,9 +63,9 @@ func (c *Cloud) PlanNetworkChange(ctx context.Context, in PlanNetworkChangeInput
 		if err := activities.RemoveTalosListener(ctx, p, rec, c.Timing.Poll); err != nil {
 			return out, err
 		}
-		want.FormerCIDRs = plan.Except(rec.FormerAdmins, in.Spec.Network.AdminCIDRs)
+		want.FormerCIDRs = plan.Except(rec.Former.Admins, in.Spec.Network.AdminCIDRs)
 	} else {
-		want.AllowedCIDRs = plan.SortedSet(slices.Concat(want.AllowedCIDRs, rec.Spec.Network.AdminCIDRs, rec.FormerAdmins))
+		want.AllowedCIDRs = plan.SortedSet(slices.Concat(want.AllowedCIDRs, rec.Spec.Network.AdminCIDRs, rec.Former.Admins))
 	}
 	// Without allowed ranges here, every rule that admits administrators differs.
 	had := InfrastructureSpec(in.Ref, rec.Spec)

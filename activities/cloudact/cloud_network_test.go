@@ -66,7 +66,7 @@ func TestStagesChangeAdministrators(t *testing.T) {
 	}
 	rec, err := fixture.Act(t, u.CommitLeg, activities.CommitStageInput{Ref: fixture.Ref, Spec: stage.Spec, SpecDigest: stage.SpecDigest, Pinned: stage.Pinned})
 	fixture.WantType(t, err, "")
-	if diff := cmp.Diff([]string{"192.0.2.0/24"}, rec.FormerAdmins); diff != "" {
+	if diff := cmp.Diff([]string{"192.0.2.0/24"}, rec.Former.Admins); diff != "" {
 		t.Errorf("former administrators (-want +got):\n%s", diff)
 	}
 }
@@ -123,8 +123,8 @@ func TestPlanNetworkChange(t *testing.T) {
 	}
 	// The ranges are recorded once, in case the upgrade is given up here.
 	rev := s.Rev
-	if diff := cmp.Diff(open, steps(false)); diff != "" || s.Rev != rev || !slices.Equal(s.Rec.FormerAdmins, []string{"203.0.113.0/24"}) {
-		t.Errorf("again it writes %v:\n%s", s.Rec.FormerAdmins, diff)
+	if diff := cmp.Diff(open, steps(false)); diff != "" || s.Rev != rev || !slices.Equal(s.Rec.Former.Admins, []string{"203.0.113.0/24"}) {
+		t.Errorf("again it writes %v:\n%s", s.Rec.Former.Admins, diff)
 	}
 	stage, err := fixture.Act(t, s.Activities().FreezeLeg, fixture.PinTo(s, spec, "v1.13.5", fixture.SchematicA, "v1.35.1"))
 	fixture.WantType(t, err, "")
@@ -139,12 +139,12 @@ func TestSettleRecord(t *testing.T) {
 	s := fixture.New()
 	u := s.Activities()
 	s.Rec.GroupWorkflows = []string{cluster.GroupID("demo", "cp"), cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
-	s.Rec.FormerAdmins = []string{"192.0.2.0/28", "203.0.113.0/24"}
+	s.Rec.Former.Admins = []string{"192.0.2.0/28", "203.0.113.0/24"}
 	in := activities.SettleRecordInput{Ref: fixture.Ref, Groups: []string{"old"}, Admins: []string{"203.0.113.0/24"}}
 	for range 2 {
 		rec, err := fixture.Act(t, u.SettleRecord, in)
 		fixture.WantType(t, err, "")
-		if len(rec.GroupWorkflows) != 2 || !slices.Equal(rec.FormerAdmins, []string{"192.0.2.0/28"}) || s.Rev != 8 {
+		if len(rec.GroupWorkflows) != 2 || !slices.Equal(rec.Former.Admins, []string{"192.0.2.0/28"}) || s.Rev != 8 {
 			t.Errorf("revision %d: %+v", s.Rev, rec)
 		}
 	}
@@ -166,22 +166,22 @@ func TestRecordOfSettingsAtEveryMoment(t *testing.T) {
 		return err
 	}, func(t *testing.T, s *fixture.Cluster) {
 		t.Helper()
-		if !slices.Equal(s.Rec.FormerAdmins, []string{"203.0.113.0/24"}) {
-			t.Errorf("noted are %v", s.Rec.FormerAdmins)
+		if !slices.Equal(s.Rec.Former.Admins, []string{"203.0.113.0/24"}) {
+			t.Errorf("noted are %v", s.Rec.Former.Admins)
 		}
 	})
 	fixture.EveryMoment(t, func() *fixture.Cluster {
 		s := fixture.New()
 		s.Rec.GroupWorkflows = []string{cluster.GroupID("demo", "worker"), cluster.GroupID("demo", "old")}
-		s.Rec.FormerAdmins = []string{"203.0.113.0/24"}
+		s.Rec.Former.Admins = []string{"203.0.113.0/24"}
 		return s
 	}, func(ctx context.Context, s *fixture.Cluster) error {
 		_, err := s.Activities().SettleRecord(ctx, activities.SettleRecordInput{Ref: fixture.Ref, Groups: []string{"old"}, Admins: []string{"203.0.113.0/24"}})
 		return err
 	}, func(t *testing.T, s *fixture.Cluster) {
 		t.Helper()
-		if !slices.Equal(s.Rec.GroupWorkflows, []string{cluster.GroupID("demo", "worker")}) || len(s.Rec.FormerAdmins) != 0 {
-			t.Errorf("left are %v and %v", s.Rec.GroupWorkflows, s.Rec.FormerAdmins)
+		if !slices.Equal(s.Rec.GroupWorkflows, []string{cluster.GroupID("demo", "worker")}) || len(s.Rec.Former.Admins) != 0 {
+			t.Errorf("left are %v and %v", s.Rec.GroupWorkflows, s.Rec.Former.Admins)
 		}
 	})
 }

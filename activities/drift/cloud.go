@@ -158,7 +158,7 @@ func (n *networkComparison) owner() cloud.Owner { return cloud.Owner{Cluster: n.
 func (n *networkComparison) run(ctx context.Context, planes []cloud.Member) error {
 	spec := cloudact.InfrastructureSpec(n.rec.Ref, n.rec.Spec)
 	// Former administrators keep their access until an upgrade has ended.
-	spec.AllowedCIDRs = plan.SortedSet(slices.Concat(spec.AllowedCIDRs, n.rec.FormerAdmins))
+	spec.AllowedCIDRs = plan.SortedSet(slices.Concat(spec.AllowedCIDRs, n.rec.Former.Admins))
 	steps, err := n.infra.PlanInfrastructure(spec)
 	if err != nil {
 		return err

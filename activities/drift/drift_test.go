@@ -64,7 +64,7 @@ func driftLines(all []driftplan.Difference) []string {
 
 func TestCompareCloud(t *testing.T) {
 	s := fixture.New()
-	s.Rec.FormerAdmins = []string{"198.51.100.0/24"}
+	s.Rec.Former.Admins = []string{"198.51.100.0/24"}
 	in := CompareCloudInput{Ref: fixture.Ref, ControlPlanes: []cloud.Member{{Name: "demo-cp-1"}}}
 	for _, u := range fixture.All {
 		in.Members = append(in.Members, driftplan.GroupMachine{ID: u.Node.MachineID, Name: u.Node.Name, Group: u.Group, Joined: true})

@@ -198,12 +198,12 @@ func TestRecordKeepsTheDrainOfARemovedGroup(t *testing.T) {
 		_, err := fixture.Act(t, u.CommitLeg, stage)
 		fixture.WantType(t, err, "")
 		if !forced("old") || forced("worker") {
-			t.Errorf("the record has %+v and %+v", s.Rec.FormerDrains, s.Rec.Spec.Updates)
+			t.Errorf("the record has %+v and %+v", s.Rec.Former.Drains, s.Rec.Spec.Updates)
 		}
 	}
 	rec, err := fixture.Act(t, u.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, Groups: []string{"old"}})
-	if err != nil || rec.FormerDrains != nil {
-		t.Errorf("after the group's deletion the record has %+v; %v", rec.FormerDrains, err)
+	if err != nil || rec.Former.Drains != nil {
+		t.Errorf("after the group's deletion the record has %+v; %v", rec.Former.Drains, err)
 	}
 }
 

@@ -101,7 +101,7 @@ func (a *Manifests) ApplyUpgradeManifests(ctx context.Context, in ApplyUpgradeMa
 // covered returns the digests of the former manifests of which no object is left to delete. One that cannot be read is
 // not among them.
 func (a *Manifests) covered(ctx context.Context, api activities.KubeAPI, rec cluster.Record) []string {
-	if len(rec.FormerManifests) == 0 {
+	if len(rec.Former.Manifests) == 0 {
 		return nil
 	}
 	current, err := ReadManifests(ctx, a.Store, rec.Ref, rec.Spec.Manifests)
@@ -109,7 +109,7 @@ func (a *Manifests) covered(ctx context.Context, api activities.KubeAPI, rec clu
 		return nil
 	}
 	var out []string
-	for _, m := range rec.FormerManifests {
+	for _, m := range rec.Former.Manifests {
 		if body, err := ReadManifest(ctx, a.Store, rec.Ref, m); err == nil && api.Covers(body.Reveal(), current) {
 			out = append(out, m.SHA256)
 		}

@@ -27,18 +27,18 @@ func (a *Manifests) PruneManifests(ctx context.Context, in PruneManifestsInput) 
 		return wire.PruneManifestsResult{}, err
 	}
 	var out wire.PruneManifestsResult
-	if due := plan.DueAddons(rec); len(due) > 0 {
+	if due := plan.PendingAddons(rec); len(due) > 0 {
 		out.Kept = []string{"the objects of previous manifests, which may have moved into the addon " + due[0] + " that has failed"}
 		return out, nil
 	}
-	changes, err := PruneObjects(ctx, a.Store, api, rec, rec.FormerManifests)
+	changes, err := PruneObjects(ctx, a.Store, api, rec, rec.Former.Manifests)
 	if err != nil {
 		return out, err
 	}
 	out.Add(changes)
 	out.Deleted, out.Kept = wire.FirstOf(out.Deleted, wire.MostNames), wire.FirstOf(out.Kept, wire.MostNames)
 	out.Terminating = wire.FirstOf(wire.TerminatingOf(changes), wire.MostNames)
-	for _, m := range rec.FormerManifests {
+	for _, m := range rec.Former.Manifests {
 		out.Done = append(out.Done, m.SHA256)
 	}
 	return out, nil

@@ -20,7 +20,7 @@ import (
 func withFormer() *fixture.Cluster {
 	s := fixture.New()
 	s.Bodies["m0@s0"] = "old"
-	s.Rec.FormerManifests = []cluster.Manifest{{Name: "ccm", Source: fixture.Source("m0", "s0")}}
+	s.Rec.Former.Manifests = []cluster.Manifest{{Name: "ccm", Source: fixture.Source("m0", "s0")}}
 	s.Rec.Spec.Secrets = []cluster.KubeSecret{fixture.KubeSecret("token", "env:OLD")}
 	s.Left = []cluster.ObjectChange{
 		{Kind: "ConfigMap", Namespace: "a", Name: "gone", Change: cluster.ChangeDeleted},
@@ -43,8 +43,8 @@ func TestPruneManifestsAtEveryMoment(t *testing.T) {
 		return err
 	}, func(t *testing.T, s *fixture.Cluster) {
 		t.Helper()
-		if got := slices.Compact(slices.Clone(s.Pruned)); !slices.Equal(got, []string{want}) || len(s.Rec.FormerManifests) != 0 {
-			t.Errorf("pruned %q, still in the record: %v", got, s.Rec.FormerManifests)
+		if got := slices.Compact(slices.Clone(s.Pruned)); !slices.Equal(got, []string{want}) || len(s.Rec.Former.Manifests) != 0 {
+			t.Errorf("pruned %q, still in the record: %v", got, s.Rec.Former.Manifests)
 		}
 	})
 }
@@ -63,7 +63,7 @@ func TestPruneManifestsNamesObjects(t *testing.T) {
 func TestApplyNamesCoveredManifests(t *testing.T) {
 	s := withFormer()
 	s.Bodies["m9@s9"] = "ccm" // as the current one
-	s.Rec.FormerManifests = append(s.Rec.FormerManifests, cluster.Manifest{Name: "ccm", Source: fixture.Source("m9", "s9")},
+	s.Rec.Former.Manifests = append(s.Rec.Former.Manifests, cluster.Manifest{Name: "ccm", Source: fixture.Source("m9", "s9")},
 		cluster.Manifest{Name: "lost", Source: fixture.Source("m8", "s8")})
 	out, err := fixture.Act(t, s.Activities().ApplyUpgradeManifests, manifestact.ApplyUpgradeManifestsInput{Ref: fixture.Ref})
 	fixture.WantType(t, err, "")

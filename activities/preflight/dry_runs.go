@@ -35,7 +35,7 @@ func (d *dryRuns) add(of string, changes []cluster.ObjectChange, err error) {
 
 // addons returns those that the change installs or upgrades.
 func (d *dryRuns) addons() (out []cluster.Addon) {
-	for _, name := range plan.SortedSet(append(plan.ChangedAddons(d.rec.Spec, d.in.Stage.Spec), plan.DueAddons(d.rec)...)) {
+	for _, name := range plan.SortedSet(append(plan.ChangedAddons(d.rec.Spec, d.in.Stage.Spec), plan.PendingAddons(d.rec)...)) {
 		if a, has := d.in.Stage.Spec.Addon(name); has {
 			out = append(out, a)
 		}

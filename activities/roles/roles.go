@@ -14,7 +14,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/cluster"
-	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
 // Roles acts on the roles of clusters whose spec has cluster.IAM.
@@ -79,7 +78,7 @@ func (a *Roles) GrantRoles(ctx context.Context, in Input) (out Result, _ error) 
 		next.Made, next.Issuer, next.Signs = rec.Roles.Made, rec.Roles.Issuer, rec.Roles.Signs
 		for _, addon := range rec.Spec.Addons {
 			if next.PatchOf(addon.Name) != rec.Roles.PatchOf(addon.Name) && !rec.LacksAddon(addon.Name) {
-				rec.Due = slices.Concat(rec.Due, plan.DueOf([]string{addon.Name}))
+				rec.AddPending(cluster.Work{Kind: cluster.WorkAddon, Name: addon.Name})
 			}
 		}
 		out.Changed, rec.Roles = next.Machines != rec.Roles.Machines || !slices.Equal(next.Pods, rec.Roles.Pods), next

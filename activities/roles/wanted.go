@@ -31,8 +31,8 @@ func wanted(rec cluster.Record) (w wish) {
 		}
 	}
 	for _, p := range rec.Roles.Pods {
-		left := func(f cluster.FormerAddon) bool { return cluster.AddonOf(f.Manifest) == p.Addon }
-		if _, has := rec.Spec.Addon(p.Addon); p.Addon != "" && !has && (p.Kept || slices.ContainsFunc(rec.FormerAddons, left)) {
+		left := func(f cluster.FormerAddon) bool { return f.Name == p.Addon }
+		if _, has := rec.Spec.Addon(p.Addon); p.Addon != "" && !has && (p.Kept || slices.ContainsFunc(rec.Former.Addons, left)) {
 			if !rec.Roles.Signs {
 				p.Name = ""
 			}

@@ -189,7 +189,7 @@ func (a *Rotations) FinishRotation(ctx context.Context, in RotationInput) (clust
 func (a *Rotations) AcceptFormerKeys(ctx context.Context, in RotationInput) (cluster.Record, error) {
 	defer attempt.Heartbeat(ctx, "accepting previous encryption keys")()
 	return a.swap(ctx, in.Ref, func(rec *cluster.Record) (bool, error) {
-		if len(rec.FormerKeys) == 0 || rec.Rotation != nil && rec.Rotation.ID == in.ID {
+		if len(rec.Former.Keys) == 0 || rec.Rotation != nil && rec.Rotation.ID == in.ID {
 			return false, nil
 		}
 		configs := slices.Clone(rec.Pinned.BaseConfig)
@@ -201,7 +201,7 @@ func (a *Rotations) AcceptFormerKeys(ctx context.Context, in RotationInput) (clu
 			if err != nil {
 				return false, err
 			}
-			for _, f := range rec.FormerKeys {
+			for _, f := range rec.Former.Keys {
 				former, err := a.Store.Object(ctx, rec.Ref, f.Ref)
 				if err != nil {
 					return false, err

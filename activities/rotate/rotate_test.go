@@ -154,8 +154,8 @@ func wantPhases(t *testing.T, s *fixture.Cluster, name cluster.SecretName, steps
 	case strings.Contains(bundle, "new-"+string(name)) != (shows[0] == rotationplan.NewSecret):
 		t.Errorf("clients have %q, want the %s", bundle, shows[0])
 	}
-	if dropped := name == cluster.EncryptionKey && want.ControlPlanes == cluster.RotationDrop; (len(s.Rec.FormerKeys) == 1) != dropped {
-		t.Errorf("former keys: %v", s.Rec.FormerKeys)
+	if dropped := name == cluster.EncryptionKey && want.ControlPlanes == cluster.RotationDrop; (len(s.Rec.Former.Keys) == 1) != dropped {
+		t.Errorf("former keys: %v", s.Rec.Former.Keys)
 	}
 }
 
@@ -288,7 +288,7 @@ func TestAcceptFormerKeys(t *testing.T) {
 	fixture.EveryMoment(t, func() *fixture.Cluster {
 		s := fixture.New()
 		s.Objects["former"] = fixture.Canary + " former-cp"
-		s.Rec.FormerKeys = []cluster.BaseConfig{{Role: cluster.RoleControlPlane, Ref: "former", SHA256: "3"}}
+		s.Rec.Former.Keys = []cluster.BaseConfig{{Role: cluster.RoleControlPlane, Ref: "former", SHA256: "3"}}
 		return s
 	}, func(ctx context.Context, s *fixture.Cluster) error {
 		_, err := rotationsOf(s).AcceptFormerKeys(ctx, RotationInput{Ref: fixture.Ref, ID: "restored"})

@@ -191,7 +191,7 @@ func (s *Sweeps) FindOrphans(ctx context.Context, in FindOrphansInput) (FindOrph
 
 // removeListener removes the one for the machine API that a run has left which was terminated while it let new administrators in.
 func (s *Sweeps) removeListener(ctx context.Context, rec cluster.Record) error {
-	if len(rec.FormerAdmins) == 0 {
+	if len(rec.Former.Admins) == 0 {
 		return nil
 	}
 	p, _, err := s.Clouds.Open(ctx, rec.Spec.Cloud)

@@ -167,9 +167,9 @@ func (f *firewalls) admitByListener(ctx context.Context, forwarder cloud.TalosFo
 	}
 	// Sweeps look for a listener while the record has such ranges.
 	_, err = activities.SwapRecord(ctx, f.Store, time.Now, f.rec.Ref, func(rec *cluster.Record) (bool, error) {
-		lacks := len(rec.FormerAdmins) == 0
+		lacks := len(rec.Former.Admins) == 0
 		if lacks {
-			rec.FormerAdmins = req.Allowed
+			rec.Former.Admins = req.Allowed
 		}
 		return lacks, nil
 	})

@@ -61,7 +61,7 @@ func (a *Talos) ApplyMachineConfig(ctx context.Context, in ApplyConfigInput) (Ap
 	}
 	g := configChange{
 		control: a.Machines, configs: a.Configs, bundle: bundle, node: t.Node, undrained: in.Undrained, settle: settlePolls * a.Timing.Poll,
-		onTrial: len(r.Rec.FormerAdmins) > 0 || !attempt.CalledBefore(ctx).IsZero(),
+		onTrial: len(r.Rec.Former.Admins) > 0 || !attempt.CalledBefore(ctx).IsZero(),
 	}
 	if err := g.render(ctx, r, t, in.Components); err != nil {
 		return ApplyConfigResult{}, err

@@ -101,7 +101,7 @@ func TestApplyMachineConfigKeepsVersions(t *testing.T) {
 func TestApplyMachineConfigProvesThatTheWorkerGetsIn(t *testing.T) {
 	in := talosact.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Workers[0])}
 	s := fixture.New()
-	s.Rec.FormerAdmins = []string{"192.0.2.0/24"}
+	s.Rec.Former.Admins = []string{"192.0.2.0/24"}
 	out, err := fixture.Act(t, s.Activities().ApplyMachineConfig, in)
 	fixture.WantType(t, err, "")
 	if !out.Changed || s.Count("try") != 1 || s.Count("apply staged=false") != 2 {
@@ -115,7 +115,7 @@ func TestApplyMachineConfigProvesThatTheWorkerGetsIn(t *testing.T) {
 	}
 
 	s = fixture.New()
-	s.Rec.FormerAdmins, s.ShutOut = []string{"192.0.2.0/24"}, true
+	s.Rec.Former.Admins, s.ShutOut = []string{"192.0.2.0/24"}, true
 	s.Nodes[fixture.Workers[0].Node.Address].NeedsReboot = true // for the rest of the config
 	_, err = fixture.Act(t, s.Activities().ApplyMachineConfig, in)
 	fixture.WantType(t, err, fault.Unsafe, "spec.network.adminCIDRs", "rolled them back")

@@ -120,7 +120,7 @@ func (i *Imports) newRecord(ctx context.Context, in OpenImportInput, found clust
 	}
 	now := i.Records.Now().UTC()
 	rec := cluster.Record{
-		Schema: 1, Ref: in.Ref, Phase: cluster.PhaseCreating, Spec: c.Spec, SpecDigest: digest, Pinned: cluster.Pinned{Bundle: found.Bundle},
+		Ref: in.Ref, Phase: cluster.PhaseCreating, Spec: c.Spec, SpecDigest: digest, Pinned: cluster.Pinned{Bundle: found.Bundle},
 		Endpoint: c.Spec.Endpoint.URL(), Nodes: map[string]cluster.NodeRecord{}, Repair: cluster.RepairNever,
 		Imported: cluster.Imported{At: now, Withheld: found.Withheld}, Labels: c.Metadata.Labels, CreatedAt: now, UpdatedAt: now,
 	}

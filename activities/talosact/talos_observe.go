@@ -132,7 +132,7 @@ func withCountedSchematic(rec cluster.Record, was cluster.Pinned, n upgradeplan.
 func servesGroup(rec cluster.Record, n upgradeplan.UpgradeNode) bool {
 	want := rec.Pinned.ForGroup(n.Group).Schematic
 	named := slices.ContainsFunc(rec.Spec.NodeGroups, func(g cluster.NodeGroup) bool { return g.Name == n.Group && g.Image != "" })
-	left := slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.Schematic == n.Schematic })
+	left := slices.ContainsFunc(rec.Former.Images, func(f cluster.FormerImage) bool { return f.Schematic == n.Schematic })
 	if !named && (rec.Repair != "" || left) {
 		return n.Schematic == want
 	}

@@ -27,7 +27,7 @@ func TestLastExtensionIsRemovedOnAWS(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
-			s.Rec.Spec.Cloud.Provider, s.Rec.Repair, s.Rec.Former = "aws", tc.repair, tc.former
+			s.Rec.Spec.Cloud.Provider, s.Rec.Repair, s.Rec.Former.Images = "aws", tc.repair, tc.former
 			s.Rec.Pinned.Schematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 			in, want := talosact.ObserveNodesInput{Ref: fixture.Ref, Nodes: fixture.All}, activities.VersionsOf(s.Rec.Pinned)
 			if tc.staged {

@@ -73,7 +73,7 @@ type ResolveUpgradeResult struct {
 	Former []string `json:"former,omitempty"`
 	// Replaces says that the change replaces machines. Until it is recorded, groups create more of the former ones.
 	Replaces bool `json:"replaces,omitempty"`
-	// Renewed are the groups whose machines are replaced if they lack a setting that only new ones get; see cluster.DueRenewal.
+	// Renewed are the groups whose machines are replaced if they lack a setting that only new ones get; see cluster.WorkPatches.
 	Renewed []string `json:"renewed,omitempty"`
 	// InPlace are the groups for whose replacements a pool has no free machine, and that can take their own machines again.
 	InPlace []string `json:"inPlace,omitempty"`

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/cloudact"
@@ -21,12 +20,7 @@ import (
 // change takes from their group, or that an earlier one has taken and the record says is due. It takes the word of the
 // cloud, which also knows machines that a group has adopted.
 func FormerMachines(rec cluster.Record, want cluster.Spec, machines []cloud.Machine) []string {
-	withdrawn := plan.Withdrawn(rec.Spec, want)
-	for _, due := range rec.Due {
-		if what, ok := strings.CutPrefix(due, activities.DueReplace); ok {
-			withdrawn = append(withdrawn, what)
-		}
-	}
+	withdrawn := append(plan.Withdrawn(rec.Spec, want), rec.Pending...)
 	var out []string
 	var planes []cloud.Machine
 	for _, m := range machines {
@@ -36,7 +30,7 @@ func FormerMachines(rec cluster.Record, want cluster.Spec, machines []cloud.Mach
 			planes = append(planes, m)
 		}
 	}
-	if slices.Contains(withdrawn, plan.WithdrawnSpread) {
+	if slices.Contains(withdrawn, cluster.Work{Kind: cluster.WorkSpread, Group: cluster.ControlPlaneGroup}) {
 		out = append(out, crowded(want.ControlPlane, planes)...)
 	}
 	return plan.SortedSet(out)

@@ -71,7 +71,9 @@ func TestFormerMachines(t *testing.T) {
 			if group != "worker" && strings.HasPrefix(tc.due, "image/") {
 				continue // only node groups have images of their own
 			}
-			rec := cluster.Record{Spec: spec(tc.was), Due: []string{"groups", "replace/" + group + "/" + tc.due}}
+			kind, lost, _ := strings.Cut(tc.due, "/")
+			rec := cluster.Record{Spec: spec(tc.was)}
+			rec.AddPending(cluster.Work{Kind: cluster.WorkGroups}, cluster.Work{Kind: cluster.WorkKind(kind), Group: group, Name: lost})
 			m := tc.machine
 			m.Ref = cloud.MachineRef{ID: "m", Owner: cloud.Owner{Cluster: fixture.Ref, Group: group}}
 			if got := versionact.FormerMachines(rec, spec(tc.want), []cloud.Machine{m}); len(got) > 0 != want {

@@ -29,7 +29,7 @@ func (v *Versions) checkPatches(ctx context.Context, rec cluster.Record, want cl
 		return out, fault.Wrap(fault.Invalid, "check the patches", activities.ProblemList(refused))
 	}
 	for _, id := range rec.GroupWorkflows {
-		if group := path.Base(id); slices.Contains(rec.Due, cluster.DueRenewal(group)) {
+		if group := path.Base(id); slices.Contains(rec.Pending, cluster.Work{Kind: cluster.WorkPatches, Group: group}) {
 			out.renewed = append(out.renewed, group)
 		}
 	}

@@ -97,7 +97,7 @@ func (v *Versions) pinStage(ctx context.Context, in PinStageInput) (wire.PinnedS
 				got.Talos, activities.ShortID(got.Schematic), got.Kubernetes, in.To.Talos, activities.ShortID(in.To.Schematic), in.To.Kubernetes)
 	}
 	view := rec
-	view.Spec, view.SpecDigest, view.Pinned, view.FormerAdmins = out.Spec, out.SpecDigest, out.Pinned, activities.FormerAdmins(rec, out.Spec)
+	view.Spec, view.SpecDigest, view.Pinned, view.Former.Admins = out.Spec, out.SpecDigest, out.Pinned, activities.FormerAdmins(rec, out.Spec)
 	if len(out.Pinned.BaseConfig) == 0 {
 		if out.Pinned.BaseConfig, err = v.rebase(ctx, rec, view); err != nil {
 			return wire.PinnedStage{}, err

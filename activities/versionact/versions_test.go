@@ -278,7 +278,7 @@ func TestCommitStage(t *testing.T) {
 		t.Errorf("recorded %+v", rec)
 	}
 	former := []cluster.FormerImage{{Image: "a-v1.13.5", ImageURL: "https://factory/a", Schematic: fixture.SchematicA, TalosVersion: "v1.13.5"}}
-	if diff := cmp.Diff(former, rec.Former); diff != "" {
+	if diff := cmp.Diff(former, rec.Former.Images); diff != "" {
 		t.Errorf("former images (-want +got):\n%s", diff)
 	}
 	rev := s.Rev
@@ -299,7 +299,7 @@ func TestCommitStage(t *testing.T) {
 	rec, err = fixture.Act(t, u.UpdateRecord,
 		activities.RecordChange{Ref: fixture.Ref, Pinned: &cluster.Pinned{Image: "a-v1.13.5", ImageID: "img-1"}, Released: "a-v1.13.5"})
 	fixture.WantType(t, err, "")
-	if rec.Pinned.ImageID != "img-2" || len(rec.Former) != 0 {
+	if rec.Pinned.ImageID != "img-2" || len(rec.Former.Images) != 0 {
 		t.Errorf("recorded %+v", rec)
 	}
 
@@ -352,7 +352,11 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 	in.Spec.Secrets = []cluster.KubeSecret{fixture.KubeSecret("same", "env:OLD"), fixture.KubeSecret("more", "env:NEW")}
 	rec, err := fixture.Act(t, u.CommitLeg, in)
 	fixture.WantType(t, err, "")
-	if diff := cmp.Diff([]string{activities.DueBootstrap, "groups", "manifest/cni", "secret/kube-system/cloud#more"}, rec.Due); diff != "" {
+	want := []cluster.Work{
+		{Kind: cluster.WorkBootstrap}, {Kind: cluster.WorkGroups},
+		{Kind: cluster.WorkManifest, Name: "cni"}, {Kind: cluster.WorkSecret, Name: "kube-system/cloud#more"},
+	}
+	if diff := cmp.Diff(want, rec.Pending); diff != "" {
 		t.Errorf("due (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(in.Spec.Manifests[1:], activities.AppliedManifests(rec)); diff != "" {
@@ -362,21 +366,21 @@ func TestCommitRecordsWhatIsDue(t *testing.T) {
 		t.Errorf("set (-want +got):\n%s", diff)
 	}
 	rec, err = fixture.Act(t, u.SettleRecord,
-		activities.SettleRecordInput{Ref: fixture.Ref, Done: []string{activities.DueBootstrap, "groups", "secret/kube-system/cloud#more"}})
+		activities.SettleRecordInput{Ref: fixture.Ref, Done: []cluster.Work{want[0], want[1], want[3]}})
 	fixture.WantType(t, err, "")
 	next := fixture.PinnedStage(t, s, "v1.14.1", "v1.36.2")
 	next.Spec.Manifests, next.Spec.Secrets = in.Spec.Manifests, in.Spec.Secrets
 	again, err := fixture.Act(t, u.CommitLeg, next)
 	fixture.WantType(t, err, "")
-	if len(rec.Due) != 1 || len(again.Due) != 3 {
-		t.Errorf("due %v, and after another stage %v", rec.Due, again.Due)
+	if len(rec.Pending) != 1 || len(again.Pending) != 3 {
+		t.Errorf("due %v, and after another stage %v", rec.Pending, again.Pending)
 	}
-	_, err = fixture.Act(t, u.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, Done: again.Due})
+	_, err = fixture.Act(t, u.SettleRecord, activities.SettleRecordInput{Ref: fixture.Ref, Done: again.Pending})
 	fixture.WantType(t, err, "")
 	next.From, next.SpecDigest, next.Spec.Manifests = again.SpecDigest, "without manifests", nil
 	again, err = fixture.Act(t, u.CommitLeg, next)
-	if fixture.WantType(t, err, ""); !slices.Equal(again.Due, []string{"groups"}) {
-		t.Errorf("due after a change that no node gets: %v", again.Due)
+	if fixture.WantType(t, err, ""); !slices.Equal(again.Pending, []cluster.Work{{Kind: cluster.WorkGroups}}) {
+		t.Errorf("due after a change that no node gets: %v", again.Pending)
 	}
 }
 
@@ -444,14 +448,14 @@ func TestFormerDocumentsAreKept(t *testing.T) {
 	if diff := cmp.Diff([]string{"m2"}, s.Rec.Documents); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]cluster.Manifest{ccm}, s.Rec.FormerManifests); diff != "" {
+	if diff := cmp.Diff([]cluster.Manifest{ccm}, s.Rec.Former.Manifests); diff != "" {
 		t.Error(diff)
 	}
 	commit(ccm)
 	if diff := cmp.Diff([]string{"m1", "m3"}, s.Rec.Documents); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]cluster.Manifest{cni, {Name: "ccm", Source: fixture.Source("m3", "s3")}}, s.Rec.FormerManifests); diff != "" {
+	if diff := cmp.Diff([]cluster.Manifest{cni, {Name: "ccm", Source: fixture.Source("m3", "s3")}}, s.Rec.Former.Manifests); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -58,7 +58,7 @@ func UsedVariables(ctx context.Context, c *local.Config) (n local.Needs, inUse b
 		if !read(cmp.Or(s.Err, err)) {
 			continue
 		}
-		n.AddStores(append(rec.FormerBackups, rec.Spec.Backup.Store())...) // backups outlive their cluster
+		n.AddStores(append(rec.Former.Backups, rec.Spec.Backup.Store())...) // backups outlive their cluster
 		if rec.Phase.Managed() {
 			n.Add(rec.Spec.Cloud.Provider, rec)
 		}

@@ -34,7 +34,7 @@ func TestUsedVariables(t *testing.T) {
 	defer func() { _ = st.Close() }()
 	wantUnused("an empty store", "AWS_PROFILE", "DELETED", "GIT", "LIVE")
 	for name, phase := range map[string]cluster.Phase{"live": cluster.PhaseCreating, "deleted": cluster.PhaseDeleted} {
-		rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: name, UID: "0123456789ab"}, Phase: phase}
+		rec := cluster.Record{Ref: cluster.Ref{Name: name, UID: "0123456789ab"}, Phase: phase}
 		rec.Spec.Cloud = cluster.Cloud{Provider: "cloudscale", Credentials: "env:" + strings.ToUpper(name)}
 		if phase == cluster.PhaseDeleted {
 			rec.Spec.Backup = &cluster.Backup{Where: "s3://backups"}
@@ -81,9 +81,9 @@ func TestKeptVolumesKeepTheCredentialsOfTheirCloud(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = st.Close() }()
-	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseDeleted}
+	rec := cluster.Record{Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseDeleted}
 	rec.Spec.Cloud, rec.Made.Volumes = cluster.Cloud{Provider: "cloudscale", Credentials: "env:TOKEN"}, []cluster.MadeVolume{{Handle: "new"}}
-	rec.FormerVolumes = []cluster.KeptVolumes{
+	rec.Former.Volumes = []cluster.KeptVolumes{
 		{UID: "ba9876543210", Cloud: cluster.Cloud{Provider: "aws", Credentials: "chain:"}, Volumes: []cluster.MadeVolume{{Handle: "old"}}},
 	}
 	if _, err := st.PutRecord(t.Context(), rec, 0); err != nil {

@@ -35,7 +35,7 @@ func TestUpChecksTheStore(t *testing.T) {
 	want("another task queue without clusters", otherQueue, false, false, false)
 	otherCodec := &local.Config{Store: c.Store, TaskQueue: c.TaskQueue, CodecKeys: "file:/old"}
 	want("other codec keys without clusters", otherCodec, false, false, false)
-	record := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
+	record := cluster.Record{Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
 	if _, err := st.PutRecord(t.Context(), record, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestUpFromSavesTheIdentityOfAdoptedClusters(t *testing.T) {
 	defer func() { _ = st.Close() }()
 	first, again := &upCommand{from: "s3://mirror"}, &upCommand{from: "s3://mirror"}
 	first.noteFormerNeeds(t.Context(), &c)
-	record := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseReady}
+	record := cluster.Record{Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseReady}
 	record.Spec.Cloud = cluster.Cloud{Provider: "aws", Credentials: "chain:"}
 	if _, err := st.PutRecord(t.Context(), record, 0); err != nil {
 		t.Fatal(err)

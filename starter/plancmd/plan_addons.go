@@ -46,9 +46,9 @@ func (p *Plan) renderAddons(ctx context.Context, r specfile.Reader, rec cluster.
 	for _, name := range names {
 		before, beforeErr := render(cli.Loaded{Cluster: cluster.Cluster{Spec: rec.Spec}}, name)
 		after, afterErr := render(l, name)
-		for _, f := range rec.FormerAddons {
+		for _, f := range rec.Former.Addons {
 			switch {
-			case cluster.AddonOf(f.Manifest) != name:
+			case f.Name != name:
 			case f.Ref != "":
 				body, readErr := r.Stored(ctx, f.Source)
 				before, err = append(before, body), cmp.Or(err, readErr)

@@ -39,7 +39,7 @@ func onlyRelabels(ctx context.Context, a *cli.App, via Via, rec cluster.Record, 
 	case err != nil:
 		return nil, false
 	case run == nil || !run.Running:
-		finished := len(rec.Due)+len(outdated.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == runs.RunCompleted)
+		finished := len(rec.Pending)+len(outdated.UnfinishedChange(rec)) == 0 && (run == nil || run.Status == runs.RunCompleted)
 		return nil, recorded && finished && rec.Phase == cluster.PhaseReady
 	case run.Type == api.TypeDeleteCluster || run.Type == api.TypeReleaseCluster:
 		return nil, false

@@ -127,7 +127,7 @@ func TestEqualChangesAreShownOnce(t *testing.T) {
 	for i, talos := range []string{"v1.13.5", "v1.13.2", "v1.13.5", ""} {
 		spec := cluster.Cluster{Metadata: cluster.Metadata{Name: fmt.Sprint("shop-", i)}, Spec: cluster.Spec{Talos: cluster.Talos{Version: "v1.13.9"}}}
 		spec.Spec.Talos.Contract = "v1.13"
-		rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: spec.Metadata.Name, UID: "c1"}, Phase: cluster.PhaseReady, Spec: spec.Spec}
+		rec := cluster.Record{Ref: cluster.Ref{Name: spec.Metadata.Name, UID: "c1"}, Phase: cluster.PhaseReady, Spec: spec.Spec}
 		if rec.Spec.Talos.Version = talos; talos != "" {
 			_, err = st.PutRecord(t.Context(), rec, 0)
 		}

@@ -232,7 +232,6 @@ func (f *followedFleet) record(ctx context.Context, planes, workers api.GroupInp
 	for _, m := range planes.State.Members {
 		rec.ControlPlanes = append(rec.ControlPlanes, cluster.NodeAddress{Name: m.Name, MachineID: m.ID})
 	}
-	rec.Schema = cluster.SchemaOf(rec)
 	_, err = f.store.PutRecord(ctx, rec, 0)
 	return err
 }

@@ -47,7 +47,6 @@ func startConsole(t *testing.T) *console {
 	c.must(err)
 	t.Cleanup(func() { _ = c.store.Close() })
 	rec := cluster.Record{Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseReady}
-	rec.Schema = cluster.SchemaOf(rec)
 	_, err = c.store.PutRecord(t.Context(), rec, 0)
 	c.must(err)
 	file := filepath.Join(t.TempDir(), "access.yaml")

@@ -35,7 +35,7 @@ func TestCredentialsBeforeTheirFirstUse(t *testing.T) {
 	defer func() { _ = st.Close() }()
 	record := func(name, credentials string) {
 		t.Helper()
-		rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: name, UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
+		rec := cluster.Record{Ref: cluster.Ref{Name: name, UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
 		rec.Spec.Cloud = cluster.Cloud{Provider: "cloudscale", Credentials: credentials}
 		if _, err := st.PutRecord(t.Context(), rec, 0); err != nil {
 			t.Fatal(err)

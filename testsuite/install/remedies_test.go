@@ -139,7 +139,7 @@ func (u *user) followWithACluster(location string, export func(...string)) {
 		t.Fatal(err)
 	}
 	defer func() { _ = st.Close() }()
-	record := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "old", UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
+	record := cluster.Record{Ref: cluster.Ref{Name: "old", UID: "0123456789ab"}, Phase: cluster.PhaseCreating}
 	record.Spec.Cloud.Credentials = "env:CLOUDSCALE_API_TOKEN"
 	if _, err := st.PutRecord(t.Context(), record, 0); err != nil {
 		t.Fatal(err)

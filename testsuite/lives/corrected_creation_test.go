@@ -39,8 +39,8 @@ func (l *life) slowly(what string, done func() bool) {
 func (l *life) isFinished(machines []string) {
 	l.t.Helper()
 	rec, left := l.record(), l.allNames()
-	if how := l.unhealthy(); how != "" || rec.Phase != cluster.PhaseReady || len(rec.Due) > 0 || !l.isMet(l.latest()) {
-		l.t.Fatalf("the cluster is %s, with %v due: %s\n%s", rec.Phase, rec.Due, how, l.run("status", demo).out)
+	if how := l.unhealthy(); how != "" || rec.Phase != cluster.PhaseReady || len(rec.Pending) > 0 || !l.isMet(l.latest()) {
+		l.t.Fatalf("the cluster is %s, with %v due: %s\n%s", rec.Phase, rec.Pending, how, l.run("status", demo).out)
 	}
 	if slices.ContainsFunc(machines, func(name string) bool { return !slices.Contains(left, name) }) {
 		l.t.Fatalf("the cluster has %v of %v", left, machines)

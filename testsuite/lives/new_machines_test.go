@@ -138,7 +138,7 @@ func TestRecordedPatchOfAnOlderReleaseReplacesNothing(t *testing.T) {
 		v.cancelAfterOne(withEncryption(v.file))
 		rec, revision, err := v.world.Observed().Record(v.t.Context(), demo)
 		v.must(err)
-		rec.Due = activities.DueBeforeNodes(rec)
+		rec.Pending = activities.WorkBeforeNodes(rec)
 		_, err = v.world.Observed().PutRecord(v.t.Context(), rec, revision)
 		v.must(err)
 

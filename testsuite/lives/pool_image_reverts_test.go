@@ -72,7 +72,7 @@ func TestUpgradeOnAPoolIsWithdrawn(t *testing.T) {
 		p.does(applyFile)
 		p.cluster.talos = olderTalos
 		p.says(false, "plan -f -", "never downgraded")
-		if left := p.record().Former; len(left) > 0 {
+		if left := p.record().Former.Images; len(left) > 0 {
 			p.t.Errorf("the finished upgrade has left %v", left)
 		}
 	})

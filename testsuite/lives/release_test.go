@@ -112,9 +112,6 @@ func TestRelease(t *testing.T) {
 		l.says(`"health": "ok"`, "status", demo, "-o", "json")
 		l.says("unmanaged since", "list")
 		l.ichor("kubeconfig", demo)
-		if got := l.record().Schema; got <= 1 {
-			l.t.Errorf("31e08832 reads the schema %d, and would take the cluster for its own", got)
-		}
 		if now := l.run("backups", demo).out; !slices.Equal(l.world.Resources(), resources) || !strings.Contains(now, strings.Fields(key)[0]) {
 			l.t.Errorf("the cloud has %v, and the backups are:\n%s", l.world.Resources(), now)
 		}

@@ -77,7 +77,7 @@ func TestRemediesForOtherBackups(t *testing.T) {
 		l.must(empty.Close())
 		rec, revision, err := l.world.Observed().Record(l.t.Context(), demo)
 		l.must(err)
-		rec.Spec.Backup, rec.FormerBackups = &cluster.Backup{Where: where}, []string{former.URL}
+		rec.Spec.Backup, rec.Former.Backups = &cluster.Backup{Where: where}, []string{former.URL}
 		_, err = l.world.Observed().PutRecord(l.t.Context(), rec, revision)
 		l.must(err)
 		advice.Follow(l.t, l.consenting("recover", demo), "has no backup", remedy.RecoverFromStore(demo, former.URL))

@@ -141,7 +141,6 @@ func TestACommitCostsTheSpecsThatItChanges(t *testing.T) {
 	}
 	got := f.expect("the documents of one are deleted", 1, 1, 0)
 	rec := cluster.Record{Ref: cluster.Ref{Name: "c0", UID: "u"}, Phase: cluster.PhaseReady, Spec: got[0].File.Spec.Spec}
-	rec.Schema = cluster.SchemaOf(rec)
 	if _, err := f.store.PutRecord(t.Context(), rec, 0); err != nil {
 		t.Fatal(err)
 	}

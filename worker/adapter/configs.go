@@ -63,7 +63,7 @@ func (Configs) Rebase(rec cluster.Record, base secrets.Value, role cluster.Role)
 	if err != nil {
 		return moved, err
 	}
-	return machineconfig.ReplaceAdmins(moved, rec.Spec, rec.FormerAdmins)
+	return machineconfig.ReplaceAdmins(moved, rec.Spec, rec.Former.Admins)
 }
 
 // WithAdmins implements activities.MachineConfigs.

@@ -230,7 +230,7 @@ func TestObjectsLeaveAReleasedClusterAlone(t *testing.T) {
 	w.created()
 	rec, rev, err := w.sources.Record(t.Context(), "demo")
 	if err == nil {
-		rec.Schema, rec.Phase = cluster.ReleasedSchema, cluster.PhaseReleased
+		rec.Phase = cluster.PhaseReleased
 		_, err = w.sources.PutRecord(t.Context(), rec, rev)
 	}
 	if err != nil {

@@ -299,7 +299,7 @@ func (w *objectWorld) recordFor(by string, phase cluster.Phase, c cluster.Cluste
 		ref, owner = cluster.Ref{Name: "demo", UID: fmt.Sprint("cluster-", rev)}, cluster.Owner{Source: by}
 	}
 	if _, err := w.sources.PutRecord(w.t.Context(), cluster.Record{
-		Schema: 1, Ref: ref, Owner: owner, Phase: phase, Spec: c.Normalise().Spec, SpecDigest: c.Digest(), Endpoint: "https://192.0.2.1:6443",
+		Ref: ref, Owner: owner, Phase: phase, Spec: c.Normalise().Spec, SpecDigest: c.Digest(), Endpoint: "https://192.0.2.1:6443",
 	}, rev); err != nil {
 		w.t.Fatal(err)
 	}

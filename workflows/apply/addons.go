@@ -35,7 +35,7 @@ type releases struct {
 	remove    []string
 
 	// applied are the addons that this run has applied and that may not be healthy yet, tried those that it has tried, and
-	// left the entries of the record's Due for those that could not be applied.
+	// left those that could not be applied.
 	applied, tried, left []string
 }
 
@@ -43,7 +43,7 @@ type releases struct {
 // in the spec before: these may have objects of kinds that an addon brings. It fails only when it is cancelled.
 func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error {
 	rec := a.cluster.Resolved.Record
-	names := plan.DueAddons(rec)
+	names := plan.PendingAddons(rec)
 	changed := slices.ContainsFunc(rec.Spec.Manifests, func(now cluster.Manifest) bool { return !slices.Contains(before.Manifests, now) })
 	if len(names) == 0 || !changed {
 		return nil
@@ -56,10 +56,10 @@ func (a *releases) beginAddons(ctx workflow.Context, before cluster.Spec) error 
 	return ctx.Err()
 }
 
-// installAddons applies the addons that the record says are to be applied, and returns the entries of its Due that stay. An addon
+// installAddons applies the addons that the record says are to be applied, and returns those that stay pending. An addon
 // that fails does not stop the run: the result names it, and the next run tries it again.
 func (a *releases) installAddons(ctx workflow.Context) (left []string, err error) {
-	names := plan.DueAddons(a.cluster.Resolved.Record)
+	names := plan.PendingAddons(a.cluster.Resolved.Record)
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(a.tried, name) })
 	if len(names) == 0 {
 		return a.left, nil
@@ -79,7 +79,7 @@ func (a *releases) installAddons(ctx workflow.Context) (left []string, err error
 			if slices.Contains(out.Applied, name) {
 				a.outcome.others = append(a.outcome.others, "addon "+name+" applied")
 			} else {
-				a.left = append(a.left, plan.DueOf([]string{name})...)
+				a.left = append(a.left, name)
 			}
 		}
 		a.book.SetDetail(ctx, stepAddons, "%d of %s", len(out.Applied), phrase.Count(len(names), "addon"))
@@ -116,7 +116,7 @@ func (a *releases) warnOfAddons(problems []wire.AddonProblem) {
 // prune deletes the objects that only former addons have.
 func (a *releases) prune(ctx workflow.Context) error {
 	// As long as a new version is not deployed, the objects of the former one may be needed.
-	names := slices.DeleteFunc(a.prunedAddons(ctx), func(name string) bool { return slices.Contains(a.left, plan.DueOf([]string{name})[0]) })
+	names := plan.Except(a.prunedAddons(ctx), a.left)
 	if len(names) == 0 {
 		return nil
 	}
@@ -146,8 +146,8 @@ func (a *releases) await(ctx workflow.Context) error {
 // those whose removal is confirmed.
 func (a *releases) prunedAddons(ctx workflow.Context) []string {
 	var out []string
-	for _, f := range a.cluster.Resolved.Record.FormerAddons {
-		name := cluster.AddonOf(f.Manifest)
+	for _, f := range a.cluster.Resolved.Record.Former.Addons {
+		name := f.Name
 		switch {
 		case slices.Contains(out, name):
 		case f.StaysIn(a.cluster.Resolved.Record.Spec) || a.removeAll || slices.Contains(a.remove, name):

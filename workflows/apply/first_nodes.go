@@ -1,14 +1,13 @@
 package apply
 
 import (
-	"slices"
-
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/temporalact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -26,7 +25,7 @@ type firstNodes struct {
 
 // areDue needs no version gate, since no older record has the entry.
 func (f *firstNodes) areDue(workflow.Context) bool {
-	return slices.Contains(f.cluster.Resolved.Record.Due, activities.DueFirstNodes)
+	return f.cluster.Resolved.Record.IsPending(cluster.WorkFirstNodes)
 }
 
 func (f *firstNodes) areRetried(ctx workflow.Context) bool { return !f.planOnly && f.areDue(ctx) }
@@ -43,7 +42,7 @@ func (f *firstNodes) awaitReady(ctx workflow.Context) error {
 	if err := f.retry(ctx, f.awaitGroup); err != nil {
 		return err
 	}
-	return f.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Done: activities.DueUntilFirstNodes()})
+	return f.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{Done: activities.WorkUntil(cluster.WorkFirstNodes)})
 }
 
 func (f *firstNodes) awaitGroup(ctx workflow.Context, group string) error {

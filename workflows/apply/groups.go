@@ -44,7 +44,7 @@ func (s *settings) differ(workflow.Context) bool {
 
 // pending reports whether groups or administrators have to change once all nodes are up to date.
 func (s *settings) pending() bool {
-	return len(s.cluster.AddedGroups())+len(s.cluster.RemovedGroups())+len(s.state.Joins)+len(s.cluster.Resolved.Record.FormerAdmins) > 0
+	return len(s.cluster.AddedGroups())+len(s.cluster.RemovedGroups())+len(s.state.Joins)+len(s.cluster.Resolved.Record.Former.Admins) > 0
 }
 
 // resolveAllGroups renders the final configs of all groups of a spec, which also validates the patches of new

@@ -106,7 +106,7 @@ func (m *manifests) apply(ctx workflow.Context, before cluster.Spec) error {
 
 // prunes reports whether the objects of former manifests are to be deleted.
 func (m *manifests) prunes(workflow.Context) bool {
-	return m.mayPrune && len(m.cluster.Resolved.Record.FormerManifests) > 0
+	return m.mayPrune && len(m.cluster.Resolved.Record.Former.Manifests) > 0
 }
 
 // prune deletes the objects that only former manifests have.

@@ -69,7 +69,7 @@ func (n *network) widen(ctx workflow.Context) error {
 
 // close ends the access of former administrators.
 func (n *network) close(ctx workflow.Context) error {
-	former := n.cluster.Resolved.Record.FormerAdmins
+	former := n.cluster.Resolved.Record.Former.Admins
 	if len(former) == 0 {
 		return nil
 	}

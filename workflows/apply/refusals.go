@@ -35,7 +35,7 @@ func (p *planner) cureFirst(ctx workflow.Context) (bool, error) {
 		return false, nil
 	}
 	// While an upgrade of Talos holds its former image, the configs of upgraded nodes still name the former installer.
-	configs := p.cluster.Resolved.ConfigChanged || p.state.Cure != "" || p.drifted(to) && len(rec.Former) == 0
+	configs := p.cluster.Resolved.ConfigChanged || p.state.Cure != "" || p.drifted(to) && len(rec.Former.Images) == 0
 	nodes := slices.DeleteFunc(slices.Clone(p.cluster.Observed), func(n upgradeplan.UpgradeNode) bool { return slices.Contains(p.state.Skipped, n.Machine) })
 	cure, behind := upgradeplan.PlanCure(from, to, nodes, configs, p.cluster.Resolved.Rules, *p.strategy)
 	if len(cure.Stages) == 0 {

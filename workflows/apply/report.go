@@ -179,7 +179,7 @@ func (r *reporter) report() string {
 	if node := r.control.Unreplaced; node != "" {
 		out += "; the replacement of " + node + " has not ended, see: " + string(remedy.Status(r.book.Ref().Name))
 	}
-	if open := r.cluster.Resolved.Record.FormerAdmins; len(open) > 0 {
+	if open := r.cluster.Resolved.Record.Former.Admins; len(open) > 0 {
 		out += "; previous administrators keep access until the next upgrade ends: " + strings.Join(open, ", ")
 	}
 	return out + r.sizes.oversizedText() + r.skippedText() + "; start it again to continue"

@@ -5,6 +5,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 	"github.com/ichor-project/ichor/workflows/upgrade"
@@ -51,8 +52,7 @@ func (r cloudRoles) grant(ctx workflow.Context) error {
 	if r.warn(out.Warnings); out.Changed {
 		r.planner.state.Begun, r.outcome.others = true, append(r.outcome.others, "its roles in the cloud have changed")
 	}
-	rec := &r.cluster.Resolved.Record
-	rec.Due = slices.Concat(rec.Due, plan.Except(plan.DueOf(out.Addons), rec.Due))
+	r.cluster.Resolved.Record.AddPending(cluster.WorkOn(cluster.WorkAddon, out.Addons...)...)
 	r.addons.tried = plan.Except(r.addons.tried, plan.Except(out.Addons, r.outcome.failedAddons))
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/internal/model/cluster"
+	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
@@ -28,7 +29,7 @@ type unfinished struct {
 
 // isDue reports whether the recorded spec demands something that no upgrade has confirmed.
 func (u *unfinished) isDue(workflow.Context) bool {
-	return len(u.cluster.Resolved.Record.Due) > 0
+	return len(u.cluster.Resolved.Record.Pending) > 0
 }
 
 // comesFirst reports whether what is due comes before all else. Another spec tells the groups its own settings, and may replace a
@@ -40,13 +41,13 @@ func (u *unfinished) comesFirst(ctx workflow.Context) bool {
 // leftBootstrap reports whether Talos' bootstrap manifests are still due: an earlier change has stopped at its last node, and this one
 // had no stage that applied them.
 func (u *unfinished) leftBootstrap(workflow.Context) bool {
-	return slices.Contains(u.cluster.Resolved.Record.Due, activities.DueBootstrap)
+	return u.cluster.Resolved.Record.IsPending(cluster.WorkBootstrap)
 }
 
 // syncUnlessPruning applies them when no node has to change. If they are due and former manifests or addons have objects, it leaves that
 // to finishBootstrap, unless this run has failed at their rollout: a resume tries that again before anything is deleted.
 func (u *unfinished) syncUnlessPruning(ctx workflow.Context) error {
-	if rec := u.cluster.Resolved.Record; u.leftBootstrap(ctx) && !u.state.RolloutDue && len(rec.FormerManifests)+len(rec.FormerAddons) > 0 {
+	if rec := u.cluster.Resolved.Record; u.leftBootstrap(ctx) && !u.state.RolloutDue && len(rec.Former.Manifests)+len(rec.Former.Addons) > 0 {
 		return nil
 	}
 	return u.manifests.syncBootstrapOnce(ctx)
@@ -60,21 +61,21 @@ func (u *unfinished) finishBootstrap(ctx workflow.Context) error {
 		return err
 	}
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
-		Done: activities.DueUntilRollout(), Unhealthy: upgradeplan.UnhealthyGroups(u.cluster.Observed),
+		Done: activities.WorkUntil(cluster.WorkBootstrap), Unhealthy: upgradeplan.UnhealthyGroups(u.cluster.Observed),
 	})
 }
 
 // hasImages reports whether former images are still held. An upgrade that was stopped during its last node leaves no stage that
 // would release them.
 func (u *unfinished) hasImages(workflow.Context) bool {
-	return len(u.cluster.Resolved.Record.Former) > 0
+	return len(u.cluster.Resolved.Record.Former.Images) > 0
 }
 
 // finish does what is still due when everything else is as wanted.
 func (u *unfinished) finish(ctx workflow.Context) error {
-	done := u.cluster.Resolved.Record.Due
+	done := u.cluster.Resolved.Record.Pending
 	if len(u.state.Skipped) > 0 { // the next upgrade replaces their machines
-		done = activities.DueBeforeNodes(u.cluster.Resolved.Record)
+		done = activities.WorkBeforeNodes(u.cluster.Resolved.Record)
 	}
 	return u.finishDue(ctx, done)
 }
@@ -85,16 +86,16 @@ func (u *unfinished) finishEarlier(ctx workflow.Context) error {
 	if err := u.stages.ConfigureGroups(ctx, u.cluster.Resolved.Record.SpecDigest); err != nil {
 		return err
 	}
-	done := activities.DueBeforeNodes(u.cluster.Resolved.Record)
+	done := activities.WorkBeforeNodes(u.cluster.Resolved.Record)
 	if len(u.course.Plan.Stages) > 0 { // if this run is stopped, too, only the record tells that nodes are left
-		done = activities.DueWithoutGroups(done)
+		done = plan.Except(done, []cluster.Work{{Kind: cluster.WorkGroups}})
 	}
 	return u.finishDue(ctx, done)
 }
 
 // finishDue sets the Secrets and applies the manifests that no stage has applied, and the addons, and removes what is done from
 // the record.
-func (u *unfinished) finishDue(ctx workflow.Context, done []string) error {
+func (u *unfinished) finishDue(ctx workflow.Context, done []cluster.Work) error {
 	rec, run := u.cluster.Resolved.Record, u.manifests
 	before := cluster.Spec{Manifests: activities.AppliedManifests(rec), Secrets: activities.AppliedSecrets(rec)}
 	for _, m := range rec.Spec.Manifests {
@@ -112,18 +113,18 @@ func (u *unfinished) finishDue(ctx workflow.Context, done []string) error {
 			return err
 		}
 	}
-	left, err := u.addons.installAddons(ctx)
+	failed, err := u.addons.installAddons(ctx)
 	if err != nil {
 		return err
 	}
+	left := cluster.WorkOn(cluster.WorkAddon, failed...)
 	if u.leftBootstrap(ctx) && !run.bootstrapSynced {
-		left = slices.Concat(left, activities.DueUntilRollout())
+		left = slices.Concat(left, activities.WorkUntil(cluster.WorkBootstrap))
 	}
-	if slices.Contains(rec.Due, activities.DueFirstNodes) {
-		left = slices.Concat(left, activities.DueUntilFirstNodes())
+	if rec.IsPending(cluster.WorkFirstNodes) {
+		left = slices.Concat(left, activities.WorkUntil(cluster.WorkFirstNodes))
 	}
-	done = slices.DeleteFunc(slices.Clone(done), func(due string) bool { return slices.Contains(left, due) })
 	return u.cluster.UpdateSettledRecord(ctx, activities.SettleRecordInput{
-		Done: done, Pruned: run.covered, Unhealthy: upgradeplan.UnhealthyGroups(u.cluster.Observed),
+		Done: plan.Except(done, left), Pruned: run.covered, Unhealthy: upgradeplan.UnhealthyGroups(u.cluster.Observed),
 	})
 }

@@ -79,7 +79,7 @@ func (p *planner) adviseWayOut() {
 		return
 	}
 	previous := p.course.Plan.Stages[0].From.Talos
-	for _, f := range p.cluster.Resolved.Record.Former {
+	for _, f := range p.cluster.Resolved.Record.Former.Images {
 		if plan.Newer(previous, f.TalosVersion) && previous == p.cluster.Resolved.Record.Pinned.TalosVersion {
 			previous = f.TalosVersion
 		}

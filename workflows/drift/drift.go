@@ -143,13 +143,17 @@ func (c *check) unfinished() {
 			Where: "the last change", What: what, Remedy: driftplan.RemedyApply, Blocks: true, Check: plan.CheckRecord,
 		})
 	}
-	if due := c.rec.Due; len(due) > 0 {
-		add("has not finished: " + strings.Join(due, ", "))
+	var pending []string
+	for _, w := range c.rec.Pending {
+		pending = append(pending, w.String())
+	}
+	if len(pending) > 0 {
+		add("has not finished: " + strings.Join(pending, ", "))
 	}
 	for _, text := range c.rec.FailedAddons() {
 		add("has left work: " + text)
 	}
-	if open := c.rec.FormerAdmins; len(open) > 0 {
+	if open := c.rec.Former.Admins; len(open) > 0 {
 		add("has left access to " + strings.Join(open, ", "))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/activities"
 	"github.com/ichor-project/ichor/activities/addons"
 	"github.com/ichor-project/ichor/activities/wire"
-	"github.com/ichor-project/ichor/internal/model/plan"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/workflows/api"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -101,7 +101,7 @@ func (p *provision) installAddons(ctx workflow.Context, names []string) {
 	}
 	p.appliedAddons = append(p.appliedAddons, out.Applied...)
 	_, err = runbook.Call(ctx, &p.Caller, p.Short("update the record"), runbook.ARecords.SettleRecord,
-		activities.SettleRecordInput{Ref: p.Ref(), Done: plan.DueOf(out.Applied)})
+		activities.SettleRecordInput{Ref: p.Ref(), Done: cluster.WorkOn(cluster.WorkAddon, out.Applied...)})
 	if err != nil { // the next ichor apply applies them again, which changes nothing
 		workflow.GetLogger(ctx).Warn("addons remain pending", "error", runbook.MessageOf(err))
 	}

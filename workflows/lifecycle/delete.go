@@ -223,7 +223,7 @@ func (d *deletion) resources(ctx workflow.Context) error {
 }
 
 func (d *deletion) release(ctx workflow.Context) error {
-	for _, f := range d.record.Former {
+	for _, f := range d.record.Former.Images {
 		if err := d.ReleaseImage(ctx, runbook.PinnedImage(f)); err != nil {
 			return err
 		}

@@ -130,7 +130,7 @@ type provision struct {
 	// mayChange and corrected are those of OpenRecord.
 	mayChange, corrected bool
 	// forChange is what a corrected creation leaves due.
-	forChange []string
+	forChange []cluster.Work
 	// resumed says that creates of an earlier run may still take effect.
 	resumed       bool
 	pinned        cluster.Pinned
@@ -173,7 +173,7 @@ func (p *provision) openRecord(ctx workflow.Context) error {
 	p.Spec, p.Progress.Cluster = out.Record.Spec, out.Record.Ref
 	p.pinned, p.resumed, p.corrected = out.Record.Pinned, out.Resumed, out.Corrected
 	if p.corrected {
-		p.forChange = activities.DueAfterControlPlane(p.Spec)
+		p.forChange = activities.WorkAfterControlPlane(p.Spec)
 		p.Spec.Secrets = nil // their values may be missing, and this run sets none
 	}
 	p.result = api.ProvisionResult{Cluster: out.Record.Ref, Endpoint: out.Record.Endpoint}
@@ -257,8 +257,8 @@ func (p *provision) publish(ctx workflow.Context) error {
 		return err
 	}
 	// What the addons lack stays due until finishAddons, or the next ichor apply, has done it.
-	left := append(plan.DueOf(p.addonsWithout(p.appliedAddons)), p.forChange...)
-	if err := p.save(ctx, activities.RecordChange{Phase: cluster.PhaseReady, Due: left}); err != nil {
+	left := append(cluster.WorkOn(cluster.WorkAddon, p.addonsWithout(p.appliedAddons)...), p.forChange...)
+	if err := p.save(ctx, activities.RecordChange{Phase: cluster.PhaseReady, Pending: left}); err != nil {
 		return err
 	}
 	p.tables.keep(ctx)

@@ -106,7 +106,7 @@ func (r *recovery) awaitReady(ctx workflow.Context) error {
 	if err == nil || ctx.Err() != nil || !failed || !runbook.Since(ctx, runbook.Release3) {
 		return err
 	}
-	r.unready, r.forChange = err, activities.DueUntilFirstNodes()
+	r.unready, r.forChange = err, activities.WorkUntil(cluster.WorkFirstNodes)
 	return nil
 }
 

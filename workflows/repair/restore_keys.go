@@ -12,7 +12,7 @@ import (
 // acceptFormerKeys lets the new control planes read a snapshot that is older than the encryption key in use. Records of clusters whose key was never
 // replaced have no former ones, so that older histories need no marker.
 func (s *restoration) acceptFormerKeys(ctx workflow.Context) error {
-	if len(s.record.FormerKeys) == 0 || s.keepsObjects {
+	if len(s.record.Former.Keys) == 0 || s.keepsObjects {
 		return nil
 	}
 	rec, err := runbook.Call(ctx, &s.Caller, s.Short("accept previous encryption keys"), runbook.ARotations.AcceptFormerKeys,

@@ -14,6 +14,7 @@ import (
 	"github.com/ichor-project/ichor/activities/manifestact"
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
@@ -39,7 +40,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		return err != nil
 	}
 	s.BlocksOnRefusal = false // the reference of a Secret may have been withdrawn since it was set
-	var due []string
+	var due []cluster.Work
 	_, err := runbook.Call(ctx, &s.Caller, within("nodes that are gone"), runbook.AEtcd.DeleteLostNodes, etcdact.DeleteLostNodesInput{Ref: ref})
 	failed("the removal of nodes that are gone", err)
 	// Talos never updates them, so kube-proxy would stay at the version of the snapshot.
@@ -49,7 +50,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		err = runbook.Fail(fault.NotYet, "%s", out.Reason)
 	}
 	if failed("Talos' bootstrap manifests", err) {
-		due = append(due, activities.DueBootstrap)
+		due = append(due, cluster.Work{Kind: cluster.WorkBootstrap})
 	}
 	_, err = runbook.Call(ctx, &s.Caller, within("labels and taints"), runbook.ADrift.RestoreNodes,
 		drift.RestoreNodesInput{Ref: ref, AllTaints: true})
@@ -66,7 +67,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		}
 		for _, a := range spec.Addons {
 			if !slices.Contains(out.Applied, a.Name) {
-				due = append(due, plan.DueOf([]string{a.Name})...)
+				due = append(due, cluster.Work{Kind: cluster.WorkAddon, Name: a.Name})
 			}
 		}
 	}
@@ -74,7 +75,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 		_, err := runbook.Call(ctx, &s.Caller, within("manifests"), runbook.AManifests.ApplyUpgradeManifests,
 			manifestact.ApplyUpgradeManifestsInput{Ref: ref})
 		if failed("manifests", err) {
-			due = append(due, activities.DueManifests(spec.Manifests)...)
+			due = append(due, activities.WorkOnObjects(spec.Manifests, nil)...)
 		}
 	}
 	if spec.HasIsolation() { // the snapshot may be older
@@ -91,7 +92,7 @@ func (s *restoration) reapply(ctx workflow.Context) error {
 	detached, cancel := workflow.NewDisconnectedContext(ctx)
 	defer cancel()
 	_, err = runbook.Call(detached, &s.Caller, s.Short("record what is left to apply"), runbook.ARecords.UpdateRecord,
-		activities.RecordChange{Ref: ref, Due: due})
+		activities.RecordChange{Ref: ref, Pending: due})
 	return err
 }
 

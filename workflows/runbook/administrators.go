@@ -123,20 +123,20 @@ func (a Administrators) closeFormer(ctx workflow.Context) error {
 		return err
 	}
 	rec, err := a.Record(ctx, a.New)
-	if err != nil || len(rec.FormerAdmins) == 0 {
+	if err != nil || len(rec.Former.Admins) == 0 {
 		return err
 	}
 	if _, _, err := ChangeNetwork(ctx, l, rec.Spec, true); err != nil {
 		return err
 	}
 	_, err = Call(ctx, &l.Caller, l.Short("record that the previous administrators have no access"), ARecords.SettleRecord,
-		activities.SettleRecordInput{Ref: l.Ref(), Admins: rec.FormerAdmins})
+		activities.SettleRecordInput{Ref: l.Ref(), Admins: rec.Former.Admins})
 	return err
 }
 
 // NewAdministrators returns those of the input of a restore or a recovery; nil if it has none, or nothing is left to do for them. Errors: Invalid.
 func NewAdministrators(ctx workflow.Context, l *Runbook, rec cluster.Record, in *cluster.Admins) (*Administrators, error) {
-	if in == nil || !Since(ctx, Release3) || !plan.ChangesAdmins(rec.Spec, *in) && len(rec.FormerAdmins) == 0 {
+	if in == nil || !Since(ctx, Release3) || !plan.ChangesAdmins(rec.Spec, *in) && len(rec.Former.Admins) == 0 {
 		return nil, nil
 	}
 	if err := in.Validate(); err != nil {

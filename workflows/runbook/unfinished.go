@@ -13,7 +13,7 @@ import (
 // UnfinishedText tells of a change that a restore or a recovery leaves unfinished. It follows a sentence. Both apply the addons, and
 // report those that fail.
 func UnfinishedText(rec cluster.Record) string {
-	rec.Due = plan.Except(rec.Due, plan.DueOf(plan.DueAddons(rec)))
+	rec.Pending = plan.Except(rec.Pending, cluster.WorkOn(cluster.WorkAddon, plan.PendingAddons(rec)...))
 	left := outdated.UnfinishedChange(rec)
 	if len(left) == 0 {
 		return ""

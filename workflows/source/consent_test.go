@@ -167,7 +167,7 @@ func TestWhatIsLeftWaitsForApproval(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rec.FormerAddons = slices.Repeat([]cluster.FormerAddon{{Manifest: cluster.Manifest{Name: "addon/metrics"}}}, 2)
+	rec.Former.Addons = slices.Repeat([]cluster.FormerAddon{{Manifest: cluster.Manifest{Name: "metrics"}}}, 2)
 	if _, err := w.st.PutRecord(t.Context(), rec, rev); err != nil {
 		t.Fatal(err)
 	}

@@ -99,7 +99,7 @@ func TestClustersOfEarlierReleasesAreFollowed(t *testing.T) {
 	w := newWorld(t, nil)
 	w.push("c1", file("a"))
 	w.pass()
-	rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "a", UID: cluster.UIDOf("a", w.followed("a").RunID)}, Phase: cluster.PhaseCreating}
+	rec := cluster.Record{Ref: cluster.Ref{Name: "a", UID: cluster.UIDOf("a", w.followed("a").RunID)}, Phase: cluster.PhaseCreating}
 	if _, err := w.st.PutRecord(t.Context(), rec, 0); err != nil {
 		t.Fatal(err)
 	}

@@ -284,7 +284,7 @@ func (w *world) recordFor(source string, f sourceact.SpecFile, phase cluster.Pha
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		w.t.Fatal(err)
 	}
-	rec := cluster.Record{Schema: 1, Ref: old.Ref, Owner: old.Owner, Phase: phase, Spec: f.Spec.Normalise().Spec, SpecDigest: f.Spec.Digest()}
+	rec := cluster.Record{Ref: old.Ref, Owner: old.Owner, Phase: phase, Spec: f.Spec.Normalise().Spec, SpecDigest: f.Spec.Digest()}
 	if old.Ref.UID == "" || old.Phase == cluster.PhaseDeleted {
 		rec.Ref, rec.Owner = cluster.Ref{Name: name, UID: fmt.Sprint("uid-", name, rev)}, cluster.Owner{Source: source}
 	}

@@ -334,7 +334,7 @@ func (s *Stages) zoneResources(ctx workflow.Context) ([]cloud.Resource, error) {
 
 // ReleaseFormer releases images from which no new machine is created any more.
 func (s *Stages) ReleaseFormer(ctx workflow.Context) error {
-	for _, f := range s.Cluster.Resolved.Record.Former {
+	for _, f := range s.Cluster.Resolved.Record.Former.Images {
 		if err := s.Book.ReleaseImage(ctx, runbook.PinnedImage(f)); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ func personalCredentials(t *testing.T, c *kube.Client, bundle secrets.Value, url
 	must(nil, err)
 	defer func() { _ = st.Close() }()
 	must(st.PutObject(ctx, store.BundleKey(ref), bundle))
-	rec := cluster.Record{Schema: 1, Ref: ref, Phase: cluster.PhaseReady, Endpoint: url, Pinned: cluster.Pinned{Bundle: store.BundleKey(ref)}}
+	rec := cluster.Record{Ref: ref, Phase: cluster.PhaseReady, Endpoint: url, Pinned: cluster.Pinned{Bundle: store.BundleKey(ref)}}
 	must(st.PutRecord(ctx, rec, 0))
 
 	binding, stop := context.WithCancel(ctx)

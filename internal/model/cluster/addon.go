@@ -150,10 +150,7 @@ const HookAnnotation = "helm.sh/hook"
 // RunsOnce reports whether hooks of a kind do work and end. Other hooks are objects, such as generated passwords.
 func RunsOnce(kind string) bool { return kind == "Job" || kind == "Pod" }
 
-// addonManifest begins the names of rendered addons among manifests, which are DNS labels.
-const addonManifest = "addon/"
-
-// AddonManifests returns what an earlier Ichor has rendered of the addons of a spec. The names begin with "addon/".
+// AddonManifests returns what an earlier Ichor has rendered of the addons of a spec.
 func (s Spec) AddonManifests() []Manifest {
 	var out []Manifest
 	for _, a := range s.Addons {
@@ -172,17 +169,9 @@ func (s Spec) Addon(name string) (Addon, bool) {
 	return Addon{}, false
 }
 
-// AddonOf returns the name of the addon that a manifest is of; empty if it is of none.
-func AddonOf(m Manifest) string {
-	name, ok := strings.CutPrefix(m.Name, addonManifest)
-	if !ok {
-		return ""
-	}
-	return name
-}
-
 // FormerAddon is an addon of an earlier spec: a release to uninstall, or a manifest of an earlier Ichor to prune, or both.
 type FormerAddon struct {
+	// Manifest has the name of the addon.
 	Manifest
 	// Namespace is that of the release; empty if an earlier Ichor has removed the addon.
 	Namespace string `json:"namespace,omitempty"`
@@ -190,28 +179,28 @@ type FormerAddon struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// ID tells former addons apart.
-func (f FormerAddon) ID() string { return cmp.Or(f.SHA256, f.Namespace+"/"+f.Name) }
+// ID tells former addons apart. Histories of workflows have this form.
+func (f FormerAddon) ID() string { return cmp.Or(f.SHA256, f.Namespace+"/addon/"+f.Name) }
 
 // StaysIn reports whether a spec has the same release.
 func (f FormerAddon) StaysIn(spec Spec) bool {
-	a, has := spec.Addon(AddonOf(f.Manifest))
+	a, has := spec.Addon(f.Name)
 	return has && cmp.Or(f.Namespace, a.Namespace) == a.Namespace
 }
 
 func (a Addon) former() FormerAddon {
-	return FormerAddon{Manifest: Manifest{Name: addonManifest + a.Name, Source: a.Rendered.Manifest}, Namespace: a.Namespace}
+	return FormerAddon{Manifest: Manifest{Name: a.Name, Source: a.Rendered.Manifest}, Namespace: a.Namespace}
 }
 
 // FormerAddons returns what a cluster had of addons and another spec lacks. Their objects may still be in the cluster.
 func FormerAddons(rec Record, spec Spec) []FormerAddon {
-	all := slices.Clone(rec.FormerAddons)
+	all := slices.Clone(rec.Former.Addons)
 	for _, a := range rec.Spec.Addons {
 		all = append(all, a.former())
 	}
 	var out []FormerAddon
 	for _, f := range all {
-		a, _ := spec.Addon(AddonOf(f.Manifest))
+		a, _ := spec.Addon(f.Name)
 		stays := f.StaysIn(spec) && (f.SHA256 == "" || f.SHA256 == a.Rendered.Manifest.SHA256)
 		if !stays && !slices.ContainsFunc(out, func(o FormerAddon) bool { return o.ID() == f.ID() && o.Namespace == f.Namespace }) {
 			out = append(out, f)
@@ -222,7 +211,7 @@ func FormerAddons(rec Record, spec Spec) []FormerAddon {
 
 // LacksAddon reports whether the cluster may not have an addon of its record yet.
 func (r Record) LacksAddon(name string) bool {
-	return slices.Contains(r.Due, addonManifest+name) || r.Phase != PhaseReady && r.Recovery == nil
+	return slices.Contains(r.Pending, Work{Kind: WorkAddon, Name: name}) || r.Phase != PhaseReady && r.Recovery == nil
 }
 
 // Installing reports whether an earlier Ichor may have left the installation of an addon unfinished. A manifest gets its archive only after that.
@@ -238,9 +227,9 @@ func (r Record) FailedAddons() []string {
 			out = append(out, "addon "+a.Name+" has failed: "+why)
 		}
 	}
-	for _, f := range r.FormerAddons {
+	for _, f := range r.Former.Addons {
 		if f.Problem != "" {
-			out = append(out, "addon "+AddonOf(f.Manifest)+" is not removed: "+f.Problem)
+			out = append(out, "addon "+f.Name+" is not removed: "+f.Problem)
 		}
 	}
 	return out

@@ -82,7 +82,7 @@ func (b *Backup) Store() string {
 // FormerBackups returns the field of a record for when its spec is replaced.
 func FormerBackups(rec Record, next Spec) []string {
 	was, is := rec.Spec.Backup.Store(), next.Backup.Store()
-	out := slices.DeleteFunc(slices.Clone(rec.FormerBackups), func(where string) bool { return where == was || where == is })
+	out := slices.DeleteFunc(slices.Clone(rec.Former.Backups), func(where string) bool { return where == was || where == is })
 	if was != is {
 		out = append(out, was)
 	}

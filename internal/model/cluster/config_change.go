@@ -60,11 +60,6 @@ type Replacement struct {
 // Any reports whether a machine may have to be replaced. r may be nil.
 func (r *Replacement) Any() bool { return r != nil && (len(r.Nodes) > 0 || !r.Exact) }
 
-// DueRenewal is the entry of a record's Due for a group in which a patch has changed a setting that only new machines get. Only while
-// it is there, machines that lack such a setting are replaced. Otherwise no one has agreed to that: people edit nodes, and an older
-// release has recorded such patches.
-func DueRenewal(group string) string { return "replace/" + group + "/patches" }
-
 // RefusedConfigs returns the refused changes of all groups, each once.
 func RefusedConfigs(groups []GroupConfig) Problems {
 	var out Problems

@@ -24,13 +24,6 @@ const (
 	DatastoreGuide  = "docs/guides/datastore.md"
 )
 
-// KineSchema is the Record.Schema of a cluster with kine, in every phase. An Ichor that does not know kine refuses the record for it, and so
-// neither backs up the empty etcd nor renders a config whose API server uses that.
-const KineSchema = 3
-
-// ReplicaSchema is the same for a cluster with a replica.
-const ReplicaSchema = 4
-
 // Fields of the spec that messages name.
 const (
 	KineURLField = "spec.kine.url"
@@ -95,21 +88,6 @@ func (s Spec) validateDatastore(p *Problems) {
 		p.Add("spec.kine.image", "must be the image ichor-kine in your registry, with a tag or digest, such as registry.example.com/ichor-kine:v1; see %s",
 			DatastoreGuide)
 	}
-}
-
-// SchemaOf returns the Record.Schema that a record must have; the store refuses newer ones. Raise it when an older Ichor must not write such
-// records: a field has changed its meaning, or a new one must not be ignored. Other new fields do not raise it, since older versions keep
-// unknown fields.
-func SchemaOf(rec Record) int {
-	switch {
-	case rec.Spec.HasReplica():
-		return ReplicaSchema
-	case rec.Spec.RunsKine():
-		return KineSchema
-	case rec.Phase == PhaseReleased:
-		return ReleasedSchema
-	}
-	return 1
 }
 
 // DatabaseState is what a PostgreSQL database has of a cluster.

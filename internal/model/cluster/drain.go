@@ -98,7 +98,7 @@ func (s *UpgradeStrategy) DrainOf(group string) DrainSettings {
 
 // DrainOf returns the recorded settings of a group, also of one that is being removed.
 func (r Record) DrainOf(group string) DrainSettings {
-	if former, removed := r.FormerDrains[group]; removed {
+	if former, removed := r.Former.Drains[group]; removed {
 		return former
 	}
 	return r.Spec.Updates.DrainOf(group)

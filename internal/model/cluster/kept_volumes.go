@@ -23,10 +23,10 @@ const MaxKeptVolumes = 2 * MaxMade
 // and so are its own after a recovery.
 func (r Record) KeptVolumes() []KeptVolumes {
 	if r.Phase != PhaseDeleted {
-		return slices.DeleteFunc(withoutVolumes(r.FormerVolumes, r.Made.Volumes), func(k KeptVolumes) bool { return k.UID == r.Ref.UID })
+		return slices.DeleteFunc(withoutVolumes(r.Former.Volumes, r.Made.Volumes), func(k KeptVolumes) bool { return k.UID == r.Ref.UID })
 	}
 	own := KeptVolumes{UID: r.Ref.UID, Cloud: r.Spec.Cloud, Accounts: r.Accounts, Volumes: r.Made.Volumes}
-	return append(withoutVolumes([]KeptVolumes{own}, nil), withoutVolumes(r.FormerVolumes, own.Volumes)...)
+	return append(withoutVolumes([]KeptVolumes{own}, nil), withoutVolumes(r.Former.Volumes, own.Volumes)...)
 }
 
 // KeptResources describes some kept volumes of the clusters with a name, each with the command that deletes it, or why none does.
@@ -44,14 +44,14 @@ func KeptResources(name string, all []KeptVolumes) (out []MadeResource) {
 func (r *Record) Inherit(last Record) {
 	kept := last.KeptVolumes()
 	for _, k := range kept {
-		r.FormerVolumes = withoutVolumes(r.FormerVolumes, k.Volumes)
+		r.Former.Volumes = withoutVolumes(r.Former.Volumes, k.Volumes)
 	}
-	r.FormerVolumes = append(kept, r.FormerVolumes...)
+	r.Former.Volumes = append(kept, r.Former.Volumes...)
 }
 
 // ForgetVolumes forgets volumes that are gone. Those of a living cluster are left to its next list.
 func (r *Record) ForgetVolumes(gone []MadeVolume) {
-	r.FormerVolumes = withoutVolumes(r.FormerVolumes, gone)
+	r.Former.Volumes = withoutVolumes(r.Former.Volumes, gone)
 	if r.Phase == PhaseDeleting || r.Phase == PhaseDeleted {
 		r.Made.Volumes = except(r.Made.Volumes, gone)
 	}

@@ -5,7 +5,7 @@ import "slices"
 // FormerManifests returns the manifests that a cluster had and another spec lacks. Their objects may still be in the
 // cluster.
 func FormerManifests(rec Record, spec Spec) []Manifest {
-	return formerOf(slices.Concat(rec.FormerManifests, rec.Spec.Manifests), spec.Manifests)
+	return formerOf(slices.Concat(rec.Former.Manifests, rec.Spec.Manifests), spec.Manifests)
 }
 
 // formerOf returns the manifests of a list whose content another one lacks, each content once.

@@ -23,10 +23,8 @@ const (
 
 // Record is what the store has about a cluster. It is enough to show and to delete the cluster when
 // Temporal's database is lost. It is stored encrypted, in numbered versions; a writer names the version
-// that it has read.
+// that it has read. A change of its fields needs a new Schema.
 type Record struct {
-	// Schema is the version of this structure: see SchemaOf.
-	Schema     int    `json:"schema"`
 	Ref        Ref    `json:"ref"`
 	Phase      Phase  `json:"phase"`
 	Spec       Spec   `json:"spec"` // normalised; bodies as references
@@ -60,35 +58,19 @@ type Record struct {
 	// Accounts are the names of the cloud accounts, by their credentials, in which resources of the
 	// cluster were found or are created: one, and one more for each renewed credential.
 	Accounts []string `json:"accounts,omitempty"`
-	// Former are images that the cluster used before an upgrade and has not released yet.
-	Former []FormerImage `json:"former,omitempty"`
-	// FormerAdmins are ranges that may have access to the endpoint and are not in
-	// spec.network.adminCIDRs: those of an earlier spec until they are removed, and those that an upgrade
-	// is about to add.
-	FormerAdmins []string `json:"formerAdmins,omitempty"`
+	// Former is what earlier specs had, and is not removed yet.
+	Former Former `json:"retired,omitzero"`
 	// Documents are store keys of documents that earlier specs referred to. They are deleted with the
 	// cluster.
 	Documents []string `json:"documents,omitempty"`
-	// FormerManifests are those of earlier specs whose objects may still be in the cluster.
-	FormerManifests []Manifest `json:"formerManifests,omitempty"`
-	// FormerAddons are the addons of earlier specs whose objects may still be in the cluster.
-	FormerAddons []FormerAddon `json:"formerAddons,omitempty"`
 	// AddonProblems say by the names of addons why their last installation or upgrade has failed.
 	AddonProblems map[string]string `json:"addonProblems,omitempty"`
-	// FormerBackups are the URLs of stores that earlier specs named for the backups, and which may still have some; empty for the
-	// worker's store.
-	FormerBackups []string `json:"formerBackups,omitempty"`
-	// FormerDrains are the settings of the groups that the spec has lost and that are not deleted yet, by name.
-	FormerDrains map[string]DrainSettings `json:"formerDrains,omitempty"`
 	// Policies are those that Ichor has attached to roles for addons, or is about to, and has not detached.
 	Policies []RolePolicy `json:"policies,omitempty"`
 	// Roles are those of machines and pods in the cloud.
 	Roles Roles `json:"roles,omitzero"`
-	// Due is what the recorded spec demands and no upgrade has confirmed: "groups" have to be told their
-	// settings, "manifest/NAME" has to be applied, as has "addon/NAME", "secret/NAMESPACE/NAME#KEY" has to be set, and machines
-	// that "replace/GROUP/zone/NAME" describes, or flavor or image, have to be replaced; see DueRenewal, too. "bootstrap-manifests"
-	// have to be applied as Talos renders them, and "first-nodes" have to become ready. An upgrade that was stopped leaves it to the next one.
-	Due []string `json:"due,omitempty"`
+	// Pending is what the recorded spec demands and no upgrade has confirmed. An upgrade that was stopped leaves it to the next one.
+	Pending []Work `json:"pending,omitempty"`
 	// Unverified has "GROUP/CHECK" for each setting of machines that was changed, until a comparison has found the cluster to be as its
 	// spec says. Until then a machine without that setting fails each apply.
 	Unverified []string `json:"unverified,omitempty"`
@@ -116,8 +98,6 @@ type Record struct {
 	Epoch int `json:"epoch,omitempty"`
 	// Rotation is the replacement of a secret that is not finished.
 	Rotation *Rotation `json:"rotation,omitempty"`
-	// FormerKeys are base configs of control planes with encryption keys that older snapshots of etcd need.
-	FormerKeys []BaseConfig `json:"formerKeys,omitempty"`
 	// Revoked is removed again from a restored cluster.
 	Revoked Revoked `json:"revoked,omitzero"`
 	// Survivors may have local volumes that the restored etcd lacks.
@@ -126,8 +106,6 @@ type Record struct {
 	Credential OwnCredential `json:"credential,omitzero"`
 	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
 	Made Made `json:"made,omitzero"`
-	// FormerVolumes are what earlier deletions of clusters with this name have kept, until it is gone; see KeptVolumes.
-	FormerVolumes []KeptVolumes `json:"formerVolumes,omitempty"`
 	// Imported is set if the cluster ran before Ichor managed it.
 	Imported Imported `json:"imported,omitzero"`
 	// Released is set in the phase released.
@@ -148,6 +126,31 @@ type RolePolicy struct {
 	Addon  string `json:"addon"`
 	Role   string `json:"role"`
 	Policy string `json:"policy"`
+}
+
+// Former has what a cluster may still have of earlier specs.
+type Former struct {
+	// Images were used before an upgrade, and are not released yet.
+	Images []FormerImage `json:"images,omitempty"`
+	// Admins are ranges that may have access to the endpoint and are not in spec.network.adminCIDRs: those of an earlier spec, and those
+	// that an upgrade is about to add.
+	Admins []string `json:"admins,omitempty"`
+	// Manifests and Addons may still have objects in the cluster.
+	Manifests []Manifest    `json:"manifests,omitempty"`
+	Addons    []FormerAddon `json:"addons,omitempty"`
+	// Backups are the URLs of stores that may still have some; empty for the worker's store.
+	Backups []string `json:"backups,omitempty"`
+	// Drains are the settings of the groups that are not deleted yet, by name.
+	Drains map[string]DrainSettings `json:"drains,omitempty"`
+	// Keys are base configs of control planes with encryption keys that older snapshots of etcd need.
+	Keys []BaseConfig `json:"keys,omitempty"`
+	// Volumes are what earlier deletions of clusters with this name have kept; see KeptVolumes.
+	Volumes []KeptVolumes `json:"volumes,omitempty"`
+}
+
+// IsZero counts empty lists as none, so that equal records have the same JSON.
+func (f Former) IsZero() bool {
+	return len(f.Images)+len(f.Admins)+len(f.Manifests)+len(f.Addons)+len(f.Backups)+len(f.Drains)+len(f.Keys)+len(f.Volumes) == 0
 }
 
 // FormerImage is an image that the cluster used, with the fields of Pinned.

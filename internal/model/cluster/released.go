@@ -11,10 +11,6 @@ import (
 // name, its keys and its machines.
 func (p Phase) Managed() bool { return p != PhaseDeleted && p != PhaseReleased }
 
-// ReleasedSchema is the Record.Schema of a released cluster. An Ichor that does not know the phase refuses the record for it, and so
-// neither changes nor deletes the cluster.
-const ReleasedSchema = 2
-
 // Released is what a cluster had when Ichor stopped managing it.
 type Released struct {
 	At time.Time `json:"at"`

@@ -40,8 +40,7 @@ func settle(f *Fleet, c *FollowedCluster) {
 	if n := f.Waves.WaveOf(c.Labels); n >= 0 && c.Name != "" {
 		c.Wave = f.Waves.Waves[n].Name
 	}
-	// Releases up to 0.7.0 have stored only Mending.
-	t.Mends = f.Halt.Active() && f.Halt.By == "" && (t.Mends || f.Halt.Mending && f.Canary == c.Name)
+	t.Mends = f.Halt.Active() && f.Halt.By == "" && t.Mends
 	t.Midway = t.Skipped && (t.Midway || t.Pause != "" && c.RunID != "")
 	applied := c.State == FollowApplied
 	reverted := t.Member() && !t.Begun && (applied || c.Digest == t.From && !lacksFile(c))

@@ -7,9 +7,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// WithdrawnSpread is the entry of Withdrawn for control planes that get other zones: each zone has another share of them.
-const WithdrawnSpread = cluster.ControlPlaneGroup + "/spread"
-
 // spreads reports whether a change between normalised specs spreads control planes anew. A pool may have no machines for that.
 func spreads(was, want cluster.Spec) bool {
 	had, has := was.ControlPlane, want.ControlPlane

@@ -15,8 +15,8 @@ func SortedKeys[T any](m map[string]T) []string {
 }
 
 // Except returns the items of a list that another one does not have; nil when there are none.
-func Except(list, less []string) []string {
-	var out []string
+func Except[T comparable](list, less []T) []T {
+	var out []T
 	for _, s := range list {
 		if !slices.Contains(less, s) {
 			out = append(out, s)

@@ -79,7 +79,7 @@ func RemovalsOf(rec cluster.Record, wanted cluster.Spec, sizes map[string]int) (
 		}
 	}
 	for _, a := range cluster.FormerAddons(rec, want) {
-		if r := (Removal{Kind: Addon, Name: cluster.AddonOf(a.Manifest)}); !a.StaysIn(want) && !slices.Contains(out, r) {
+		if r := (Removal{Kind: Addon, Name: a.Name}); !a.StaysIn(want) && !slices.Contains(out, r) {
 			out = append(out, r)
 		}
 	}

@@ -61,7 +61,6 @@ func (f fleet) record(name string, change func(*cluster.Record)) {
 	if change != nil {
 		change(&rec)
 	}
-	rec.Schema = cluster.SchemaOf(rec)
 	must(f.Store.PutRecord(f.Context(), rec, rev))
 }
 

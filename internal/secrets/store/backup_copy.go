@@ -142,7 +142,7 @@ func unzipped(body []byte) ([]byte, error) {
 }
 
 // CopiedCluster returns the last copy of the record of a cluster that had a name; of the one with a uid, if that is not
-// empty. For a damaged copy it returns the one before. Errors: NotFound; Invalid when all are damaged.
+// empty. For a damaged copy it returns the one before. Errors: NotFound; Invalid when all are damaged; Unavailable for a newer schema.
 func (s Backups) CopiedCluster(ctx context.Context, name, uid string) (ClusterCopy, error) {
 	folder := backupsOf(name)
 	if uid != "" {
@@ -180,7 +180,10 @@ func (s Backups) readCopy(ctx context.Context, from, name string) (ClusterCopy, 
 		return ClusterCopy{}, err
 	}
 	var out storedCopy
-	if err := json.Unmarshal(v.Reveal(), &out); err != nil || out.Record.Ref.Name != name {
+	if err := json.Unmarshal(v.Reveal(), &out); err != nil {
+		return ClusterCopy{}, undecodable("read "+from, err)
+	}
+	if out.Record.Ref.Name != name {
 		return ClusterCopy{}, fault.New(fault.Invalid, "read "+from, "is not a copy of a record of %q", name)
 	}
 	for key, body := range out.Objects {

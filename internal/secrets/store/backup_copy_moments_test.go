@@ -17,7 +17,7 @@ func TestLargeCopyTwiceAtOnceAndAfterAKill(t *testing.T) {
 	ctx, s := t.Context(), mustOpen(t, store.Options{URL: dirURL(t.TempDir()), Key: key(1)})
 	archive := make([]byte, 11<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(archive) // it never fails
-	c := store.ClusterCopy{Record: cluster.Record{Schema: 1, Ref: demo}, Objects: map[string][]byte{store.BundleKey(demo): []byte("keys"), "chart": archive}}
+	c := store.ClusterCopy{Record: cluster.Record{Ref: demo}, Objects: map[string][]byte{store.BundleKey(demo): []byte("keys"), "chart": archive}}
 	at := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
 	check := func(err error, want store.ClusterCopy, objects int) []string {
 		t.Helper()

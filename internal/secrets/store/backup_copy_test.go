@@ -29,7 +29,7 @@ func TestCopyWithALargeArchive(t *testing.T) {
 	archive := make([]byte, 15<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(archive) // it never fails
 	small := map[string][]byte{store.BundleKey(demo): []byte("keys")}
-	c := store.ClusterCopy{Record: cluster.Record{Schema: 1, Ref: demo}, Objects: map[string][]byte{store.BundleKey(demo): []byte("keys"), "chart": archive}}
+	c := store.ClusterCopy{Record: cluster.Record{Ref: demo}, Objects: map[string][]byte{store.BundleKey(demo): []byte("keys"), "chart": archive}}
 	at := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
 	copies := func(c store.ClusterCopy) (documents []string) {
 		t.Helper()
@@ -74,7 +74,7 @@ func TestCopyOfAReleasedVersion(t *testing.T) {
 	if _, err := zip.Write([]byte("keys")); err != nil || zip.Close() != nil {
 		t.Fatal(err)
 	}
-	rec := cluster.Record{Schema: 1, Ref: demo}
+	rec := cluster.Record{Ref: demo}
 	body, err := json.Marshal(map[string]any{"record": rec, "objects": map[string][]byte{"bundle": zipped.Bytes()}})
 	if err != nil {
 		t.Fatal(err)

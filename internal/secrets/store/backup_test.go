@@ -198,7 +198,7 @@ func TestCopiesOfTheRecord(t *testing.T) {
 		_, err := s.Backups().CopiedCluster(ctx, "demo", "")
 		wantKind(t, err, fault.NotFound)
 		at := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-		c := store.ClusterCopy{Record: cluster.Record{Schema: 1, Ref: demo}, Objects: map[string][]byte{store.BundleKey(demo): []byte("keys")}}
+		c := store.ClusterCopy{Record: cluster.Record{Ref: demo}, Objects: map[string][]byte{store.BundleKey(demo): []byte("keys")}}
 		for i, endpoint := range []string{"https://192.0.2.1:6443", "https://192.0.2.1:6443", "https://192.0.2.2:6443", "3", "4", "5"} {
 			c.Record.Endpoint = endpoint
 			if err := s.Backups().CopyCluster(ctx, at.Add(time.Duration(i)*time.Hour), c); err != nil {
@@ -209,7 +209,7 @@ func TestCopiesOfTheRecord(t *testing.T) {
 			t.Errorf("stored are %v, %v", keys, err)
 		}
 		// A later cluster of the name has copies of its own.
-		later := store.ClusterCopy{Record: cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "u2"}}, Objects: map[string][]byte{}}
+		later := store.ClusterCopy{Record: cluster.Record{Ref: cluster.Ref{Name: "demo", UID: "u2"}}, Objects: map[string][]byte{}}
 		if err := s.Backups().CopyCluster(ctx, at.AddDate(0, 0, 1), later); err != nil {
 			t.Fatal(err)
 		}
@@ -262,7 +262,7 @@ func TestDamageHidesNoOthers(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
 	const folder = "clusters/demo/instances/u1/etcd/"
 	for i, name := range []string{"first", "second"} {
-		c := store.ClusterCopy{Record: cluster.Record{Schema: 1, Ref: demo, Endpoint: name}, Objects: map[string][]byte{}}
+		c := store.ClusterCopy{Record: cluster.Record{Ref: demo, Endpoint: name}, Objects: map[string][]byte{}}
 		if err := s.Backups().CopyCluster(t.Context(), at.Add(time.Duration(i)*time.Hour), c); err != nil {
 			t.Fatal(err)
 		}

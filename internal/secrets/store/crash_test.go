@@ -63,7 +63,7 @@ func increment(ctx context.Context, s *Store) (int, error) {
 			return 0, err
 		}
 	}
-	rec.Schema, rec.Ref, rec.Endpoint = 1, cluster.Ref{Name: "demo", UID: "u"}, strconv.Itoa(n+1)
+	rec.Ref, rec.Endpoint = cluster.Ref{Name: "demo", UID: "u"}, strconv.Itoa(n+1)
 	rec.Failure = strings.Repeat("x", 64<<10) // large enough to be cut off half-way
 	_, err = s.PutRecord(ctx, rec, rev)
 	return n + 1, err

@@ -58,7 +58,7 @@ func TestReadingAFleet(t *testing.T) {
 			if owner == "" {
 				owner = "fleet"
 			}
-			_, err := s.PutRecord(ctx, cluster.Record{Schema: 1, Ref: ref, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: owner}}, 0)
+			_, err := s.PutRecord(ctx, cluster.Record{Ref: ref, Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: owner}}, 0)
 			must(err)
 			status.Clusters = append(status.Clusters, gitops.FollowedCluster{Name: ref.Name, UID: ref.UID})
 		}

@@ -60,7 +60,7 @@ func TestVanishedStore(t *testing.T) {
 		t.Run(left, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "volume", "store")
 			s := mustOpen(t, store.Options{URL: dirURL(dir)})
-			rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "prod", UID: "u1"}, Phase: cluster.PhaseReady}
+			rec := cluster.Record{Ref: cluster.Ref{Name: "prod", UID: "u1"}, Phase: cluster.PhaseReady}
 			rev, err := s.PutRecord(t.Context(), rec, 0)
 			if err != nil {
 				t.Fatal(err)
@@ -81,7 +81,7 @@ func TestVanishedStore(t *testing.T) {
 				"record":  func() error { _, _, err := s.Record(ctx, "prod"); return err },
 				"records": func() error { _, err := s.Records(ctx); return err },
 				"put record": func() error {
-					_, err := s.PutRecord(ctx, cluster.Record{Schema: 1, Ref: other, Phase: cluster.PhaseCreating}, 0)
+					_, err := s.PutRecord(ctx, cluster.Record{Ref: other, Phase: cluster.PhaseCreating}, 0)
 					return err
 				},
 				"object":        func() error { _, err := s.GetObject(ctx, "clusters/prod/x"); return err },

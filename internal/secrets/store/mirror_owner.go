@@ -9,9 +9,12 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// managed returns the readable records of the clusters that Ichor manages.
+// managed returns the readable records of the clusters that Ichor manages. It fails if another attempt, or a newer Ichor, could read more.
 func (m Mirror) managed(ctx context.Context) ([]Summary, error) {
 	all, err := m.store.Records(ctx)
+	if i := slices.IndexFunc(all, func(s Summary) bool { return fault.Is(s.Err, fault.Unavailable) }); i >= 0 {
+		err = all[i].Err
+	}
 	return slices.DeleteFunc(all, func(s Summary) bool { return s.Err != nil || !s.Phase.Managed() }), err
 }
 

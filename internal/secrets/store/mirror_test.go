@@ -51,7 +51,7 @@ func newMachine(t *testing.T) machine {
 	claim.MAC = "02:00:00:00:00:01"
 	succeeds(t,
 		errorOf(m.PutObject(ctx, store.BundleKey(mirrored), value(canary))),
-		errorOf(m.PutRecord(ctx, cluster.Record{Schema: 1, Ref: mirrored, Phase: cluster.PhaseReady}, 0)),
+		errorOf(m.PutRecord(ctx, cluster.Record{Ref: mirrored, Phase: cluster.PhaseReady}, 0)),
 		errorOf(m.Claims().Put(ctx, claim)),
 		m.Sources().Put(ctx, gitops.GitSource{Name: "fleet", UID: "s1"}), m.Sources().Put(ctx, gitops.GitSource{Name: "old", UID: "s2"}),
 		m.backUp("first"), m.Mirror().Set(ctx, m.where), m.Mirror().Sync(ctx),
@@ -99,7 +99,7 @@ func (m machine) wantRestored(want map[string]string) machine {
 func TestMirrorFollowsTheStore(t *testing.T) {
 	m, ctx := newMachine(t), t.Context()
 	succeeds(t,
-		errorOf(m.PutRecord(ctx, cluster.Record{Schema: 1, Ref: mirrored, Phase: cluster.PhaseReady, Endpoint: "later"}, 1)),
+		errorOf(m.PutRecord(ctx, cluster.Record{Ref: mirrored, Phase: cluster.PhaseReady, Endpoint: "later"}, 1)),
 		m.Sources().Delete(ctx, "old"), m.Sources().Delete(ctx, "fleet"), m.Sources().Put(ctx, gitops.GitSource{Name: "fleet", UID: "s3"}),
 		errorOf(m.PutObject(ctx, store.BundleKey(mirrored), value(canary+"2"))),
 		m.backUp("second"), m.Backups().Delete(ctx, store.BackupKey(mirrored, "first")),
@@ -208,7 +208,7 @@ func TestMirrorAfterAFailedPass(t *testing.T) {
 		t.Run(route, func(t *testing.T) {
 			m, ctx := newMachine(t), t.Context()
 			succeeds(t, errorOf(m.PutObject(ctx, store.BundleKey(other), value("key"))), m.backUp("second"),
-				errorOf(m.PutRecord(ctx, cluster.Record{Schema: 1, Ref: other}, 0)))
+				errorOf(m.PutRecord(ctx, cluster.Record{Ref: other}, 0)))
 			m.bucket.add(t, faults.Fault{Route: "PUT /" + bucket + "/mirror/" + route, Effect: "status", Status: http.StatusServiceUnavailable, Count: 1})
 			failed := m.Mirror().Sync(ctx)
 			if s, err := m.Mirror().Status(ctx); failed == nil || err != nil || s.Failure == "" || s.Superseded {
@@ -248,7 +248,7 @@ func TestMirrorRefuses(t *testing.T) {
 	}
 
 	t.Log("A new store gives way, with its key. One with clusters does not.")
-	succeeds(t, errorOf(sameKey.PutRecord(ctx, cluster.Record{Schema: 1, Ref: mirrored}, 0)))
+	succeeds(t, errorOf(sameKey.PutRecord(ctx, cluster.Record{Ref: mirrored}, 0)))
 	wantKind(t, errorOf(m.restoreTo(strings.TrimPrefix(sameKey.Location(), "file://"))), fault.Conflict)
 	done, err := m.restoreTo(otherRoot)
 	succeeds(t, err, errorOf(store.Open(ctx, store.Options{URL: dirURL(done.Former)})))
@@ -279,7 +279,7 @@ func TestMirrorOfAStoreOnAnotherDisk(t *testing.T) {
 func TestMirrorFollowsTheCopyThatHasAllClusters(t *testing.T) {
 	m, ctx := newMachine(t), t.Context()
 	other := cluster.Ref{Name: "other", UID: "u2"}
-	succeeds(t, errorOf(m.PutRecord(ctx, cluster.Record{Schema: 1, Ref: other, Phase: cluster.PhaseReady}, 0)), m.Mirror().Sync(ctx))
+	succeeds(t, errorOf(m.PutRecord(ctx, cluster.Record{Ref: other, Phase: cluster.PhaseReady}, 0)), m.Mirror().Sync(ctx))
 	copied := m
 	copied.root = filepath.Join(t.TempDir(), "store")
 	succeeds(t, os.CopyFS(copied.root, os.DirFS(m.root)))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -56,8 +57,7 @@ func (s *Store) Record(ctx context.Context, name string) (cluster.Record, Revisi
 	if err != nil {
 		return cluster.Record{}, 0, err
 	}
-	rec, rev, _, err := s.latest(ctx, name, versions)
-	return rec, rev, err
+	return s.latest(ctx, name, versions)
 }
 
 func (s *Store) versions(ctx context.Context, name string) ([]entry, error) {
@@ -68,14 +68,14 @@ func (s *Store) versions(ctx context.Context, name string) ([]entry, error) {
 	return s.back.list(ctx, folder)
 }
 
-// latest reads the newest of the listed versions, and returns it as it is stored, too.
-func (s *Store) latest(ctx context.Context, name string, versions []entry) (cluster.Record, Revision, secrets.Value, error) {
+// latest reads the newest of the listed versions.
+func (s *Store) latest(ctx context.Context, name string, versions []entry) (cluster.Record, Revision, error) {
 	var rev Revision
 	for _, v := range versions {
 		rev = max(rev, revisionOf(v.key))
 	}
 	if rev == 0 {
-		return cluster.Record{}, 0, secrets.Value{}, fault.New(fault.NotFound, "read the cluster record", "there is no cluster %q", name)
+		return cluster.Record{}, 0, fault.New(fault.NotFound, "read the cluster record", "there is no cluster %q", name)
 	}
 	v, err := s.GetObject(ctx, recordKey(name, rev))
 	if fault.Is(err, fault.NotFound) {
@@ -84,27 +84,30 @@ func (s *Store) latest(ctx context.Context, name string, versions []entry) (clus
 		err = fault.New(fault.Unavailable, "read the cluster record", "%q changed while it was read", name)
 	}
 	if err != nil {
-		return cluster.Record{}, 0, secrets.Value{}, err
+		return cluster.Record{}, 0, err
 	}
 	rec, err := decodeRecord(name, v)
-	return rec, rev, v, err
+	return rec, rev, err
 }
 
 func decodeRecord(name string, v secrets.Value) (cluster.Record, error) {
-	const op = "read the cluster record"
 	var rec cluster.Record
-	// The decoder's own message may quote content, so it is not passed on.
-	if err := json.Unmarshal(v.Reveal(), &rec); err != nil {
-		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q cannot be decoded", name)
-	}
-	if rec.Schema > cluster.SchemaOf(rec) {
-		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q has schema %d and this Ichor knows %d; use a newer Ichor", name, rec.Schema,
-			cluster.SchemaOf(rec))
+	if err := rec.UnmarshalJSON(v.Reveal()); err != nil {
+		return cluster.Record{}, undecodable(fmt.Sprintf("read the record of %q", name), err)
 	}
 	if rec.Ref.Name != name {
-		return cluster.Record{}, fault.New(fault.Invalid, op, "the record of %q is of cluster %q", name, rec.Ref.Name)
+		return cluster.Record{}, fault.New(fault.Invalid, "read the cluster record", "the record of %q is of cluster %q", name, rec.Ref.Name)
 	}
 	return rec, nil
+}
+
+// undecodable is the error for an object that opens and is not understood. The decoder's own message may quote content, so it is left out.
+// A newer schema is Unavailable, which no caller takes for absence or damage, and for which activities wait until a newer worker runs them.
+func undecodable(op string, err error) error {
+	if errors.Is(err, cluster.ErrNewerSchema) {
+		return fault.New(fault.Unavailable, op, "%v; update Ichor's workers, servers and command lines to the same release", err)
+	}
+	return fault.New(fault.Invalid, op, "it cannot be decoded")
 }
 
 // PutRecord writes the next version of a record if expect is still the latest
@@ -114,14 +117,14 @@ func decodeRecord(name string, v secrets.Value) (cluster.Record, error) {
 // nothing is written, whatever expect is; so repeating after a lost reply is safe.
 func (s *Store) PutRecord(ctx context.Context, rec cluster.Record, expect Revision) (Revision, error) {
 	const op = "write the cluster record"
-	if rec.Schema != cluster.SchemaOf(rec) || rec.Ref.Name == "" || rec.Ref.UID == "" {
-		return 0, fault.New(fault.Invalid, op, "it needs schema %d, a name and a uid", cluster.SchemaOf(rec))
+	if rec.Ref.Name == "" || rec.Ref.UID == "" {
+		return 0, fault.New(fault.Invalid, op, "it needs a name and a uid")
 	}
 	versions, err := s.versions(ctx, rec.Ref.Name)
 	if err != nil {
 		return 0, err
 	}
-	have, rev, stored, err := s.latest(ctx, rec.Ref.Name, versions)
+	have, rev, err := s.latest(ctx, rec.Ref.Name, versions)
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return 0, err
 	}
@@ -131,9 +134,9 @@ func (s *Store) PutRecord(ctx context.Context, rec cluster.Record, expect Revisi
 	if rev != expect {
 		return 0, fault.New(fault.Conflict, op, "%q is at revision %d, not %d", rec.Ref.Name, rev, expect)
 	}
-	body, err := encodeRecord(stored.Reveal(), have, rec)
+	body, err := json.Marshal(rec)
 	if err != nil {
-		return 0, err
+		return 0, fault.Wrap(fault.Invalid, op, err)
 	}
 	next := expect + 1
 	switch err := s.CreateObject(ctx, recordKey(rec.Ref.Name, next), secrets.NewValue(body)); {
@@ -225,7 +228,7 @@ func (s *Store) Records(ctx context.Context) ([]Summary, error) {
 	}
 	readAll(len(out), func(i int) {
 		ref := out[i].Ref
-		rec, rev, _, err := s.latest(ctx, ref.Name, versions[i])
+		rec, rev, err := s.latest(ctx, ref.Name, versions[i])
 		ref.UID = rec.Ref.UID
 		out[i] = Summary{Ref: ref, Phase: rec.Phase, Revision: rev, UpdatedAt: rec.UpdatedAt, Record: rec, Err: err}
 	})

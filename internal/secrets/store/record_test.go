@@ -16,7 +16,7 @@ import (
 
 func record(name, endpoint string) cluster.Record {
 	return cluster.Record{
-		Schema: 1, Ref: cluster.Ref{Name: name, UID: "u-" + name}, Phase: cluster.PhaseCreating,
+		Ref: cluster.Ref{Name: name, UID: "u-" + name}, Phase: cluster.PhaseCreating,
 		Endpoint: endpoint, CreatedAt: time.Unix(1, 0).UTC(), UpdatedAt: time.Unix(2, 0).UTC(),
 	}
 }
@@ -57,22 +57,22 @@ func TestRecordCompareAndSwap(t *testing.T) {
 		_, err = s.PutRecord(ctx, record("demo", "c"), 7)
 		wantKind(t, err, fault.Conflict)
 
-		_, err = s.PutRecord(ctx, cluster.Record{Schema: 1}, 0)
+		_, err = s.PutRecord(ctx, cluster.Record{}, 0)
 		wantKind(t, err, fault.Invalid)
 		_, err = s.PutRecord(ctx, record("../demo", "x"), 0)
 		wantKind(t, err, fault.Invalid)
 	})
 }
 
-func TestRecordsOfTheFuture(t *testing.T) {
+func TestRecordsThatAreNotUnderstood(t *testing.T) {
 	s := mustOpen(t, store.Options{URL: "mem://", Key: key(1)})
 	for body, want := range map[string]fault.Kind{
-		`{"schema":3,"ref":{"name":"demo"},"phase":"released"}`:           fault.Invalid,
-		`{"schema":2,"ref":{"name":"demo"}}`:                              fault.Invalid,
-		`{"schema":1,"ref":{"name":"other"}}`:                             fault.Invalid,
-		`not JSON ` + canary:                                              fault.Invalid,
-		`{"schema":"` + canary + `"}`:                                     fault.Invalid,
-		`{"schema":1,"ref":{"name":"demo"},"field of a later version":1}`: "",
+		`{"schema":1000,"ref":"` + canary + `"}`:                             fault.Unavailable,
+		`{"schema":1,"ref":{"name":"demo"},"due":"` + canary + `"}`:          fault.Invalid,
+		`{"schema":1,"ref":{"name":"other"}}`:                                fault.Invalid,
+		`not JSON ` + canary:                                                 fault.Invalid,
+		`{"schema":"` + canary + `"}`:                                        fault.Invalid,
+		`{"schema":1,"ref":{"name":"demo"},"field of an earlier version":1}`: "",
 	} {
 		if _, err := s.PutObject(t.Context(), "clusters/demo/record/000000000001", value(body)); err != nil {
 			t.Fatal(err)

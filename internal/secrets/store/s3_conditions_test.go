@@ -28,7 +28,7 @@ func TestStoresWithoutConditionsAreRefused(t *testing.T) {
 		t.Run(name+" later", func(t *testing.T) {
 			o := serve(t, s3.Honoured)
 			ctx := t.Context()
-			rec := cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "u1"}}
+			rec := cluster.Record{Ref: cluster.Ref{Name: "demo", UID: "u1"}}
 			_, err := o.open(t).PutRecord(ctx, rec, 0)
 			wantKind(t, err, "")
 			const first = "ichor/clusters/demo/record/000000000001"

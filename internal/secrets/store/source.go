@@ -39,20 +39,7 @@ func ownKey(src gitops.GitSource, path ...string) string {
 
 // Get reads a Git source. NotFound is proof that there is none.
 func (s Sources) Get(ctx context.Context, name string) (gitops.GitSource, error) {
-	stored, err := readJSON[storedSource](ctx, s.store, sourceKey(name, sourceObject))
-	if stored.WithWaves != nil {
-		return *stored.WithWaves, err
-	}
-	stored.GitSource.Name, _ = stored.Name.(string)
-	return stored.GitSource, err
-}
-
-// storedSource is a source or, for one with waves, a wrapper whose name is a list. Releases up to 31e08832 cannot decode that, and say so.
-// Their workers would change all clusters at once, and their commands would drop the setting.
-type storedSource struct {
-	gitops.GitSource
-	Name      any               `json:"name"`
-	WithWaves *gitops.GitSource `json:"withWaves,omitempty"`
+	return readWith[gitops.GitSource](ctx, s.store, sourceKey(name, sourceObject), cluster.SourceFormat.Decode)
 }
 
 // Put writes a Git source in place of an older one. A new source needs a UID.
@@ -60,10 +47,10 @@ func (s Sources) Put(ctx context.Context, src gitops.GitSource) error {
 	if src.UID == "" {
 		return fault.New(fault.Internal, "store source "+src.Name, "it has no UID")
 	}
-	if src.Waves != "" {
-		return s.writeJSON(ctx, sourceKey(src.Name, sourceObject), storedSource{Name: []string{src.Name}, WithWaves: &src})
-	}
-	return s.writeJSON(ctx, sourceKey(src.Name, sourceObject), src)
+	return s.writeJSON(ctx, sourceKey(src.Name, sourceObject), struct {
+		Schema int `json:"schema"`
+		gitops.GitSource
+	}{cluster.Schema, src})
 }
 
 // Names returns the names of all Git sources.
@@ -89,7 +76,7 @@ func (s Sources) Delete(ctx context.Context, name string) error {
 
 // Status reads the status of a Git source. It is empty before the first run.
 func (s Sources) Status(ctx context.Context, src gitops.GitSource) (gitops.SourceStatus, error) {
-	out, err := readJSON[gitops.SourceStatus](ctx, s.store, ownKey(src, statusObject))
+	out, err := readWith[gitops.SourceStatus](ctx, s.store, ownKey(src, statusObject), cluster.SourceStatusFormat.Decode)
 	if fault.Is(err, fault.NotFound) {
 		return gitops.SourceStatus{}, nil
 	}
@@ -98,7 +85,10 @@ func (s Sources) Status(ctx context.Context, src gitops.GitSource) (gitops.Sourc
 
 // PutStatus writes the status of a Git source.
 func (s Sources) PutStatus(ctx context.Context, src gitops.GitSource, status gitops.SourceStatus) error {
-	return s.writeJSON(ctx, ownKey(src, statusObject), status)
+	return s.writeJSON(ctx, ownKey(src, statusObject), struct {
+		Schema int `json:"schema"`
+		gitops.SourceStatus
+	}{cluster.Schema, status})
 }
 
 // AddRequest stores a request of an operator for the next run of a source.
@@ -144,13 +134,17 @@ func (s Sources) PutStartingSpec(ctx context.Context, src gitops.GitSource, spec
 }
 
 func readJSON[T any](ctx context.Context, s *Store, key string) (T, error) {
+	return readWith[T](ctx, s, key, json.Unmarshal)
+}
+
+func readWith[T any](ctx context.Context, s *Store, key string, decode func([]byte, any) error) (T, error) {
 	var out T
 	v, err := s.GetObject(ctx, key)
 	if err != nil {
 		return out, err
 	}
-	if json.Unmarshal(v.Reveal(), &out) != nil {
-		return out, fault.New(fault.Invalid, "read "+key, "it cannot be decoded; a newer Ichor may have written it")
+	if err := decode(v.Reveal(), &out); err != nil {
+		return out, undecodable("read "+key, err)
 	}
 	return out, nil
 }

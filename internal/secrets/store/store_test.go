@@ -207,7 +207,7 @@ func TestNothingIsReadableWithoutTheKey(t *testing.T) {
 	if _, _, err := s.PutBody(ctx, "demo", value(canary)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.PutRecord(ctx, cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "u1"}, Failure: canary}, 0); err != nil {
+	if _, err := s.PutRecord(ctx, cluster.Record{Ref: cluster.Ref{Name: "demo", UID: "u1"}, Failure: canary}, 0); err != nil {
 		t.Fatal(err)
 	}
 	files := 0

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/ichor-project/ichor/internal/base/fault"
-	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/testsuite/fixture/opstest"
 )
@@ -19,7 +18,6 @@ func TestUnprotectAtOnceAndAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	rec.Survivors.Nodes = append([]string{"stays"}, nodes...)
-	rec.Schema = cluster.SchemaOf(rec)
 	if _, err := st.PutRecord(t.Context(), rec, rev); err != nil {
 		t.Fatal(err)
 	}

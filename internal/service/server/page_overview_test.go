@@ -67,7 +67,6 @@ func BenchmarkOverview(b *testing.B) {
 			Ref: cluster.Ref{Name: fmt.Sprint("c", i), UID: fmt.Sprintf("%012d", i)}, Phase: cluster.PhaseReady,
 			Labels: map[string]string{"team": fmt.Sprint(i / clusters), "env": "prod"}, Pause: cluster.Pause{Since: time.Now(), By: "ada"},
 		}
-		rec.Schema = cluster.SchemaOf(rec)
 		_, err = st.PutRecord(b.Context(), rec, 0)
 		must(err)
 	}

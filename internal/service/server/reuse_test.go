@@ -34,7 +34,6 @@ func TestNameThatIsUsedAgain(t *testing.T) {
 		// The only backups of that name are those of an earlier cluster.
 		earlier := cluster.Record{Ref: cluster.Ref{Name: "shop", UID: uidOf("earlier")}, Phase: cluster.PhaseReady}
 		earlier.Spec.Datastore = cluster.DatastoreKine
-		earlier.Schema = cluster.SchemaOf(earlier)
 		w.must(w.store.Backups().CopyCluster(w.t.Context(), time.Now(), store.ClusterCopy{Record: earlier}))
 		w.member("root").Wants(http.StatusOK, "describe-recovery", `{"cluster": "shop"}`, earlier.Ref.UID)
 		admin.Wants(http.StatusConflict, "describe-recovery", `{"cluster": "shop"}`)

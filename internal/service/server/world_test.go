@@ -89,7 +89,6 @@ func (w *world) must(err error) {
 func (w *world) putCluster(name, team string) {
 	_, rev, _ := w.store.Record(w.t.Context(), name) // 0 for a new one
 	rec := cluster.Record{Ref: cluster.Ref{Name: name, UID: uidOf(name)}, Phase: cluster.PhaseReady, Labels: map[string]string{"team": team}}
-	rec.Schema = cluster.SchemaOf(rec)
 	_, err := w.store.PutRecord(w.t.Context(), rec, rev)
 	w.must(err)
 }

@@ -113,7 +113,7 @@ func (w scenario) record() (cluster.Record, []machineconfig.PatchSet, error) {
 		host = "[" + host + "]"
 	}
 	rec := cluster.Record{
-		Schema: 1, Ref: cluster.Ref{Name: clusterName}, Spec: w.spec, Pinned: frozen, Endpoint: "https://" + host + ":6443",
+		Ref: cluster.Ref{Name: clusterName}, Spec: w.spec, Pinned: frozen, Endpoint: "https://" + host + ":6443",
 		PodsOnControlPlanes: w.spec.Cloud.HasPool() && len(w.spec.NodeGroups) == 0,
 	}
 	bodies := map[string][]byte{}

@@ -44,7 +44,7 @@ func (f *fakeCharts) Render(_ context.Context, r cluster.Release) (cluster.Rende
 type fixture struct {
 	*fakeCharts
 	had       []cluster.Addon
-	due       []string
+	due       []cluster.Work
 	documents map[string][]byte // by digest
 	storeErr  error
 }
@@ -59,7 +59,7 @@ func (f *fixture) reader() Reader {
 	return Reader{
 		Charts: Charts{Fetch: f.Fetch, Render: f.Render},
 		Record: func(context.Context, string) (cluster.Record, error) {
-			return cluster.Record{Phase: cluster.PhaseReady, Due: f.due, Spec: cluster.Spec{Addons: f.had}}, f.storeErr
+			return cluster.Record{Phase: cluster.PhaseReady, Pending: f.due, Spec: cluster.Spec{Addons: f.had}}, f.storeErr
 		},
 		Stored: func(_ context.Context, s cluster.Source) ([]byte, error) {
 			if body, ok := f.documents[s.SHA256]; ok {
@@ -133,15 +133,15 @@ func TestUnchangedAddons(t *testing.T) {
 func TestEarlierAddons(t *testing.T) {
 	for name, tc := range map[string]struct {
 		value                       string
-		due                         []string
+		due                         []cluster.Work
 		err                         error
 		archive, manifest, installs bool
 	}{
 		"the same":               {value: "b", archive: true, manifest: true},
-		"not finished":           {value: "b", due: []string{"addon/app"}, manifest: true, installs: true},
+		"not finished":           {value: "b", due: []cluster.Work{{Kind: cluster.WorkAddon, Name: "app"}}, manifest: true, installs: true},
 		"its repository is gone": {value: "b", err: fault.New(fault.Invalid, "fetch", "gone"), manifest: true, installs: true},
 		"changed":                {value: "c", archive: true},
-		"changed, not finished":  {value: "c", due: []string{"addon/app"}, archive: true, installs: true},
+		"changed, not finished":  {value: "c", due: []cluster.Work{{Kind: cluster.WorkAddon, Name: "app"}}, archive: true, installs: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &fixture{fakeCharts: &fakeCharts{archives: map[string]string{"1.0.0": "first"}}, documents: map[string][]byte{}}
@@ -161,7 +161,7 @@ func TestEarlierAddons(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := l.WithDigests()
-			a, due := got.Spec.Addons[0], cluster.Record{Phase: cluster.PhaseReady, Due: []string{"addon/app"}}
+			a, due := got.Spec.Addons[0], cluster.Record{Phase: cluster.PhaseReady, Pending: []cluster.Work{{Kind: cluster.WorkAddon, Name: "app"}}}
 			if (a.Rendered.Archive.Ref != "") != tc.archive || (a.Rendered.Manifest.Ref != "") != tc.manifest || due.Installing(a) != tc.installs ||
 				(got.Digest() == earlier.Digest()) != tc.manifest {
 				t.Errorf("%+v; the same digest: %t", a.Rendered, got.Digest() == earlier.Digest())

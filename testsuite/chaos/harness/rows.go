@@ -29,7 +29,7 @@ func variant(t temporalproxy.Task) string {
 		Released         string
 		Close            bool
 		Groups, Admins   []string
-		Done, Pruned     []string
+		Pruned           []string
 		PrunedAddons     []string
 		ControlPlanes    []struct{}
 		Begin            bool

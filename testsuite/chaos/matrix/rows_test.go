@@ -304,7 +304,7 @@ func TestKillMatrixRowsAreTheRegistry(t *testing.T) {
 		{temporalproxy.Task{Activity: "PlanNetworkChange", Input: []byte(`{"close":true}`)}, "PlanNetworkChange closing"},
 		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"groups":["batch"]}`)}, "SettleRecord groups"},
 		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"admins":["192.0.2.0/24"]}`)}, "SettleRecord administrators"},
-		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"done":["groups"]}`)}, "SettleRecord due"},
+		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"done":[{"kind":"groups"}]}`)}, "SettleRecord due"},
 		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"pruned":["1"]}`)}, "SettleRecord pruned"},
 		{temporalproxy.Task{Activity: "SettleRecord", Input: []byte(`{"prunedAddons":["1"]}`)}, "SettleRecord pruned addons"},
 		{temporalproxy.Task{Activity: "UpdateRecord", Input: []byte(`{"controlPlanes":[{"name":"demo-cp-abcde"}]}`)}, "UpdateRecord control planes"},

@@ -159,8 +159,8 @@ func (w *world) wantWell() {
 		})
 		return
 	}
-	if rec.Phase != cluster.PhaseReady || rec.Rotation != nil || len(rec.Due) > 0 || len(w.schedules()) != 2 {
-		w.T.Fatalf("the cluster is %s, with the rotation %v, %v due, and the schedules %v", rec.Phase, rec.Rotation, rec.Due, w.schedules())
+	if rec.Phase != cluster.PhaseReady || rec.Rotation != nil || len(rec.Pending) > 0 || len(w.schedules()) != 2 {
+		w.T.Fatalf("the cluster is %s, with the rotation %v, %v due, and the schedules %v", rec.Phase, rec.Rotation, rec.Pending, w.schedules())
 	}
 	w.eventually("all nodes are ready and free", func() error {
 		if held := w.held(); len(held) > 0 {

@@ -201,7 +201,7 @@ func changeFlavor(w *world) operation {
 	})
 	old := w.worker()
 	return operation{command: ichor("apply", "-f", w.Path), born: 1, mayGo: []string{old}, finished: func() bool {
-		return w.without(old)() && len(w.record().Due) == 0
+		return w.without(old)() && len(w.record().Pending) == 0
 	}}
 }
 

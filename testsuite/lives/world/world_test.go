@@ -47,7 +47,7 @@ func (f *fixture) ok(err error) {
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{World: world.New(t), t: t, addresses: map[string]string{}}
 	ctx := t.Context()
-	f.rec = cluster.Record{Schema: 1, Ref: cluster.Ref{Name: "demo", UID: "u1"}, Phase: cluster.PhaseReady, Endpoint: "https://198.51.100.1:6443"}
+	f.rec = cluster.Record{Ref: cluster.Ref{Name: "demo", UID: "u1"}, Phase: cluster.PhaseReady, Endpoint: "https://198.51.100.1:6443"}
 	f.rec.Spec.Cloud, f.rec.Spec.Network.CIDR = cluster.Cloud{Provider: "cloudscale", Zone: "lpg1"}, "10.0.0.0/24"
 	f.rec.Spec.Talos.Version, f.rec.Spec.Kubernetes.Version = "v1.13.5", "v1.35.2"
 	f.rec.Spec.NodeGroups, f.rec.Spec.Network.AdminCIDRs = []cluster.NodeGroup{{Name: "w"}}, []string{"127.0.0.0/8"}

@@ -129,7 +129,7 @@ func newCluster(t *testing.T, env Site, version string, network cluster.Network)
 	}
 	frozen.Bundle = do(c, c.records.EnsureSecrets, activities.EnsureSecretsInput{Ref: c.ref, Contract: frozen.Contract}).Bundle
 	rec := cluster.Record{
-		Schema: 1, Ref: c.ref, Phase: cluster.PhaseReady, Spec: spec, SpecDigest: "first", Pinned: frozen,
+		Ref: c.ref, Phase: cluster.PhaseReady, Spec: spec, SpecDigest: "first", Pinned: frozen,
 		Endpoint: "https://" + env.Address() + ":6443", BootstrapMachine: "c1",
 	}
 	if _, err := keep.PutRecord(t.Context(), rec, 0); err != nil {

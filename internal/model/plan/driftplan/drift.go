@@ -168,7 +168,7 @@ func LackingDrift(rec cluster.Record, n upgradeplan.UpgradeNode) []Difference {
 	loss := ReplacementLoss(catalog.Of(rec.Spec.Cloud).Resets)
 	d := Difference{Where: "node " + n.Name, What: "needs a new machine for " + n.Lacks[0] + "; " + loss, Check: plan.CheckConfig}
 	switch {
-	case slices.Contains(rec.Due, cluster.DueRenewal(n.Group)):
+	case slices.Contains(rec.Pending, cluster.Work{Kind: cluster.WorkPatches, Group: n.Group}):
 		d.Remedy, d.Blocks, d.Replaces = RemedyApply, true, true
 	case n.Group == cluster.ControlPlaneGroup && !rec.Spec.AddsControlPlanes():
 		d.Remedy, d.Tolerated = plan.OnlyByRestore(rec.Ref.Name), true

@@ -165,11 +165,11 @@ func UnfinishedChange(rec cluster.Record) (left []string) {
 		left = append(left, "control planes may already run Kubernetes "+v)
 	}
 	// An addon that has failed is a problem of its own.
-	if slices.ContainsFunc(rec.Due, func(due string) bool { return rec.AddonProblems[strings.TrimPrefix(due, "addon/")] == "" }) {
+	if slices.ContainsFunc(rec.Pending, func(w cluster.Work) bool { return w.Kind != cluster.WorkAddon || rec.AddonProblems[w.Name] == "" }) {
 		left = append(left, "nodes, groups and objects may not match the record yet")
 	}
-	if len(rec.FormerAdmins) > 0 {
-		left = append(left, strings.Join(rec.FormerAdmins, ", ")+" may still have access")
+	if len(rec.Former.Admins) > 0 {
+		left = append(left, strings.Join(rec.Former.Admins, ", ")+" may still have access")
 	}
 	for _, id := range rec.GroupWorkflows {
 		group := path.Base(id)

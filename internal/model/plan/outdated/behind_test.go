@@ -66,7 +66,7 @@ func TestStanding(t *testing.T) {
 		{"paused with its spec", state(gitops.FollowWaiting, "1"), fine, nil},
 		{"source lags", func(c *standingCase) { c.from.Lags = true }, fine, []string{"? the spec in source fleet: its newest commit has not been synced"}},
 		{"source unread", func(c *standingCase) { c.from = gitops.Following{Err: errors.New("no")} }, fine, []string{"? the spec in source fleet: no"}},
-		{"unfinished", func(c *standingCase) { c.rec.Due = []string{"groups"} }, fine, []string{
+		{"unfinished", func(c *standingCase) { c.rec.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} }, fine, []string{
 			"spec: a change has not finished: nodes, groups and objects may not match the record yet",
 		}},
 		{"old list", func(c *standingCase) { c.rec.Pinned.TalosVersion, c.talos.Read = "v1.13.5", c.now.AddDate(0, 0, -4) }, "ended supported", []string{

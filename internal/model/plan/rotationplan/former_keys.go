@@ -12,7 +12,7 @@ import (
 func KeepSecrets(rec *cluster.Record, id string, now time.Time) {
 	r := rec.Rotation
 	replaces := r != nil && r.Secret == cluster.EncryptionKey
-	if len(rec.FormerKeys) == 0 && !replaces {
+	if len(rec.Former.Keys) == 0 && !replaces {
 		return
 	}
 	KeepKeys(rec)
@@ -41,8 +41,8 @@ func AcceptingKeys(rec cluster.Record, id string, now time.Time) *cluster.Rotati
 // KeepKeys notes the base config of the control planes, whose encryption keys stored snapshots need.
 func KeepKeys(rec *cluster.Record) {
 	for _, b := range rec.Pinned.BaseConfig {
-		if b.Role == cluster.RoleControlPlane && !slices.Contains(rec.FormerKeys, b) {
-			rec.FormerKeys = append(slices.Clone(rec.FormerKeys), b)
+		if b.Role == cluster.RoleControlPlane && !slices.Contains(rec.Former.Keys, b) {
+			rec.Former.Keys = append(slices.Clone(rec.Former.Keys), b)
 		}
 	}
 }

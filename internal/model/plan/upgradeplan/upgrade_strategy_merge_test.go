@@ -63,7 +63,7 @@ func TestStrategiesAreMergedByField(t *testing.T) {
 		"replaced by nothing": {spec: `{approve: node}`, given: `{}`, replace: true, want: `{maxUnavailable: "1"}`},
 	} {
 		spec := cluster.Spec{Updates: new(overrideIn(t, c.spec).Strategy), NodeGroups: []cluster.NodeGroup{{Name: "a"}, {Name: "b"}}}
-		rec := cluster.Record{FormerDrains: map[string]cluster.DrainSettings{"old": {DeleteEmptyDir: new(false)}}}
+		rec := cluster.Record{Former: cluster.Former{Drains: map[string]cluster.DrainSettings{"old": {DeleteEmptyDir: new(false)}}}}
 		o := overrideIn(t, c.given)
 		o.Replace = c.replace
 		if diff := cmp.Diff(overrideIn(t, c.want).Strategy, o.Over(spec, rec)); diff != "" {

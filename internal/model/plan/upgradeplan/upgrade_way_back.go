@@ -123,7 +123,7 @@ func BrokenFirst(items []RolloutNode, nodes []UpgradeNode) {
 // the newer one yet. The change itself asks them, and is refused unless all answer and none runs it.
 func WithWithdrawnTalos(changes []plan.FieldChange, rec cluster.Record) []plan.FieldChange {
 	for i, c := range changes {
-		left := slices.ContainsFunc(rec.Former, func(f cluster.FormerImage) bool { return f.TalosVersion == c.To })
+		left := slices.ContainsFunc(rec.Former.Images, func(f cluster.FormerImage) bool { return f.TalosVersion == c.To })
 		if c.Field == "spec.talos.version" && c.Effect == plan.EffectRefused && left {
 			changes[i].Effect = plan.EffectNewMachines
 			changes[i].Note = "withdraws the unfinished upgrade; refused if a node runs " + c.From + " or does not answer"

@@ -17,7 +17,8 @@ func TestRefusedKubernetesNamesTheVersionToWrite(t *testing.T) {
 }
 
 func TestWithdrawnTalos(t *testing.T) {
-	rec := cluster.Record{Spec: cluster.Spec{Talos: cluster.Talos{Version: "v1.14.1"}}, Former: []cluster.FormerImage{{TalosVersion: "v1.13.9"}}}
+	rec := cluster.Record{Spec: cluster.Spec{Talos: cluster.Talos{Version: "v1.14.1"}}}
+	rec.Former.Images = []cluster.FormerImage{{TalosVersion: "v1.13.9"}}
 	for version, want := range map[string]plan.Effect{"v1.13.9": plan.EffectNewMachines, "v1.13.5": plan.EffectRefused} {
 		got := WithWithdrawnTalos(plan.ChangedFields(rec.Spec, cluster.Spec{Talos: cluster.Talos{Version: version}}, nil), rec)
 		if len(got) == 0 || got[0].Effect != want {

@@ -129,7 +129,7 @@ func (a *Finder) backup(ctx context.Context, st *store.Store, rec cluster.Record
 	if !fault.Is(missing, fault.NotFound) {
 		return found, missing
 	}
-	for _, where := range slices.Backward(rec.FormerBackups) {
+	for _, where := range slices.Backward(rec.Former.Backups) {
 		former, err := a.openFormer(ctx, st, where)
 		if err == nil {
 			found, err = named(ctx, former, key)
@@ -166,10 +166,10 @@ func newestOf(ctx context.Context, backups *store.Store, rec cluster.Record) (Ch
 		return Chosen{}, err
 	}
 	best, _ := newestAmong(all)
-	if len(all) == 0 && len(rec.FormerBackups) > 0 {
+	if len(all) == 0 && len(rec.Former.Backups) > 0 {
 		url := "URL"
-		if len(rec.FormerBackups) == 1 {
-			url = cmp.Or(rec.FormerBackups[0], url)
+		if len(rec.Former.Backups) == 1 {
+			url = cmp.Or(rec.Former.Backups[0], url)
 		}
 		return Chosen{}, fault.New(fault.NotFound, "find a backup", "the store has no backup of cluster %q yet. List those in its previous stores with: "+
 			"%s. If all its machines are lost, run: %s", rec.Ref.Name, remedy.ListBackups(rec.Ref.Name), remedy.RecoverFromStore(rec.Ref.Name, url))
@@ -209,9 +209,9 @@ func (a *Finder) newest(ctx context.Context, st *store.Store, rec cluster.Record
 	}
 	best, sure := newestAmong(all)
 	var silent error
-	for i := len(rec.FormerBackups) - 1; i >= 0 && !sure && silent == nil; i-- {
+	for i := len(rec.Former.Backups) - 1; i >= 0 && !sure && silent == nil; i-- {
 		var older []cluster.StoredBackup
-		older, silent = a.formerList(ctx, st, rec.FormerBackups[i], rec.Ref)
+		older, silent = a.formerList(ctx, st, rec.Former.Backups[i], rec.Ref)
 		all = append(older, all...)
 		best, sure = newestAmong(all)
 	}
@@ -259,7 +259,7 @@ type FormerStore struct {
 // MovedBackups reads the stores that the spec has named before. One that does not answer is part of the answer.
 func (a *Finder) MovedBackups(ctx context.Context, st *store.Store, rec cluster.Record) []FormerStore {
 	var out []FormerStore
-	for _, where := range rec.FormerBackups {
+	for _, where := range rec.Former.Backups {
 		f := FormerStore{Location: st.Location()}
 		if where != "" {
 			f.Location = store.Location(store.Options{URL: where})

@@ -53,8 +53,8 @@ func (s *ClusterStatus) readBackups(ctx context.Context, in runs.Installation, s
 		s.Backup.Last, err = backups.Backups().Last(ctx, rec.Ref, proven)
 	}
 	// Until a new store has a backup, the newest one is in a former store.
-	for i := len(rec.FormerBackups) - 1; i >= 0 && err == nil && s.Backup.Last == nil; i-- {
-		if former, gone := a.StoreAt(ctx, st, rec.FormerBackups[i]); gone == nil {
+	for i := len(rec.Former.Backups) - 1; i >= 0 && err == nil && s.Backup.Last == nil; i-- {
+		if former, gone := a.StoreAt(ctx, st, rec.Former.Backups[i]); gone == nil {
 			s.Backup.Last, err = former.Backups().Last(ctx, rec.Ref, proven)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 func TestStatusWithoutTemporalNamesAnUnfinishedChange(t *testing.T) {
-	for want, due := range [][]string{nil, {"groups"}} {
-		s := stateOf("shop", cluster.Record{Ref: cluster.Ref{Name: "shop"}, Phase: cluster.PhaseReady, Due: due})
+	for want, due := range [][]cluster.Work{nil, {{Kind: cluster.WorkGroups}}} {
+		s := stateOf("shop", cluster.Record{Ref: cluster.Ref{Name: "shop"}, Phase: cluster.PhaseReady, Pending: due})
 		s.unasked = true
 		if got := (unfinished{s}).leftWork(); len(got) != want || want > 0 && !strings.HasPrefix(got[0].What, "a change has not finished: ") {
 			t.Errorf("with %q due: %v", due, got)

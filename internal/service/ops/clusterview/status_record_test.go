@@ -11,7 +11,6 @@ import (
 
 func TestAdviceKeepsItsTemporalAfterARun(t *testing.T) {
 	st, rec := opstest.DemoStore(t), cluster.Record{Ref: cluster.Ref{Name: "shop", UID: "u1"}, Phase: cluster.PhaseReady}
-	rec.Schema = cluster.SchemaOf(rec)
 	if _, err := st.PutRecord(t.Context(), rec, 0); err != nil {
 		t.Fatal(err)
 	}

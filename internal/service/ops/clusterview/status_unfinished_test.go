@@ -49,18 +49,20 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		"a failed creation": {func(s *ClusterStatus) { s.Phase = cluster.PhaseFailed }, "ichor apply -f FILE"},
 		"a recovery":        {func(s *ClusterStatus) { s.Phase, s.record.Recovery = cluster.PhaseCreating, &cluster.Recovery{} }, "ichor recover demo"},
 		"a deletion":        {func(s *ClusterStatus) { s.Phase = cluster.PhaseDeleting }, "ichor delete demo"},
-		"a deleted cluster": {func(s *ClusterStatus) { s.Phase, s.record.Due = cluster.PhaseDeleted, []string{"groups"} }, ""},
-		"a stage":           {func(s *ClusterStatus) { s.record.Due = []string{"groups"} }, "ichor upgrade demo"},
-		"an addon":          {func(s *ClusterStatus) { s.record.Due = []string{"addon/cilium"} }, "ichor upgrade demo"},
-		"API servers":       {func(s *ClusterStatus) { s.record.Ahead.APIServer = "v1.37.0" }, "ichor upgrade demo --kubernetes v1.37.0"},
-		"administrators":    {func(s *ClusterStatus) { s.record.FormerAdmins = []string{"192.0.2.0/24"} }, "ichor upgrade demo"},
-		"a removed group":   {func(s *ClusterStatus) { s.record.Spec.NodeGroups = nil }, "ichor upgrade demo"},
-		"a rotation":        {func(s *ClusterStatus) { s.record.Rotation = &cluster.Rotation{Secret: cluster.TalosCA} }, "ichor rotate demo talos-ca"},
-		"a replacement":     {func(s *ClusterStatus) { s.Groups[0].Members[1].ID = "other" }, "ichor replace demo demo-cp-aaaa1"},
-		"a restoration":     {func(s *ClusterStatus) { s.Groups[0].Members[0].Kept = true }, "ichor restore demo"},
-		"its last step":     {func(s *ClusterStatus) { s.record.ControlPlanes = []cluster.NodeAddress{{MachineID: "old"}} }, "ichor restore demo"},
+		"a deleted cluster": {func(s *ClusterStatus) {
+			s.Phase, s.record.Pending = cluster.PhaseDeleted, []cluster.Work{{Kind: cluster.WorkGroups}}
+		}, ""},
+		"a stage":         {func(s *ClusterStatus) { s.record.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} }, "ichor upgrade demo"},
+		"an addon":        {func(s *ClusterStatus) { s.record.Pending = []cluster.Work{{Kind: cluster.WorkAddon, Name: "cilium"}} }, "ichor upgrade demo"},
+		"API servers":     {func(s *ClusterStatus) { s.record.Ahead.APIServer = "v1.37.0" }, "ichor upgrade demo --kubernetes v1.37.0"},
+		"administrators":  {func(s *ClusterStatus) { s.record.Former.Admins = []string{"192.0.2.0/24"} }, "ichor upgrade demo"},
+		"a removed group": {func(s *ClusterStatus) { s.record.Spec.NodeGroups = nil }, "ichor upgrade demo"},
+		"a rotation":      {func(s *ClusterStatus) { s.record.Rotation = &cluster.Rotation{Secret: cluster.TalosCA} }, "ichor rotate demo talos-ca"},
+		"a replacement":   {func(s *ClusterStatus) { s.Groups[0].Members[1].ID = "other" }, "ichor replace demo demo-cp-aaaa1"},
+		"a restoration":   {func(s *ClusterStatus) { s.Groups[0].Members[0].Kept = true }, "ichor restore demo"},
+		"its last step":   {func(s *ClusterStatus) { s.record.ControlPlanes = []cluster.NodeAddress{{MachineID: "old"}} }, "ichor restore demo"},
 		"a failed addon": {func(s *ClusterStatus) {
-			s.record.Spec.Addons, s.record.Due = []cluster.Addon{{Name: "cilium"}}, []string{"addon/cilium"}
+			s.record.Spec.Addons, s.record.Pending = []cluster.Addon{{Name: "cilium"}}, []cluster.Work{{Kind: cluster.WorkAddon, Name: "cilium"}}
 			s.record.AddonProblems = map[string]string{"cilium": "refused"}
 		}, "ichor apply -f FILE"},
 		"a control plane more": {func(s *ClusterStatus) {

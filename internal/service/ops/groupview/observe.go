@@ -60,5 +60,5 @@ func machineSettings(v GroupView, rec cluster.Record) (settings []string, known 
 			known = known || m.MadeOf != ""
 		}
 	}
-	return settings, v.Stale == "" && (known || len(rec.Due) == 0)
+	return settings, v.Stale == "" && (known || len(rec.Pending) == 0)
 }

@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"reflect"
+
+	"github.com/ichor-project/ichor/internal/model/cluster"
+)
+
+// PendingAddons returns the names of the addons that a record says are to be installed or upgraded.
+func PendingAddons(rec cluster.Record) []string {
+	var out []string
+	for _, w := range rec.Pending {
+		if _, has := rec.Spec.Addon(w.Name); has && w.Kind == cluster.WorkAddon {
+			out = append(out, w.Name)
+		}
+	}
+	return out
+}
+
+// LeftAddons returns those of PendingAddons that another spec has as they are.
+func LeftAddons(rec cluster.Record, spec cluster.Spec) []string {
+	return Except(PendingAddons(rec), ChangedAddons(rec.Spec, spec))
+}
+
+// ChangedAddons returns the names of the addons that are new in a spec, or for which the cluster has to change.
+//
+//workflowcheck:ignore The checker cannot see that reflection only reads the two values.
+func ChangedAddons(was, now cluster.Spec) []string {
+	var out []string
+	for _, a := range now.Addons {
+		o, _ := was.Addon(a.Name)
+		if !reflect.DeepEqual(o.Rendered, a.Rendered) || !reflect.DeepEqual(o.NamespaceLabels, a.NamespaceLabels) {
+			out = append(out, a.Name)
+		}
+	}
+	return out
+}
