@@ -8,6 +8,7 @@ run:
   timeout: 30m
   relative-path-mode: cfg
   allow-parallel-runners: true
+  build-tags: [systems]
 
 issues:
   max-issues-per-linter: 0

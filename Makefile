@@ -1,5 +1,5 @@
 # Ichor's build. Needs Go, make and git, nothing else: every other program is
-# built from a pinned module under tools/. `make help` lists the targets.
+# built from a pinned module under tools/. `make help` lists the main targets.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
@@ -38,7 +38,7 @@ endef
 SYSTEM   := $(addprefix $(BIN)/,ichor ichor-worker devcloud ichor-demo)
 COMMANDS := $(SYSTEM) $(BIN)/ichor-grpcprovider
 
-.PHONY: build test lint fmt generate ci clean help FORCE
+.PHONY: build lint fmt generate ci clean help FORCE
 build: $(COMMANDS) ## Build the commands into bin
 FORCE:
 
@@ -52,18 +52,12 @@ include tools/tools.mk testsuite/suites.mk testsuite/openstack/openstack.mk tool
 
 ## ---------------------------------------------------------------- checks
 
-# The smoke tests mostly wait, so they begin first and the others run beside them.
-test: $(RUNNER) $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## Unit, workflow, contract and replay tests, and the life of clusters end to end
-	$(call suite,-parallel 4 $(unit_flags) ./testsuite/e2e/smoke $(units))
-	$(test_slim)
-	$(test_kine)
-
 # Packages below bin bring Go files of their own.
 sources := $(filter-out bin/,$(wildcard */))
 
 lint_module = GOWORK=off $(CURDIR)/$(TOOLBIN)/golangci-lint run --config $(CURDIR)/.golangci.yml ./...
 
-lint: $(RUNNER) $(LINT_TOOLS) ## Layers, determinism, format, vet and the usual mistakes
+lint: $(RUNNER) $(LINT_TOOLS) ## Import rules, determinism, format, vet and the usual mistakes
 	$(TOOLBIN)/golangci-lint run ./...
 	cd deploy/image && $(lint_module)
 	cd cmd/ichor-kine && $(lint_module)
@@ -88,5 +82,5 @@ ci: ## The gate of continuous integration; .ci/full runs its other suites
 clean: ## Remove everything that was built
 	rm -rf $(BIN) .demo
 
-help: ## List the targets
+help: # List the targets that a contributor needs; the makefiles have more
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

@@ -8,7 +8,7 @@ dist_pack  = tar --create --directory=$(DIST) --format=ustar --sort=name --owner
 	--mode=u=rwX,go=rX --mtime=@$$(git log -1 --format=%ct)
 
 .PHONY: dist
-dist: $(BIN)/ichor ## Archives for Linux and macOS with checksums in bin/dist; PLATFORMS=linux/amd64 for one
+dist: $(BIN)/ichor # Archives for Linux and macOS with checksums in bin/dist; PLATFORMS=linux/amd64 for one
 	@rm -rf $(DIST) && mkdir -p $(DIST)/completion
 	@for shell in bash zsh fish; do $(BIN)/ichor completion $$shell >$(DIST)/completion/ichor.$$shell; done
 	@for platform in $(PLATFORMS); do \
@@ -33,7 +33,7 @@ image_description = $(if $(filter ichor,$(1)),Command line of Ichor,Ichor: $(pat
 
 # The time of the commit, not of the build, so that two builds make one image.
 .PHONY: image $(ALL_IMAGES:%=image-%)
-image: $(ALL_IMAGES:%=image-%) ## OCI archives for amd64 and arm64 in bin/image, without a container engine
+image: $(ALL_IMAGES:%=image-%) # OCI archives for amd64 and arm64 in bin/image, without a container engine
 
 $(ALL_IMAGES:%=image-%): image-%: $(TOOLBIN)/ichor-image
 	@for arch in $(IMAGE_ARCH); do \
@@ -48,9 +48,9 @@ $(ALL_IMAGES:%=image-%): image-%: $(TOOLBIN)/ichor-image
 			$(if $(filter ichor-worker,$*),--tool linux/$(a)=$(BIN)/image/linux-$(a)/etcd$(comma)etcdutl)) --out $(BIN)/image/$*.tar
 
 .PHONY: charts chart-archive
-chart-archive: $(TOOLBIN)/helm ## Package the Helm chart into bin/charts
+chart-archive: $(TOOLBIN)/helm # Package the Helm chart into bin/charts
 	$(TOOLBIN)/helm package deploy/charts/ichor --version $(VERSION) --app-version $(VERSION) --destination $(BIN)/charts
 
-charts: chart-archive $(RUNNER) $(IMAGES:%=$(BIN)/%) $(DEPLOY_TOOLS) ## Check the Helm chart by a real kube-apiserver, and package it into bin/charts
+charts: chart-archive $(RUNNER) $(IMAGES:%=$(BIN)/%) $(DEPLOY_TOOLS) # Check the Helm chart by a real kube-apiserver, and package it into bin/charts
 	GOWORK=off $(GO) test -C deploy/image -count=1 ./...
 	$(call suite,./testsuite/deploy)

@@ -1,15 +1,15 @@
 # What make test and CI download, with the targets that need it. The Makefile includes this file; paths are relative
 # to the root. tools/download explains the lines, and testsuite/ci compares them with the recipes.
 
-system_targets := guides test-tctl autoscaler systems systems-aws matrix-short test-install test-openstack
-server_targets := demo test charts test-releases $(system_targets)
+system_targets := guides test-tctl autoscaler systems systems-aws matrix-short test-openstack
+server_targets := demo test-slow charts test-releases $(system_targets)
 
 # Where conda-forge does not deliver a server, it is compiled, so that its modules are needed instead.
-server = $(if $(and $(filter conda,$(SERVERS)),$(shell test -e $(TOOLBIN)/conda/$(1)/checked && echo yes)),,$(server_targets): modules $(2))
+server = $(if $(and $(filter conda,$(SERVERS)),$(shell test -e $(TOOLBIN)/conda/$(1)/checked && echo yes)),,$(server_targets) $(3): modules $(2))
 
 define deps
-$(server_targets) lint image real-talos test-talosctl: modules . -test ./...
-$(call server,temporalio-cli,tools/temporal $(temporal))
+$(server_targets) test lint image real-talos test-talosctl: modules . -tags systems -test ./...
+$(call server,temporalio-cli,tools/temporal $(temporal),test)
 $(call server,kubernetes-server,tools/kubernetes tool)
 $(call server,kubernetes-client,tools/kubernetes tool)
 $(server_targets): modules tools/kine -test .
@@ -33,12 +33,12 @@ systems real-talos: modules tools/etcd .
 real-talos: modules tools/talos tool
 real-talos: package qemu-and-kernel testsuite/realtalos/download $(BIN)/real-talos
 systems: modules . -tags integration -test github.com/cloudscale-ch/cloudscale-go-sdk/v8/test/integration
-systems test-install: release $(RELEASE)
-systems test-install: package awscli-chromium-prometheus-alertmanager-postgresql-and-pgbouncer .ci/packages
+systems: release $(RELEASE)
+systems: package awscli-chromium-prometheus-alertmanager-postgresql-and-pgbouncer .ci/packages
 endef
 
 .PHONY: deps
-deps: $(if $(filter conda,$(SERVERS)),$(conda_packages)) ## Download all that make test and CI need, and list what cannot be had
+deps: $(if $(filter conda,$(SERVERS)),$(conda_packages)) # Download all that make test and CI need, and list what cannot be had
 	@printf '%s\n' '$(subst $(newline),' ',$(deps))' | GO='$(GO)' tools/download
 
 define newline

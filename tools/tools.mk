@@ -196,7 +196,7 @@ $(ETCDS): %utl: %
 
 # It downloads the source of each version, about 1 GB.
 .PHONY: accepted
-accepted: ## Generate the flags and feature gates that etcd and Kubernetes accept, from their source
+accepted: # Generate the flags and feature gates that etcd and Kubernetes accept, from their source
 	@GOWORK=off $(GO) run -C tools/accepted . $(CURDIR)/internal/model/program/accepted.txt
 
 # OpenTofu and its provider of OpenStack, for the benchmarks alone. OpenTofu finds a provider's version in its name.
@@ -220,7 +220,7 @@ $(TOOLBIN)/ichor-image: $(wildcard deploy/image/*.go deploy/image/go.*)
 	@printf '%s\n' '  tool    $(@F)'
 	@GOWORK=off $(GO) build -C deploy/image -o $(CURDIR)/$@ .
 
-# The tools of a demo and of make test, those that further suites add, and those that check source code.
+# The tools of a demo, those that further suites add, and those that check source code.
 DEMO_TOOLS   := $(addprefix $(TOOLBIN)/,temporal kine) $(KUBE)
 AWS_TOOLS    := $(TOOLBIN)/aws-cloud-controller-manager
 TEST_TOOLS   := $(DEMO_TOOLS) $(AWS_TOOLS) $(addprefix $(TOOLBIN)/,talosctl tctl helm kubectl ichor-kine)
@@ -230,7 +230,7 @@ DEPLOY_TOOLS := $(addprefix $(TOOLBIN)/,helm ichor-image kine kube-apiserver tem
 TOOLS        := $(sort $(TEST_TOOLS) $(LINT_TOOLS) $(AUTOSCALERS) $(DEPLOY_TOOLS))
 
 .PHONY: tools every-tool
-tools: ## Build every tool into bin/tools (only what changed)
+tools: # Build every tool into bin/tools (only what changed)
 	@# Two at a time: one fetches its modules or is linked while the other compiles.
 	+@$(MAKE) --no-print-directory -j2 --output-sync=line every-tool
 every-tool: $(TOOLS)

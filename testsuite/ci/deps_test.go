@@ -1,3 +1,5 @@
+//go:build systems
+
 package ci
 
 import (
@@ -39,8 +41,8 @@ func TestEveryToolIsDownloaded(t *testing.T) {
 // TestFirstCommandsNeedFewTools keeps tctl, the autoscaler, CoreDNS and Talos' sources out of make demo and make test.
 func TestFirstCommandsNeedFewTools(t *testing.T) {
 	t.Parallel()
-	for _, target := range []string{"test", "programs-of-demo"} {
-		if diff := cmp.Diff([]string{"tools/kine", "tools/kubernetes", "tools/temporal"}, built(t, target)); diff != "" {
+	for target, want := range map[string][]string{"test": {"tools/temporal"}, "programs-of-demo": {"tools/kine", "tools/kubernetes", "tools/temporal"}} {
+		if diff := cmp.Diff(want, built(t, target)); diff != "" {
 			t.Errorf("modules of %s (-want +got):\n%s", target, diff)
 		}
 	}
@@ -53,7 +55,7 @@ func built(t *testing.T, target string) []string {
 		target = "every-tool"
 	}
 	var modules []string
-	for _, m := range regexp.MustCompile(` (?:build|run) -C (\S+)`).FindAllStringSubmatch(dryRun(t, target, "units="), -1) {
+	for _, m := range regexp.MustCompile(` (?:build|run) -C (\S+)`).FindAllStringSubmatch(dryRun(t, target), -1) {
 		modules = append(modules, m[1])
 	}
 	slices.Sort(modules)

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package ci tests the scripts in .ci, the GitHub workflow and make deps, without running a suite.
 package ci
 

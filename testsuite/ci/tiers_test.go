@@ -1,3 +1,5 @@
+//go:build systems
+
 package ci
 
 import (
@@ -11,16 +13,20 @@ import (
 	"testing"
 )
 
-// long are the targets of make with tests that CI does not run. CONTRIBUTING.md says when to run each.
+// long are the arguments of make for tests that CI does not run. The manual says when to run each.
 var long = []string{
-	"autoscaler-templates", "chaos", "chaos-upgrade", "demos", "matrix", "never-lost", "robustness", "real-cluster", "test-devcloud", "test-presets",
+	"autoscaler-templates", "chaos", "chaos-upgrade", "matrix", "never-lost", "robustness", "real-cluster", "test-presets",
+	"systems SUITES=demo", "systems SUITES=devcloud/kube",
 }
 
 // TestEveryTestRuns requires that the gate, the full run or a long suite selects each test of the repository.
 func TestEveryTestRuns(t *testing.T) {
 	t.Parallel()
 	tests := allTests(t)
-	calls := slices.Concat(makes(t, "run"), makes(t, "full"), [][]string{append([]string{"SCENARIO=" + scenarios(tests)}, long...)})
+	calls := slices.Concat(makes(t, "run"), makes(t, "full"))
+	for _, args := range long {
+		calls = append(calls, append(strings.Fields(args), "SCENARIO="+scenarios(tests)))
+	}
 	var runs []goTest
 	for _, call := range calls {
 		runs = append(runs, goTests(dryRun(t, call...))...)
@@ -30,10 +36,10 @@ func TestEveryTestRuns(t *testing.T) {
 			t.Errorf("nothing runs %s of %s: add its suite to .ci/run, to a part of .ci/full, or to the long ones", test.name, test.file)
 		}
 	}
-	_, manual, _ := strings.Cut(read(t, root+"/CONTRIBUTING.md"), "### Long suites")
+	manual := read(t, root+"/CONTRIBUTING.md") + read(t, root+"/testsuite/README.md")
 	for _, target := range long {
 		if !regexp.MustCompile("`make( [a-z-]+)* " + target + "[ `]").MatchString(manual) {
-			t.Errorf("CONTRIBUTING.md does not say when to run make %s", target)
+			t.Errorf("the manual does not say when to run make %s", target)
 		}
 	}
 }
@@ -67,6 +73,7 @@ func TestSelection(t *testing.T) {
 		runner + "-tags tctl ./worker":                         false,
 		runner + "-tags tctl ./start/...":                      false,
 		runner + "-tags tctl ./starter/...":                    true,
+		runner + "-tags tctl ./...":                            true,
 		runner + "-tags tctl -run '^TestOther$' ./starter":     false,
 		runner + "-tags tctl -skip 'Other|TestTctl' ./starter": false,
 		runner + "-tags tctl -skip Tctl -skip Other ./starter": true,
@@ -146,8 +153,14 @@ func (r goTest) selects(t *testing.T, test test) bool {
 	t.Helper()
 	dir := path.Dir(test.file)
 	inPackage := slices.ContainsFunc(r.packages, func(pattern string) bool {
-		folder, below := strings.CutSuffix(path.Join(r.flags["-C"], pattern), "/...")
-		return dir == folder || below && strings.HasPrefix(dir, folder+"/")
+		folder, below := strings.CutSuffix(pattern, "...")
+		folder = path.Join(r.flags["-C"], folder)
+		// The pattern ends at another module.
+		for up := dir; below && up != "." && up != folder; up = path.Dir(up) {
+			_, err := os.Stat(path.Join(root, up, "go.mod"))
+			below = err != nil
+		}
+		return dir == folder || below && (folder == "." || strings.HasPrefix(dir, folder+"/"))
 	})
 	matches := func(flag string) bool { return regexp.MustCompile(r.flags[flag]).MatchString(test.name) }
 	if !inPackage || !matches("-run") || r.flags["-skip"] != "" && matches("-skip") {

@@ -43,31 +43,31 @@ missing-packages:
 	@export GOWORK=off; $(if $(KUBERNETES_URL)$(filter conda,$(SERVERS)),,$(GO) -C tools/kubernetes $(list_missing) $(KUBE:$(TOOLBIN)/%=k8s.io/kubernetes/cmd/%))
 
 .PHONY: demo-autoscale
-demo-autoscale: $(SYSTEM) $(BIN)/ichor-grpcprovider $(DEMO_TOOLS) $(cloud_tools) $(TOOLBIN)/cluster-autoscaler ## The real autoscaler grows and shrinks a group; CLOUD=aws, SPEED=n
+demo-autoscale: $(SYSTEM) $(BIN)/ichor-grpcprovider $(DEMO_TOOLS) $(cloud_tools) $(TOOLBIN)/cluster-autoscaler # The real autoscaler grows and shrinks a group; CLOUD=aws, SPEED=n
 	$(BIN)/ichor-demo autoscale --cloud $(CLOUD) $(if $(SPEED),--speed $(SPEED))
 
 .PHONY: demo-upgrade
-demo-upgrade: $(SYSTEM) $(BIN)/ichor-grpcprovider $(DEMO_TOOLS) $(cloud_tools) $(TOOLBIN)/cluster-autoscaler ## Talos and Kubernetes go up under a disruption budget; CLOUD=aws, SPEED=n
+demo-upgrade: $(SYSTEM) $(BIN)/ichor-grpcprovider $(DEMO_TOOLS) $(cloud_tools) $(TOOLBIN)/cluster-autoscaler # Talos and Kubernetes go up under a disruption budget; CLOUD=aws, SPEED=n
 	$(BIN)/ichor-demo upgrade --cloud $(CLOUD) $(if $(SPEED),--speed $(SPEED))
 
 .PHONY: demo-apply
-demo-apply: $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## A cluster follows the edits of its file under a disruption budget; CLOUD=aws, SPEED=n
+demo-apply: $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) # A cluster follows the edits of its file under a disruption budget; CLOUD=aws, SPEED=n
 	$(BIN)/ichor-demo apply --cloud $(CLOUD) $(if $(SPEED),--speed $(SPEED))
 
 .PHONY: demo-disaster
-demo-disaster: $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) ## All machines, Temporal and the worker are destroyed, and one command recovers; CLOUD=aws, SPEED=n
+demo-disaster: $(SYSTEM) $(DEMO_TOOLS) $(cloud_tools) # All machines, Temporal and the worker are destroyed, and one command recovers; CLOUD=aws, SPEED=n
 	$(BIN)/ichor-demo disaster --cloud $(CLOUD) $(if $(SPEED),--speed $(SPEED))
 
 .PHONY: demo-fleet
-demo-fleet: $(SYSTEM) $(DEMO_TOOLS) $(AWS_TOOLS) ## Six clusters on all providers: a good change goes through three waves, a bad one stops at the canary; SPEED=n
+demo-fleet: $(SYSTEM) $(DEMO_TOOLS) $(AWS_TOOLS) # Six clusters on all providers: a good change goes through three waves, a bad one stops at the canary; SPEED=n
 	$(BIN)/ichor-demo fleet $(if $(SPEED),--speed $(SPEED))
 
 demo-down: $(BIN)/ichor-demo ## Stop the demo and remove its state
 	$(BIN)/ichor-demo down
 
-screenshots: screenshots-console $(SYSTEM) $(DEMO_TOOLS) ## Pictures of a demo run and of the console for the README (needs Chromium)
+screenshots: screenshots-console $(SYSTEM) $(DEMO_TOOLS) # Pictures of a demo run and of the console for the README (needs Chromium)
 	$(GO) run ./testsuite/screenshots -out docs/images
 
-screenshots-console: $(PROGRAMS) $(TOOLBIN)/dex ## Pictures of every page of the console into bin/screenshots, and that of the README
+screenshots-console: $(PROGRAMS) $(TOOLBIN)/dex # Pictures of every page of the console into bin/screenshots, and that of the README
 	$(call suite,-count=1 -run '^TestConsoleSituations$$' ./testsuite/e2e/console,ICHOR_TEST_SCREENSHOTS=$(abspath $(BIN)/screenshots))
 	$(GO) run ./testsuite/screenshots -out docs/images -console $(BIN)/screenshots/readme.png

@@ -8,17 +8,17 @@ OPENSTACK      := $(if $(ICHOR_TEST_OPENSTACK),,openstack-system $(BIN)/local-op
 with_openstack := $(if $(ICHOR_TEST_OPENSTACK),,$(BIN)/local-openstack -dir $(BIN)/openstack)
 
 .PHONY: openstack-system openstack test-openstack
-openstack-system: ## Download Debian's OpenStack and unpack it into the user's cache folder; needs root on Debian 12
+openstack-system: # Download Debian's OpenStack and unpack it into the user's cache folder; needs root on Debian 12
 	@testsuite/openstack/assemble
 
-openstack: openstack-system $(BIN)/local-openstack ## Run that OpenStack until Ctrl-C, so that tests need not start their own
+openstack: openstack-system $(BIN)/local-openstack # Run that OpenStack until Ctrl-C, so that tests need not start their own
 	@$(BIN)/local-openstack -dir $(BIN)/openstack
 
 # One package at a time, since some tests break the database or pause a service.
 ON_OPENSTACK ?= openstack/... e2e/openstack
 test-openstack: $(if $(filter e2e/%,$(ON_OPENSTACK)),$(PROGRAMS))
 test-openstack: $(if $(filter openstack/... openstack/realcloud,$(ON_OPENSTACK)),$(SYSTEM) $(DEMO_TOOLS) $(BIN)/real-cloud)
-test-openstack: $(OPENSTACK) $(RUNNER) ## The provider on the real OpenStack, or some suites as ON_OPENSTACK=openstack/live
+test-openstack: $(OPENSTACK) $(RUNNER) # The provider on the real OpenStack, or some suites as ON_OPENSTACK=openstack/live
 	$(call suite,-count=1 -p 1 $(call below,$(ON_OPENSTACK)),$(with_openstack))
 
 # Pages have the size that Nova has by default.

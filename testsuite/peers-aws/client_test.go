@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package peersaws checks devcloud's AWS, and a cluster of Ichor there, by AWS' own command line from Debian's
 // package.
 package peersaws

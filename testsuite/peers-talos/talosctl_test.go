@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package peerstalos checks devcloud's Talos nodes by the real talosctl.
 package peerstalos
 

@@ -31,5 +31,5 @@ real_confirmed = $(and $(filter command,$(origin CONFIRM)),$(filter yes,$(CONFIR
 
 # After Ctrl-C make waits for its child. With exec that is the program, not a shell that would end before the clean-up.
 .PHONY: real-cloud
-real-cloud: $(addprefix $(BIN)/,ichor ichor-worker real-cloud) $(TOOLBIN)/temporal ## Test Ichor in your account, which costs money; CLOUD=cloudscale, aws or openstack
+real-cloud: $(addprefix $(BIN)/,ichor ichor-worker real-cloud) $(TOOLBIN)/temporal # Test Ichor in your account, which costs money; CLOUD=cloudscale, aws or openstack
 	@exec $(BIN)/real-cloud -cloud $(CLOUD) -zone '$(ZONE)' -flavor '$(FLAVOR)' -admin-cidrs '$(ADMIN_CIDRS)' -init '$(INIT)' -only '$(ONLY)' $(if $(real_confirmed),-yes)

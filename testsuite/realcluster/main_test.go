@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package realcluster drives the commands ichor and ichor-worker on real Talos nodes with a real Kubernetes, which
 // devcloud starts in qemu. README.md says what is real, and what is stood in for.
 package realcluster

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package realtalos takes the real Talos through the same life as the node of devcloud
 // that stands in for it, with the worker's own activities, and holds both to one table
 // of answers (package life).

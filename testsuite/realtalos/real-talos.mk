@@ -23,7 +23,7 @@ $(REAL_TALOS): testsuite/realtalos/assemble testsuite/realtalos/system.sh $(TOOL
 
 .PHONY: real-talos
 real-talos: V = 1
-real-talos: $(REAL_TALOS) $(ETCDS) $(RUNNER) ## The worker's activities on a real Talos in an emulated machine; its simulator must answer alike
+real-talos: $(REAL_TALOS) $(ETCDS) $(RUNNER) # The worker's activities on a real Talos in an emulated machine; its simulator must answer alike
 	$(call suite,./testsuite/realtalos/...)
 
 # What runs in the machines of make real-cluster, beside Talos and etcd.
@@ -114,5 +114,5 @@ real-cluster: $(if $(filter Import OwnMachines Reinstall,$(chosen)),$(TOOLBIN)/t
 
 # Not by the runner, which shows the lines of a test only at its end.
 .PHONY: real-cluster
-real-cluster: $(call assembled,$(TALOS)) ## The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale TALOS=1.14
-	ICHOR_TEST_TALOS=$(TALOS) $(GO) test -vet=off -count=1 -v -timeout 12h -run '^Test($(SCENARIO))$$' ./testsuite/realcluster
+real-cluster: $(call assembled,$(TALOS)) # The commands on real Talos nodes with Kubernetes, in one scenario: SCENARIO=Scale TALOS=1.14
+	ICHOR_TEST_TALOS=$(TALOS) $(GO) test $(tags) -vet=off -count=1 -v -timeout 12h -run '^Test($(SCENARIO))$$' ./testsuite/realcluster

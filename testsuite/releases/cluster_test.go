@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package releases tests the Helm releases of addons with real API servers, and compares them with those of the real helm.
 package releases
 

@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// make unit runs this test with the tag.
+// make test-slow runs this test with the tag.
 func TestWithoutSQLite(t *testing.T) {
 	if _, err := (Replicas{}).Open(secrets.Database{}, "uid"); !fault.Is(err, fault.Invalid) {
 		t.Errorf("Open: %v", err)

@@ -8,7 +8,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 )
 
-// make unit runs this test with the tag.
+// make test-slow runs this test with the tag.
 func TestWithoutGit(t *testing.T) {
 	if _, err := (Branch{}).Head(t.Context()); !fault.Is(err, fault.Invalid) {
 		t.Errorf("Head: %v", err)

@@ -10,7 +10,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// make unit runs this test with the tag.
+// make test-slow runs this test with the tag.
 func TestWithoutAWS(t *testing.T) {
 	r := New(Options{Secrets: values{"env:A": "token-a"}})
 	if _, _, err := r.Open(t.Context(), cluster.Cloud{Provider: "cloudscale", Zone: "lpg1", Credentials: "env:A"}); err != nil {

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package random provisions and deletes clusters while the cloud fails and the worker is killed at random.
 package random
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package scale changes the size of a node group from many sides while provider, worker and Temporal are killed.
 package scale
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package upgrade upgrades and changes a cluster while its machines fail and the worker is killed at random.
 package upgrade
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package addons tests the life of a cluster's addons.
 package addons
 

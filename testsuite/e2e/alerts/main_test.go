@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package alerts tests what status and receivers of messages say about problems.
 package alerts
 

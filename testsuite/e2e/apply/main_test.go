@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package apply tests changes of a cluster by its file, refused changes, and drift.
 package apply
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package backup tests restores and recoveries, and when they are refused.
 package backup
 

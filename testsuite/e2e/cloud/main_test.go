@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package cloud has the tests that depend most on the cloud: a failure of each create, secrets, access by talosctl, and private clusters.
 package cloud
 

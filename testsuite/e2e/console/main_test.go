@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package console tests ichor server as people use it: in Chromium, with the real Dex, and with kubectl. With ICHOR_TEST_SCREENSHOTS set to
 // a folder, it takes pictures of every page: wide, dark and on a phone.
 package console

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package datastore tests clusters with the datastore kine, with real API servers, the real ichor-kine and a real PostgreSQL.
 package datastore
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package gitops tests clusters that follow a Git repository or a custom resource.
 package gitops
 

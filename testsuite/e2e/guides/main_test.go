@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package guides follows the tutorial and the guides of the main tasks, as package pages describes. make guides UPDATE=1 refreshes their output.
 package guides
 

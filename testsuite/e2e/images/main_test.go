@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package images imports disk images of the real size. Each test names its cloud, so the package needs only one run.
 package images
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package kine has one short life of a cluster with the datastore kine, for the gate. Package datastore has the other situations.
 package kine
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package lifecycle tests the creation and deletion of clusters that are canceled, blocked, or started by other tools.
 package lifecycle
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package nodegroup tests how node groups scale and replace machines, and how nodes are repaired.
 package nodegroup
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package openstack has whole clusters on the real OpenStack of testsuite/openstack, with simulated machines behind its servers.
 // Its tests run one after the other, since one of them breaks Nova for all projects.
 package openstack

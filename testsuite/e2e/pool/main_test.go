@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package pool has the life of a cluster on people's own machines.
 package pool
 

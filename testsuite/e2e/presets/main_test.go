@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package presets tests the presets of addons with their real charts.
 package presets
 

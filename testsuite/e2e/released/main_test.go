@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package released tests the current programs on clusters and running workflows of released commits.
 package released
 

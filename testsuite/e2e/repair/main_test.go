@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package repair tests how Ichor repairs control planes without a command.
 package repair
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package roles tests the roles of clusters on the simulated AWS, whose STS checks the tokens of real API servers against the published keys.
 package roles
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package rotate tests the rotation of a cluster's secrets while clients use them.
 package rotate
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package smoke creates, scales, changes, upgrades, backs up and recovers clusters. It needs only the programs of the demo.
 package smoke
 

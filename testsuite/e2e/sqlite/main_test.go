@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package sqlite tests clusters with the datastore sqlite, with real API servers, the real ichor-kine and a real S3 server.
 package sqlite
 

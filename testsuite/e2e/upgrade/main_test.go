@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package upgrade tests upgrades that meet faults of Kubernetes, Talos and etcd.
 package upgrade
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package situations_test asserts on the real OpenStack the situations that the simulator has to pass, too.
 package situations_test
 

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package members tests how Ichor's activities change the members of etcd. One table of cases runs against three processes of each real etcd, and
 // against etcdsim, on which devcloud and the whole lives are built. It needs no machine.
 package members

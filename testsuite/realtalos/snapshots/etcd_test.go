@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package snapshots tests backups and restores with the real programs of etcd: that of the Talos in virtual machines, and that of the
 // newest Talos. It needs no machine.
 package snapshots
