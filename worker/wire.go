@@ -124,7 +124,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 		Datastore: &datastore.Datastore{Store: kept, Databases: databases, Machines: machines, Kube: kube, Timing: c.Timing, Now: time.Now},
 		Versions: &versionact.Versions{
 			Store: kept, Checker: checker{st}, Configs: configs, Factory: factory, Releases: factory, Machines: machines, Clouds: accounts,
-			Secrets: resolver, Claims: adapter.PoolClaims{Store: st.Claims()}, Timing: c.Timing, StartedByCLI: runs{temporal}.startedByCLI,
+			Secrets: resolver, Claims: adapter.PoolClaims{Store: st.Claims()}, Timing: c.Timing,
 		},
 		Preflight: &preflight.Preflight{
 			Store: kept, Configs: configs, Machines: machines, Kube: kube, Factory: factory, Releases: factory, Inspect: sys.Inspect, Now: time.Now,

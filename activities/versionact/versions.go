@@ -31,8 +31,6 @@ type Versions struct {
 	Secrets  secrets.Resolver
 	Claims   PoolClaims
 	Timing   wire.Timing
-	// StartedByCLI reports whether the command ichor has started a run. Errors: Unavailable.
-	StartedByCLI func(ctx context.Context, workflowID, runID string) (bool, error)
 }
 
 // ResolveUpgradeInput is a change of a cluster.
@@ -83,7 +81,7 @@ type ResolveUpgradeResult struct {
 	Back upgradeplan.WayBack `json:"back,omitempty"`
 	// Upgrading says that the record has a stage of Talos or Kubernetes that has not finished.
 	Upgrading bool `json:"upgrading,omitempty"`
-	// Merged says that the strategy of the input is complete after all, since an older CLI has merged it.
+	// Merged says that the strategy of the input is complete after all. Only histories of 0.8.0 have it.
 	Merged bool `json:"merged,omitempty"`
 
 	Account      string             `json:"account"`
@@ -107,11 +105,6 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 	if from := in.Change.From; from != "" && from != rec.SpecDigest {
 		return out, fault.New(fault.Conflict, "check the reviewed plan", "the cluster's spec has changed since the plan was made; make and review a new plan")
 	}
-	merged, err := v.isMerged(ctx, rec, in)
-	if err != nil {
-		return out, err
-	}
-	in.Merges = in.Merges && !merged
 	spec, digest, err := v.resolveSpec(ctx, rec, in)
 	if err != nil {
 		return out, err
@@ -150,7 +143,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: FormerMachines(rec, spec, machines),
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines,
 		Upgrading: activities.IsUpgrading(rec),
-		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: activities.WayBack(rec, spec), Trials: patches.trials, Merged: merged,
+		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: activities.WayBack(rec, spec), Trials: patches.trials,
 		InPlace: inPlace,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {

@@ -121,7 +121,7 @@ func (l *localInstallation) warnIfOutdated(w io.Writer, hasSpec bool) {
 		return
 	}
 	l.warned = true
-	if saved := build.Number(l.saved.Version); saved != build.Version() {
+	if saved := l.saved.Version; saved != build.Version() {
 		fmt.Fprintf(w, "Warning: the local worker was started by ichor %s, and this is %s. To restart it, run: %s\n",
 			saved, build.Version(), remedy.Up())
 	}

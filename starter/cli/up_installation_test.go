@@ -15,7 +15,7 @@ func TestAnOlderLocalWorkerIsNamedByItsNumber(t *testing.T) {
 		(&localInstallation{saved: &local.Config{Version: saved}}).warnIfOutdated(&out, false)
 		return out.String()
 	}
-	opstest.WantText(t, warning("v0.0.0-20261231134046-e5e22c8a04f7"), "was started by ichor 0.7.0, and this is "+build.Version())
+	opstest.WantText(t, warning("0.8.0"), "was started by ichor 0.8.0, and this is "+build.Version())
 	if got := warning(build.Version()); got != "" {
 		t.Errorf("a worker of this version causes the warning %q", got)
 	}

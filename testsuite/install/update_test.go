@@ -6,18 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ichor-project/ichor/internal/base/build"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
 // TestUpdate creates a cluster with ichor up of the newest release. The current ichor up then continues in that folder, with its
-// credentials, store and Temporal database. Until then the current command names the release by its number.
+// credentials, store and Temporal database. Until then the current command warns of the older worker.
 func TestUpdate(t *testing.T) {
 	t.Parallel()
 	released := filepath.Dir(stack.Released(t, bin, "ichor-worker"))
 	s := firstCluster(t, released, cloud)
 	s.program = filepath.Join(bin, "ichor")
-	s.ichor(0, "was started by ichor "+build.Number(filepath.Base(released))+",", "status", "shop")
+	s.ichor(0, "was started by ichor "+filepath.Base(released)+",", "status", "shop")
 	unused := map[string]string{"cloudscale": "AWS_SECRET_ACCESS_KEY", "aws": "CLOUDSCALE_API_TOKEN"}[cloud.Name]
 	out := s.ichor(0, "restarted", "up")
 	s.signsIn(out)

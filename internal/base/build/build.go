@@ -1,4 +1,4 @@
-// Package build knows which version of Ichor runs, and the versions of its releases.
+// Package build knows which version of Ichor runs.
 package build
 
 import (

@@ -25,8 +25,7 @@ type Worker struct{ Version, Store string }
 func ParseIdentity(identity string) Worker {
 	var w Worker
 	identity, w.Store, _ = strings.Cut(identity, storeSeparator)
-	_, version, _ := strings.Cut(identity, " ")
-	w.Version = build.Number(version)
+	_, w.Version, _ = strings.Cut(identity, " ")
 	return w
 }
 
