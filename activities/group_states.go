@@ -18,7 +18,8 @@ type GroupStates interface {
 type GroupState struct {
 	// Failure, Blocked and Paused say why the group creates or deletes no machines; empty while it does.
 	Failure string     `json:"failure,omitempty"`
-	Kind    fault.Kind `json:"kind,omitempty"` // of the failure
+	Kind    fault.Kind `json:"kind,omitempty"`    // of the failure
+	Machine string     `json:"machine,omitempty"` // that has failed, if one has
 	Blocked string     `json:"blocked,omitempty"`
 	Paused  string     `json:"paused,omitempty"`
 	// Removal says that the pause is only for the removal of the group, and Ending that it deletes all its machines.

@@ -24,7 +24,7 @@ func showDrift(ctx context.Context, a *cli.App, name string) error {
 	} else {
 		err = show.PrintDriftReport(a.Out, d)
 	}
-	failing := slices.DeleteFunc(slices.Clone(d.Differences), func(x driftplan.Difference) bool { return x.Remedy == driftplan.RemedyRestore })
+	failing := slices.DeleteFunc(slices.Clone(d.Differences), func(x driftplan.Difference) bool { return x.Remedy == driftplan.RemedyReapply })
 	if err != nil || len(failing)+len(d.Unknown) == 0 {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // The drift of the cluster "drifted".
 var (
 	rolledBack   = driftplan.Difference{Where: "node n", What: "Talos v1.13.5 instead of v1.14.1", Remedy: driftplan.RemedyApply, Blocks: true}
-	byController = driftplan.Difference{Where: "Deployment web", What: "differs in spec.replicas", Remedy: driftplan.RemedyRestore, Tolerated: true}
+	byController = driftplan.Difference{Where: "Deployment web", What: "differs in spec.replicas", Remedy: driftplan.RemedyReapply, Tolerated: true}
 )
 
 func TestPlanAndApplyCompareWithTheCluster(t *testing.T) {

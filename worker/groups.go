@@ -186,7 +186,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 	}
 	out := activities.GroupState{Blocked: s.Blocked, Ending: s.Ending, Database: s.Database, APISilent: s.Database.Address != "" && s.APISilent()}
 	if s.Failure != nil {
-		out.Failure, out.Kind = s.Failure.Message, s.Failure.Kind
+		out.Failure, out.Kind, out.Machine = s.Failure.Message, s.Failure.Kind, s.Failure.Machine
 	}
 	if s.Paused != nil {
 		out.Paused, out.Removal = cmp.Or(s.Paused.Reason, "no reason given"), s.Paused.Removal

@@ -101,7 +101,7 @@ func (r runResult) outcome() source.RunOutcome {
 	out := source.RunOutcome{Message: r.Message}
 	switch {
 	case api.ApplyResult{Differences: r.Differences, Unknown: r.Unknown}.IsMet():
-	case slices.ContainsFunc(driftplan.Unmet(r.Differences), func(d driftplan.Difference) bool { return d.Blocks || d.Remedy == driftplan.RemedyRestore }):
+	case slices.ContainsFunc(driftplan.Unmet(r.Differences), func(d driftplan.Difference) bool { return d.Blocks || d.Remedy == driftplan.RemedyReapply }):
 		out.Kind = fault.Unsafe
 	default:
 		out.Kind = fault.Unavailable

@@ -162,7 +162,7 @@ func TestOutcomeOfAComparison(t *testing.T) {
 		"met":            {runResult{Differences: []driftplan.Difference{{Tolerated: true}}}, ""},
 		"silence":        {runResult{Unknown: []string{"the cloud: no answer"}}, fault.Unavailable},
 		"no capacity":    {runResult{Differences: []driftplan.Difference{{Where: "group a"}}}, fault.Unavailable},
-		"object deleted": {runResult{Differences: []driftplan.Difference{{Where: "ConfigMap a", Remedy: driftplan.RemedyRestore}}}, fault.Unsafe},
+		"object deleted": {runResult{Differences: []driftplan.Difference{{Where: "ConfigMap a", Remedy: driftplan.RemedyReapply}}}, fault.Unsafe},
 		"a skipped node": {runResult{Differences: []driftplan.Difference{{Where: "node a", Blocks: true}}}, fault.Unsafe},
 	} {
 		if got := tc.result.outcome().Kind; got != tc.want {

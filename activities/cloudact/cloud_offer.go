@@ -18,7 +18,7 @@ func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, surv
 	if err != nil {
 		return nil, err
 	}
-	out := &wire.Offer{Flavors: flavors, Versions: rules, Survey: survey, NoRole: hasNoRole(ctx, p, true)}
+	out := &wire.Offer{Flavors: flavors, Versions: rules, Survey: survey}
 	_, out.Priced = p.(cloud.Priced)
 	return out, nil
 }

@@ -108,7 +108,7 @@ func (c *objectComparison) manifest(ctx context.Context, m cluster.Manifest) {
 	if err != nil {
 		c.unknown(name, err)
 	}
-	c.objects(name+", ", driftplan.Difference{Remedy: driftplan.RemedyRestore, Manifest: m.Name, Check: plan.CheckManifests}, changes)
+	c.objects(name+", ", driftplan.Difference{Remedy: driftplan.RemedyReapply, Manifest: m.Name, Check: plan.CheckManifests}, changes)
 }
 
 // addon is manifest for the release of an addon.
@@ -121,7 +121,7 @@ func (c *objectComparison) addon(ctx context.Context, a cluster.Addon) {
 	if err != nil {
 		c.unknown("addon "+a.Name, err)
 	}
-	c.objects("addon "+a.Name+", ", driftplan.Difference{Remedy: driftplan.RemedyRestore, Check: plan.CheckAddons}, changes)
+	c.objects("addon "+a.Name+", ", driftplan.Difference{Remedy: driftplan.RemedyReapply, Check: plan.CheckAddons}, changes)
 }
 
 // objects adds the objects that would be created or changed. Controllers set fields, and delete Jobs and Pods that have ended.
@@ -153,7 +153,7 @@ func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 	case fault.Is(err, fault.NotFound) && fault.ReasonOf(err) == fault.NotIssued:
 		c.add(driftplan.Difference{
 			Where: "Secret " + s.Namespace + "/" + s.Name, What: "is outdated: " + fault.MessageOf(err),
-			Remedy: driftplan.RemedyRestore, Check: plan.CheckSecrets,
+			Remedy: driftplan.RemedyReapply, Check: plan.CheckSecrets,
 		})
 		return
 	case err == nil:
@@ -170,7 +170,7 @@ func (c *objectComparison) secret(ctx context.Context, s cluster.KubeSecret) {
 		return
 	}
 	for _, o := range changes {
-		d := driftplan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: driftplan.RemedyRestore, Check: plan.CheckSecrets}
+		d := driftplan.Difference{Where: "Secret " + s.Namespace + "/" + s.Name, What: "is missing", Remedy: driftplan.RemedyReapply, Check: plan.CheckSecrets}
 		if o.Change == cluster.ChangeChanged {
 			d.What, d.Tolerated = "has another value of "+s.Key, true
 		}

@@ -65,7 +65,7 @@ type CheckUpgradeInput struct {
 	Stages   []upgradeplan.Stage         `json:"legs"`
 	Last     wire.PinnedStage            `json:"last"` // the last of Stages
 	Strategy upgradeplan.UpgradeStrategy `json:"strategy"`
-	// Drained are the names of the nodes that the stages drain. Older releases send nil, which means all.
+	// Drained are the names of the nodes that the stages drain. Nil means all.
 	Drained []string `json:"drained,omitzero"`
 	// Grows means that the upgrade first adds control planes, so that there are at least three.
 	Grows bool `json:"grows,omitempty"`

@@ -71,8 +71,8 @@ func noteLabelled(status *gitops.SourceStatus, before []gitops.FollowedCluster) 
 	}
 }
 
-// restoreLabels labels a cluster that was created or recovered after its file was read. It removes none: older workers drop the labels
-// from the status.
+// restoreLabels labels a cluster that was created or recovered after its file was read. It removes none: a stored status
+// may lack them.
 func restoreLabels(ctx context.Context, f *follower) (err error) {
 	if len(f.c.Labels) == 0 || !f.owns() || maps.Equal(f.rec.Labels, f.c.Labels) {
 		return nil

@@ -253,7 +253,6 @@ func (s *Sweeps) renew(ctx context.Context, ref cluster.Ref) error {
 			return err
 		}
 	}
-	// Clusters that an older Ichor made have no schedule of backups.
 	every, err := s.ensureBackups(ctx, ref, last)
 	if err == nil {
 		s.renewed.Store(ref.UID, every)

@@ -98,7 +98,7 @@ func (a *Talos) PullComponentImages(ctx context.Context, in PullComponentsInput)
 type InstallInput struct {
 	activities.NodeWorkInput
 	Image string `json:"image"`
-	// BootID is empty in the runs of an older Ichor, which do not read the result.
+	// BootID is empty if the node has not told it.
 	BootID string `json:"bootID,omitempty"`
 }
 

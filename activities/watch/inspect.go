@@ -47,7 +47,7 @@ type InspectGroupResult struct {
 	Unknown []cloud.Machine `json:"unknown,omitempty"`
 	// Observed are the smallest resources of the group's ready nodes.
 	Observed *Observed `json:"observed,omitempty"`
-	// Flavor is that of the Models. Workers of older releases leave it empty.
+	// Flavor is that of the Models.
 	Flavor string `json:"flavor,omitempty"`
 }
 

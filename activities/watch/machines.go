@@ -88,7 +88,7 @@ type WatchGroupResult struct {
 type Observed struct {
 	Capacity    cluster.NodeResources `json:"capacity"`
 	Allocatable cluster.NodeResources `json:"allocatable"`
-	// Basis is that of the Models. Workers of older releases count all nodes, and leave it empty.
+	// Basis is that of the Models.
 	Basis string `json:"basis,omitempty"`
 }
 

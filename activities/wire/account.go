@@ -25,11 +25,11 @@ type CheckAccountResult struct {
 	Account string `json:"account"`
 	// Lacks are in the order of the spec's fields, empty when the cluster can be made.
 	Lacks []cloud.AccountProblem `json:"lacks,omitempty"`
-	// Warnings are problems that do not prevent the creation. Workers of earlier releases send none.
+	// Warnings are problems that do not prevent the creation.
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// At is the time on the worker's clock.
 	At time.Time `json:"at"`
-	// Workflows are types that workers of earlier releases lack and this one has. The workflow adds them.
+	// Workflows are for the programs of 0.8.0, which start only the types that they find here. The workflow adds them.
 	Workflows []string `json:"workflows,omitempty"`
 	// Offer and Prices are set on request.
 	Offer  *Offer `json:"offer,omitempty"`
@@ -44,8 +44,6 @@ type Offer struct {
 	Survey *cloud.Offer `json:"survey,omitempty"`
 	// Priced says that the cloud has a price list.
 	Priced bool `json:"priced,omitempty"`
-	// NoRole says that machines need a role in this cloud, and that the worker's settings name none that exists.
-	NoRole bool `json:"noRole,omitempty"`
 }
 
 // Prices are list prices. They are empty for a cloud whose API has none.

@@ -54,7 +54,7 @@ func (e *fakeGroup) grow(cause string, n int, at time.Time) {
 		m := api.GroupMember{Instance: "ichor://demo/" + e.facts.Group + "/" + cause + "-" + fmt.Sprint(i), Accepted: at}
 		m.ID, m.Name, m.Group, m.Phase = id, "demo-"+e.facts.Group+"-"+id, e.facts.Group, api.MemberWanted
 		if e.counted() >= e.facts.Max {
-			m.Phase, m.Failure = api.MemberFailed, &api.Failure{Kind: fault.Quota, Message: "beyond max of the group"}
+			m.Phase, m.Failure = api.MemberFailed, &api.Failure{Kind: fault.Quota, Reason: fault.BeyondMax, Message: "beyond max of the group"}
 		}
 		e.members = append(e.members, m)
 	}

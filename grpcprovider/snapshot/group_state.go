@@ -179,7 +179,7 @@ func (v *groupState) increase(cause string, n int, origin api.Origin, at time.Ti
 		m.Group, m.Role, m.Phase, m.Since = v.facts.Group, v.facts.Role, api.MemberWanted, at
 		if target+i >= v.facts.Max {
 			m.Phase = api.MemberFailed
-			m.Failure = &api.Failure{Kind: fault.Quota, Reason: fault.BeyondMax, Message: fmt.Sprintf("%s %d", beyondMax, v.facts.Max)}
+			m.Failure = &api.Failure{Kind: fault.Quota, Reason: fault.BeyondMax, Message: fmt.Sprintf("beyond max %d", v.facts.Max)}
 		}
 		v.add(m)
 	}
@@ -342,31 +342,6 @@ func ids(m api.GroupMember) []string {
 		}
 	}
 	return append(out, m.Aliases...)
-}
-
-// beyondMax begins the message of members that exceed the group's max.
-const beyondMax = "beyond max"
-
-// reasonOf is the reason of a member's failure.
-func reasonOf(f api.Failure) fault.Reason {
-	if f.Reason != "" {
-		return f.Reason
-	}
-	return reasonOfOldText(f)
-}
-
-// reasonOfOldText finds the reason of a failure in its message.
-//
-// Older text: workers that do not know Failure.Reason (f8892d5 and its successors) send
-// none, nor does a group that has kept such a failure since.
-func reasonOfOldText(f api.Failure) fault.Reason {
-	switch text := strings.ToLower(f.Message); {
-	case strings.Contains(text, beyondMax):
-		return fault.BeyondMax
-	case (f.Kind == fault.Invalid || f.Kind == fault.NotFound) && strings.Contains(text, "image"):
-		return fault.ImageMissing
-	}
-	return fault.OtherReason
 }
 
 // isUnnamed reports whether only the number of a member is known, from the memo, and not its

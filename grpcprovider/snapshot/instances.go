@@ -112,23 +112,22 @@ const (
 
 // errorOf returns the failure of a member in the autoscaler's classes.
 func errorOf(m api.GroupMember) *provider.InstanceError {
-	f := api.Failure{Kind: fault.Internal, Reason: fault.OtherReason, Message: m.Note}
+	f := api.Failure{Kind: fault.Internal, Message: m.Note}
 	if m.Failure != nil {
 		f = *m.Failure
 	}
 	if f.Message == "" {
 		f.Message = "the machine could not be created"
 	}
-	reason := reasonOf(f)
 	e := &provider.InstanceError{Class: provider.Other, Code: strings.ToLower(string(f.Kind)), Message: f.Message}
 	switch {
-	case reason == fault.BeyondMax:
+	case f.Reason == fault.BeyondMax:
 		e.Code = codeBeyondMax
 	case f.Kind == fault.Quota, f.Kind == fault.Capacity:
 		e.Class = provider.OutOfResources
 	case f.Kind == fault.NotYet:
 		e.Code = codeNotJoined
-	case reason == fault.ImageMissing:
+	case f.Reason == fault.ImageMissing:
 		e.Code = codeImageMissing
 	case f.Kind == "":
 		e.Code = strings.ToLower(string(fault.Internal))

@@ -11,8 +11,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// The code follows from the reason and not from the message. Only failures of older workers, which have
-// no reason, are recognised by their text.
+// The code follows from the reason and not from the message.
 func TestCodesOfFailures(t *testing.T) {
 	for _, tc := range []struct {
 		failure api.Failure
@@ -23,8 +22,6 @@ func TestCodesOfFailures(t *testing.T) {
 		{api.Failure{Kind: fault.Quota, Reason: fault.OtherReason, Message: "beyond max of the account"}, provider.OutOfResources, "quota"},
 		{api.Failure{Kind: fault.Invalid, Reason: fault.ImageMissing, Message: "ami-1 was withdrawn"}, provider.Other, "image-missing"},
 		{api.Failure{Kind: fault.Invalid, Reason: fault.OtherReason, Message: "create server demo-images-a1b2c: no such flavor"}, provider.Other, "invalid"},
-		{api.Failure{Kind: fault.Quota, Message: "beyond max: the group has at most 5 machines"}, provider.Other, "beyond-max"},
-		{api.Failure{Kind: fault.Invalid, Message: "create server demo-worker-a1b2c: Image not found."}, provider.Other, "image-missing"},
 		{api.Failure{Kind: fault.Invalid, Message: "no such flavor"}, provider.Other, "invalid"},
 	} {
 		if e := errorOf(api.GroupMember{Failure: &tc.failure}); e.Class != tc.class || e.Code != tc.code {

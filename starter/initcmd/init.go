@@ -16,7 +16,6 @@ import (
 	"github.com/ichor-project/ichor/internal/base/fault"
 	"github.com/ichor-project/ichor/internal/base/phrase"
 	"github.com/ichor-project/ichor/internal/base/remedy"
-	"github.com/ichor-project/ichor/internal/cloud"
 	"github.com/ichor-project/ichor/internal/model/catalog"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
@@ -272,11 +271,6 @@ func (s *setup) reviewAccount(ctx context.Context, spec cluster.Spec, out *initR
 	r := plancmd.SpecReview{Warnings: out.Warnings}
 	answer, err := s.worker(ctx, api.CheckAccountInput{Name: s.name, Spec: spec})
 	r.AddAccount(spec, answer, err)
-	role := cloud.MissingRole()
-	if s.offer.NoRole && !slices.ContainsFunc(answer.Lacks, func(p cloud.AccountProblem) bool { return p.Field == role.Field }) &&
-		!slices.ContainsFunc(answer.Warnings, func(w plan.Refusal) bool { return w.Field == role.Field }) {
-		r.Lacks = append(r.Lacks, role) // workers of earlier releases have it only in the offer
-	}
 	out.Warnings, out.Refused = r.Warnings, !out.Exists && plancmd.MissingError(r.Lacks) != nil
 	warn := func(field, reason string) {
 		out.Warnings = append(out.Warnings, plan.Refusal{Field: field, Reason: reason})

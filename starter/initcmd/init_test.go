@@ -372,12 +372,9 @@ func TestInitNeedsAnOffer(t *testing.T) {
 }
 
 func TestInitWarnsOfWhatApplyWouldLack(t *testing.T) {
-	r := initTrial{env: map[string]string{"AWS_REGION": "eu-west-1"}, edit: func(in api.CheckAccountInput, out *api.CheckAccountResult) error {
-		if in.Offer {
-			out.Offer.NoRole = true
-		}
+	r := initTrial{env: map[string]string{"AWS_REGION": "eu-west-1"}, edit: func(_ api.CheckAccountInput, out *api.CheckAccountResult) error {
 		out.Prices.Flavors, out.Prices.Error = map[string]cloud.Price{"t3.medium": {Hourly: 1, Currency: "USD"}}, "access denied"
-		out.Lacks = []cloud.AccountProblem{{Field: "spec.controlPlane", Problem: "5 vCPUs are left", Remedy: "request more"}}
+		out.Lacks = []cloud.AccountProblem{{Field: "spec.controlPlane", Problem: "5 vCPUs are left", Remedy: "request more"}, cloud.MissingRole()}
 		return nil
 	}}
 	r.specs.Record = func(context.Context, string) (cluster.Record, error) {
@@ -401,7 +398,6 @@ func TestInitRecommendsApplyOnlyIfItWouldCreateTheCluster(t *testing.T) {
 	const apply, doctor = "Create the cluster with: ichor apply -f shop.yaml\n", "ichor doctor -f shop.yaml\n"
 	for name, tc := range map[string]struct {
 		lacks    []cloud.AccountProblem
-		noRole   bool
 		err      error
 		next     string
 		warnings int
@@ -411,13 +407,11 @@ func TestInitRecommendsApplyOnlyIfItWouldCreateTheCluster(t *testing.T) {
 		"not checked":         {err: &report.RunError{Kind: fault.Unavailable}, next: apply, warnings: 1},
 		"missing now":         {lacks: []cloud.AccountProblem{{Problem: "quota"}}, next: doctor, warnings: 1},
 		"refused credentials": {err: &report.RunError{Kind: fault.Unauthorized}, next: doctor, warnings: 1},
-		"no role":             {noRole: true, lacks: []cloud.AccountProblem{cloud.MissingRole()}, next: doctor, warnings: 1},
-		"an older worker":     {noRole: true, next: doctor, warnings: 1},
+		"no role":             {lacks: []cloud.AccountProblem{cloud.MissingRole()}, next: doctor, warnings: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := initTrial{edit: func(in api.CheckAccountInput, out *api.CheckAccountResult) error {
 				if in.Offer {
-					out.Offer.NoRole = tc.noRole
 					return nil
 				}
 				out.Lacks = tc.lacks

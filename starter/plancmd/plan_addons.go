@@ -107,7 +107,7 @@ func (p *Plan) takeDryRun(r api.UpgradeResult) {
 	}
 	for _, f := range d.Failing {
 		field := "addon " + f.Addon
-		if !slices.ContainsFunc(slices.Concat(d.Refused, d.Doubts), func(r plan.Refusal) bool { return r.Field == field }) { // an earlier worker has neither
+		if !slices.ContainsFunc(slices.Concat(d.Refused, d.Doubts), func(r plan.Refusal) bool { return r.Field == field }) { // their size is limited
 			p.Warnings = append(p.Warnings, plan.Refusal{Field: field, Reason: "it would fail: " + f.Problem})
 		}
 	}

@@ -149,7 +149,7 @@ func printDrift(out io.Writer, found []driftplan.Difference) {
 		if isCorrected(d) {
 			corrected = append(corrected, plan.Refusal{Field: d.Where, Reason: d.What})
 		} else {
-			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + string(driftplan.CurrentAdvice(d.Remedy))})
+			others = append(others, plan.Refusal{Field: d.Where, Reason: d.What + " → " + string(d.Remedy)})
 		}
 	}
 	show.PrintRefusals(out, "Drift that apply corrects", corrected)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/phrase"
-	"github.com/ichor-project/ichor/internal/model/plan/driftplan"
 	"github.com/ichor-project/ichor/internal/service/ops"
 )
 
@@ -55,7 +54,7 @@ func PrintDriftFound(out io.Writer, d ops.Drift) error {
 		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 		fmt.Fprintln(w, "WHERE\tDIFFERENCE\tREMEDY")
 		for _, x := range d.Differences {
-			fmt.Fprintf(w, "%s\t%s\t%s\n", phrase.Printable(x.Where), phrase.Printable(x.What), phrase.Printable(string(driftplan.CurrentAdvice(x.Remedy))))
+			fmt.Fprintf(w, "%s\t%s\t%s\n", phrase.Printable(x.Where), phrase.Printable(x.What), phrase.Printable(string(x.Remedy)))
 		}
 		if err := w.Flush(); err != nil {
 			return err

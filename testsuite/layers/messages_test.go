@@ -23,7 +23,7 @@ var (
 
 // TestNothingDecidesByMessage finds functions that decide by the text of a message, which may change at
 // any time. Functions whose comment has a paragraph "Vendor text:" may read messages of a vendor
-// without a code, those with "Older text:" messages of an older Ichor.
+// without a code.
 func TestNothingDecidesByMessage(t *testing.T) {
 	top := root(t)
 	for _, dir := range []string{"activities", "cmd", "grpcprovider", "internal", "starter", "worker", "workflows"} {
@@ -77,7 +77,7 @@ func vendor(err error) bool { return strings.Contains(err.Error(), "x") }
 func decisions(f *ast.File) (out []token.Pos) {
 	for _, d := range f.Decls {
 		fn, ok := d.(*ast.FuncDecl)
-		if !ok || fn.Body == nil || strings.Contains(fn.Doc.Text(), "\nVendor text: ") || strings.Contains(fn.Doc.Text(), "\nOlder text: ") {
+		if !ok || fn.Body == nil || strings.Contains(fn.Doc.Text(), "\nVendor text: ") {
 			continue
 		}
 		known := textsIn(fn.Body)

@@ -189,7 +189,7 @@ func (s *initial) correctsDrift(text string) plan.Check {
 	if i < 0 {
 		s.t.Fatalf("the drift is %v, want %q", found, text)
 	}
-	advice := string(driftplan.CurrentAdvice(found[i].Remedy))
+	advice := string(found[i].Remedy)
 	if _, command, ok := strings.Cut(advice, "ichor "); ok {
 		s.exits(0, strings.Replace(command, "apply -f "+remedy.File, applyInitial, 1))
 	} else {

@@ -122,5 +122,5 @@ type ApplyResult struct {
 	Unknown     []string               `json:"unknown,omitempty"`
 }
 
-// IsMet reports whether the cluster was seen to be as its spec says. Runs of earlier releases have not looked, and count as met.
+// IsMet reports whether the cluster was seen to be as its spec says.
 func (r ApplyResult) IsMet() bool { return len(driftplan.Unmet(r.Differences))+len(r.Unknown) == 0 }

@@ -265,8 +265,7 @@ func (m MemberStatus) Counted() bool { return !m.Leaving() && !m.Surge && !m.Kep
 // Failure is an error as operators see it, with the kind that decides how it is handled.
 type Failure struct {
 	Kind fault.Kind `json:"kind"`
-	// Reason distinguishes failures of one kind. Failures of members always have one, unless an
-	// older worker wrote them.
+	// Reason distinguishes failures of one kind. Failures of members always have one.
 	Reason  fault.Reason `json:"reason,omitempty"`
 	Message string       `json:"message"`
 	// Remedy is the first remedy that Message advises, if it advises one.

@@ -215,7 +215,7 @@ func EtcdNotices(name string, problems []cluster.EtcdProblem) []cluster.Notice {
 		out = append(out, cluster.Notice{
 			ID: "alarm " + p.Alarm, Type: cluster.NoticeEtcdAlarm, What: "etcd has raised an alarm: " + p.Alarm,
 			Means: "While an alarm is raised, etcd rejects writes.",
-			Do:    cmp.Or(remedy.Remedy(p.Advice), "resolve its cause, then clear it; for NOSPACE: "+remedy.FreeEtcdSpace()),
+			Do:    remedy.Remedy(p.Advice),
 		})
 	}
 	return out

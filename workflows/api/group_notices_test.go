@@ -63,10 +63,11 @@ func TestGroupNotices(t *testing.T) {
 			"LeaderMissing: kube-scheduler has no leader → the logs of its pods in kube-system have the cause; " +
 				"if that is a config patch, correct it, and commit it or run: ichor apply -f FILE",
 		}},
-		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE"}} }, []string{
+		"etcd": {cluster.RoleControlPlane, func(s *GroupStatus) {
+			s.Etcd = []cluster.EtcdProblem{{Node: "demo-2"}, {Alarm: "NOSPACE", Advice: "free space"}}
+		}, []string{
 			"EtcdMemberMissing: control plane demo-2 is not a member of etcd → ichor replace demo demo-2",
-			"EtcdAlarm: etcd has raised an alarm: NOSPACE → resolve its cause, then clear it; for NOSPACE: " +
-				"talosctl -n NODE etcd defrag && talosctl -n NODE etcd alarm disarm",
+			"EtcdAlarm: etcd has raised an alarm: NOSPACE → free space",
 		}},
 		"the Kubernetes API is silent": {cluster.RoleControlPlane, func(s *GroupStatus) { s.Silent = since }, []string{
 			"KubernetesSilent: the Kubernetes API is unreachable → ichor status demo",

@@ -10,6 +10,10 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
+// TypePlanCluster says what an upgrade would do. It changes nothing and takes no lock, so it runs under any
+// workflow id but that of the lock.
+const TypePlanCluster = "PlanCluster"
+
 // Names of what upgrades clusters.
 const (
 	TypeRollingUpgrade = "RollingUpgrade"

@@ -43,7 +43,7 @@ func (d *Deeds) Note(deed Deed, machine string) {
 	}
 }
 
-// Tally counts each changed machine once, by the most that has happened to it. Those of an older release's run count as upgraded.
+// Tally counts each changed machine once, by the most that has happened to it.
 func (s *UpgradeState) Tally() map[Deed]int {
 	added, removed := len(s.Did[DidAdd]), len(s.Did[DidRemove])
 	out := map[Deed]int{DidAdd: max(added-removed, 0), DidRemove: max(removed-added, 0), DidReplace: min(added, removed)}

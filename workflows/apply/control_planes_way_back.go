@@ -13,7 +13,7 @@ import (
 const stepRemoveFailed = "remove failed control planes"
 
 // curesFirst reports whether the stages of a way back come before more control planes, which would get the recorded config that
-// has broken the others. Older histories have no way back, so it needs no version marker.
+// has broken the others.
 func (m *membership) curesFirst() bool {
 	return len(m.course.Plan.Stages) > 0 && m.stages.HasBrokenControlPlane()
 }

@@ -53,7 +53,6 @@ type database struct {
 	found datastore.Comparison
 }
 
-// isUsed needs no version gate: no run of an older release has such a cluster.
 func (d *database) isUsed(workflow.Context) bool { return d.cluster.Resolved.Spec.HasDatabase() }
 
 func (d *database) input() datastore.DatabaseInput {

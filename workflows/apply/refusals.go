@@ -15,7 +15,7 @@ import (
 )
 
 // wayBack returns how the planned change takes back an earlier one. A change of versions is none: only a healthy cluster gets newer
-// ones, and only the answers of all nodes withdraw one. Older histories have no way back, so it needs no version marker.
+// ones, and only the answers of all nodes withdraw one.
 func (p *planner) wayBack() upgradeplan.WayBack {
 	recorded, wanted := p.cluster.Resolved.Record.Pinned.TalosVersion, p.cluster.Resolved.Pinned.TalosVersion
 	if len(p.course.Plan.Stages) == 0 || p.course.Plan.RaisesVersions() || plan.Newer(recorded, wanted) {

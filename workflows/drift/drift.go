@@ -70,7 +70,7 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 	c.out.Groups = c.AnsweredGroups
 	c.groups()
 	compares := []func(workflow.Context) part{c.cloud, c.nodes, c.objects}
-	if rec.Spec.HasDatabase() { // no run of an older release has such a cluster
+	if rec.Spec.HasDatabase() {
 		compares = append(compares, c.database)
 	}
 	parts := make([]part, len(compares))

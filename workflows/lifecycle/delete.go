@@ -84,7 +84,7 @@ func (d *deletion) run(ctx workflow.Context, list, remove, end []runbook.Phase) 
 	if err := d.Sequential(ctx, list); err != nil {
 		return err
 	}
-	if d.record.Replica.Generation > 0 && !d.rollsBack { // no run of an older release has such a cluster
+	if d.record.Replica.Generation > 0 && !d.rollsBack {
 		if err := d.Step(ctx, runbook.StepCloseReplica, d.closeReplica); err != nil {
 			return err
 		}

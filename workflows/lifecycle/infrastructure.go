@@ -72,8 +72,8 @@ func (p infrastructure) recordEndpoint(ctx workflow.Context) (err error) {
 	return p.save(ctx, activities.RecordChange{Endpoint: p.result.Endpoint})
 }
 
-// canBegin reports whether the resources exist that a step needs. Where no step of a plan says what it needs, as in
-// recorded plans of earlier releases, each needs all before it.
+// canBegin reports whether the resources exist that a step needs. Where no step of a plan says what it needs,
+// each needs all before it.
 func canBegin(steps []cloud.Step, i int, made [][]cloud.Resource) bool {
 	inOrder := !slices.ContainsFunc(steps, func(s cloud.Step) bool { return len(s.Needs) > 0 })
 	for n := range i {

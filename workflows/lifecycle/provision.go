@@ -321,6 +321,9 @@ func CheckAccount(ctx workflow.Context, in api.CheckAccountInput) (api.CheckAcco
 	if err != nil {
 		return out, runbook.Fail(runbook.KindOf(err), "%s", runbook.Cause(err))
 	}
-	out.Workflows = api.LaterTypes
+	out.Workflows = []string{
+		api.TypeApplyCluster, api.TypePlanCluster, api.TypeCheckDrift, api.TypeFollowSource, api.TypeSendNotices, api.TypeBackupCluster,
+		api.TypeRecoverCluster, api.TypeRotateSecrets, api.TypeReleaseCluster, api.TypeImportCluster, api.TypeFollowSource + "/waves",
+	}
 	return out, nil
 }

@@ -36,18 +36,12 @@ func newMemberList(in api.GroupInput, seed string) memberList {
 	if in.State != nil {
 		state = *in.State
 		for _, m := range state.Members {
-			m.Tried = m.Tried || triedOldText(m)
+			m.Tried = m.Tried || m.Phase == api.MemberCreating && m.Note != "" // the replay of 0.8.0 depends on it
 		}
 	}
 	in.State = nil
 	return memberList{in: in, state: state, dirty: true, fullReportDue: true, inProgress: map[string]bool{}}
 }
-
-// triedOldText is Tried for a member whose state has no such field. In such a state only creates that
-// have failed have a note.
-//
-// Older text: runs of f8892d5 and its successors that continue as new on this code.
-func triedOldText(m *api.Member) bool { return m.Phase == api.MemberCreating && m.Note != "" }
 
 // addMember appends a member without a machine and gives it a new id and the lowest free slot.
 func (l *memberList) addMember(now time.Time, member api.GroupMember) *api.Member {

@@ -32,7 +32,7 @@ func MonitorNodes(ctx workflow.Context, in wire.Monitor) (none struct{}, err err
 		return none, nil
 	case err == nil, lost && timeout.HasLastHeartbeatDetails() && timeout.LastHeartbeatDetails(&last) == nil:
 		in = last
-	default: // a worker of an older release does not know the activity
+	default:
 		if err := runbook.Sleep(ctx, wire.DefaultTiming().Backoff, "try another worker"); err != nil {
 			return none, err
 		}

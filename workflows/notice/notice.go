@@ -111,7 +111,7 @@ func (s *sender) apply(u plan.NoticesUpdate) {
 	}
 }
 
-// findReceivers returns who gets the messages. Older workers have no answer while the store has none, and are asked again.
+// findReceivers returns who gets the messages.
 func (s *sender) findReceivers(ctx workflow.Context) (notify.FindReceiversResult, error) {
 	for {
 		out, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.ANotices.FindReceivers,

@@ -80,7 +80,7 @@ func (s *restoration) run(ctx workflow.Context, steps []runbook.Phase) error {
 	switch err := s.Sequential(ctx, steps[:1]); {
 	case err != nil:
 		return err
-	case s.Spec.HasReplica(): // no run of an older release has such a cluster
+	case s.Spec.HasReplica():
 		return (&replicaRestoration{kineRestoration: kineRestoration{restoration: s}}).run(ctx, steps[1:])
 	case s.Spec.HasDatabase():
 		return (&kineRestoration{restoration: s}).run(ctx, steps[1:])

@@ -9,8 +9,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// acceptFormerKeys lets the new control planes read a snapshot that is older than the encryption key in use. Records of clusters whose key was never
-// replaced have no former ones, so that older histories need no marker.
+// acceptFormerKeys lets the new control planes read a snapshot that is older than the encryption key in use.
 func (s *restoration) acceptFormerKeys(ctx workflow.Context) error {
 	if len(s.record.Former.Keys) == 0 || s.keepsObjects {
 		return nil

@@ -85,8 +85,8 @@ type Caller struct {
 	refused int
 }
 
-// Timing has the timeouts of the worker that started the workflow, and defaults for those that an older
-// worker did not pin.
+// Timing has the timeouts of the worker that started the workflow, and defaults for those that it lacks: a group passes
+// its input from run to run, so it may be from any release.
 func (d *Caller) Timing() wire.Timing {
 	t, defaults := d.CloudContext.Timing, wire.DefaultTiming()
 	if t == (wire.Timing{}) {

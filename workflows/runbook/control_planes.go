@@ -3,7 +3,6 @@ package runbook
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -98,17 +97,11 @@ func (c ControlPlanes) awaitReport(ctx workflow.Context, over func() bool) error
 
 // kindOfFailure is the kind of a member's failure in the report of the group.
 func (c ControlPlanes) kindOfFailure(name string) fault.Kind {
-	if f := c.Group(cluster.ControlPlaneGroup).Failure; f != nil && (f.Machine == name || f.Machine == "" && isOfOldText(*f, name)) {
+	if f := c.Group(cluster.ControlPlaneGroup).Failure; f != nil && f.Machine == name {
 		return f.Kind
 	}
 	return fault.Unavailable
 }
-
-// isOfOldText reports whether a failure without Machine is that of a member.
-//
-// Older text: groups whose worker does not know Failure.Machine (f8892d5 and its
-// successors) begin the message with the member's name.
-func isOfOldText(f api.Failure, name string) bool { return strings.HasPrefix(f.Message, name+": ") }
 
 // SyncEndpoint makes the cluster's load balancer forward to the members. People keep one of their own up
 // to date themselves.

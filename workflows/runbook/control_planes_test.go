@@ -8,8 +8,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// The field Machine says which member has failed. Only reports of older workers, which lack the field, are
-// decided by the message.
+// The field Machine says which member has failed.
 func TestKindOfFailure(t *testing.T) {
 	for _, tc := range []struct {
 		failure api.Failure
@@ -17,7 +16,6 @@ func TestKindOfFailure(t *testing.T) {
 	}{
 		{api.Failure{Kind: fault.Quota, Machine: "demo-cp-a", Message: "the account is full"}, fault.Quota},
 		{api.Failure{Kind: fault.Quota, Machine: "demo-cp-b", Message: "demo-cp-a: no"}, fault.Unavailable},
-		{api.Failure{Kind: fault.Quota, Message: "demo-cp-a: no"}, fault.Quota},
 		{api.Failure{Kind: fault.Quota, Message: "placement groups: no"}, fault.Unavailable},
 	} {
 		c := ControlPlanes{Runbook: &Runbook{Groups: map[string]*GroupView{cluster.ControlPlaneGroup: {Failure: &tc.failure}}}}

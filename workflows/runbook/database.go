@@ -6,7 +6,7 @@ import (
 	"github.com/ichor-project/ichor/activities/datastore"
 )
 
-// RequireDatabase fails while the Kubernetes API of a cluster with kine is down for its database. No run of an older release has such a cluster.
+// RequireDatabase fails while the Kubernetes API of a cluster with kine is down for its database.
 func RequireDatabase(ctx workflow.Context, l *Runbook) error {
 	if !l.Spec.HasDatabase() {
 		return nil

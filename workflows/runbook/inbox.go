@@ -39,7 +39,7 @@ func InboxOf(ctx workflow.Context) *Inbox {
 // Receiving lets a workflow fail before its first step if its input is not understood, and refuses all signals but those
 // named. A run that comes from a reset fails. Every workflow is registered with it.
 //
-// The refused signals of an earlier run are a second argument. Older workers ignore that, but not a new field of the input.
+// The refused signals of an earlier run are a second argument.
 func Receiving[In, Out any](run func(workflow.Context, In) (Out, error), signals ...string,
 ) func(workflow.Context, converter.RawValue, converter.RawValue) (Out, error) {
 	return receiving(run, func(ctx workflow.Context, _ In) error { return endOfReset(ctx) }, signals)

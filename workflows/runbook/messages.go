@@ -72,7 +72,7 @@ func (d *Caller) HandleResume(ctx workflow.Context) {
 func OnUpdate[In, Out any](ctx workflow.Context, name string, apply func(workflow.Context, In) (Out, error), validate func(workflow.Context, In) error) error {
 	inbox, waits := InboxOf(ctx), WaitsOf(ctx)
 	return workflow.SetUpdateHandlerWithOptions(ctx, name, func(ctx workflow.Context, payload, _ converter.RawValue) (Out, error) {
-		in, _ := api.Decode[In](payload, true) // it is accepted, perhaps by an older worker
+		in, _ := api.Decode[In](payload, true) // it is accepted
 		// The handler writes the page of the run, but the run does not wait for its calls.
 		return apply(InBackground(workflow.WithValue(workflow.WithValue(ctx, inboxKey{}, inbox), waitsKey{}, waits)), in)
 	}, workflow.UpdateHandlerOptions{Validator: func(ctx workflow.Context, payload, second converter.RawValue) error {

@@ -41,7 +41,7 @@ func viewOf(group string, s activities.GroupState) GroupView {
 		v.Paused = s.Paused
 	}
 	if s.Failure != "" {
-		v.Failure = &api.Failure{Kind: s.Kind, Message: s.Failure}
+		v.Failure = &api.Failure{Kind: s.Kind, Message: s.Failure, Machine: s.Machine}
 	}
 	for _, m := range s.Members {
 		v.Members = append(v.Members, api.MemberStatus{

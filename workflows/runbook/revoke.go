@@ -34,7 +34,7 @@ func renewTokens(ctx workflow.Context, l *Runbook) string {
 	return ""
 }
 
-// revokeAgain removes the secrets that rotations have revoked. Records of older releases have none, so that their histories need no marker.
+// revokeAgain removes the secrets that rotations have revoked.
 func revokeAgain(ctx workflow.Context, l *Runbook, revoked cluster.Revoked) string {
 	if revoked.IsZero() {
 		return ""

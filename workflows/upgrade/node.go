@@ -162,7 +162,7 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 }
 
 // activate waits until the node works with the config of out. If that needs a reboot, the node is drained first and the config
-// staged afterwards, so that a cancelled drain leaves none behind. Workers of older releases have staged it already.
+// staged afterwards, so that a cancelled drain leaves none behind.
 func (n *nodeUpgrade) activate(ctx workflow.Context, out talosact.ApplyConfigResult, want plan.Versions) (err error) {
 	n.note = "its config was applied"
 	if out.Staged || out.NeedsReboot {

@@ -201,12 +201,7 @@ func (s *Stages) resolve(ctx workflow.Context, stage upgradeplan.Stage, store bo
 		in.ImagesOf = last.Spec.Cloud.Pool
 		in.KeepsImages = stage.Kind != upgradeplan.StageTalos && (stage.To.Talos != last.Pinned.TalosVersion || stage.To.Schematic != last.Pinned.Schematic)
 	}
-	out, err := runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg, in)
-	if err == nil && stage.Record != (plan.Versions{}) && out.Record == nil {
-		err = runbook.Fail(fault.Unsafe, "a worker of an older release has rendered this stage, and would record the versions of nodes that lag behind; "+
-			"update all workers, then continue the upgrade")
-	}
-	return out, err
+	return runbook.Call(ctx, &s.Book.Caller, s.Book.Short("render configs for "+DescribeStage(stage)), runbook.AVersions.FreezeLeg, in)
 }
 
 // stageSpec is the spec during a stage. Config changes that do not come from versions have a stage

@@ -56,8 +56,7 @@ func (i *images) writeSnapshot(ctx context.Context, id, url string, gib int32) e
 			cancel(httpcall.DiskError(op, err))
 		case bytes.Equal(buffer, zero):
 		case index >= gib*(1<<30/blockSize):
-			cancel(fault.New(fault.Invalid, op, "the image is larger than its snapshot of %d GiB; "+
-				"if an older release of Ichor began this import, run the command again", gib))
+			cancel(fault.New(fault.Invalid, op, "the image is larger than its snapshot of %d GiB", gib))
 		default:
 			block := bytes.Clone(buffer)
 			written++

@@ -112,7 +112,7 @@ type EtcdProblem struct {
 	Node    string `json:"node,omitempty"`
 	Learner bool   `json:"learner,omitempty"`
 	Alarm   string `json:"alarm,omitempty"`
-	// Advice says what to do about the alarms. Older workers leave it empty.
+	// Advice says what to do about the alarms.
 	Advice string `json:"advice,omitempty"`
 }
 

@@ -41,7 +41,7 @@ func haltOrder(source, by, reason string) fleetOrder {
 		op: op, request: gitops.FleetRequest{Action: gitops.FleetPause, By: cmp.Or(by, "an operator"), Reason: strings.TrimSpace(reason)},
 		effect: func(after sourceview.FleetView) (string, error) {
 			if !after.Halt.Active() {
-				return "", fault.New(fault.Conflict, op, "it is not halted; somebody has resumed it, or a worker of an older release has dropped the request")
+				return "", fault.New(fault.Conflict, op, "it is not halted; somebody has resumed it")
 			}
 			return fmt.Sprintf("Source %s is halted: no change starts, and running upgrades pause after their current nodes. Continue with: %s",
 				source, remedy.FleetResume(source)), nil

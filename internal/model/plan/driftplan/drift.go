@@ -2,6 +2,7 @@
 package driftplan
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,10 +47,18 @@ type Difference struct {
 
 func (d Difference) String() string { return d.Where + ": " + d.What }
 
-// Remedies that several differences have in common. They are stored, and programs of all releases compare them.
+// UnmarshalJSON applies CurrentAdvice to the remedy.
+func (d *Difference) UnmarshalJSON(b []byte) error {
+	type plain Difference
+	err := json.Unmarshal(b, (*plain)(d))
+	d.Remedy = CurrentAdvice(d.Remedy)
+	return err
+}
+
+// Remedies that several differences have in common. They are stored, and programs compare them.
 var (
 	RemedyApply   = remedy.CorrectDrift(remedy.File)
-	RemedyRestore = RemedyApply + " --restore"
+	RemedyReapply = remedy.Reapply(remedy.File)
 )
 
 // Correctable returns the differences that a Git source may put right.
@@ -234,7 +243,7 @@ func isStartupTaint(key string) bool {
 		prefix == "startup-taint.cluster-autoscaler.kubernetes.io" || prefix == "ignore-taint.cluster-autoscaler.kubernetes.io"
 }
 
-// CurrentAdvice returns a text with the current flag in place of RemedyRestore.
+// CurrentAdvice returns a text with RemedyReapply in place of the removed flag that releases up to 0.8.0 have stored.
 func CurrentAdvice[T ~string](text T) T {
-	return T(strings.ReplaceAll(string(text), string(RemedyRestore), string(remedy.Reapply(remedy.File))))
+	return T(strings.ReplaceAll(string(text), string(RemedyApply)+" --restore", string(RemedyReapply)))
 }

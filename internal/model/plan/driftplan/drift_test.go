@@ -1,11 +1,13 @@
 package driftplan
 
 import (
+	"encoding/json"
 	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
@@ -137,7 +139,13 @@ func TestNewerNodesBlock(t *testing.T) {
 	if got := Correctable([]Difference{correctable, {Where: "b", Blocks: true}}); len(got) != 0 {
 		t.Errorf("%+v", got)
 	}
-	if RemedyApply != "ichor apply -f FILE" || RemedyRestore != "ichor apply -f FILE --restore" {
-		t.Error("released programs compare other texts")
+}
+
+func TestStoredRemediesAreRecognised(t *testing.T) {
+	for stored, want := range map[string]remedy.Remedy{"ichor apply -f FILE": RemedyApply, "ichor apply -f FILE --restore": RemedyReapply} {
+		var d Difference
+		if err := json.Unmarshal([]byte(`{"remedy": "`+stored+`"}`), &d); err != nil || d.Remedy != want {
+			t.Errorf("%s is read as %s, %v", stored, d.Remedy, err)
+		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 	ApproveNode  = "node"
 )
 
-// AcceptStage replaces "stage" in a strategy's approve by ApproveStage, which older workers know, too.
+// AcceptStage replaces "stage" in a strategy's approve by ApproveStage.
 func AcceptStage(s *UpgradeStrategy) {
 	if s.Approve == "stage" {
 		s.Approve = ApproveStage

@@ -41,7 +41,7 @@ func unmetProblems(ctx context.Context, t client.Client, name, runID string) ([]
 	var out []report.Problem
 	for _, d := range driftplan.Unmet(r.Differences) {
 		if !d.Watched {
-			out = append(out, report.Problem{What: "after the last apply: " + d.String(), Do: driftplan.CurrentAdvice(d.Remedy)})
+			out = append(out, report.Problem{What: "after the last apply: " + d.String(), Do: d.Remedy})
 		}
 	}
 	for _, u := range r.Unknown {

@@ -19,8 +19,8 @@ type Refusals struct {
 	Signals  []api.RefusedSignal `json:"signals"`
 }
 
-// addRefused adds the refusals of the running workflows that the status does not show otherwise. Most of them do not run, and
-// older workers do not know the query, so errors are left out.
+// addRefused adds the refusals of the running workflows that the status does not show otherwise. Most of them do not run,
+// so errors are left out.
 func (s *ClusterStatus) addRefused(ctx context.Context, t client.Client) {
 	all := []Refusals{{Workflow: cluster.RepairID(s.Cluster.Name)}, {Workflow: cluster.NoticesID(s.Cluster.Name)}}
 	if l := s.Lifecycle; l != nil && l.Running {

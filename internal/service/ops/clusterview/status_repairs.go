@@ -14,7 +14,7 @@ import (
 )
 
 // addRepairs adds to the notes of nodes that are not ready what happens to them. Without an answer they stay as they are:
-// RepairNodes runs only while a node is not ready, and its worker may be older.
+// RepairNodes runs only while a node is not ready.
 func (s *ClusterStatus) addRepairs(ctx context.Context, t client.Client) {
 	if s.misplaced.Has(cluster.RepairID(s.Cluster.Name)) || !slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
 		return slices.ContainsFunc(g.Members, func(m api.GroupMember) bool { return m.Degraded() })

@@ -107,7 +107,7 @@ func KindOf(err error) fault.Kind {
 	return ""
 }
 
-// StoredRemedy reads the remedy of a workflow's error; see fault.Details. Errors of older workers and of other programs have none.
+// StoredRemedy reads the remedy of a workflow's error; see fault.Details. Errors of other programs have none.
 func StoredRemedy(err *temporal.ApplicationError) remedy.Remedy {
 	var reason fault.Reason
 	var r remedy.Remedy
