@@ -33,6 +33,9 @@ func (a direct) withRun(ctx context.Context, name string, seen report.Seen) (cli
 	if err != nil {
 		return nil, nil, err
 	}
+	if l != nil && l.Running && l.Older { // it would see no request, not even a cancellation
+		return nil, nil, a.queue.Locked(ctx, t, name, l.RunID)
+	}
 	// The record is read second: a run of a later cluster begins after the earlier one is deleted.
 	return t, l, cmp.Or(a.checkUID(ctx, name, seen), checkSeenRun(seen, name, l))
 }

@@ -159,9 +159,6 @@ func (a operator) Cancel(ctx context.Context, r ClusterRequest) (out Cancellatio
 	if err != nil {
 		return out, err
 	}
-	if l != nil && l.Running && l.Older { // it would never see the cancellation
-		return out, a.queue.Locked(ctx, t, name, l.RunID)
-	}
 	work, unlisted := clusterview.CancelNodeWork(ctx, t, name, l, &out.Warned)
 	out.NodeWork = work
 	switch runs := l != nil && l.Running; {

@@ -45,6 +45,8 @@ type Stranded struct {
 	refused bool
 	// unbegun says that the history proves that the workflow has done nothing.
 	unbegun bool
+	// older says that no worker can replay the run.
+	older bool
 }
 
 // StrandedRuns are runs that would answer no query.
@@ -72,6 +74,9 @@ func (q *TaskQueue) StrandedOn(ctx context.Context, t client.Client, id string, 
 	s := &Stranded{ID: id, runID: info.GetExecution().GetRunId(), kind: info.GetType().GetName(), queue: info.GetTaskQueue()}
 	s.foreign = s.queue != q.Name()
 	s.start, s.terminate = q.Installation.StartWorker(s.queue), remedy.Terminate(q.Installation.TemporalCLI(), id)
+	if s.older, _ = api.IsOlderRun(ctx, t, info); s.older {
+		return s
+	}
 	idle := (own || s.foreign) && IsIdle(ctx, t, s.queue)
 	if !idle && d.GetPendingWorkflowTask().GetAttempt() <= 1 {
 		return nil
@@ -109,13 +114,21 @@ func beginningOf(ctx context.Context, t client.Client, id, runID string) beginni
 }
 
 // Misplaced reports whether a worker on the task queue of this command would not help.
-func (s *Stranded) Misplaced() bool { return s != nil && (s.foreign || s.refused) }
+func (s *Stranded) Misplaced() bool { return s != nil && (s.foreign || s.refused || s.older) }
 
-// Mistaken reports whether waiting for the run is useless: its task queue was mistyped. One that has begun had a worker, which may return.
-func (s *Stranded) Mistaken() bool { return s != nil && s.foreign && s.unbegun }
+// Mistaken reports whether waiting for the run is useless: it is older, or its task queue was mistyped. One that has begun there had a worker,
+// which may return.
+func (s *Stranded) Mistaken() bool { return s != nil && (s.foreign && s.unbegun || s.older) }
 
 // Problem says why the run waits, and what to do.
 func (s *Stranded) Problem() report.Problem {
+	if name := ClusterOfID(s.ID); s.older {
+		p := report.Problem{What: fmt.Sprintf("%s (workflow %s) %s", s.kind, s.ID, api.OlderRunText)}
+		if p.Do = "a worker ends it within minutes, unless its cluster has such an operation"; s.ID == cluster.LifecycleID(name) {
+			p.Do = "end it with: " + s.terminate + "; then see what is left to do: " + remedy.Status(name)
+		}
+		return p
+	}
 	what := fmt.Sprintf("%s (workflow %s) waits on task queue %s, where no worker runs", s.kind, s.ID, s.queue)
 	if s.refused {
 		what = fmt.Sprintf("%s (workflow %s) waits on task queue %s, whose workers cannot run it", s.kind, s.ID, s.queue)
