@@ -97,29 +97,21 @@ func run(ctx context.Context, what, out, prefix, programs string) (err error) {
 			return fmt.Errorf("%w\n%s", err, s.Tail(20))
 		}
 	}
-	return r.write(ctx, what, filepath.Join(root, out))
+	return r.write(ctx, filepath.Join(root, out))
 }
 
 // scenarios returns the scenarios of a choice.
 func (r *recorder) scenarios(what string) []func(context.Context) error {
 	return map[string][]func(context.Context) error{
 		"upgrade":    {r.upgrade},
-		whatPhases:   {r.phases},
 		"apply":      {r.apply},
 		"drift":      {r.drift},
 		"source":     {r.source},
-		whatFleet:    {r.batches, r.zonedWindow},
-		"elsewhere":  {r.zones},
 		"running":    {r.running},
 		"backups":    {r.backups},
-		"recover":    {r.recover},
 		"notices":    {r.notices},
 		whatNodes:    {r.nodes},
-		whatMax:      {r.beyondMax},
-		whatTypos:    {r.typos},
-		whatAhead:    {r.ahead},
 		whatUpdate:   {r.update},
-		whatSilent:   {r.silent},
 		whatLeave:    {r.leave, r.moveIn},
 		whatPool:     {r.pool},
 		whatLaunches: {r.launches},
@@ -131,12 +123,9 @@ func (r *recorder) scenarios(what string) []func(context.Context) error {
 	}[what]
 }
 
-// whatPhases writes into the folder of upgrade.
-const whatPhases = "phases"
-
 var whats = []string{
-	"addons", "apply", "drift", "upgrade", whatPhases, "repair", "rotate", "life", "elsewhere", "running", "backups", "recover", "source", "notices", whatNodes,
-	whatMax, whatTypos, whatAhead, whatUpdate, whatSilent, whatLeave, whatFleet, whatPool, whatLaunches, whatBadDays, whatStored,
+	"addons", "apply", "drift", "upgrade", "repair", "rotate", "life", "running", "backups", "source", "notices", whatNodes,
+	whatUpdate, whatLeave, whatPool, whatLaunches, whatBadDays, whatStored,
 }
 
 // scenarioSettings are the worker's settings that only one scenario has.
@@ -145,18 +134,10 @@ var scenarioSettings = map[string]map[string]string{
 	whatNodes:   {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s"},
 	whatBadDays: {"ICHOR_NODE_INTERVAL": "4s", "ICHOR_REPAIR_AFTER": "8s", "ICHOR_DRAIN_DEADLINE": "10s", "ICHOR_GROUP_HISTORY": "5000"},
 	// All requests in one run.
-	whatMax:      {"ICHOR_GROUP_HISTORY": "5000"},
 	whatPool:     {"ICHOR_GROUP_HISTORY": "5000"},
 	whatLaunches: {"ICHOR_GROUP_HISTORY": "5000"},
 	// Only the new worker wakes an idle group.
 	whatUpdate: {"ICHOR_RECONCILE_INTERVAL": "off"},
-	// Few watches, all in one run.
-	whatSilent: {"ICHOR_BOOT_DEADLINE": "6s", "ICHOR_GROUP_HISTORY": "5000"},
-}
-
-// owns reports whether a scenario records the histories of a name.
-func owns(what, file string) bool {
-	return strings.HasPrefix(file, phased) == (what == whatPhases) && strings.HasPrefix(file, silentPrefix) == (what == whatSilent)
 }
 
 // recorder runs the scenarios and collects the runs to write.

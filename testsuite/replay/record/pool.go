@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	enumspb "go.temporal.io/api/enums/v1"
+
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
@@ -68,5 +70,21 @@ func (r *runner) editing(file, old, text string) func(context.Context) error {
 			return fmt.Errorf("%s lacks %q", file, old)
 		}
 		return os.WriteFile(filepath.Join(r.dir, file), []byte(before+text+after), 0o600)
+	}
+}
+
+// savingWith is saving for a run that must have scheduled an activity. A recording without it would replay as well.
+func (r *recorder) savingWith(file, id, activity string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for it := r.temporal.GetWorkflowHistory(ctx, id, "", false, enumspb.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT); it.HasNext(); {
+			e, err := it.Next()
+			if err != nil {
+				return fmt.Errorf("history of %s: %w", id, err)
+			}
+			if e.GetActivityTaskScheduledEventAttributes().GetActivityType().GetName() == activity {
+				return r.keepRun(ctx, file, id)
+			}
+		}
+		return fmt.Errorf("%s has not scheduled %s", id, activity)
 	}
 }

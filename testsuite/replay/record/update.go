@@ -20,22 +20,25 @@ func (r *recorder) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g := fullGroup{r.runner, cluster.GroupID(updated, c.Spec.NodeGroups[0].Name)}
+	id := cluster.GroupID(updated, c.Spec.NodeGroups[0].Name)
 	return all(ctx,
 		func(ctx context.Context) error { return r.provision(ctx, codeOK, c) },
 		func(ctx context.Context) error {
-			return g.signal(ctx, api.SignalPause, api.ScaleRequest{Origin: api.OriginPerson, Reason: "an update"})
+			return r.temporal.SignalWorkflow(ctx, id, "", api.SignalPause, api.ScaleRequest{Origin: api.OriginPerson, Reason: "an update"})
 		},
-		r.saving("group-older", g.id),
+		func(ctx context.Context) error {
+			return r.groupIs(ctx, id, func(s api.GroupStatus) bool { return s.Paused != nil })
+		},
+		r.saving("group-older", id),
 		func(context.Context) error { return r.worker.Stop() },
 		func(ctx context.Context) error { r.Use(""); _, err := r.StartWorker(ctx); return err },
 		func(ctx context.Context) error {
-			return r.groupIs(ctx, g.id, func(s api.GroupStatus) bool {
-				d, err := r.temporal.DescribeWorkflowExecution(ctx, g.id, "")
+			return r.groupIs(ctx, id, func(s api.GroupStatus) bool {
+				d, err := r.temporal.DescribeWorkflowExecution(ctx, id, "")
 				return err == nil && !runbook.FollowsOlderRelease(d.GetWorkflowExecutionInfo().GetSearchAttributes()) && s.Paused != nil
 			})
 		},
-		r.saving("group-next", g.id),
+		r.saving("group-next", id),
 		r.deleting(updated),
 		r.saving("delete", cluster.LifecycleID(updated)),
 	)

@@ -15,9 +15,9 @@ import (
 	"github.com/ichor-project/ichor/testsuite/replay"
 )
 
-// write writes the histories into a folder and removes the earlier ones of the same scenarios. It refuses to write a
+// write writes the histories into a folder and removes the earlier ones. It refuses to write a
 // secret.
-func (r *recorder) write(ctx context.Context, what, dir string) error {
+func (r *recorder) write(ctx context.Context, dir string) error {
 	host, err := os.Hostname()
 	if err != nil {
 		return err
@@ -48,9 +48,6 @@ func (r *recorder) write(ctx context.Context, what, dir string) error {
 		return err
 	}
 	for _, f := range old {
-		if !owns(what, f.Name()) {
-			continue
-		}
 		if err := os.Remove(filepath.Join(dir, f.Name())); err != nil {
 			return err
 		}
