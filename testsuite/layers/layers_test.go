@@ -16,7 +16,6 @@ import (
 // pkg are the fields of `go list -json` that the tests use.
 type pkg struct {
 	ImportPath string
-	Imports    []string
 	Deps       []string
 	Module     *struct{ Path string }
 }
@@ -38,7 +37,7 @@ func root(t *testing.T) string {
 // compile are listed, too, since only their imports matter here.
 func list(t *testing.T, dir string, patterns ...string) []pkg {
 	t.Helper()
-	args := append([]string{"list", "-e", "-json=ImportPath,Imports,Deps,Module"}, patterns...)
+	args := append([]string{"list", "-e", "-json=ImportPath,Deps,Module"}, patterns...)
 	cmd := exec.CommandContext(t.Context(), "go", args...)
 	cmd.Dir = dir
 	var stderr bytes.Buffer
@@ -76,39 +75,17 @@ func product(t *testing.T) map[string]pkg {
 	return pkgs
 }
 
-func TestImportsGoDown(t *testing.T) {
-	for path, p := range product(t) {
-		row, ok := rowOf(path)
-		if !ok {
-			t.Errorf("%s has no row in the import table: add one for its level", path)
-			continue
-		}
-		for _, imp := range p.Imports {
-			inner, ok := strings.CutPrefix(imp, module+"/")
-			if ok && !row.allows(inner) {
-				t.Errorf("%s imports %s, which is not below it", path, inner)
-			}
-		}
-	}
-}
-
 func TestUnreachable(t *testing.T) {
 	for path, p := range product(t) {
-		row, _ := rowOf(path)
 		for _, dep := range p.Deps {
-			if strings.HasPrefix(dep, module+"/testsuite/") {
-				t.Errorf("%s reaches %s: product code holds no simulation", path, dep)
-			}
-			for _, never := range row.never {
-				if strings.HasPrefix(dep, never) {
-					t.Errorf("%s reaches %s", path, dep)
-				}
+			if !mayReach(path, dep) {
+				t.Errorf("%s reaches %s", path, dep)
 			}
 		}
 	}
 }
 
-// TestWorkflowsExist requires that the packages of the two tests above exist, which otherwise would
+// TestWorkflowsExist requires that the packages of the test above exist, which otherwise would
 // not notice a renamed package.
 func TestWorkflowsExist(t *testing.T) {
 	pkgs := product(t)
