@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.temporal.io/sdk/testsuite"
+	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/activities/notify"
@@ -147,9 +148,12 @@ func receivers() []receiver {
 
 // workflowNames notes the registered types of workflows.
 type workflowNames struct {
-	registered
+	worker.WorkflowRegistry
+	worker.ActivityRegistry
 	kinds []string
 }
+
+func (*workflowNames) RegisterActivity(any) {}
 
 func (w *workflowNames) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOptions) {
 	w.kinds = append(w.kinds, o.Name)

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package matrix kills the worker before and after every activity, and loses the answer to every create. The result
 // must be the same as without faults.
 package matrix

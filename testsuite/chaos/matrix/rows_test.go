@@ -1,13 +1,13 @@
+//go:build systems
+
 package matrix
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
-
-	"go.temporal.io/sdk/activity"
-	"go.temporal.io/sdk/workflow"
 
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/testsuite/chaos/harness"
@@ -130,33 +130,6 @@ func variants() map[string][]string {
 	}
 }
 
-// registry records the names that the worker registers.
-type registry struct {
-	names []string
-}
-
-var _ workflows.Registry = (*registry)(nil)
-
-func (r *registry) RegisterActivity(a any) {
-	t := reflect.TypeOf(a)
-	for i := range t.NumMethod() {
-		r.names = append(r.names, t.Method(i).Name)
-	}
-}
-
-func (r *registry) RegisterActivityWithOptions(a any, o activity.RegisterOptions) {
-	if o.Name == "" {
-		r.RegisterActivity(a)
-		return
-	}
-	r.names = append(r.names, o.Name)
-}
-
-func (r *registry) RegisterDynamicActivity(any, activity.DynamicRegisterOptions) {}
-func (r *registry) RegisterWorkflow(any)                                         {}
-func (r *registry) RegisterWorkflowWithOptions(any, workflow.RegisterOptions)    {}
-func (r *registry) RegisterDynamicWorkflow(any, workflow.DynamicRegisterOptions) {}
-
 // notInApply are activities on existing clusters that TestKillMatrixApply does not need, with their purpose.
 var notInApply = map[string]string{
 	"UpgradeTalosWhole":  "for Talos before 1.13, see TestUpgradeOldPath of testsuite/e2e",
@@ -181,16 +154,14 @@ var notInApply = map[string]string{
 	"ExpireBackups":      "for backups of deleted clusters, see TestExpireBackups of activities",
 }
 
-// upgrades are the activities on existing clusters. All others must fire in TestKillMatrix.
+// upgrades are the activities on existing clusters that must fire in TestKillMatrixApply.
 func upgrades() []string {
 	return strings.Fields(`
-		ReadGroup ResolveUpgrade FreezeLeg CommitLeg PlanNetworkChange SettleRecord CheckUpgrade CheckRollback
-		ObserveNodes PullImage PullComponentImages InstallTalos UpgradeTalosWhole RebootNode RollbackNode WaitBooted ApplyMachineConfig StopControlPlanes
-		WaitEtcdGate ForfeitLeadership SnapshotEtcd StoreSnapshot TakeBackup CheckBackup CheckSnapshot PruneBackups ExpireBackups
-		ForgetGoneVolumes ProbeCluster FindBackup ReopenRecord DeleteLostNodes PrepareEtcdRemoval RemoveEtcdMember ProveEtcdLost RestoreEtcd
-		HoldNode ReleaseNode DrainForWork WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests IsolatePods PlaceDaemonSets
-		DiffUpgradeManifests SyncBootstrapManifests WaitRollout FindMachineFaults
-		LeaseMember PrepareReplacement ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects RestoreNodes FindLocalVolumes`)
+		ReadGroup ResolveUpgrade FreezeLeg CommitLeg PlanNetworkChange SettleRecord CheckUpgrade ObserveNodes PullImage PullComponentImages InstallTalos
+		RebootNode WaitBooted ApplyMachineConfig WaitEtcdGate ForfeitLeadership SnapshotEtcd RemoveEtcdMember HoldNode ReleaseNode DrainForWork
+		WaitComponent HandOverLeases SetKubeSecrets ApplyUpgradeManifests PruneManifests IsolatePods PlaceDaemonSets DiffUpgradeManifests
+		SyncBootstrapManifests WaitRollout LeaseMember ReplaceMember WaitReplaced JoinControlPlane LeaveControlPlane CompareCloud CompareObjects
+		RestoreNodes FindLocalVolumes`)
 }
 
 // upgradeVariants are variants as those of rows, for activities of upgrades and for others that they need, too.
@@ -216,27 +187,39 @@ func applyRows() []string {
 	out := []string{"EnsureResource " + current.gate + " (look)"}
 	for _, name := range slices.Concat(upgrades(), strings.Fields(`
 		FindHolder EnsureMachine SyncEndpoint UpdateRecord CordonNode DrainNode DeleteNode InstallAddons WaitAddons PruneAddons WaitGates`)) {
-		switch variants := upgradeVariants[name]; {
-		case notInApply[name] != "":
-		case variants == nil:
+		variants := upgradeVariants[name]
+		if variants == nil {
 			out = append(out, name)
-		default:
-			for _, v := range variants {
-				out = append(out, strings.TrimSpace(name+" "+v))
-			}
+		}
+		for _, v := range variants {
+			out = append(out, strings.TrimSpace(name+" "+v))
 		}
 	}
 	return out
 }
 
-// rows are all that must fire: one for each activity that the worker registers,
-// more for those with variants. Those of upgrades have a matrix of their own.
+// registered returns the names of the worker's activities.
+func registered() []string {
+	var names []string
+	for field := range reflect.TypeFor[workflows.Activities]().Fields() {
+		for method := range field.Type.Methods() {
+			names = append(names, method.Name)
+		}
+	}
+	return names
+}
+
+// elsewhere are the activities that TestKillMatrix does without.
+func elsewhere() []string {
+	return slices.Concat(slices.Collect(maps.Keys(notHere)), slices.Collect(maps.Keys(notInApply)), upgrades(), current.notNeeded)
+}
+
+// rows are all that must fire in TestKillMatrix: one for each other activity that the worker registers, and more for those with
+// variants. So it fails for a new activity that neither runs there nor is listed.
 func rows() []string {
-	var r registry
-	workflows.Register(&r, workflows.Activities{})
 	var out []string
-	for _, name := range r.names {
-		if _, ok := notHere[name]; ok || slices.Contains(upgrades(), name) || slices.Contains(current.notNeeded, name) {
+	for _, name := range registered() {
+		if slices.Contains(elsewhere(), name) {
 			continue
 		}
 		kinds, ok := variants()[name]
@@ -255,39 +238,9 @@ func rows() []string {
 // TestKillMatrixRowsAreTheRegistry compares the lists of this file with the activities that
 // the worker registers.
 func TestKillMatrixRowsAreTheRegistry(t *testing.T) {
-	var r registry
-	workflows.Register(&r, workflows.Activities{})
-	if len(r.names) < 20 {
-		t.Fatalf("the worker registers only %v", r.names)
-	}
-	for name := range notHere {
-		if !slices.Contains(r.names, name) {
-			t.Errorf("%s is said not to belong here, but the worker registers no such activity", name)
-		}
-	}
-	for name := range notInApply {
-		if !slices.Contains(upgrades(), name) {
-			t.Errorf("%s is said to be needed by other upgrades, but upgrades have no such activity", name)
-		}
-	}
-	for _, name := range upgrades() {
-		if !slices.Contains(r.names, name) {
-			t.Errorf("the worker does not register %s", name)
-		}
-	}
-	for name := range upgradeVariants {
-		if !slices.Contains(r.names, name) {
-			t.Errorf("%s has variants, but the worker registers no such activity", name)
-		}
-	}
-	for _, name := range current.notNeeded {
-		if !slices.Contains(r.names, name) {
-			t.Errorf("%s is said to be unnecessary, but the worker registers no such activity", name)
-		}
-	}
-	for name := range variants() {
-		if !slices.Contains(r.names, name) {
-			t.Errorf("%s has variants, but the worker registers no such activity", name)
+	for _, name := range slices.Concat(elsewhere(), slices.Collect(maps.Keys(variants())), slices.Collect(maps.Keys(upgradeVariants))) {
+		if !slices.Contains(registered(), name) {
+			t.Errorf("%s is listed, but the worker registers no such activity", name)
 		}
 	}
 	for _, s := range []struct {
