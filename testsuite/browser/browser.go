@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package browser drives headless Chromium. A test fails for every error in the browser's console, which includes exceptions,
 // violations of a Content Security Policy and responses with an error status; for every dialog; and for every request to a
 // host that it has not named.

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package buttons presses the buttons of the Temporal UI on every type of workflow, in the middle of its run and after its end.
 package buttons
 
