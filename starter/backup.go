@@ -43,7 +43,7 @@ A manual backup is kept as long as the cluster exists, and then for spec.backup.
 
 func backUp(ctx context.Context, a *cli.App, name string) error {
 	via := a.Runs.Operations()
-	started, err := cli.Invoke(ctx, a.Terminal, via.Backup, ops.ClusterRequest{Cluster: name})
+	started, err := cli.Invoke(ctx, a.Terminal, via, ops.Backup, ops.ClusterRequest{Cluster: name})
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func listedBackups(here []cluster.StoredBackup, moved []backupfind.FormerStore) 
 }
 
 func listBackups(ctx context.Context, a *cli.App, name, from string) error {
-	l, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Backups, ops.BackupsQuery{Cluster: name, From: from})
+	l, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.ListBackups, ops.BackupsQuery{Cluster: name, From: from})
 	switch {
 	case err != nil:
 		return err

@@ -76,7 +76,7 @@ frees its name. Its machines and backups stay.`,
 // deleteCluster asks, follows the deletion, and prints what it has left.
 func deleteCluster(ctx context.Context, a *cli.App, r ops.DeleteRequest, yes bool) error {
 	name := r.Cluster
-	p, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().DescribeDeletion, r) // before the question, which may stay open for long
+	p, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.DescribeDeletion, r) // before the question, which may stay open for long
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func deleteCluster(ctx context.Context, a *cli.App, r ops.DeleteRequest, yes boo
 // removed all resources already.
 func followDeletion(ctx context.Context, rc *cli.RunControl, r ops.DeleteRequest) (run ops.Run, undone bool, err error) {
 	via := rc.Operations()
-	first, err := cli.Invoke(ctx, rc.UI, via.Delete, r)
+	first, err := cli.Invoke(ctx, rc.UI, via, ops.Delete, r)
 	if err != nil || !first.Stopping {
 		return first.Run, false, err
 	}
@@ -133,7 +133,7 @@ func followDeletion(ctx context.Context, rc *cli.RunControl, r ops.DeleteRequest
 		return run, false, err
 	}
 	r.Stopped = true
-	second, err := cli.Invoke(ctx, rc.UI, via.Delete, r)
+	second, err := cli.Invoke(ctx, rc.UI, via, ops.Delete, r)
 	return second.Run, first.Creation, err
 }
 

@@ -19,7 +19,7 @@ func deleteKeptVolumes(ctx context.Context, a *cli.App, name, uid string, yes bo
 		return cli.UsageError{Err: errors.New("whose volumes? set --delete-volumes-of to the uid of a deleted cluster")}
 	}
 	via, r := a.Runs.Operations(), ops.DeleteRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, VolumesOf: uid}
-	p, err := cli.Invoke(ctx, a.Terminal, via.DescribeDeletion, r)
+	p, err := cli.Invoke(ctx, a.Terminal, via, ops.DescribeDeletion, r)
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func deleteKeptVolumes(ctx context.Context, a *cli.App, name, uid string, yes bo
 	if err := confirmOrTell(a.Terminal, "delete the volumes of cluster "+name, text, name, yes); err != nil {
 		return err
 	}
-	started, err := cli.Invoke(ctx, a.Terminal, via.Delete, r)
+	started, err := cli.Invoke(ctx, a.Terminal, via, ops.Delete, r)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // showDrift compares a cluster with its record. Differences are an error, except those of objects in Kubernetes, which
 // controllers and people change for good reasons. What did not answer is an error, too.
 func showDrift(ctx context.Context, a *cli.App, name string) error {
-	d, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().CheckDrift, ops.ClusterQuery{Cluster: name})
+	d, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.CheckDrift, ops.ClusterQuery{Cluster: name})
 	if err != nil {
 		return err
 	}

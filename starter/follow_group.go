@@ -24,7 +24,7 @@ func followGroup(ctx context.Context, rc *cli.RunControl, g runs.GroupName, what
 	var s api.GroupStatus
 	seen := members{}
 	err := cli.Watch(ctx, func(ctx context.Context) cli.Answer {
-		now, err := cli.Invoke(ctx, rc.UI, via.GroupProgress, query)
+		now, err := cli.Invoke(ctx, rc.UI, via, ops.GetGroupProgress, query)
 		switch {
 		case err != nil:
 			return cli.Answer{Err: err}

@@ -26,7 +26,7 @@ their last saved state, marked "not current". A group whose workflow has ended i
 					return cli.UsageError{Err: errors.New(`"" is not the name of a cluster`)}
 				}
 			}
-			listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Groups, ops.ClusterQuery{Cluster: only})
+			listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.ListGroups, ops.ClusterQuery{Cluster: only})
 			if err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ func newGroup(a *cli.App) *cobra.Command {
 JSON: the result of the query "group", plus name, counts, and stale if no worker is running.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Group, ops.GroupQuery{Group: args[0]})
+			v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.GetGroup, ops.GroupQuery{Group: args[0]})
 			if err != nil {
 				return err
 			}

@@ -57,7 +57,7 @@ kubernetesSupportEnds, behind (reason, what) and behindUnknown.`,
 }
 
 func (f listFlags) list(ctx context.Context, a *cli.App, selector string) error {
-	listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().List, ops.ListQuery{Selector: selector, All: f.all, Behind: f.behind})
+	listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.ListClusters, ops.ListQuery{Selector: selector, All: f.all, Behind: f.behind})
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 			return err
 		}
 		r.Patches = file.planePatches()
-		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRecovery, r)
+		p, err := cli.Invoke(ctx, a.Terminal, via, ops.DescribeRecovery, r)
 		if err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ stop. --take-over makes only that switch, for a running cluster.`,
 			return err
 		}
 		r.Backup, r.Seen = p.Key, p.Seen
-		return repair(ctx, a, via.Recover, r, false)
+		return repair(ctx, a, ops.Recover, r, false)
 	}
 	return c
 }

@@ -167,7 +167,7 @@ func TestBackupsInFormerStores(t *testing.T) {
 		t.Errorf("people are not told of the former stores: %v", err)
 	}
 	changeRecord(t, func(rec *cluster.Record) { rec.Phase = cluster.PhaseReady })
-	s, err := operationsWithStore(t).Status(t.Context(), ops.ClusterQuery{Cluster: "demo"})
+	s, err := ops.GetStatus.Call(t.Context(), operationsWithStore(t), ops.ClusterQuery{Cluster: "demo"})
 	if err != nil || s.Backup == nil || s.Backup.Last == nil || s.Backup.Last.Key != older {
 		t.Errorf("the newest backup is %+v, %v", s.Backup, s.Unknown)
 	}
@@ -182,10 +182,11 @@ func operationsWithStore(t *testing.T) ops.API {
 
 func describeRestore(t *testing.T, key string) (ops.Preview, error) {
 	t.Helper()
-	return operationsWithStore(t).DescribeRestore(t.Context(), ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: "demo"}, Snapshot: key})
+	return ops.DescribeRestore.Call(t.Context(), operationsWithStore(t), ops.RestoreRequest{ClusterRequest: ops.ClusterRequest{Cluster: "demo"}, Snapshot: key})
 }
 
 func describeRecovery(t *testing.T, name, key, from string) (ops.Preview, error) {
 	t.Helper()
-	return operationsWithStore(t).DescribeRecovery(t.Context(), ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: key, From: from})
+	r := ops.RecoverRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Backup: key, From: from}
+	return ops.DescribeRecovery.Call(t.Context(), operationsWithStore(t), r)
 }

@@ -37,7 +37,7 @@ that change replaces the node and then continues to wait.`,
 	lose := c.Flags().StringSlice("lose", nil, cli.LoseUsage)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		r := ops.ReplaceRequest{NodeRequest: ops.NodeRequest{ClusterRequest: ops.ClusterRequest{Cluster: args[0]}, Node: args[1]}, Lose: *lose}
-		return repair(cmd.Context(), a, a.Runs.Operations().Replace, r, *detach)
+		return repair(cmd.Context(), a, ops.Replace, r, *detach)
 	}
 	return c
 }

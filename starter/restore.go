@@ -64,7 +64,7 @@ and can be taken again.`,
 			return err
 		}
 		r.Patches = file.planePatches()
-		p, err := cli.Invoke(ctx, a.Terminal, via.DescribeRestore, r)
+		p, err := cli.Invoke(ctx, a.Terminal, via, ops.DescribeRestore, r)
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ and can be taken again.`,
 			return err
 		}
 		r.Snapshot, r.Seen = p.Key, p.Seen
-		return repair(ctx, a, via.Restore, r, *detach)
+		return repair(ctx, a, ops.Restore, r, *detach)
 	}
 	return c
 }

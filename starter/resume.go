@@ -32,7 +32,7 @@ resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 			return err
 		}
 		if strings.Contains(args[0], "/") {
-			return steerGroup(cmd.Context(), a.Terminal, a.Runs.Operations().ResumeGroup, ops.GroupRequest{Request: base, Group: args[0]})
+			return steerGroup(cmd.Context(), a, ops.ResumeGroup, ops.GroupRequest{Request: base, Group: args[0]})
 		}
 		given := ""
 		for _, f := range []string{"reason", "request-id", "timeout"} {
@@ -40,7 +40,7 @@ resume CLUSTER/GROUP resumes one node group and retries its failed machines.`,
 				given = f
 			}
 		}
-		out, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Resume,
+		out, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.Resume,
 			ops.ResumeRequest{ClusterRequest: ops.ClusterRequest{Request: base, Cluster: args[0]}, Flag: given})
 		switch {
 		case err != nil:

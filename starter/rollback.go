@@ -48,14 +48,14 @@ node to the recorded version.`,
 		if cmd.Flags().Changed("single-control-plane") {
 			r.SingleControlPlane = single
 		}
-		return repair(cmd.Context(), a, a.Runs.Operations().Rollback, r, *detach)
+		return repair(cmd.Context(), a, ops.Rollback, r, *detach)
 	}
 	return c
 }
 
 // repair starts an operation on a cluster that exists, and shows it until it ends.
-func repair[R any](ctx context.Context, a *cli.App, start func(context.Context, R) (ops.Started, error), request R, detach bool) error {
-	started, err := cli.Invoke(ctx, a.Terminal, start, request)
+func repair[R any](ctx context.Context, a *cli.App, start ops.Typed[R, ops.Started], request R, detach bool) error {
+	started, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), start, request)
 	switch {
 	case err != nil:
 		return err

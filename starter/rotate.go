@@ -67,7 +67,7 @@ prints the command that continues it.`,
 		}
 		via, r := a.Runs.Operations(), ops.RotateRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Input: in}
 		if !*yes {
-			p, err := cli.Invoke(cmd.Context(), a.Terminal, via.DescribeRotation, r)
+			p, err := cli.Invoke(cmd.Context(), a.Terminal, via, ops.DescribeRotation, r)
 			if err != nil {
 				return err
 			}
@@ -76,7 +76,7 @@ prints the command that continues it.`,
 			}
 			r.Seen = p.Seen
 		}
-		return repair(cmd.Context(), a, via.Rotate, r, *detach)
+		return repair(cmd.Context(), a, ops.Rotate, r, *detach)
 	}
 	return c
 }

@@ -74,7 +74,7 @@ JSON: the group's answer. With --wait, the event "result" has request and group.
 			req.Delete = append([]string{}, *nodes...)
 		}
 		begun := time.Now()
-		res, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Scale, req)
+		res, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.Scale, req)
 		if err != nil {
 			return err
 		}
@@ -128,9 +128,9 @@ run ichor resume.`,
 			return err
 		}
 		if strings.Contains(args[0], "/") {
-			return steerGroup(cmd.Context(), a.Terminal, a.Runs.Operations().PauseGroup, ops.GroupRequest{Request: base, Group: args[0]})
+			return steerGroup(cmd.Context(), a, ops.PauseGroup, ops.GroupRequest{Request: base, Group: args[0]})
 		}
-		return a.PrintReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Pause, ops.ClusterRequest{Request: base, Cluster: args[0]}))
+		return a.PrintReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.Pause, ops.ClusterRequest{Request: base, Cluster: args[0]}))
 	}
 	return c
 }
@@ -165,7 +165,7 @@ func awaitCheck(ctx context.Context, a *cli.App, g runs.GroupName, requested int
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	for {
-		now, _ := a.Runs.Operations().GroupProgress(ctx, ops.GroupQuery{Group: g.String()})
+		now, _ := ops.GetGroupProgress.Call(ctx, a.Runs.Operations(), ops.GroupQuery{Group: g.String()})
 		if now.Group == nil {
 			return nil
 		}
@@ -176,12 +176,12 @@ func awaitCheck(ctx context.Context, a *cli.App, g runs.GroupName, requested int
 }
 
 // steerGroup pauses or resumes a group.
-func steerGroup(ctx context.Context, ui *cli.Terminal, operation func(context.Context, ops.GroupRequest) (ops.GroupReply, error), r ops.GroupRequest) error {
-	res, err := cli.Invoke(ctx, ui, operation, r)
+func steerGroup(ctx context.Context, a *cli.App, operation ops.Typed[ops.GroupRequest, ops.GroupReply], r ops.GroupRequest) error {
+	res, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), operation, r)
 	if err != nil {
 		return err
 	}
-	return printGroupReply(ui, r.Group, res, false)
+	return printGroupReply(a.Terminal, r.Group, res, false)
 }
 
 // printGroupReply prints the answer of a group. In JSON it is left to the result of a wait.

@@ -70,7 +70,7 @@ what, remedy, correctable), unknown and running.`,
 }
 
 func printState(ctx context.Context, a *cli.App, name string) error {
-	s, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Status, ops.ClusterQuery{Cluster: name})
+	s, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.GetStatus, ops.ClusterQuery{Cluster: name})
 	if err != nil {
 		return err
 	}

@@ -339,7 +339,7 @@ func TestConversationsWithTemporal(t *testing.T) {
 		defer a.Runs.Installed.Close()
 		var earlier ops.DeleteRequest
 		earlier.Cluster, earlier.Seen.UID = "later", "earlier"
-		if _, err := a.Runs.Over(s.client).Delete(t.Context(), earlier); !fault.Is(err, fault.Conflict) {
+		if _, err := ops.Delete.Call(t.Context(), a.Runs.Over(s.client), earlier); !fault.Is(err, fault.Conflict) {
 			t.Fatalf("the deletion: %v", err)
 		}
 		s.signal(t, "later", "")

@@ -48,16 +48,16 @@ func TestEveryCommandIsInTheTrailOrChangesNothing(t *testing.T) {
 }
 
 func TestEveryRequestHasAnEntry(t *testing.T) {
-	for m := range reflect.TypeFor[ops.API]().Methods() {
-		request := reflect.New(m.Type.In(2))
-		_, isRequest := request.Elem().Type().FieldByName("Reason")
-		if err := json.Unmarshal([]byte(`{"cluster":"demo","group":"demo/w","source":"s","reason":"why","requestID":"r"}`), request.Interface()); err != nil {
+	for _, op := range ops.Operations() {
+		call := op.NewCall()
+		_, isRequest := reflect.TypeOf(call.Request).Elem().FieldByName("Reason")
+		if err := json.Unmarshal([]byte(`{"cluster":"demo","group":"demo/w","source":"s","reason":"why","requestID":"r"}`), call.Request); err != nil {
 			t.Fatal(err)
 		}
-		e, has := server.EntryOf(ops.Call{Method: m.Name, Request: request.Interface()})
-		changes := isRequest && !strings.HasPrefix(m.Name, "Describe")
+		e, has := server.EntryOf(call)
+		changes := isRequest && !strings.HasPrefix(op.Name, "describe-")
 		if has != changes || has && (e.Cluster != "demo" && e.Source != "s" || e.Reason != "why" || e.RequestID != "r") {
-			t.Errorf("%s has the entry %+v", m.Name, e)
+			t.Errorf("%s has the entry %+v", op.Name, e)
 		}
 	}
 }

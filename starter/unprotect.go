@@ -30,7 +30,7 @@ Exit codes: 5 if a named node is not protected.`,
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
 		request := ops.UnprotectRequest{ClusterRequest: ops.ClusterRequest{Cluster: name}, Nodes: args[1:]}
-		done, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Unprotect, request)
+		done, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.Unprotect, request)
 		switch {
 		case err != nil:
 			return err

@@ -59,7 +59,7 @@ If the upgrade is waiting for a machine to join or leave, you can skip that mach
 		if err != nil {
 			return err
 		}
-		return a.PrintReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().SkipNode, r))
+		return a.PrintReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.SkipNode, r))
 	}
 	return c
 }
@@ -79,19 +79,19 @@ func forNode(f *cli.RequestFlags, args []string) (r ops.NodeRequest, err error) 
 func approve(ctx context.Context, a *cli.App, r ops.NodeRequest) error {
 	via := a.Runs.Operations()
 	if r.Node == "" {
-		latest, err := cli.Invoke(ctx, a.Terminal, via.LatestRun, ops.ClusterQuery{Cluster: r.Cluster})
+		latest, err := cli.Invoke(ctx, a.Terminal, via, ops.GetLatestRun, ops.ClusterQuery{Cluster: r.Cluster})
 		if err != nil {
 			return err
 		}
 		if l := latest.Lifecycle; l == nil || !l.Running {
-			reply, err := cli.Invoke(ctx, a.Terminal, via.ApproveDeletions, ops.DeletionsRequest{ClusterRequest: r.ClusterRequest, IfAny: true})
+			reply, err := cli.Invoke(ctx, a.Terminal, via, ops.ApproveDeletions, ops.DeletionsRequest{ClusterRequest: r.ClusterRequest, IfAny: true})
 			if err != nil || reply.Source != "" {
 				return a.PrintSourceReply(reply, err)
 			}
 			return fault.New(fault.NotFound, api.SignalApprove+" cluster "+r.Cluster, "no upgrade is running")
 		}
 	}
-	return a.PrintReply(cli.Invoke(ctx, a.Terminal, via.Approve, r))
+	return a.PrintReply(cli.Invoke(ctx, a.Terminal, via, ops.Approve, r))
 }
 
 func newCancel(a *cli.App) *cobra.Command {
@@ -118,7 +118,7 @@ operation, as after a reset in the Temporal UI, is stopped too.`,
 
 func cancelOperation(ctx context.Context, a *cli.App, name string, detach bool) error {
 	via := a.Runs.Operations()
-	c, err := cli.Invoke(ctx, a.Terminal, via.Cancel, ops.ClusterRequest{Cluster: name})
+	c, err := cli.Invoke(ctx, a.Terminal, via, ops.Cancel, ops.ClusterRequest{Cluster: name})
 	switch {
 	case err != nil || c.Terminated != "":
 		return printCanceled(a.Terminal, c.Terminated, err)
@@ -144,7 +144,7 @@ func cancelOperation(ctx context.Context, a *cli.App, name string, detach bool) 
 			prefix, texts = "it ended before it could be canceled: ", append(texts, result.Message)
 		}
 	}
-	nodes, err := cli.Invoke(ctx, a.Terminal, via.NodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
+	nodes, err := cli.Invoke(ctx, a.Terminal, via, ops.GetNodeWorkOutcome, ops.NodeWorkQuery{Cluster: name, Work: c.NodeWork})
 	return printCanceled(a.Terminal, prefix+strings.Join(append(texts, nodes.Texts...), "; "), err)
 }
 

@@ -33,7 +33,7 @@ cluster's status. For a node group it behaves like ichor scale --wait.`,
 				}
 				return followAndReport(ctx, a, g, "watch", time.Now(), nil)
 			}
-			latest, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().LatestRun, ops.ClusterQuery{Cluster: name})
+			latest, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.GetLatestRun, ops.ClusterQuery{Cluster: name})
 			if err != nil {
 				return err
 			}

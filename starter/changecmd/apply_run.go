@@ -68,7 +68,7 @@ func (u *changeFlags) applyCluster(
 }
 
 // FollowApply shows a run of ApplyCluster until it ends.
-func FollowApply(ctx context.Context, a *cli.App, via ops.Follower, name, runID string) error {
+func FollowApply(ctx context.Context, a *cli.App, via ops.API, name, runID string) error {
 	var r api.ApplyResult
 	if err := a.Runs.FollowChange(ctx, via, ops.Run{Cluster: name, Type: api.TypeApplyCluster, RunID: runID}, &r); err != nil {
 		return err

@@ -331,7 +331,7 @@ func planUpgrade(ctx context.Context, a *cli.App, t client.Client, in api.Upgrad
 }
 
 // FollowUpgrade shows an upgrade until it ends.
-func FollowUpgrade(ctx context.Context, a *cli.App, via ops.Follower, name, runID string) error {
+func FollowUpgrade(ctx context.Context, a *cli.App, via ops.API, name, runID string) error {
 	var r api.UpgradeResult
 	if err := a.Runs.FollowChange(ctx, via, ops.Run{Cluster: name, Type: api.TypeRollingUpgrade, RunID: runID}, &r); err != nil {
 		return err

@@ -20,7 +20,6 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets/store"
 	"github.com/ichor-project/ichor/internal/service/inspect"
 	"github.com/ichor-project/ichor/internal/service/ops"
-	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 	"github.com/ichor-project/ichor/internal/specs/compare"
 )
@@ -54,12 +53,9 @@ func (rc *RunControl) Over(t client.Client) ops.API {
 }
 
 // Invoke calls an operation and prints its warnings. The answer passes through JSON, so a command prints the same with a server as without.
-func Invoke[R, A any, P interface {
-	*A
-	TakeWarnings() []report.Warning
-}](ctx context.Context, ui *Terminal, operation func(context.Context, R) (A, error), request R) (out A, err error) {
-	got, err := operation(ctx, request)
-	for _, w := range P(&got).TakeWarnings() {
+func Invoke[R, A any](ctx context.Context, ui *Terminal, via ops.API, operation ops.Typed[R, A], request R) (out A, err error) {
+	got, err := operation.Call(ctx, via, request)
+	for _, w := range any(&got).(ops.Answer).TakeWarnings() {
 		if w.Failed {
 			w.Text = "ichor: " + w.Text
 		}

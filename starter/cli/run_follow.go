@@ -40,16 +40,16 @@ func (rc *RunControl) Follow(ctx context.Context, c client.Client, name, kind st
 
 // FollowRun shows a lifecycle run until it ends and reads its result. When ctx ends first, the run
 // continues, and the error only says that watching has stopped.
-func (rc *RunControl) FollowRun(ctx context.Context, via ops.Follower, run ops.Run, result any) error {
+func (rc *RunControl) FollowRun(ctx context.Context, via ops.API, run ops.Run, result any) error {
 	return rc.followQuery(ctx, via, ops.OutcomeQuery{Run: run}, result)
 }
 
 // FollowChange is followRun for a run that may change a cluster. If it was refused, all reasons are listed.
-func (rc *RunControl) FollowChange(ctx context.Context, via ops.Follower, run ops.Run, result any) error {
+func (rc *RunControl) FollowChange(ctx context.Context, via ops.API, run ops.Run, result any) error {
 	return rc.followQuery(ctx, via, ops.OutcomeQuery{Run: run, Refusals: !rc.UI.IsJSON()}, result)
 }
 
-func (rc *RunControl) followQuery(ctx context.Context, via ops.Follower, q ops.OutcomeQuery, result any) error {
+func (rc *RunControl) followQuery(ctx context.Context, via ops.API, q ops.OutcomeQuery, result any) error {
 	name := q.Run.Cluster
 	v := rc.UI.NewView(name, q.Run.Type)
 	refusals, err := rc.Show(ctx, via, q, v, result)
@@ -64,7 +64,7 @@ func (rc *RunControl) followQuery(ctx context.Context, via ops.Follower, q ops.O
 }
 
 // Show shows a run in a view until it ends, and reads its result.
-func (rc *RunControl) Show(ctx context.Context, via ops.Follower, q ops.OutcomeQuery, v View, result any) ([]plan.Refusal, error) {
+func (rc *RunControl) Show(ctx context.Context, via ops.API, q ops.OutcomeQuery, v View, result any) ([]plan.Refusal, error) {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	var end ops.RunOutcome
@@ -72,12 +72,12 @@ func (rc *RunControl) Show(ctx context.Context, via ops.Follower, q ops.OutcomeQ
 	go func() {
 		var err error
 		for err == nil && !end.Done {
-			end, err = Invoke(waiting, rc.UI, via.Outcome, q)
+			end, err = Invoke(waiting, rc.UI, via, ops.GetOutcome, q)
 		}
 		done <- err
 	}()
 	err := Watch(ctx, func(ctx context.Context) Answer {
-		p, err := Invoke(ctx, rc.UI, via.Progress, q.Run)
+		p, err := Invoke(ctx, rc.UI, via, ops.GetProgress, q.Run)
 		if err == nil && p.Progress == nil {
 			err = errors.New(p.Unanswered)
 		}
@@ -102,13 +102,13 @@ type hindrances interface {
 
 // Hindered asks the operations for hindrances.
 type Hindered struct {
-	Via   ops.Follower
+	Via   ops.API
 	Query ops.ObstaclesQuery
 }
 
 // Obstacles says what keeps the run or the group from going on.
 func (h Hindered) Obstacles(ctx context.Context) ([]string, error) {
-	o, err := h.Via.Obstacles(ctx, h.Query)
+	o, err := ops.GetObstacles.Call(ctx, h.Via, h.Query)
 	return o.Texts, err
 }
 

@@ -18,21 +18,21 @@ var errNothingApproved = fault.New(fault.NotFound, "", "nothing waits for an app
 
 // around returns an API whose changes are in the trail.
 func (d *directTrail) around(direct ops.API) ops.API {
-	return ops.Handler(func(ctx context.Context, c ops.Call) error {
+	return func(ctx context.Context, c ops.Call) error {
 		entry, changes := server.EntryOf(c)
 		if !changes {
-			return c.Send(ctx, direct)
+			return direct(ctx, c)
 		}
 		var err error
 		_ = d.DoRun(ctx, entry, func() (audit.Run, error) { // its error is err, or only for the trail
-			err = c.Send(ctx, direct)
+			err = direct(ctx, c)
 			if reply, ok := c.Answer.(*ops.SourceReply); ok && err == nil && reply.Source == "" {
 				return audit.Run{}, errNothingApproved
 			}
 			return runOf(c.Answer), err
 		})
 		return err
-	}).API()
+	}
 }
 
 // runOf returns the run that an answer names, if any.

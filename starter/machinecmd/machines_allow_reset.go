@@ -31,7 +31,7 @@ JSON: cluster, node and consent, with lose, retire and sameAddress.`,
 	c.Flags().BoolVar(&r.Revoke, "revoke", false, "withdraw the consent")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		r.Cluster, r.Node = args[0], args[1]
-		out, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().AllowReset, r)
+		out, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.AllowReset, r)
 		switch {
 		case err != nil:
 			return err

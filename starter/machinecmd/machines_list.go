@@ -35,7 +35,7 @@ JSON: a list of name, mac, address, state, cluster, group, since and note.`,
 				return err
 			}
 		}
-		listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Machines, ops.MachinesQuery{Pool: pool.Spec.Machines})
+		listed, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.ListMachines, ops.MachinesQuery{Pool: pool.Spec.Machines})
 		if err != nil {
 			return err
 		}

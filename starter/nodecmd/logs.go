@@ -50,7 +50,7 @@ JSON: the node's report, or lines and position. With --follow, one object for ea
 		if follow || cmd.Flags().Changed("tail") {
 			return cli.UsageError{Err: fmt.Errorf("--follow and --tail need a service after %s, such as kubelet", phrase.Printable(q.Node))}
 		}
-		n, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Node, q.NodeQuery)
+		n, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.GetNode, q.NodeQuery)
 		switch {
 		case err != nil:
 			return err
@@ -69,7 +69,7 @@ JSON: the node's report, or lines and position. With --follow, one object for ea
 
 func printLog(ctx context.Context, a *cli.App, q ops.LogQuery, follow bool) error {
 	for away := false; ; {
-		log, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations().Log, q)
+		log, err := cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.GetLog, q)
 		switch kind := report.KindOf(err); {
 		case q.After != "" && ctx.Err() != nil:
 			return nil //nolint:nilerr // that is how following ends

@@ -47,7 +47,7 @@ publish it. Its file README.txt lists what could not be read.`,
 	c.Flags().StringVar(&path, "out", "", "file to write, which must not exist (default: ichor-support-NAME-TIME.zip)")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, via := cmd.Context(), a.Runs.Operations()
-		s, err := cli.Invoke(ctx, a.Terminal, via.Status, ops.ClusterQuery{Cluster: args[0]})
+		s, err := cli.Invoke(ctx, a.Terminal, via, ops.GetStatus, ops.ClusterQuery{Cluster: args[0]})
 		if err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func (b *bundle) write(ctx context.Context, path string, s clusterview.ClusterSt
 	}
 	b.zip = zip.NewWriter(file)
 	b.addJSON("status.json", s, nil)
-	backups, err := b.via.Backups(ctx, ops.BackupsQuery{Cluster: b.cluster})
+	backups, err := ops.ListBackups.Call(ctx, b.via, ops.BackupsQuery{Cluster: b.cluster})
 	b.addJSON("backups.json", backups, err)
 	for _, name := range nodes {
 		b.addNode(ctx, ops.NodeQuery{Cluster: b.cluster, Node: name})
@@ -146,14 +146,14 @@ func checkUnused(path string) error {
 
 func (b *bundle) addNode(ctx context.Context, q ops.NodeQuery) {
 	folder := "nodes/" + q.Node + "/"
-	n, err := b.via.Node(ctx, q)
+	n, err := ops.GetNode.Call(ctx, b.via, q)
 	b.addJSON(folder+"node.json", n, err)
 	for _, text := range n.Unknown {
 		b.missing = append(b.missing, q.Node+": "+text)
 	}
 	for i := 0; n.Machine != nil && i < len(n.Machine.Services); i++ {
 		if service := n.Machine.Services[i].ID; slices.Contains(cluster.PlainLogs, service) {
-			if log, err := b.via.Log(ctx, ops.LogQuery{NodeQuery: q, Service: service, Lines: ops.MaxLogLines}); b.has(folder+service+".log", err) {
+			if log, err := ops.GetLog.Call(ctx, b.via, ops.LogQuery{NodeQuery: q, Service: service, Lines: ops.MaxLogLines}); b.has(folder+service+".log", err) {
 				b.add(folder+service+".log", log.Lines)
 			}
 		}

@@ -10,17 +10,6 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops/clusterview"
 )
 
-// halfway calls a function while an archive is being written.
-type halfway struct {
-	ops.Reader
-	do func()
-}
-
-func (h halfway) Backups(context.Context, ops.BackupsQuery) (ops.BackupList, error) {
-	h.do()
-	return ops.BackupList{}, nil
-}
-
 func TestOnlyACompleteArchiveHasItsName(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(path string, cancel func()) error
@@ -35,14 +24,15 @@ func TestOnlyACompleteArchiveHasItsName(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "report.zip")
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			b := &bundle{cluster: "demo", via: ops.API{Reader: halfway{do: func() {
+			b := &bundle{cluster: "demo", via: func(context.Context, ops.Call) error { // while the archive is being written
 				if _, err := os.Stat(path); err == nil {
 					t.Error("a kill would leave a broken archive")
 				}
 				if err := c.meanwhile(path, cancel); err != nil {
 					t.Error(err)
 				}
-			}}}}
+				return nil
+			}}
 			err := b.write(ctx, path, clusterview.ClusterStatus{}, nil)
 			left, _ := os.ReadDir(filepath.Dir(path))
 			written, _ := os.ReadFile(path)

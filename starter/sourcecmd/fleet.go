@@ -49,7 +49,7 @@ soakLeft, released (true if expedited), commit, digest, failure).`,
 	}
 	all := c.Flags().Bool("all", false, "print a line for each cluster")
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Fleet, ops.SourceQuery{Source: args[0]})
+		v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.GetFleet, ops.SourceQuery{Source: args[0]})
 		switch {
 		case err != nil:
 			return err
@@ -189,7 +189,7 @@ func (f *fleetFlags) control(ctx context.Context, a *cli.App, r ops.FleetRequest
 	}
 	r.Timeout, r.Detach = cluster.Duration(f.timeout), f.detach
 	via := a.Runs.Operations()
-	p, err := cli.Invoke(ctx, a.Terminal, via.DescribeFleetRequest, r)
+	p, err := cli.Invoke(ctx, a.Terminal, via, ops.DescribeFleetRequest, r)
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (f *fleetFlags) control(ctx context.Context, a *cli.App, r ops.FleetRequest
 		}
 	}
 	r.Seen = p.Seen
-	out, err := cli.Invoke(ctx, a.Terminal, via.SendFleetRequest, r)
+	out, err := cli.Invoke(ctx, a.Terminal, via, ops.SendFleetRequest, r)
 	if err != nil || !a.IsJSON() {
 		return a.PrintSourceReply(ops.SourceReply{Message: out.Message}, err)
 	}

@@ -41,7 +41,7 @@ watching the clusters, use ichor fleet pause instead.`,
 			}
 		}
 		r := ops.SourceRequest{Request: ops.Request{Reason: *reason}, Source: args[0], Cluster: *only}
-		return a.PrintSourceReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().PauseSource, r))
+		return a.PrintSourceReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.PauseSource, r))
 	}
 	return c
 }
@@ -61,7 +61,7 @@ with waves; ichor fleet resume does.`,
 			return err
 		}
 		r := ops.SourceRequest{Source: args[0], Cluster: *only, Commit: *commit}
-		return a.PrintSourceReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().ResumeSource, r))
+		return a.PrintSourceReply(cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.ResumeSource, r))
 	}
 	return c
 }
@@ -125,5 +125,5 @@ func ApproveCommit(ctx context.Context, a *cli.App, args []string, commit string
 	}
 	var r ops.DeletionsRequest
 	r.Cluster, r.Seen.Commit = args[0], commit
-	return a.PrintSourceReply(cli.Invoke(ctx, a.Terminal, a.Runs.Operations().ApproveDeletions, r))
+	return a.PrintSourceReply(cli.Invoke(ctx, a.Terminal, a.Runs.Operations(), ops.ApproveDeletions, r))
 }

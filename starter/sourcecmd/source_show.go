@@ -25,7 +25,7 @@ func newSourceList(a *cli.App) *cobra.Command {
 		Short: "List sources with their commits and clusters",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			listed, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().ListSources, ops.SourcesQuery{})
+			listed, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.ListSources, ops.SourcesQuery{})
 			if err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ JSON: source, status, schedule, holds (the pause and the soak of each cluster) a
 for a maintenance window).`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations().Source, ops.SourceQuery{Source: args[0]})
+			v, err := cli.Invoke(cmd.Context(), a.Terminal, a.Runs.Operations(), ops.GetSource, ops.SourceQuery{Source: args[0]})
 			if err != nil {
 				return err
 			}

@@ -109,7 +109,7 @@ func (p *laptop) losesAnswers() {
 	t, lose := p.s.t, 2
 	p.network = func(r *http.Request, deliver func() (*http.Response, error)) (*http.Response, error) {
 		resp, err := deliver()
-		if lose > 0 && r.URL.Path == remote.PathOf("Scale") {
+		if lose > 0 && r.URL.Path == remote.Prefix+"scale" {
 			lose--
 			return nil, io.ErrUnexpectedEOF
 		}

@@ -41,7 +41,7 @@ func TestASizeThatWasNoSmallerDeletesNoVolumes(t *testing.T) {
 	via := New(runs.Opened{Client: group, Records: opstest.DemoStore(t)}).As(Caller{Name: "eve"})
 	for to, deletes := range map[int]bool{1: true, 2: false, 3: false} {
 		r := GroupRequest{Group: "demo/worker", Request: Request{Seen: report.Seen{Target: new(2)}}}
-		_, err := via.Scale(t.Context(), ScaleRequest{GroupRequest: r, To: &to})
+		_, err := Scale.Call(t.Context(), via, ScaleRequest{GroupRequest: r, To: &to})
 		got := group.got.Drain.Settings().Over(cluster.DrainSettings{DeleteLocalVolumes: true, Force: true})
 		if err != nil || got.DeleteLocalVolumes != deletes || !got.Force {
 			t.Errorf("to %d: drains with %+v, %v", to, got, err)

@@ -58,18 +58,18 @@ func TestRequestsAreOnlyForWhatWasSeen(t *testing.T) {
 	via := New(runs.Opened{Client: temporal, Records: opstest.DemoStore(t)}).As(Caller{Name: "eve"})
 	for _, seen := range []report.Seen{{RunID: "first"}, {UID: "u1"}, {UID: "u1", RunID: "second"}} {
 		r := ClusterRequest{Cluster: "demo", Request: Request{Seen: seen}}
-		_, cancel := via.Cancel(t.Context(), r)
-		_, pause := via.Pause(t.Context(), r)
-		_, resume := via.Resume(t.Context(), ResumeRequest{ClusterRequest: r})
-		_, approve := via.Approve(t.Context(), NodeRequest{ClusterRequest: r})
-		_, remove := via.Delete(t.Context(), DeleteRequest{ClusterRequest: r})
+		_, cancel := Cancel.Call(t.Context(), via, r)
+		_, pause := Pause.Call(t.Context(), via, r)
+		_, resume := Resume.Call(t.Context(), via, ResumeRequest{ClusterRequest: r})
+		_, approve := Approve.Call(t.Context(), via, NodeRequest{ClusterRequest: r})
+		_, remove := Delete.Call(t.Context(), via, DeleteRequest{ClusterRequest: r})
 		for i, err := range []error{cancel, pause, resume, approve, remove} {
 			if !fault.Is(err, fault.Conflict) {
 				t.Errorf("request %d for %+v: %v", i, seen, err)
 			}
 		}
 	}
-	_, err := via.Cancel(t.Context(), ClusterRequest{Cluster: "demo", Request: Request{Seen: report.Seen{UID: "u2", RunID: "second"}}})
+	_, err := Cancel.Call(t.Context(), via, ClusterRequest{Cluster: "demo", Request: Request{Seen: report.Seen{UID: "u2", RunID: "second"}}})
 	if err != nil || !slices.Equal(temporal.canceled, []string{"second"}) {
 		t.Errorf("canceled %q: %v", temporal.canceled, err)
 	}
@@ -77,14 +77,14 @@ func TestRequestsAreOnlyForWhatWasSeen(t *testing.T) {
 
 func TestRecordsAreReadWithoutTemporal(t *testing.T) {
 	via := New(runs.Opened{Records: opstest.DemoStore(t)}).As(Caller{})
-	s, err := via.Status(t.Context(), ClusterQuery{Cluster: "demo"})
+	s, err := GetStatus.Call(t.Context(), via, ClusterQuery{Cluster: "demo"})
 	want := []report.Action{{Kind: report.ActionResume, Cluster: "demo", Seen: report.Seen{UID: "u2", Pause: &report.SeenPause{Since: opstest.T0.UTC()}}}}
 	if err != nil || s.Health != report.StateUnknown || !s.WaitsForPerson || !reflect.DeepEqual(s.Problems[0].Actions, want) {
 		t.Errorf("%+v, %v", s, err)
 	}
 	const warnings = 3 // of Temporal, the mirror and the recovery key
 	for team, n := range map[string]int{"shop": 1, "bank": 0} {
-		l, err := via.List(t.Context(), ListQuery{Within: &Scope{Labels: []map[string]string{{"team": team}}}})
+		l, err := ListClusters.Call(t.Context(), via, ListQuery{Within: &Scope{Labels: []map[string]string{{"team": team}}}})
 		if err != nil || len(l.Clusters) != n || len(l.Notices) != n*warnings {
 			t.Errorf("team %s: %+v, %v", team, l, err)
 		}

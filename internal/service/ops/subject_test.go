@@ -25,9 +25,9 @@ func TestEachRequestDeclaresItsSubject(t *testing.T) {
 			}
 		}
 	}
-	for method := range reflect.TypeFor[API]().Methods() {
-		if request := method.Type.In(2).Name(); !declared["*"+request] {
-			t.Errorf("%s, the request of %s, has no method subject of its own", request, method.Name)
+	for _, op := range Operations() {
+		if request := reflect.TypeOf(op.NewCall().Request).Elem().Name(); !declared["*"+request] {
+			t.Errorf("%s, the request of %s, has no method subject of its own", request, op.Name)
 		}
 	}
 }

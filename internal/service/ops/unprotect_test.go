@@ -23,7 +23,7 @@ func TestUnprotectAtOnceAndAgain(t *testing.T) {
 	}
 	via := New(runs.Opened{Records: st}).As(Caller{Name: "eve"})
 	unprotect := func(names ...string) error {
-		_, err := via.Unprotect(t.Context(), UnprotectRequest{ClusterRequest: ClusterRequest{Cluster: "demo"}, Nodes: names})
+		_, err := Unprotect.Call(t.Context(), via, UnprotectRequest{ClusterRequest: ClusterRequest{Cluster: "demo"}, Nodes: names})
 		return err
 	}
 	var wg sync.WaitGroup

@@ -24,9 +24,10 @@ const (
 // API returns the operations of the person who has signed in. Errors keep their kinds, remedies and exit codes. A change without an answer is
 // repeated with the same request id.
 func (c *Client) API() ops.API {
-	return ops.Handler(func(ctx context.Context, op ops.Call) error {
-		call := call{path: PathOf(op.Method), request: op.Request, answer: op.Answer, within: readTimeout}
-		if r := op.Change(); r != nil {
+	return func(ctx context.Context, op ops.Call) error {
+		call := call{path: Prefix + op.Name, request: op.Request, answer: op.Answer, within: readTimeout}
+		if op.Changes {
+			r := op.Subject().Request
 			r.ID = cmp.Or(r.ID, ops.NewRequestID())
 			call.requestID, call.within = r.ID, readTimeout+max(0, time.Duration(r.Timeout))
 		}
@@ -35,15 +36,15 @@ func (c *Client) API() ops.API {
 			r.Wait = min(cmp.Or(r.Wait, cluster.Duration(MaxWait)), cluster.Duration(MaxWait))
 			call.waits, call.within = true, MaxWait+briefTimeout
 		case *ops.NodeWorkQuery:
-			call.waits, call.within = true, slowTimeout
+			call.waits = true
 		}
-		if op.Method == "CheckDrift" {
+		if op.Slow {
 			call.within = slowTimeout
 		}
 		warnings, err := c.do(ctx, call)
-		op.Warn(warnings)
+		op.Answer.AddWarnings(warnings)
 		return err
-	}).API()
+	}
 }
 
 func post[A any](ctx context.Context, c *Client, call call) (answer A, err error) {

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -101,7 +100,7 @@ func TestChangesAreRepeatedWithOneID(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, api := scripted(t, tc.steps...)
-			_, err := api.Rotate(t.Context(), ops.RotateRequest{})
+			_, err := ops.Rotate.Call(t.Context(), api, ops.RotateRequest{})
 			oneID := len(slices.Compact(slices.Clone(s.ids))) == 1 && s.ids[0] != ""
 			if report.ExitCode(err) != tc.code || tc.attempts != 0 && len(s.ids) != tc.attempts || !oneID {
 				t.Errorf("%s: exit code %d (%v) after the attempts %q", name, report.ExitCode(err), err, s.ids)
@@ -119,18 +118,18 @@ func TestAWatchOutlastsARestart(t *testing.T) {
 		s := &script{steps: slices.Concat([]step{fine, stopping}, slices.Repeat([]step{down}, 10), []step{fine, down})}
 		api := clientOf(t, remote.Config{URL: "ichor.invalid", Transport: s, Waiting: func(text string) { told = append(told, text) }}).API()
 		for range 2 {
-			if _, err := api.Outcome(t.Context(), ops.OutcomeQuery{}); err != nil {
+			if _, err := ops.GetOutcome.Call(t.Context(), api, ops.OutcomeQuery{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		s.steps = slices.Insert(s.steps, len(s.steps)-1, stopping, fine)
-		if _, err := api.Obstacles(t.Context(), ops.ObstaclesQuery{}); err != nil {
+		if _, err := ops.GetObstacles.Call(t.Context(), api, ops.ObstaclesQuery{}); err != nil {
 			t.Errorf("a read that a stopping server has ended: %v", err)
 		}
 		if len(told) != 1 {
 			t.Errorf("told %q", told)
 		}
-		if _, err := api.Outcome(t.Context(), ops.OutcomeQuery{}); !fault.Is(err, fault.Unavailable) {
+		if _, err := ops.GetOutcome.Call(t.Context(), api, ops.OutcomeQuery{}); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("a server that stays away: %v", err)
 		}
 	})
@@ -141,7 +140,7 @@ func TestAnInterruptedChangeNamesItsRequest(t *testing.T) {
 		_, api := scripted(t, lost)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := api.Scale(ctx, ops.ScaleRequest{GroupRequest: ops.GroupRequest{Request: ops.Request{ID: "mine"}, Group: "demo/worker"}})
+		_, err := ops.Scale.Call(ctx, api, ops.ScaleRequest{GroupRequest: ops.GroupRequest{Request: ops.Request{ID: "mine"}, Group: "demo/worker"}})
 		stop, _ := errors.AsType[report.InterruptedError](err)
 		if !strings.Contains(stop.Note, "mine") || !strings.Contains(stop.Note, string(remedy.Audit("demo"))) {
 			t.Errorf("%#v", err)
@@ -149,15 +148,15 @@ func TestAnInterruptedChangeNamesItsRequest(t *testing.T) {
 	})
 }
 
-func TestEveryMethodKeepsErrorsAndWarnings(t *testing.T) {
+func TestEveryOperationKeepsErrorsAndWarnings(t *testing.T) {
 	want, warning := report.FailRun(fault.Unsafe, "it is paused; run: %s", remedy.Resume("demo")), report.Warning{Text: "mind this", Failed: true}
 	s, api := scripted(t, refusal(http.StatusConflict, want, warning))
-	for m, call := range reflect.ValueOf(api).Methods() {
-		out := call.Call([]reflect.Value{reflect.ValueOf(t.Context()), reflect.Zero(call.Type().In(1))})
-		err, _ := out[1].Interface().(error)
-		if diff := cmp.Diff(report.FailureOf(want), report.FailureOf(err)) + cmp.Diff([]report.Warning{warning}, out[0].FieldByName("Notices").Interface()) +
-			cmp.Diff(remote.PathOf(m.Name), s.paths[len(s.paths)-1]); diff != "" {
-			t.Errorf("%s: %s", m.Name, diff)
+	for _, op := range ops.Operations() {
+		call := op.NewCall()
+		err := api(t.Context(), call)
+		if diff := cmp.Diff(report.FailureOf(want), report.FailureOf(err)) + cmp.Diff([]report.Warning{warning}, call.Answer.TakeWarnings()) +
+			cmp.Diff("/api/v1/"+op.Name, s.paths[len(s.paths)-1]); diff != "" {
+			t.Errorf("%s: %s", op.Name, diff)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package remote
 
-import "github.com/ichor-project/ichor/internal/people/access"
+import (
+	"github.com/ichor-project/ichor/internal/people/access"
+	"github.com/ichor-project/ichor/internal/service/ops"
+)
 
 // Served is a command of ichor that works through a server.
 type Served struct {
@@ -18,18 +21,16 @@ var Commands = map[string]Served{
 	"logs": {Needs: access.View}, "source show": {Needs: access.View}, "status": {Needs: access.View}, "support": {Needs: access.View},
 	"watch": {Needs: access.View}, "kubeconfig": {access.Kubeconfig, []string{"ttl"}},
 
-	"approve": {Needs: access.Approve}, "backup": {Needs: access.Backup}, "cancel": {Needs: access.Cancel},
-	"pause": {Needs: access.Pause}, "resume": {Needs: access.Resume}, "scale": {Needs: access.Scale}, "skip-node": {Needs: access.Skip},
-	"source pause": {Needs: access.Pause}, "source resume": {Needs: access.Resume},
+	"approve": {Needs: ops.Approve.Needs}, "backup": {Needs: ops.Backup.Needs}, "cancel": {Needs: ops.Cancel.Needs},
+	"pause": {Needs: ops.Pause.Needs}, "resume": {Needs: ops.Resume.Needs}, "scale": {Needs: ops.Scale.Needs}, "skip-node": {Needs: ops.SkipNode.Needs},
+	"source pause": {Needs: ops.PauseSource.Needs}, "source resume": {Needs: ops.ResumeSource.Needs},
 	"fleet pause": {Needs: access.Pause}, "fleet resume": {Needs: access.Resume},
 	"fleet approve": {Needs: access.Approve}, "fleet expedite": {Needs: access.Approve}, "fleet skip": {Needs: access.Skip},
 
-	"access": {Needs: access.ViewAccess}, "delete": {access.Delete, []string{"forget", "delete-volumes-of"}},
-	"machines allow-reset": {Needs: access.AllowReset},
-	"recover":              {access.Recover, []string{"from", "file", "take-over"}},
-	"replace":              {Needs: access.Replace}, "restore": {access.Restore, []string{"file"}},
-	"rollback": {Needs: access.Rollback}, "rotate": {Needs: access.Rotate}, "talosconfig": {access.Talosconfig, []string{"ttl"}},
-	"unprotect": {Needs: access.Unprotect},
+	"delete": {ops.Delete.Needs, []string{"forget", "delete-volumes-of"}}, "machines allow-reset": {Needs: ops.AllowReset.Needs},
+	"recover": {ops.Recover.Needs, []string{"from", "file", "take-over"}}, "restore": {ops.Restore.Needs, []string{"file"}},
+	"replace": {Needs: ops.Replace.Needs}, "rollback": {Needs: ops.Rollback.Needs}, "rotate": {Needs: ops.Rotate.Needs},
+	"unprotect": {Needs: ops.Unprotect.Needs}, "access": {Needs: access.ViewAccess}, "talosconfig": {access.Talosconfig, []string{"ttl"}},
 }
 
 // OwnCommands work after a sign-in as before. All others need direct access.

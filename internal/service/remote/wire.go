@@ -3,9 +3,7 @@
 package remote
 
 import (
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/ichor-project/ichor/internal/people/access"
 	"github.com/ichor-project/ichor/internal/people/audit"
@@ -15,7 +13,7 @@ import (
 // Prefix begins the paths of all calls.
 const Prefix = "/api/v1/"
 
-// Paths of the calls that are no methods of ops.API.
+// Paths of the calls that are no rows of ops.Operations.
 const (
 	// LoginPath takes a LoginRequest without a token, and answers a Login.
 	LoginPath = Prefix + "login"
@@ -49,23 +47,11 @@ const (
 const (
 	// MaxBody is the size of the largest request, in bytes.
 	MaxBody = 256 << 10
-	// MaxWait is how long ops.API.Outcome waits at most, which is less than proxies allow. Callers repeat it until the run is done.
+	// MaxWait is how long ops.GetOutcome waits at most, which is less than proxies allow. Callers repeat it until the run is done.
 	MaxWait = 25 * time.Second
 	// MaxTimeout is the longest ops.Request.Timeout.
 	MaxTimeout = 10 * time.Minute
 )
-
-// PathOf returns the path of a method of ops.API: that of SkipNode is /api/v1/skip-node.
-func PathOf(method string) string {
-	var name strings.Builder
-	for i, r := range method {
-		if i > 0 && unicode.IsUpper(r) {
-			name.WriteByte('-')
-		}
-		name.WriteRune(unicode.ToLower(r))
-	}
-	return Prefix + name.String()
-}
 
 // Refusal is the body of every answer but 200. The status 401 means that there is no sign-in, and 429 has a header Retry-After.
 type Refusal struct {

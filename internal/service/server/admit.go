@@ -15,6 +15,7 @@ import (
 	"github.com/ichor-project/ichor/internal/base/remedy"
 	"github.com/ichor-project/ichor/internal/people/access"
 	"github.com/ichor-project/ichor/internal/people/signin"
+	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 	"github.com/ichor-project/ichor/internal/service/remote"
 )
@@ -144,7 +145,7 @@ func (s *Server) serve(rt route, w http.ResponseWriter, r *http.Request) error {
 	if rt.records == access.SignIn && !s.limits.signIns.allow(addressOf(r, s.c.BehindProxy)) {
 		return tooMany("your address has tried to sign in more than %d times", signInBurst)
 	}
-	if rt.on == public {
+	if rt.on == ops.Public {
 		return rt.serve(w, r, nil)
 	}
 	// A request counts when it is complete. Otherwise a sender could hold back its end until after the end of the sign-in.

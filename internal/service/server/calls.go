@@ -18,19 +18,24 @@ import (
 	"github.com/ichor-project/ichor/internal/service/remote"
 )
 
-// decode reads the body of a call. An unknown field is refused: a newer client may rely on it to limit its request.
 func decode[R any](r *http.Request) (request R, err error) {
+	err = decodeInto(r, &request)
+	return request, err
+}
+
+// decodeInto reads the body of a call. An unknown field is refused: a newer client may rely on it to limit its request.
+func decodeInto(r *http.Request, request any) (err error) {
 	d := json.NewDecoder(r.Body)
 	d.DisallowUnknownFields()
-	if err = d.Decode(&request); err == nil {
+	if err = d.Decode(request); err == nil {
 		if _, err = d.Token(); err == nil {
 			err = errors.New("it has more than one value")
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return request, unreadable(err)
+		return unreadable(err)
 	}
-	return request, nil
+	return nil
 }
 
 func unreadable(err error) error {
@@ -58,25 +63,18 @@ func refuse(w http.ResponseWriter, err error, warnings []report.Warning) {
 	_ = writeJSON(w, statusOf(err), remote.Refusal{Error: report.FailureOf(err), Warnings: warnings}) // it has only texts and numbers
 }
 
-// warned is a pointer to an answer.
-type warned[A any] interface {
-	*A
-	TakeWarnings() []report.Warning
-}
-
-// asJSON serves a method of the guarded API.
-func asJSON[R, A any, P warned[A]](method func(ops.API, context.Context, R) (A, error)) handler {
+// asJSON serves an operation of the guarded API.
+func asJSON(op *ops.Operation) handler {
 	return func(w http.ResponseWriter, r *http.Request, v *visitor) error {
-		request, err := decode[R](r)
-		if err != nil {
+		c := op.NewCall()
+		if err := decodeInto(r, c.Request); err != nil {
 			return err
 		}
-		answer, err := method(v.API, r.Context(), request)
-		if err == nil {
-			return writeJSON(w, http.StatusOK, answer)
+		if err := v.API(r.Context(), c); err != nil {
+			refuse(w, err, c.Answer.TakeWarnings())
+			return nil
 		}
-		refuse(w, err, P(&answer).TakeWarnings())
-		return nil
+		return writeJSON(w, http.StatusOK, c.Answer)
 	}
 }
 

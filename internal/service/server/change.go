@@ -84,7 +84,7 @@ func (g *guard) change(ctx context.Context, a attempt, c ops.Call) error {
 	if found {
 		before = ops.Latest{} // that run is its own
 	} else {
-		err = c.Send(ctx, g.direct)
+		err = g.direct(ctx, c)
 	}
 	err = g.tellFirstApprover(ctx, a, before, err)
 	g.finish(ctx, a, runOf(c.Answer, before), reply{c.Answer, report.FailureOf(err)}, err)
@@ -110,7 +110,7 @@ func (g *guard) begin(ctx context.Context, a *attempt) (before ops.Latest, err e
 	if _, err := g.s.temporal.Temporal(ctx); err != nil {
 		return before, err
 	}
-	if a.rt.repeats == byRun || a.rt.repeats == byStart {
+	if a.rt.repeats == ops.ByRun || a.rt.repeats == ops.ByStart {
 		if before, err = g.s.service.Latest(ctx, a.entry.Cluster, a.rt.records == access.Backup); err != nil {
 			return before, err
 		}
@@ -135,7 +135,7 @@ func (g *guard) refuseUsedID(ctx context.Context, a attempt) error {
 			case e.Actor.ID == own.Actor.ID:
 				return a.byName && e.Action == own.Action && e.UID != own.UID
 			}
-			return a.rt.repeats != 0 && e.UID == own.UID && e.Actor.Verified && e.Outcome != audit.Refused
+			return a.rt.repeats != ops.Once && e.UID == own.UID && e.Actor.Verified && e.Outcome != audit.Refused
 		},
 	})
 	switch {
@@ -181,10 +181,10 @@ func (g *guard) repeat(ctx context.Context, a attempt, now ops.Latest, answer an
 	same := then.Run.RunID == now.Run.RunID
 	switch started := startedOf(answer); {
 	case time.Since(e.Time) >= requestLifetime:
-	case a.rt.repeats == byStart && !same && now.RequestID == e.RequestID && started != nil:
+	case a.rt.repeats == ops.ByStart && !same && now.RequestID == e.RequestID && started != nil:
 		started.Run = now.Run
 		return true, nil
-	case a.rt.repeats == byGroup, a.rt.repeats == byStart && same, a.rt.repeats == byRun && same && now.Running:
+	case a.rt.repeats == ops.ByGroup, a.rt.repeats == ops.ByStart && same, a.rt.repeats == ops.ByRun && same && now.Running:
 		return false, nil
 	}
 	look := remedy.Status(e.Cluster)

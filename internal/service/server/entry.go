@@ -6,7 +6,6 @@ import (
 	"github.com/ichor-project/ichor/internal/people/access"
 	"github.com/ichor-project/ichor/internal/people/audit"
 	"github.com/ichor-project/ichor/internal/service/ops"
-	"github.com/ichor-project/ichor/internal/service/remote"
 )
 
 // EntryOf describes a call as the guard does, so that direct commands write the same entries. It is false for one that changes nothing, but for
@@ -16,16 +15,14 @@ func EntryOf(c ops.Call) (audit.Entry, bool) {
 		s := subjectOf(c)
 		return audit.Entry{Action: s.action, Cluster: s.Cluster, Detail: s.Detail}, true
 	}
-	for _, rt := range operationRoutes() {
-		if rt.pattern == remote.PathOf(c.Method) && rt.records != "" {
-			s := subjectOf(c)
-			return audit.Entry{
-				Action: cmp.Or(s.action, rt.records), Cluster: s.Cluster, Group: s.Group, Source: s.Source, Detail: s.Detail,
-				Reason: s.Request.Reason, RequestID: s.Request.ID,
-			}, true
-		}
+	if !c.Changes {
+		return audit.Entry{}, false
 	}
-	return audit.Entry{}, false
+	s := subjectOf(c)
+	return audit.Entry{
+		Action: cmp.Or(s.action, c.Needs), Cluster: s.Cluster, Group: s.Group, Source: s.Source, Detail: s.Detail,
+		Reason: s.Request.Reason, RequestID: s.Request.ID,
+	}, true
 }
 
 // ActionOfRun is the name in the trail of a workflow that people start.

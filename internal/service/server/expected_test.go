@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/internal/service/remote"
 	"github.com/ichor-project/ichor/testsuite/people"
 )
@@ -275,15 +273,10 @@ func TestEveryRouteAgainstEveryRole(t *testing.T) {
 	})
 }
 
-func TestEveryMethodHasARouteAndIsExplained(t *testing.T) {
+func TestEveryCallIsExplained(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/reference/server.md")
 	inWorld(t, func(w *world) {
 		w.must(err)
-		for method := range reflect.TypeFor[ops.API]().Methods() {
-			if !slices.Contains(w.Routes(), "POST "+remote.PathOf(method.Name)) {
-				w.t.Errorf("ops.API.%s has no row in routes.go", method.Name)
-			}
-		}
 		for _, route := range w.Routes() {
 			if name, is := strings.CutPrefix(route, "POST "+remote.Prefix); is && !strings.Contains(string(page), "`"+name+"`") {
 				w.t.Errorf("docs/reference/server.md does not explain %s", name)

@@ -33,16 +33,14 @@ type guard struct {
 
 func (g *guard) actor() audit.Actor { return audit.Verified(g.rights.Person()) }
 
-func (g *guard) api() ops.API { return ops.Handler(g.handle).API() }
-
-// handle makes a call as the row of its method allows.
+// handle makes a call as the row of its operation allows.
 func (g *guard) handle(ctx context.Context, c ops.Call) error {
 	if r, is := c.Request.(*ops.DeletionsRequest); is && r.IfAny {
 		if none, err := g.awaitsNoDeletions(ctx, r.Cluster); none {
 			return err
 		}
 	}
-	rt, sub := g.s.table["POST "+remote.PathOf(c.Method)], subjectOf(c)
+	rt, sub := routeOf(c.Operation), subjectOf(c)
 	if g.shown != nil {
 		return g.offer(ctx, rt, &sub, c.Request)
 	}
@@ -67,7 +65,7 @@ func (g *guard) handle(ctx context.Context, c ops.Call) error {
 		return err
 	}
 	if rt.records == "" {
-		err = c.Send(ctx, g.direct)
+		err = g.direct(ctx, c)
 	} else {
 		err = g.change(ctx, a, c)
 	}
@@ -99,7 +97,7 @@ func (g *guard) admit(ctx context.Context, rt route, c ops.Call, on target) (f f
 	if err := g.checkLoss(ctx, rt, c.Request, on); err != nil {
 		return f, err
 	}
-	if f, err = g.filter(ctx, map[scope]time.Duration{onCluster: directoryAge}[rt.on]); err != nil {
+	if f, err = g.filter(ctx, map[ops.Authorization]time.Duration{ops.OnCluster: directoryAge}[rt.on]); err != nil {
 		return f, err
 	}
 	f = f.sparing(c.Request)
@@ -119,15 +117,15 @@ type target struct {
 func (g *guard) check(ctx context.Context, rt route, sub *subject) (on target, err error) {
 	needs := cmp.Or(sub.action, rt.needs)
 	switch {
-	case rt.on == signedIn:
-	case rt.on == granted && sub.Cluster == "":
+	case rt.on == ops.SignedIn:
+	case rt.on == ops.Granted && sub.Cluster == "":
 		if !g.rights.Any() {
 			err = fault.New(fault.Unauthorized, "", "%s has no role on any cluster; ask an administrator for a grant in the access file", g.actor().User)
 		}
 	case sub.Invalid != nil:
-	case rt.on == granted, rt.on == onCluster:
+	case rt.on == ops.Granted, rt.on == ops.OnCluster:
 		on, err = g.checkCluster(ctx, needs, sub.Cluster)
-	case rt.on == onSource:
+	case rt.on == ops.OnSource:
 		on, err = g.checkSource(ctx, needs, sub)
 	default:
 		err = fault.New(fault.Internal, "", "the route %q has no row", rt.pattern)

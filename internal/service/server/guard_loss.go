@@ -39,7 +39,7 @@ func rollsBack(rec cluster.Record) bool {
 // keepsNodes reports whether a new size is known to be no smaller than the group's, to which it binds the request.
 func (g *guard) keepsNodes(ctx context.Context, r *ops.ScaleRequest) bool {
 	if r.Seen.Target == nil {
-		v, err := g.direct.Group(ctx, ops.GroupQuery{Group: r.Group})
+		v, err := ops.GetGroup.Call(ctx, g.direct, ops.GroupQuery{Group: r.Group})
 		if err != nil {
 			return false
 		}

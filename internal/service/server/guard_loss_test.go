@@ -19,29 +19,29 @@ import (
 // harmless has the calls that others than administrators may make, with the fields that destroy no data. Buttons make the same calls.
 var harmless = map[string]string{
 	// These change nothing.
-	"Status": "cluster", "List": "selector all behind within overview", "Groups": "cluster", "Group": "group", "Backups": "cluster",
-	"LastDrift": "cluster", "CheckDrift": "cluster", "Machines": "pool", "LatestRun": "cluster", "Progress": "cluster type runID replacing",
-	"Outcome": "run wait refusals", "GroupProgress": "group", "Obstacles": "group run unanswered", "NodeWorkOutcome": "cluster work",
-	"ListSources": "", "Source": "source", "Fleet": "source", "DescribeFleetRequest": ofChange + "source action wave clusters all detach",
-	"Node": "cluster node", "Log": "cluster node service lines after",
+	"status": "cluster", "list": "selector all behind within overview", "groups": "cluster", "group": "group", "backups": "cluster",
+	"last-drift": "cluster", "check-drift": "cluster", "machines": "pool", "latest-run": "cluster", "progress": "cluster type runID replacing",
+	"outcome": "run wait refusals", "group-progress": "group", "obstacles": "group run unanswered", "node-work-outcome": "cluster work",
+	"list-sources": "", "source": "source", "fleet": "source", "describe-fleet-request": ofChange + "source action wave clusters all detach",
+	"node": "cluster node", "log": "cluster node service lines after",
 	// These leave things as they are. A manual backup lets no other expire.
-	"Pause": ofChange + "cluster", "PauseGroup": ofChange + "group", "PauseSource": ofChange + "source cluster commit",
-	"SkipNode": ofChange + "cluster node", "Backup": ofChange + "cluster",
+	"pause": ofChange + "cluster", "pause-group": ofChange + "group", "pause-source": ofChange + "source cluster commit",
+	"skip-node": ofChange + "cluster node", "backup": ofChange + "cluster",
 	// These decide when a spec or an administrator's request is carried out, and waive neither a check of volumes nor an approval of deletions.
-	"Resume": ofChange + "cluster flag", "ResumeGroup": ofChange + "group", "ResumeSource": ofChange + "source cluster commit",
-	"Approve": ofChange + "cluster node", "SendFleetRequest": ofChange + "source action wave clusters all detach",
+	"resume": ofChange + "cluster flag", "resume-group": ofChange + "group", "resume-source": ofChange + "source cluster commit",
+	"approve": ofChange + "cluster node", "send-fleet-request": ofChange + "source action wave clusters all detach",
 	// For these, see TestLossByTheStateOfTheCluster.
-	"Cancel": ofChange + "cluster", "Scale": ofChange + "group to by",
+	"cancel": ofChange + "cluster", "scale": ofChange + "group to by",
 }
 
 const ofChange = "requestID reason timeout seen "
 
 // Each field of a call is listed as harmless, or has a row in which TestEveryRouteAgainstEveryRole sees it refused.
 func TestEveryFieldIsHarmlessOrNeedsAdmin(t *testing.T) {
-	for method := range reflect.TypeFor[ops.API]().Methods() {
+	for _, op := range ops.Operations() {
 		open, refused := false, map[string]any{}
 		for _, e := range expected {
-			if e.route != "POST "+remote.PathOf(method.Name) {
+			if e.route != "POST "+remote.Prefix+op.Name {
 				continue
 			}
 			if strings.Contains(e.who, "operator") {
@@ -50,14 +50,14 @@ func TestEveryFieldIsHarmlessOrNeedsAdmin(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		fields, listed := harmless[method.Name]
+		fields, listed := harmless[op.Name]
 		if open != listed {
-			t.Errorf("%s: open to operators: %t; listed as harmless: %t", method.Name, open, listed)
+			t.Errorf("%s: open to operators: %t; listed as harmless: %t", op.Name, open, listed)
 		}
-		for _, f := range reflect.VisibleFields(method.Type.In(2)) {
+		for _, f := range reflect.VisibleFields(reflect.TypeOf(op.NewCall().Request).Elem()) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			if open && !f.Anonymous && refused[name] == nil && !slices.Contains(strings.Fields(fields), cmp.Or(name, f.Name)) {
-				t.Errorf("can %s of %s destroy data? Add it to harmless, or to checkLoss and expected", f.Name, method.Name)
+				t.Errorf("can %s of %s destroy data? Add it to harmless, or to checkLoss and expected", f.Name, op.Name)
 			}
 		}
 	}

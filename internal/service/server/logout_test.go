@@ -25,7 +25,7 @@ func TestEndedSignInsWorkOnNoServer(t *testing.T) {
 		there.Wants(http.StatusOK, "whoami", `{}`)
 
 		body, sender := io.Pipe()
-		slow, answer := httptest.NewRequest(http.MethodPost, people.URL+remote.PathOf("Pause"), body), httptest.NewRecorder()
+		slow, answer := httptest.NewRequest(http.MethodPost, people.URL+remote.Prefix+"pause", body), httptest.NewRecorder()
 		slow.Header.Set("Authorization", "Bearer "+here.Token)
 		go w.ServeHTTP(answer, slow)
 		synctest.Wait()

@@ -153,12 +153,12 @@ func (b pressed) forGroup() ops.GroupRequest {
 }
 
 func (b pressed) pause(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.Pause(ctx, b.forCluster())
+	r, err := ops.Pause.Call(ctx, b.api, b.forCluster())
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
 func (b pressed) resume(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.Resume(ctx, ops.ResumeRequest{ClusterRequest: b.forCluster()})
+	r, err := ops.Resume.Call(ctx, b.api, ops.ResumeRequest{ClusterRequest: b.forCluster()})
 	text := "Cluster " + b.Cluster + ": " + cmp.Or(r.Upgrade, "resumed")
 	if len(r.Paused) > 0 {
 		text += "; these groups stay paused: " + phrase.SomeNames(r.Paused)
@@ -167,22 +167,22 @@ func (b pressed) resume(ctx context.Context) (string, report.Warned, error) {
 }
 
 func (b pressed) cancel(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.Cancel(ctx, b.forCluster())
+	r, err := ops.Cancel.Call(ctx, b.api, b.forCluster())
 	return cmp.Or(r.Terminated, "The cancellation is requested."), r.Warned, err
 }
 
 func (b pressed) approve(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.Approve(ctx, ops.NodeRequest{ClusterRequest: b.forCluster()})
+	r, err := ops.Approve.Call(ctx, b.api, ops.NodeRequest{ClusterRequest: b.forCluster()})
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
 func (b pressed) skipNode(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.SkipNode(ctx, ops.NodeRequest{ClusterRequest: b.forCluster(), Node: b.Node})
+	r, err := ops.SkipNode.Call(ctx, b.api, ops.NodeRequest{ClusterRequest: b.forCluster(), Node: b.Node})
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
 func (b pressed) backUp(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.Backup(ctx, b.forCluster())
+	r, err := ops.Backup.Call(ctx, b.api, b.forCluster())
 	return "A backup of " + b.Cluster + " has started. Its result appears under Backups.", r.Warned, err
 }
 
@@ -191,12 +191,12 @@ func (b pressed) scale(ctx context.Context) (string, report.Warned, error) {
 	if err != nil || to < 0 {
 		return "", report.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "the size must be a whole number from 0")
 	}
-	r, err := b.api.Scale(ctx, ops.ScaleRequest{GroupRequest: b.forGroup(), To: &to})
+	r, err := ops.Scale.Call(ctx, b.api, ops.ScaleRequest{GroupRequest: b.forGroup(), To: &to})
 	return fmt.Sprintf("The size of group %s is set to %d.", b.Group, r.Target), r.Warned, err
 }
 
 func (b pressed) resumeGroup(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.ResumeGroup(ctx, b.forGroup())
+	r, err := ops.ResumeGroup.Call(ctx, b.api, b.forGroup())
 	return "Group " + b.Group + " is resumed.", r.Warned, err
 }
 
@@ -204,17 +204,17 @@ func (b pressed) approveDeletions(ctx context.Context) (string, report.Warned, e
 	if strings.TrimSpace(b.typed.Get("confirm")) != b.Cluster {
 		return "", report.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "nothing was approved; type the name of the cluster to confirm")
 	}
-	r, err := b.api.ApproveDeletions(ctx, ops.DeletionsRequest{ClusterRequest: b.forCluster()})
+	r, err := ops.ApproveDeletions.Call(ctx, b.api, ops.DeletionsRequest{ClusterRequest: b.forCluster()})
 	return r.Message, r.Warned, err
 }
 
 func (b pressed) resumeSource(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.ResumeSource(ctx, ops.SourceRequest{Request: b.request, Source: b.Source, Cluster: b.Cluster})
+	r, err := ops.ResumeSource.Call(ctx, b.api, ops.SourceRequest{Request: b.request, Source: b.Source, Cluster: b.Cluster})
 	return r.Message, r.Warned, err
 }
 
 func (b pressed) steerFleet(ctx context.Context) (string, report.Warned, error) {
-	r, err := b.api.SendFleetRequest(ctx, ops.FleetRequest{
+	r, err := ops.SendFleetRequest.Call(ctx, b.api, ops.FleetRequest{
 		Request: b.request, Source: b.Source, Action: gitops.FleetAction(strings.TrimPrefix(string(b.Kind), "fleet-")), Wave: b.Wave,
 		Clusters: phrase.NonEmpty(b.Cluster),
 	})

@@ -51,13 +51,13 @@ func (v *visit) node(ctx context.Context) (ui.Page, error) {
 
 func (l *loop) nodeOf(ctx context.Context, c cluster.Ref, q ops.NodeQuery) sample[ops.NodeView] {
 	return l.node.get(ctx, l.s, query[ops.NodeView]{c.UID + "/" + q.Node, idleEvery, func(ctx context.Context) (ops.NodeView, error) {
-		return l.api().Node(ctx, q)
+		return ops.GetNode.Call(ctx, l.api(), q)
 	}})
 }
 
 func (l *loop) logOf(ctx context.Context, c cluster.Ref, q ops.LogQuery) sample[ops.Log] {
 	return l.log.get(ctx, l.s, query[ops.Log]{c.UID + "/" + q.Node + "/" + q.Service, fastEvery, func(ctx context.Context) (ops.Log, error) {
-		return l.api().Log(ctx, q)
+		return ops.GetLog.Call(ctx, l.api(), q)
 	}})
 }
 

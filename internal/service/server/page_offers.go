@@ -28,7 +28,7 @@ func (v *visitor) refusals(ctx context.Context) func(report.Action, bool) string
 		g := *v.guard
 		d, err := g.s.directories.read(ctx, directoryAge)
 		g.shown = &d
-		return g.api(), err
+		return g.handle, err
 	})
 	return func(a report.Action, shrinks bool) string {
 		api, err := asked()

@@ -76,7 +76,7 @@ func (l *loop) key(name string) string {
 func (l *loop) clusters(ctx context.Context) sample[ops.ClusterList] {
 	every := min(max(time.Duration(len(l.list.peek(l.key("")).value.Clusters))*perCluster, idleEvery), slowEvery)
 	list := l.list.get(ctx, l.s, query[ops.ClusterList]{l.key(""), every, func(ctx context.Context) (ops.ClusterList, error) {
-		return l.api().List(ctx, ops.ListQuery{Overview: true})
+		return ops.ListClusters.Call(ctx, l.api(), ops.ListQuery{Overview: true})
 	}})
 	rows := slices.Clone(list.value.Clusters)
 	var running []string
@@ -108,7 +108,7 @@ func (l *loop) statusOf(ctx context.Context, name string) sample[clusterview.Clu
 
 func (l *loop) statusEvery(ctx context.Context, name string, every time.Duration) sample[clusterview.ClusterStatus] {
 	return l.status.get(ctx, l.s, query[clusterview.ClusterStatus]{l.key(name), every, func(ctx context.Context) (clusterview.ClusterStatus, error) {
-		return l.api().Status(ctx, ops.ClusterQuery{Cluster: name})
+		return ops.GetStatus.Call(ctx, l.api(), ops.ClusterQuery{Cluster: name})
 	}})
 }
 
@@ -123,13 +123,13 @@ func (l *loop) standingOf(ctx context.Context, s clusterview.ClusterStatus) samp
 func (l *loop) backupsOf(ctx context.Context, s clusterview.ClusterStatus) sample[ops.BackupList] {
 	key := s.Cluster.UID + s.Backup.LastAt().String() // a new backup shows at once
 	return l.backups.get(ctx, l.s, query[ops.BackupList]{key, slowEvery, func(ctx context.Context) (ops.BackupList, error) {
-		return l.api().Backups(ctx, ops.BackupsQuery{Cluster: s.Cluster.Name})
+		return ops.ListBackups.Call(ctx, l.api(), ops.BackupsQuery{Cluster: s.Cluster.Name})
 	}})
 }
 
 func (l *loop) driftOf(ctx context.Context, c cluster.Ref) sample[ops.LastDrift] {
 	return l.drift.get(ctx, l.s, query[ops.LastDrift]{c.UID, slowEvery, func(ctx context.Context) (ops.LastDrift, error) {
-		return l.api().LastDrift(ctx, ops.ClusterQuery{Cluster: c.Name})
+		return ops.GetLastDrift.Call(ctx, l.api(), ops.ClusterQuery{Cluster: c.Name})
 	}})
 }
 
@@ -157,13 +157,13 @@ func (l *loop) expireChange(name string) {
 
 func (l *loop) allSources(ctx context.Context) sample[ops.SourceList] {
 	return l.sources.get(ctx, l.s, query[ops.SourceList]{l.key(""), idleEvery, func(ctx context.Context) (ops.SourceList, error) {
-		return l.api().ListSources(ctx, ops.SourcesQuery{})
+		return ops.ListSources.Call(ctx, l.api(), ops.SourcesQuery{})
 	}})
 }
 
 func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveReview] {
 	return l.wave.get(ctx, l.s, query[waveReview]{source + "/" + wave, idleEvery, func(ctx context.Context) (waveReview, error) {
-		fleet, err := l.api().Fleet(ctx, ops.SourceQuery{Source: source})
+		fleet, err := ops.GetFleet.Call(ctx, l.api(), ops.SourceQuery{Source: source})
 		if err != nil {
 			return waveReview{}, err
 		}
@@ -173,7 +173,7 @@ func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveRevie
 				r.Seen.Digest = w.Digest // the changes are those of this commit
 			}
 		}
-		preview, err := l.api().DescribeFleetRequest(ctx, r)
+		preview, err := ops.DescribeFleetRequest.Call(ctx, l.api(), r)
 		return waveReview{fleet.Commit, preview}, err
 	}})
 }

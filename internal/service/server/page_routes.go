@@ -32,27 +32,27 @@ func newPages(s *Server) *pages { return &pages{s, &loop{s: s}} }
 func (p *pages) routes() []route {
 	const get, post = http.MethodGet, http.MethodPost
 	all := []route{
-		{method: get, pattern: "/static/{file}", on: public, serve: asset},
-		{method: get, pattern: "/{$}", on: signedIn, serve: p.page((*visit).fleet)},
-		{method: get, pattern: "/clusters/{cluster}", on: onCluster, needs: access.View, serve: p.page((*visit).cluster)},
-		{method: get, pattern: "/clusters/{cluster}/change", on: onCluster, needs: access.View, serve: p.page((*visit).change)},
-		{method: get, pattern: "/clusters/{cluster}/nodes/{node}", on: onCluster, needs: access.View, serve: p.page((*visit).node)},
-		{method: get, pattern: "/clusters/{cluster}/operations", on: onCluster, needs: access.View, serve: p.page((*visit).operations)},
-		{method: get, pattern: "/sources", on: granted, needs: access.View, serve: p.page((*visit).sources)},
-		{method: get, pattern: "/sources/{source}", on: onSource, needs: access.View, serve: p.page((*visit).source)},
-		{method: get, pattern: "/sources/{source}/waves/{wave}", on: onSource, needs: access.View, serve: p.page((*visit).wave)},
-		{method: get, pattern: "/machines", on: granted, needs: access.View, serve: p.page((*visit).machines)},
-		{method: get, pattern: "/audit", on: granted, needs: access.View, serve: p.page((*visit).trail)},
-		{method: get, pattern: ui.ExportPath, on: granted, needs: access.View, serve: exportTrail},
-		{method: get, pattern: "/access", on: signedIn, serve: p.page((*visit).ownAccess)},
-		{method: get, pattern: "/clusters/{cluster}/access", on: onCluster, needs: access.ViewAccess, serve: p.page((*visit).clusterAccess)},
-		{method: get, pattern: remote.TerminalPage, on: signedIn, serve: p.terminal},
-		{method: post, pattern: remote.TerminalPage, on: signedIn, serve: p.terminal},
-		{method: post, pattern: signOutPath, on: signedIn, records: access.SignOut, serve: p.signOut},
+		{method: get, pattern: "/static/{file}", on: ops.Public, serve: asset},
+		{method: get, pattern: "/{$}", on: ops.SignedIn, serve: p.page((*visit).fleet)},
+		{method: get, pattern: "/clusters/{cluster}", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).cluster)},
+		{method: get, pattern: "/clusters/{cluster}/change", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).change)},
+		{method: get, pattern: "/clusters/{cluster}/nodes/{node}", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).node)},
+		{method: get, pattern: "/clusters/{cluster}/operations", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).operations)},
+		{method: get, pattern: "/sources", on: ops.Granted, needs: access.View, serve: p.page((*visit).sources)},
+		{method: get, pattern: "/sources/{source}", on: ops.OnSource, needs: access.View, serve: p.page((*visit).source)},
+		{method: get, pattern: "/sources/{source}/waves/{wave}", on: ops.OnSource, needs: access.View, serve: p.page((*visit).wave)},
+		{method: get, pattern: "/machines", on: ops.Granted, needs: access.View, serve: p.page((*visit).machines)},
+		{method: get, pattern: "/audit", on: ops.Granted, needs: access.View, serve: p.page((*visit).trail)},
+		{method: get, pattern: ui.ExportPath, on: ops.Granted, needs: access.View, serve: exportTrail},
+		{method: get, pattern: "/access", on: ops.SignedIn, serve: p.page((*visit).ownAccess)},
+		{method: get, pattern: "/clusters/{cluster}/access", on: ops.OnCluster, needs: access.ViewAccess, serve: p.page((*visit).clusterAccess)},
+		{method: get, pattern: remote.TerminalPage, on: ops.SignedIn, serve: p.terminal},
+		{method: post, pattern: remote.TerminalPage, on: ops.SignedIn, serve: p.terminal},
+		{method: post, pattern: signOutPath, on: ops.SignedIn, records: access.SignOut, serve: p.signOut},
 	}
 	// The guarded API checks the role of a button, and records its refusal.
 	for _, kind := range slices.Sorted(maps.Keys(buttons)) {
-		all = append(all, route{method: post, pattern: ui.ActionPath(kind), on: signedIn, serve: p.act(kind)})
+		all = append(all, route{method: post, pattern: ui.ActionPath(kind), on: ops.SignedIn, serve: p.act(kind)})
 	}
 	return all
 }

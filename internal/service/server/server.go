@@ -1,5 +1,5 @@
 // Package server is ichor server: the API and the pages for people who hold neither Temporal's credentials nor the store's key. Its state
-// is in the store, so any number may run. routes.go says who may use what, and guard.go enforces that for the API and the pages alike.
+// is in the store, so any number may run. Its routes say who may use what, and guard.go enforces that for the API and the pages alike.
 package server
 
 import (
@@ -123,10 +123,15 @@ type visitor struct {
 
 func (s *Server) visitorOf(session signin.Session) *visitor {
 	caller := ops.Caller{Name: session.Person.User(), Verified: true}
-	g := &guard{s: s, rights: s.c.Access.For(session.Person), direct: s.service.As(caller)}
+	g := &guard{s: s, rights: s.c.Access.For(session.Person)}
 	if session.Token != nil {
 		g.rights = session.Token.Rights()
 	}
-	g.direct.Follower = s.following.As(caller).Follower
-	return &visitor{Session: session, Rights: g.rights, API: g.api(), guard: g}
+	g.direct = func(ctx context.Context, c ops.Call) error {
+		if c.Follows {
+			return s.following.As(caller)(ctx, c)
+		}
+		return s.service.As(caller)(ctx, c)
+	}
+	return &visitor{Session: session, Rights: g.rights, API: g.handle, guard: g}
 }
