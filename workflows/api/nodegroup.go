@@ -215,7 +215,7 @@ type GroupStatus struct {
 	// Store is the error of the store, if that is the cause.
 	Store string `json:"store,omitempty"`
 	// Read is the last time at which the workflow knows all ready nodes to have been read. Reads that find no change do not reach it:
-	// they are the monitor's, or attempts of ActivityWatchNodes. ReadLife is for how long a read counts. Older workers leave both empty.
+	// they are the monitor's, or attempts of ActivityWatchNodes. ReadLife is for how long a read counts.
 	Read     time.Time     `json:"read,omitzero"`
 	ReadLife time.Duration `json:"readLife,omitempty"`
 	// MonitorLife takes the place of ReadLife in commands that add the monitor's reads. The others see only the group's own, which are rarer.
@@ -241,8 +241,7 @@ type GroupStatus struct {
 	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
 }
 
-// ActivityWatchNodes is the activity by which a group reads its ready nodes. In older releases, an attempt that finds no change
-// ends with NotYet.
+// ActivityWatchNodes is the activity by which a group reads its ready nodes.
 const ActivityWatchNodes = "WatchNodes"
 
 // ActivityWatchGroup is the activity by which a group follows its new machines. The group starts it again until they are ready or have failed.

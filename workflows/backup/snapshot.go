@@ -14,7 +14,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// SnapshotCluster stores a snapshot of etcd for RestoreCluster; commands and schedules of older releases start it. It changes
+// SnapshotCluster stores a snapshot of etcd for RestoreCluster; stored schedules start it until they are renewed. It changes
 // nothing in the cluster and takes no lock, so it also works while an upgrade is blocked.
 func SnapshotCluster(ctx workflow.Context, in api.SnapshotClusterInput) (api.SnapshotClusterResult, error) {
 	var out api.SnapshotClusterResult

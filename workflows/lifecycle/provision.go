@@ -106,7 +106,7 @@ func (p *provision) steps() [][]runbook.Phase {
 	}
 	last := len(lines) - 1
 	lines = [][]runbook.Phase{lines[0], lines[1], slices.Concat(lines[2:last]...), lines[last]}
-	if p.in.Spec.HasDatabase() { // no run of an older release has such a spec
+	if p.in.Spec.HasDatabase() {
 		lines = slices.Insert(lines, 1, []runbook.Phase{{Name: stepDatabase, Do: p.tables.claim}})
 	}
 	return lines

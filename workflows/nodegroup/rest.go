@@ -87,7 +87,7 @@ func (w *readiness) rest(ctx workflow.Context, nodes watch.WatchNodesInput, outd
 	}
 	var change watch.Change
 	if err := woken.Get(ctx, &change); err != nil {
-		return false // its time is over, or a worker of an older release has taken it
+		return false // its time is over
 	}
 	if w.sighting = change.Nodes; change.Cloud {
 		w.compareSoon(workflow.Now(ctx))
