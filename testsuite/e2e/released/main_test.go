@@ -1,6 +1,6 @@
 //go:build systems
 
-// Package released tests the current programs on clusters and running workflows of released commits.
+// Package released tests the current programs on clusters and running workflows of the last release.
 package released
 
 import (

@@ -4,7 +4,6 @@ package released
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,21 +11,10 @@ import (
 	"github.com/ichor-project/ichor/testsuite/stack"
 )
 
-// withoutPools are the releases that lack the provider machines.
-var withoutPools = []string{"f8892d5", "885e331", "7cfed41", "c9df9038", "7630e8e9", "31e08832"}
-
-// TestReleasedPool creates a cluster on a pool with the programs of a released commit. The current ones find nothing to change.
+// TestReleasedPool creates a cluster on a pool with the programs of the last release. The current ones change no node.
 func TestReleasedPool(t *testing.T) {
 	t.Parallel()
-	for _, commit := range commits(t) {
-		if !slices.Contains(withoutPools, commit) {
-			t.Run(commit, func(t *testing.T) { poolStays(t, programsOf(t, commit)) })
-		}
-	}
-}
-
-func poolStays(t *testing.T, programs string) {
-	e := e2e.NewEdited(e2e.StartWithoutWorker(t, e2e.Options{}))
+	e := startRelease(t, e2e.Options{})
 	must := func(pool stack.MachinePool, err error) stack.MachinePool {
 		t.Helper()
 		if err != nil {
@@ -34,8 +22,6 @@ func poolStays(t *testing.T, programs string) {
 		}
 		return pool
 	}
-	e.Use(programs)
-	e.StartWorker()
 	e.Path = e.File(specOn(must(stack.StartMachines(t.Context(), e.CloudURL, 2, e2e.OldTalos))))
 	e.Apply(nil)
 	before := must(e.MachinePool(t.Context()))

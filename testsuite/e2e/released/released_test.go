@@ -4,9 +4,7 @@ package released
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,92 +23,52 @@ import (
 // changed is the cluster of the tests.
 const changed = e2e.EditedName
 
-// commits returns the released commits to test.
-func commits(t *testing.T) []string {
-	t.Helper()
-	releases := strings.Fields(os.Getenv("ICHOR_TEST_RELEASES"))
-	if len(releases) == 0 {
-		t.Fatal("no released commits are named; the Makefile lists them and builds their programs: make test-released")
-	}
-	return releases
-}
-
-// TestReleased creates a cluster with the programs of a released commit, and lets them begin and pause an upgrade. The current worker
-// then continues all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons become Helm releases,
-// or keep theirs.
+// TestReleased creates a cluster with the programs of the last release, and lets them begin and pause an upgrade. The current worker
+// then continues all running workflows, ends the upgrade, and changes the cluster by ichor apply. Addons keep their Helm releases.
 func TestReleased(t *testing.T) {
 	t.Parallel()
-	for _, commit := range commits(t) {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			e := createdBy(t, commit, !slices.Contains(withoutAddons, commit))
-			began := firstRuns(e)
-			switch {
-			case slices.Contains(withoutAddons, commit):
-				update(e, commit)
-			case commit == rendersAddons:
-				a, was := equip(e.System), objectsOf(e.System, changed, "till")
-				update(e, commit)
-				adoptAddons(t, e, a, was)
-			default:
-				was := objectsOf(e.System, changed, "till")
-				update(e, commit)
-				e.Run(t, "release-goes-on", func(e *e2e.Edited) { releaseGoesOn(e, was) })
-			}
-			e.Run(t, "same-file", sameFile)
-			e.Run(t, "another-office", (*e2e.Edited).AnotherOffice)
-			e.Run(t, "group-added", groupBesideReleased)
-			e.Run(t, "flavor", releasedGroupOfAnotherFlavor)
-			e.Run(t, "one-to-three", (*e2e.Edited).OneToThree)
-			e.Run(t, "talos", newerTalos)
-			if now := firstRuns(e); !maps.Equal(now, began) {
-				t.Errorf("the workflows of the groups began with the runs %v, now with %v", began, now)
-			}
-			e.Run(t, "group-removed", releasedGroupRemoved)
-			e.Ichor(e2e.OK, nil, "delete", "--yes", changed)
-			e.WantEmpty()
-		})
+	e := createdByRelease(t, true)
+	began, was := firstRuns(e), objectsOf(e.System, "till")
+	update(e)
+	e.Run(t, "release-goes-on", func(e *e2e.Edited) { releaseGoesOn(e, was) })
+	e.Run(t, "same-file", sameFile)
+	e.Run(t, "another-office", (*e2e.Edited).AnotherOffice)
+	e.Run(t, "group-added", groupBesideReleased)
+	e.Run(t, "flavor", releasedGroupOfAnotherFlavor)
+	e.Run(t, "one-to-three", (*e2e.Edited).OneToThree)
+	e.Run(t, "talos", newerTalos)
+	if now := firstRuns(e); !maps.Equal(now, began) {
+		t.Errorf("the workflows of the groups began with the runs %v, now with %v", began, now)
 	}
+	e.Run(t, "group-removed", releasedGroupRemoved)
+	e.Ichor(e2e.OK, nil, "delete", "--yes", changed)
+	e.WantEmpty()
 }
 
-// programsOf returns the folder with the programs of a released commit.
-func programsOf(t *testing.T, commit string) string {
+// startRelease runs a system with the programs of the last release.
+func startRelease(t *testing.T, o e2e.Options) *e2e.Edited {
 	t.Helper()
-	folder := filepath.Join(e2e.Bin, "released", commit)
-	for _, program := range []string{"ichor", "ichor-worker"} {
-		if _, err := os.Stat(filepath.Join(folder, program)); err != nil {
-			t.Fatalf("%v; build it from the history of the repository, and run this test, with: make test-released", err)
-		}
-	}
-	return folder
-}
-
-// createdBy runs a system with the programs of a released commit, which create a cluster.
-func createdBy(t *testing.T, commit string, withAddon bool) *e2e.Edited {
-	t.Helper()
-	folder := programsOf(t, commit)
-	e := e2e.NewEdited(e2e.StartWithoutWorker(t, e2e.Options{Settings: e2e.UpgradeSettings}))
-	e.Limit("any_tag_keys", true) // the first release needs it
-	e.OpenEndpoint = e.Provider.Name == "aws"
+	folder := filepath.Dir(stack.Released(t, e2e.Bin, "ichor-worker"))
+	e := e2e.NewEdited(e2e.StartWithoutWorker(t, o))
 	e.Use(folder)
 	e.StartWorker()
-	spec := ofRelease(e.Upgradable(changed, 1))
+	return e
+}
+
+// createdByRelease lets those programs create a cluster.
+func createdByRelease(t *testing.T, withAddon bool) *e2e.Edited {
+	t.Helper()
+	e := startRelease(t, e2e.Options{Settings: e2e.UpgradeSettings})
+	e.OpenEndpoint = e.Provider.Name == "aws"
+	spec := e.Upgradable(changed, 1)
+	spec.Spec.Cloud.ShareCredentials = false // the release does not know it
 	spec.Spec.Network.AdminCIDRs = []string{"127.0.0.1/32", e2e.OldOffice + "/32"}
 	if withAddon {
 		spec.Spec.Addons = []cluster.Addon{addonOf(e.System, till)}
 	}
 	e.Save(spec)
 	e.Ichor(e2e.OK, nil, "provision", "-f", e.Path)
-	e.Use("")
-	e.Ichor(e2e.OK, nil, "status", changed, "--drift") // the current command finds out which workflows these workers have
-	e.Use(folder)
 	return e
-}
-
-// ofRelease returns a spec without the fields that released programs do not know.
-func ofRelease(c cluster.Cluster) cluster.Cluster {
-	c.Spec.Cloud.ShareCredentials = false
-	return c
 }
 
 // firstRuns are the ids of the runs with which the workflows of the first groups began.
@@ -118,15 +76,14 @@ func firstRuns(e *e2e.Edited) map[string]string {
 	e.T.Helper()
 	out := map[string]string{}
 	for _, group := range []string{cluster.ControlPlaneGroup, "general"} {
-		info := infoOf(e, cluster.GroupID(changed, group))
-		out[group] = info.GetFirstRunId()
+		out[group] = infoOf(e, cluster.GroupID(changed, group)).GetFirstRunId()
 	}
 	return out
 }
 
 // update has the released programs begin an upgrade of Kubernetes to the edited file, upgrade the control plane, and pause. The
-// current ones do the rest. The released command still watches, unless its run is taken over.
-func update(e *e2e.Edited, commit string) {
+// current ones do the rest. The released command still watches.
+func update(e *e2e.Edited) {
 	e.T.Helper()
 	machines := e.MachinesOf(changed)
 	before := e.AllBoots(changed)
@@ -140,26 +97,17 @@ func update(e *e2e.Edited, commit string) {
 	e.StartWorker()
 	groupsFollowThisRelease(e)
 	e.UntilUpgrade(changed, "it has a plan, and is still paused", func(st api.UpgradeStatus) bool { return st.Paused && len(st.Plan.Stages) > 0 })
-	status := e.Ichor(e2e.OK, []string{"paused"}, "status", changed).Stdout
-	if e.T.Log(status); strings.Contains(status, "taken over from run") != isTakenOver(commit) {
-		e.T.Error("the status is wrong about the takeover")
-	}
+	e.Ichor(e2e.OK, []string{"paused"}, "status", changed)
 	e.Ichor(e2e.OK, nil, "resume", changed)
 	e.UntilAsked(changed, changed+"-general-")
 	e.Ichor(e2e.OK, []string{"approved", changed + "-general-"}, "approve", changed)
-	if watched := <-run; !isTakenOver(commit) {
-		e.CheckResult(watched, e2e.OK, nil, "ichor upgrade of the release")
-	}
+	e.CheckResult(<-run, e2e.OK, nil, "ichor upgrade of the release")
 	if err := e.RunError(cluster.LifecycleID(changed), ""); err != nil {
 		e.T.Fatal(err)
 	}
 	e.WantKept(machines, before)
 	e.WantReleased(changed)
 	e.WantVersions(changed, e2e.OldTalos, e2e.NewKubernetes)
-	if commit == rendersAddons { // the release has created a second cluster with the same token
-		e.Ichor(e2e.Invalid, []string{cluster.ShareField, equipped}, e.Command()...)
-		e.Edit(func(s *cluster.Spec) { s.Cloud.ShareCredentials = true })
-	}
 	isolatesPods(e)
 }
 
