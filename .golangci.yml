@@ -154,6 +154,12 @@ linters:
       # A table of cases makes a test long, not hard to read.
       - path: _test\.go$
         linters: [funlen, gocyclo]
+      # The harness of the stories is test code, too. It exports names only because they are several packages.
+      - path: ^testsuite/lives/[^/]+\.go$
+        linters: [funlen, gocyclo, bodyclose]
+      - path: ^testsuite/lives/[^/]+\.go$
+        text: "should have comment"
+        linters: [revive]
       # Raw strings cannot be broken: their first line, and those that are no indented code.
       - source: '`'
         linters: [lll]

@@ -15,7 +15,7 @@ $(RUNNER): FORCE
 # its waits for the pool.
 TIMEOUT ?= 60m
 tags = -tags systems
-suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) $(split) $(runner_flags) -- $(tags) -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') $(1)
+suite = @$(2) $(RUNNER) -name $@ $(if $(V),-v) $(runner_flags) -- $(tags) -vet=off -timeout $(TIMEOUT) -p 4 -parallel 64 $(if $(RUN),-run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') $(1)
 below = $(addprefix ./testsuite/,$(1))
 
 # CI names a folder in which failed tests of whole systems are noted, and runs them once more.
@@ -29,10 +29,8 @@ export RAPID_NOFAILFILE := true
 
 # The longest begin first, so that no core is idle at the end. make test-talosctl runs the subtests that are left out here, so that
 # a first make test need not compile talosctl.
-LONGEST   := ./testsuite/lives ./workflows ./starter
+LONGEST   := $(call below,lives $(addprefix lives/,recovery pools fleets upgrades changes)) ./workflows ./starter
 unit_flags = -skip '$(if $(SKIP),$(SKIP)|)/real_talosctl'
-# The tests of this package take turns, and are half of all work.
-test soak: split = -split testsuite/lives
 
 .PHONY: test race test-slow plans
 test race: tags =
@@ -202,15 +200,15 @@ test-releases: $(RUNNER) $(DEMO_TOOLS) $(TOOLBIN)/helm $(TOOLBIN)/kubectl # Comp
 CLUSTERS ?= 200
 .PHONY: test-fleet
 test-fleet: $(RUNNER) # A commit goes through the waves of CLUSTERS=200 simulated clusters; make test has four
-	$(call suite,-run '^TestLargeFleet$$' ./testsuite/lives,CLUSTERS=$(CLUSTERS))
+	$(call suite,-run '^TestLargeFleet$$' ./testsuite/lives/fleets,CLUSTERS=$(CLUSTERS))
 
 .PHONY: test-fields
 test-fields: $(RUNNER) # Change each field of the spec on each simulated provider, and undo it; make test has five cases
-	$(call suite,-run '^TestFields$$' ./testsuite/lives,FIELDS=all)
+	$(call suite,-run '^TestFields$$' ./testsuite/lives/changes,FIELDS=all)
 
 .PHONY: test-talosctl
 test-talosctl: $(RUNNER) $(TOOLBIN)/talosctl # Generate the configs of exports again with the real talosctl
-	$(call suite,-run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' ./testsuite/lives ./internal/clients/talos/derive)
+	$(call suite,-run '^Test(Export|AnExport|TranslatedAddresses|DerivedCommands)' $(call below,lives/pools lives/recovery) ./internal/clients/talos/derive)
 
 test-drain: export ICHOR_TEST_DRAINS = all
 test-drain: # The same pods and budgets, drained by Ichor and by kubectl with the real Kubernetes

@@ -24,7 +24,7 @@ func simulate[T any](ctx context.Context, name, variable string, size int) (figu
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	path := filepath.Join(dir, "figures")
-	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-timeout=1h", "-run=^"+name+"$", "./testsuite/lives")
+	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-timeout=1h", "-run=^"+name+"$", "./testsuite/lives/...")
 	test.Env = append(os.Environ(), variable+"="+strconv.Itoa(size), "FIGURES="+path)
 	if out, err := test.CombinedOutput(); err != nil {
 		return figures, fmt.Errorf("%s with %s=%d: %w\n%s", name, variable, size, err, out)

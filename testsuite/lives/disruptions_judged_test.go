@@ -15,13 +15,13 @@ func TestInvariantSeesEachLimit(t *testing.T) {
 	type setter func(*ledger, *change, *world.Event)
 	approves := func(what, step string) setter {
 		return func(_ *ledger, c *change, _ *world.Event) {
-			c.file.limits.approve, c.approvals = what, []approval{{began, step}}
+			c.file.Limits.approve, c.approvals = what, []approval{{began, step}}
 		}
 	}
 	turns := map[string]setter{
-		"the pause": func(g *ledger, _ *change, _ *world.Event) { g.pauses = []span{{from: began}} },
+		"the pause": func(g *ledger, _ *change, _ *world.Event) { g.pauses = []Span{{From: began}} },
 		"the window": func(_ *ledger, c *change, _ *world.Event) {
-			c.file.limits.window = window{opens: began.Add(week / 2), length: time.Hour}
+			c.file.Limits.Window = Window{Opens: began.Add(week / 2), Length: time.Hour}
 		},
 		"the approval": approves("node", "config on demo-worker-b"),
 
@@ -42,7 +42,7 @@ func TestInvariantSeesEachLimit(t *testing.T) {
 		{byNode, stoppingKinds, hasPod},
 		{byGroup, stoppingKinds, hasPod},
 		{byNode, []world.Kind{world.Evicted}, map[string]setter{
-			"deleteEmptyDir: false": func(_ *ledger, c *change, e *world.Event) { c.file.limits.keepsEmptyDirs, e.EmptyDir = true, true },
+			"deleteEmptyDir: false": func(_ *ledger, c *change, e *world.Event) { c.file.Limits.keepsEmptyDirs, e.EmptyDir = true, true },
 		}},
 		{byGroup, []world.Kind{world.Evicted}, map[string]setter{"deleteEmptyDir: false": func(_ *ledger, _ *change, e *world.Event) { e.EmptyDir = true }}},
 		{byGroup, []world.Kind{world.Deleted}, map[string]setter{
@@ -53,8 +53,8 @@ func TestInvariantSeesEachLimit(t *testing.T) {
 		for _, kind := range tc.kinds {
 			judge := func(set setter) string {
 				at := began.Add(time.Hour)
-				c := &change{span: span{from: began}, file: file{flavor: 1, max: 3}, reboots: map[string]int{}}
-				g := &ledger{recent: []*change{c}, machines: map[string]*history{node: {served: true, flavor: flavors[0]}}}
+				c := &change{Span: Span{From: began}, file: File{Flavor: 1, Max: 3}, reboots: map[string]int{}}
+				g := &ledger{recent: []*change{c}, machines: map[string]*history{node: {served: true, flavor: Flavors[0]}}}
 				e := world.Event{At: at, Begun: at, Drained: at, Kind: kind, Machine: node, By: world.Caller{WorkflowType: tc.by}}
 				set(g, c, &e)
 				return g.judge(e)

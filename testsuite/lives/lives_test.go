@@ -67,11 +67,11 @@ func drawLife(t *testing.T, seed uint64, onPool bool, sum *totals) {
 }
 
 func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *totals) {
-	l := newLife(t, random)
+	l := NewLife(t, random)
 	l.storesData = seed%10 == 2
 	l.alarms, l.moves = hasAlarms(seed), hasMoves(seed) && !onPool
 	l.losses = hasLosses(seed)
-	if l.onPool = onPool; seed%wavesEvery == 0 && !onPool {
+	if l.OnPool = onPool; seed%wavesEvery == 0 && !onPool {
 		l.waves = newDrawnWaves(l)
 		defer func() { sum.waves.add(l.waves.counts) }()
 	}
@@ -80,19 +80,19 @@ func live(t *testing.T, random *rapid.T, seed uint64, onPool bool, sum *totals) 
 	}
 	defer func() {
 		if t.Failed() || testing.Verbose() {
-			t.Logf("%s\nTo repeat it: %sLIVES=1 FIRST=%d go test ./testsuite/lives", l.story(), map[bool]string{true: "CLOUD=machines "}[onPool], seed)
+			t.Logf("%s\nTo repeat it: %sLIVES=1 FIRST=%d go test ./testsuite/lives", l.Story(), map[bool]string{true: "CLOUD=machines "}[onPool], seed)
 		}
 	}()
 	l.begin(datastoreOf(seed))
 	for l.taken < leastSteps {
 		random.Repeat(map[string]func(*rapid.T){
 			"step": func(*rapid.T) { l.step() },
-			"":     func(*rapid.T) { l.check() },
+			"":     func(*rapid.T) { l.Check() },
 		})
 	}
 	sum.problems += l.onFirstPage
-	l.putRight()
-	l.delete()
+	l.PutRight()
+	l.Delete()
 }
 
 func seeds(t *testing.T) []uint64 {

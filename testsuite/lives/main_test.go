@@ -1,18 +1,5 @@
 package lives
 
-import (
-	"os"
-	"runtime"
-	"runtime/debug"
-	"testing"
-)
+import "testing"
 
-func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // a life keeps little, and makes much garbage
-	// The goroutines of a life mostly take turns, so a second thread only adds processor time. Drawn lives, as in make soak, keep
-	// all threads, since they look for races.
-	if os.Getenv("LIVES") == "" && os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(1)
-	}
-	m.Run()
-}
+func TestMain(m *testing.M) { Main(m) }

@@ -3,7 +3,6 @@ package lives
 import (
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ichor-project/ichor/internal/base/remedy"
@@ -21,66 +20,35 @@ const alarmRaised = "etcd has raised an alarm"
 var alarmCommand = regexp.MustCompile(`(?s)` + alarmRaised + `.*? with: ((?:ichor|talosctl) [^\n]*)`)
 
 // etcdAlarm raises an alarm, at rest or in the middle of a change. People type what ichor status advises, whatever that is.
-func (l *life) etcdAlarm() {
-	all := l.machines(planes)
+func (l *Life) etcdAlarm() {
+	all := l.Machines(Planes)
 	if len(all) == 0 || slices.ContainsFunc(all, func(m world.Machine) bool { return !m.Ready || !m.EtcdMember }) {
 		return
 	}
 	name := oneOf(l, all...).Name
 	// The only member can only be restored, which takes a backup. Other numbers than that of the file are in the middle of a change.
-	corrupt := oneOf(l, true, true, false) && (l.steady || len(all) == 3 && l.file.planes == 3)
-	l.heal()
+	corrupt := oneOf(l, true, true, false) && (l.Steady || len(all) == 3 && l.File.Planes == 3)
+	l.Heal()
 	if corrupt && len(all) == 1 {
-		l.ichor("backup", demo)
+		l.Ichor("backup", Demo)
 	}
-	raise, text := l.world.FillEtcd, "reaches its quota"
+	raise, text := l.World.FillEtcd, "reaches its quota"
 	if corrupt {
-		raise, text = l.world.CorruptEtcd, "is corrupt"
+		raise, text = l.World.CorruptEtcd, "is corrupt"
 	}
 	if !raise(name) {
 		return
 	}
-	l.say("The etcd on %s %s.", name, text)
-	l.disturb()
-	l.forecast = nil
+	l.Say("The etcd on %s %s.", name, text)
+	l.Disturb()
+	l.Forecast = nil
 	raised := time.Now()
 	var found []string
-	l.await("the status has advice for the alarm", func() bool {
-		found = alarmCommand.FindStringSubmatch(l.run("status", demo).out)
+	l.Await("the status has advice for the alarm", func() bool {
+		found = alarmCommand.FindStringSubmatch(l.Run("status", Demo).Out)
 		return found != nil
 	})
-	advice.Follow(l.t, l.atAlarm(), alarmRaised, remedy.Remedy(found[1]))
-	l.say("The alarm is gone after %s.", time.Since(raised).Round(time.Minute))
-	l.putRight()
-}
-
-// atAlarm is a person who reads the status, and types commands of talosctl, too. One of ichor needs the lock of the cluster.
-func (l *life) atAlarm() advice.Person {
-	p := l.person("status", demo)
-	p.Types = func(words []string) string {
-		l.t.Helper()
-		if words[0] == "talosctl" {
-			l.say("  %s", strings.Join(words, " "))
-			l.must(l.world.TalosctlEtcd(words[2], words[4:]...))
-			return ""
-		}
-		if l.takeLock(); l.followed {
-			defer l.resumeCluster()
-		}
-		if words[1] == "restore" {
-			l.floor[planes] = 0
-			l.ichor(append(words[1:], "--yes", "--detach")...)
-			l.succeeds()
-			l.unprotect()
-			return ""
-		}
-		l.floor[planes]--
-		l.ichor("replace", words[2], l.present(words[3]), "--detach")
-		if l.random != nil {
-			oneOf(l, func() {}, l.killWorker)()
-		}
-		l.succeeds()
-		return ""
-	}
-	return p
+	advice.Follow(l.T, l.AtAlarm(), alarmRaised, remedy.Remedy(found[1]))
+	l.Say("The alarm is gone after %s.", time.Since(raised).Round(time.Minute))
+	l.PutRight()
 }

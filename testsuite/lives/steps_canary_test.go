@@ -10,9 +10,9 @@ import (
 // reachesCanary edits the base, approves the last wave, and returns the cluster that has got the change; empty if none has.
 func (w *drawnWaves) reachesCanary() (canary string) {
 	w.editBase()
-	w.within(5*time.Minute, func() bool {
+	w.Within(5*time.Minute, func() bool {
 		for _, name := range wavesClusters {
-			if s := w.lastStart(name); s.completed && s.base == w.file.shared() {
+			if s := w.lastStart(name); s.completed && s.base == w.File.shared() {
 				canary = name
 			}
 		}
@@ -26,29 +26,29 @@ func (w *drawnWaves) reachesCanary() (canary string) {
 
 // pinEarly is a partial revert, which lasts until the base changes.
 func (w *drawnWaves) pinEarly() {
-	w.say("The file of %s takes back the change of the base.", early)
-	w.pinned, w.withoutEarly[w.file.shared()] = true, true
-	w.life.commit(w.world.Repository(fleet).Commit)
+	w.Say("The file of %s takes back the change of the base.", early)
+	w.pinned, w.withoutEarly[w.File.shared()] = true, true
+	w.Life.Commit(w.World.Repository(Fleet).Commit)
 }
 
-func (l *life) revertCanary() {
+func (l *Life) revertCanary() {
 	if l.waves.reachesCanary() == early {
 		l.waves.pinEarly()
-		l.pass(4 * drawnSoak)
+		l.Pass(4 * drawnSoak)
 	}
 }
 
 // flapCanary lets a gate fail for too short a time to halt the source at once, and pass for too short a time to soak.
-func (l *life) flapCanary() {
+func (l *Life) flapCanary() {
 	w := l.waves
 	canary := w.reachesCanary()
 	if canary == "" {
 		return
 	}
-	l.say("The gate of %s fails now and then.", canary)
+	l.Say("The gate of %s fails now and then.", canary)
 	for range 4 {
-		w.outages[canary] = append(w.outages[canary], span{time.Now(), time.Now().Add(2 * time.Minute)})
-		l.pass(5 * time.Minute)
+		w.outages[canary] = append(w.outages[canary], Span{time.Now(), time.Now().Add(2 * time.Minute)})
+		l.Pass(5 * time.Minute)
 	}
 	if h := w.halt(); h.By == "" && !h.Mending && slices.Contains(h.Clusters, canary) {
 		w.haltBy(canary)
@@ -56,7 +56,7 @@ func (l *life) flapCanary() {
 }
 
 // commitDuringHalt changes the failed cluster, and leaves the base as it is.
-func (l *life) commitDuringHalt() {
+func (l *Life) commitDuringHalt() {
 	w := l.waves
 	if w.lacksApproval() {
 		l.approveWave()
@@ -66,5 +66,5 @@ func (l *life) commitDuringHalt() {
 	} else {
 		w.edit(early)
 	}
-	l.pass(3 * drawnSoak)
+	l.Pass(3 * drawnSoak)
 }

@@ -1,110 +1,59 @@
 package lives
 
 import (
-	"regexp"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/ichor-project/ichor/internal/model/plan"
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 	"github.com/ichor-project/ichor/testsuite/devcloud/components"
 	"github.com/ichor-project/ichor/testsuite/lives/world"
 )
 
 // mayMeetAnExit wants a cluster at rest that can get a newer version at once.
-func mayMeetAnExit(l *life) int {
-	newer := l.file.kubernetes+1 < len(kubernetesVersions) || l.file.talos+1 < len(talosVersions)
-	return when(l.steady && newer && l.waves == nil && !l.file.limits.waits() && !l.ledger.paused(), 20)
+func mayMeetAnExit(l *Life) int {
+	newer := l.File.Kubernetes+1 < len(KubernetesVersions) || l.File.Talos+1 < len(TalosVersions)
+	return When(l.Steady && newer && l.waves == nil && !l.File.Limits.waits() && !l.ledger.paused(), 20)
 }
 
 // componentExits gives the cluster a version with which a component exits, for a setting that no check knows. People do what Ichor advises.
-func (l *life) componentExits() {
-	l.heal()
-	if status, _ := l.source(); status.Rewritten { // until then the source takes no commit
-		l.ichor("source", "resume", fleet, "--commit", l.head)
+func (l *Life) componentExits() {
+	l.Heal()
+	if status, _ := l.Source(); status.Rewritten { // until then the source takes no commit
+		l.Ichor("source", "resume", Fleet, "--commit", l.Head)
 	}
-	former, f := l.file, l.file
+	former, f := l.File, l.File
 	exit := components.Exit{
 		Component: oneOf(l, upgradeplan.ComponentAPIServer, upgradeplan.ComponentControllerManager, upgradeplan.ComponentScheduler,
 			upgradeplan.ComponentKubelet),
-		Setting: f.settings(planes)[0],
+		Setting: f.Settings(Planes)[0],
 	}
 	if exit.Component == upgradeplan.ComponentControllerManager || exit.Component == upgradeplan.ComponentScheduler {
 		exit.AsLeader = oneOf(l, true, false)
 	}
-	if f.talos+1 == len(talosVersions) || f.kubernetes+1 < len(kubernetesVersions) && oneOf(l, true, false) {
-		f.kubernetes++
-		exit.Kubernetes = kubernetesVersions[f.kubernetes]
+	if f.Talos+1 == len(TalosVersions) || f.Kubernetes+1 < len(KubernetesVersions) && oneOf(l, true, false) {
+		f.Kubernetes++
+		exit.Kubernetes = KubernetesVersions[f.Kubernetes]
 	} else {
-		f.talos += 1 + l.draw(len(talosVersions)-1-f.talos)
-		exit.Talos = talosVersions[f.talos]
+		f.Talos += 1 + l.draw(len(TalosVersions)-1-f.Talos)
+		exit.Talos = TalosVersions[f.Talos]
 	}
-	l.upgradeUntil(f, exit)
-	rollback := l.advisedRollback("status", demo)
-	upgraded := slices.DeleteFunc(l.ownMachines(), func(m world.Machine) bool { return m.Talos == talosVersions[former.talos] })
+	l.UpgradeUntil(f, exit)
+	rollback := l.AdvisedRollback("status", Demo)
+	upgraded := slices.DeleteFunc(l.OwnMachines(), func(m world.Machine) bool { return m.Talos == TalosVersions[former.Talos] })
 	if rollback != nil && len(upgraded) == 1 && oneOf(l, true, false) {
-		l.say("The node is rolled back, and the file is reverted.")
-		l.cancel()
-		l.ichor(rollback...)
+		l.Say("The node is rolled back, and the file is reverted.")
+		l.Cancel()
+		l.Ichor(rollback...)
 		f = former
 	} else {
-		oneOf(l, func() {}, l.cancel, l.terminate)()
-		l.say("The setting is corrected.")
-		f.sysctl++
+		oneOf(l, func() {}, l.Cancel, l.Terminate)()
+		l.Say("The setting is corrected.")
+		f.Sysctl++
 	}
 	l.supersedes = true
-	l.deliver(f)
+	l.Deliver(f)
 	l.supersedes = false
-	l.await("the cluster gets the file, without further help", l.arrived)
-	l.wantNoExit()
-	l.world.SetExits()
-	l.putRight()
-}
-
-// upgradeUntil delivers a file, and returns when a component that exits has blocked its run.
-func (l *life) upgradeUntil(f file, exit components.Exit) {
-	l.t.Helper()
-	l.say("A component exits with its new version: %+v.", exit)
-	l.world.SetExits(exit)
-	l.deliver(f)
-	l.disturb()
-	l.poisoned = true
-	l.awaitWayOut()
-}
-
-func (l *life) awaitWayOut() {
-	l.t.Helper()
-	l.await("the run names the way out", func() bool { return strings.Contains(l.progress().Blocked, string(plan.CorrectTheSpec())) })
-}
-
-// advisedRollback returns the arguments of the rollback that a command names beside a corrected spec; nil if there is none.
-func (l *life) advisedRollback(command ...string) []string {
-	l.t.Helper()
-	a := l.run(command...)
-	shown := strings.Join(strings.Fields(a.out+a.errOut), " ")
-	if !strings.Contains(shown, string(plan.CorrectTheSpec())) {
-		l.t.Fatalf("ichor %s names no way out:\n%s%s", command[0], a.out, a.errOut)
-	}
-	if found := rollbackCommand.FindStringSubmatch(shown); found != nil {
-		return strings.Fields(found[1])
-	}
-	return nil
-}
-
-var rollbackCommand = regexp.MustCompile(`ichor (rollback demo [a-z0-9-]+( --other-slot v[0-9.]+)?( --single-control-plane)?)`)
-
-// wantNoExit requires that all components run, and that those with an election have a leader.
-func (l *life) wantNoExit() {
-	l.t.Helper()
-	for _, m := range l.ownMachines() {
-		if m.Exited != "" {
-			l.t.Fatalf("on %s these have exited: %s", m.Name, m.Exited)
-		}
-	}
-	for _, component := range []string{upgradeplan.ComponentControllerManager, upgradeplan.ComponentScheduler} {
-		if !l.within(time.Minute, func() bool { return l.world.Leader(demo, component) != "" }) {
-			l.t.Fatalf("%s has no leader", component)
-		}
-	}
+	l.Await("the cluster gets the file, without further help", l.Arrived)
+	l.WantNoExit()
+	l.World.SetExits()
+	l.PutRight()
 }

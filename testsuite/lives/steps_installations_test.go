@@ -11,64 +11,64 @@ import (
 // hasLosses says which lives may lose Temporal or a part of the store, or meet a second installation: every seventh.
 func hasLosses(seed uint64) bool { return seed%7 == 6 }
 
-func mayMeetALoss(l *life) int {
-	return when(l.losses && l.steady && l.idle() && !l.hasRival && l.waves == nil && !l.ledger.paused() && l.file == l.lastGood(), 25)
+func mayMeetALoss(l *Life) int {
+	return When(l.losses && l.Steady && l.Idle() && !l.hasRival && l.waves == nil && !l.ledger.paused() && l.File == l.lastGood(), 25)
 }
 
 // comesBack waits until the workers have started all groups again, for which no machine may come or go.
-func (l *life) comesBack(since int) {
-	l.pass(healing + 3*time.Minute)
-	l.wantManaged()
-	l.wantNoneOf(since, world.Created, world.Deleted)
-	l.disturb()
-	l.putRight()
+func (l *Life) comesBack(since int) {
+	l.Pass(Healing + 3*time.Minute)
+	l.WantManaged()
+	l.WantNoneOf(since, world.Created, world.Deleted)
+	l.Disturb()
+	l.PutRight()
 }
 
 // takeOverAsAdvised takes the cluster over, which ichor status has to advise.
-func (l *life) takeOverAsAdvised() {
-	l.says(string(remedy.TakeOver(demo)), "status", demo)
-	l.ichor(append(strings.Fields(string(remedy.TakeOver(demo)))[1:], "--yes")...)
+func (l *Life) takeOverAsAdvised() {
+	l.Says(string(remedy.TakeOver(Demo)), "status", Demo)
+	l.Ichor(append(strings.Fields(string(remedy.TakeOver(Demo)))[1:], "--yes")...)
 }
 
-func (l *life) temporalIsLost() {
-	l.putRight()
-	since := len(l.world.Events())
-	l.loseTemporal()
+func (l *Life) temporalIsLost() {
+	l.PutRight()
+	since := len(l.World.Events())
+	l.LoseTemporal()
 	l.comesBack(since)
 }
 
-func (l *life) storeIsRestored() {
-	l.putRight()
-	restore, f := l.world.ArchiveStore(), l.file
-	f.manifest++
-	l.deliver(f)
-	l.putRight()
-	l.pass(2 * time.Minute)
-	l.say("The store is replaced by a copy from before that change.")
-	since := len(l.world.Events())
-	l.worker.Kill()
+func (l *Life) storeIsRestored() {
+	l.PutRight()
+	restore, f := l.World.ArchiveStore(), l.File
+	f.Manifest++
+	l.Deliver(f)
+	l.PutRight()
+	l.Pass(2 * time.Minute)
+	l.Say("The store is replaced by a copy from before that change.")
+	since := len(l.World.Events())
+	l.Worker.Kill()
 	restore()
-	l.startWorker()
-	l.pass(healing)
+	l.StartWorker()
+	l.Pass(Healing)
 	l.takeOverAsAdvised()
 	l.comesBack(since)
 }
 
-func (l *life) secondInstallationStarts() {
-	l.putRight()
-	l.say("A second Temporal with a worker uses the store.")
-	since := len(l.world.Events())
-	other := l.addInstallation()
-	time.Sleep(healing) // the invariants follow only one Temporal
-	l.wantNoWorkflows()
+func (l *Life) secondInstallationStarts() {
+	l.PutRight()
+	l.Say("A second Temporal with a worker uses the store.")
+	since := len(l.World.Events())
+	other := l.AddInstallation()
+	time.Sleep(Healing) // the invariants follow only one Temporal
+	l.WantNoWorkflows()
 	if oneOf(l, true, false) {
 		l.takeOverAsAdvised()
 	} else {
-		other = l.goTo(other)
+		other = l.GoTo(other)
 	}
 	l.comesBack(since)
-	present := l.goTo(other)
-	l.wantNoWorkflows()
-	l.worker.Kill()
-	l.goTo(present)
+	present := l.GoTo(other)
+	l.WantNoWorkflows()
+	l.Worker.Kill()
+	l.GoTo(present)
 }

@@ -12,125 +12,115 @@ import (
 // step is something that people or faults do. Its weight is 0 where it makes no sense, and high where it meets what earlier
 // steps have left: features fail together.
 type step struct {
-	weight func(*life) int
-	do     func(*life)
+	weight func(*Life) int
+	do     func(*Life)
 }
 
-func always(weight int) func(*life) int { return func(*life) int { return weight } }
-
 var steps = []step{
-	{func(l *life) int { return 8 + when(l.idle(), 8) }, (*life).edit},
-	{func(l *life) int { return 2 + when(l.idle(), 10) }, (*life).editWithLimits},
-	{func(l *life) int { return when(!l.followed, 3+when(l.idle(), 10)) }, (*life).startThroughTemporal},
-	{func(l *life) int { return when(l.steady, 10) }, (*life).pauseAChange},
-	{func(l *life) int { return when(l.busy() && l.file.limits.window.opensWithin(time.Hour), 15) }, (*life).windowOpens},
-	{func(l *life) int { return when(l.file != l.good, 4+when(l.busy(), 8)) }, (*life).revert},
-	{func(l *life) int { return when(!l.steady, 4) }, (*life).putRight},
-	{func(l *life) int { return when(l.busy(), 6) }, (*life).cancel},
-	{func(l *life) int { return when(l.busy(), 2) }, (*life).terminate},
-	{func(l *life) int { return when(l.busy(), 2) }, (*life).pause},
-	{func(l *life) int { return when(l.busy(), 2) + when(l.ledger.paused(), 6) }, (*life).resume},
-	{func(l *life) int { return when(l.busy() && l.file.limits.approve != "", 25) }, (*life).approveStage},
-	{func(l *life) int { return when(!l.followed, 2) }, (*life).editInHaste},
-	{always(2), (*life).scale},
+	{func(l *Life) int { return 8 + When(l.Idle(), 8) }, (*Life).edit},
+	{func(l *Life) int { return 2 + When(l.Idle(), 10) }, (*Life).editWithLimits},
+	{func(l *Life) int { return When(!l.Followed, 3+When(l.Idle(), 10)) }, (*Life).startThroughTemporal},
+	{func(l *Life) int { return When(l.Steady, 10) }, (*Life).pauseAChange},
+	{func(l *Life) int { return When(l.Busy() && l.File.Limits.Window.opensWithin(time.Hour), 15) }, (*Life).windowOpens},
+	{func(l *Life) int { return When(l.File != l.good, 4+When(l.Busy(), 8)) }, (*Life).revert},
+	{func(l *Life) int { return When(!l.Steady, 4) }, (*Life).PutRight},
+	{func(l *Life) int { return When(l.Busy(), 6) }, (*Life).Cancel},
+	{func(l *Life) int { return When(l.Busy(), 2) }, (*Life).Terminate},
+	{func(l *Life) int { return When(l.Busy(), 2) }, (*Life).pause},
+	{func(l *Life) int { return When(l.Busy(), 2) + When(l.ledger.paused(), 6) }, (*Life).resume},
+	{func(l *Life) int { return When(l.Busy() && l.File.Limits.approve != "", 25) }, (*Life).approveStage},
+	{func(l *Life) int { return When(!l.Followed, 2) }, (*Life).editInHaste},
+	{always(2), (*Life).scale},
 
-	{func(l *life) int { return when(l.state() == gitops.FollowApproval, 30) }, (*life).approveDeletions},
-	{func(l *life) int { return when(l.followed, 1) }, (*life).forcePush},
-	{func(l *life) int { return when(l.followed, 1) }, (*life).pauseSource},
-	{func(l *life) int { return when(l.followed, 1+when(l.stopped != nil, 15)) }, (*life).disturbSource},
-	{func(l *life) int { return when(l.stopped != nil, 3) }, (*life).resumeCluster},
-	{func(l *life) int { return when(!l.followed && l.idle(), 2) }, (*life).adopt},
-	{func(l *life) int { return 1 + when(l.hasRival, 3) }, (*life).secondOwner},
+	{func(l *Life) int { return When(l.State() == gitops.FollowApproval, 30) }, (*Life).approveDeletions},
+	{func(l *Life) int { return When(l.Followed, 1) }, (*Life).forcePush},
+	{func(l *Life) int { return When(l.Followed, 1) }, (*Life).pauseSource},
+	{func(l *Life) int { return When(l.Followed, 1+When(l.Stopped != nil, 15)) }, (*Life).disturbSource},
+	{func(l *Life) int { return When(l.Stopped != nil, 3) }, (*Life).resumeCluster},
+	{func(l *Life) int { return When(!l.Followed && l.Idle(), 2) }, (*Life).Adopt},
+	{func(l *Life) int { return 1 + When(l.hasRival, 3) }, (*Life).secondOwner},
 
-	{func(l *life) int { return when(!l.poisoned && len(l.dead) == 0, 2) }, (*life).workerNodeDies},
-	{func(l *life) int {
-		return when(!l.poisoned && len(l.dead) == 0 && l.file.planes == 3, 2+when(l.file.limits.waits(), 6))
-	}, (*life).controlPlaneDies},
-	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).killWorker},
-	{func(l *life) int { return 1 + when(l.busy(), 4) }, (*life).outage},
-	{func(l *life) int { return when(!l.faults[world.BudgetBlocks], 5) }, lasting(world.BudgetBlocks)},
-	{func(l *life) int { return when(!l.faults[world.NoCapacity] && !l.onPool, 1) }, lasting(world.NoCapacity)},
-	{func(l *life) int { return 2 + when(l.busy(), 2) }, (*life).pinVolume},
-	{func(l *life) int { return 1 + when(l.file.limits.window.length > 0, 2) }, (*life).weekPasses},
-	{func(l *life) int { return when(l.steady && !l.onPool, 3) }, (*life).claimVolume},
-	{func(l *life) int { return when(l.small != nil && !l.poisoned && len(l.dead) == 0, 16) }, (*life).hardwareFails},
-	{mayMoveWorker, (*life).workerMoves},
-	{mayMoveNodes, (*life).nodesMove},
-	{mayReinstall, (*life).reinstall},
-	{mayMeetAnExit, (*life).componentExits},
-	{mayRiskData, (*life).riskData},
+	{func(l *Life) int { return When(!l.Poisoned && len(l.Dead) == 0, 2) }, (*Life).workerNodeDies},
+	{func(l *Life) int {
+		return When(!l.Poisoned && len(l.Dead) == 0 && l.File.Planes == 3, 2+When(l.File.Limits.waits(), 6))
+	}, (*Life).controlPlaneDies},
+	{func(l *Life) int { return 1 + When(l.Busy(), 4) }, (*Life).killWorker},
+	{func(l *Life) int { return 1 + When(l.Busy(), 4) }, (*Life).outage},
+	{func(l *Life) int { return When(!l.faults[world.BudgetBlocks], 5) }, Lasting(world.BudgetBlocks)},
+	{func(l *Life) int { return When(!l.faults[world.NoCapacity] && !l.OnPool, 1) }, Lasting(world.NoCapacity)},
+	{func(l *Life) int { return 2 + When(l.Busy(), 2) }, (*Life).pinVolume},
+	{func(l *Life) int { return 1 + When(l.File.Limits.Window.Length > 0, 2) }, (*Life).WeekPasses},
+	{func(l *Life) int { return When(l.Steady && !l.OnPool, 3) }, (*Life).claimVolume},
+	{func(l *Life) int { return When(l.small != nil && !l.Poisoned && len(l.Dead) == 0, 16) }, (*Life).hardwareFails},
+	{mayMoveWorker, (*Life).workerMoves},
+	{mayMoveNodes, (*Life).nodesMove},
+	{mayReinstall, (*Life).reinstall},
+	{mayMeetAnExit, (*Life).componentExits},
+	{mayRiskData, (*Life).riskData},
 
-	{func(l *life) int { return when(l.alarms && !l.poisoned && len(l.dead) == 0, 12) }, (*life).etcdAlarm},
-	{func(l *life) int { return when(l.file.datastore == cluster.DatastoreSQLite && l.steady, 12) }, (*life).restoreFromReplica},
-	{mayMeetALoss, (*life).temporalIsLost},
-	{mayMeetALoss, (*life).storeIsRestored},
-	{mayMeetALoss, (*life).secondInstallationStarts},
-	{always(1), (*life).backup},
-	{func(l *life) int { return when(l.steady, 4) }, (*life).rotate},
-	{func(l *life) int { return when(l.steady, 2) }, (*life).restore},
-	{func(l *life) int { return when(l.steady, 3) }, (*life).restoreWithSilentWorker},
-	{func(l *life) int { return when(l.steady && !l.onPool, 1) }, (*life).loseAllMachines},
-	{func(l *life) int { return when(l.steady, 2) }, (*life).deleteAndRecover},
-	{func(l *life) int { return when(l.steady && !l.followed && !l.hasRival, 4) }, (*life).recoverWithWorkers},
+	{func(l *Life) int { return When(l.alarms && !l.Poisoned && len(l.Dead) == 0, 12) }, (*Life).etcdAlarm},
+	{func(l *Life) int { return When(l.File.datastore == cluster.DatastoreSQLite && l.Steady, 12) }, (*Life).restoreFromReplica},
+	{mayMeetALoss, (*Life).temporalIsLost},
+	{mayMeetALoss, (*Life).storeIsRestored},
+	{mayMeetALoss, (*Life).secondInstallationStarts},
+	{always(1), (*Life).backup},
+	{func(l *Life) int { return When(l.Steady, 4) }, (*Life).rotate},
+	{func(l *Life) int { return When(l.Steady, 2) }, (*Life).restore},
+	{func(l *Life) int { return When(l.Steady, 3) }, (*Life).restoreWithSilentWorker},
+	{func(l *Life) int { return When(l.Steady && !l.OnPool, 1) }, (*Life).loseAllMachines},
+	{func(l *Life) int { return When(l.Steady, 2) }, (*Life).deleteAndRecover},
+	{func(l *Life) int { return When(l.Steady && !l.Followed && !l.hasRival, 4) }, (*Life).recoverWithWorkers},
 
-	{withWaves(func(w *drawnWaves) int { return 15 + when(!w.underway(), 45) }), (*life).editBase},
-	{withWaves(func(w *drawnWaves) int { return when(!w.file.harms, 18) }), (*life).harmBase},
-	{withWaves(func(w *drawnWaves) int { return when(w.file.base > 0, 4+when(w.file.harms, 25)) }), (*life).revertBase},
-	{withWaves(func(w *drawnWaves) int { return 6 + when(w.halt().Active(), 20) }), (*life).editSibling},
-	{withWaves(func(w *drawnWaves) int { return when(!w.halt().Active() && w.file.wave == lastWave, 20) }), (*life).revertCanary},
-	{withWaves(func(w *drawnWaves) int { return when(!w.halt().Active(), 15) }), (*life).flapCanary},
-	{withWaves(func(w *drawnWaves) int { return when(slices.Contains(w.halt().Clusters, early), 80) }), (*life).commitDuringHalt},
-	{withWaves(func(w *drawnWaves) int { return 3 + when(w.underway(), 8) }), (*life).pauseFleet},
-	{withWaves(func(w *drawnWaves) int { return when(w.halt().Active(), 20) }), (*life).resumeFleet},
-	{withWaves(func(w *drawnWaves) int { return when(w.lacksApproval(), 25) }), (*life).approveWave},
-	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 6) }), (*life).skipCluster},
-	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 6) }), (*life).releaseCluster},
-	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 8) }), (*life).killWorker},
-	{withWaves(func(w *drawnWaves) int { return when(w.underway(), 8) }), (*life).loseResults},
+	{withWaves(func(w *drawnWaves) int { return 15 + When(!w.underway(), 45) }), (*Life).editBase},
+	{withWaves(func(w *drawnWaves) int { return When(!w.File.harms, 18) }), (*Life).harmBase},
+	{withWaves(func(w *drawnWaves) int { return When(w.File.base > 0, 4+When(w.File.harms, 25)) }), (*Life).revertBase},
+	{withWaves(func(w *drawnWaves) int { return 6 + When(w.halt().Active(), 20) }), (*Life).editSibling},
+	{withWaves(func(w *drawnWaves) int { return When(!w.halt().Active() && w.File.wave == lastWave, 20) }), (*Life).revertCanary},
+	{withWaves(func(w *drawnWaves) int { return When(!w.halt().Active(), 15) }), (*Life).flapCanary},
+	{withWaves(func(w *drawnWaves) int { return When(slices.Contains(w.halt().Clusters, early), 80) }), (*Life).commitDuringHalt},
+	{withWaves(func(w *drawnWaves) int { return 3 + When(w.underway(), 8) }), (*Life).pauseFleet},
+	{withWaves(func(w *drawnWaves) int { return When(w.halt().Active(), 20) }), (*Life).resumeFleet},
+	{withWaves(func(w *drawnWaves) int { return When(w.lacksApproval(), 25) }), (*Life).approveWave},
+	{withWaves(func(w *drawnWaves) int { return When(w.underway(), 6) }), (*Life).skipCluster},
+	{withWaves(func(w *drawnWaves) int { return When(w.underway(), 6) }), (*Life).releaseCluster},
+	{withWaves(func(w *drawnWaves) int { return When(w.underway(), 8) }), (*Life).killWorker},
+	{withWaves(func(w *drawnWaves) int { return When(w.underway(), 8) }), (*Life).loseResults},
 }
 
 // step takes a step, and lets some time pass.
-func (l *life) step() {
+func (l *Life) step() {
 	l.taken++
 	weighted(l, steps, func(s step) int { return s.weight(l) }).do(l)
-	l.pass(oneOf(l, 0, 10*time.Second, 40*time.Second, 2*time.Minute, 6*time.Minute, 15*time.Minute))
+	l.Pass(oneOf(l, 0, 10*time.Second, 40*time.Second, 2*time.Minute, 6*time.Minute, 15*time.Minute))
 	l.checkPages()
 }
 
-// disturb notes that machines may change in ways that no plan has shown.
-func (l *life) disturb() {
-	l.steady = false
-	if l.forecast != nil {
-		l.forecast.exact = false
-	}
-}
-
 // begin creates the cluster, from Git or by hand. Another source may have had its name first.
-func (l *life) begin(datastore string) {
-	l.provideChart()
-	l.file = file{
-		planes: oneOf(l, 1, 3, 3), max: 3, batch: oneOf(l, true, true, false), talos: oneOf(l, 0, 0, 0, 2), private: oneOf(l, true, false, false, false),
+func (l *Life) begin(datastore string) {
+	l.ProvideChart()
+	l.File = File{
+		Planes: oneOf(l, 1, 3, 3), Max: 3, Batch: oneOf(l, true, true, false), Talos: oneOf(l, 0, 0, 0, 2), Private: oneOf(l, true, false, false, false),
 	}
-	l.provideDatastore(datastore)
-	if l.onPool {
-		l.providePool()
-		l.file.pool, l.file.private = true, false
+	l.ProvideDatastore(datastore)
+	if l.OnPool {
+		l.ProvidePool()
+		l.File.Pool, l.File.Private = true, false
 	} else if oneOf(l, true, false, false) {
-		l.say("Another source fails to create a cluster of this name.")
-		l.commitRival(flaws{noSuchFlavor: true})
-		l.await("its creation ends", func() bool { return !l.latest().Closed.IsZero() })
-		l.pass(2 * readEvery)
+		l.Say("Another source fails to create a cluster of this name.")
+		l.commitRival(Flaws{noSuchFlavor: true})
+		l.Await("its creation ends", func() bool { return !l.Latest().Closed.IsZero() })
+		l.Pass(2 * ReadEvery)
 	}
-	l.say("The cluster is created.")
+	l.Say("The cluster is created.")
 	if l.waves != nil {
-		l.file.wave = oneOf(l, firstWave, lastWave)
+		l.File.wave = oneOf(l, firstWave, lastWave)
 	}
 	if oneOf(l, true, true, true, false, false) || l.waves != nil {
-		l.followed = true
-		l.addSource(fleet)
+		l.Followed = true
+		l.AddSource(Fleet)
 	}
-	l.deliver(l.file)
-	l.await("the cluster is ready", func() bool { return l.steady })
+	l.Deliver(l.File)
+	l.Await("the cluster is ready", func() bool { return l.Steady })
 	l.waves.finish()
 	l.keepLedger()
 }

@@ -1,14 +1,10 @@
 package main
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"runtime"
 	"syscall"
 	"time"
@@ -19,42 +15,26 @@ const exitFormat = "runner: exit code %d\n"
 
 // runBinary runs a test binary for go test.
 func (t tests) runBinary(ctx context.Context, args []string) error {
-	parts, err := split(ctx, t.split, args)
-	if err != nil {
-		return err
-	}
 	// All programs of a system inherit the timer slack of this thread. With the usual 50 µs, Go's runtime wakes up far more
 	// often, which costs system time.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0) // without it, tests only take longer
-	running, held := make([]*exec.Cmd, len(parts)), make([]bytes.Buffer, len(parts))
-	for i, part := range parts {
-		cmd := command(ctx, part[0], part[1:]...)
-		if cmd.Stdout = os.Stdout; i > 0 { // go test gives each line to the test that was named last
-			cmd.Stdout, cmd.Stderr = &held[i], &held[i]
-		}
-		// They also inherit this. It saves 7% of the processor time of a system, for a third more memory.
-		cmd.Env = append([]string{"GOGC=300"}, os.Environ()...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-		if err := cmd.Start(); err != nil {
-			return err
-		}
-		if running[i] = cmd; t.pause > 0 {
-			go stall(cmd.Process, t.pause)
-		}
+	cmd := command(ctx, args[0], args[1:]...)
+	cmd.Stdout = os.Stdout
+	// They also inherit this. It saves 7% of the processor time of a system, for a third more memory.
+	cmd.Env = append([]string{"GOGC=300"}, os.Environ()...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return err
 	}
-	code := 0
-	for i, cmd := range running {
-		err = errors.Join(err, cmd.Wait())
-		if fmt.Print(held[i].String()); cmd.ProcessState == nil {
-			return err
-		}
-		if code == 0 || code == 1 { // a failed test must not hide a panic
-			code = cmp.Or(cmd.ProcessState.ExitCode(), code)
-		}
+	if t.pause > 0 {
+		go stall(cmd.Process, t.pause)
 	}
-	fmt.Printf(exitFormat, code)
+	err := cmd.Wait()
+	if cmd.ProcessState != nil {
+		fmt.Printf(exitFormat, cmd.ProcessState.ExitCode())
+	}
 	return err
 }
 

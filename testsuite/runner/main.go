@@ -1,6 +1,6 @@
 // Command runner runs go test by the rules of CI, and ends with a line of counts:
 //
-//	runner [-name NAME] [-v] [-split FOLDER] [-reruns FOLDER -systems 'PACKAGE…'] -- [FLAG OF GO TEST…] PACKAGE…
+//	runner [-name NAME] [-v] [-reruns FOLDER -systems 'PACKAGE…'] -- [FLAG OF GO TEST…] PACKAGE…
 //	runner -reruns FOLDER
 //	runner -soak ROUNDS [-seed N] [-pause DURATION] [-since COMMIT] -- [FLAG OF GO TEST…] PACKAGE…
 //
@@ -39,7 +39,6 @@ func main() {
 	flag.Uint64Var(&s.seed, "seed", 0, "the seed of every round of -soak")
 	flag.StringVar(&s.since, "since", "", "soak only the packages that the changes since this `commit` concern")
 	flag.DurationVar(&t.pause, "pause", 0, "stop each test binary for so long, every few seconds")
-	flag.StringVar(&t.split, "split", "", "the `folder` of a package whose tests two processes share")
 	wrap := flag.Bool("exec", false, "run the arguments as a command and print its exit code; go test calls this")
 	flag.Parse()
 	t.Env = os.Environ()
@@ -79,7 +78,6 @@ type tests struct {
 
 	verbose bool
 	pause   time.Duration
-	split   string
 }
 
 func (t tests) run(ctx context.Context) result {
@@ -87,7 +85,7 @@ func (t tests) run(ctx context.Context) result {
 	if err != nil {
 		return result{faults: []error{err}}
 	}
-	cmd := command(ctx, "go", "test", "-json", "-count=1", "-exec", fmt.Sprintf("'%s' -exec -pause %s -split=%s --", self, t.pause, t.split))
+	cmd := command(ctx, "go", "test", "-json", "-count=1", "-exec", fmt.Sprintf("'%s' -exec -pause %s --", self, t.pause))
 	cmd.Args = append(append(cmd.Args, t.Flags...), t.Packages...)
 	events, out := io.Pipe()
 	cmd.Env, cmd.Stdout = t.Env, out

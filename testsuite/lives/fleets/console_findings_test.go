@@ -1,0 +1,106 @@
+package fleets
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ichor-project/ichor/internal/base/remedy"
+	"github.com/ichor-project/ichor/internal/model/gitops"
+	"github.com/ichor-project/ichor/testsuite/advice"
+	"github.com/ichor-project/ichor/testsuite/lives"
+)
+
+func TestFailedBackupIsShownWithItsCause(t *testing.T) {
+	const page, failed = "/clusters/demo", "the backup requested at"
+	lives.ByHand(t, lives.File{Planes: 1, Max: 3}, func(l *lives.Life) {
+		t := l.T
+		m, plane := newTeam(l, "clusters: [demo]"), l.Names(lives.Planes)[0]
+		backups := func(texts ...string) string {
+			_, card, _ := strings.Cut(m.opens(m.olga, page, texts...), `id="backups"`)
+			card, _, _ = strings.Cut(card, "</section>")
+			return card
+		}
+		form := m.form(m.olga, page, "backup")
+		l.Dies(plane, l.World.Kill)
+		if body := m.wantPage(form.send(), http.StatusOK, "Requested."); strings.Contains(body, "Done.") || !strings.Contains(backups(), ">Running<") {
+			t.Errorf("a running backup is shown as:\n%s", body)
+		}
+		l.Await("the backup has failed", func() bool { return strings.Contains(l.Run("status", lives.Demo).Out, " has failed: ") })
+		if card := backups("he backup requested at"); !strings.Contains(card, ">Failed<") || !strings.Contains(card, "does not answer") {
+			t.Errorf("a failed backup is shown as:\n%s", card)
+		}
+		m.opens(m.vera, "/", "he backup requested at", ">Failed<")
+		l.World.Crash(plane)
+		delete(l.Dead, plane)
+		l.Await("the control plane is back", func() bool { return l.Unhealthy() == "" })
+		l.Follow(failed, remedy.Backup(lives.Demo))
+	})
+}
+
+func TestHiddenNamesLeaveWordsAlone(t *testing.T) {
+	const reason = "freeze until 2027-01-04 08:00"
+	members := map[string]*lives.Member{"store": {Env: "test"}, "ichor": {Env: "prod"}, "resume": {Env: "prod"}, "changes": {Env: "prod"}}
+	lives.InFleet(t, time.Time{}, lives.WavesFile("{name: all, soak: 0s}"), members, func(f *lives.FleetLife) {
+		m := newTeam(f.Life, "labels: {env: test}")
+		olga := m.Laptop("olga", false)
+		m.Grant("{users: [olga@example.com], role: operator, labels: {env: test}}")
+		paused := logIn(olga).Run("pause", "store", "--reason", reason)
+		status := olga.Run("status", "store")
+		for _, text := range []string{paused.Out + paused.ErrOut, status.Out, m.opens(m.olga, "/clusters/store", "("+reason+")")} {
+			if strings.Contains(text, "[hidden]") || !strings.Contains(text, "ichor resume store") {
+				f.T.Errorf("the advice is rewritten:\n%s", text)
+			}
+		}
+	})
+}
+
+func TestChangePageDuringAnUpgrade(t *testing.T) {
+	const page, change = "/clusters/demo", "/clusters/demo/change"
+	synctest.Test(t, func(t *testing.T) {
+		l := lives.NewLife(t, nil)
+		l.ProvideChart()
+		l.Followed = true
+		l.AddSource(lives.Fleet)
+		l.Deliver(lives.File{Planes: 1, Max: 3, Addon: 1})
+		l.Await("the cluster is ready", func() bool { return l.Steady })
+		m := newTeam(l, "clusters: [demo]")
+		m.Deliver(lives.File{Planes: 1, Max: 3, Talos: 2, Waits: lives.ForEachNode, Sysctl: 1, Env: 1, Manifest: 1, Addon: 2})
+		m.Await("it asks", func() bool { return m.Progress().Asks != "" })
+		first := m.Progress().Asks
+		body := m.opens(m.olga, change, "Talos v1.13.5 to v1.14.1, drains and reboots", "<del>262144</del>", "<ins>262145</ins>", "machine.env.EDITION",
+			"Values of addon shop", "ConfigMap default/settings", "data.edition", `id="open-commit"`)
+		if strings.Contains(body, ">e1<") || strings.Contains(body, ">e2<") {
+			t.Errorf("the diff has a value that may be a secret:\n%s", body)
+		}
+		m.wantPage(m.form(m.olga, change, "approve").send(), http.StatusOK, "Done.")
+		m.Await("it asks again", func() bool { asks := m.Progress().Asks; return asks != "" && asks != first })
+		left := func(path string, texts ...string) {
+			if body := m.opens(m.vera, path, texts...); strings.Contains(body, "No field differs") {
+				t.Errorf("nothing seems to be left:\n%s", body)
+			}
+		}
+		left(change, "1 of 3 done", "The spec has v1.14.1")
+
+		m.Cancel()
+		m.Await("the source has noticed", func() bool { return m.State() == gitops.FollowStopped })
+		left(change, "What is left", "The spec has v1.14.1")
+		left(page, "Talos in the spec", "Talos v1.13.5, kubelet", "Talos v1.14.1, kubelet")
+		m.opens(m.vera, page+"/operations", "Canceled", "source:fleet", "Completed")
+		m.opens(m.vera, page+"/operations?run="+m.Operations()[0].RunID, `class="timeline"`, "is ready")
+
+		m.Grant("{users: [olga@example.com], role: operator}", "{users: [vera@example.com], role: viewer, clusters: [demo]}")
+		olga := logIn(m.Laptop("olga", false))
+		types(logIn(m.Laptop("vera", false)), 0, "status demo", "for ichor source resume, ask someone with the role operator on cluster demo")
+		if out := olga.Run("status", lives.Demo).Out; regexp.MustCompile(`ichor apply|ichor upgrade|ask someone`).MatchString(out) {
+			t.Errorf("an operator is advised:\n%s", out)
+		}
+		person := person(olga, "status demo")
+		person.Waits = m.Await
+		m.Stopped = nil
+		advice.Follow(t, person, "no operation is running", remedy.ResumeSourceCluster(lives.Fleet, lives.Demo))
+	})
+}
