@@ -6,19 +6,18 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ichor-project/ichor/internal/cloud"
 )
 
-// A comparison that is repeated costs one request, and two once an hour. Lists that prove something always cost two.
+// A comparison that is repeated costs one request. Lists that prove something always cost two.
 func TestRequestsOfComparisons(t *testing.T) {
 	for name, tc := range map[string]struct {
 		older string // the servers with the older keys of tags
 		want  []int  // requests of each list
 	}{
-		"no older servers": {"[]", []int{2, 1, 1, 2, 1, 2, 1}},
-		"older servers":    {`[{"uuid":"` + someID + `","tags":{"ichor/cluster":"u1","ichor/machine":"m"}}]`, []int{2, 2, 2, 2, 2, 2, 2}},
+		"no older servers": {"[]", []int{2, 1, 1, 2, 1}},
+		"older servers":    {`[{"uuid":"` + someID + `","tags":{"ichor/cluster":"u1","ichor/machine":"m"}}]`, []int{2, 2, 2, 2, 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			requests := 0
@@ -30,13 +29,8 @@ func TestRequestsOfComparisons(t *testing.T) {
 					fmt.Fprint(w, tc.older)
 				}
 			}))
-			now := time.Now()
-			p.older.now = func() time.Time { return now }
 			compare := cloud.ForComparison(t.Context())
-			for i, ctx := range []context.Context{compare, compare, compare, t.Context(), compare, compare, compare} {
-				if i == 5 {
-					now = now.Add(olderServersLife)
-				}
+			for i, ctx := range []context.Context{compare, compare, compare, t.Context(), compare} {
 				requests = 0
 				have, err := p.ListMachines(ctx, listenerOwner)
 				if err != nil || len(have) != strings.Count(tc.older, "uuid") {

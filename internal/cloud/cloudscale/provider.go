@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	sdk "github.com/cloudscale-ch/cloudscale-go-sdk/v8"
@@ -75,7 +76,8 @@ type account struct {
 	sdk   *sdk.Client
 	calls *httpcall.Caller
 	log   *slog.Logger
-	older olderServers
+	// noOlder says by their uids whether clusters had no server with the older keys of tags at the last list. Only the first release sent these.
+	noOlder sync.Map
 
 	firstDocument bool
 	pacer         groupPacer
