@@ -281,11 +281,7 @@ func ApplyChange(rec *cluster.Record, in RecordChange) error {
 	if in.Endpoint != "" {
 		rec.Endpoint = in.Endpoint
 	}
-	for _, e := range in.GroupWorkflows {
-		if !slices.Contains(rec.GroupWorkflows, e) {
-			rec.GroupWorkflows = append(rec.GroupWorkflows, e)
-		}
-	}
+	rec.GroupWorkflows = append(rec.GroupWorkflows, plan.Except(in.GroupWorkflows, rec.GroupWorkflows)...)
 	if in.ControlPlanes != nil {
 		recordControlPlanes(rec, in)
 	}

@@ -2,18 +2,13 @@ package cluster
 
 import "slices"
 
-// FormerManifests returns the manifests that a cluster had and another spec lacks. Their objects may still be in the
-// cluster.
+// FormerManifests returns the manifests that a cluster had and another spec lacks, each content once. Their objects may still be in
+// the cluster.
 func FormerManifests(rec Record, spec Spec) []Manifest {
-	return formerOf(slices.Concat(rec.Former.Manifests, rec.Spec.Manifests), spec.Manifests)
-}
-
-// formerOf returns the manifests of a list whose content another one lacks, each content once.
-func formerOf(had, has []Manifest) []Manifest {
 	var out []Manifest
-	for _, m := range had {
+	for _, m := range slices.Concat(rec.Former.Manifests, rec.Spec.Manifests) {
 		same := func(o Manifest) bool { return o.SHA256 == m.SHA256 }
-		if !slices.ContainsFunc(has, same) && !slices.ContainsFunc(out, same) {
+		if !slices.ContainsFunc(spec.Manifests, same) && !slices.ContainsFunc(out, same) {
 			out = append(out, m)
 		}
 	}

@@ -168,15 +168,9 @@ func (s *Store) resolveConflict(ctx context.Context, rec cluster.Record, expect 
 // attempts of one write.
 func sameRecord(a, b cluster.Record) (bool, error) {
 	b.UpdatedAt = a.UpdatedAt
-	x, err := json.Marshal(a)
-	if err != nil {
-		return false, fault.Wrap(fault.Internal, "compare records", err)
-	}
-	y, err := json.Marshal(b)
-	if err != nil {
-		return false, fault.Wrap(fault.Internal, "compare records", err)
-	}
-	return bytes.Equal(x, y), nil
+	x, ofA := json.Marshal(a)
+	y, ofB := json.Marshal(b)
+	return bytes.Equal(x, y), fault.Wrap(fault.Internal, "compare records", errors.Join(ofA, ofB))
 }
 
 // prune deletes old versions, oldest first. Young ones stay whatever their

@@ -149,14 +149,13 @@ func copyInBackups(ctx context.Context, backups OpenBackups, name string, rec cl
 // repairRecord adds a version after the damaged one, so that of two repairs one counts.
 func (s Upkeep) repairRecord(ctx context.Context, name string, damaged Revision, backups OpenBackups) (string, error) {
 	var rec cluster.Record
-	var body secrets.Value
 	from := "its last intact version"
 	for rev := damaged - 1; rev > 0; rev-- {
 		v, err := s.GetObject(ctx, recordKey(name, rev))
 		if isDamage(err) {
 			continue
 		}
-		if body = v; err == nil {
+		if err == nil {
 			rec, err = decodeRecord(name, v)
 		}
 		if unlessAbsent(err) != nil {
@@ -169,17 +168,17 @@ func (s Upkeep) repairRecord(ctx context.Context, name string, damaged Revision,
 		return "", err
 	}
 	if copied.Record.UpdatedAt.After(rec.UpdatedAt) {
-		text, err := json.Marshal(copied.Record)
-		if err != nil {
-			return "", fault.Wrap(fault.Internal, "encode the record", err)
-		}
-		rec, body, from = copied.Record, secrets.NewValue(text), "the cluster's backups"
+		rec, from = copied.Record, "the cluster's backups"
 	}
-	if body.Empty() {
+	if rec.Ref.Name == "" {
 		return "", errNoCopy
 	}
+	body, err := json.Marshal(rec)
+	if err != nil {
+		return "", fault.Wrap(fault.Internal, "encode the record", err)
+	}
 	done := fmt.Sprintf("put back from %s, as it was at %s; what was recorded later is lost", from, rec.UpdatedAt.UTC().Format(time.RFC3339))
-	return done, s.CreateObject(ctx, recordKey(name, damaged+1), body)
+	return done, s.CreateObject(ctx, recordKey(name, damaged+1), secrets.NewValue(body))
 }
 
 // repairOfCluster puts back keys, configs and documents, whose contents never change.
