@@ -14,7 +14,6 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 	"github.com/ichor-project/ichor/internal/people/audit"
 	"github.com/ichor-project/ichor/internal/secrets/store"
-	"github.com/ichor-project/ichor/internal/service/ops"
 	"github.com/ichor-project/ichor/starter/cli"
 	"github.com/ichor-project/ichor/starter/plancmd"
 	"github.com/ichor-project/ichor/starter/show"
@@ -84,23 +83,11 @@ func recordLabels(ctx context.Context, a *cli.App, st *store.Store, rec cluster.
 	}
 	entry := audit.Entry{Action: audit.Label, Cluster: rec.Ref.Name, NewLabels: labels, Detail: cmp.Or(strings.Join(pairs, ","), "no labels")}
 	err = a.Store.Trail.Do(ctx, entry, func() error {
-		changed, err = writeLabels(ctx, st, rec.Ref, labels)
+		now, _, err := st.ChangeRecord(ctx, rec.Ref, func(r *cluster.Record) { changed = plancmd.TakesLabels(*r) && r.Relabel(labels) })
+		if err == nil && !plancmd.TakesLabels(now) {
+			return fault.New(fault.Conflict, "record the labels of cluster "+rec.Ref.Name, "it was deleted or unmanaged meanwhile")
+		}
 		return err
 	})
-	return changed, err
-}
-
-func writeLabels(ctx context.Context, st *store.Store, ref cluster.Ref, labels map[string]string) (bool, error) {
-	for attempt := 1; ; attempt++ {
-		rec, rev, err := st.Record(ctx, ref.Name)
-		switch {
-		case err != nil || rec.Ref != ref || !plancmd.TakesLabels(rec):
-			return false, cmp.Or[error](err, fault.New(fault.Conflict, "record the labels of cluster "+ref.Name, "it was deleted or unmanaged meanwhile"))
-		case !rec.Relabel(labels):
-			return false, nil
-		}
-		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == ops.MaxRecordWrites {
-			return err == nil, err
-		}
-	}
+	return changed && err == nil, err
 }

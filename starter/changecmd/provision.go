@@ -69,7 +69,7 @@ Prefer ichor apply, which both creates and updates clusters.`,
 // createCluster starts the creation of a cluster, and shows it until it ends.
 func createCluster(ctx context.Context, a *cli.App, t client.Client, st *store.Store, l cli.Loaded, detach bool) error {
 	published, err := cli.Publish(ctx, st, l)
-	if err == nil {
+	if err = cmp.Or(err, a.Queue.RequireUpdatedWorkers(ctx, t)); err == nil {
 		err = passLabels(ctx, a, st, &published.Metadata)
 	}
 	if err != nil {

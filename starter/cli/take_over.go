@@ -16,6 +16,9 @@ import (
 // its workflows, and those of any other installation stop. Safe to repeat.
 func TakeOver(ctx context.Context, a *App, t client.Client, st *store.Store, ref cluster.Ref) error {
 	own, err := a.Queue.NamespaceID(ctx, t)
+	if err == nil {
+		err = a.Queue.RequireUpdatedWorkers(ctx, t)
+	}
 	if err != nil {
 		return err
 	}

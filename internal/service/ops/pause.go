@@ -34,6 +34,9 @@ func (a operator) Pause(ctx context.Context, r ClusterRequest) (out Reply, err e
 		}
 	}
 	st, err := runs.StoreOf(ctx, a.in)
+	if err == nil {
+		err = a.queue.RequireUpdatedWorkers(ctx, t)
+	}
 	if err != nil {
 		return out, err
 	}
@@ -94,7 +97,7 @@ func recordPause(ctx context.Context, st *store.Store, name string, pause cluste
 			pause.Since = rec.Pause.Since.Add(time.Nanosecond)
 		}
 		rec.Pause, rec.UpdatedAt = pause, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies
-		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == MaxRecordWrites {
+		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == maxRecordWrites {
 			return err
 		}
 	}
@@ -111,14 +114,14 @@ func endRecordedPause(ctx context.Context, st *store.Store, name string, seen *r
 			return false, err
 		}
 		rec.Pause.Ended, rec.UpdatedAt = true, rec.UpdatedAt.Add(time.Nanosecond) // the time orders a record and its copies
-		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == MaxRecordWrites {
+		if _, err = st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == maxRecordWrites {
 			return err == nil, err
 		}
 	}
 }
 
-// MaxRecordWrites limits the attempts to write a record that workers write, too.
-const MaxRecordWrites = 8
+// maxRecordWrites limits the attempts to write a record that workers write, too.
+const maxRecordWrites = 8
 
 // awaitInherited waits until a change that has just begun has read the record, and reports whether it is paused. The request that follows
 // reports errors.

@@ -104,7 +104,10 @@ func (a operator) retry(ctx context.Context, t client.Client, r ClusterRequest, 
 func endPause(ctx context.Context, a requester, t client.Client, st *store.Store, r ClusterRequest, l *runs.Lifecycle) (upgrading, ended bool, err error) {
 	name := r.Cluster
 	if l == nil || !l.Running {
-		if ended, err = endRecordedPause(ctx, st, name, r.Seen.Pause); err != nil {
+		if err = a.queue.RequireUpdatedWorkers(ctx, t); err == nil {
+			ended, err = endRecordedPause(ctx, st, name, r.Seen.Pause)
+		}
+		if err != nil {
 			return false, false, err
 		}
 		l, _ = runs.DescribeRun(ctx, t, name) // one that has begun meanwhile may have read the pause

@@ -121,18 +121,21 @@ func (a operator) askGroup(ctx context.Context, r GroupRequest, op string, req a
 	}
 	out.ScaleResult, err = requester{a.queue, &out.Warned}.request(ctx, t, g, op, req, r.wait())
 	if err == nil && out.Accepted && req.Cluster.UID != "" && (op == api.SignalPause || op == api.SignalResume) {
-		a.recordPause(ctx, g, req, op == api.SignalPause, &out.Warned)
+		a.recordPause(ctx, t, g, req, op == api.SignalPause, &out.Warned)
 	}
 	return out, err
 }
 
 // recordPause stores the pause of a group, or its end, for the day on which Temporal loses it. A worker would, but up to a minute later.
-func (a operator) recordPause(ctx context.Context, g runs.GroupName, req api.ScaleRequest, paused bool, w *report.Warned) {
+func (a operator) recordPause(ctx context.Context, t client.Client, g runs.GroupName, req api.ScaleRequest, paused bool, w *report.Warned) {
 	var pause *cluster.Pause
 	if paused {
 		pause = &cluster.Pause{Since: time.Now().UTC(), Reason: req.Reason, By: req.By}
 	}
 	st, err := runs.StoreOf(ctx, a.in)
+	if err == nil {
+		err = a.queue.RequireUpdatedWorkers(ctx, t)
+	}
 	if err == nil {
 		_, _, err = st.ChangeRecord(ctx, req.Cluster, func(rec *cluster.Record) { rec.Temporal.SetPaused(g.WorkflowID(), pause) })
 	}

@@ -29,34 +29,27 @@ type Unprotected struct {
 	report.Warned
 }
 
-// unprotectAttempts limits the writes of a record that workers change at the same time.
-const unprotectAttempts = 5
-
 func (a lifecycler) Unprotect(ctx context.Context, r UnprotectRequest) (Unprotected, error) {
-	st, _, err := runs.RecordOf(ctx, a.in, r.Cluster)
-	if err != nil {
+	st, rec, err := runs.RecordOf(ctx, a.in, r.Cluster)
+	if err = cmp.Or(err, checkSeenCluster(r.Seen, r.Cluster, rec)); err != nil {
 		return Unprotected{}, err
 	}
-	for attempt := 1; ; attempt++ {
-		rec, rev, err := st.Record(ctx, r.Cluster)
-		if err = cmp.Or(err, checkSeenCluster(r.Seen, r.Cluster, rec)); err != nil {
+	out := Unprotected{Cluster: rec.Ref, Nodes: append([]string{}, r.Nodes...)}
+	if len(out.Nodes) == 0 {
+		out.Nodes = append(out.Nodes, rec.Survivors.Nodes...)
+	}
+	if i := slices.IndexFunc(out.Nodes, func(n string) bool { return !rec.Survivors.Has(n) }); i >= 0 {
+		return Unprotected{}, fault.New(fault.NotFound, "unprotect "+out.Nodes[i],
+			"it is not protected as the survivor of a restore; nothing was changed. Protected nodes: %s",
+			cmp.Or(strings.Join(rec.Survivors.Nodes, ", "), "none"))
+	}
+	if t, down := a.in.Temporal(ctx); down == nil { // it also works without Temporal
+		if err := a.queue.RequireUpdatedWorkers(ctx, t); err != nil {
 			return Unprotected{}, err
 		}
-		out := Unprotected{Cluster: rec.Ref, Nodes: append([]string{}, r.Nodes...)}
-		if len(out.Nodes) == 0 {
-			out.Nodes = append(out.Nodes, rec.Survivors.Nodes...)
-		}
-		if i := slices.IndexFunc(out.Nodes, func(n string) bool { return !rec.Survivors.Has(n) }); i >= 0 {
-			return Unprotected{}, fault.New(fault.NotFound, "unprotect "+out.Nodes[i],
-				"it is not protected as the survivor of a restore; nothing was changed. Protected nodes: %s",
-				cmp.Or(strings.Join(rec.Survivors.Nodes, ", "), "none"))
-		}
-		if len(out.Nodes) == 0 {
-			return out, nil
-		}
-		rec.Survivors.Nodes = slices.DeleteFunc(rec.Survivors.Nodes, func(n string) bool { return slices.Contains(out.Nodes, n) })
-		if _, err := st.PutRecord(ctx, rec, rev); !fault.Is(err, fault.Conflict) || attempt == unprotectAttempts {
-			return out, err
-		}
 	}
+	_, _, err = st.ChangeRecord(ctx, rec.Ref, func(rec *cluster.Record) {
+		rec.Survivors.Nodes = slices.DeleteFunc(rec.Survivors.Nodes, func(n string) bool { return slices.Contains(out.Nodes, n) })
+	})
+	return out, err
 }
