@@ -65,7 +65,9 @@ var (
 )
 
 // shared are the packages below the activities of a system.
-var shared = join([]string{"activities", "activities/attempt", "activities/wire", "internal/model/preset", "internal/model/gitops", "internal/model/preview"}, contract)
+var shared = join(contract, []string{
+	"activities", "activities/attempt", "activities/wire", "internal/model/preset", "internal/model/gitops", "internal/model/preview",
+})
 
 // acts are the packages below the activities of a feature.
 var acts = join(shared, []string{
@@ -249,7 +251,7 @@ var table = []layer{
 		may: []string{
 			"internal/model/gitops", "internal/service/ops/...", "workflows/api", "internal/cloud", "internal/model/cluster/...", "internal/process/codec",
 			"internal/process/connect", "internal/base/fault", "internal/process/installation", "internal/model/catalog", "internal/model/plan/...",
-			"internal/model/preview", "internal/secrets/store",
+			"internal/model/preview", "internal/secrets/store", "internal/people/access",
 		},
 		not: []string{"os/user"},
 		never: []string{
