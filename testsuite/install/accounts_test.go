@@ -1,3 +1,5 @@
+//go:build systems
+
 package install
 
 import (
@@ -43,7 +45,7 @@ const nobody = 65534
 func TestOnlyTheOwnerIsServed(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Fatal("only root can act as a second account; run make test-install as root")
+		t.Fatal("only root can act as a second account; run make systems SUITES=install as root")
 	}
 	// In real time, so that the creation runs until it is cancelled.
 	system := stack.Test(t, stack.Options{Bin: bin, CloudOnly: true, Speed: 1, UIPort: -1})

@@ -1,3 +1,5 @@
+//go:build systems
+
 // Package install tests the ways to install Ichor. The commands are the installed ones, and everything else is that of
 // the checkout.
 package install

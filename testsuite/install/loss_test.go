@@ -1,3 +1,5 @@
+//go:build systems
+
 package install
 
 import (
@@ -162,7 +164,7 @@ func realBucket(t *testing.T) (bucket string, env []string) {
 	const secret = "bucket-secret"
 	server, err := seaweedfs.New(t.Context(), filepath.Join(bin, "tools", "weed"), t.TempDir(), secret)
 	if err != nil {
-		t.Fatalf("%v; make test-install gets the program", err)
+		t.Fatalf("%v; make systems SUITES=install gets the program", err)
 	}
 	t.Cleanup(func() { _ = server.Stop() })
 	gateway, err := server.Gateway("127.0.0.1")
