@@ -58,9 +58,9 @@ func IsLockedOut(ctx context.Context, api Machines, rec cluster.Record, bundle s
 	return len(answering) == 0 && ctx.Err() == nil
 }
 
-// SeeLockOut is IsLockedOut for those who look again and again: it asks the cloud only if the first control plane is silent.
+// PollLockOut is IsLockedOut for those who look again and again: it asks the cloud only if the first control plane is silent.
 // Errors: those of the store and of the cloud.
-func SeeLockOut(ctx context.Context, s Store, api Machines, clouds Clouds, ref cluster.Ref) (bool, error) {
+func PollLockOut(ctx context.Context, s Store, api Machines, clouds Clouds, ref cluster.Ref) (bool, error) {
 	rec, bundle, err := OpenCluster(ctx, s, ref)
 	if err != nil || len(rec.ControlPlanes) == 0 {
 		return false, err

@@ -133,8 +133,8 @@ type ListOwnedResult struct {
 	Machines  []cloud.Machine  `json:"machines,omitempty"`
 	Resources []cloud.Resource `json:"resources,omitempty"` // in the order of deletion
 	Images    []cloud.Image    `json:"images,omitempty"`    // tagged with it as a user
-	// Unreturned are the names of deleted machines of a pool that are not reset yet. Only WaitDeleted sets it, and nothing else then.
-	Unreturned []string `json:"unreturned,omitempty"`
+	// NotReset are the names of deleted machines of a pool that are not reset yet. Only WaitDeleted sets it, and nothing else then.
+	NotReset []string `json:"unreturned,omitempty"`
 }
 
 // Empty reports whether nothing remains.

@@ -23,7 +23,7 @@ func DatabaseProblem(err error) plan.Refusal {
 	if f, ok := errors.AsType[*fault.Error](err); ok {
 		field = cmp.Or(f.Field, field)
 	}
-	return plan.Refusal{Field: field, Reason: strings.TrimPrefix(LackOf(field, err).Problem, field+": ")}
+	return plan.Refusal{Field: field, Reason: strings.TrimPrefix(AccountProblemOf(field, err).Problem, field+": ")}
 }
 
 // CheckSpec fails unless the cluster with a name can use the database of a spec, whether that cluster is ready, is being created or does

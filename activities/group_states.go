@@ -47,10 +47,10 @@ type GroupMember struct {
 	// Adopted says that the group did not create the machine, and has not seen its node ready.
 	Adopted bool `json:"adopted,omitempty"`
 	// Survivor says that its node has not been ready since a recovery. It counts only while the record has no cluster.Survivors.
-	Survivor bool   `json:"survivor,omitempty"`
-	MadeOf   string `json:"madeOf,omitempty"`
-	Note     string `json:"note,omitempty"`
-	Overdue  string `json:"overdue,omitempty"`
+	Survivor    bool   `json:"survivor,omitempty"`
+	CreatedWith string `json:"madeOf,omitempty"`
+	Note        string `json:"note,omitempty"`
+	Overdue     string `json:"overdue,omitempty"`
 	// Stopped says that the cloud has stopped the machine, and Leased which workflow works on it.
 	Stopped bool   `json:"stopped,omitempty"`
 	Leased  string `json:"leased,omitempty"`

@@ -365,8 +365,8 @@ type KubeAPI interface {
 	PinnedVolumes(ctx context.Context, nodes []string) (map[string][]string, error)
 	// KeepNode uncordons a node whose deletion Ichor or the Cluster Autoscaler has begun, and removes their taints. Errors: NotFound.
 	KeepNode(ctx context.Context, name string) error
-	// Made lists the objects for which the controllers of a cloud make load balancers and volumes.
-	Made(ctx context.Context, of cluster.Controllers) (cluster.Made, error)
+	// ControllerObjects lists the objects for which the controllers of a cloud make load balancers and volumes.
+	ControllerObjects(ctx context.Context, of cluster.Controllers) (cluster.ControllerObjects, error)
 	// AutoscalerVersion returns the version of the Cluster Autoscaler in the cluster, empty when
 	// none is found.
 	AutoscalerVersion(ctx context.Context) (string, error)

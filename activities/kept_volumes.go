@@ -8,14 +8,14 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// Kept finds the volumes that deletions have kept.
-type Kept struct {
+// KeptVolumeFinder finds the volumes that deletions have kept.
+type KeptVolumeFinder struct {
 	Store  Store
 	Clouds Clouds
 }
 
 // LookFor asks the cloud for some kept volumes, and forgets those that are gone.
-func (c Kept) LookFor(ctx context.Context, name string, k cluster.KeptVolumes) error {
+func (c KeptVolumeFinder) LookFor(ctx context.Context, name string, k cluster.KeptVolumes) error {
 	p, _, err := c.Clouds.Open(ctx, k.Cloud)
 	cleaner, ok := p.(cloud.Cleaner)
 	if err != nil || !ok {
@@ -29,9 +29,9 @@ func (c Kept) LookFor(ctx context.Context, name string, k cluster.KeptVolumes) e
 }
 
 // ForgetGone forgets those of some volumes that were not found, if the account is theirs: it is recorded, or one of them is or was seen there.
-func (c Kept) ForgetGone(ctx context.Context, name string, k cluster.KeptVolumes, found []cluster.MadeResource, seen bool) error {
-	gone := slices.DeleteFunc(slices.Clone(k.Volumes), func(v cluster.MadeVolume) bool {
-		return slices.ContainsFunc(found, func(r cluster.MadeResource) bool { return r.ID == v.Handle })
+func (c KeptVolumeFinder) ForgetGone(ctx context.Context, name string, k cluster.KeptVolumes, found []cluster.ControllerResource, seen bool) error {
+	gone := slices.DeleteFunc(slices.Clone(k.Volumes), func(v cluster.VolumeObject) bool {
+		return slices.ContainsFunc(found, func(r cluster.ControllerResource) bool { return r.ID == v.Handle })
 	})
 	if len(gone) == 0 {
 		return nil
@@ -45,7 +45,7 @@ func (c Kept) ForgetGone(ctx context.Context, name string, k cluster.KeptVolumes
 	if err != nil {
 		return err
 	}
-	_, err = ChangeMade(ctx, c.Store, rec.Ref, func(rec *cluster.Record) bool {
+	_, err = ChangeControllerObjects(ctx, c.Store, rec.Ref, func(rec *cluster.Record) bool {
 		rec.ForgetVolumes(gone)
 		return true
 	})
@@ -53,7 +53,7 @@ func (c Kept) ForgetGone(ctx context.Context, name string, k cluster.KeptVolumes
 }
 
 // Open returns the cloud of a deleted cluster, and a stand-in for its record that has only its kept volumes.
-func (c Kept) Open(ctx context.Context, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
+func (c KeptVolumeFinder) Open(ctx context.Context, ref cluster.Ref) (cluster.Record, cloud.Provider, error) {
 	out := cluster.Record{Ref: ref, Phase: cluster.PhaseDeleted}
 	rec, _, err := c.Store.Record(ctx, ref.Name)
 	if err != nil {
@@ -61,10 +61,10 @@ func (c Kept) Open(ctx context.Context, ref cluster.Ref) (cluster.Record, cloud.
 	}
 	for _, k := range rec.KeptVolumes() {
 		if k.UID == ref.UID {
-			out.Spec.Cloud, out.Accounts, out.Made.Volumes = k.Cloud, k.Accounts, append(out.Made.Volumes, k.Volumes...)
+			out.Spec.Cloud, out.Accounts, out.ControllerObjects.Volumes = k.Cloud, k.Accounts, append(out.ControllerObjects.Volumes, k.Volumes...)
 		}
 	}
-	if len(out.Made.Volumes) == 0 { // an earlier attempt has deleted them, or their cluster is recovered
+	if len(out.ControllerObjects.Volumes) == 0 { // an earlier attempt has deleted them, or their cluster is recovered
 		return out, nil, nil
 	}
 	p, _, err := c.Clouds.Open(ctx, out.Spec.Cloud)

@@ -215,7 +215,7 @@ func (k *KubeClients) FirstAPI(ctx context.Context, ref cluster.Ref, address str
 		return nil, err
 	}
 	var first KubeAPI
-	err = attempt.Poll(ctx, "wait for an API server", t.Soon(), func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, "wait for an API server", t.QuickPoll(), func(ctx context.Context) (bool, string, error) {
 		first = node
 		err := Ready(ctx, node)
 		if err != nil { // the worker may reach the endpoint only

@@ -55,7 +55,7 @@ func (k *KubeClients) AskGates(ctx context.Context, of cluster.Ref, gates []clus
 	return out
 }
 
-// groupsOfNodes returns gitops.TurnCheck.Groups. A node counts once it has been Ready.
+// groupsOfNodes returns gitops.RolloutCheck.Groups. A node counts once it has been Ready.
 func groupsOfNodes(rec cluster.Record, nodes []cluster.KubeNode) string {
 	var names []string
 	for _, n := range nodes {

@@ -80,7 +80,7 @@ func (k *KubeClients) drainReturned(ctx context.Context, m cloud.Machine) (waits
 			return "", err
 		}
 		if claims := volumes[m.Name]; len(claims) > 0 {
-			return "has the local volumes of " + NamedFew(claims, ", ") + "; save their data, and delete these claims", nil
+			return "has the local volumes of " + JoinFirstNames(claims, ", ") + "; save their data, and delete these claims", nil
 		}
 	}
 	left, err := api.DrainRound(ctx, cluster.Drain{Node: nodeIDOf(m), ID: m.Ref.ID + "/returned", Final: true, Options: settings.Options()})
@@ -113,11 +113,11 @@ func DescribeLeft(left []cluster.RemainingPod) (text string, advice remedy.Remed
 		}
 	}
 	if len(blocked) > 0 {
-		parts = append(parts, fmt.Sprintf("budget %s blocks %s: %s: %s", first.Budget, podCount(len(blocked)), NamedFew(blocked, ", "), first.Why))
+		parts = append(parts, fmt.Sprintf("budget %s blocks %s: %s: %s", first.Budget, podCount(len(blocked)), JoinFirstNames(blocked, ", "), first.Why))
 		advice = "give its workload more ready replicas, or relax the budget: " + remedy.RelaxBudget(first.Namespace, first.Budget)
 	}
 	if len(others) > 0 {
-		parts = append(parts, fmt.Sprintf("%s left: %s", podCount(len(others)), NamedFew(others, "; ")))
+		parts = append(parts, fmt.Sprintf("%s left: %s", podCount(len(others)), JoinFirstNames(others, "; ")))
 	}
 	return strings.Join(parts, "; "), advice
 }
@@ -129,8 +129,8 @@ func podCount(n int) string {
 	return fmt.Sprintf("%d pods", n)
 }
 
-// NamedFew joins the first names, and counts the others.
-func NamedFew(names []string, separator string) string {
+// JoinFirstNames joins the first names, and counts the others.
+func JoinFirstNames(names []string, separator string) string {
 	if len(names) <= podsNamed {
 		return strings.Join(names, separator)
 	}

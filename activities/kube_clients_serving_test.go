@@ -91,7 +91,7 @@ func TestObserveWorkingDaemonSets(t *testing.T) {
 // A control plane is not removed while the components of another one, which may be new, do not work.
 func TestRemovalWaitsForTheComponentsOfOthers(t *testing.T) {
 	s, pods := servingFixture()
-	in := etcdact.EtcdGateInput{Ref: fixture.Ref, Nodes: fixture.Planes, Leaving: fixture.Planes[2].Node.Name, ForGood: true}
+	in := etcdact.EtcdGateInput{Ref: fixture.Ref, Nodes: fixture.Planes, Leaving: fixture.Planes[2].Node.Name, Permanently: true}
 	pods[1].Lacks = "is not ready (Error)"
 	_, err := fixture.Act(t, s.Activities().WaitEtcdGate, in)
 	fixture.WantType(t, err, "")

@@ -128,7 +128,8 @@ func TestNewControlPlanesGetTheNewestAPIServer(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return activities.CompleteNode(&activities.Completion{Nodes: &fixture.Begun{}}, ctx, r, cluster.RoleControlPlane, owner.Group, "demo-cp-a", "192.0.2.1")
+		completion := &activities.ConfigCompletion{Nodes: &fixture.Begun{}}
+		return activities.CompleteNode(completion, ctx, r, cluster.RoleControlPlane, owner.Group, "demo-cp-a", "192.0.2.1")
 	}), "")
 	want := cluster.Components{APIServer: "v1.36.2"}
 	if len(s.Rendered) != 2 || s.Rendered[0].Components != want || s.Rendered[1].Components != want {

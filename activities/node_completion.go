@@ -14,10 +14,10 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Completion sends machines their complete config where the cloud accepts only its first document
+// ConfigCompletion sends machines their complete config where the cloud accepts only its first document
 // as user data (cloud.Capabilities, UserDataFirst). The machine API authenticates both sides by
 // certificates of the cluster, so only its own machines get the config.
-type Completion struct {
+type ConfigCompletion struct {
 	Clouds  Clouds
 	Store   Store
 	Configs MachineConfigs
@@ -35,7 +35,7 @@ type Completer interface {
 const completionTimeout = 15 * time.Second
 
 // Machine completes the config of a control plane whose machine API answers.
-func (c *Completion) Machine(ctx context.Context, rec cluster.Record, bundle secrets.Value, in WaitMachineAPIInput) error {
+func (c *ConfigCompletion) Machine(ctx context.Context, rec cluster.Record, bundle secrets.Value, in WaitMachineAPIInput) error {
 	if c == nil {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (c *Completion) Machine(ctx context.Context, rec cluster.Record, bundle sec
 	return c.node(ctx, NewRenderer(c.Store, c.Configs, rec, bundle), in.Role, in.Group, in.Node.Name, in.Node.Address)
 }
 
-func (c *Completion) node(ctx context.Context, r *Renderer, role cluster.Role, group, name, address string) error {
+func (c *ConfigCompletion) node(ctx context.Context, r *Renderer, role cluster.Role, group, name, address string) error {
 	ctx, cancel := attempt.Within(ctx, completionTimeout)
 	defer cancel()
 	return c.Nodes.Complete(ctx, r.Bundle, address, func() (secrets.Value, error) {
@@ -58,7 +58,7 @@ func (c *Completion) node(ctx context.Context, r *Renderer, role cluster.Role, g
 // Workers completes the configs of the running members of a group that have not joined, and returns
 // the reasons why some could not be completed, by id. whole has the ids of members whose config is
 // complete. For control planes WaitMachineAPI does this.
-func (c *Completion) Workers(
+func (c *ConfigCompletion) Workers(
 	ctx context.Context, caps cloud.Capabilities, owner cloud.Owner, facts []wire.MemberFact, whole map[string]bool,
 ) (map[string]string,
 	error,

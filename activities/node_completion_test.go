@@ -40,7 +40,7 @@ func TestCompletionOfWorkers(t *testing.T) {
 			if test.whole {
 				p = s
 			}
-			c := &activities.Completion{Store: fixture.StoreOf{Group: s}, Configs: fixture.ConfigsOf{Group: s}, Nodes: nodes}
+			c := &activities.ConfigCompletion{Store: fixture.StoreOf{Group: s}, Configs: fixture.ConfigsOf{Group: s}, Nodes: nodes}
 			done := map[string]bool{}
 			err := s.Run(t, func(ctx context.Context) error {
 				for range 2 {
@@ -77,7 +77,7 @@ func TestCompletionOfWorkers(t *testing.T) {
 func TestCompletionOfAControlPlane(t *testing.T) {
 	s := fixture.New()
 	nodes := &fixture.Begun{}
-	talos := &talosact.Talos{Store: fixture.Store{Cluster: s}, Machines: fixture.Answering{}, Timing: fixture.Quick, Completion: &activities.Completion{
+	talos := &talosact.Talos{Store: fixture.Store{Cluster: s}, Machines: fixture.Answering{}, Timing: fixture.Quick, Completion: &activities.ConfigCompletion{
 		Clouds: fixture.OneDocument{Group: &fixture.Group{}}, Store: fixture.Store{Cluster: s}, Configs: fixture.Configs{Cluster: s}, Nodes: nodes,
 	}}
 	_, err := fixture.Act(t, talos.WaitMachineAPI,

@@ -35,7 +35,7 @@ type CheckedNode struct {
 	Joined bool
 }
 
-// LocalVolumes returns for each of some nodes the names of the data that may be only on its disks: see cluster.Lose. A node that has survived a
+// LocalVolumes returns for each of some nodes the names of the data that may be only on its disks: see cluster.LossConsent. A node that has survived a
 // restore has repairplan.SurvivorClaims first. After an error the result has what is known without Kubernetes. The kubeconfig of a
 // stand-alone group need not have the permission for the list: without it no volume is found.
 func (k NodeData) LocalVolumes(ctx context.Context, t wire.KubeTarget, nodes []CheckedNode) (map[string][]string, error) {
@@ -83,8 +83,8 @@ type VolumeCheck struct {
 	Group string                 `json:"group"`
 	Drain *cluster.DrainSettings `json:"drain,omitempty"`
 	// Lose is the consent of the request, and Command the one that makes the request again.
-	Lose    cluster.Lose  `json:"lose,omitempty"`
-	Command remedy.Remedy `json:"command,omitempty"`
+	Lose    cluster.LossConsent `json:"lose,omitempty"`
+	Command remedy.Remedy       `json:"command,omitempty"`
 	// Address and Joined are those of CheckedNode.
 	Address string `json:"address,omitempty"`
 	Joined  bool   `json:"joined,omitempty"`
@@ -100,7 +100,7 @@ type VolumeCheck struct {
 
 // RefuseLoss is the check before the machine of a node is deleted: no local volume is lost without a consent. It only reads, and a nil check
 // passes. Errors: Unsafe, with the reason LocalVolumes; those of the Kubernetes API, unless the node is a control plane and no API
-// server answers, since its replacement may be the cure.
+// server answers, since its replacement may be the fix.
 func (k NodeData) RefuseLoss(ctx context.Context, t wire.KubeTarget, name string, check *VolumeCheck) error {
 	if k.KubeClients == nil || check == nil || t.None {
 		return nil

@@ -158,7 +158,7 @@ func (v SecretValues) mayCopy(ctx context.Context, files cloud.ControllerConfigu
 				refusal, remedy.SeparateOrShare())
 		}
 	}
-	sharing := Sharing{Store: v.Store, Secrets: v.Secrets, Clouds: v.Clouds}
+	sharing := CredentialSharing{Store: v.Store, Secrets: v.Secrets, Clouds: v.Clouds}
 	other, err := sharing.with(ctx, v.Ref.Name, v.Spec, func(cluster.KubeSecret) bool { return true }, nil)
 	if other != "" {
 		return fault.New(fault.Invalid, op, "the cloud refuses one of their own (%s), and %s; %s", refusal, sharedWith(other), remedy.SeparateOrShare())

@@ -24,8 +24,8 @@ func (p *ProblemList) Add(field, format string, args ...any) {
 	(*cluster.Problems)(p).Add(field, format, args...)
 }
 
-// LackOf reports an error from outside the cloud account.
-func LackOf(field string, err error) cloud.AccountProblem {
+// AccountProblemOf reports an error from outside the cloud account.
+func AccountProblemOf(field string, err error) cloud.AccountProblem {
 	lack := cloud.AccountProblem{Field: field, Problem: err.Error()}
 	if fault.Is(err, fault.Unavailable) {
 		lack.Problem += "; check that ichor-worker can reach it, and try again"

@@ -101,7 +101,7 @@ func (r *Records) OpenRecord(ctx context.Context, in OpenRecordInput) (OpenRecor
 		}
 		return OpenRecordResult{Record: old, Ready: old.Phase == cluster.PhaseReady, Resumed: old.Ref.UID != in.UID}, nil
 	}
-	sharing := Sharing{Store: r.Store, Secrets: r.References, Clouds: r.Clouds}
+	sharing := CredentialSharing{Store: r.Store, Secrets: r.References, Clouds: r.Clouds}
 	if err := cmp.Or(RefuseUsedVIP(ctx, r.Store, name, spec.Spec), HaveBodies(ctx, r, spec), sharing.Refuse(ctx, name, spec.Spec)); err != nil {
 		return out, err
 	}
@@ -169,7 +169,7 @@ type RecordChange struct {
 	StillRestoring bool           `json:"stillRestoring,omitempty"`
 	Failure        string         `json:"failure,omitempty"`
 	Pending        []cluster.Work `json:"due,omitempty"` // added
-	// Unfinished says that nodes are about to get settings that the record lacks. Its own count as a way back from then on.
+	// Unfinished says that nodes are about to get settings that the record lacks. Its own count as a corrective change from then on.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// UnlessReady refuses the change if the cluster is ready.
 	UnlessReady bool `json:"unlessReady,omitempty"`
@@ -275,7 +275,7 @@ func ApplyChange(rec *cluster.Record, in RecordChange) error {
 	if in.Pinned != nil {
 		fill(&rec.Pinned, *in.Pinned)
 	}
-	SawAhead(rec, in.Ahead)
+	AddObservedAhead(rec, in.Ahead)
 	dropAhead(rec, in.Restored)
 	hold(rec, in.Pause, in.Soak)
 	if in.Endpoint != "" {

@@ -7,8 +7,8 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
-// SawAhead adds versions that a control plane has already. If the record did not know them, it is not known since when.
-func SawAhead(rec *cluster.Record, has cluster.Components) {
+// AddObservedAhead adds versions that a control plane has already. If the record did not know them, it is not known since when.
+func AddObservedAhead(rec *cluster.Record, has cluster.Components) {
 	known := upgradeplan.Ahead(*rec, cluster.Components{})
 	rec.Ahead = upgradeplan.Ahead(*rec, has)
 	if rec.Ahead != known || known == (cluster.Components{}) {
@@ -16,8 +16,8 @@ func SawAhead(rec *cluster.Record, has cluster.Components) {
 	}
 }
 
-// GoAhead adds versions that a control plane is about to get.
-func GoAhead(rec *cluster.Record, gets cluster.Components, now time.Time) {
+// AddPlannedAhead adds versions that a control plane is about to get.
+func AddPlannedAhead(rec *cluster.Record, gets cluster.Components, now time.Time) {
 	known := rec.Ahead
 	rec.Ahead = upgradeplan.Ahead(*rec, gets)
 	if known == (cluster.Components{}) && rec.Ahead != known {

@@ -29,7 +29,7 @@ func TestRefusedConfigIsNotAhead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := fixture.New()
 			if tc.earlier {
-				activities.GoAhead(&s.Rec, newerAPIServer, time.Unix(1, 0))
+				activities.AddPlannedAhead(&s.Rec, newerAPIServer, time.Unix(1, 0))
 			}
 			if tc.runs {
 				s.Nodes[fixture.Planes[0].Node.Address].Facts.APIServer = "registry.k8s.io/kube-apiserver:v1.36.2"

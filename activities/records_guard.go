@@ -20,11 +20,11 @@ func MayCreate(ctx context.Context, s Store, owner cloud.Owner) error {
 	if err != nil {
 		return err
 	}
-	return StillWanted(rec, owner.Cluster)
+	return CheckMayCreate(rec, owner.Cluster)
 }
 
-// StillWanted is mayCreate for a record that was read.
-func StillWanted(rec cluster.Record, ref cluster.Ref) error {
+// CheckMayCreate is mayCreate for a record that the caller has read.
+func CheckMayCreate(rec cluster.Record, ref cluster.Ref) error {
 	const op = "check the cluster record"
 	switch {
 	case rec.Ref.UID != ref.UID:

@@ -68,7 +68,7 @@ func (r *Records) CommitLeg(ctx context.Context, in CommitStageInput) (cluster.R
 		rec.Former.Backups = cluster.FormerBackups(*rec, in.Spec)
 		rec.Former.Drains = cluster.FormerDrains(*rec, in.Spec)
 		rec.Spec, rec.SpecDigest, rec.Pinned = in.Spec, in.SpecDigest, in.Pinned
-		SawAhead(rec, cluster.Components{})
+		AddObservedAhead(rec, cluster.Components{})
 		for _, had := range was.Images() {
 			if had.ImageID != "" && idOf(rec.Pinned, had.Image) == "" {
 				rec.Pinned = rec.Pinned.WithImageID(had.Image, had.ImageID)

@@ -8,8 +8,8 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Fitted is a wanted machine config as a node can take it.
-type Fitted struct {
+// ApplicableConfig is a wanted machine config as a node can take it.
+type ApplicableConfig struct {
 	Config secrets.Value
 	SHA256 string
 	// Lacks are the paths of the wanted config that only a new machine gets.
@@ -21,7 +21,7 @@ type Fitted struct {
 // Fit leaves a node, whose running config has the digest runs, the settings with which its machine was made. On a cloud that
 // translates addresses, one of them is the name of its address in its certificate: only the node knows whether it needs that, so every
 // config for a running node has to pass here. Without an answer of the node the result is the wanted config, with the error.
-func (r *Renderer) Fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (Fitted, error) {
+func (r *Renderer) Fit(ctx context.Context, m Machines, address, runs string, wanted secrets.Value) (ApplicableConfig, error) {
 	out, err := r.digested(wanted)
 	if err != nil || out.SHA256 == runs {
 		return out, err
@@ -60,21 +60,21 @@ func (r *Renderer) Fit(ctx context.Context, m Machines, address, runs string, wa
 	return out, err
 }
 
-func (r *Renderer) digested(config secrets.Value) (Fitted, error) {
+func (r *Renderer) digested(config secrets.Value) (ApplicableConfig, error) {
 	sum, err := r.Configs.Digest(config)
-	return Fitted{Config: config, SHA256: sum}, err
+	return ApplicableConfig{Config: config, SHA256: sum}, err
 }
 
-func (r *Renderer) withAddress(config secrets.Value, address string) (Fitted, error) {
+func (r *Renderer) withAddress(config secrets.Value, address string) (ApplicableConfig, error) {
 	named, err := r.Configs.WithAddress(config, address)
 	if err != nil {
-		return Fitted{Config: config}, err
+		return ApplicableConfig{Config: config}, err
 	}
 	return r.digested(named)
 }
 
 // NeedsReboot reports whether a node is known to need a reboot for a config, once it runs the Talos that the config is for.
-func (r *Renderer) NeedsReboot(f Fitted) bool {
+func (r *Renderer) NeedsReboot(f ApplicableConfig) bool {
 	if f.Running.Empty() {
 		return false
 	}
@@ -83,7 +83,7 @@ func (r *Renderer) NeedsReboot(f Fitted) bool {
 }
 
 // KeepsAPI reports whether a control plane is known to serve the Kubernetes API while it gets a config.
-func (r *Renderer) KeepsAPI(f Fitted, talos string) bool {
+func (r *Renderer) KeepsAPI(f ApplicableConfig, talos string) bool {
 	if f.Running.Empty() {
 		return false
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/secrets"
 )
 
-// Sharing keeps the same cloud credentials out of two clusters, unless a spec allows that. It compares what references name now, so it
+// CredentialSharing keeps the same cloud credentials out of two clusters, unless a spec allows that. It compares what references name now, so it
 // also knows the clusters of earlier releases.
-type Sharing struct {
+type CredentialSharing struct {
 	Store   Store
 	Secrets secrets.Resolver
 	Clouds  Clouds
@@ -24,7 +24,7 @@ type Sharing struct {
 // Check returns what keeps a cluster from having a spec. A cluster that is to get credentials needs its own consent; one whose record has
 // them is content with that of the other cluster. A copy of the worker's in place of a credential of its own is an Uncertain problem.
 // Errors: those that may pass.
-func (s Sharing) Check(ctx context.Context, name string, spec cluster.Spec) (out []cloud.AccountProblem, _ error) {
+func (s CredentialSharing) Check(ctx context.Context, name string, spec cluster.Spec) (out []cloud.AccountProblem, _ error) {
 	if len(credentialsIn(spec)) == 0 {
 		return nil, nil
 	}
@@ -53,7 +53,7 @@ func (s Sharing) Check(ctx context.Context, name string, spec cluster.Spec) (out
 }
 
 // Refuse is Check with an error (Invalid) for a problem.
-func (s Sharing) Refuse(ctx context.Context, name string, spec cluster.Spec) error {
+func (s CredentialSharing) Refuse(ctx context.Context, name string, spec cluster.Spec) error {
 	if spec.Cloud.ShareCredentials {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (s Sharing) Refuse(ctx context.Context, name string, spec cluster.Spec) err
 
 // RefuseOvertaken is Refuse for a creation that has its record. Two creations at the same time do not see each other before that. It lets
 // recoveries go on, and the creations of earlier releases.
-func (s Sharing) RefuseOvertaken(ctx context.Context, name string, spec cluster.Spec) error {
+func (s CredentialSharing) RefuseOvertaken(ctx context.Context, name string, spec cluster.Spec) error {
 	if spec.Cloud.ShareCredentials || len(credentialsIn(spec)) == 0 || !spec.HasIsolation() {
 		return nil
 	}
@@ -84,7 +84,7 @@ func sharedWith(other string) string {
 }
 
 // refusal returns why the cloud gives a cluster no credential of its own, if the spec asks for one and that is known before a create.
-func (s Sharing) refusal(ctx context.Context, rec cluster.Record, spec cluster.Spec) (string, error) {
+func (s CredentialSharing) refusal(ctx context.Context, rec cluster.Record, spec cluster.Spec) (string, error) {
 	i := slices.IndexFunc(spec.Secrets, cluster.KubeSecret.WantsOwn)
 	if i < 0 {
 		return "", nil
@@ -124,7 +124,9 @@ func credentialsIn(spec cluster.Spec) []cluster.KubeSecret {
 
 // with returns the name of a cluster with which a spec would share credentials without a consent. copies selects the Secrets that get what their
 // reference names. had is the record before the spec, or nil if the spec is accepted already.
-func (s Sharing) with(ctx context.Context, name string, spec cluster.Spec, copies func(cluster.KubeSecret) bool, had *cluster.Record) (string, error) {
+func (s CredentialSharing) with(
+	ctx context.Context, name string, spec cluster.Spec, copies func(cluster.KubeSecret) bool, had *cluster.Record,
+) (string, error) {
 	if spec.Cloud.ShareCredentials || !slices.ContainsFunc(credentialsIn(spec), copies) {
 		return "", nil
 	}
@@ -157,7 +159,7 @@ func (s Sharing) with(ctx context.Context, name string, spec cluster.Spec, copie
 }
 
 // others returns the other clusters that Ichor keeps running on a cloud.
-func (s Sharing) others(ctx context.Context, name, provider string) (out []cluster.Record, _ error) {
+func (s CredentialSharing) others(ctx context.Context, name, provider string) (out []cluster.Record, _ error) {
 	running := []cluster.Phase{cluster.PhaseCreating, cluster.PhaseReady, cluster.PhaseFailed}
 	names, err := s.Store.Names(ctx)
 	for _, other := range names {
@@ -172,11 +174,11 @@ func (s Sharing) others(ctx context.Context, name, provider string) (out []clust
 }
 
 // held returns the fingerprints of the credentials that a cluster has or may be about to get.
-func (s Sharing) held(ctx context.Context, rec cluster.Record) ([]string, error) {
+func (s CredentialSharing) held(ctx context.Context, rec cluster.Record) ([]string, error) {
 	return s.fingerprints(ctx, rec.Spec, func(k cluster.KubeSecret) bool { return !k.WantsOwn() || !rec.Credential.InUse })
 }
 
-func (s Sharing) fingerprints(ctx context.Context, spec cluster.Spec, copies func(cluster.KubeSecret) bool) (out []string, _ error) {
+func (s CredentialSharing) fingerprints(ctx context.Context, spec cluster.Spec, copies func(cluster.KubeSecret) bool) (out []string, _ error) {
 	for _, k := range credentialsIn(spec) {
 		if !copies(k) {
 			continue
@@ -191,7 +193,7 @@ func (s Sharing) fingerprints(ctx context.Context, spec cluster.Spec, copies fun
 	return out, nil
 }
 
-func (s Sharing) fingerprint(ctx context.Context, spec cluster.Spec, k cluster.KubeSecret) (string, error) {
+func (s CredentialSharing) fingerprint(ctx context.Context, spec cluster.Spec, k cluster.KubeSecret) (string, error) {
 	if _, ok := k.CloudCredentials(); !ok {
 		value, err := s.Secrets.Resolve(ctx, secrets.Ref(k.From))
 		return cluster.Digest(bytes.TrimSpace(value.Reveal())), err
@@ -203,7 +205,7 @@ func (s Sharing) fingerprint(ctx context.Context, spec cluster.Spec, k cluster.K
 	return issuer.Fingerprint()
 }
 
-func (s Sharing) issuerOf(ctx context.Context, spec cluster.Spec, k cluster.KubeSecret) (cloud.CredentialIssuer, error) {
+func (s CredentialSharing) issuerOf(ctx context.Context, spec cluster.Spec, k cluster.KubeSecret) (cloud.CredentialIssuer, error) {
 	spec.Cloud.Credentials, _ = k.CloudCredentials()
 	issuer, _, err := OpenAs[cloud.CredentialIssuer](ctx, s.Clouds, spec.Cloud, "creates no credentials")
 	return issuer, err

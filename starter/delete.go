@@ -84,7 +84,7 @@ func deleteCluster(ctx context.Context, a *cli.App, r ops.DeleteRequest, yes boo
 	r.Seen.UID, r.WasGone = meant.Ref.UID, !runs.IsLive(meant)
 	pool := meant.Spec.Cloud.HasPool()
 	if !pool {
-		show.PrintMade(a.Err, meant, r.DeleteVolumes, time.Now())
+		show.PrintControllerObjects(a.Err, meant, r.DeleteVolumes, time.Now())
 	}
 	if !yes && (!meant.Importing() || r.ResetImported) {
 		if err := confirmDeletion(a.Terminal, name, meant.Spec, r.DeleteVolumes, p.Losses); err != nil {

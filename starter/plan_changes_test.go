@@ -57,7 +57,7 @@ func TestPlanDuringAnOperation(t *testing.T) {
 	for group, size := range map[string]int{cluster.ControlPlaneGroup: 3, "general": 2} {
 		status := opstest.WorkerGroup("demo", group, size)
 		if group == "general" {
-			status.Members[0].MadeOf = "flex-4-1, 50 GiB"
+			status.Members[0].CreatedWith = "flex-4-1, 50 GiB"
 		}
 		s.group(t, status)
 		until(t, "the group has saved its state", func() bool { return s.ichor(t, "group", "demo/"+group).wait(t) == report.ExitOK })

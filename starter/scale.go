@@ -143,11 +143,11 @@ type scaled struct {
 
 // withKept adds to the outcome of a wait why a group has more machines than were requested. If the wait itself has failed, the status is old.
 func withKept(g runs.GroupName, s api.GroupStatus, requested int, err error) error {
-	i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.Spared != "" })
+	i := slices.IndexFunc(s.Members, func(m api.GroupMember) bool { return m.KeptForVolumes != "" })
 	if s.Target <= requested || i < 0 {
 		return err
 	}
-	kept := fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].Spared)
+	kept := fmt.Sprintf("%s keeps %d machines: %s", g, s.Target, s.Members[i].KeptForVolumes)
 	if err == nil {
 		return &report.RunError{Kind: fault.Unsafe, Message: kept}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestKeptMachinesHideNoOtherError(t *testing.T) {
-	g, s := runs.GroupName{Cluster: "demo", Group: "workers"}, api.GroupStatus{Target: 2, Members: []api.GroupMember{{Spared: "it has local volumes"}}}
+	g, s := runs.GroupName{Cluster: "demo", Group: "workers"}, api.GroupStatus{Target: 2, Members: []api.GroupMember{{KeptForVolumes: "it has local volumes"}}}
 	const kept = "keeps 2 machines: it has local volumes"
 	if err := withKept(g, s, 2, nil); err != nil {
 		t.Errorf("a group of the requested size: %v", err)

@@ -101,8 +101,8 @@ func printStatusNotes(out io.Writer, s clusterview.ClusterStatus) {
 	if len(s.Survivors) > 0 {
 		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(repairplan.SurvivorsAdvice(s.Cluster.Name, s.Survivors)))
 	}
-	if o := s.Owner; o != nil && o.Turn != nil && o.Turn.Note != "" {
-		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(o.Turn.Note))
+	if o := s.Owner; o != nil && o.Rollout != nil && o.Rollout.Note != "" {
+		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(o.Rollout.Note))
 	}
 	if s.Soak != nil && s.Upgrade == nil {
 		fmt.Fprintf(out, "\nNote: %s\n", phrase.Printable(s.SoakText()))

@@ -140,11 +140,11 @@ func (w *behindWatch) report(standings map[string]outdated.Standing) {
 
 // tell publishes the notices that are due, and then stores that it has. Clusters are forgotten only if the records are complete.
 func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, standings map[string]outdated.Standing, complete bool, now time.Time) error {
-	was, err := w.store.Versions().Told(ctx)
+	was, err := w.store.Versions().BehindNotices(ctx)
 	if err != nil {
 		return err
 	}
-	told := map[string]cluster.ToldBehind{}
+	told := map[string]cluster.BehindNotice{}
 	for uid, t := range was {
 		if !complete {
 			told[uid] = t
@@ -169,5 +169,5 @@ func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, standi
 	if len(was)+len(told) == 0 || reflect.DeepEqual(was, told) {
 		return err
 	}
-	return errors.Join(err, w.store.Versions().PutTold(ctx, told))
+	return errors.Join(err, w.store.Versions().PutBehindNotices(ctx, told))
 }

@@ -79,7 +79,7 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 	switch rev = max(rev, int64(settled)); {
 	case err != nil:
 		return cluster.Record{}, 0, fault.New(fault.Unavailable, opReadRecord, "%v", err) // also after a conflict
-	case rec.Temporal.Standing(own) == cluster.Manages:
+	case rec.Temporal.Ownership(own) == cluster.Manages:
 		return rec, rev, nil
 	case monitors:
 		return rec, rev, notMonitored()
@@ -90,7 +90,7 @@ func (s fencedStore) Record(ctx context.Context, name string) (cluster.Record, i
 // refuse returns why a workflow does not get the record of its cluster, and ends what nobody watches. A command waits for the healer to decide.
 func (s fencedStore) refuse(ctx context.Context, rec cluster.Record, own string, info activity.Info) error {
 	name, run := rec.Ref.Name, info.WorkflowExecution
-	if rec.Temporal.Standing(own) == cluster.Undecided && (rec.Temporal.ID == "" || !isUnattended(info, name)) {
+	if rec.Temporal.Ownership(own) == cluster.Undecided && (rec.Temporal.ID == "" || !isUnattended(info, name)) {
 		return fault.New(fault.NotYet, opReadRecord, "another Temporal namespace has managed cluster %q, and has %s to show that it still runs. "+
 			"If it is lost, you can skip the wait with: %s", name, answerPasses*healInterval, remedy.TakeOver(name))
 	}

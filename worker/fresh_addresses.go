@@ -71,6 +71,6 @@ func (i *freshAddressesInbound) ExecuteActivity(ctx context.Context, in *interce
 
 // TellMoved implements activities.MovedMembers.
 func (g groups) TellMoved(ctx context.Context, ref cluster.Ref, group string, moved []cluster.NodeAddress) error {
-	message := api.Own{Message: api.GroupMessage{Cluster: ref, Moved: moved}}
+	message := api.OwnMessage{Message: api.GroupMessage{Cluster: ref, Moved: moved}}
 	return groupFault("tell group "+group+" of new addresses", g.temporal.SignalWorkflow(ctx, cluster.GroupID(ref.Name, group), "", api.SignalAsk, message))
 }

@@ -51,7 +51,7 @@ func (s *stateServer) QueryWorkflow(context.Context, string, string, string, ...
 func TestGroupState(t *testing.T) {
 	ref := cluster.Ref{Name: "demo", UID: "u1"}
 	member := func(name string, phase api.MemberPhase) api.GroupMember {
-		return api.GroupMember{MemberStatus: api.MemberStatus{ID: name, Name: name, Phase: phase, MadeOf: "flex-4-2"}}
+		return api.GroupMember{MemberStatus: api.MemberStatus{ID: name, Name: name, Phase: phase, CreatedWith: "flex-4-2"}}
 	}
 	runs := enumspb.WORKFLOW_EXECUTION_STATUS_RUNNING
 	status := func(change func(*api.GroupStatus)) api.GroupStatus {
@@ -61,7 +61,9 @@ func TestGroupState(t *testing.T) {
 		change(&s)
 		return s
 	}
-	members := []activities.GroupMember{{ID: "a", Name: "a", Phase: "failed", MadeOf: "flex-4-2"}, {ID: "b", Name: "b", Phase: "ready", MadeOf: "flex-4-2"}}
+	members := []activities.GroupMember{
+		{ID: "a", Name: "a", Phase: "failed", CreatedWith: "flex-4-2"}, {ID: "b", Name: "b", Phase: "ready", CreatedWith: "flex-4-2"},
+	}
 	leaving := []activities.GroupMember{{ID: "c", Name: "c", Phase: "deleting"}}
 	for name, tc := range map[string]struct {
 		server stateServer

@@ -57,7 +57,7 @@ func (g groups) Leave(ctx context.Context, in temporalact.LeaveInput) (temporala
 
 func (g groups) update(ctx context.Context, workflow, name, id string, in, out any) error {
 	handle, err := g.temporal.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
-		UpdateID: id, WorkflowID: workflow, UpdateName: name, Args: []any{api.Own{Message: in}}, WaitForStage: client.WorkflowUpdateStageCompleted,
+		UpdateID: id, WorkflowID: workflow, UpdateName: name, Args: []any{api.OwnMessage{Message: in}}, WaitForStage: client.WorkflowUpdateStageCompleted,
 	})
 	if err != nil {
 		return err
@@ -137,8 +137,8 @@ func replaced(s api.GroupStatus, machine, by string) temporalact.ReplaceProgress
 		return temporalact.ReplaceProgress{Draining: true, Note: fmt.Sprintf("%s is being drained: %s", old.Name, cmp.Or(old.Note, replacement.Note))}
 	case replacement != nil:
 		return temporalact.ReplaceProgress{Note: fmt.Sprintf("%s is %s: %s", replacement.Name, replacement.Phase, replacement.Note)}
-	case old.Spared != "":
-		return temporalact.ReplaceProgress{Failed: old.Spared, Spared: true}
+	case old.KeptForVolumes != "":
+		return temporalact.ReplaceProgress{Failed: old.KeptForVolumes, KeptForVolumes: true}
 	case old.ReplaceFailed != "":
 		return temporalact.ReplaceProgress{Failed: old.ReplaceFailed}
 	}
@@ -204,7 +204,7 @@ func stateOf(s api.GroupStatus, ref cluster.Ref) activities.GroupState {
 		}
 		out.Members = append(out.Members, activities.GroupMember{
 			ID: m.ID, Name: m.Name, Role: m.Role, Phase: string(m.Phase), Address: m.Address, Private: m.Private, Surge: m.Surge, Kept: m.Kept,
-			MadeOf: m.MadeOf, CloudID: m.CloudID,
+			CreatedWith: m.CreatedWith, CloudID: m.CloudID,
 			Overdue: m.Overdue, Note: m.Note, Stopped: m.CloudState == cloud.MachineStopped, Leased: holder, Survivor: m.Survivor,
 			Adopted: m.Adopted,
 		})

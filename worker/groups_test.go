@@ -69,7 +69,7 @@ func TestLeases(t *testing.T) {
 				t.Fatalf("got %+v, %v; want kind %q", out, err, tc.want)
 			}
 			want := []client.UpdateWorkflowOptions{{
-				UpdateID: "r1", WorkflowID: "cluster/demo/group/worker", UpdateName: "lease", Args: []any{api.Own{Message: in}},
+				UpdateID: "r1", WorkflowID: "cluster/demo/group/worker", UpdateName: "lease", Args: []any{api.OwnMessage{Message: in}},
 				WaitForStage: client.WorkflowUpdateStageCompleted,
 			}}
 			if diff := cmp.Diff(want, s.asked, cmpopts.IgnoreUnexported(client.UpdateWorkflowOptions{})); diff != "" {

@@ -94,8 +94,8 @@ func (h *healer) warn(err error, text string, args ...any) {
 	}
 }
 
-// tended is a cluster after a pass.
-type tended struct {
+// healedCluster is a cluster after a pass.
+type healedCluster struct {
 	cluster.Record
 	// marked says that the cluster has answered, and has the mark of this namespace. restarted says that the pass has ended its Restart.
 	marked, restarted bool
@@ -113,13 +113,13 @@ func (h *healer) pass(ctx context.Context) error {
 	if h.olderRuns || h.passes%schedulePasses == 0 {
 		h.olderRuns = h.endOlderRuns(ctx, own)
 	}
-	var all []*tended
+	var all []*healedCluster
 	for _, s := range listed {
 		if s.Err != nil || !s.Phase.Managed() {
 			h.marks.Delete(s.Ref.UID)
 			continue
 		}
-		all = append(all, &tended{Record: s.Record})
+		all = append(all, &healedCluster{Record: s.Record})
 		h.warn(h.answer(ctx, own, s.Record), "another installation has no answer", "cluster", s.Ref.Name) // before any cluster that is down
 	}
 	var wg sync.WaitGroup
@@ -128,33 +128,33 @@ func (h *healer) pass(ctx context.Context) error {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			h.warn(h.tend(ctx, own, c), "a cluster cannot be compared with Temporal", "cluster", c.Ref.Name)
+			h.warn(h.reconcile(ctx, own, c), "a cluster cannot be compared with Temporal", "cluster", c.Ref.Name)
 		})
 	}
 	wg.Wait()
 	h.passes++
-	return h.tendSources(ctx, own, all)
+	return h.reconcileSources(ctx, own, all)
 }
 
 // answer bars the namespaces that ask for a cluster of this one. It notes where the store is, but only once: workers may mount it differently.
 func (h *healer) answer(ctx context.Context, own string, rec cluster.Record) error {
 	t := rec.Temporal
 	moved := t.Store == "" || h.passes == 0 && t.Store != h.store.Place()
-	if t.Standing(own) != cluster.Manages || len(t.Asking) == 0 && !moved {
+	if t.Ownership(own) != cluster.Manages || len(t.Claimants) == 0 && !moved {
 		return nil
 	}
 	_, _, err := h.store.ChangeRecord(ctx, rec.Ref, func(r *cluster.Record) {
-		if r.Temporal.Standing(own) == cluster.Manages {
-			r.Temporal.Refuse(r.Temporal.Asking...)
+		if r.Temporal.Ownership(own) == cluster.Manages {
+			r.Temporal.Refuse(r.Temporal.Claimants...)
 			r.Temporal.Store = h.store.Place()
 		}
 	})
 	return err
 }
 
-// tend decides who manages a cluster. If that is this namespace, it marks the cluster and looks after its workflows.
-func (h *healer) tend(ctx context.Context, own string, c *tended) error {
-	if c.Temporal.Standing(own) == cluster.Barred {
+// reconcile decides who manages a cluster. If that is this namespace, it marks the cluster and looks after its workflows.
+func (h *healer) reconcile(ctx context.Context, own string, c *healedCluster) error {
+	if c.Temporal.Ownership(own) == cluster.Barred {
 		return nil
 	}
 	mark, read := h.readMark(ctx, c.Record)
@@ -162,13 +162,13 @@ func (h *healer) tend(ctx context.Context, own string, c *tended) error {
 	if err != nil || rec.Ref != c.Ref || !rec.Phase.Managed() {
 		return err
 	}
-	if rec, _, err = h.settle(ctx, own, rec, mark, false); err == nil && rec.Temporal.Standing(own) == cluster.Undecided {
+	if rec, _, err = h.settle(ctx, own, rec, mark, false); err == nil && rec.Temporal.Ownership(own) == cluster.Undecided {
 		rec, err = h.ask(ctx, own, rec)
 	}
 	if err != nil {
 		return err
 	}
-	if c.Record = rec; rec.Temporal.Standing(own) != cluster.Manages || rec.Phase != cluster.PhaseReady {
+	if c.Record = rec; rec.Temporal.Ownership(own) != cluster.Manages || rec.Phase != cluster.PhaseReady {
 		return nil
 	}
 	c.marked = read && mark.Namespace == own
@@ -177,7 +177,7 @@ func (h *healer) tend(ctx context.Context, own string, c *tended) error {
 		h.warn(err, "a cluster cannot be marked", "cluster", rec.Ref.Name)
 		c.marked = c.marked || err == nil
 	}
-	return h.tendWorkflows(ctx, c)
+	return h.reconcileWorkflows(ctx, c)
 }
 
 // ask finds out whether the namespace that has managed a cluster is lost, and then succeeds it. No owner could answer in a copy of its store,
@@ -188,14 +188,14 @@ func (h *healer) ask(ctx context.Context, own string, rec cluster.Record) (clust
 		return rec, err
 	}
 	place := h.store.Place()
-	unanswered := slices.Contains(rec.Temporal.Asking, own) && h.streaks.count(own+" asks for "+rec.Ref.UID) >= answerPasses
+	unanswered := slices.Contains(rec.Temporal.Claimants, own) && h.streaks.count(own+" asks for "+rec.Ref.UID) >= answerPasses
 	rec, _, err = h.store.ChangeRecord(ctx, rec.Ref, func(r *cluster.Record) {
 		switch t := &r.Temporal; {
-		case t.Standing(own) != cluster.Undecided:
+		case t.Ownership(own) != cluster.Undecided:
 		case former && t.ID != "", t.Store != "" && t.Store != place:
 			t.Refuse(own)
 		case unanswered:
-			r.Succeed(own, place)
+			r.TransferTo(own, place)
 		default:
 			t.Ask(own)
 		}

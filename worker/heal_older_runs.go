@@ -80,7 +80,7 @@ func (h *healer) noteOlderGroup(ctx context.Context, own, name string, run *work
 	}
 	_, _, err = h.store.ChangeRecord(ctx, rec.Ref, func(r *cluster.Record) {
 		t := &r.Temporal
-		if t.ID != "" && t.Standing(own) != cluster.Manages {
+		if t.ID != "" && t.Ownership(own) != cluster.Manages {
 			return
 		}
 		if t.Restart, t.RepairOff = true, true; memo.Paused {

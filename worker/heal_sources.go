@@ -10,22 +10,22 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops"
 )
 
-// tendSources keeps the schedule of each Git source in the namespace that manages its clusters.
-func (h *healer) tendSources(ctx context.Context, own string, all []*tended) error {
+// reconcileSources keeps the schedule of each Git source in the namespace that manages its clusters.
+func (h *healer) reconcileSources(ctx context.Context, own string, all []*healedCluster) error {
 	names, err := h.store.Sources().Names(ctx)
 	for _, name := range names {
 		if !strings.HasPrefix(name, cluster.ObjectSourcePrefix) { // the controller starts those runs
-			h.warn(h.tendSource(ctx, own, name, all), "a source cannot be compared with Temporal", "source", name)
+			h.warn(h.reconcileSource(ctx, own, name, all), "a source cannot be compared with Temporal", "source", name)
 		}
 	}
 	return err
 }
 
-func (h *healer) tendSource(ctx context.Context, own, name string, all []*tended) error {
+func (h *healer) reconcileSource(ctx context.Context, own, name string, all []*healedCluster) error {
 	id := cluster.GitSourceID(name)
-	clusters := slices.DeleteFunc(slices.Clone(all), func(c *tended) bool { return c.Owner.Source != name })
-	only := func(s cluster.Standing) bool {
-		return !slices.ContainsFunc(clusters, func(c *tended) bool { return c.Temporal.Standing(own) != s })
+	clusters := slices.DeleteFunc(slices.Clone(all), func(c *healedCluster) bool { return c.Owner.Source != name })
+	only := func(s cluster.Ownership) bool {
+		return !slices.ContainsFunc(clusters, func(c *healedCluster) bool { return c.Temporal.Ownership(own) != s })
 	}
 	if len(clusters) == 0 {
 		clusters = all // they tell whose store this is
@@ -43,7 +43,7 @@ func (h *healer) tendSource(ctx context.Context, own, name string, all []*tended
 		return err
 	}
 	waited := h.streaks.count(id) > gracePasses // a removal deletes the schedule first
-	if !slices.ContainsFunc(clusters, func(c *tended) bool { return c.restarted || c.marked && waited }) {
+	if !slices.ContainsFunc(clusters, func(c *healedCluster) bool { return c.restarted || c.marked && waited }) {
 		return nil
 	}
 	if _, err := h.store.Sources().Schedule(ctx, src); err != nil {

@@ -23,9 +23,9 @@ import (
 // schedulePasses is how many passes lie between two reads of the schedules of a cluster. Temporal answers each by a query of a workflow.
 const schedulePasses = 5
 
-// tendWorkflows records the pauses of a ready cluster's groups and schedules, and starts those that are missing. It starts nothing for a
+// reconcileWorkflows records the pauses of a ready cluster's groups and schedules, and starts those that are missing. It starts nothing for a
 // cluster that does not answer: its mark is not known, and its recovery needs the groups to have ended.
-func (h *healer) tendWorkflows(ctx context.Context, c *tended) error {
+func (h *healer) reconcileWorkflows(ctx context.Context, c *healedCluster) error {
 	lost, err := h.lostGroups(ctx, c.Record)
 	if err != nil {
 		return err
@@ -64,12 +64,12 @@ func (h *healer) tendWorkflows(ctx context.Context, c *tended) error {
 
 // noteLockOut records whether the nodes refuse this worker, in the place of a group of the control planes that cannot be started. After the
 // loss of its machine, an installation has neither its workflows nor its address.
-func (h *healer) noteLockOut(ctx context.Context, c *tended, lost []api.GroupInput) (err error) {
+func (h *healer) noteLockOut(ctx context.Context, c *healedCluster, lost []api.GroupInput) (err error) {
 	lockedOut := false
 	if !c.marked && slices.ContainsFunc(lost, func(g api.GroupInput) bool { return g.Group == cluster.ControlPlaneGroup }) {
 		asking, cancel := context.WithTimeout(ctx, healInterval/2)
 		defer cancel()
-		lockedOut, err = activities.SeeLockOut(asking, h.kube.Store, h.machines, h.clouds, c.Ref)
+		lockedOut, err = activities.PollLockOut(asking, h.kube.Store, h.machines, h.clouds, c.Ref)
 	}
 	if err == nil && lockedOut != c.Temporal.LockedOut {
 		_, _, err = h.store.ChangeRecord(ctx, c.Ref, func(r *cluster.Record) { r.Temporal.LockedOut = lockedOut })

@@ -83,13 +83,13 @@ func (q noticeQueue) Publish(ctx context.Context, u plan.NoticesUpdate) error {
 	const op = "publish notifications"
 	id := cluster.NoticesID(u.Cluster)
 	if len(u.Notices) == 0 {
-		err := q.temporal.SignalWorkflow(ctx, id, "", api.SignalNotices, api.Own{Message: u})
+		err := q.temporal.SignalWorkflow(ctx, id, "", api.SignalNotices, api.OwnMessage{Message: u})
 		if _, absent := errors.AsType[*serviceerror.NotFound](err); absent {
 			return nil
 		}
 		return connect.Worker.Fault(op, err)
 	}
-	_, err := q.temporal.SignalWithStartWorkflow(ctx, id, api.SignalNotices, api.Own{Message: u},
+	_, err := q.temporal.SignalWithStartWorkflow(ctx, id, api.SignalNotices, api.OwnMessage{Message: u},
 		client.StartWorkflowOptions{ID: id, TaskQueue: q.queue, StaticSummary: u.Cluster + ": notifications"},
 		api.TypeSendNotices, api.SendNoticesInput{Cluster: u.Cluster})
 	return connect.Worker.Fault(op, err)

@@ -62,7 +62,7 @@ func signalOlderRuns(ctx context.Context, temporal client.Client, queue, workflo
 				continue
 			}
 			run := info.GetExecution()
-			err := temporal.SignalWorkflow(ctx, run.GetWorkflowId(), run.GetRunId(), signal, api.Own{Message: struct{}{}})
+			err := temporal.SignalWorkflow(ctx, run.GetWorkflowId(), run.GetRunId(), signal, api.OwnMessage{Message: struct{}{}})
 			if _, ended := errors.AsType[*serviceerror.NotFound](err); err != nil && !ended {
 				failed = fmt.Errorf("signal %s: %w", run.GetWorkflowId(), err)
 			}

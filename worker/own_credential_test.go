@@ -178,7 +178,7 @@ func (p *project) forget(name string) (activities.ForgetClusterResult, error) {
 }
 
 func (p *project) refuse(name string, spec cluster.Spec) error {
-	return activities.Sharing{Store: p.store, Secrets: p, Clouds: p.clouds}.Refuse(p.t.Context(), name, spec)
+	return activities.CredentialSharing{Store: p.store, Secrets: p, Clouds: p.clouds}.Refuse(p.t.Context(), name, spec)
 }
 
 func TestEachClusterHasACredentialOfItsOwn(t *testing.T) {
@@ -312,7 +312,7 @@ func TestClusterWithItsOwnCredentialReadsNoOtherRecord(t *testing.T) {
 	p := newProject(t, openstack.Options{})
 	spec, store := specWith(cluster.FromOwn, byPassword), &countingStore{Store: p.store}
 	p.add("other", cluster.PhaseReady, spec)
-	if p.must(activities.Sharing{Store: store, Secrets: p, Clouds: p.clouds}.Refuse(t.Context(), "this", spec)); store.reads != 1 {
+	if p.must(activities.CredentialSharing{Store: store, Secrets: p, Clouds: p.clouds}.Refuse(t.Context(), "this", spec)); store.reads != 1 {
 		t.Errorf("%d records were read", store.reads)
 	}
 }
@@ -358,7 +358,7 @@ func TestKeystoneRefusesACredential(t *testing.T) {
 				p.edit("one", func(r *cluster.Record) { r.Spec.Cloud.ShareCredentials = true })
 			}
 			p.must(p.set("one"))
-			found, err := activities.Sharing{Store: p.store, Secrets: p, Clouds: p.clouds}.Check(t.Context(), "one", spec)
+			found, err := activities.CredentialSharing{Store: p.store, Secrets: p, Clouds: p.clouds}.Check(t.Context(), "one", spec)
 			if p.has() != tc.copied || len(p.Credentials()) > 0 || len(found) != 1 || !found[0].Uncertain {
 				t.Fatalf("the controllers have %q, Keystone %v; the check finds %v, %v", p.has(), p.Credentials(), found, err)
 			}
@@ -426,7 +426,7 @@ func TestCreationsAtTheSameTimeDoNotShare(t *testing.T) {
 	spec := specWith(cluster.FromOwn, byRestricted)
 	p.add("one", cluster.PhaseCreating, spec)
 	p.add("two", cluster.PhaseCreating, spec)
-	sharing := activities.Sharing{Store: p.store, Secrets: p, Clouds: p.clouds}
+	sharing := activities.CredentialSharing{Store: p.store, Secrets: p, Clouds: p.clouds}
 	if err := sharing.RefuseOvertaken(t.Context(), "two", spec); !fault.Is(err, fault.Invalid) {
 		t.Errorf("a creation: %v", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// ownSignals sends the signals of all workflows as api.Own, since the receiver may run on a worker of another release.
+// ownSignals sends the signals of all workflows as api.OwnMessage, since the receiver may run on a worker of another release.
 type ownSignals struct {
 	interceptor.WorkerInterceptorBase
 }
@@ -34,14 +34,14 @@ type ownSignalsOutbound struct {
 
 func (o *ownSignalsOutbound) SignalExternalWorkflow(ctx workflow.Context, id, runID, signal string, message any) workflow.Future {
 	if message != nil {
-		message = api.Own{Message: message}
+		message = api.OwnMessage{Message: message}
 	}
 	return o.Next.SignalExternalWorkflow(ctx, id, runID, signal, message)
 }
 
-// signalWait sends the signals of activities as api.Own, too.
+// signalWait sends the signals of activities as api.OwnMessage, too.
 func signalWait(temporal client.Client) attempt.Signal {
 	return func(ctx context.Context, workflowID, runID string, w api.Wait) error {
-		return temporal.SignalWorkflow(ctx, workflowID, runID, api.SignalWait, api.Own{Message: w})
+		return temporal.SignalWorkflow(ctx, workflowID, runID, api.SignalWait, api.OwnMessage{Message: w})
 	}
 }

@@ -113,7 +113,7 @@ func (o *ownership) call(ctx context.Context, rec cluster.Record, do func(contex
 func (o *ownership) settle(
 	ctx context.Context, own string, rec cluster.Record, mark cluster.OwnerMark, begins bool,
 ) (_ cluster.Record, rev store.Revision, err error) {
-	claims := rec.Temporal.ID == "" && rec.Temporal.Standing(own) != cluster.Barred
+	claims := rec.Temporal.ID == "" && rec.Temporal.Ownership(own) != cluster.Barred
 	if claims && !begins {
 		if claims, err = o.hasGroups(ctx, rec); err != nil {
 			return rec, 0, err
@@ -123,7 +123,7 @@ func (o *ownership) settle(
 		return rec, 0, nil
 	}
 	rec, rev, err = o.store.ChangeRecord(ctx, rec.Ref, func(r *cluster.Record) { // the mark may only be newer than the first read
-		if r.Heed(mark); claims {
+		if r.BarIfOutdated(mark); claims {
 			r.Claim(own, o.store.Place())
 		}
 	})

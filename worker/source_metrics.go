@@ -127,7 +127,7 @@ func (g *sourceGauges) addSource(src gitops.GitSource, status gitops.SourceStatu
 	g.add(metricFleetHalt, oneIf(f.Halt.By != "")*secondsOf(f.Halt.Since), src.Name, "operator")
 	joined := map[string]time.Time{}
 	for _, c := range status.Clusters {
-		joined[c.Name] = c.Turn.Since
+		joined[c.Name] = c.Rollout.Since
 	}
 	for _, w := range gitops.SummariseWaves(status, now) {
 		g.addWave(src.Name, w, joined)

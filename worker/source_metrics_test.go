@@ -45,7 +45,7 @@ func (s *someSources) Status(ctx context.Context, src gitops.GitSource) (gitops.
 
 func troubledSources() *someSources {
 	held := func(name string, since int64) gitops.FollowedCluster {
-		return gitops.FollowedCluster{Name: name, Wave: "prod", State: gitops.FollowHeld, Turn: gitops.Turn{Since: time.Unix(since, 0)}}
+		return gitops.FollowedCluster{Name: name, Wave: "prod", State: gitops.FollowHeld, Rollout: gitops.RolloutStatus{Since: time.Unix(since, 0)}}
 	}
 	test := map[string]string{"env": "test"}
 	return &someSources{statuses: map[string]gitops.SourceStatus{
@@ -57,7 +57,7 @@ func troubledSources() *someSources {
 			},
 			Clusters: []gitops.FollowedCluster{
 				held("p", 200), held("q", 100),
-				{Name: "t", Wave: "test", Labels: test, State: gitops.FollowFailed, Turn: gitops.Turn{Since: time.Unix(100, 0)}},
+				{Name: "t", Wave: "test", Labels: test, State: gitops.FollowFailed, Rollout: gitops.RolloutStatus{Since: time.Unix(100, 0)}},
 			},
 		},
 	}}

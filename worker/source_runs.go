@@ -38,7 +38,7 @@ func (r lifecycleRuns) Latest(ctx context.Context, clusterName string) (source.C
 	out := source.ClusterRun{Type: info.GetType().GetName(), Current: info.GetExecution().GetRunId(), Running: api.Running(info.GetStatus())}
 	out.ID, out.Deletes = cmp.Or(info.GetFirstRunId(), out.Current), out.Type == api.TypeDeleteCluster
 	out.Parent = info.GetParentExecution().GetWorkflowId()
-	out.Upkeep = out.Type == api.TypeReplaceNode || out.Type == api.TypeRotateSecrets
+	out.IsMaintenance = out.Type == api.TypeReplaceNode || out.Type == api.TypeRotateSecrets
 	if !out.Running {
 		return out, nil
 	}
@@ -80,7 +80,7 @@ func (r lifecycleRuns) setPaused(ctx context.Context, clusterName, runID string,
 	}
 	update, err := r.temporal.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
 		WorkflowID: cluster.LifecycleID(clusterName), RunID: runID, UpdateName: op, WaitForStage: client.WorkflowUpdateStageCompleted,
-		Args: []any{api.Own{Message: api.UpgradeRequest{By: by, Reason: reason}}},
+		Args: []any{api.OwnMessage{Message: api.UpgradeRequest{By: by, Reason: reason}}},
 	})
 	if err == nil {
 		err = update.Get(ctx, nil)

@@ -22,7 +22,7 @@ func openStore(ctx context.Context, c config, logger *slog.Logger) (*store.Store
 	if err != nil {
 		return nil, err
 	}
-	if err := st.Upkeep().EnsureCopies(ctx); err != nil {
+	if err := st.Maintenance().EnsureCopies(ctx); err != nil {
 		logger.WarnContext(ctx, "some objects of the store have no copy", "error", err)
 	}
 	return st, nil

@@ -85,7 +85,7 @@ func newActivities(c config, st *store.Store, sys Systems, from controller.Sourc
 	kube.Databases, kube.Resets = databases, &activities.Resets{Store: kept, Clouds: accounts}
 	kube.Volumes, kube.Configs = machines, configs
 	notices := newNotices(c, st, sys, temporal)
-	completion := &activities.Completion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
+	completion := &activities.ConfigCompletion{Clouds: accounts, Store: kept, Configs: configs, Nodes: machines}
 	backedUp := &backup.Backups{
 		Store: kept, Stores: stores, Files: files, Machines: machines, Settings: c.Backups, Schedules: backups{schedules{temporal, c.TaskQueue}}, Now: time.Now,
 		Clouds: accounts, Databases: databases,

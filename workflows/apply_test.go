@@ -128,7 +128,7 @@ func TestApplyRefuses(t *testing.T) {
 
 // A group whose workflow was lost is started again, and its machines join before the upgrade asks for them. There the
 // test ends: its environment cannot signal a workflow that it has started. TestLifeByApply continues.
-func TestApplyRevivesGroups(t *testing.T) {
+func TestApplyStartsMissingGroups(t *testing.T) {
 	f := newFleet(3, 2, v13, v14)
 	f.lost = "worker"
 	f.record.Spec.Secrets = []cluster.KubeSecret{{Name: "x", From: "env:GONE"}}

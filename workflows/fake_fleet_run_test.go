@@ -36,7 +36,7 @@ func (f *fakeFleet) members(group string) api.GroupReport {
 		if n.Group == group {
 			m := api.MemberStatus{ID: n.Machine, Name: n.Name, Group: group, Role: n.Role, Phase: cmp.Or(n.phase, api.MemberReady), Address: "192.0.2.1"}
 			if n.made != runbook.MachineSettings(f.told[group]) {
-				m.MadeOf = n.made
+				m.CreatedWith = n.made
 			}
 			r.Members = append(r.Members, m)
 		}

@@ -54,7 +54,7 @@ type fakeFleet struct {
 	// stuck is why manifests and addons cannot be applied.
 	stuck string
 	// back is how the change takes back an earlier one.
-	back upgradeplan.WayBack
+	back upgradeplan.FixKind
 	// gates and quorum, if set, answer for the health gates and for the checks of etcd.
 	gates  func(kubeact.GatesInput) error
 	quorum func(etcdact.EtcdGateInput) error
@@ -169,7 +169,7 @@ func (f *fakeFleet) ResolveUpgrade(_ context.Context, in versionact.ResolveUpgra
 		Former: former, ConfigChanged: f.configured != nil && !f.configured(), Replaces: len(plan.ReplacedGroups(f.record.Spec, f.spec(f.to))) > 0,
 		Record: f.record, Spec: f.spec(f.to), SpecDigest: fakeDigest(f.spec(f.to)),
 		Pinned:  cluster.Pinned{TalosVersion: f.to.Talos, Schematic: f.to.Schematic, KubernetesVersion: f.to.Kubernetes, Image: "img-" + f.to.Talos},
-		Changes: plan.SettingChanges(f.record.Spec, f.spec(f.to)), Back: f.back,
+		Changes: plan.SettingChanges(f.record.Spec, f.spec(f.to)), Fix: f.back,
 		Rules: fleetRules, Account: "acct", Capabilities: fakeProvider{}.Capabilities(), Timing: wire.DefaultTiming(),
 	}, nil
 }

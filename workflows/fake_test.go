@@ -292,8 +292,8 @@ func (k fakeKube) PinnedVolumes(context.Context, []string) (map[string][]string,
 	return nil, nil
 }
 
-func (k fakeKube) Made(context.Context, cluster.Controllers) (cluster.Made, error) {
-	return cluster.Made{}, nil
+func (k fakeKube) ControllerObjects(context.Context, cluster.Controllers) (cluster.ControllerObjects, error) {
+	return cluster.ControllerObjects{}, nil
 }
 
 func (k fakeKube) CordonNode(_ context.Context, n cluster.NodeID) (string, error) {

@@ -47,7 +47,7 @@ func TestGroupAddsAndDeletesControlPlanes(t *testing.T) {
 			return temporalact.JoinInput{Ref: demoRef, Key: key, Zone: zone}
 		}
 		leave := func(id string, out bool) temporalact.LeaveInput {
-			return temporalact.LeaveInput{Ref: demoRef, Machine: id, Out: out}
+			return temporalact.LeaveInput{Ref: demoRef, Machine: id, OutOfEtcd: out}
 		}
 		for when, f := range map[time.Duration]func(){
 			1 * time.Hour: func() {

@@ -252,7 +252,7 @@ func TestRoomWhileGroupWaits(t *testing.T) {
 // second is beyond max if it has failed.
 func replacingBeyondMax(in api.GroupInput, second api.MemberPhase) *api.GroupState {
 	member := func(id string, slot int, phase api.MemberPhase) *api.Member {
-		m := &api.Member{Beyond: phase == api.MemberFailed}
+		m := &api.Member{ExceedsMax: phase == api.MemberFailed}
 		m.ID, m.Name, m.Slot, m.Phase = id, "demo-worker-"+id, slot, phase
 		m.Group, m.Role, m.Origin, m.Accepted = in.Group, in.Role, api.OriginPerson, simulatedStart.AddDate(1, 0, 0)
 		return m

@@ -105,7 +105,7 @@ func TestRestartedGroupReplacesNoControlPlaneTwice(t *testing.T) {
 	(&restarting{}).prepare(w, in, 0)
 	runGroup(t, w, in, map[time.Duration]act{
 		time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-			request := temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: "old", Out: true, Lost: true, Replaced: true}
+			request := temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: "old", OutOfEtcd: true, Lost: true, Replaced: true}
 			update(env, t, api.UpdateReplace, "delete", request, func(_ temporalact.ReplaceResult, err error) {
 				if err != nil {
 					t.Error(err)
@@ -138,7 +138,7 @@ func TestEndAsksTheRecord(t *testing.T) {
 		request api.EndGroup
 		agree   func(*cluster.Record)
 	}{
-		"with the cluster": {api.EndGroup{Cluster: demoRef, Whole: true}, func(r *cluster.Record) { r.Phase = cluster.PhaseDeleting }},
+		"with the cluster": {api.EndGroup{Cluster: demoRef, WholeCluster: true}, func(r *cluster.Record) { r.Phase = cluster.PhaseDeleting }},
 		"removed":          {api.EndGroup{Cluster: demoRef, Removed: true}, func(r *cluster.Record) { r.Spec.NodeGroups = nil }},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -53,7 +53,7 @@ func jsonText(v any) string {
 // spoiled returns bad forms of the message, by a word that their cause must have.
 func (m message) spoiled() map[string]string {
 	bad := map[string]string{"dryRun": plus(m.good, map[string]any{"dryRun": hidden}), "": jsonText([]string{hidden})}
-	copied := jsonText(api.Own{Message: json.RawMessage(m.good)}) // from a history
+	copied := jsonText(api.OwnMessage{Message: json.RawMessage(m.good)}) // from a history
 	bad["dryCopy"] = plus(copied, map[string]any{"dryCopy": hidden})
 	if m.field != "" {
 		bad[m.field] = plus(m.good, map[string]any{m.field: [][]string{{hidden}}})
@@ -105,7 +105,7 @@ func receivers() []receiver {
 	pause := map[string]message{api.SignalPause: control[api.SignalPause]}
 	lock, spec, named, node := cluster.LifecycleID("demo"), jsonText(demoSpec()), `{"cluster":"demo"}`, `{"cluster":"demo","node":"a"}`
 	ref := `{"cluster":` + jsonText(demoRef) + `}`
-	standing := api.SendNoticesInput{Cluster: "demo", State: &api.SendNoticesState{Notices: plan.Notices{All: []plan.StandingNotice{{Subject: "s"}}}}}
+	standing := api.SendNoticesInput{Cluster: "demo", State: &api.SendNoticesState{Notices: plan.Notices{All: []plan.TrackedNotice{{Subject: "s"}}}}}
 	return []receiver{
 		groupReceiver(),
 		{kind: api.TypeProvisionCluster, id: lock, input: spec, field: "kind", signals: operation},
@@ -245,7 +245,7 @@ func (r receiver) checkMessage(t *testing.T, quiet outcome, name string, m messa
 	}
 	good, empty := after(m.good), after("{}")
 	wantSame(t, "no payload", empty, after(""))
-	wantSame(t, "a field of a newer release", good, after(jsonText(api.Own{Message: json.RawMessage(plus(m.good, map[string]any{"newer": 1}))})))
+	wantSame(t, "a field of a newer release", good, after(jsonText(api.OwnMessage{Message: json.RawMessage(plus(m.good, map[string]any{"newer": 1}))})))
 	if text := fmt.Sprint(good.Refused, good.Answers); strings.Contains(text, "must be") || strings.Contains(text, "unknown field") {
 		t.Errorf("%s is not understood: %s", m.good, text)
 	}
@@ -298,7 +298,7 @@ func TestRefusalsAreBoundedAndCarriedOn(t *testing.T) {
 func TestInputsOfNewerReleasesAreTaken(t *testing.T) {
 	r := groupReceiver()
 	newer := json.RawMessage(plus(r.input, map[string]any{"newer": 1}))
-	if got := r.run(t, []any{api.Own{Message: newer}}); got.err != nil {
+	if got := r.run(t, []any{api.OwnMessage{Message: newer}}); got.err != nil {
 		t.Errorf("from a provider: %v", got.err)
 	}
 	r.prepare = func(env *testsuite.TestWorkflowEnvironment) { env.SetContinuedExecutionRunID("first") }
@@ -309,7 +309,7 @@ func TestInputsOfNewerReleasesAreTaken(t *testing.T) {
 	if got := r.run(t, payloadOf(`{"name":"demo","planOnly":true}`)); runbook.KindOf(got.err) != fault.Invalid {
 		t.Errorf("a deletion that Temporal repeats: %v", got.err)
 	}
-	if got := r.run(t, []any{api.Own{Message: json.RawMessage(`{"name":"demo","planOnly":true}`)}}); runbook.KindOf(got.err) != fault.Invalid {
+	if got := r.run(t, []any{api.OwnMessage{Message: json.RawMessage(`{"name":"demo","planOnly":true}`)}}); runbook.KindOf(got.err) != fault.Invalid {
 		t.Errorf("a deletion with the mark: %v", got.err)
 	}
 }

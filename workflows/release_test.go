@@ -26,7 +26,7 @@ func TestEndlessWorkflowsTakeUpTheRelease(t *testing.T) {
 	timing.Nodes = 10 * time.Second
 	repairs.input = jsonText(api.RepairNodesInput{Cluster: demoRef, Timing: timing})
 	repairs.answers = map[string]any{"FindUnreadyNodes": watch.FindUnreadyResult{RepairView: repairplan.RepairView{Unknown: "no answer"}}}
-	empty := jsonText(api.Own{Message: struct{}{}})
+	empty := jsonText(api.OwnMessage{Message: struct{}{}})
 	for _, c := range []struct {
 		receiver
 		wake []delivery

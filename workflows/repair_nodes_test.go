@@ -36,7 +36,7 @@ import (
 // sickNode is a cluster in which one of five nodes is not ready, as RepairNodes sees it.
 type sickNode struct {
 	group repairplan.RepairGroup
-	// cured says what makes the node ready: the name of a call, or nothing.
+	// fixed says what makes the node ready: the name of a call, or nothing.
 	cured string
 	// deaf says that its machine API does not answer, closed that it refuses to say anything.
 	deaf, closed bool

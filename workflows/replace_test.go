@@ -97,7 +97,7 @@ func (r *replacing) ReplaceMember(_ context.Context, in temporalact.ReplaceInput
 	switch {
 	case i < 0 && !in.Lost:
 		return temporalact.ReplaceResult{}, fault.New(fault.NotFound, "replace", "no member %s", in.Machine)
-	case !in.Out:
+	case !in.OutOfEtcd:
 		return temporalact.ReplaceResult{}, fault.New(fault.Unsafe, "replace", "etcd")
 	}
 	if i >= 0 {
@@ -364,7 +364,7 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 	var old, kept api.GroupMember
 	var by string
 	ask := func(env *testsuite.TestWorkflowEnvironment, id, machine string, out bool, check func(temporalact.ReplaceResult, error)) {
-		update(env, t, api.UpdateReplace, id, temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: machine, Out: out}, check)
+		update(env, t, api.UpdateReplace, id, temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: machine, OutOfEtcd: out}, check)
 	}
 	env := simulate(t, func() *testsuite.TestWorkflowEnvironment {
 		env := newEnv(t, w, cluster.GroupID("demo", in.Group))
@@ -410,7 +410,8 @@ func TestGroupReplacesControlPlane(t *testing.T) {
 			// A restored cluster keeps the old machine until it is ready.
 			4 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
 				kept = status(t, env).Members[0]
-				update(env, t, api.UpdateReplace, "keep", temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: kept.ID, Out: true, Keep: true},
+				update(env, t, api.UpdateReplace, "keep",
+					temporalact.ReplaceInput{Ref: demoRef, Group: in.Group, Machine: kept.ID, OutOfEtcd: true, Keep: true},
 					func(r temporalact.ReplaceResult, err error) {
 						if by = r.By; err != nil || by == "" {
 							t.Errorf("keep: %+v, %v", r, err)

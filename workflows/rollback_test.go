@@ -41,7 +41,7 @@ type slots struct {
 }
 
 func (s *slots) WaitEtcdGate(ctx context.Context, in etcdact.EtcdGateInput) (etcdact.EtcdGateResult, error) {
-	if s.older && in.Back && in.Other == "" {
+	if s.older && in.RollsBack && in.Other == "" {
 		return etcdact.EtcdGateResult{}, fault.New(fault.Unsafe, "roll back", "%s would lose its etcd", in.Leaving)
 	}
 	return s.fakeFleet.WaitEtcdGate(ctx, in)

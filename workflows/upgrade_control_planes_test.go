@@ -166,7 +166,7 @@ func (p *planesFleet) LeaveControlPlane(_ context.Context, in temporalact.LeaveI
 				return err
 			}
 		}
-		if slices.Contains(p.etcd, in.Machine) || slices.Contains(p.forwards, in.Machine) || !in.Out {
+		if slices.Contains(p.etcd, in.Machine) || slices.Contains(p.forwards, in.Machine) || !in.OutOfEtcd {
 			p.t.Errorf("%s is deleted while it is in etcd %v or behind the endpoint %v", in.Machine, p.etcd, p.forwards)
 		}
 		if in.Machine == p.refused {

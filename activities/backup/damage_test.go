@@ -35,7 +35,7 @@ func TestBackupIsProvenBeforeItsTest(t *testing.T) {
 		return fault.New(fault.Unavailable, "start", "no room")
 	})
 	out, err := fixture.Act(t, b.CheckBackup, CheckBackupInput{Ref: fixture.Ref, Key: key})
-	if p := backups.proofs[key]; err != nil || !out.Backup.Sound() || out.NotStarted != "no room" || p.Untested != "no room" || p.Refused != "" {
+	if p := backups.proofs[key]; err != nil || !out.Backup.Usable() || out.NotStarted != "no room" || p.Untested != "no room" || p.Refused != "" {
 		t.Errorf("%+v, %v; stored is %+v", out, err, p)
 	}
 }

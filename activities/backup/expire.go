@@ -91,7 +91,7 @@ func (b *Backups) prune(ctx context.Context, stores []*keptBackups, spec cluster
 			// Two URLs may lead to one store, and a backup must not replace itself. It counts in the first store that has it.
 			if wire.IsScheduled(s.Key) && in[s.Key] == nil {
 				in[s.Key] = p
-				age := backupplan.BackupAge{Name: s.Key, At: s.At, Proven: s.Sound()}
+				age := backupplan.BackupAge{Name: s.Key, At: s.At, Proven: s.Usable()}
 				if s.Proof != nil {
 					age.Members = membersOf(spec, s.Proof.EtcdSnapshot)
 				}

@@ -71,7 +71,7 @@ func (b *Backups) stopped(ctx context.Context, ref cluster.Ref, known *cluster.S
 // noteNewest returns the time of the newest proven backup, zero for none, and reports it as a metric. Until a new store has one, that
 // is in a former store.
 func (b *Backups) noteNewest(ctx context.Context, backups BackupStore, rec cluster.Record) (time.Time, error) {
-	proven := cluster.StoredBackup.Sound
+	proven := cluster.StoredBackup.Usable
 	last, err := backups.LastBackup(ctx, rec.Ref, proven)
 	for i := len(rec.Former.Backups) - 1; i >= 0 && err == nil && last == nil; i-- {
 		last = b.newestFormer(ctx, rec.Ref, rec.Former.Backups[i], proven)

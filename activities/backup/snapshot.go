@@ -147,7 +147,7 @@ func (s *Snapshots) SnapshotEtcd(ctx context.Context, in SnapshotInput) (wire.Sn
 	}
 	return s.Store.EnsureStream(ctx, in.Ref, "etcd/"+in.Name, func(w io.Writer) error {
 		if rec.Spec.HasDatabase() {
-			_ = s.Databases.AwaitReplica(ctx, rec) // the pre-flight accepts a lag only for a change that may cure it
+			_ = s.Databases.AwaitReplica(ctx, rec) // the pre-flight accepts a lag only for a change that may fix it
 			return s.Databases.WriteObjects(ctx, rec, &countingWriter{w: w, report: report})
 		}
 		return s.Machines.Snapshot(ctx, bundle, in.Target.Node.Address, &countingWriter{w: w, report: report})

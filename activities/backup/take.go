@@ -33,8 +33,8 @@ type TakeBackupInput struct {
 // maxDamaged is how many control planes may give a damaged backup before no other is asked.
 const maxDamaged = 3
 
-// Avoid makes this the request for another backup after a node has given a damaged one, and reports whether that is worth trying.
-func (in *TakeBackupInput) Avoid(node string) bool {
+// RetryWithout makes this the request for another backup after a node has given a damaged one, and reports whether that is worth trying.
+func (in *TakeBackupInput) RetryWithout(node string) bool {
 	in.Without, in.At = append(in.Without, node), in.At.Add(time.Millisecond) // the time identifies a request
 	return node != "" && len(in.Without) < maxDamaged
 }

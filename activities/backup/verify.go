@@ -81,7 +81,7 @@ func (b *Backups) prove(ctx context.Context, backups BackupStore, rec cluster.Re
 	if err := backups.PutProof(ctx, backup.Key, *backup.Proof); err != nil {
 		return false, err
 	}
-	if backup.Sound() {
+	if backup.Usable() {
 		b.report(ctx, rec, backup.At)
 	}
 	all, err := backups.Backups(ctx, rec.Ref)

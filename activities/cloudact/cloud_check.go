@@ -50,7 +50,7 @@ func (c *Cloud) lacks(ctx context.Context, in wire.CheckAccountInput) (wire.Chec
 	if fault.ReasonOf(err) == fault.NoCredentials { // a person waits, and retries are unlikely to help
 		return out, &fault.Error{Kind: fault.Unauthorized, Err: err}
 	}
-	if t, ok := p.(cloud.Clocked); ok && t.Ahead() != 0 {
+	if t, ok := p.(cloud.ClockReporter); ok && t.Ahead() != 0 {
 		out.Lacks = append(out.Lacks, clockLack(t.Ahead()))
 	}
 	if err == nil && in.Offer {
@@ -101,16 +101,16 @@ func (c *Cloud) problemsOf(ctx context.Context, p cloud.Provider, in wire.CheckA
 		out = append(out, lack)
 	}
 	if unresolved != nil {
-		out = append(out, activities.LackOf("spec.talos", unresolved))
+		out = append(out, activities.AccountProblemOf("spec.talos", unresolved))
 	}
 	inUse, _ := activities.SecretsInUse(ctx, c.Store, in.Name, spec) // without the record, all are checked as new
 	values := activities.SecretValues{Secrets: c.Secrets, Clouds: c.Clouds, Spec: spec}
 	for i, s := range spec.Secrets {
 		if err := values.Check(ctx, s, inUse); err != nil {
-			out = append(out, activities.LackOf(fmt.Sprintf("spec.secrets[%d].from", i), err))
+			out = append(out, activities.AccountProblemOf(fmt.Sprintf("spec.secrets[%d].from", i), err))
 		}
 	}
-	shared, err := activities.Sharing{Store: c.Store, Secrets: c.Secrets, Clouds: c.Clouds}.Check(ctx, in.Name, spec)
+	shared, err := activities.CredentialSharing{Store: c.Store, Secrets: c.Secrets, Clouds: c.Clouds}.Check(ctx, in.Name, spec)
 	return slices.Concat(out, shared, unreadableReceivers(ctx, c.Secrets, spec.Notify)), err
 }
 
@@ -181,10 +181,10 @@ func unreadableReceivers(ctx context.Context, from secrets.Resolver, all []clust
 	var out []cloud.AccountProblem
 	for i, r := range all {
 		if _, err := secrets.ResolveOptional(ctx, from, r.URL); err != nil {
-			out = append(out, activities.LackOf(fmt.Sprintf("spec.notify[%d].url", i), err))
+			out = append(out, activities.AccountProblemOf(fmt.Sprintf("spec.notify[%d].url", i), err))
 		}
 		if _, err := secrets.ResolveOptional(ctx, from, r.Key); err != nil {
-			out = append(out, activities.LackOf(fmt.Sprintf("spec.notify[%d].key", i), err))
+			out = append(out, activities.AccountProblemOf(fmt.Sprintf("spec.notify[%d].key", i), err))
 		}
 	}
 	return out

@@ -277,7 +277,7 @@ func (c *Cloud) WaitDeleted(ctx context.Context, in ListOwnedInput) (activities.
 	}
 	var left activities.ListOwnedResult
 	if pool, ok := p.(cloud.Pool); ok {
-		if left.Unreturned, err = awaitReturned(ctx, pool, in.Owner, 2*c.Timing.Poll); err != nil || len(left.Unreturned) > 0 || in.OnlyReturns {
+		if left.NotReset, err = awaitReturned(ctx, pool, in.Owner, 2*c.Timing.Poll); err != nil || len(left.NotReset) > 0 || in.OnlyReturns {
 			return left, err
 		}
 	}

@@ -113,7 +113,7 @@ func (c *Cloud) createRequest(ctx context.Context, p cloud.Provider, account str
 	if err != nil {
 		return req, err
 	}
-	if err := activities.StillWanted(rec, owner); err != nil {
+	if err := activities.CheckMayCreate(rec, owner); err != nil {
 		return req, err
 	}
 	if err := recorded(ctx, p, account, rec, in); err != nil {

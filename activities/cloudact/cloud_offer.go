@@ -25,7 +25,7 @@ func offerOf(ctx context.Context, p cloud.Provider, flavors []cloud.Flavor, surv
 
 // surveyOf returns nil unless a survey is wanted, and the cloud has one.
 func surveyOf(ctx context.Context, p cloud.Provider, wanted bool) (*cloud.Offer, error) {
-	s, ok := p.(cloud.Surveyor)
+	s, ok := p.(cloud.OfferLister)
 	if !ok || !wanted {
 		return nil, nil
 	}

@@ -42,7 +42,7 @@ func (c *Cloud) takeMachine(ctx context.Context, m cloud.MachineSpec) (cloud.Mac
 	if err != nil {
 		return cloud.MachineResult{}, err
 	}
-	if err := cmp.Or(activities.StillWanted(rec, m.Owner.Cluster), activities.GroupOf(rec, m.Role, m.Owner.Group)); err != nil {
+	if err := cmp.Or(activities.CheckMayCreate(rec, m.Owner.Cluster), activities.GroupOf(rec, m.Role, m.Owner.Group)); err != nil {
 		return cloud.MachineResult{}, err
 	}
 	p, _, err := activities.OpenAs[interface {
@@ -78,7 +78,7 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 	early := !mayBegin && installsBeforeAPI(ctx, c, in.Ref)
 	every := c.Timing.Poll
 	if mayBegin { // all other nodes may wait for it
-		every = c.Timing.Soon()
+		every = c.Timing.QuickPoll()
 	}
 	return attempt.Poll(ctx, "install machine "+in.Ref.Cloud, every, func(ctx context.Context) (bool, string, error) {
 		if mayBegin = mayBegin || early || c.Kube.IsReady(ctx, owner.Cluster); !mayBegin {
@@ -101,7 +101,7 @@ func (c *Cloud) InstallMachine(ctx context.Context, in InstallMachineInput) erro
 				return firstConfig(ctx, c, owner, name, held)
 			},
 		})
-		if fault.Is(err, fault.Unauthorized) { // no credentials are wrong, so nobody could mend them
+		if fault.Is(err, fault.Unauthorized) { // no credentials are wrong, so nobody could fix them
 			err = fault.New(fault.Unavailable, "install machine "+in.Ref.Cloud, "%s", fault.MessageOf(err))
 		}
 		return waits == "", waits, err
@@ -130,7 +130,7 @@ func recordNode(ctx context.Context, s activities.Store, ref cluster.Ref, name s
 	_, err := activities.SwapRecord(ctx, s, time.Now, ref, func(rec *cluster.Record) (bool, error) {
 		was, protected := rec.Nodes[name], rec.Survivors.Has(name)
 		rec.NoteNode(name, n)
-		return rec.Nodes[name] != was || protected, activities.StillWanted(*rec, ref)
+		return rec.Nodes[name] != was || protected, activities.CheckMayCreate(*rec, ref)
 	})
 	return err
 }
@@ -154,13 +154,13 @@ func awaitReturned(ctx context.Context, pool cloud.Pool, owner cloud.Owner, ever
 			return false, "", err
 		}
 		waiting = nil
-		for _, m := range slices.Concat(out.Unreturned, out.Releasing) {
+		for _, m := range slices.Concat(out.NotReset, out.Releasing) {
 			waiting = append(waiting, m.Name)
 		}
-		if len(out.Unreturned) == 0 {
+		if len(out.NotReset) == 0 {
 			return len(waiting) == 0, "resetting " + wire.Listed(waiting), nil
 		}
-		m := out.Unreturned[0]
+		m := out.NotReset[0]
 		return false, fmt.Sprintf("%s still has the cluster's secrets: %s; switch it on, or give it up", m.Name, m.Note),
 			attempt.Advise(remedy.ForgetMachine(m.Name))
 	})

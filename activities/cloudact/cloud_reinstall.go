@@ -48,15 +48,15 @@ func (c *Cloud) PrepareReplacement(ctx context.Context, in PrepareReplacementInp
 	if err != nil || i < 0 {
 		return out, err
 	}
-	out, err = supply{p, rec.Ref.Name, rec.Spec, rec.Pinned}.source(ctx, in.Group, 0, []string{in.Machine})
+	out, err = poolCapacity{p, rec.Ref.Name, rec.Spec, rec.Pinned}.source(ctx, in.Group, 0, []string{in.Machine})
 	if err != nil || !out.InPlace {
 		return out, err
 	}
 	return out, p.Reserve(ctx, machines[i].Ref)
 }
 
-// supply asks a pool what the groups of a spec can take.
-type supply struct {
+// poolCapacity asks a pool what the groups of a spec can take.
+type poolCapacity struct {
 	pool    cloud.AccountChecker
 	cluster string
 	spec    cluster.Spec
@@ -64,7 +64,7 @@ type supply struct {
 }
 
 // source returns where the replacements of some machines of a group come from, after the group has taken the missing ones.
-func (s supply) source(ctx context.Context, group string, missing int, machines []string) (ReplacementSource, error) {
+func (s poolCapacity) source(ctx context.Context, group string, missing int, machines []string) (ReplacementSource, error) {
 	why, err := s.lacks(ctx, group, missing+1, nil)
 	if err != nil || why == "" {
 		return ReplacementSource{}, err
@@ -74,7 +74,7 @@ func (s supply) source(ctx context.Context, group string, missing int, machines 
 }
 
 // lacks returns why a group cannot take n machines of any of its flavors after some have been given back; empty if it can.
-func (s supply) lacks(ctx context.Context, group string, n int, retakes []string) (why string, err error) {
+func (s poolCapacity) lacks(ctx context.Context, group string, n int, retakes []string) (why string, err error) {
 	needs := NeedsOf(s.cluster, s.spec)
 	needs.Exists, needs.Retakes, needs.Targets = true, retakes, TargetsOf(s.spec, s.pinned)
 	i := slices.IndexFunc(needs.Machines, func(m cloud.MachineNeeds) bool { return needs.Targets[m.Field].Group == group })
@@ -129,7 +129,7 @@ func SourcesOf(ctx context.Context, p cloud.Provider, rec cluster.Record, want c
 		}
 		var err error
 		// The stage decides which version they get.
-		if out[group], err = (supply{pool, rec.Ref.Name, want, cluster.Pinned{}}).source(ctx, group, max(least-size, 0), running); err != nil {
+		if out[group], err = (poolCapacity{pool, rec.Ref.Name, want, cluster.Pinned{}}).source(ctx, group, max(least-size, 0), running); err != nil {
 			return nil, err
 		}
 	}

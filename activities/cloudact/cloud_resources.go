@@ -56,7 +56,7 @@ func (c *Cloud) ResolveCloud(ctx context.Context, in ResolveCloudInput) (Resolve
 			return out, fault.New(fault.KindOf(err), "check secrets", "spec.secrets[%d].from: %v", i, err)
 		}
 	}
-	if err := (activities.Sharing{Store: c.Store, Secrets: c.Secrets, Clouds: c.Clouds}).RefuseOvertaken(ctx, in.Ref.Name, in.Spec); err != nil {
+	if err := (activities.CredentialSharing{Store: c.Store, Secrets: c.Secrets, Clouds: c.Clouds}).RefuseOvertaken(ctx, in.Ref.Name, in.Spec); err != nil {
 		return out, err
 	}
 	if lacksRole(ctx, p, in.Spec) && c.awaitsControlPlanes(ctx, in.Ref.Name) {

@@ -86,15 +86,15 @@ func (c *Cloud) GetNodeTemplate(ctx context.Context, in GetNodeTemplateInput) (c
 		}
 		own = append(own, account...)
 	}
-	settings.Kubelet.Further = plan.FurtherResources(f.Arch, settings.Kubelet.Further, in.Resources)
+	settings.Kubelet.ExtraResources = plan.FurtherResources(f.Arch, settings.Kubelet.ExtraResources, in.Resources)
 	known, _ := catalog.Named(in.Cloud.Provider)
 	guest := plan.MachineSize{VCPUs: f.VCPUs, MemoryMiB: known.GuestMemoryMiB(f.MemoryMiB), DiskGiB: in.DiskGiB, GPUs: f.GPUs, GPUResource: gpuResource(f)}
 	out.Capacity, out.Allocatable = plan.EstimateNodeResources(guest, settings.Kubelet)
 	out.Labels = templateLabels(p, in, f, append(own, settings.Labels...))
-	out.Taints, out.Further, out.Mixed = slices.Clone(settings.Taints), settings.Kubelet.Further, in.Mixed || out.Mixed
-	pages := slices.DeleteFunc(slices.Clone(out.Further), func(a cluster.Amount) bool { return !a.IsHugePages() })
+	out.Taints, out.ExtraResources, out.Mixed = slices.Clone(settings.Taints), settings.Kubelet.ExtraResources, in.Mixed || out.Mixed
+	pages := slices.DeleteFunc(slices.Clone(out.ExtraResources), func(a cluster.Amount) bool { return !a.IsHugePages() })
 	out.Hardware = shortDigest(in.Cloud.Provider, f.Name, in.System, out.Capacity.MemoryBytes, out.Capacity.StorageBytes, settings.VolumesDigest)
-	out.Basis = shortDigest(out.Hardware, extensions, out.Capacity, out.Allocatable, pages, settings.KubeletDigest)
+	out.SizeDigest = shortDigest(out.Hardware, extensions, out.Capacity, out.Allocatable, pages, settings.KubeletDigest)
 	return out, nil
 }
 

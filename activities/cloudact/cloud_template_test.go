@@ -74,8 +74,8 @@ func TestGetNodeTemplate(t *testing.T) {
 	fixture.WantType(t, err, "")
 	capacity, allocatable := plan.EstimateNodeResources(plan.MachineSize{VCPUs: 2, MemoryMiB: 4096, DiskGiB: 50}, kubelet)
 	want := cluster.NodeTemplate{
-		Capacity: capacity, Allocatable: allocatable, Taints: s.Settings.Taints, Basis: got.Basis, Hardware: got.Hardware,
-		Further: []cluster.Amount{{Name: "hugepages-1Gi"}, {Name: "hugepages-2Mi"}},
+		Capacity: capacity, Allocatable: allocatable, Taints: s.Settings.Taints, SizeDigest: got.SizeDigest, Hardware: got.Hardware,
+		ExtraResources: []cluster.Amount{{Name: "hugepages-1Gi"}, {Name: "hugepages-2Mi"}},
 		Labels: []cluster.Tag{
 			{Key: "beta.kubernetes.io/arch", Value: "amd64"},
 			{Key: "beta.kubernetes.io/instance-type", Value: "flex-4-2"},
@@ -226,11 +226,11 @@ func TestBasisOfATemplate(t *testing.T) {
 		"system": func(in *cloudact.GetNodeTemplateInput) { in.System = "other" },
 		"pages":  pages,
 	} {
-		if got := get(change); got.Basis == plain.Basis || (got.Hardware == plain.Hardware) != (name == "pages") {
+		if got := get(change); got.SizeDigest == plain.SizeDigest || (got.Hardware == plain.Hardware) != (name == "pages") {
 			t.Errorf("%s: %+v, before %+v", name, got, plain)
 		}
 	}
-	if get(func(in *cloudact.GetNodeTemplateInput) { in.Resources = []cluster.Amount{{Name: "a.b/c", Value: 1}} }).Basis != plain.Basis {
+	if get(func(in *cloudact.GetNodeTemplateInput) { in.Resources = []cluster.Amount{{Name: "a.b/c", Value: 1}} }).SizeDigest != plain.SizeDigest {
 		t.Error("a device changes the basis")
 	}
 	configured := func(settings plan.NodeSettings) cluster.NodeTemplate {
@@ -241,10 +241,11 @@ func TestBasisOfATemplate(t *testing.T) {
 	}
 	before := configured(plan.NodeSettings{})
 	kubelet, volumes := configured(plan.NodeSettings{KubeletDigest: "x"}), configured(plan.NodeSettings{VolumesDigest: "x"})
-	if kubelet.Basis == before.Basis || kubelet.Hardware != before.Hardware || volumes.Basis == before.Basis || volumes.Hardware == before.Hardware {
+	if kubelet.SizeDigest == before.SizeDigest || kubelet.Hardware != before.Hardware ||
+		volumes.SizeDigest == before.SizeDigest || volumes.Hardware == before.Hardware {
 		t.Errorf("before %+v, with another kubelet %+v, with other volumes %+v", before, kubelet, volumes)
 	}
-	if get(func(in *cloudact.GetNodeTemplateInput) { in.Zone, in.Labels = "other", []cluster.Tag{{Key: "a"}} }).Basis != plain.Basis {
+	if get(func(in *cloudact.GetNodeTemplateInput) { in.Zone, in.Labels = "other", []cluster.Tag{{Key: "a"}} }).SizeDigest != plain.SizeDigest {
 		t.Error("zone and labels change the basis")
 	}
 	if less := plain.Allocatable.MemoryBytes - get(pages).Allocatable.MemoryBytes; less != 1<<30 {

@@ -49,7 +49,7 @@ func unknownSchematics(ctx context.Context, c *Cloud, name string, spec cluster.
 		if fault.Is(errs[i], fault.Invalid) {
 			out = append(out, cloud.AccountProblem{Field: cluster.PoolField, Problem: fmt.Sprintf(
 				"the schematic of %s: %s; correct it, or upload that schematic to the worker's Image Factory",
-				activities.NamedFew(o.Machines, ", "), fault.MessageOf(errs[i]))})
+				activities.JoinFirstNames(o.Machines, ", "), fault.MessageOf(errs[i]))})
 		}
 	}
 	return out

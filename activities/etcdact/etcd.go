@@ -241,17 +241,17 @@ type EtcdGateInput struct {
 	// service next, if any.
 	Nodes   []wire.UpgradeTarget `json:"nodes"`
 	Leaving string               `json:"leaving,omitempty"`
-	// ForGood means that Leaving will not come back, so that of two members one may leave.
-	ForGood bool `json:"forGood,omitempty"`
+	// Permanently means that Leaving will not come back, so that of two members one may leave.
+	Permanently bool `json:"forGood,omitempty"`
 	// Single consents to the outage of the only control plane.
 	Single bool `json:"single,omitempty"`
 	// Broken means that Leaving was found broken and is to be repaired, so that others may be broken in the same way.
 	Broken bool `json:"broken,omitempty"`
-	// Back means that Leaving will boot the system in its other slot. Other is the version of
+	// RollsBack means that Leaving will boot the system in its other slot. Other is the version of
 	// Talos there, if known.
-	Back   bool          `json:"back,omitempty"`
-	Other  string        `json:"other,omitempty"`
-	Stable time.Duration `json:"stable,omitempty"`
+	RollsBack bool          `json:"back,omitempty"`
+	Other     string        `json:"other,omitempty"`
+	Stable    time.Duration `json:"stable,omitempty"`
 }
 
 // EtcdGateResult is the state of etcd when it was healthy.
@@ -290,7 +290,7 @@ func (e *Etcd) wait(ctx context.Context, in EtcdGateInput, repair func(context.C
 		if err == nil && missing == "" {
 			missing, err = v.gate(in)
 		}
-		if err == nil && missing == "" && in.Back {
+		if err == nil && missing == "" && in.RollsBack {
 			err = e.readsDataAfter(ctx, bundle, v, in)
 		}
 		if err == nil && missing == "" && in.Leaving != "" && !in.Broken {
@@ -345,7 +345,7 @@ func (e *Etcd) peersReady(ctx context.Context, bundle secrets.Value, in EtcdGate
 			out[i] = t.Node.Name + ": its machine API does not answer"
 		case f.Stage != "running" || !f.Ready:
 			out[i] = fmt.Sprintf("%s: stage %s, not ready: %s", t.Node.Name, f.Stage, wire.Listed(f.Unmet))
-		case in.ForGood: // it may be new
+		case in.Permanently: // it may be new
 			if out[i], err = e.Kube.Serving(ctx, in.Ref, t, nil); out[i] != "" {
 				out[i] = t.Node.Name + ": " + out[i]
 			}
@@ -363,7 +363,7 @@ func (v EtcdState) gate(in EtcdGateInput) (missing string, err error) {
 		return "", fault.New(fault.Unsafe, op,
 			"%s is the only control plane, so the Kubernetes API will be down while it is changed; "+
 				"allow this with --single-control-plane (strategy.singleControlPlane)", in.Leaving)
-	case in.Leaving != "" && len(in.Nodes) == 2 && !in.ForGood:
+	case in.Leaving != "" && len(in.Nodes) == 2 && !in.Permanently:
 		_, why := plan.QuorumAllows(2, 2, 0, 1)
 		return "", fault.New(fault.Unsafe, op, "%s", why)
 	}
@@ -373,7 +373,7 @@ func (v EtcdState) gate(in EtcdGateInput) (missing string, err error) {
 	if missing := v.unhealthy(in); missing != "" || in.Leaving == "" || len(in.Nodes) == 1 {
 		return missing, nil
 	}
-	if in.ForGood {
+	if in.Permanently {
 		if left, need := v.healthy(in.Leaving), plan.Quorum(len(v.Voters)-1); left < need {
 			return fmt.Sprintf("%d healthy voters would be left without %s, and quorum would be %d", left, in.Leaving, need), nil
 		}

@@ -32,9 +32,9 @@ type EtcdLossInput struct {
 	// NewPool and NewPatches say that the command had such, for the advice.
 	NewPool    bool `json:"newPool,omitempty"`
 	NewPatches bool `json:"newPatches,omitempty"`
-	// Off are the names of nodes that StopControlPlanes has turned off after their loss was
+	// PoweredOff are the names of nodes that StopControlPlanes has turned off after their loss was
 	// proven. The cloud may still report them as running.
-	Off []string `json:"off,omitempty"`
+	PoweredOff []string `json:"off,omitempty"`
 	// MayWork accepts control planes that answer and have a leader, since they are about to be stopped.
 	MayWork bool `json:"mayWork,omitempty"`
 	// MayBeCorrupt counts members as lost if none is known to have correct data. The caller must then stop them, see EtcdLoss.
@@ -329,7 +329,7 @@ func (p etcdPlanes) lossProofs(in EtcdLossInput) []fault.Proof {
 			proof.Source = machineAPI(p.silent())
 			proof = proof.Advising("%s (%s). If the machines are lost, %s confirm the loss with: %s",
 				p.hint, t.says, p.stop, remedy.ConfirmLoss(in.Ref.Name, in.Snapshot).WithFile(in.NewPool).WithPatches(in.NewPatches))
-			if in.UnreachableIsLost || slices.Contains(in.Off, t.Node.Name) {
+			if in.UnreachableIsLost || slices.Contains(in.PoweredOff, t.Node.Name) {
 				proof.Answer = fault.Yes
 			}
 		}

@@ -150,9 +150,9 @@ func TestLossOfWhatWasTurnedOff(t *testing.T) {
 	if n := s.Count("shutdown"); n != 3 {
 		t.Errorf("%d were told to turn off: %v", n, s.Calls)
 	}
-	in := etcdact.EtcdLossInput{Ref: fixture.Ref, Nodes: fixture.Planes, Off: activities.NodeNames(fixture.Planes[:2])}
+	in := etcdact.EtcdLossInput{Ref: fixture.Ref, Nodes: fixture.Planes, PoweredOff: activities.NodeNames(fixture.Planes[:2])}
 	fixture.WantType(t, proveLost(t, u, in), fault.Unsafe, "demo-cp-3 (192.0.2.3:50000) is unreachable")
-	in.Off = activities.NodeNames(fixture.Planes)
+	in.PoweredOff = activities.NodeNames(fixture.Planes)
 	fixture.WantType(t, proveLost(t, u, in), "")
 	fixture.WantType(t, fixture.Do(t, u.StopControlPlanes, talosact.StopControlPlanesInput{Ref: fixture.Ref, Nodes: fixture.Planes}), "")
 }

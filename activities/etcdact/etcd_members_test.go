@@ -30,7 +30,7 @@ func TestOneOfTwoMembersLeaves(t *testing.T) {
 		t.Fatalf("it left: %v", s.Calls)
 	}
 
-	gate.ForGood = true
+	gate.Permanently = true
 	_, err = fixture.Act(t, u.WaitEtcdGate, gate)
 	fixture.WantType(t, err, "")
 	fixture.WantType(t, fixture.Do(t, u.ForfeitLeadership, gate), "")

@@ -118,23 +118,23 @@ func TestWaitEtcdGate(t *testing.T) {
 			n.Etcd.Members, n.Etcd.Leader = n.Etcd.Members[:1], 1
 		}},
 		{
-			name: "rolled back to an etcd that does not read the data", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", Back: true},
+			name: "rolled back to an etcd that does not read the data", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", RollsBack: true},
 			set: func(s *fixture.Cluster) { s.Runs("v1.14.1", "3.7.0") }, want: fault.Unsafe,
 			words: []string{"demo-cp-1 would lose its etcd", "ichor replace demo demo-cp-1", "--other-slot"},
 		},
 		{
-			name: "rolled back while its etcd is silent", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", Back: true},
+			name: "rolled back while its etcd is silent", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", RollsBack: true},
 			set: func(s *fixture.Cluster) {
 				s.Runs("v1.14.1", "3.7.0")
 				s.Nodes["192.0.2.1"].Etcd = cluster.EtcdHealth{}
 			}, want: fault.Unsafe, words: []string{"version 3.7"},
 		},
 		{
-			name: "rolled back to a patch release", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", Back: true, Other: "v1.14.0"},
+			name: "rolled back to a patch release", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", RollsBack: true, Other: "v1.14.0"},
 			set: func(s *fixture.Cluster) { s.Runs("v1.14.1", "3.7.0") },
 		},
 		{
-			name: "rolled back while another runs the old etcd", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", Back: true},
+			name: "rolled back while another runs the old etcd", in: etcdact.EtcdGateInput{Nodes: fixture.Planes, Leaving: "demo-cp-1", RollsBack: true},
 			set: func(s *fixture.Cluster) { s.Runs("v1.14.1", "3.6.0") },
 		},
 		{name: "wrong credentials", in: etcdact.EtcdGateInput{Nodes: fixture.Planes}, set: func(s *fixture.Cluster) {

@@ -125,11 +125,11 @@ func (k *Kube) drain(
 			return len(left.Pods) == 0 || terminating, saw, attempt.Advise(advice)
 		}
 		over, _ := emptied.Holds()
-		return over, "no pod is left; volumes are still attached: " + activities.NamedFew(attached, ", "), nil
+		return over, "no pod is left; volumes are still attached: " + activities.JoinFirstNames(attached, ", "), nil
 	})
 	if len(attached) == 0 || err != nil && !fault.Is(err, fault.NotYet) {
 		return DrainResult{Terminating: terminating}, err
 	}
 	activity.GetLogger(ctx).Warn("volumes are still attached after the drain", "node", d.Node.Name, "volumes", attached)
-	return DrainResult{Note: "volumes were still attached after the drain: " + activities.NamedFew(attached, ", ")}, nil
+	return DrainResult{Note: "volumes were still attached after the drain: " + activities.JoinFirstNames(attached, ", ")}, nil
 }

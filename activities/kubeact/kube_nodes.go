@@ -152,7 +152,7 @@ func (k *Kube) WaitKubernetesAPI(ctx context.Context, in WaitAPIInput) error {
 	if err != nil {
 		return err
 	}
-	return attempt.Poll(ctx, "wait for the Kubernetes API", k.Timing.Soon(), func(ctx context.Context) (bool, string, error) {
+	return attempt.Poll(ctx, "wait for the Kubernetes API", k.Timing.QuickPoll(), func(ctx context.Context) (bool, string, error) {
 		err := activities.Ready(ctx, api)
 		return err == nil, "asking " + rec.Endpoint, err
 	})

@@ -16,8 +16,8 @@ type ProbeClusterInput struct {
 	Ref cluster.Ref `json:"ref"`
 	// Etcd counts a running member of etcd as an answer, even without a leader, if that has the objects of a ready or recovered cluster.
 	Etcd bool `json:"etcd,omitempty"`
-	// Patient asks a silent cluster again for Timing.Settle.
-	Patient bool `json:"patient,omitempty"`
+	// RetrySilent asks a silent cluster again for Timing.Settle.
+	RetrySilent bool `json:"patient,omitempty"`
 }
 
 // ProbeCluster reports whether the Kubernetes API is ready, at the endpoint or on a recorded control plane. It changes nothing.
@@ -34,7 +34,7 @@ func (k *Kube) ProbeCluster(ctx context.Context, in ProbeClusterInput) (bool, er
 	}
 	etcd := in.Etcd && (rec.Phase == cluster.PhaseReady || rec.RecoversControlPlanes()) && !rec.Spec.HasDatabase()
 	for end := time.Now().Add(k.Timing.Settle()); !k.answers(ctx, rec, bundle, etcd); {
-		if !in.Patient || time.Now().After(end) {
+		if !in.RetrySilent || time.Now().After(end) {
 			return false, ctx.Err()
 		}
 		select {

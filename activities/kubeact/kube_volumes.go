@@ -23,7 +23,7 @@ type FindLocalVolumesInput struct {
 	Nodes  map[string]string `json:"nodes,omitempty"`
 	Groups []string          `json:"groups,omitempty"`
 	// Lose is the consent of the change.
-	Lose cluster.Lose `json:"lose,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
 	// Resets are the machines of a pool that it resets, also those that may lose local volumes.
 	Resets cloud.ResetQuery `json:"resets,omitzero"`
 }

@@ -58,7 +58,7 @@ type NoticeDocument struct {
 	// Info says that there is nothing to do.
 	Info    bool          `json:"info,omitempty"`
 	What    string        `json:"what"`
-	Means   string        `json:"means,omitempty"`
+	Impact  string        `json:"means,omitempty"`
 	Do      remedy.Remedy `json:"do,omitempty"`
 	Outcome string        `json:"outcome,omitempty"`
 	Since   time.Time     `json:"since"`
@@ -75,7 +75,7 @@ const (
 // in every repetition.
 func (d delivery) webhook() (PostRequest, error) {
 	doc := NoticeDocument{
-		Text: d.text(), ID: d.ID, Cluster: d.Cluster, State: NoticeBegun, Type: d.Type, Info: d.Info, What: d.What, Means: d.Means, Do: d.Do,
+		Text: d.text(), ID: d.ID, Cluster: d.Cluster, State: NoticeBegun, Type: d.Type, Info: d.Info, What: d.What, Impact: d.Impact, Do: d.Do,
 		Outcome: d.Outcome, Since: d.Since, Ended: d.Ended,
 	}
 	if d.over() {
@@ -165,7 +165,7 @@ func (d delivery) alertmanager() (PostRequest, error) {
 		Annotations: map[string]string{"summary": d.What},
 		StartsAt:    notAfter(d.Since, d.now), EndsAt: d.now.Add(alertLife),
 	}
-	for name, text := range map[string]string{"description": d.Means, "command": string(d.Do), "outcome": d.Outcome} {
+	for name, text := range map[string]string{"description": d.Impact, "command": string(d.Do), "outcome": d.Outcome} {
 		if text != "" {
 			a.Annotations[name] = text
 		}
@@ -223,7 +223,7 @@ func (d delivery) pagerDuty() (PostRequest, error) {
 		e.Action, e.Client = "trigger", "Ichor"
 		e.Payload = &pagerDutyPayload{
 			Summary: shortened(d.headline(), pagerDutySummary), Source: d.Cluster, Severity: "critical", Timestamp: d.Since,
-			Component: d.Subject, Class: string(d.Type), Details: map[string]string{"meaning": d.Means, "command": string(d.Do)},
+			Component: d.Subject, Class: string(d.Type), Details: map[string]string{"meaning": d.Impact, "command": string(d.Do)},
 		}
 	}
 	to := pagerDutyURL

@@ -55,8 +55,8 @@ func (n *Notices) PublishNotices(ctx context.Context, u plan.NoticesUpdate) erro
 // FindReceiversInput names a cluster.
 type FindReceiversInput struct {
 	Cluster string `json:"cluster"`
-	// Anyway asks for a result also if the store cannot be read.
-	Anyway bool `json:"anyway,omitempty"`
+	// IgnoreStoreError asks for a result also if the store cannot be read.
+	IgnoreStoreError bool `json:"anyway,omitempty"`
 }
 
 // FindReceiversResult has the receivers of a cluster's messages, and the setting of the worker.
@@ -72,13 +72,13 @@ type FindReceiversResult struct {
 // storeAttempts is how often the receivers are looked for in a store that may answer in a moment.
 const storeAttempts = 3
 
-// FindReceivers returns who gets the messages about a cluster. Errors: those of the store; with Anyway only in the first attempts.
+// FindReceivers returns who gets the messages about a cluster. Errors: those of the store; with IgnoreStoreError only in the first attempts.
 func (n *Notices) FindReceivers(ctx context.Context, in FindReceiversInput) (FindReceiversResult, error) {
 	defer attempt.Heartbeat(ctx, "reading the record")()
 	ctx, cancel := attempt.Within(ctx, attempt.FactsTimeout)
 	defer cancel()
 	to, spec, err := n.receivers(ctx, in.Cluster)
-	if err != nil && in.Anyway && (!fault.Retryable(err) || activity.GetInfo(ctx).Attempt >= storeAttempts) {
+	if err != nil && in.IgnoreStoreError && (!fault.Retryable(err) || activity.GetInfo(ctx).Attempt >= storeAttempts) {
 		return FindReceiversResult{Receivers: n.Receivers, Lasting: n.Lasting, Unread: err.Error()}, nil
 	}
 	return FindReceiversResult{Receivers: to, Lasting: n.Lasting, BackupsOff: spec.Backup != nil && spec.Backup.Off}, err

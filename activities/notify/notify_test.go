@@ -29,9 +29,9 @@ var noticed = time.Date(2026, 11, 1, 3, 0, 0, 0, time.UTC)
 
 // blockedMessage is the beginning of a notice.
 func blockedMessage() wire.NoticeMessage {
-	return wire.NoticeMessage{Cluster: "demo", ID: "run-1/7", StandingNotice: plan.StandingNotice{
+	return wire.NoticeMessage{Cluster: "demo", ID: "run-1/7", TrackedNotice: plan.TrackedNotice{
 		Subject: "operation", Number: 7, Notice: cluster.Notice{
-			ID: "blocked", Type: cluster.NoticeBlocked, What: "RollingUpgrade is blocked: <quota> & more", Means: "It waits.", Do: "ichor resume demo",
+			ID: "blocked", Type: cluster.NoticeBlocked, What: "RollingUpgrade is blocked: <quota> & more", Impact: "It waits.", Do: "ichor resume demo",
 			Since: noticed,
 		},
 	}}

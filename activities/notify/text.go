@@ -25,8 +25,8 @@ func (d delivery) headline() string {
 // text is the message for people: what has happened, what it means, and what to type.
 func (d delivery) text() string {
 	lines := []string{d.headline()}
-	if !d.over() && d.Means != "" {
-		lines = append(lines, d.Means)
+	if !d.over() && d.Impact != "" {
+		lines = append(lines, d.Impact)
 	}
 	if !d.over() && d.Do != "" {
 		lines = append(lines, "→ "+string(d.Do))

@@ -22,7 +22,7 @@ func TestReceiversWithoutTheStore(t *testing.T) {
 		n := &Notices{Store: noticeRecords{err: fault.New(kind, "list", "no")}, Receivers: own}
 		var got FindReceiversResult
 		err := (&fixture.Group{}).Run(t, func(ctx context.Context) (err error) {
-			got, err = n.FindReceivers(ctx, FindReceiversInput{Cluster: "demo", Anyway: true})
+			got, err = n.FindReceivers(ctx, FindReceiversInput{Cluster: "demo", IgnoreStoreError: true})
 			return err
 		})
 		if diff := cmp.Diff(want, got); diff != "" || (err == nil) != (want.Unread != "") {

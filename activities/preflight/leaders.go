@@ -12,7 +12,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
-// leaders checks that the controller manager and the scheduler have leaders before versions change. Other changes may be their cure.
+// leaders checks that the controller manager and the scheduler have leaders before versions change. Other changes may be their fix.
 // What does not answer is reported by the check of the nodes.
 func (c *findings) leaders(ctx context.Context) {
 	i := slices.IndexFunc(c.in.Nodes, func(t wire.UpgradeTarget) bool { return t.Role == cluster.RoleControlPlane })
@@ -30,9 +30,9 @@ func (c *findings) leaders(ctx context.Context) {
 	}
 }
 
-// mayCureLeader reports whether the control planes get other patches while a controller manager or a scheduler keeps exiting on a healthy etcd.
+// mayFixLeader reports whether the control planes get other patches while a controller manager or a scheduler keeps exiting on a healthy etcd.
 // Settings that have once passed the health gates can be the cause.
-func (c *findings) mayCureLeader(ctx context.Context) bool {
+func (c *findings) mayFixLeader(ctx context.Context) bool {
 	digests := func(s cluster.Spec) (out []string) {
 		for _, p := range s.PatchesOf(cluster.RoleControlPlane, cluster.ControlPlaneGroup) {
 			out = append(out, p.Source.SHA256)

@@ -49,7 +49,7 @@ func (c *findings) problem(field, format string, args ...any) {
 	c.out.Problems = append(c.out.Problems, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...)})
 }
 
-// unhealthy is a problem of the cluster's present health, which may pass, or be cured by the change.
+// unhealthy is a problem of the cluster's present health, which may pass, or be fixed by the change.
 func (c *findings) unhealthy(field, format string, args ...any) {
 	c.out.Problems = append(c.out.Problems, plan.Refusal{Field: field, Reason: fmt.Sprintf(format, args...), Kind: plan.RefusedUnhealthy})
 }
@@ -89,7 +89,7 @@ type CheckUpgradeResult struct {
 	Warnings []plan.Refusal `json:"warnings,omitempty"`
 	// Early are the changes of configs with which the stages pass.
 	Early []upgradeplan.EarlyConfig `json:"early,omitempty"`
-	// Corrects says that the cluster is unhealthy, and that the change may cure a component that does not run.
+	// Corrects says that the cluster is unhealthy, and that the change may fix a component that does not run.
 	Corrects bool `json:"corrects,omitempty"`
 }
 
@@ -264,7 +264,7 @@ func (c *findings) store(ctx context.Context) {
 	}
 }
 
-// replica accepts a lag for machine configs, which may cure it: they have the control plane's routes, proxy, name servers and time servers.
+// replica accepts a lag for machine configs, which may fix it: they have the control plane's routes, proxy, name servers and time servers.
 func (c *findings) replica(ctx context.Context) {
 	readable, err := c.Kube.Databases.ReplicaLag(ctx, c.rec)
 	if err == nil {

@@ -27,7 +27,7 @@ type Account struct {
 func (a Account) open(ctx context.Context, ref cluster.Ref) (cluster.Record, cloud.OwnRoles, error) {
 	rec, _, err := activities.ReadRecord(ctx, a.Store, ref)
 	if err == nil {
-		err = activities.StillWanted(rec, ref)
+		err = activities.CheckMayCreate(rec, ref)
 	}
 	if err != nil {
 		return rec, nil, err
@@ -52,7 +52,7 @@ func (a Account) swap(ctx context.Context, ref cluster.Ref, change func(*cluster
 		if change(rec); len(rec.Roles.Pods) == 0 {
 			rec.Roles.Pods = nil
 		}
-		return !reflect.DeepEqual(was, rec.Roles), activities.StillWanted(*rec, ref)
+		return !reflect.DeepEqual(was, rec.Roles), activities.CheckMayCreate(*rec, ref)
 	})
 }
 
@@ -91,7 +91,7 @@ func (a Account) publish(ctx context.Context, rec cluster.Record, account cloud.
 
 // DeleteRoles implements activities.OwnRoles.
 func (a Account) DeleteRoles(ctx context.Context, rec cluster.Record) error {
-	if !rec.Roles.Made && !rec.Roles.Issuer {
+	if !rec.Roles.MayExist && !rec.Roles.Issuer {
 		return nil
 	}
 	account, err := a.accountOf(ctx, rec)
@@ -104,7 +104,7 @@ func (a Account) DeleteRoles(ctx context.Context, rec cluster.Record) error {
 // prune deletes all that the record says may exist, except some roles and, if it is to stay, the issuer.
 func (a Account) prune(ctx context.Context, rec cluster.Record, account cloud.OwnRoles, roles []cloud.Role, issuer bool) error {
 	return a.until(ctx, "delete roles", func(ctx context.Context) (err error) {
-		if rec.Roles.Made {
+		if rec.Roles.MayExist {
 			_, err = account.EnsureRoles(ctx, rec.Ref, roles, true)
 		}
 		if err == nil && rec.Roles.Issuer && !issuer {

@@ -46,7 +46,7 @@ const silentAttempts = 3
 
 // isRefusal reports whether the account does not give the cluster something that it can do without.
 func isRefusal(ctx context.Context, rec cluster.Record, err error) bool {
-	silent := fault.Is(err, fault.Unavailable) && fault.HTTPStatusOf(err) == 0 && !rec.Roles.Made && !rec.Roles.Issuer
+	silent := fault.Is(err, fault.Unavailable) && fault.HTTPStatusOf(err) == 0 && !rec.Roles.MayExist && !rec.Roles.Issuer
 	return silent && activity.GetInfo(ctx).Attempt >= silentAttempts || fault.Is(err, fault.Unauthorized, fault.Invalid, fault.Quota)
 }
 
@@ -75,7 +75,7 @@ func (a *Roles) GrantRoles(ctx context.Context, in Input) (out Result, _ error) 
 		return out, err
 	}
 	rec, err = a.Account.swap(ctx, in.Ref, func(rec *cluster.Record) {
-		next.Made, next.Issuer, next.Signs = rec.Roles.Made, rec.Roles.Issuer, rec.Roles.Signs
+		next.MayExist, next.Issuer, next.Signs = rec.Roles.MayExist, rec.Roles.Issuer, rec.Roles.Signs
 		for _, addon := range rec.Spec.Addons {
 			if next.PatchOf(addon.Name) != rec.Roles.PatchOf(addon.Name) && !rec.LacksAddon(addon.Name) {
 				rec.AddPending(cluster.Work{Kind: cluster.WorkAddon, Name: addon.Name})
@@ -88,7 +88,7 @@ func (a *Roles) GrantRoles(ctx context.Context, in Input) (out Result, _ error) 
 	}
 	out.Signs, out.Addons = rec.Roles.Signs, dueControllers(rec)
 	err = a.Account.until(ctx, "give machines their roles", func(ctx context.Context) error { return account.AssignRoles(ctx, in.Ref, next.Machines) })
-	if fault.Is(err, fault.Unauthorized) && !rec.Roles.Made {
+	if fault.Is(err, fault.Unauthorized) && !rec.Roles.MayExist {
 		out.Warnings, err = append(out.Warnings, "worker nodes keep the role of control planes until they are replaced: "+err.Error()), nil
 	}
 	out.Warnings = wire.FirstOf(append(lacking(rec), out.Warnings...), wire.MostNames)
@@ -97,11 +97,11 @@ func (a *Roles) GrantRoles(ctx context.Context, in Input) (out Result, _ error) 
 
 // create creates the cluster's own roles, and returns what its record is to have.
 func (a *Roles) create(ctx context.Context, rec cluster.Record, account cloud.OwnRoles) (next cluster.Roles, limited []string, err error) {
-	if !rec.Roles.Made {
+	if !rec.Roles.MayExist {
 		if err := account.CheckRoles(ctx); err != nil {
 			return next, nil, err
 		}
-		if _, err := a.Account.swap(ctx, rec.Ref, func(rec *cluster.Record) { rec.Roles.Made = true }); err != nil {
+		if _, err := a.Account.swap(ctx, rec.Ref, func(rec *cluster.Record) { rec.Roles.MayExist = true }); err != nil {
 			return next, nil, err
 		}
 	}
@@ -157,15 +157,15 @@ func checkShared(ctx context.Context, rec cluster.Record, account cloud.OwnRoles
 
 // claim lets the cluster's own roles reach the volumes that it has from before them.
 func (a *Roles) claim(ctx context.Context, rec cluster.Record, account cloud.OwnRoles) (err error) {
-	made := rec.Made
+	made := rec.ControllerObjects
 	if p, ok := account.(cloud.Provider); ok && rec.Phase == cluster.PhaseReady {
-		if made, err = a.Kube.ReadMade(ctx, rec.Ref, p, ""); err != nil {
+		if made, err = a.Kube.ReadControllerObjects(ctx, rec.Ref, p, ""); err != nil {
 			return err
 		}
 	}
 	if made.Omitted > 0 {
 		return fault.New(fault.Invalid, "tag the cluster's volumes", "it has more than %d volumes and load balancers; set spec.iam.roles to shared",
-			cluster.MaxMade)
+			cluster.MaxControllerObjects)
 	}
 	var ids []string
 	for _, v := range made.Volumes {
@@ -187,7 +187,7 @@ func (a *Roles) RevokeRoles(ctx context.Context, in Input) (out Result, _ error)
 			return out, err
 		}
 	}
-	var want wish
+	var want desiredRoles
 	own, issuer := rec.Roles.Machines == cluster.MachinesOwn, rec.Spec.IAM.Roles == cluster.RolesServiceAccounts || rec.Roles.Signs
 	if own {
 		want = wanted(rec)
@@ -197,7 +197,7 @@ func (a *Roles) RevokeRoles(ctx context.Context, in Input) (out Result, _ error)
 	}
 	rec, err = a.Account.swap(ctx, in.Ref, func(rec *cluster.Record) {
 		r := &rec.Roles
-		r.Made, r.Issuer, r.Claiming = own, r.Issuer && issuer, false
+		r.MayExist, r.Issuer, r.Claiming = own, r.Issuer && issuer, false
 		r.Pods = slices.DeleteFunc(slices.Clone(r.Pods), func(p cluster.PodRole) bool { return !want.has(p) })
 	})
 	if err == nil {

@@ -10,15 +10,15 @@ import (
 	"github.com/ichor-project/ichor/internal/model/preset"
 )
 
-// wish is the roles that a cluster is to have of its own, and the pods that use them. The first role is that of control planes.
-type wish struct {
+// desiredRoles are the roles that a cluster is to have of its own, and the pods that use them. The first role is that of control planes.
+type desiredRoles struct {
 	roles []cloud.Role
 	pods  []cluster.PodRole
 }
 
 // wanted returns the roles for a record. A controller gets that of its service account if the API servers sign with the cluster's issuer, and else
 // that of control planes. It keeps its role while objects of its addon are left.
-func wanted(rec cluster.Record) (w wish) {
+func wanted(rec cluster.Record) (w desiredRoles) {
 	nodes := cluster.ServiceAccount{Policies: rec.Spec.IAM.NodePolicies}
 	w.roles = []cloud.Role{{Machines: cluster.RoleControlPlane, ServiceAccount: nodes}, {Machines: cluster.RoleWorker, ServiceAccount: nodes}}
 	for _, a := range rec.Spec.Addons {
@@ -56,19 +56,19 @@ func wanted(rec cluster.Record) (w wish) {
 }
 
 // roleOf returns the index of the role of some pods, or -1.
-func (w wish) roleOf(p cluster.PodRole) int {
+func (w desiredRoles) roleOf(p cluster.PodRole) int {
 	if p.Name == "" {
 		return 0
 	}
 	return slices.IndexFunc(w.roles, func(r cloud.Role) bool { return r.Namespace == p.Namespace && r.Name == p.Name })
 }
 
-func (w wish) has(p cluster.PodRole) bool {
+func (w desiredRoles) has(p cluster.PodRole) bool {
 	return slices.ContainsFunc(w.pods, func(o cluster.PodRole) bool { o.Role = p.Role; return o == p })
 }
 
 // recorded returns what a record is to have when these roles exist.
-func (w wish) recorded(rec cluster.Record, made cloud.RolesResult) cluster.Roles {
+func (w desiredRoles) recorded(rec cluster.Record, made cloud.RolesResult) cluster.Roles {
 	hasVolumes := rec.Phase == cluster.PhaseReady || rec.Recovery != nil
 	out := cluster.Roles{
 		Machines: cluster.MachinesOwn, ControlPlanes: made.IDs[0], Lacks: rec.Roles.Lacks,
@@ -80,7 +80,7 @@ func (w wish) recorded(rec cluster.Record, made cloud.RolesResult) cluster.Roles
 	}
 	if rec.Roles.Signs {
 		out.Web = made.Web
-	} else if rec.Spec.IAM.Roles == cluster.RolesServiceAccounts { // a way back and an unfinished creation change no issuer
+	} else if rec.Spec.IAM.Roles == cluster.RolesServiceAccounts { // a corrective change and an unfinished creation change no issuer
 		out.Lacks = cmp.Or(out.Lacks, "the cluster does not use its OIDC issuer yet, so service accounts have no roles until the next apply")
 	}
 	return out

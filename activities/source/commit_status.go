@@ -41,8 +41,8 @@ func commitStatus(c gitops.FollowedCluster) gitops.CommitStatus {
 	switch {
 	case c.State == gitops.FollowHeld: // its message changes with each check, and servers limit the statuses of a commit
 		text = strings.TrimSuffix("held in wave "+c.Wave, " in wave ")
-		if c.Turn.Reason == gitops.HoldHalted || c.Turn.Reason == gitops.HoldSkipped {
-			text += ": " + string(c.Turn.Reason)
+		if c.Rollout.Reason == gitops.HoldHalted || c.Rollout.Reason == gitops.HoldSkipped {
+			text += ": " + string(c.Rollout.Reason)
 		}
 	case c.State != gitops.FollowFailed && gitops.FailsCommit(c):
 		out.State, text = gitops.CommitFailure, "failed in wave "+c.Wave

@@ -21,7 +21,7 @@ func (f *follower) unapproved(losses []string) []string {
 }
 
 // approvedLosses returns the local volumes among the approved deletions.
-func (f *follower) approvedLosses() cluster.Lose {
+func (f *follower) approvedLosses() cluster.LossConsent {
 	return slices.DeleteFunc(slices.Clone(f.c.Approved), func(name string) bool { return !cluster.IsLossOn(name) })
 }
 

@@ -57,15 +57,15 @@ func grantFleet(status *gitops.SourceStatus, requests map[string]gitops.SourceRe
 
 // isDue reports whether a run of its source has to look at a cluster. It does not for one that is only held.
 func isDue(f gitops.Fleet, c gitops.FollowedCluster, now time.Time) bool {
-	t := c.Turn
+	t := c.Rollout
 	pauses := t.Pause == gitops.HaltPauseDue || t.Pause != "" && !f.Pauses(c)
-	return isUnderway(c) || DriftDue(c, now) || t.Ask || t.Busy || pauses || gitops.HealthDue(c, now)
+	return isUnderway(c) || DriftDue(c, now) || t.CheckDue || t.Busy || pauses || gitops.HealthDue(c, now)
 }
 
 // isUnderway reports whether a cluster is on its way to its spec, or may be so after the next look.
 func isUnderway(c gitops.FollowedCluster) bool {
 	if c.State == gitops.FollowHeld {
-		return c.Turn.Ask
+		return c.Rollout.CheckDue
 	}
 	return !c.State.Settled() || AsksForSize(c)
 }

@@ -21,17 +21,17 @@ func noteChanges(ctx context.Context, store SourceStore, src gitops.GitSource, s
 		if !has || c.Digest == "" || f.Spec.Digest() == c.Digest {
 			continue
 		}
-		from := cmp.Or(c.Turn.From, c.Digest)
+		from := cmp.Or(c.Rollout.From, c.Digest)
 		switch was, known, err := startingSpec(ctx, store, src, c.Name, from); {
 		case err != nil:
 			return err
 		case f.Spec.Digest() == from:
-			c.Turn.Change = ""
+			c.Rollout.Change = ""
 		case known:
 			read := func(d cluster.Source) decode.DocumentSettings { return docs.settings(ctx, c.Name, d) }
-			c.Turn.Change = gitops.ChangeOf(was, withoutNewPresetValues(was, f.Spec), read)
+			c.Rollout.Change = gitops.ChangeOf(was, withoutNewPresetValues(was, f.Spec), read)
 		default:
-			c.Turn.Change = f.Spec.Digest() // no other cluster proves it
+			c.Rollout.Change = f.Spec.Digest() // no other cluster proves it
 		}
 	}
 	return docs.err

@@ -28,12 +28,12 @@ var (
 // noticeChange is a notice that has begun, or that takes the place of another of its type, or the end of one.
 type noticeChange struct {
 	// was is empty for the first, and is for an end.
-	was gitops.ToldNotice
+	was gitops.SentNotice
 	is  gitops.FleetNotice
 }
 
 // noticeChanges compares the standing notices with those that were told.
-func noticeChanges(standing []gitops.FleetNotice, told []gitops.ToldNotice) []noticeChange {
+func noticeChanges(standing []gitops.FleetNotice, told []gitops.SentNotice) []noticeChange {
 	var out []noticeChange
 	for _, t := range told {
 		if !slices.ContainsFunc(standing, func(n gitops.FleetNotice) bool { return n.Replaces(t) }) {
@@ -53,20 +53,20 @@ func noticeChanges(standing []gitops.FleetNotice, told []gitops.ToldNotice) []no
 }
 
 // toldAfter returns what has been told with this change.
-func (c noticeChange) toldAfter(told []gitops.ToldNotice) []gitops.ToldNotice {
-	told = slices.DeleteFunc(slices.Clone(told), func(t gitops.ToldNotice) bool { return t == c.was })
+func (c noticeChange) toldAfter(told []gitops.SentNotice) []gitops.SentNotice {
+	told = slices.DeleteFunc(slices.Clone(told), func(t gitops.SentNotice) bool { return t == c.was })
 	if c.is.Type != "" {
-		told = append(told, gitops.ToldNotice{Type: c.is.Type, ID: c.is.ID, Cluster: c.is.Cluster})
+		told = append(told, gitops.SentNotice{Type: c.is.Type, ID: c.is.ID, Cluster: c.is.Cluster})
 	}
 	return told
 }
 
 // fleetNews returns what the webhook does not know about the waves of a source.
-func fleetNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []news {
-	var out []news
+func fleetNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []unsentMessage {
+	var out []unsentMessage
 	for _, c := range noticeChanges(gitops.FleetNotices(src.Name, status, now), status.Fleet.Posted) {
 		m := SourceMessage{Source: src.Name, Repository: src.Repository, Commit: status.Commit.ID, Notice: c.is.Type, State: noticeStates[c.is.Type]}
-		m.Message, m.Text = c.is.What, strings.TrimSpace(c.is.What+"\n"+c.is.Means)
+		m.Message, m.Text = c.is.What, strings.TrimSpace(c.is.What+"\n"+c.is.Impact)
 		if c.is.Do != "" {
 			m.Text += "\n→ " + string(c.is.Do)
 		}
@@ -76,7 +76,7 @@ func fleetNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time) 
 		if c.is.Type == "" {
 			m.Notice, m.State, m.Text = c.was.Type, "resolved", fmt.Sprintf("Source %s: %s", src.Name, strings.TrimSpace(m.Cluster+" "+noticeEnds[c.was.Type]))
 		}
-		out = append(out, news{m, func(s *gitops.SourceStatus) { s.Fleet.Posted = c.toldAfter(s.Fleet.Posted) }})
+		out = append(out, unsentMessage{m, func(s *gitops.SourceStatus) { s.Fleet.Posted = c.toldAfter(s.Fleet.Posted) }})
 	}
 	return out
 }

@@ -36,7 +36,7 @@ func (s *Sources) noteAdoption(ctx context.Context, src gitops.GitSource, status
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return err
 		}
-		c.AdoptFrom = rec.Tenure()
+		c.AdoptFrom = rec.OwnershipID()
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func findRecovered(ctx context.Context, store SourceStore, src gitops.GitSource,
 			c.State, c.Message = gitops.FollowApplied, ""
 		default:
 			if c.State, c.Message, c.Applied = gitops.FollowWaiting, "", ""; src.Waves != "" {
-				c.Turn = gitops.Turn{Since: now, From: rec.SpecDigest, Change: c.Digest, Pause: c.Turn.Pause}
+				c.Rollout = gitops.RolloutStatus{Since: now, From: rec.SpecDigest, Change: c.Digest, Pause: c.Rollout.Pause}
 				status.Fleet.Since = cmp.Or(status.Fleet.Since, now)
 			}
 		}

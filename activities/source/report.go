@@ -103,18 +103,18 @@ func (s *Sources) ReportSource(ctx context.Context, in ReportSourceInput) error 
 	return s.save(ctx, src, status, next)
 }
 
-// news is a message that the webhook does not know, and the note that it does.
-type news struct {
+// unsentMessage is a message that the webhook does not know, and the note that it does.
+type unsentMessage struct {
 	SourceMessage
 	reported func(*gitops.SourceStatus)
 }
 
 // unreported returns what the webhook of a source does not know yet.
-func unreported(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []news {
+func unreported(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []unsentMessage {
 	out := append(sourceNews(src, status, now), fleetNews(src, status, now)...)
 	for i, c := range status.Clusters {
 		if m, found, unknown := driftNews(src, c); unknown {
-			out = append(out, news{m, func(s *gitops.SourceStatus) { s.Clusters[i].Drift.Reported = found }})
+			out = append(out, unsentMessage{m, func(s *gitops.SourceStatus) { s.Clusters[i].Drift.Reported = found }})
 		}
 		text := string(c.State) + ": " + c.Message
 		// That a cluster waits for its turn is no news, and that it is being changed only if the run is blocked.
@@ -125,13 +125,13 @@ func unreported(src gitops.GitSource, status gitops.SourceStatus, now time.Time)
 			Source: src.Name, Repository: src.Repository, Commit: c.Commit, Cluster: c.Name, File: c.File, State: c.State, Message: c.Message,
 		}
 		m.Text = fmt.Sprintf("%s (%s) %s", c.File, src.Name, text)
-		out = append(out, news{m, func(s *gitops.SourceStatus) { s.Clusters[i].Reported = text }})
+		out = append(out, unsentMessage{m, func(s *gitops.SourceStatus) { s.Clusters[i].Reported = text }})
 	}
 	return out
 }
 
 // sourceNews returns what the webhook does not know about the source itself.
-func sourceNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []news {
+func sourceNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time) []unsentMessage {
 	m := SourceMessage{Source: src.Name, Repository: src.Repository, Commit: status.Head, State: gitops.FollowRefused, Message: status.Refused}
 	m.Text = fmt.Sprintf("Source %s cannot be synced: %s", src.Name, status.Refused)
 	problem := status.Refused
@@ -149,7 +149,7 @@ func sourceNews(src gitops.GitSource, status gitops.SourceStatus, now time.Time)
 	if problem == status.Reported {
 		return nil
 	}
-	return []news{{m, func(s *gitops.SourceStatus) { s.Reported = problem }}}
+	return []unsentMessage{{m, func(s *gitops.SourceStatus) { s.Reported = problem }}}
 }
 
 func (s *Sources) post(ctx context.Context, src gitops.GitSource, status *gitops.SourceStatus) error {

@@ -102,8 +102,8 @@ type ClusterRun struct {
 	Parent string
 	// Deletes says that it deletes the cluster.
 	Deletes bool
-	// Upkeep says that it leaves the spec and the versions of nodes as they are, as a repair does.
-	Upkeep bool
+	// IsMaintenance says that it leaves the spec and the versions of nodes as they are, as a repair does.
+	IsMaintenance bool
 	// Blocked says why it waits for an operator after a failure.
 	Blocked string
 	// Waits says that no node is in progress, and that none begins before a window, an approval or the end of a pause or a soak.

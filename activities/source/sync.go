@@ -53,9 +53,9 @@ type SourceChange struct {
 	ShrinkGroups []string `json:"shrinkGroups,omitempty"`
 	RemoveAddons []string `json:"removeAddons,omitempty"`
 	// Lose names the local volumes whose loss is approved.
-	Lose       cluster.Lose `json:"lose,omitempty"`
-	Repository string       `json:"repository"`
-	Commit     string       `json:"commit"`
+	Lose       cluster.LossConsent `json:"lose,omitempty"`
+	Repository string              `json:"repository"`
+	Commit     string              `json:"commit"`
 }
 
 // FollowCluster decides what comes next for a cluster of a source: it reads the cluster's record and its latest
@@ -87,7 +87,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	}
 	f := follower{Sources: s, src: src, fleet: status.Fleet, c: &out.Cluster, rec: rec, rev: rev}
 	f.behind = status.Refused != "" || status.Retry.Commit != "" && status.Retry.Commit != status.Head
-	if t := out.Cluster.Turn; status.Unreachable != "" && t.Member() && !t.Expedited { // its turn may come days after the commit
+	if t := out.Cluster.Rollout; status.Unreachable != "" && t.Member() && !t.Expedited { // its turn may come days after the commit
 		f.behind = true
 	}
 	if rec.Phase == cluster.PhaseReleased {
@@ -97,7 +97,7 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 	if err := cmp.Or(f.nameOwner(ctx), restoreLabels(ctx, &f)); err != nil {
 		return out, err
 	}
-	turn{&f}.findLostRun(run)
+	waveFollower{&f}.findLostRun(run)
 	if err := (haltPause{&f}).follow(ctx, run); err != nil {
 		return out, err
 	}
@@ -107,13 +107,13 @@ func (s *Sources) FollowCluster(ctx context.Context, in FollowClusterInput) (Fol
 
 // follow brings the cluster a step further. run is its latest operation.
 func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowClusterResult) (err error) {
-	c, t := f.c, &f.c.Turn
+	c, t := f.c, &f.c.Rollout
 	drifts := DriftDue(*c, f.Now())
 	switch {
 	case isUnderway(*c) || c.State == gitops.FollowApplied && c.RunID != "":
-		out.Apply, err = turn{f}.nextInTurn(ctx, run)
+		out.Apply, err = waveFollower{f}.nextInTurn(ctx, run)
 		drifts = drifts && c.State == gitops.FollowHeld
-	case (drifts || t.Ask) && f.exists() && !f.src.MayChange(f.rec, *c): // another has its name now, or has adopted it
+	case (drifts || t.CheckDue) && f.exists() && !f.src.MayChange(f.rec, *c): // another has its name now, or has adopted it
 		f.refuse()
 		drifts = false
 	}
@@ -121,11 +121,11 @@ func (f *follower) follow(ctx context.Context, run ClusterRun, out *FollowCluste
 		return err
 	}
 	t.Busy = t.Busy && (run.Running || t.Permit && !c.State.Settled())
-	if t.Ask && c.State == gitops.FollowApplied {
-		turn{f}.checkAfter(ctx, run)
+	if t.CheckDue && c.State == gitops.FollowApplied {
+		waveFollower{f}.checkAfter(ctx, run)
 	}
-	turn{f}.checkHeld(ctx, run)
-	if t.Ask = false; drifts {
+	waveFollower{f}.checkHeld(ctx, run)
+	if t.CheckDue = false; drifts {
 		return f.drift(ctx, run, out)
 	}
 	return nil
@@ -185,7 +185,7 @@ func (f *follower) released() {
 		f.c.UID, f.c.New = f.rec.Ref.UID, false
 	}
 	f.c.RunID, f.c.Applying, f.c.Applied, f.c.Removes, f.c.Drift = "", "", "", nil, gitops.FollowedDrift{}
-	f.c.Turn.Busy, f.c.Turn.Pause = false, ""
+	f.c.Rollout.Busy, f.c.Rollout.Pause = false, ""
 	f.set(gitops.FollowRefused, "the cluster is unmanaged, so Ichor no longer changes it; remove its spec from the source")
 }
 
@@ -294,7 +294,7 @@ func (f *follower) needsDeletion(why string) {
 // the fix, and stays until the file changes or an operator resumes this cluster.
 func (f *follower) overtaken(latest ClusterRun) bool {
 	c := f.c
-	other := latest.ID != "" && latest.ID != c.LastRun && !latest.Upkeep
+	other := latest.ID != "" && latest.ID != c.LastRun && !latest.IsMaintenance
 	return c.LastRun != "" && (other || f.rec.SpecDigest != c.Left)
 }
 

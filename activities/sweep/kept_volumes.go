@@ -26,7 +26,7 @@ func (s *Sweeps) ForgetGoneVolumes(ctx context.Context, _ ForgetGoneVolumesInput
 	all, err := s.Kept.KeptVolumes(ctx)
 	for name, kept := range all {
 		for _, k := range kept {
-			if err := (activities.Kept{Store: s.Store, Clouds: s.Clouds}).LookFor(ctx, name, k); err != nil {
+			if err := (activities.KeptVolumeFinder{Store: s.Store, Clouds: s.Clouds}).LookFor(ctx, name, k); err != nil {
 				activity.GetLogger(ctx).Warn("the kept volumes of a deleted cluster could not be listed", "cluster", name, "uid", k.UID, "error", err)
 			}
 		}

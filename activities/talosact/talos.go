@@ -22,7 +22,7 @@ type Talos struct {
 	Clouds   activities.Clouds
 	Timing   wire.Timing
 	// Completion may be nil.
-	Completion *activities.Completion
+	Completion *activities.ConfigCompletion
 }
 
 // WaitMachineAPI returns when the node's machine API answers with a certificate of the cluster.
@@ -37,7 +37,7 @@ func (a *Talos) WaitMachineAPI(ctx context.Context, in activities.WaitMachineAPI
 	}
 	const op = "wait for the machine API"
 	var since time.Time // when it began to wait for a config
-	err = attempt.Poll(ctx, op+" of "+in.Node.Name, a.Timing.Soon(), func(ctx context.Context) (bool, string, error) {
+	err = attempt.Poll(ctx, op+" of "+in.Node.Name, a.Timing.QuickPoll(), func(ctx context.Context) (bool, string, error) {
 		p, err := a.Machines.Probe(ctx, bundle, in.Node.Address)
 		if err != nil {
 			return false, "no answer on " + in.Node.Address + ":50000", err

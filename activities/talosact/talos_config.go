@@ -182,9 +182,9 @@ func (g *configChange) keepNewer(ctx context.Context, r *activities.Renderer, t 
 	var before cluster.Record
 	after, err := activities.SwapRecord(ctx, r.Store, time.Now, r.Rec.Ref, func(rec *cluster.Record) (bool, error) {
 		had := rec.Ahead
-		activities.SawAhead(rec, nodeOf(t, f).Components())
+		activities.AddObservedAhead(rec, nodeOf(t, f).Components())
 		before = *rec
-		activities.GoAhead(rec, gets, time.Now())
+		activities.AddPlannedAhead(rec, gets, time.Now())
 		return rec.Ahead != had, nil
 	})
 	if err == nil && after.Ahead != before.Ahead {

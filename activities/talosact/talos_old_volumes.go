@@ -20,8 +20,8 @@ type OldVolumesInput struct {
 	Ref   cluster.Ref           `json:"ref"`
 	Nodes []cluster.NodeAddress `json:"nodes"`
 	// Lose is the consent of the restore, and Command the one that repeats it.
-	Lose    cluster.Lose  `json:"lose,omitempty"`
-	Command remedy.Remedy `json:"command"`
+	Lose    cluster.LossConsent `json:"lose,omitempty"`
+	Command remedy.Remedy       `json:"command"`
 	// Restored says that Kubernetes serves again, and has to answer.
 	Restored bool `json:"restored,omitempty"`
 }
@@ -60,7 +60,7 @@ func (a *Talos) CheckOldVolumes(ctx context.Context, in OldVolumesInput) error {
 		return ctx.Err()
 	}
 	return fault.New(fault.NotYet, "check the old control planes for local volumes", "%s; to delete them without that check: %s",
-		unread, remedy.Losing(in.Command, in.Lose.With(cluster.Lose{cluster.UnknownVolumes})...))
+		unread, remedy.Losing(in.Command, in.Lose.With(cluster.LossConsent{cluster.UnknownVolumes})...))
 }
 
 // refusal names the volumes that the consent lacks, with one command for all of them. It is nil if there are none.

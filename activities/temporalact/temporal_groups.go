@@ -40,13 +40,13 @@ type ReplaceInput struct {
 	Machine string `json:"machine"`
 	// Pausable says that a pause of the cluster's change holds up the deletion. WaitReplaced then ends with the reason fault.Paused.
 	Pausable bool `json:"pausable,omitempty"`
-	// Out means that a control plane has been removed from etcd, so that its machine can be deleted
+	// OutOfEtcd means that a control plane has been removed from etcd, so that its machine can be deleted
 	// at once.
-	Out bool `json:"out,omitempty"`
+	OutOfEtcd bool `json:"out,omitempty"`
 	// Lost means that the record has the machine and the group may not, since its workflow was
 	// started again without it. A new machine is added in any case.
 	Lost bool `json:"lost,omitempty"`
-	// Keep means that the machine of a control plane that is Out is kept until a request without
+	// Keep means that the machine of a control plane that is OutOfEtcd is kept until a request without
 	// Keep. It does not count for the group's size.
 	Keep bool `json:"keep,omitempty"`
 	// Replaced means that a control plane has its replacement, which a group that has restarted does not know. None is added.
@@ -60,15 +60,15 @@ type ReplaceInput struct {
 	// Named means that a person has named the node.
 	Named bool `json:"named,omitempty"`
 	// Lose names the local volumes that may be lost.
-	Lose cluster.Lose `json:"lose,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
 	// InPlace means that a worker node is drained and gives its machine back first, and that its replacement takes that one.
 	InPlace bool `json:"inPlace,omitempty"`
 	// By is the name of the new machine, for a wait that must fail if the group loses that one, too.
 	By string `json:"by,omitempty"`
 	// RequestID identifies the request; a repeated one counts once.
 	RequestID string `json:"requestID"`
-	// Alone says that the replacement of a control plane shares no etcd with another, so that it is replaced in turn if its machine is gone.
-	Alone bool `json:"alone,omitempty"`
+	// SharesNoEtcd says that the replacement of a control plane shares no etcd with another, so that it is replaced in turn if its machine is gone.
+	SharesNoEtcd bool `json:"alone,omitempty"`
 }
 
 // ReplaceResult names the new machine.
@@ -90,8 +90,8 @@ type ReplaceProgress struct {
 	Unreplaced bool `json:"unreplaced,omitempty"`
 	// Failed is the reason why the new machine failed; the member is kept then.
 	Failed string `json:"failed,omitempty"`
-	// Spared means that the member is kept for its local volumes, which Failed names.
-	Spared bool `json:"spared,omitempty"`
+	// KeptForVolumes means that the member is kept for its local volumes, which Failed names.
+	KeptForVolumes bool `json:"spared,omitempty"`
 	// Draining means that the member is being drained or deleted.
 	Draining bool `json:"draining,omitempty"`
 	// Note describes what the replacement waits for.
@@ -112,8 +112,8 @@ type JoinInput struct {
 type LeaveInput struct {
 	Ref     cluster.Ref `json:"ref"`
 	Machine string      `json:"machine"` // machine id
-	// Out means that etcd has no such member.
-	Out bool `json:"out"`
+	// OutOfEtcd means that etcd has no such member.
+	OutOfEtcd bool `json:"out"`
 }
 
 // GroupReplacements asks node groups for other members.
@@ -136,7 +136,7 @@ type GroupReplacements interface {
 // and for a worker node with local volumes.
 func (g *Groups) ReplaceMember(ctx context.Context, in ReplaceInput) (ReplaceResult, error) {
 	defer attempt.Heartbeat(ctx, "asking for a replacement of "+in.Machine)()
-	if !in.Out { // a control plane was checked before it left etcd
+	if !in.OutOfEtcd { // a control plane was checked before it left etcd
 		if err := g.Resets.Refuse(ctx, in.Ref, in.Machine); err != nil {
 			return ReplaceResult{}, err
 		}
@@ -190,7 +190,7 @@ func (g *Groups) WaitReplaced(ctx context.Context, in ReplaceInput) error {
 			}
 			paused = paused || now
 		}
-		if err == nil && p.Spared {
+		if err == nil && p.KeptForVolumes {
 			err = &fault.Error{Kind: fault.Unsafe, Reason: fault.LocalVolumes, Message: p.Failed}
 		}
 		if err == nil && p.Failed != "" {

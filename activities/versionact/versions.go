@@ -77,8 +77,8 @@ type ResolveUpgradeResult struct {
 	InPlace []string `json:"inPlace,omitempty"`
 	// Trials has the groups and nodes whose patches can cut nodes off, with their cluster.GroupConfig.Trial.
 	Trials map[string]string `json:"trials,omitempty"`
-	// Back says how the change takes back an earlier one.
-	Back upgradeplan.WayBack `json:"back,omitempty"`
+	// Fix says how the change takes back an earlier one.
+	Fix upgradeplan.FixKind `json:"back,omitempty"`
 	// Upgrading says that the record has a stage of Talos or Kubernetes that has not finished.
 	Upgrading bool `json:"upgrading,omitempty"`
 	// Merged says that the strategy of the input is complete after all. Only histories of 0.8.0 have it.
@@ -143,7 +143,7 @@ func (v *Versions) ResolveUpgrade(ctx context.Context, in ResolveUpgradeInput) (
 		ConfigChanged: patchesMachines || !sameConfig(rec.Spec, spec), Former: FormerMachines(rec, spec, machines),
 		Replaces: len(plan.ReplacedGroups(rec.Spec, spec)) > 0, Renewed: patches.renewed, PatchesMachines: patchesMachines,
 		Upgrading: activities.IsUpgrading(rec),
-		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Back: activities.WayBack(rec, spec), Trials: patches.trials,
+		Account:   account, Capabilities: p.Capabilities(), Timing: v.Timing, Fix: activities.FixKindOf(rec, spec), Trials: patches.trials,
 		InPlace: inPlace,
 	}
 	if out.Pinned, err = v.pin(ctx, rec, spec, p); err != nil {

@@ -112,7 +112,7 @@ func (v *Versions) refuseShared(ctx context.Context, rec cluster.Record, c wire.
 	if c.Spec == nil || !want.HasIsolation() && len(plan.ChangedSecrets(rec.Spec.Secrets, want.Secrets)) == 0 {
 		return nil
 	}
-	return activities.Sharing{Store: v.Store, Secrets: v.Secrets, Clouds: v.Clouds}.Refuse(ctx, rec.Ref.Name, want)
+	return activities.CredentialSharing{Store: v.Store, Secrets: v.Secrets, Clouds: v.Clouds}.Refuse(ctx, rec.Ref.Name, want)
 }
 
 // sameConfig reports whether the configs of two specs differ only in versions.

@@ -43,7 +43,7 @@ func crowded(want cluster.ControlPlane, planes []cloud.Machine) (ids []string) {
 	for i, m := range planes {
 		zones[i] = m.Zone
 	}
-	for _, i := range plan.Crowded(want, zones) {
+	for _, i := range plan.ExcessInZones(want, zones) {
 		ids = append(ids, planes[i].Ref.ID)
 	}
 	return ids

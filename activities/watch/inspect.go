@@ -183,7 +183,7 @@ func (m Models) least(o *Observed, member string, n cluster.KubeNode) *Observed 
 	if o == nil {
 		o = &Observed{Capacity: n.Capacity, Allocatable: n.Allocatable}
 	}
-	return &Observed{Capacity: leastOf(o.Capacity, n.Capacity), Allocatable: leastOf(o.Allocatable, n.Allocatable), Basis: m.Basis}
+	return &Observed{Capacity: leastOf(o.Capacity, n.Capacity), Allocatable: leastOf(o.Allocatable, n.Allocatable), SizeDigest: m.SizeDigest}
 }
 
 func leastOf(a, b cluster.NodeResources) cluster.NodeResources {

@@ -12,7 +12,7 @@ func (w *Watch) seeLockOut(ctx context.Context, in WatchNodesInput, apiSilent bo
 	if !in.Etcd || !apiSilent && !in.Known.LockedOut && !in.isEtcdsTurn(ctx) {
 		return in.Known.LockedOut
 	}
-	lockedOut, err := activities.SeeLockOut(ctx, w.Kube.Store, w.Kube.Machines, w.Clouds, in.Cluster)
+	lockedOut, err := activities.PollLockOut(ctx, w.Kube.Store, w.Kube.Machines, w.Clouds, in.Cluster)
 	if err != nil {
 		return in.Known.LockedOut
 	}

@@ -24,7 +24,7 @@ type Watch struct {
 	Kube   *activities.KubeClients
 	Timing wire.Timing
 	// Completion may be nil.
-	Completion *activities.Completion
+	Completion *activities.ConfigCompletion
 	// States, Replacements and Runs are for FindUnreadyNodes.
 	States       activities.GroupStates
 	Replacements temporalact.GroupReplacements
@@ -61,9 +61,9 @@ type WatchGroupInput struct {
 
 // Models says which nodes of a group are like its next one. The zero value means all.
 type Models struct {
-	// Basis is that of the group's template, and Flavor the group's own.
-	Basis  string `json:"basis,omitempty"`
-	Flavor string `json:"flavor,omitempty"`
+	// SizeDigest is that of the group's template, and Flavor the group's own.
+	SizeDigest string `json:"basis,omitempty"`
+	Flavor     string `json:"flavor,omitempty"`
 	// Except are the ids of members that were made of something else.
 	Except []string `json:"except,omitempty"`
 }
@@ -88,8 +88,8 @@ type WatchGroupResult struct {
 type Observed struct {
 	Capacity    cluster.NodeResources `json:"capacity"`
 	Allocatable cluster.NodeResources `json:"allocatable"`
-	// Basis is that of the Models.
-	Basis string `json:"basis,omitempty"`
+	// SizeDigest is that of the Models.
+	SizeDigest string `json:"basis,omitempty"`
 }
 
 // WatchGroup polls the cloud and, when machines run, the Kubernetes API, and returns when a known
@@ -106,7 +106,7 @@ func (w *Watch) WatchGroup(ctx context.Context, in WatchGroupInput) (WatchGroupR
 	}
 	g.out.Members = slices.Clone(in.Known)
 	outage := w.seeOutage(ctx, in)
-	err = attempt.Poll(ctx, "watch group "+in.Owner.Group, w.Timing.Soon(), g.check)
+	err = attempt.Poll(ctx, "watch group "+in.Owner.Group, w.Timing.QuickPoll(), g.check)
 	if fault.Is(err, fault.NotYet) {
 		err = nil
 	}

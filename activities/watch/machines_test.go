@@ -390,7 +390,7 @@ func TestAnotherAccountProvesNothing(t *testing.T) {
 }
 
 func TestOnlyModelsAreObserved(t *testing.T) {
-	models := Models{Basis: "b", Flavor: "own", Except: []string{"former"}}
+	models := Models{SizeDigest: "b", Flavor: "own", Except: []string{"former"}}
 	var got *Observed
 	for _, n := range []struct {
 		member, flavor string
@@ -400,7 +400,7 @@ func TestOnlyModelsAreObserved(t *testing.T) {
 		seen.Labels = map[string]string{cloudact.FlavorLabel: n.flavor}
 		got = models.least(got, n.member, seen)
 	}
-	if got.Capacity.MemoryBytes != 300 || got.Basis != "b" {
+	if got.Capacity.MemoryBytes != 300 || got.SizeDigest != "b" {
 		t.Errorf("observed %+v", got)
 	}
 }

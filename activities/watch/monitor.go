@@ -67,7 +67,7 @@ type Change struct {
 	// Cloud says that a comparison has found a difference or has failed. Otherwise a read of the nodes has.
 	Cloud bool `json:"cloud,omitempty"`
 	// Nodes is that read, unless it has failed or was about spot machines.
-	Nodes *Sighting `json:"nodes,omitempty"`
+	Nodes *MonitorReport `json:"nodes,omitempty"`
 }
 
 // AwaitChange stays pending without a worker, until MonitorGroups completes it. Its input in the history is the group's request.

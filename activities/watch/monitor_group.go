@@ -151,7 +151,7 @@ func (f *follower) nodesAgree(ctx context.Context, change *Change) bool {
 		return false
 	}
 	if !seen.same(in.Known) {
-		change.Nodes = &Sighting{Seen: seen, At: time.Now(), Number: in.read}
+		change.Nodes = &MonitorReport{Seen: seen, At: time.Now(), Number: in.read}
 		return false
 	}
 	if f.Observe != nil { // alerts take these attempts for a sign of life

@@ -185,7 +185,7 @@ func TestLostMonitorIsNoLaterThanALostAttempt(t *testing.T) {
 }
 
 // The monitor's read counts only if it is recent and the group's own agrees with it.
-func TestSightingIsOnlyTheFirstRead(t *testing.T) {
+func TestMonitorReportIsOnlyTheFirstRead(t *testing.T) {
 	down := NodesSeen{Down: []string{"a"}}
 	for name, tc := range map[string]struct {
 		first      NodesSeen
@@ -203,7 +203,7 @@ func TestSightingIsOnlyTheFirstRead(t *testing.T) {
 			var reads atomic.Int32
 			g, w := newRestingGroup(time.Minute, func(context.Context) bool { reads.Add(1); return tc.ready })
 			in := g.in.Nodes
-			in.First = &Sighting{Seen: tc.first, At: time.Now().Add(-tc.age), Number: 2}
+			in.First = &MonitorReport{Seen: tc.first, At: time.Now().Add(-tc.age), Number: 2}
 			got, err := watchNodes(t, w, in)
 			if (got.Down == nil) != tc.ready || (err != nil) != tc.ready || time.Since(g.started) != tc.takes || reads.Load() != tc.reads {
 				t.Errorf("%s: %+v, %v after %s and %d reads", name, got, err, time.Since(g.started), reads.Load())

@@ -31,13 +31,13 @@ type WatchNodesInput struct {
 	// Etcd says that they are control planes, whose etcd and its backups are read now and then, too.
 	Etcd bool `json:"etcd,omitempty"`
 	// First is the read for which the monitor has woken the group. It stands for the first of the two reads that a change needs.
-	First *Sighting `json:"first,omitempty"`
+	First *MonitorReport `json:"first,omitempty"`
 	// read is the number of a read by the monitor, which stands for that of the attempt.
 	read int32
 }
 
-// Sighting is a read of the monitor that differs from what the group knows. Its Number says whether it has included etcd.
-type Sighting struct {
+// MonitorReport is a read of the monitor that differs from what the group knows. Its Number says whether it has included etcd.
+type MonitorReport struct {
 	Seen   NodesSeen `json:"seen"`
 	At     time.Time `json:"at"`
 	Number int32     `json:"number"`

@@ -10,5 +10,5 @@ type NoticeMessage struct {
 	// ID is that of the notice: the run that sends the messages and the notice's number in it. The message about the end has
 	// the same one.
 	ID string `json:"id"`
-	plan.StandingNotice
+	plan.TrackedNotice
 }

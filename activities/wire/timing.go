@@ -75,9 +75,9 @@ func DefaultTiming() Timing {
 	}
 }
 
-// Soon is the time between two checks of a server that is about to answer. These checks are no calls
+// QuickPoll is the time between two checks of a server that is about to answer. These checks are no calls
 // of the cloud's API.
-func (t Timing) Soon() time.Duration { return t.Poll / 4 }
+func (t Timing) QuickPoll() time.Duration { return t.Poll / 4 }
 
 // Settle is how long a node is observed after a call whose answer was lost. A reboot begins within a
 // second of the call, so a node that still runs ten checks later has not received it.

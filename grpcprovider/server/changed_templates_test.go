@@ -30,7 +30,7 @@ func TestARenewedEmptyGroupIsMissingOnce(t *testing.T) {
 		return func(g *provider.Group) { g.Facts.Template.Taints = []cluster.Taint{{Key: key, Effect: "NoSchedule"}} }
 	}
 	template, instances := source.groups[1].Facts.Template, source.groups[1].Instances
-	template.Basis = "first"
+	template.SizeDigest = "first"
 	fill := func(g *provider.Group) { g.Instances = instances }
 	empty := func(g *provider.Group) { g.Instances = nil }
 	if _, err := f.call(t, "Refresh", nil); err != nil { // the first loop is another test's
@@ -52,16 +52,16 @@ func TestARenewedEmptyGroupIsMissingOnce(t *testing.T) {
 		{"the template is learned anew", func(g *provider.Group) { g.Facts.Template = nil }, true},
 		{"and is another one", func(g *provider.Group) { g.Facts.Template = template }, false},
 		{"the loop after", func(*provider.Group) {}, true},
-		{"another disk", func(g *provider.Group) { g.Facts.Template.Basis = "second" }, false},
-		{"a resource", func(g *provider.Group) { g.Facts.Template.Further = []cluster.Amount{{Name: "a.b/c", Value: 1}} }, false},
-		{"without it", func(g *provider.Group) { g.Facts.Template.Further = nil }, false},
+		{"another disk", func(g *provider.Group) { g.Facts.Template.SizeDigest = "second" }, false},
+		{"a resource", func(g *provider.Group) { g.Facts.Template.ExtraResources = []cluster.Amount{{Name: "a.b/c", Value: 1}} }, false},
+		{"without it", func(g *provider.Group) { g.Facts.Template.ExtraResources = nil }, false},
 		{"without labels", func(g *provider.Group) { g.Facts.Template.Labels = nil }, false},
 		{"a node like the template", fill, true},
 		{"it has gone", empty, true},
 		{"alternatives", func(g *provider.Group) { g.Facts.Template.Mixed = true }, false},
 		{"a node that may be of one", fill, true},
 		{"it has gone", empty, false},
-		{"an older worker's", func(g *provider.Group) { g.Facts.Template.Basis = "" }, false},
+		{"an older worker's", func(g *provider.Group) { g.Facts.Template.SizeDigest = "" }, false},
 		{"with another disk", func(g *provider.Group) { g.Facts.Template.Allocatable.StorageBytes++ }, false},
 	} {
 		change(step.edit)
@@ -117,12 +117,13 @@ func TestTemplateHasTheSizeOfRealNodes(t *testing.T) {
 	source := newFake()
 	f := serve(t, source, nil)
 	empty, other := source.groups[1], *source.groups[1]
-	empty.Facts.Template.Basis = "same"
-	empty.Facts.Template.Further = []cluster.Amount{{Name: "hugepages-2Mi", Value: 1 << 30}}
+	empty.Facts.Template.SizeDigest = "same"
+	empty.Facts.Template.ExtraResources = []cluster.Amount{{Name: "hugepages-2Mi", Value: 1 << 30}}
 	real := cluster.NodeResources{StorageBytes: 12345}
 	for _, basis := range []string{"other", "same"} {
 		sibling := other
-		sibling.ID, sibling.Facts.Template = "demo/sibling", &cluster.NodeTemplate{Basis: basis, Real: &cluster.NodeSize{Capacity: real, Allocatable: real}}
+		sibling.ID = "demo/sibling"
+		sibling.Facts.Template = &cluster.NodeTemplate{SizeDigest: basis, Real: &cluster.NodeSize{Capacity: real, Allocatable: real}}
 		source.groups = []*provider.Group{empty, &sibling}
 		_, refreshErr := f.call(t, "Refresh", nil)
 		out, err := f.call(t, "NodeGroupTemplateNodeInfo", msg{}.text(1, empty.ID))

@@ -30,7 +30,7 @@ func (s *realSizes) learn(groups []*provider.Group) {
 	all := map[string]*cluster.NodeSize{}
 	for _, g := range groups {
 		if t := g.Facts.Template; t != nil {
-			all[t.Basis] = all[t.Basis].Least(t.Real)
+			all[t.SizeDigest] = all[t.SizeDigest].Least(t.Real)
 		}
 	}
 	s.byBasis.Store(&all)
@@ -38,8 +38,8 @@ func (s *realSizes) learn(groups []*provider.Group) {
 
 // of returns the size of the next node of a group; zero if no group has had such a node.
 func (s *realSizes) of(g *provider.Group) cluster.NodeSize {
-	if all, t := s.byBasis.Load(), g.Facts.Template; all != nil && t != nil && (*all)[t.Basis] != nil {
-		return *(*all)[t.Basis]
+	if all, t := s.byBasis.Load(), g.Facts.Template; all != nil && t != nil && (*all)[t.SizeDigest] != nil {
+		return *(*all)[t.SizeDigest]
 	}
 	return cluster.NodeSize{}
 }
@@ -52,8 +52,8 @@ func templateNode(g *provider.Group, real cluster.NodeSize) *corev1.Node {
 	node := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels(g.Facts)},
 		Status: corev1.NodeStatus{
-			Capacity:    resources(t.Capacity, real.Capacity, t.Further),
-			Allocatable: resources(t.Allocatable, real.Allocatable, t.Further),
+			Capacity:    resources(t.Capacity, real.Capacity, t.ExtraResources),
+			Allocatable: resources(t.Allocatable, real.Allocatable, t.ExtraResources),
 			Conditions: []corev1.NodeCondition{{
 				Type: corev1.NodeReady, Status: corev1.ConditionTrue, Reason: "Template",
 			}},

@@ -18,8 +18,8 @@ func TestSameMemberSeesEveryField(t *testing.T) {
 	// The autoscaler is not shown these fields.
 	unseen := map[string]bool{
 		"For": true, "ReplaceFailed": true, "Origin": true, "Replaces": true, "Lease": true, "Group": true, "Role": true,
-		"Since": true, "CloudState": true, "NotReady": true, "Address": true, "Private": true, "MadeOf": true, "Lost": true,
-		"Spared": true, "Adopted": true, "Survivor": true, "BootNote": true, "Silent": true, "Overdue": true, "NoRestart": true, "Deadline": true,
+		"Since": true, "CloudState": true, "NotReady": true, "Address": true, "Private": true, "CreatedWith": true, "Lost": true,
+		"KeptForVolumes": true, "Adopted": true, "Survivor": true, "BootNote": true, "Silent": true, "Overdue": true, "NoRestart": true, "Deadline": true,
 		"Retakes": true, "InsteadOf": true, "Checking": true, "Holds": true,
 	}
 	var try func(v reflect.Value, of api.GroupMember, changed func() api.GroupMember)

@@ -14,7 +14,7 @@ import (
 
 // Without a worker the provider predicts the effects of the signals in a history. It must refuse what the group will.
 func TestRefusedSignalsHaveNoEffect(t *testing.T) {
-	newer, err := json.Marshal(api.Own{Message: json.RawMessage(`{"delta":1,"newer":true}`)})
+	newer, err := json.Marshal(api.OwnMessage{Message: json.RawMessage(`{"delta":1,"newer":true}`)})
 	if err != nil {
 		t.Fatal(err)
 	}

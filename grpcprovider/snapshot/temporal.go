@@ -254,7 +254,7 @@ func requestOf(name string, payload converter.RawValue) (req api.ScaleRequest, p
 const signalTimeout = time.Second
 
 func (t *temporal) signal(ctx context.Context, id, name, requestID string, arg any) error {
-	payloads, err := t.converter.ToPayloads(api.Own{Message: arg})
+	payloads, err := t.converter.ToPayloads(api.OwnMessage{Message: arg})
 	if err != nil {
 		return fault.Wrap(fault.Internal, "encode signal "+name, err)
 	}

@@ -39,7 +39,7 @@ func (o StartOptions) configure(ctx context.Context, c Temporal, id string, run 
 		return nil
 	}
 	// Without the run id: the group may have continued as new.
-	err = c.SignalWorkflow(ctx, id, "", api.SignalConfigure, api.Own{Message: api.ConfigureRequest{RequestID: uuid.NewString(), Input: want}})
+	err = c.SignalWorkflow(ctx, id, "", api.SignalConfigure, api.OwnMessage{Message: api.ConfigureRequest{RequestID: uuid.NewString(), Input: want}})
 	var ended *serviceerror.NotFound
 	switch {
 	case errors.As(err, &ended):

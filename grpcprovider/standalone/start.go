@@ -133,7 +133,7 @@ func (o StartOptions) start(ctx context.Context, c Temporal, id string, in api.G
 		),
 		StaticSummary: fmt.Sprintf("%d to %d machines %s for %s", in.Min, in.Max, in.Flavor, in.Cluster.Name),
 		StaticDetails: "A node group of a cluster that Ichor did not create; ichor-grpcprovider has its file.",
-	}, api.TypeScaleNodeGroup, api.Own{Message: in})
+	}, api.TypeScaleNodeGroup, api.OwnMessage{Message: in})
 	var started *serviceerror.WorkflowExecutionAlreadyStarted
 	switch {
 	case err == nil:

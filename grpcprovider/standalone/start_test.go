@@ -61,7 +61,7 @@ func (s *server) ExecuteWorkflow(_ context.Context, o client.StartWorkflowOption
 	if s.err != nil {
 		return nil, s.err
 	}
-	own, _ := args[0].(api.Own)
+	own, _ := args[0].(api.OwnMessage)
 	in, ok := own.Message.(api.GroupInput)
 	if kind != api.TypeScaleNodeGroup || !ok || len(args) != 1 {
 		s.t.Fatalf("started %v with %v", kind, args)
@@ -119,7 +119,7 @@ func (e *events) Next() (*historypb.HistoryEvent, error) {
 }
 
 func (s *server) SignalWorkflow(_ context.Context, id, runID, name string, arg any) error {
-	own, _ := arg.(api.Own)
+	own, _ := arg.(api.OwnMessage)
 	req, ok := own.Message.(api.ConfigureRequest)
 	if runID != "" || name != api.SignalConfigure || !ok || req.RequestID == "" {
 		s.t.Fatalf("signal %s with %v to run %q", name, arg, runID)

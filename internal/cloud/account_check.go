@@ -18,8 +18,8 @@ type AccountChecker interface {
 	CheckAccount(ctx context.Context, n Needs) ([]AccountProblem, error)
 }
 
-// Clocked is implemented by clouds whose answers contain the time.
-type Clocked interface {
+// ClockReporter is implemented by clouds whose answers contain the time.
+type ClockReporter interface {
 	// Ahead returns by how much the local clock is ahead of the cloud's. It is negative if the
 	// local clock is behind, and 0 if the difference does not matter.
 	Ahead() time.Duration

@@ -2,8 +2,8 @@ package cloud
 
 import "context"
 
-// Surveyor is implemented by clouds whose regions, zones and networks differ between accounts, so that the catalog cannot list them.
-type Surveyor interface {
+// OfferLister is implemented by clouds whose regions, zones and networks differ between accounts, so that the catalog cannot list them.
+type OfferLister interface {
 	// Survey only reads. If the account has several regions and none is selected, it returns only their names.
 	Survey(ctx context.Context) (Offer, error)
 }

@@ -45,8 +45,8 @@ type Drainer func(ctx context.Context, m Machine) (waits string)
 
 // Reconciled has the deleted machines that may still have the secrets of their cluster.
 type Reconciled struct {
-	// Releasing are about to be free. Unreturned count as gone: they were silent for too long.
-	Releasing, Unreturned []Machine
+	// Releasing are about to be free. NotReset count as gone: they were silent for too long.
+	Releasing, NotReset []Machine
 	// Reset are those of them that this call has asked to reset.
 	Reset []Machine
 }

@@ -30,7 +30,7 @@ func (u *changeFlags) applyCluster(
 ) error {
 	var err error
 	in := api.ApplyInput{Strategy: change.Strategy, From: change.From, Removals: api.Removals{Shrink: change.Shrink, Prune: change.Prune}, Restore: u.reapply}
-	in.Merging, in.Lose = change.Merging, change.Lose
+	in.StrategyMerge, in.Lose = change.StrategyMerge, change.Lose
 	phase := cluster.PhaseCreating
 	if rec.Phase == cluster.PhaseReady {
 		phase = cluster.PhaseUpgrading

@@ -82,9 +82,9 @@ func TestKeptVolumesKeepTheCredentialsOfTheirCloud(t *testing.T) {
 	}
 	defer func() { _ = st.Close() }()
 	rec := cluster.Record{Ref: cluster.Ref{Name: "shop", UID: "0123456789ab"}, Phase: cluster.PhaseDeleted}
-	rec.Spec.Cloud, rec.Made.Volumes = cluster.Cloud{Provider: "cloudscale", Credentials: "env:TOKEN"}, []cluster.MadeVolume{{Handle: "new"}}
+	rec.Spec.Cloud, rec.ControllerObjects.Volumes = cluster.Cloud{Provider: "cloudscale", Credentials: "env:TOKEN"}, []cluster.VolumeObject{{Handle: "new"}}
 	rec.Former.Volumes = []cluster.KeptVolumes{
-		{UID: "ba9876543210", Cloud: cluster.Cloud{Provider: "aws", Credentials: "chain:"}, Volumes: []cluster.MadeVolume{{Handle: "old"}}},
+		{UID: "ba9876543210", Cloud: cluster.Cloud{Provider: "aws", Credentials: "chain:"}, Volumes: []cluster.VolumeObject{{Handle: "old"}}},
 	}
 	if _, err := st.PutRecord(t.Context(), rec, 0); err != nil {
 		t.Fatal(err)

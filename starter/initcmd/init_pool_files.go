@@ -27,13 +27,13 @@ func refuseExisting(file string) error {
 // addUnfit adds what would keep a group from taking each machine.
 func (p *poolSetup) addUnfit(l cli.Loaded, out *initResult) {
 	t := l.Cluster.Normalise().Spec.Talos
-	taker := poolplan.Taker{
+	requester := poolplan.Requester{
 		Cluster: p.name, Subnet: p.network,
 		Pinned: cluster.Pinned{Contract: t.Contract, TalosVersion: t.Version, ImageURL: "the metal ISO of Talos " + t.Version},
 	}
 	out.PoolFile = initPoolFile
 	for _, m := range p.machines {
-		if why := (poolplan.Candidate{Entry: m.Entry, Hardware: m.Hardware, Address: m.Address}).Unfit(taker, time.Now()); why != "" {
+		if why := (poolplan.Candidate{Entry: m.Entry, Hardware: m.Hardware, Address: m.Address}).Unfit(requester, time.Now()); why != "" {
 			out.Warnings = append(out.Warnings, plan.Refusal{Field: cluster.PoolField, Reason: m.Entry.Name + ": " + why})
 			out.Refused = !out.Exists
 		}

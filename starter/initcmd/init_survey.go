@@ -20,7 +20,7 @@ import (
 // surveyFlags are the flags for what a survey may leave open.
 var surveyFlags = []string{"public-network", "nameservers", "endpoint"}
 
-// needsSurvey reports whether only the account knows its regions, zones and networks (cloud.Surveyor).
+// needsSurvey reports whether only the account knows its regions, zones and networks (cloud.OfferLister).
 func (s *setup) needsSurvey() bool { return s.cloud.Has(catalog.FieldPublicNetwork) }
 
 // surveySetup has the questions of such a cloud.

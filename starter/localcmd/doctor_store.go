@@ -16,7 +16,7 @@ func (e *doctor) storeHealth(ctx context.Context, st *store.Store) {
 	case err != nil:
 		e.problem("writes to the store", err.Error(), "if its disk or bucket is full, free some space; nothing can be changed or backed up until then")
 	}
-	damaged, err := st.Upkeep().Check(ctx)
+	damaged, err := st.Maintenance().Check(ctx)
 	for _, d := range damaged {
 		detail := d.Key + " is damaged"
 		if d.Missing {

@@ -37,7 +37,7 @@ JSON: a list of key, and done or failed.`,
 		defer func() { _ = st.Close() }() // nothing is buffered
 		find := &backupfind.Finder{Installation: runs.Opened{Options: store.Options{URL: a.Config.Store, Key: a.Config.StoreKey}}}
 		defer find.Close()
-		found, err := st.Upkeep().Repair(cmd.Context(), func(ctx context.Context, where string) (*store.Store, error) {
+		found, err := st.Maintenance().Repair(cmd.Context(), func(ctx context.Context, where string) (*store.Store, error) {
 			return find.StoreAt(ctx, st, cmp.Or(*from, where))
 		})
 		if err != nil && len(found) == 0 {

@@ -23,7 +23,7 @@ func (u *upCommand) restore(ctx context.Context, previous, c *local.Config) erro
 	if err != nil {
 		return err
 	}
-	if done.Made {
+	if done.Created {
 		fmt.Fprintf(a.Err, "Restored the store from %s.\n", store.Location(store.Options{URL: u.from}))
 		if done.Former != "" {
 			fmt.Fprintf(a.Err, "The previous store is now in %s.\n", done.Former)

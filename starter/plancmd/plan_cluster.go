@@ -27,7 +27,7 @@ import (
 func PlanCluster(ctx context.Context, a *cli.App, t client.Client, in api.UpgradeInput) (api.UpgradeResult, error) {
 	var r api.UpgradeResult
 	in.PlanOnly = true
-	if err := cmp.Or(a.Queue.RefuseMistaken(ctx, t, in.Cluster), a.Queue.RequireUpdatedWorkers(ctx, t)); err != nil {
+	if err := cmp.Or(a.Queue.RefuseWrongQueue(ctx, t, in.Cluster), a.Queue.RequireUpdatedWorkers(ctx, t)); err != nil {
 		return r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.PlanTimeout)

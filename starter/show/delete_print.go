@@ -12,9 +12,9 @@ import (
 	"github.com/ichor-project/ichor/workflows/api"
 )
 
-// PrintMade says what a deletion does to the load balancers and volumes in a record.
-func PrintMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
-	made, deleted := rec.Made, rec.Phase == cluster.PhaseDeleted
+// PrintControllerObjects says what a deletion does to the load balancers and volumes in a record.
+func PrintControllerObjects(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
+	made, deleted := rec.ControllerObjects, rec.Phase == cluster.PhaseDeleted
 	if made.ListedAt.IsZero() || deleted && (!volumes || len(made.Volumes) == 0) {
 		return
 	}
@@ -32,7 +32,7 @@ func PrintMade(w io.Writer, rec cluster.Record, volumes bool, now time.Time) {
 }
 
 // PrintVolumes says which volumes a deletion keeps. Without deletes that is all.
-func PrintVolumes(w io.Writer, all []cluster.MadeVolume, deletes bool) {
+func PrintVolumes(w io.Writer, all []cluster.VolumeObject, deletes bool) {
 	for _, v := range all {
 		switch {
 		case v.Stays() != "":
@@ -66,13 +66,13 @@ func PrintKept(w io.Writer, r api.DeleteResult, now time.Time) {
 	}
 	if r.OmittedObjects > 0 {
 		fmt.Fprintf(w, "The list is limited to %d objects. The load balancers and volumes of %d more may stay in the cloud.\n",
-			cluster.MaxMade, r.OmittedObjects)
+			cluster.MaxControllerObjects, r.OmittedObjects)
 	}
 	PrintStaying(w, r.Kept)
 }
 
 // PrintStaying lists resources that deletions have left, each with the reason.
-func PrintStaying(w io.Writer, all []cluster.MadeResource) {
+func PrintStaying(w io.Writer, all []cluster.ControllerResource) {
 	if len(all) > 0 {
 		fmt.Fprintln(w, "These stay in the cloud:")
 	}

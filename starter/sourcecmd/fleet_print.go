@@ -64,7 +64,7 @@ func printWaves(out io.Writer, v sourceview.FleetView) error {
 				len(members))
 		}
 		if w.SoakLeft > 0 {
-			left = sourceview.Roughly(w.SoakLeft)
+			left = sourceview.RoundedDuration(w.SoakLeft)
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%d\t%s\n", w.Name, state, w.Size, done, w.MaxParallel, left)
 	}

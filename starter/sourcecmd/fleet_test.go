@@ -28,31 +28,31 @@ func largeFleet() sourceview.SourceView {
 		{Name: "staging", Labels: map[string]string{"env": "staging"}, Soak: soak(24 * time.Hour), MaxParallel: "2"},
 		{Name: "prod", Soak: soak(30 * time.Minute), MaxParallel: "10%", Approve: true},
 	}}}
-	add := func(wave string, n int, state gitops.FollowState, message string, turn gitops.Turn) {
+	add := func(wave string, n int, state gitops.FollowState, message string, turn gitops.RolloutStatus) {
 		turn.Since = v.Status.Fleet.Since
 		for range n {
 			name := fmt.Sprintf("%s-%03d", wave, len(v.Status.Clusters))
 			v.Status.Clusters = append(v.Status.Clusters, gitops.FollowedCluster{
 				Name: name, File: name + ".yaml", Labels: map[string]string{"env": wave}, Wave: wave, Digest: "of " + name,
-				State: state, Message: message, Turn: turn,
+				State: state, Message: message, Rollout: turn,
 			})
 		}
 	}
-	holds, fails := gitops.TurnCheck{At: opstest.T0, Result: gitops.CheckHolds}, gitops.TurnCheck{
+	holds, fails := gitops.RolloutCheck{At: opstest.T0, Result: gitops.CheckHolds}, gitops.RolloutCheck{
 		At: opstest.T0, Result: gitops.CheckFails, Detail: "gate errors: 0.2",
 	}
-	add("test", 2, gitops.FollowApplied, "1 node was upgraded", gitops.Turn{Soaked: *soak(time.Hour), Check: holds})
-	add("staging", 2, gitops.FollowApplied, "", gitops.Turn{Soaked: *soak(90 * time.Minute), Check: holds})
-	add("staging", 1, gitops.FollowApplied, "", gitops.Turn{Check: fails})
-	add("staging", 1, gitops.FollowApplying, "", gitops.Turn{Busy: true})
-	add("staging", 1, gitops.FollowHeld, "gate errors: 0.2", gitops.Turn{Reason: gitops.HoldGates, Check: fails})
-	add("staging", 1, gitops.FollowHeld, "its window is closed", gitops.Turn{Reason: gitops.HoldWindow})
-	add("staging", 1, gitops.FollowHeld, "it is skipped", gitops.Turn{Reason: gitops.HoldSkipped, Skipped: true})
-	add("staging", 4, gitops.FollowHeld, "its wave has no room", gitops.Turn{Reason: gitops.HoldRoom})
+	add("test", 2, gitops.FollowApplied, "1 node was upgraded", gitops.RolloutStatus{Soaked: *soak(time.Hour), Check: holds})
+	add("staging", 2, gitops.FollowApplied, "", gitops.RolloutStatus{Soaked: *soak(90 * time.Minute), Check: holds})
+	add("staging", 1, gitops.FollowApplied, "", gitops.RolloutStatus{Check: fails})
+	add("staging", 1, gitops.FollowApplying, "", gitops.RolloutStatus{Busy: true})
+	add("staging", 1, gitops.FollowHeld, "gate errors: 0.2", gitops.RolloutStatus{Reason: gitops.HoldGates, Check: fails})
+	add("staging", 1, gitops.FollowHeld, "its window is closed", gitops.RolloutStatus{Reason: gitops.HoldWindow})
+	add("staging", 1, gitops.FollowHeld, "it is skipped", gitops.RolloutStatus{Reason: gitops.HoldSkipped, Skipped: true})
+	add("staging", 4, gitops.FollowHeld, "its wave has no room", gitops.RolloutStatus{Reason: gitops.HoldRoom})
 	for i := range 7 {
-		add("staging", 1, gitops.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), gitops.Turn{})
+		add("staging", 1, gitops.FollowInvalid, fmt.Sprintf("spec.talos (line %d):\n\x1b[31mis wrong", i+1), gitops.RolloutStatus{})
 	}
-	add("prod", 180, gitops.FollowHeld, "an earlier wave has not soaked", gitops.Turn{Reason: gitops.HoldOrder})
+	add("prod", 180, gitops.FollowHeld, "an earlier wave has not soaked", gitops.RolloutStatus{Reason: gitops.HoldOrder})
 	return v
 }
 
@@ -65,7 +65,7 @@ func halted(v sourceview.SourceView, by string, clusters ...string) sourceview.S
 func stagingDone(v sourceview.SourceView) sourceview.SourceView {
 	v.Status.Clusters = slices.DeleteFunc(v.Status.Clusters, func(c gitops.FollowedCluster) bool { return c.Wave == "staging" })
 	for i := range v.Status.Clusters[2:] {
-		v.Status.Clusters[2+i].Turn.Reason = gitops.HoldApproval
+		v.Status.Clusters[2+i].Rollout.Reason = gitops.HoldApproval
 	}
 	return v
 }
@@ -99,7 +99,7 @@ func TestALargeFleetFitsOnAScreen(t *testing.T) {
 func TestWhatAFleetNeeds(t *testing.T) {
 	unread, wrong, paused, mending := largeFleet(), largeFleet(), largeFleet(), halted(largeFleet(), "", "test-000")
 	unread.Status, wrong.Status.Fleet.Problem, paused.Schedule.Paused = gitops.SourceStatus{}, "waves.yaml: is empty", true
-	mending.Status.Fleet.Halt.Mending, mending.Status.Fleet.Canary = true, "test-000"
+	mending.Status.Fleet.Halt.TryingFix, mending.Status.Fleet.Canary = true, "test-000"
 	for name, tc := range map[string]struct {
 		v    sourceview.SourceView
 		want []string

@@ -310,7 +310,7 @@ func adoptFrom(ctx context.Context, st *store.Store, src gitops.GitSource, liste
 		if err != nil && !fault.Is(err, fault.NotFound) {
 			return nil, fmt.Errorf("--adopt %q: %w", name, err)
 		}
-		out[name] = rec.Tenure()
+		out[name] = rec.OwnershipID()
 	}
 	return out, nil
 }

@@ -144,9 +144,9 @@ func (s *system) wantOneTested(ctx context.Context, size int64) error {
 	}
 	count := len(all)
 	all = slices.DeleteFunc(all, func(b cluster.StoredBackup) bool {
-		return b.Sound() && b.Proof.Size >= size && b.Proof.Started.IsZero()
+		return b.Usable() && b.Proof.Size >= size && b.Proof.Started.IsZero()
 	})
-	if count != backupRounds+1 || len(all) != 1 || !all[0].Sound() || all[0].Proof.Size < size {
+	if count != backupRounds+1 || len(all) != 1 || !all[0].Usable() || all[0].Proof.Size < size {
 		return fmt.Errorf("want %d backups of %d bytes, and one of them tested:\n%s", backupRounds+1, size, r)
 	}
 	return nil

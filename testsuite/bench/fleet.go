@@ -130,7 +130,7 @@ func groupInput(home string, g, members int) api.GroupInput {
 			Labels: []cluster.Tag{{Key: "pool", Value: fmt.Sprintf("g%04d", g)}},
 		},
 		State: &api.GroupState{
-			Target: members, Made: members, Seed: "bench", Settled: true, Detached: true, Members: make([]*api.Member, members),
+			Target: members, IDCounter: members, Seed: "bench", Settled: true, Detached: true, Members: make([]*api.Member, members),
 		},
 	}
 	if g%2 == 0 {

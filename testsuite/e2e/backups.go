@@ -15,6 +15,6 @@ func (s *System) UntilBackedUp(name string) {
 		if err := json.Unmarshal([]byte(s.Ichor(OK, nil, "backups", name, "-o", "json").Stdout), &all); err != nil {
 			s.T.Fatal(err)
 		}
-		return slices.ContainsFunc(all, cluster.StoredBackup.Sound)
+		return slices.ContainsFunc(all, cluster.StoredBackup.Usable)
 	})
 }

@@ -16,7 +16,7 @@ func WithMade(t *testing.T, name string, story func(*Life)) {
 		l.World.AddBalancer(before.Ref, "web")
 		l.World.SetVolume(before.Ref, "data", false)
 		l.World.SetVolume(before.Ref, "kept", true)
-		l.Await("a sweep has listed them", func() bool { return len(l.Record().Made.Volumes) == 2 })
+		l.Await("a sweep has listed them", func() bool { return len(l.Record().ControllerObjects.Volumes) == 2 })
 		if !l.Record().UpdatedAt.Equal(before.UpdatedAt) {
 			l.T.Error("the list counts as a change of the cluster")
 		}

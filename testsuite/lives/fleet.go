@@ -171,7 +171,7 @@ func (f *FleetLife) Stages() string {
 	}
 	var words []string
 	for _, c := range status.Clusters {
-		words = append(words, cmp.Or(string(c.Turn.Reason), stage[c.Name], string(c.State)))
+		words = append(words, cmp.Or(string(c.Rollout.Reason), stage[c.Name], string(c.State)))
 	}
 	return strings.Join(words, " ")
 }

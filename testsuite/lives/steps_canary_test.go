@@ -50,7 +50,7 @@ func (l *Life) flapCanary() {
 		w.outages[canary] = append(w.outages[canary], Span{time.Now(), time.Now().Add(2 * time.Minute)})
 		l.Pass(5 * time.Minute)
 	}
-	if h := w.halt(); h.By == "" && !h.Mending && slices.Contains(h.Clusters, canary) {
+	if h := w.halt(); h.By == "" && !h.TryingFix && slices.Contains(h.Clusters, canary) {
 		w.haltBy(canary)
 	}
 }

@@ -26,7 +26,7 @@ func (w *drawnWaves) underway() bool { return !w.status().Fleet.Since.IsZero() }
 
 func (w *drawnWaves) lacksApproval() bool {
 	return slices.ContainsFunc(w.status().Clusters, func(c gitops.FollowedCluster) bool {
-		return c.State == gitops.FollowHeld && c.Wave == lastWave && c.Turn.Approved == ""
+		return c.State == gitops.FollowHeld && c.Wave == lastWave && c.Rollout.Approved == ""
 	})
 }
 

@@ -99,7 +99,7 @@ func (w *drawnWaves) halt() gitops.Halt { return w.status().Fleet.Halt }
 // held returns the clusters that are held, for one of some reasons or for any.
 func (w *drawnWaves) held(reasons ...gitops.HoldReason) (names []string) {
 	for _, c := range w.status().Clusters {
-		if c.State == gitops.FollowHeld && (len(reasons) == 0 || slices.Contains(reasons, c.Turn.Reason)) {
+		if c.State == gitops.FollowHeld && (len(reasons) == 0 || slices.Contains(reasons, c.Rollout.Reason)) {
 			names = append(names, c.Name)
 		}
 	}
@@ -137,14 +137,14 @@ func (w *drawnWaves) help() {
 		return
 	}
 	w.helped = time.Now()
-	if h := w.halt(); h.Active() && !h.Mending {
+	if h := w.halt(); h.Active() && !h.TryingFix {
 		w.resumeFleet()
 	}
 	if len(w.held(gitops.HoldApproval)) > 0 {
 		w.approveWave()
 	}
 	for _, c := range w.status().Clusters {
-		if c.Turn.Reason == gitops.HoldGates || c.Turn.Skipped && (c.State == gitops.FollowHeld || c.State == gitops.FollowApplying) {
+		if c.Rollout.Reason == gitops.HoldGates || c.Rollout.Skipped && (c.State == gitops.FollowHeld || c.State == gitops.FollowApplying) {
 			w.release(c.Name)
 		}
 	}

@@ -24,7 +24,7 @@ type ApplyInput struct {
 	cluster.Cluster
 	// Strategy overrides fields of the spec's updates.
 	Strategy upgradeplan.UpgradeStrategy `json:"strategy,omitzero"`
-	Merging
+	StrategyMerge
 	// RemoveGroups are node groups that the spec lacks and whose deletion is confirmed. A spec that
 	// lacks another group is Invalid. Unknown names are ignored.
 	RemoveGroups []string `json:"removeGroups,omitempty"`
@@ -58,7 +58,7 @@ type Removals struct {
 	// RemoveAddons are addons that the spec lacks and whose removal is confirmed. Without it, or Prune, their objects stay.
 	RemoveAddons []string `json:"removeAddons,omitempty"`
 	// Lose names the local volumes that may be lost with the machines that the change deletes.
-	Lose cluster.Lose `json:"lose,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
 }
 
 // SpecOrigin names the file and the commit of a spec. Every field may be empty.

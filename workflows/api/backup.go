@@ -55,7 +55,7 @@ const (
 // empty for none, and paused says that the schedule is paused.
 func BackupsStopped(at remedy.Temporal, name, last, paused string) cluster.Notice {
 	n := cluster.Notice{
-		ID: NoticeNoBackups, Type: cluster.NoticeBackup, What: "there is no complete backup", Means: BackupsMissed,
+		ID: NoticeNoBackups, Type: cluster.NoticeBackup, What: "there is no complete backup", Impact: BackupsMissed,
 		Do: "run a backup to see the cause: " + remedy.Backup(name), Passing: true, // after an outage the next one is under way
 	}
 	if last != "" {

@@ -148,10 +148,10 @@ type DeleteResult struct {
 	Backup   string `json:"backup,omitempty"`
 	NoBackup string `json:"noBackup,omitempty"`
 	// Kept are the load balancers and volumes that stay in the cloud, each with the reason.
-	Kept []cluster.MadeResource `json:"kept,omitempty"`
+	Kept []cluster.ControllerResource `json:"kept,omitempty"`
 	// StoredList is set if the Kubernetes API did not answer.
 	StoredList *StoredList `json:"storedList,omitempty"`
-	// OmittedObjects counts the objects beyond cluster.MaxMade, whose load balancers and volumes may stay.
+	// OmittedObjects counts the objects beyond cluster.MaxControllerObjects, whose load balancers and volumes may stay.
 	OmittedObjects int `json:"omittedObjects,omitempty"`
 	// KeptDatabase is spec.kine.url of a cluster with kine: the reference to the database in which its objects stay.
 	KeptDatabase string `json:"keptDatabase,omitempty"`
@@ -215,8 +215,8 @@ type MemberStatus struct {
 	Surge bool `json:"surge,omitempty"`
 	// Kept says that the machine was replaced and stays turned off until a restored cluster is ready.
 	Kept bool `json:"kept,omitempty"`
-	// MadeOf are the settings of which the machine was made, if its group has others by now.
-	MadeOf string `json:"madeOf,omitempty"`
+	// CreatedWith are the settings of which the machine was made, if its group has others by now.
+	CreatedWith string `json:"madeOf,omitempty"`
 	// Lost says that the cloud does not have the machine of a control plane any more.
 	Lost bool `json:"lost,omitempty"`
 	// InsteadOf has the names of the control planes or surge machines in whose place this one is, since the cloud did not start theirs.
@@ -318,10 +318,10 @@ type EndGroup struct {
 	Cluster   cluster.Ref `json:"cluster,omitzero"`
 	RequestID string      `json:"requestID"`
 	Reason    string      `json:"reason"`
-	// Whole says that the whole cluster is being deleted. The sender deletes the placement groups and
+	// WholeCluster says that the whole cluster is being deleted. The sender deletes the placement groups and
 	// confirms that the machines are gone.
-	Whole bool `json:"whole,omitempty"`
-	// Removed says that the recorded spec lacks the group. With it or with Whole, the group ends only if the record agrees.
+	WholeCluster bool `json:"whole,omitempty"`
+	// Removed says that the recorded spec lacks the group. With it or with WholeCluster, the group ends only if the record agrees.
 	Removed bool `json:"removed,omitempty"`
 }
 

@@ -33,7 +33,7 @@ func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 		}
 		out = append(out, cluster.Notice{
 			ID: noticeWorkersDatabase, Type: cluster.NoticeDatabase, What: "the Kubernetes API answers, but for the Ichor workers " + db.Error,
-			Means: means, Do: databaseAdvice(s, "check the network path from the Ichor workers to the database"), Passing: true,
+			Impact: means, Do: databaseAdvice(s, "check the network path from the Ichor workers to the database"), Passing: true,
 		})
 	}
 	if down {
@@ -43,8 +43,8 @@ func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 		}
 		out = append(out, cluster.Notice{
 			ID: noticeDatabase, Type: cluster.NoticeDatabase, What: what + ", because " + db.Error,
-			Means: "Pods keep running, and no machine is rebooted or replaced. The API returns with the database.",
-			Do:    databaseAdvice(s, "start the database, or repair the network path to it"), Passing: true,
+			Impact: "Pods keep running, and no machine is rebooted or replaced. The API returns with the database.",
+			Do:     databaseAdvice(s, "start the database, or repair the network path to it"), Passing: true,
 		})
 	}
 	if s.APISilent() {
@@ -60,7 +60,7 @@ func DatabaseNotices(s GroupStatus, standing []string) []cluster.Notice {
 		}
 		out = append(out, cluster.Notice{
 			ID: "API server " + m.Name, Type: cluster.NoticeAPIServer, What: "control plane " + m.Name + " runs, but " + what,
-			Means: means + " Node repair has stopped.", Do: kineAdvice(s, m), Passing: true,
+			Impact: means + " Node repair has stopped.", Do: kineAdvice(s, m), Passing: true,
 		})
 	}
 	return out
@@ -122,9 +122,9 @@ func DatabaseWarnings(s GroupStatus) []cluster.Notice {
 	if at := s.Database.CAExpires; !at.IsZero() {
 		out = append(out, cluster.Notice{
 			ID: "database CA", Type: cluster.NoticeDatabaseCA,
-			What:  "the CA with which the control planes verify the database " + s.Database.Address + " is valid only until " + at.UTC().Format(Minutes),
-			Means: "From then on, the first new connection takes the Kubernetes API down.",
-			Do:    "add the renewed CA to the value of " + cluster.KineCAField + ", then run: " + remedy.ApplyEdited(remedy.File),
+			What:   "the CA with which the control planes verify the database " + s.Database.Address + " is valid only until " + at.UTC().Format(Minutes),
+			Impact: "From then on, the first new connection takes the Kubernetes API down.",
+			Do:     "add the renewed CA to the value of " + cluster.KineCAField + ", then run: " + remedy.ApplyEdited(remedy.File),
 		})
 	}
 	return out
@@ -134,7 +134,7 @@ func DatabaseWarnings(s GroupStatus) []cluster.Notice {
 func DatabaseRisks(s GroupStatus) (out []cluster.Notice) {
 	for _, r := range s.Database.Risks {
 		n := cluster.Notice{ID: "database risk " + string(r), Type: cluster.NoticeDatabaseRisk, Passing: true}
-		n.What, n.Means, n.Do = plan.DescribeRisk(s.Database.Address, r)
+		n.What, n.Impact, n.Do = plan.DescribeRisk(s.Database.Address, r)
 		out = append(out, n)
 	}
 	return out
@@ -152,7 +152,7 @@ func wentBackNotices(s GroupStatus) []cluster.Notice {
 	}
 	return []cluster.Notice{{
 		ID: "went back " + db.WentBack.UTC().String(), Type: cluster.NoticeWentBack, Since: db.WentBack, What: what,
-		Means: "The API servers were restarted. Newer objects are gone and deleted ones are back, also Nodes and PersistentVolumes. " +
+		Impact: "The API servers were restarted. Newer objects are gone and deleted ones are back, also Nodes and PersistentVolumes. " +
 			"Worker nodes are protected from deletion as after a restore.",
 		Do: "find what the cluster has lost: " + remedy.Drift(s.Cluster.Name),
 	}}

@@ -55,14 +55,14 @@ func EnvelopeOf(payload converter.RawValue) Envelope {
 
 // Decode reads a signal or an update into a new value; no payload is an empty message. With a problem it returns
 // the empty message. The problem names a field, but no value. Unknown fields are a problem unless Ichor has sent the message,
-// as own or the mark of Own says.
+// as own or the mark of OwnMessage says.
 //
 //workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
 func Decode[T any](payload converter.RawValue, own bool) (message T, problem string) {
 	return decodeInput[T](payload, own, true)
 }
 
-// DecodeInput is Decode for the input of a workflow. Only that of a group may have the mark of Own.
+// DecodeInput is Decode for the input of a workflow. Only that of a group may have the mark of OwnMessage.
 //
 //workflowcheck:ignore The checker cannot see that decoding depends only on the payload.
 func DecodeInput[T any](payload converter.RawValue, own bool) (input T, problem string) {

@@ -35,7 +35,7 @@ func GroupNotices(s GroupStatus, standing []string, now time.Time) []cluster.Not
 	if s.Blocked != "" {
 		out = append(out, cluster.Notice{
 			ID: "blocked", Type: cluster.NoticeGroupBlocked, What: fmt.Sprintf("node group %s is blocked: %s", s.Group, s.Blocked),
-			Means: "It cannot create, repair or delete machines until it is resumed.", Do: remedy.ResumeGroup(name, s.Group),
+			Impact: "It cannot create, repair or delete machines until it is resumed.", Do: remedy.ResumeGroup(name, s.Group),
 		})
 	}
 	out = slices.Concat(out, groupWaitNotices(s, standing), FaultNotices(s))
@@ -61,13 +61,13 @@ func nodeNotices(s GroupStatus, standing []string) []cluster.Notice {
 		out = append(out, cluster.Notice{
 			ID: noticeNodes, Type: cluster.NoticeNodes, What: fmt.Sprintf("%d of %d nodes of group %s are not ready: %s", len(down), s.Target, s.Group,
 				listed(down)),
-			Means: "Kubernetes moves their pods if other nodes have room.", Do: remedy.Group(s.Cluster.Name, s.Group), Passing: true,
+			Impact: "Kubernetes moves their pods if other nodes have room.", Do: remedy.Group(s.Cluster.Name, s.Group), Passing: true,
 		})
 	}
 	if all {
 		out = append(out, cluster.Notice{
 			ID: noticeAllNodes, Type: cluster.NoticeNodes, What: fmt.Sprintf("no node of group %s is ready: %s", s.Group, listed(down)),
-			Means: "Their pods have no other node in the group. Check the network first.", Do: remedy.Group(s.Cluster.Name, s.Group), Passing: true,
+			Impact: "Their pods have no other node in the group. Check the network first.", Do: remedy.Group(s.Cluster.Name, s.Group), Passing: true,
 		})
 	}
 	return out
@@ -98,8 +98,8 @@ func RepairNotices(notes []repairplan.RepairNote) []cluster.Notice {
 		first := left[group][0]
 		out = append(out, cluster.Notice{
 			ID: RepairNoticeID(group, first.Extent), Type: cluster.NoticeRepairStopped,
-			What:  fmt.Sprintf("nodes of group %s are not ready: %s", group, listed(names)),
-			Means: "Manual action is needed. " + first.Node + " is " + first.Text + ".", Do: first.Do,
+			What:   fmt.Sprintf("nodes of group %s are not ready: %s", group, listed(names)),
+			Impact: "Manual action is needed. " + first.Node + " is " + first.Text + ".", Do: first.Do,
 		})
 	}
 	return out
@@ -133,8 +133,8 @@ func growthNotices(s GroupStatus, stands bool, now time.Time) []cluster.Notice {
 	}
 	return []cluster.Notice{{
 		ID: noticeGrowth, Type: cluster.NoticeCannotGrow, What: what,
-		Means: fmt.Sprintf("%d of %d nodes are ready. The group retries automatically.", ready, s.Target),
-		Do:    GrowthAdvice(s), Passing: true, Since: s.Backoff.Since,
+		Impact: fmt.Sprintf("%d of %d nodes are ready. The group retries automatically.", ready, s.Target),
+		Do:     GrowthAdvice(s), Passing: true, Since: s.Backoff.Since,
 	}}
 }
 
@@ -168,7 +168,7 @@ func planeNotices(s GroupStatus, standing []string) []cluster.Notice {
 		}
 		out = append(out, cluster.Notice{
 			ID: "node " + m.Name, Type: cluster.NoticeControlPlane, What: "control plane " + m.Name + " is down: " + why,
-			Means: means, Passing: true, Since: m.NotReady, Do: do,
+			Impact: means, Passing: true, Since: m.NotReady, Do: do,
 		})
 	}
 	return out
@@ -180,14 +180,14 @@ func silenceNotices(s GroupStatus, standing []string) []cluster.Notice {
 	if s.Store != "" {
 		out = append(out, cluster.Notice{
 			ID: "store", Type: cluster.NoticeStore, What: "the workers cannot read the store: " + s.Store, Do: StoreAdvice, Passing: true,
-			Means: "Pods keep running; backups, changes, node repair and node monitoring have stopped.",
+			Impact: "Pods keep running; backups, changes, node repair and node monitoring have stopped.",
 		})
 	}
 	// Without the store the API is not asked, which neither begins nor ends its silence.
 	if !s.Silent.IsZero() && (s.Store == "" && s.Database.Fault == "" || slices.Contains(standing, noticeSilent)) {
 		n := cluster.Notice{
 			ID: noticeSilent, Type: cluster.NoticeKubernetes, What: "the Kubernetes API is unreachable",
-			Means: "Pods keep running; scheduling and node repair have stopped.", Do: cmp.Or(SilentAdvice(s), remedy.Status(s.Cluster.Name)), Passing: true,
+			Impact: "Pods keep running; scheduling and node repair have stopped.", Do: cmp.Or(SilentAdvice(s), remedy.Status(s.Cluster.Name)), Passing: true,
 		}
 		if s.Database.Address == "" { // else API servers get their time to start after an outage of the database
 			n.Since = s.Silent
@@ -208,14 +208,14 @@ func EtcdNotices(name string, problems []cluster.EtcdProblem) []cluster.Notice {
 			}
 			out = append(out, cluster.Notice{
 				ID: "member " + p.Node, Type: cluster.NoticeEtcdMember, What: "control plane " + p.Node + what,
-				Means: "etcd has one member less, so it tolerates fewer failures.", Do: remedy.ReplaceMember(name, p.Node), Passing: true,
+				Impact: "etcd has one member less, so it tolerates fewer failures.", Do: remedy.ReplaceMember(name, p.Node), Passing: true,
 			})
 			continue
 		}
 		out = append(out, cluster.Notice{
 			ID: "alarm " + p.Alarm, Type: cluster.NoticeEtcdAlarm, What: "etcd has raised an alarm: " + p.Alarm,
-			Means: "While an alarm is raised, etcd rejects writes.",
-			Do:    remedy.Remedy(p.Advice),
+			Impact: "While an alarm is raised, etcd rejects writes.",
+			Do:     remedy.Remedy(p.Advice),
 		})
 	}
 	return out
@@ -230,7 +230,7 @@ func LeaderNotices(s GroupStatus) []cluster.Notice {
 			means = "Pods keep running, but new ones are not scheduled."
 		}
 		out = append(out, cluster.Notice{
-			ID: "leader " + component, Type: cluster.NoticeLeader, What: component + " has no leader", Means: means, Passing: true,
+			ID: "leader " + component, Type: cluster.NoticeLeader, What: component + " has no leader", Impact: means, Passing: true,
 			Do: "the logs of its pods in kube-system have the cause; if that is a config patch, correct it, and commit it or run: " +
 				remedy.ApplyEdited(remedy.File),
 		})
@@ -246,7 +246,8 @@ func FaultNotices(s GroupStatus) (out []cluster.Notice) {
 			cluster.FaultVIP:      "The endpoint answers only while another control plane has that address.",
 		}[f.Kind], "The node is Ready, but its pods cannot use that volume.")
 		out = append(out, cluster.Notice{
-			ID: cmp.Or(f.Volume, "machine") + " of " + f.Node, Type: cluster.NoticeMachine, What: f.Node + ": " + f.What, Means: means, Do: f.Do, Passing: true,
+			ID: cmp.Or(f.Volume, "machine") + " of " + f.Node, Type: cluster.NoticeMachine, What: f.Node + ": " + f.What,
+			Impact: means, Do: f.Do, Passing: true,
 		})
 	}
 	return out

@@ -79,7 +79,7 @@ func TestGroupNotices(t *testing.T) {
 			var got []string
 			for _, n := range GroupNotices(s, nil, since) {
 				got = append(got, fmt.Sprintf("%s: %s → %s", n.Type, n.What, n.Do))
-				if n.Means == "" || n.ID == "" {
+				if n.Impact == "" || n.ID == "" {
 					t.Errorf("%s has no meaning or no id", n.What)
 				}
 			}
@@ -90,7 +90,7 @@ func TestGroupNotices(t *testing.T) {
 	}
 	s := noticedGroup(cluster.RoleControlPlane, 3)
 	s.Members[0].NotReady, s.Members[1].NotReady = since, since
-	if n := GroupNotices(s, nil, since); len(n) != 2 || !strings.Contains(n[0].Means, "lost quorum") {
+	if n := GroupNotices(s, nil, since); len(n) != 2 || !strings.Contains(n[0].Impact, "lost quorum") {
 		t.Errorf("two of three control planes are down: %+v", n)
 	}
 	s = noticedGroup(cluster.RoleWorker, 3)
@@ -123,7 +123,7 @@ func TestRepairNotices(t *testing.T) {
 	})
 	want := []cluster.Notice{{
 		ID: "nodes of general", Type: cluster.NoticeRepairStopped, What: "nodes of group general are not ready: demo-2, demo-3",
-		Means: "Manual action is needed. demo-2 is " + off + ".", Do: "ichor replace demo demo-2",
+		Impact: "Manual action is needed. demo-2 is " + off + ".", Do: "ichor replace demo demo-2",
 	}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -62,7 +62,7 @@ type ScaleRequest struct {
 	// Force deletes without draining.
 	Force bool `json:"force,omitempty"`
 	// Lose names the local volumes that may be lost.
-	Lose cluster.Lose `json:"lose,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
 	// Drain overrides drain options of the group in the recorded spec.
 	Drain *cluster.DrainRequest `json:"drain,omitempty"`
 	// Cancel is the id of the request to cancel.
@@ -117,8 +117,8 @@ type GroupMember struct {
 	ReplaceFailed string `json:"replaceFailed,omitempty"`
 	// Retakes is the member whose machine this one takes after that one has given it back.
 	Retakes string `json:"retakes,omitempty"`
-	// Spared says why the last removal of this one was taken back: it names its local volumes.
-	Spared string `json:"spared,omitempty"`
+	// KeptForVolumes says why the last removal of this one was taken back: it names its local volumes.
+	KeptForVolumes string `json:"spared,omitempty"`
 	// Checking says that a person has named it for its deletion, and that its first check for local volumes has not ended.
 	Checking bool `json:"checking,omitempty"`
 	// Holds is repairplan.RepairNode.Lose. Only the status of a cluster has it.

@@ -82,12 +82,12 @@ type Standalone struct {
 
 // NodeModel is what a group knows of the real size of its next node.
 type NodeModel struct {
-	// Basis is that of the last template. Machines from before Since were made of another.
-	Basis string    `json:"basis"`
-	Since time.Time `json:"since,omitzero"`
+	// SizeDigest is that of the last template. Machines from before Since were made of another.
+	SizeDigest string    `json:"basis"`
+	Since      time.Time `json:"since,omitzero"`
 	// Real is nil until such a node was seen.
 	Real *cluster.NodeSize `json:"real,omitempty"`
-	// Former is the last real size of an earlier Basis with the same Hardware.
+	// Former is the last real size of an earlier SizeDigest with the same Hardware.
 	Hardware string            `json:"hardware,omitempty"`
 	Former   *cluster.NodeSize `json:"former,omitempty"`
 }
@@ -96,8 +96,8 @@ type NodeModel struct {
 type GroupState struct {
 	Target  int       `json:"target"`
 	Members []*Member `json:"members,omitempty"` // sorted by slot
-	// Made counts machine ids chosen so far; ids are never chosen twice.
-	Made int `json:"made"`
+	// IDCounter counts machine ids chosen so far; ids are never chosen twice.
+	IDCounter int `json:"made"`
 	// Seed makes the machine ids differ from those of an earlier group of the same name.
 	Seed    string   `json:"seed"`
 	Shards  []*Shard `json:"shards,omitempty"` // sorted by index
@@ -124,8 +124,8 @@ type GroupState struct {
 	Template *cluster.NodeTemplate `json:"template,omitempty"`
 	// Model outlasts the template.
 	Model NodeModel `json:"model,omitzero"`
-	// Learned is when the template was fetched; zero if an older worker did.
-	Learned time.Time `json:"learned,omitzero"`
+	// TemplateFetched is when the template was fetched; zero if an older worker did.
+	TemplateFetched time.Time `json:"learned,omitzero"`
 	// Inspected is one Reconcile interval before the next comparison with the cloud is due. Looked is
 	// when the last one began.
 	Inspected time.Time `json:"inspected,omitzero"`
@@ -153,9 +153,9 @@ type GroupState struct {
 	HoldsSeen time.Time          `json:"holdsSeen,omitzero"`
 	// Backups says that the cluster is not backed up any more; only the control planes' group knows it.
 	Backups *cluster.StoppedBackups `json:"backups,omitempty"`
-	// Notices are the ids of the notices that people got, or will get. ToldOfBackups says that one about Backups is among them.
-	Notices       []string `json:"notices,omitempty"`
-	ToldOfBackups bool     `json:"toldOfBackups,omitempty"`
+	// Notices are the ids of the notices that people got, or will get. BackupNoticeSent says that one about Backups is among them.
+	Notices          []string `json:"notices,omitempty"`
+	BackupNoticeSent bool     `json:"toldOfBackups,omitempty"`
 	// Inbox has requests that wait until the group knows its machines.
 	Inbox []QueuedRequest `json:"inbox,omitempty"`
 }
@@ -178,11 +178,11 @@ type Member struct {
 	GroupMember
 	Slot     int                `json:"slot"`
 	Evidence plan.CreateAttempt `json:"evidence"`
-	// Tried says that a call of the current create has failed. Other work does not wait for the next
+	// CreateFailed says that a call of the current create has failed. Other work does not wait for the next
 	// calls, which may take minutes.
-	Tried bool `json:"tried,omitempty"`
-	// Helped says that the machine API of a late node has been read.
-	Helped bool `json:"helped,omitempty"`
+	CreateFailed bool `json:"tried,omitempty"`
+	// Diagnosed says that the machine API of a node that is late in joining has been read, to find out why.
+	Diagnosed bool `json:"helped,omitempty"`
 	// Boot is what is known of the first boot of its machine.
 	Boot FirstBoot `json:"boot,omitzero"`
 	// ConfigSHA256 is the digest of the user data it was created with.
@@ -199,14 +199,14 @@ type Member struct {
 	Watched time.Duration `json:"watched,omitempty"`
 	// Outage is when API servers were last seen to keep its node from joining. Its time limits count from then.
 	Outage time.Time `json:"outage,omitzero"`
-	// Twin is the provider ID of a duplicate machine, by which the node may be registered.
-	Twin string `json:"twin,omitempty"`
+	// DuplicateID is the provider ID of a duplicate machine, by which the node may be registered.
+	DuplicateID string `json:"twin,omitempty"`
 	// Node says that its Node object has been seen.
 	Node bool `json:"node,omitempty"`
-	// Found says that the machine was adopted, so that the group does not know what it is made of.
-	Found bool `json:"found,omitempty"`
-	// Beyond says that the member exceeds the group's max.
-	Beyond bool `json:"beyond,omitempty"`
+	// Discovered says that the group has found the machine in the cloud, so that the group does not know what it is made of.
+	Discovered bool `json:"found,omitempty"`
+	// ExceedsMax says that the member exceeds the group's max.
+	ExceedsMax bool `json:"beyond,omitempty"`
 	// Admitted says that max had room for the last replacement that was requested for the member.
 	Admitted bool `json:"admitted,omitempty"`
 	// Reason says why the member leaves, or why a surge machine replaces another. It is empty if an older release has decided that.
@@ -220,17 +220,17 @@ type Member struct {
 	// Named says of a surge machine that a person has named the node that it replaces.
 	Named bool `json:"named,omitempty"`
 	// Lose is the consent of the requests that remove the member. A surge machine has that for the member which it replaces.
-	Lose cluster.Lose `json:"lose,omitempty"`
-	// Unchecked is set from the removal of a member until its node is known to have no local volumes.
-	Unchecked *Removal `json:"unchecked,omitempty"`
-	// Unreset is the same on a pool, for the check before the reset of its machine. Force does not waive that one.
-	Unreset *Removal `json:"unreset,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
+	// PendingVolumeCheck is set from the removal of a member until its node is known to have no local volumes.
+	PendingVolumeCheck *Removal `json:"unchecked,omitempty"`
+	// PendingResetCheck is set from the removal of a member of a pool until its machine is known to be safe to reset. Force does not waive this check.
+	PendingResetCheck *Removal `json:"unreset,omitempty"`
 	// Replacement is the name of the node that has replaced the member. It is kept from the autoscaler until the member is gone.
 	Replacement string `json:"replacement,omitempty"`
 	// Successor is set if the cloud has not started the machine. It is the id of the member that takes its place.
 	Successor string `json:"successor,omitempty"`
-	// Choice is the index of the combination of flavor and zone in use; 0 is the group's own.
-	Choice int `json:"choice,omitempty"`
+	// Alternative is the index of the combination of flavor and zone in use; 0 is the group's own.
+	Alternative int `json:"choice,omitempty"`
 	// Attempt counts the creates whose machine was deleted again, according to the cloud.
 	Attempt int `json:"attempt,omitempty"`
 }
@@ -275,5 +275,5 @@ func (m *Member) Leased(now time.Time) bool { return m.Lease != nil && now.Befor
 
 // Machines are the provider IDs by which the node of a member may be registered.
 func (m *Member) Machines() []string {
-	return slices.DeleteFunc([]string{m.ProviderID, m.Twin}, func(id string) bool { return id == "" })
+	return slices.DeleteFunc([]string{m.ProviderID, m.DuplicateID}, func(id string) bool { return id == "" })
 }

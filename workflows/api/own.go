@@ -7,17 +7,17 @@ import (
 	"strconv"
 )
 
-// markField is the field that Own adds to a message.
+// markField is the field that OwnMessage adds to a message.
 const markField = "fromIchor"
 
-// Own is a message that a program of Ichor sends: a JSON object, which gets the field fromIchor. A worker takes it also if it has
+// OwnMessage is a signal or update that a program of Ichor sends, not a person: a JSON object, which gets the field fromIchor. A worker takes it also if it has
 // fields of a newer release, since the sender relies on it and has made no typing error. The value is a checksum of the names of
 // the other fields, so a copy with an added field is checked like any other message. All releases take the additional
 // field in signals, in updates and in GroupInput, but not in other inputs.
-type Own struct{ Message any }
+type OwnMessage struct{ Message any }
 
 // MarshalJSON adds the field to the message. Anything but an object stays as it is.
-func (o Own) MarshalJSON() ([]byte, error) {
+func (o OwnMessage) MarshalJSON() ([]byte, error) {
 	b, err := json.Marshal(o.Message)
 	if err != nil || b[0] != '{' {
 		return b, err
@@ -33,7 +33,7 @@ func (o Own) MarshalJSON() ([]byte, error) {
 	return append(marked, b[1:]...), nil
 }
 
-// withoutMark returns a message without the field that Own adds, and whether the field fits the message.
+// withoutMark returns a message without the field that OwnMessage adds, and whether the field fits the message.
 func withoutMark(b []byte) (rest []byte, own bool) {
 	var fields map[string]any
 	if json.Unmarshal(b, &fields) != nil || fields[markField] == nil {

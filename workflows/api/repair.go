@@ -26,7 +26,7 @@ type RollbackInput struct {
 	// Strategy says how the node is drained, how long it must be healthy, and whether the only control
 	// plane may be rebooted. It overrides fields of the spec's updates. Settings for several nodes are ignored.
 	Strategy upgradeplan.UpgradeStrategy `json:"strategy,omitzero"`
-	Merging
+	StrategyMerge
 	// OtherSlot is the version of Talos in the other slot, which cannot be read. Without it, one minor version
 	// less than the running one is assumed, unless the cluster was created with the running one.
 	OtherSlot string `json:"otherSlot,omitempty"`
@@ -60,7 +60,7 @@ type ReplaceNodeInput struct {
 	// Node is the name or the machine id of a node. Its machine may be deleted already.
 	Node string `json:"node"`
 	// Lose names the local volumes that may be lost.
-	Lose cluster.Lose `json:"lose,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
 
 	Problem string `json:"-"`
 }
@@ -96,7 +96,7 @@ type RestoreInput struct {
 	// SkipFailedBackup is the consent to go on if the backup of what the restore replaces fails.
 	SkipFailedBackup bool `json:"skipFailedBackup,omitempty"`
 	// Lose names the local volumes that may be lost with the old control planes.
-	Lose cluster.Lose `json:"lose,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
 	// OnlyIfGone refuses while the machine of a recorded control plane exists, so that none is deleted. With kine, only an empty
 	// database then gets the objects of the snapshot.
 	OnlyIfGone bool `json:"onlyIfGone,omitempty"`

@@ -15,7 +15,7 @@ func replicaNotices(s GroupStatus, standing []string) []cluster.Notice {
 	r := s.Database.Replica
 	n := cluster.Notice{
 		ID: noticeReplica, Type: cluster.NoticeReplica, Passing: true,
-		Means: "Later changes may be only on the control plane's disk, and lost with it. Backups fail, and upgrades are refused.",
+		Impact: "Later changes may be only on the control plane's disk, and lost with it. Backups fail, and upgrades are refused.",
 	}
 	switch {
 	case r.Fault == cluster.ReplicaUnreadable:

@@ -9,8 +9,8 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/upgradeplan"
 )
 
-// Merging says how the strategy of an input is combined with the spec's updates.
-type Merging struct {
+// StrategyMerge says how the strategy of an input is combined with the spec's updates.
+type StrategyMerge struct {
 	// ReplaceStrategy ignores the spec's updates. Without it, they have the fields that the strategy leaves out.
 	ReplaceStrategy bool `json:"replaceStrategy,omitempty"`
 	// Cleared is that of upgradeplan.StrategyOverride. The JSON has these fields of the strategy as false, 0 or empty.
@@ -18,11 +18,11 @@ type Merging struct {
 }
 
 // Override returns what an input with this strategy says.
-func (m Merging) Override(s upgradeplan.UpgradeStrategy) upgradeplan.StrategyOverride {
+func (m StrategyMerge) Override(s upgradeplan.UpgradeStrategy) upgradeplan.StrategyOverride {
 	return upgradeplan.StrategyOverride{Strategy: s, Cleared: m.Cleared, Replace: m.ReplaceStrategy}
 }
 
-// clearedIn returns Merging.Cleared for an input. The decoder of the input reports its problems.
+// clearedIn returns StrategyMerge.Cleared for an input. The decoder of the input reports its problems.
 func clearedIn(input []byte) []string {
 	var in struct {
 		Strategy json.RawMessage `json:"strategy"`
@@ -37,7 +37,7 @@ func clearedIn(input []byte) []string {
 
 // SetStrategy is the reverse of Override.
 func (in *UpgradeInput) SetStrategy(o upgradeplan.StrategyOverride) {
-	in.Strategy, in.Merging = o.Strategy, Merging{ReplaceStrategy: o.Replace, Cleared: o.Cleared}
+	in.Strategy, in.StrategyMerge = o.Strategy, StrategyMerge{ReplaceStrategy: o.Replace, Cleared: o.Cleared}
 	in.Lose = o.Lose
 }
 
@@ -63,7 +63,7 @@ var clearedValues = map[string]json.RawMessage{
 
 // encode returns the JSON of an input with a strategy. Workers that merge take a field that is left out from the spec, and all others
 // understand a cleared one, too.
-func (m Merging) encode(input any, s upgradeplan.UpgradeStrategy) ([]byte, error) {
+func (m StrategyMerge) encode(input any, s upgradeplan.UpgradeStrategy) ([]byte, error) {
 	if len(m.Cleared) == 0 {
 		return json.Marshal(input)
 	}
@@ -85,7 +85,7 @@ func (m Merging) encode(input any, s upgradeplan.UpgradeStrategy) ([]byte, error
 }
 
 // clearedAt returns the cleared fields below a path, with their values.
-func (m Merging) clearedAt(path string) map[string]any {
+func (m StrategyMerge) clearedAt(path string) map[string]any {
 	out := map[string]any{}
 	for field, value := range clearedValues {
 		if slices.Contains(m.Cleared, path+field) {

@@ -38,7 +38,7 @@ func TestMergedStrategySurvivesItsInput(t *testing.T) {
 		pass(json.RawMessage(`{"strategy": `+given+`}`), &sent)
 		sent.Strategy = sent.Override(sent.Strategy).Over(spec, cluster.Record{})
 		pass(sent, &upgrade)
-		pass(ApplyInput{Strategy: sent.Strategy, Merging: sent.Merging}, &apply)
+		pass(ApplyInput{Strategy: sent.Strategy, StrategyMerge: sent.StrategyMerge}, &apply)
 		for _, got := range []cluster.UpgradeStrategy{
 			upgrade.Override(upgrade.Strategy).Over(spec, cluster.Record{}), apply.Override(apply.Strategy).Over(spec, cluster.Record{}), upgrade.Strategy,
 		} {

@@ -44,7 +44,7 @@ type UpgradeInput struct {
 	wire.UpgradeChange
 	// Strategy overrides fields of the spec's updates.
 	Strategy upgradeplan.UpgradeStrategy `json:"strategy,omitzero"`
-	Merging
+	StrategyMerge
 	// PlanOnly ends after the pre-flight, with the plan as the result.
 	PlanOnly bool `json:"planOnly,omitempty"`
 	Removals
@@ -75,8 +75,8 @@ type UpgradeState struct {
 	Approved []string `json:"approved,omitempty"`
 	// Upgraded are the upgraded machines, in order. Rounds counts the iterations over the cluster.
 	Upgraded []string `json:"upgraded,omitempty"`
-	// Did says what has happened to machines, for the report.
-	Did Deeds `json:"did,omitempty"`
+	// ChangedNodes says what has happened to machines, for the report.
+	ChangedNodes ChangedNodes `json:"did,omitempty"`
 	// Applied are the names of the applied manifests, except the built-in one.
 	Applied []string `json:"applied,omitempty"`
 	// Replaced are the names of machines that replaced upgraded ones.
@@ -85,27 +85,27 @@ type UpgradeState struct {
 	// Snapshots were taken before control planes were touched.
 	Snapshots []wire.SnapshotResult `json:"snapshots,omitempty"`
 	Notes     []string              `json:"notes,omitempty"`
-	// Saved names the stages that have their snapshot.
-	Saved []string `json:"saved,omitempty"`
+	// SnapshotStages names the stages that have their snapshot.
+	SnapshotStages []string `json:"saved,omitempty"`
 	// Finished has, by stage and kind of work, the machines on which that has succeeded.
 	Finished map[string][]string `json:"finished,omitempty"`
 	// From are the versions of the cluster when the upgrade began, Changes the settings that it
 	// changes.
 	From    plan.Versions        `json:"from,omitzero"`
 	Changes []plan.SettingChange `json:"changes,omitempty"`
-	// Again are the addons that an earlier upgrade could not apply, and that this one does not change.
-	Again []string `json:"again,omitempty"`
-	// Back says how the upgrade takes back an earlier change, and Unhealthy has the fields of the pre-flight's problems that it may cure.
-	Back      upgradeplan.WayBack `json:"back,omitempty"`
+	// RetriedAddons are the addons that an earlier upgrade could not apply, and that this one does not change.
+	RetriedAddons []string `json:"again,omitempty"`
+	// Fix says how the upgrade takes back an earlier change, if it does. Unhealthy has the fields of the pre-flight's problems that it may fix.
+	Fix       upgradeplan.FixKind `json:"back,omitempty"`
 	Unhealthy []string            `json:"unhealthy,omitempty"`
-	// Cure is the way back that comes before the upgrade of nodes with older versions than the record has, until a pre-flight allows that.
-	// Behind are the ids of the machines that it leaves out.
-	Cure   upgradeplan.WayBack `json:"cure,omitempty"`
-	Behind []string            `json:"behind,omitempty"`
+	// FixFirst is set while the run only fixes an unhealthy cluster. Nodes with older versions than the record has are left out, and
+	// are upgraded once a pre-flight passes. Lagging has the ids of their machines.
+	FixFirst upgradeplan.FixKind `json:"cure,omitempty"`
+	Lagging  []string            `json:"behind,omitempty"`
 	// Early are the changes of machine configs that the pre-flight has put before stages of Talos or Kubernetes, until they are done.
 	Early []upgradeplan.EarlyConfig `json:"early,omitempty"`
-	// Joins are new groups whose nodes are not ready yet.
-	Joins []string `json:"joins,omitempty"`
+	// JoiningGroups are new groups whose nodes are not ready yet.
+	JoiningGroups []string `json:"joins,omitempty"`
 	// RolloutDue says that the bootstrap manifests of a stage are not rolled out and checked yet.
 	RolloutDue bool `json:"rolloutDue,omitempty"`
 	// KineRecorded says that the upgrade has recorded settings of kine, and Reconnected names the control planes that have got them.
@@ -162,7 +162,7 @@ type UpgradeRequest struct {
 	// current question.
 	Node string `json:"node,omitempty"`
 	// Lose is that of ReplaceNodeInput.
-	Lose cluster.Lose `json:"lose,omitempty"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
 	// Asks is UpgradeStatus.Asks as the sender of an approval has read it. If it is set, no other step is approved.
 	Asks   *string `json:"asks,omitempty"`
 	Reason string  `json:"reason,omitempty"`
@@ -202,10 +202,10 @@ type UpgradeStatus struct {
 
 // NodeReplacement is a request SignalReplaceNode. It is in progress until it has a result or a failure.
 type NodeReplacement struct {
-	Node    string             `json:"node"`
-	Lose    cluster.Lose       `json:"lose,omitempty"`
-	Result  *ReplaceNodeResult `json:"result,omitempty"`
-	Failure *Failure           `json:"failure,omitempty"`
+	Node    string              `json:"node"`
+	Lose    cluster.LossConsent `json:"lose,omitempty"`
+	Result  *ReplaceNodeResult  `json:"result,omitempty"`
+	Failure *Failure            `json:"failure,omitempty"`
 	// Blocked is the failure after which it waits for a resume, or for the same request.
 	Blocked *Failure `json:"blocked,omitempty"`
 }
@@ -292,13 +292,13 @@ type NodeUpgradeInput struct {
 	// InPlace lets WorkReplace reinstall the node on its own machine if the pool has no free one.
 	InPlace bool `json:"inPlace,omitempty"`
 	// Lose names the local volumes that WorkReplace may lose.
-	Lose cluster.Lose `json:"lose,omitempty"`
-	// Damage is set on a way back.
-	Damage Damage `json:"damage,omitzero"`
+	Lose cluster.LossConsent `json:"lose,omitempty"`
+	// Relaxed is set in a corrective change.
+	Relaxed RelaxedChecks `json:"damage,omitzero"`
 }
 
-// Damage says which checks cannot hold for a node that is broken by the change which is being taken back.
-type Damage struct {
+// RelaxedChecks says which checks cannot hold for a node that is broken by the change which is being taken back.
+type RelaxedChecks struct {
 	// Broken says that the node has reported that itself.
 	Broken bool `json:"broken,omitempty"`
 	// Undrained says that Kubernetes reports no ready node: its API is down, or pods have no place to go.

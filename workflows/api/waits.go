@@ -22,7 +22,7 @@ func NeedsPerson(all []Wait) (Wait, bool) {
 func WaitNotice(clusterName, who string, kind cluster.NoticeType, w Wait) cluster.Notice {
 	return cluster.Notice{
 		ID: noticeWaiting, Type: kind, What: who + " is waiting: " + w.String(), Since: w.Since,
-		Means: "It goes on when the cause is gone.", Do: cmp.Or(w.Remedy, remedy.Status(clusterName)),
+		Impact: "It goes on when the cause is gone.", Do: cmp.Or(w.Remedy, remedy.Status(clusterName)),
 	}
 }
 

@@ -66,7 +66,7 @@ func (a *releases) installAddons(ctx workflow.Context) (left []string, err error
 	}
 	a.tried = append(a.tried, names...)
 	err = a.book.Step(ctx, stepAddons, func(ctx workflow.Context) error {
-		out, err := a.applyAddons(ctx, addons.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Again: a.state.Again})
+		out, err := a.applyAddons(ctx, addons.InstallAddonsInput{Ref: a.book.Ref(), Names: names, Again: a.state.RetriedAddons})
 		if err != nil {
 			return err
 		}

@@ -21,8 +21,8 @@ import (
 
 // Steps before the run continues as a creation or as an upgrade.
 const (
-	stepFind   = "find the cluster"
-	stepRevive = "start node groups that do not run"
+	stepFind          = "find the cluster"
+	stepMissingGroups = "start node groups that do not run"
 )
 
 // ApplyCluster creates the cluster of a spec, or changes it to what the spec says. It runs under
@@ -194,7 +194,7 @@ func (a *application) isUnchanged(ctx workflow.Context, r api.UpgradeResult) (bo
 // upgradeInput is the upgrade to the whole spec.
 func upgradeInput(in api.ApplyInput) *api.UpgradeInput {
 	return &api.UpgradeInput{
-		Cluster: in.Metadata.Name, Strategy: in.Strategy, Merging: in.Merging, Removals: in.Removals, State: in.State,
+		Cluster: in.Metadata.Name, Strategy: in.Strategy, StrategyMerge: in.StrategyMerge, Removals: in.Removals, State: in.State,
 		UpgradeChange: wire.UpgradeChange{Spec: &in.Spec, RemoveGroups: in.RemoveGroups, From: in.From},
 	}
 }

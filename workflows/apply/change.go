@@ -12,13 +12,13 @@ import (
 
 // change is the change of a cluster that exists: its loop, and the objects that do the work of its phases.
 type change struct {
-	name     string
-	planOnly bool
-	book     *runbook.Runbook
-	course   *upgrade.Course
-	state    *api.UpgradeState
-	control  *upgrade.Control
-	stages   *upgrade.Stages
+	name         string
+	planOnly     bool
+	book         *runbook.Runbook
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	control      *upgrade.Control
+	stages       *upgrade.Stages
 
 	addons     *releases
 	database   *database
@@ -42,33 +42,33 @@ type change struct {
 // continues the workflow as new; a plan needs none.
 func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow.Context, *api.UpgradeState) error) *change {
 	book := &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return ctx.Err() != nil }}}
-	known, course, state, strategy, out := &upgrade.Cluster{Book: book}, &upgrade.Course{}, &api.UpgradeState{}, &in.Strategy, &outcome{}
+	known, planProgress, state, strategy, out := &upgrade.Cluster{Book: book}, &upgrade.PlanProgress{}, &api.UpgradeState{}, &in.Strategy, &outcome{}
 	known.Lose = in.Lose
 	if in.State != nil { // an earlier run left it
 		*state = *in.State
 	}
 	control := &upgrade.Control{
-		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, PlanOnly: in.PlanOnly, Continued: in.State != nil,
+		Book: book, Cluster: known, PlanProgress: planProgress, State: state, Strategy: strategy, PlanOnly: in.PlanOnly, Continued: in.State != nil,
 		NextRun: nextRun,
-		Replace: func(ctx workflow.Context, node string, lose cluster.Lose) (api.ReplaceNodeResult, bool, error) {
+		Replace: func(ctx workflow.Context, node string, lose cluster.LossConsent) (api.ReplaceNodeResult, bool, error) {
 			return repair.ReplaceWithin(ctx, book, known.ReportingGroups(), node, lose)
 		},
 	}
 	drain := &drains{book: book, cluster: known, strategy: strategy, warnings: &out.warnings}
 
-	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, course: course, state: state, control: control}
+	c := &change{name: in.Cluster, planOnly: in.PlanOnly, book: book, planProgress: planProgress, state: state, control: control}
 	c.first = &firstNodes{book: book, cluster: known, planOnly: in.PlanOnly}
 	c.gates = &gates{book: book, state: state, strategy: strategy}
 	c.addons = &releases{book: book, cluster: known, state: state, outcome: out, removeAll: in.Prune, remove: in.RemoveAddons}
 	c.manifests = &manifests{book: book, cluster: known, state: state, outcome: out, addons: c.addons, gates: c.gates, mayPrune: in.Prune}
 	c.stages = &upgrade.Stages{
-		Book: book, Cluster: known, Course: course, State: state, Strategy: strategy, Control: control, Warnings: &out.warnings,
+		Book: book, Cluster: known, PlanProgress: planProgress, State: state, Strategy: strategy, Control: control, Warnings: &out.warnings,
 		ApplyObjects: c.manifests.apply,
 	}
-	c.network = &network{book: book, cluster: known, course: course, state: state, control: control, stages: c.stages}
+	c.network = &network{book: book, cluster: known, planProgress: planProgress, state: state, control: control, stages: c.stages}
 	c.settings = &settings{book: book, cluster: known, state: state, control: control, stages: c.stages, network: c.network, drains: drain}
 	c.members = &membership{
-		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages, drains: drain,
+		book: book, cluster: known, planProgress: planProgress, state: state, strategy: strategy, control: control, stages: c.stages, drains: drain,
 		hasFile: in.Spec != nil,
 	}
 	c.removals = &removals{book: book, cluster: known, members: c.members, outcome: out}
@@ -76,22 +76,23 @@ func newChange(ctx workflow.Context, in *api.UpgradeInput, nextRun func(workflow
 		book: book, cluster: known, state: state, strategy: strategy, control: control, outcome: out,
 		confirmed: in.Shrink && !in.PlanOnly, only: in.ShrinkGroups,
 	}
-	c.unfinished = &unfinished{cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons}
+	c.unfinished = &unfinished{cluster: known, planProgress: planProgress, state: state, stages: c.stages, manifests: c.manifests, addons: c.addons}
 	c.replacing = &replacements{book: book, cluster: known, state: state, strategy: strategy, outcome: out}
 	c.round = &round{
-		book: book, cluster: known, course: course, state: state, stages: c.stages, manifests: c.manifests, members: c.members, settings: c.settings,
+		book: book, cluster: known, planProgress: planProgress, state: state, stages: c.stages,
+		manifests: c.manifests, members: c.members, settings: c.settings,
 	}
 	c.planner = &planner{
-		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, stages: c.stages,
+		book: book, cluster: known, planProgress: planProgress, state: state, strategy: strategy, control: control, stages: c.stages,
 		settings: c.settings, members: c.members, removals: c.removals, outcome: out, name: in.Cluster, change: in.UpgradeChange, planOnly: in.PlanOnly,
 		override: overrideOf(ctx, in), failsIfRefused: failsIfRefused(ctx),
 	}
 	c.roles = cloudRoles{book: book, cluster: known, planner: c.planner, addons: c.addons, outcome: out}
 	c.database = &database{
-		book: book, cluster: known, course: course, state: state, strategy: strategy, control: control, planner: c.planner, outcome: out,
+		book: book, cluster: known, planProgress: planProgress, state: state, strategy: strategy, control: control, planner: c.planner, outcome: out,
 	}
 	c.reporter = &reporter{
-		book: book, cluster: known, course: course, state: state, control: control, manifests: c.manifests, members: c.members, sizes: c.sizes,
+		book: book, cluster: known, planProgress: planProgress, state: state, control: control, manifests: c.manifests, members: c.members, sizes: c.sizes,
 		outcome: out, planOnly: in.PlanOnly,
 	}
 	return c
@@ -149,7 +150,7 @@ func (c *change) loop(ctx workflow.Context, all phases) error {
 // iterate reads the state of all nodes, plans, and changes. It reports whether another iteration has to search for nodes
 // that have joined meanwhile; if not, it concludes.
 func (c *change) iterate(ctx workflow.Context, all phases) (bool, error) {
-	c.course.ForgetNodes()
+	c.planProgress.ForgetNodes()
 	c.members.changed = false
 	if err := all.run(ctx, c.book, planning); err != nil || c.planOnly {
 		return false, c.planner.resizeDespite(ctx, err)

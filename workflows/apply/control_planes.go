@@ -25,14 +25,14 @@ const (
 
 // membership brings the control planes to the wanted number and settings, one after the other.
 type membership struct {
-	book     *runbook.Runbook
-	cluster  *upgrade.Cluster
-	course   *upgrade.Course
-	state    *api.UpgradeState
-	strategy *upgradeplan.UpgradeStrategy
-	control  *upgrade.Control
-	stages   *upgrade.Stages
-	drains   *drains
+	book         *runbook.Runbook
+	cluster      *upgrade.Cluster
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	strategy     *upgradeplan.UpgradeStrategy
+	control      *upgrade.Control
+	stages       *upgrade.Stages
+	drains       *drains
 	// hasFile says that the change comes with a whole spec.
 	hasFile bool
 
@@ -90,8 +90,8 @@ func (m *membership) lacksControlPlanes(ctx workflow.Context) bool {
 	all := m.controlPlaneStates()
 	have, want := len(all), m.wantedControlPlanes(all)
 	some := have > 0 && want > 0 && (have < want || m.book.Spec.ControlPlane.Replicas < m.cluster.Resolved.Spec.ControlPlane.Replicas)
-	urgent := have == 2 && len(m.course.Plan.Stages) > 0 && !m.hasFailedAdditions(ctx)
-	return some && (urgent || !m.awaitsTalos() && !m.curesFirst())
+	urgent := have == 2 && len(m.planProgress.Plan.Stages) > 0 && !m.hasFailedAdditions(ctx)
+	return some && (urgent || !m.awaitsTalos() && !m.fixesFirst())
 }
 
 // changesControlPlanes reports whether there are more or fewer control planes than wanted, or one with former
@@ -162,7 +162,7 @@ func (m *membership) recordSettings(ctx workflow.Context) error {
 	if !differs {
 		return nil
 	}
-	if err := m.awaitFirstTurn(ctx); err != nil {
+	if err := m.awaitFirstAdmission(ctx); err != nil {
 		return err
 	}
 	stage, err := machines.pin(ctx, spec)
@@ -197,7 +197,7 @@ func (m *membership) change(ctx workflow.Context, step string) error {
 		}
 		what := m.describe(next, id, all, want)
 		x := m.disruption(len(all), what)
-		if err := x.AwaitTurn(ctx); err != nil {
+		if err := x.AwaitAdmission(ctx); err != nil {
 			return err
 		}
 		if !begun {
@@ -307,9 +307,9 @@ func (m *membership) disruption(have int, what string) *runbook.Disruption {
 	return m.control.Disruption(what, what)
 }
 
-// awaitFirstTurn waits for the turn of the next change, before the settings of new control planes are recorded.
-func (m *membership) awaitFirstTurn(ctx workflow.Context) error {
-	if !m.control.TakesTurns() {
+// awaitFirstAdmission waits until the next change may begin, before the settings of new control planes are recorded.
+func (m *membership) awaitFirstAdmission(ctx workflow.Context) error {
+	if !m.control.MayDelayNodes() {
 		return nil
 	}
 	all, err := m.read(ctx)
@@ -318,7 +318,7 @@ func (m *membership) awaitFirstTurn(ctx workflow.Context) error {
 	if err != nil || next == plan.ControlPlanesDone {
 		return err
 	}
-	return m.disruption(len(all), m.describe(next, id, all, want)).AwaitTurn(ctx)
+	return m.disruption(len(all), m.describe(next, id, all, want)).AwaitAdmission(ctx)
 }
 
 // prepare stores a snapshot before the first change. New members need an etcd whose members are all healthy.

@@ -52,7 +52,7 @@ func (m *membership) add(ctx workflow.Context, key, zone string) error {
 		return err
 	}
 	if err = m.members().WaitWorking(ctx, member); err == nil {
-		m.state.Did.Note(api.DidAdd, member.ID)
+		m.state.ChangedNodes.Note(api.NodeAdded, member.ID)
 	}
 	return err
 }
@@ -112,7 +112,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 		return err
 	}
 	if _, err := runbook.CallDisruptive(ctx, x, m.book.Short("delete "+member.Name), runbook.AGroups.LeaveControlPlane,
-		temporalact.LeaveInput{Ref: m.book.Ref(), Machine: id, Out: true}); err != nil {
+		temporalact.LeaveInput{Ref: m.book.Ref(), Machine: id, OutOfEtcd: true}); err != nil {
 		return err
 	}
 	if err := runbook.Do(ctx, &m.book.Caller, m.book.Waiting("wait until "+member.Name+" is deleted", m.book.Timing().Delete),
@@ -126,7 +126,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 			return err
 		}
 	}
-	m.state.Did.Note(api.DidRemove, id)
+	m.state.ChangedNodes.Note(api.NodeRemoved, id)
 	if former && !slices.Contains(m.state.Upgraded, id) {
 		m.state.Upgraded = append(m.state.Upgraded, id)
 	}
@@ -136,7 +136,7 @@ func (m *membership) remove(ctx workflow.Context, x *runbook.Disruption, id stri
 // relieve drains a control plane and hands over its leadership, once etcd and the API servers of the others can do
 // without it.
 func (m *membership) relieve(ctx workflow.Context, x *runbook.Disruption, member api.MemberStatus) error {
-	gate := etcdact.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, ForGood: true}
+	gate := etcdact.EtcdGateInput{Ref: m.book.Ref(), Nodes: m.members().Targets(), Leaving: member.Name, Permanently: true}
 	if _, err := runbook.Call(ctx, &m.book.Caller, m.book.Waiting("etcd gate", m.book.Timing().Bootstrap),
 		runbook.AEtcd.WaitEtcdGate, gate); err != nil {
 		return err

@@ -77,7 +77,7 @@ func (a *application) correctNetwork(ctx workflow.Context, in drift.CompareCloud
 	}
 	a.corrected = append(a.corrected, "load balancer")
 	req := cloud.SyncMembersRequest{Owner: a.Owner(), Have: have, Members: found.Serving(in.ControlPlanes)}
-	// The pre-flight needs the endpoint. If no member gets healthy, the change may be the cure.
+	// The pre-flight needs the endpoint. If no member gets healthy, the change may be the fix.
 	_, err := runbook.SyncMembers(ctx, &a.Caller, cloudact.SyncEndpointInput{Cloud: in.Cloud, SyncMembersRequest: req}, !a.lacksAPI)
 	return runbook.Failed("load balancer", err)
 }

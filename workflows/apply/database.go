@@ -38,16 +38,16 @@ const (
 var errLost = errors.New("control planes have lost their database")
 
 // database gives control planes the wanted URL, CA and image of kine. It needs no Kubernetes API, which a former URL takes down. It never sets
-// UpgradeState.Begun, so its failure ends the run: the cure may be another value of a reference, for which no file supersedes a blocked run.
+// UpgradeState.Begun, so its failure ends the run: the fix may be another value of a reference, for which no file supersedes a blocked run.
 type database struct {
-	book     *runbook.Runbook
-	cluster  *upgrade.Cluster
-	course   *upgrade.Course
-	state    *api.UpgradeState
-	strategy *upgradeplan.UpgradeStrategy
-	control  *upgrade.Control
-	planner  *planner
-	outcome  *outcome
+	book         *runbook.Runbook
+	cluster      *upgrade.Cluster
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	strategy     *upgradeplan.UpgradeStrategy
+	control      *upgrade.Control
+	planner      *planner
+	outcome      *outcome
 
 	// found is the last comparison.
 	found datastore.Comparison
@@ -90,7 +90,7 @@ func (d *database) change(ctx workflow.Context) (err error) {
 	}
 	// Until the first turn nothing is recorded, so that new control planes do not get what may still be withdrawn.
 	if i := slices.IndexFunc(steps, func(s upgradeplan.KineStep) bool { return s.Reason != "" }); i >= 0 {
-		if err := d.awaitTurn(ctx, d.disruption(steps[i])); err != nil {
+		if err := d.awaitAdmission(ctx, d.disruption(steps[i])); err != nil {
 			return err
 		}
 	}
@@ -157,7 +157,7 @@ func (d *database) take(ctx workflow.Context, s upgradeplan.KineStep) error {
 	var err error
 	if s.Reason != "" {
 		x := d.disruption(s)
-		if err := d.awaitTurn(ctx, x); err != nil {
+		if err := d.awaitAdmission(ctx, x); err != nil {
 			return err
 		}
 		d.book.SetDetail(ctx, stepDatabase, "restart kine on %s", s.Node.Name)
@@ -210,8 +210,8 @@ func (d *database) disruption(s upgradeplan.KineStep) *runbook.Disruption {
 	return d.control.Disruption("kine", "new settings of kine")
 }
 
-// awaitTurn waits for a pause, a window and an approval. It returns errLost if the former URL stops working meanwhile.
-func (d *database) awaitTurn(ctx workflow.Context, x *runbook.Disruption) error {
+// awaitAdmission waits for a pause, a window and an approval. It returns errLost if the former URL stops working meanwhile.
+func (d *database) awaitAdmission(ctx workflow.Context, x *runbook.Disruption) error {
 	waiting, stop := workflow.WithCancel(ctx)
 	defer stop()
 	lost := false
@@ -223,7 +223,7 @@ func (d *database) awaitTurn(ctx workflow.Context, x *runbook.Disruption) error 
 		}
 		stop()
 	})
-	err := x.AwaitTurn(waiting)
+	err := x.AwaitAdmission(waiting)
 	if lost && ctx.Err() == nil && !workflow.IsContinueAsNewError(err) {
 		return errLost
 	}
@@ -250,9 +250,9 @@ func (d *database) endsPlan(workflow.Context) bool {
 // endPlan makes the control planes that get new settings the only stage of the plan.
 func (d *database) endPlan(workflow.Context) error {
 	d.state.From = activities.VersionsOf(d.cluster.Resolved.Record.Pinned)
-	d.course.Plan.Changes = d.state.Changes
+	d.planProgress.Plan.Changes = d.state.Changes
 	if p := d.problem(); p != nil {
-		d.course.Plan.Refusals = []plan.Refusal{*p}
+		d.planProgress.Plan.Refusals = []plan.Refusal{*p}
 		return nil
 	}
 	stage := upgradeplan.StagePlan{Stage: upgradeplan.Stage{Kind: upgradeplan.StageConfig, From: d.state.From, To: d.state.From}}
@@ -264,7 +264,7 @@ func (d *database) endPlan(workflow.Context) error {
 		}
 	}
 	if len(stage.Nodes) > 0 {
-		d.course.Plan.Stages = []upgradeplan.StagePlan{stage}
+		d.planProgress.Plan.Stages = []upgradeplan.StagePlan{stage}
 	}
 	d.outcome.warnings = append(d.outcome.warnings, plan.Refusal{
 		Field: "spec.kine", Reason: "control planes get its settings first; all other changes are planned and checked after that",

@@ -46,7 +46,7 @@ func takePatches(spec *cluster.Spec, want versionact.ResolveUpgradeResult) strin
 		return "without patches; to correct these, apply a file with the present versions"
 	}
 	spec.ControlPlane.Patches = want.Spec.ControlPlane.Patches
-	if len(want.Trials) > 0 && want.Back != upgradeplan.Reverts {
+	if len(want.Trials) > 0 && want.Fix != upgradeplan.Reverts {
 		return "with spec.controlPlane.patches; spec.talos.patches wait until a node can try network settings"
 	}
 	spec.Talos.Patches = want.Spec.Talos.Patches

@@ -29,9 +29,9 @@ func (g *gates) afterRollout(ctx workflow.Context) error {
 	return g.wait(ctx, g.held())
 }
 
-// needCure reports whether some gates did not hold at the start of a way back. Any part of it may be what they need: the last node,
+// needFix reports whether some gates did not hold at the start of a corrective change. Any part of it may be what they need: the last node,
 // a later stage, kube-proxy or a manifest.
-func (g *gates) needCure(workflow.Context) bool { return len(g.held()) < len(g.strategy.Gates) }
+func (g *gates) needFix(workflow.Context) bool { return len(g.held()) < len(g.strategy.Gates) }
 
 func (g *gates) awaitAll(ctx workflow.Context) error { return g.wait(ctx, g.strategy.Gates) }
 

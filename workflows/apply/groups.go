@@ -44,7 +44,7 @@ func (s *settings) differ(workflow.Context) bool {
 
 // pending reports whether groups or administrators have to change once all nodes are up to date.
 func (s *settings) pending() bool {
-	return len(s.cluster.AddedGroups())+len(s.cluster.RemovedGroups())+len(s.state.Joins)+len(s.cluster.Resolved.Record.Former.Admins) > 0
+	return len(s.cluster.AddedGroups())+len(s.cluster.RemovedGroups())+len(s.state.JoiningGroups)+len(s.cluster.Resolved.Record.Former.Admins) > 0
 }
 
 // resolveAllGroups renders the final configs of all groups of a spec, which also validates the patches of new
@@ -56,7 +56,7 @@ func (s *settings) resolveAllGroups(ctx workflow.Context, spec cluster.Spec) (wi
 
 // createsFirst reports whether new groups have to be created before machines are replaced.
 func (s *settings) createsFirst(workflow.Context) bool {
-	return len(s.cluster.AddedGroups())+len(s.state.Joins) > 0
+	return len(s.cluster.AddedGroups())+len(s.state.JoiningGroups) > 0
 }
 
 // createFirst creates new groups, and keeps those in the record that are removed later.
@@ -118,12 +118,12 @@ func (s *settings) awaitFirstRemoval(ctx workflow.Context) error {
 	if len(removed) == 0 {
 		return nil
 	}
-	if s.control.TakesTurns() {
+	if s.control.MayDelayNodes() {
 		if err := s.createGroups(ctx, stepSettings, upgradeplan.WithRemovedGroups(s.book.Spec, s.cluster.Resolved.Spec)); err != nil {
 			return err
 		}
 	}
-	return s.removalOf(removed[0]).AwaitTurn(ctx)
+	return s.removalOf(removed[0]).AwaitAdmission(ctx)
 }
 
 func (s *settings) removalOf(group string) *runbook.Disruption {
@@ -142,7 +142,7 @@ func (s *settings) commitOnly(ctx workflow.Context) error {
 // startGroups starts the workflows of new groups and waits until their nodes are ready. Their
 // failed machines are tried again.
 func (s *settings) startGroups(ctx workflow.Context, step string, have []cloud.Resource) error {
-	for _, name := range s.state.Joins { // an earlier attempt has started them
+	for _, name := range s.state.JoiningGroups { // an earlier attempt has started them
 		*s.book.Group(name) = runbook.GroupView{} // only reports after the signal count
 		id := cluster.GroupID(s.book.Ref().Name, name)
 		err := workflow.SignalExternalWorkflow(ctx, id, "", api.SignalAttach, api.GroupMessage{Cluster: s.book.Ref()}).Get(ctx, nil)
@@ -156,20 +156,20 @@ func (s *settings) startGroups(ctx workflow.Context, step string, have []cloud.R
 			return err
 		}
 		rec := s.cluster.Resolved.Record
-		s.state.Joins = append(s.state.Joins, g.Name)
+		s.state.JoiningGroups = append(s.state.JoiningGroups, g.Name)
 		inputs := runbook.GroupInputs{Ref: s.book.Ref(), Spec: rec.Spec, CloudContext: s.book.CloudContext, Pinned: rec.Pinned, Resources: have}
 		if _, err := runbook.Launch(ctx, inputs.Worker(g)); err != nil {
 			return err
 		}
 		s.cluster.Ended = slices.DeleteFunc(s.cluster.Ended, func(name string) bool { return name == g.Name })
 	}
-	if len(s.state.Joins) == 0 {
+	if len(s.state.JoiningGroups) == 0 {
 		return nil
 	}
-	if err := s.book.WaitGroups(ctx, step, s.state.Joins, runbook.Ready); err != nil {
+	if err := s.book.WaitGroups(ctx, step, s.state.JoiningGroups, runbook.Ready); err != nil {
 		return err
 	}
-	s.state.Joins = nil
+	s.state.JoiningGroups = nil
 	return nil
 }
 

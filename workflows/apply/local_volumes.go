@@ -12,7 +12,7 @@ import (
 )
 
 // checkVolumes refuses a change before it begins if it would delete machines with local volumes. Each node is checked again when it is
-// cordoned, so a Kubernetes API that does not answer refuses nothing here: the change may be its cure.
+// cordoned, so a Kubernetes API that does not answer refuses nothing here: the change may be its fix.
 func (p *planner) checkVolumes(ctx workflow.Context) error {
 	in := p.deletedNodes()
 	resets := len(in.Resets.Nodes)+len(in.Resets.Groups) > 0 && catalog.Of(p.book.Spec.Cloud).Resets
@@ -29,8 +29,8 @@ func (p *planner) checkVolumes(ctx workflow.Context) error {
 	if err != nil || len(found.Refusals) == 0 {
 		return err
 	}
-	p.course.Plan.Refusals = append(p.course.Plan.Refusals, found.Refusals...)
-	if p.planOnly || len(p.course.Plan.Stages) > 0 { // the pre-flight reports them with its own
+	p.planProgress.Plan.Refusals = append(p.planProgress.Plan.Refusals, found.Refusals...)
+	if p.planOnly || len(p.planProgress.Plan.Stages) > 0 { // the pre-flight reports them with its own
 		return nil
 	}
 	return p.refuse("nothing was changed: ")
@@ -48,7 +48,7 @@ func (p *planner) deletedNodes() kubeact.FindLocalVolumesInput {
 	}
 	out.Resets.Groups = p.cluster.RemovedGroups()
 	out.Groups = slices.DeleteFunc(p.cluster.RemovedGroups(), mayLose)
-	for _, n := range p.course.Plan.ReplacedNodes(*p.strategy) {
+	for _, n := range p.planProgress.Plan.ReplacedNodes(*p.strategy) {
 		out.Resets.Nodes = append(out.Resets.Nodes, n.Name)
 		if !mayLose(n.Group) {
 			out.Nodes[n.Name] = n.Group

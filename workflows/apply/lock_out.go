@@ -91,7 +91,7 @@ func (p *access) endsPlan(workflow.Context) bool { return p.closed }
 
 // endPlan makes a plan without the state of the nodes.
 func (p *access) endPlan(workflow.Context) error {
-	p.state.From, p.course.Plan.Changes = activities.VersionsOf(p.cluster.Resolved.Record.Pinned), p.state.Changes
+	p.state.From, p.planProgress.Plan.Changes = activities.VersionsOf(p.cluster.Resolved.Record.Pinned), p.state.Changes
 	p.outcome.warnings = append(p.outcome.warnings, plan.Refusal{
 		Field:  "spec.network.adminCIDRs",
 		Reason: "nodes do not answer the worker, so they get the new ranges first; all other changes are planned and checked after that",

@@ -21,12 +21,12 @@ const (
 
 // network changes the administrators and the subnets of a cluster.
 type network struct {
-	book    *runbook.Runbook
-	cluster *upgrade.Cluster
-	course  *upgrade.Course
-	state   *api.UpgradeState
-	control *upgrade.Control
-	stages  *upgrade.Stages
+	book         *runbook.Runbook
+	cluster      *upgrade.Cluster
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	control      *upgrade.Control
+	stages       *upgrade.Stages
 }
 
 // addsAdministrators reports whether the wanted spec has administrators that the recorded one
@@ -57,8 +57,8 @@ func (n *network) open(ctx workflow.Context) error {
 // widen opens the endpoint to new administrators before nodes do, and makes the subnets of
 // new zones. Former administrators lose access after all nodes were changed.
 func (n *network) widen(ctx workflow.Context) error {
-	if len(n.course.Plan.Stages) > 0 && n.control.TakesTurns() {
-		if err := n.stages.AwaitStart(ctx, n.course.Plan.Stages[0].Stage); err != nil {
+	if len(n.planProgress.Plan.Stages) > 0 && n.control.MayDelayNodes() {
+		if err := n.stages.AwaitStart(ctx, n.planProgress.Plan.Stages[0].Stage); err != nil {
 			return err
 		}
 	}

@@ -17,7 +17,7 @@ func order(a *application, c *change) phases {
 
 		{in: correcting, when: access.isAskedFirst, do: access.regainFirst},
 		{in: correcting, do: a.checkDatabase},
-		{in: correcting, do: a.reviveGroups},
+		{in: correcting, do: a.startMissingGroups},
 		{in: correcting, do: a.correctCloud},
 
 		{in: planning, step: stepResolve, when: c.planner.isUnresolved, do: c.planner.resolve},
@@ -66,7 +66,7 @@ func order(a *application, c *change) phases {
 		{in: concluding, do: c.replacing.awaitLeaving}, // after the prunes, which may delete a budget that blocks a drain
 		{in: concluding, when: c.unfinished.leftBootstrap, do: c.unfinished.finishBootstrap},
 		{in: concluding, step: stepFirstNodes, when: c.first.areDue, do: c.first.awaitReady},
-		{in: concluding, step: stepGates, when: c.gates.needCure, do: c.gates.awaitAll},
+		{in: concluding, step: stepGates, when: c.gates.needFix, do: c.gates.awaitAll},
 		{in: concluding, do: c.sizes.reduce}, // last, so that nothing waits for its drains
 
 		{in: restoring, do: a.correctNodes}, // labels and taints; if asked, also all manifests, Secrets and addons

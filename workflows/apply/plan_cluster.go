@@ -31,7 +31,7 @@ func failsIfRefused(ctx workflow.Context) bool {
 
 // verdict returns the error of a run, or else that of a plan whose refusals are all collected.
 func (p *planner) verdict(err error) error {
-	if n := len(p.course.Plan.Refusals); err == nil && p.planOnly && p.failsIfRefused && n > 0 {
+	if n := len(p.planProgress.Plan.Refusals); err == nil && p.planOnly && p.failsIfRefused && n > 0 {
 		return p.refuse(phrase.Count(n, "problem") + ", nothing was changed: ")
 	}
 	return err

@@ -35,17 +35,17 @@ type planner struct {
 	// losses are the volumes that the resets of the change destroy.
 	losses []plan.Refusal
 
-	book     *runbook.Runbook
-	cluster  *upgrade.Cluster
-	course   *upgrade.Course
-	state    *api.UpgradeState
-	strategy *upgradeplan.UpgradeStrategy
-	control  *upgrade.Control
-	stages   *upgrade.Stages
-	settings *settings
-	members  *membership
-	removals *removals
-	outcome  *outcome
+	book         *runbook.Runbook
+	cluster      *upgrade.Cluster
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	strategy     *upgradeplan.UpgradeStrategy
+	control      *upgrade.Control
+	stages       *upgrade.Stages
+	settings     *settings
+	members      *membership
+	removals     *removals
+	outcome      *outcome
 	// name is that of the cluster, and change what is asked for.
 	name   string
 	change wire.UpgradeChange
@@ -82,7 +82,7 @@ func (p *planner) resolve(ctx workflow.Context) error {
 	p.control.Holds.Inherit(out.Record)
 	p.book.Spec.Cloud = out.Spec.Cloud // it may have other credentials
 	if !p.state.Begun {                // later the record already has some of the changes
-		p.state.Changes, p.state.Again = out.Changes, plan.LeftAddons(out.Record, out.Spec)
+		p.state.Changes, p.state.RetriedAddons = out.Changes, plan.LeftAddons(out.Record, out.Spec)
 	}
 	p.book.CloudContext = api.CloudContext{Account: out.Account, Capabilities: out.Capabilities, Timing: out.Timing}
 	p.book.BlocksOnRefusal = !p.book.ReadsOnly // a run without the lock is never resumed
@@ -166,62 +166,65 @@ func (p *planner) unreachableNodes() string {
 // makePlan decides which stages are needed, or refuses the upgrade.
 func (p *planner) makePlan(ctx workflow.Context) error {
 	from, to := activities.VersionsOf(p.cluster.Resolved.Record.Pinned), activities.VersionsOf(p.cluster.Resolved.Pinned)
-	p.course.Done = 0
+	p.planProgress.Done = 0
 	configs := p.cluster.Resolved.ConfigChanged || p.state.NewIssuer || p.drifted(to)
-	p.course.Plan = upgradeplan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
+	p.planProgress.Plan = upgradeplan.PlanUpgrade(from, to, p.cluster.Observed, configs, p.cluster.Resolved.Rules, *p.strategy)
 	p.passOverUnreachable(from, to, configs)
 	if p.isUnchecked() {
-		p.state.Back = p.wayBack()
+		p.state.Fix = p.fixKind()
 	}
 	p.complete()
-	if p.driftOnly && len(p.course.Plan.Stages) > 0 {
+	if p.driftOnly && len(p.planProgress.Plan.Stages) > 0 {
 		return runbook.Fail(fault.Conflict, "drift correction does not change nodes, but they need: %s; to do that: %s",
-			upgrade.DescribeStage(p.course.Plan.Stages[0].Stage), remedy.CorrectDrift(remedy.File))
+			upgrade.DescribeStage(p.planProgress.Plan.Stages[0].Stage), remedy.CorrectDrift(remedy.File))
 	}
 	// Problems of single nodes are reported together with those of the pre-flight.
-	if len(p.course.Plan.Stages) == 0 {
+	if len(p.planProgress.Plan.Stages) == 0 {
 		p.acceptSkipped()
-		if len(p.course.Plan.Refusals) > 0 && !p.planOnly {
+		if len(p.planProgress.Plan.Refusals) > 0 && !p.planOnly {
 			return p.refuse("")
 		}
 	}
-	p.book.SetDetail(ctx, stepPlan, "%s", phrase.Count(len(p.course.Plan.Stages), "stage"))
+	p.book.SetDetail(ctx, stepPlan, "%s", phrase.Count(len(p.planProgress.Plan.Stages), "stage"))
 	return nil
 }
 
-// isUnchecked reports whether the plan needs a pre-flight: nothing is changed yet, or only a cure that came before newer versions.
-func (p *planner) isUnchecked() bool { return !p.state.Begun || p.state.Cure != "" }
+// isUnchecked reports whether the plan needs a pre-flight: nothing is changed yet, or only a fix that came before newer versions.
+func (p *planner) isUnchecked() bool { return !p.state.Begun || p.state.FixFirst != "" }
 
 // complete adds to a new plan what the run knows, takes skipped nodes out of it, and sorts the others.
 func (p *planner) complete() {
-	p.course.Plan.Changes, p.course.Plan.InPlace = p.state.Changes, reinstalledGroups(p.cluster)
-	p.course.Plan.Refusals = append(p.course.Plan.Refusals, p.members.talosRefusals()...)
+	p.planProgress.Plan.Changes, p.planProgress.Plan.InPlace = p.state.Changes, reinstalledGroups(p.cluster)
+	p.planProgress.Plan.Refusals = append(p.planProgress.Plan.Refusals, p.members.talosRefusals()...)
 	if !p.isUnchecked() { // otherwise the pre-flight follows, and finds them anew
 		p.addEarlyConfigs()
 	}
-	for i := range p.course.Plan.Stages {
-		p.course.Plan.Stages[i].Nodes = slices.DeleteFunc(p.course.Plan.Stages[i].Nodes, func(n upgradeplan.RolloutNode) bool {
+	for i := range p.planProgress.Plan.Stages {
+		p.planProgress.Plan.Stages[i].Nodes = slices.DeleteFunc(p.planProgress.Plan.Stages[i].Nodes, func(n upgradeplan.RolloutNode) bool {
 			return slices.Contains(p.state.Skipped, n.Machine)
 		})
-		if p.state.Back != "" {
-			upgradeplan.BrokenFirst(p.course.Plan.Stages[i].Nodes, p.cluster.Observed)
+		if p.state.Fix != "" {
+			upgradeplan.BrokenFirst(p.planProgress.Plan.Stages[i].Nodes, p.cluster.Observed)
 		}
 	}
-	p.course.Plan.Stages = slices.DeleteFunc(p.course.Plan.Stages, func(l upgradeplan.StagePlan) bool { return p.state.Rounds > 0 && len(l.Nodes) == 0 })
+	p.planProgress.Plan.Stages = slices.DeleteFunc(p.planProgress.Plan.Stages, func(l upgradeplan.StagePlan) bool {
+		return p.state.Rounds > 0 && len(l.Nodes) == 0
+	})
 }
 
 // addEarlyConfigs adds to the plan the stages that the pre-flight has asked for.
 func (p *planner) addEarlyConfigs() {
-	p.course.Plan = p.course.Plan.WithEarlyConfigs(p.state.Early, activities.VersionsOf(p.cluster.Resolved.Record.Pinned), p.changedNodes(), *p.strategy)
+	p.planProgress.Plan = p.planProgress.Plan.WithEarlyConfigs(p.state.Early, activities.VersionsOf(p.cluster.Resolved.Record.Pinned),
+		p.changedNodes(), *p.strategy)
 }
 
 // acceptSkipped drops the refusals for skipped nodes whose state is not known.
 func (p *planner) acceptSkipped() {
-	left := slices.DeleteFunc(slices.Clone(p.course.Plan.Refusals), func(r plan.Refusal) bool {
+	left := slices.DeleteFunc(slices.Clone(p.planProgress.Plan.Refusals), func(r plan.Refusal) bool {
 		return r.Kind == plan.RefusedUnknown && slices.Contains(p.state.Skipped, p.cluster.FindObserved(r.Field).Machine)
 	})
-	if len(left) < len(p.course.Plan.Refusals) && p.state.Begun {
-		p.course.Plan.Refusals = left
+	if len(left) < len(p.planProgress.Plan.Refusals) && p.state.Begun {
+		p.planProgress.Plan.Refusals = left
 	}
 }
 
@@ -233,12 +236,12 @@ func (p *planner) drifted(to plan.Versions) bool {
 	})
 }
 
-// preflight checks for all known problems before anything changes. It runs again only between a cure and newer versions.
+// preflight checks for all known problems before anything changes. It runs again only between a fix and newer versions.
 func (p *planner) preflight(ctx workflow.Context) error {
-	if len(p.course.Plan.Stages) == 0 || !p.isUnchecked() {
+	if len(p.planProgress.Plan.Stages) == 0 || !p.isUnchecked() {
 		return nil
 	}
-	p.state.Unhealthy, p.state.Behind = nil, nil
+	p.state.Unhealthy, p.state.Lagging = nil, nil
 	first, err := p.configsComeFirst(ctx)
 	if err == nil {
 		p.state.Early, err = p.check(ctx, first)
@@ -247,22 +250,22 @@ func (p *planner) preflight(ctx workflow.Context) error {
 		return err
 	}
 	p.addEarlyConfigs()
-	cures, err := p.cureFirst(ctx)
+	fixes, err := p.fixFirst(ctx)
 	if err != nil {
 		return err
 	}
-	cures = cures || p.cureUnderway()
+	fixes = fixes || p.fixUnderway()
 	p.acceptUnhealthy()
 	p.adviseWayOut()
-	switch n := len(p.course.Plan.Refusals); {
+	switch n := len(p.planProgress.Plan.Refusals); {
 	case n == 0 || p.planOnly:
 	case p.state.Begun:
 		return p.refuse(phrase.Count(n, "problem") + " before nodes with older versions are upgraded: ")
 	default:
 		return p.refuse(phrase.Count(n, "problem") + ", nothing was changed: ")
 	}
-	if !cures {
-		p.state.Cure = ""
+	if !fixes {
+		p.state.FixFirst = ""
 	}
 	p.book.SetDetail(ctx, stepPreflight, "%s", phrase.Count(len(p.outcome.warnings), "warning"))
 	return nil
@@ -271,30 +274,30 @@ func (p *planner) preflight(ctx workflow.Context) error {
 // check adds the problems of the cluster to the refusals of the plan, except those of nodes that an operator has skipped since the last.
 // It returns the changes of configs that have to come early.
 func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]upgradeplan.EarlyConfig, error) {
-	drained := p.course.Plan.DrainedNodes()
-	for _, l := range p.course.Plan.Stages {
-		if p.state.Back == "" { // a way back cures the nodes that it can before a budget blocks it
+	drained := p.planProgress.Plan.DrainedNodes()
+	for _, l := range p.planProgress.Plan.Stages {
+		if p.state.Fix == "" { // a corrective change fixes the nodes that it can before a budget blocks it
 			drained = append(drained, l.Rebooted()...)
 		}
 	}
 	strategy := *p.strategy
-	if !p.course.Plan.MayInterruptAPI(p.cluster.Observed) {
+	if !p.planProgress.Plan.MayInterruptAPI(p.cluster.Observed) {
 		strategy.SingleControlPlane = true // there is no outage to consent to
 	}
 	nodes := p.cluster.Targets(func(m api.MemberStatus) bool { return !p.cluster.IsLeftOut(m.ID) })
 	_, leaving := p.members.failedAdditions()
 	out, err := p.book.CheckUpgrade(ctx, p.book.Waiting("pre-flight checks", p.book.Timing().Joined),
 		preflight.CheckUpgradeInput{
-			Ref: p.book.Ref(), Nodes: nodes, Stages: p.course.Plan.Steps(), Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
+			Ref: p.book.Ref(), Nodes: nodes, Stages: p.planProgress.Plan.Steps(), Last: p.cluster.Final, Strategy: strategy, Groups: p.groupProblems(),
 			Grows: p.members.lacksControlPlanes(ctx), Leaving: leaving, Drained: drained,
 			Runs: upgradeplan.LowestByGroup(p.cluster.Observed), ConfigsFirst: configsFirst,
 		})
 	if err != nil {
 		return nil, err
 	}
-	if out.Corrects && p.state.Back == "" {
-		p.cluster.Resolved.Back = upgradeplan.Corrects
-		p.state.Back = p.wayBack()
+	if out.Corrects && p.state.Fix == "" {
+		p.cluster.Resolved.Fix = upgradeplan.Corrects
+		p.state.Fix = p.fixKind()
 	}
 	if !p.state.Begun {
 		p.outcome.warnings = slices.Clone(p.losses)
@@ -304,13 +307,13 @@ func (p *planner) check(ctx workflow.Context, configsFirst bool) ([]upgradeplan.
 			p.outcome.warnings = append(p.outcome.warnings, w)
 		}
 	}
-	known := p.course.Plan.Refusals
+	known := p.planProgress.Plan.Refusals
 	for _, problem := range p.cluster.WithoutDeparted(ctx, out.Problems) {
 		if !slices.ContainsFunc(known, func(r plan.Refusal) bool { return r.Field == problem.Field && r.Kind == plan.RefusedUnknown }) {
-			p.course.Plan.Refusals = append(p.course.Plan.Refusals, problem)
+			p.planProgress.Plan.Refusals = append(p.planProgress.Plan.Refusals, problem)
 		}
 	}
-	p.course.Plan.Refusals = slices.DeleteFunc(p.course.Plan.Refusals, func(r plan.Refusal) bool {
+	p.planProgress.Plan.Refusals = slices.DeleteFunc(p.planProgress.Plan.Refusals, func(r plan.Refusal) bool {
 		return p.state.Begun && slices.Contains(p.state.Skipped, p.cluster.FindObserved(r.Field).Machine)
 	})
 	return out.Early, nil
@@ -328,7 +331,7 @@ func (p *planner) groupProblems() []plan.Refusal {
 		add := func(format string, args ...any) {
 			out = append(out, plan.Refusal{Field: name, Reason: fmt.Sprintf(format, args...)})
 		}
-		changes := name == cluster.ControlPlaneGroup && p.members.changesControlPlanes() // which may be the cure
+		changes := name == cluster.ControlPlaneGroup && p.members.changesControlPlanes() // which may be the fix
 		switch {
 		case v.Failure != nil && !changes:
 			add("the group fails: %s (%s); fix the cause and run: %s, or reduce its size",

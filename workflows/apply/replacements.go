@@ -146,6 +146,6 @@ func (r *replacements) isRenewed(group string) bool {
 // missedNode reports whether a worker node that may have former settings has joined since the last plan.
 func (r *replacements) missedNode() bool {
 	return len(r.cluster.Targets(func(m api.MemberStatus) bool {
-		return m.Role == cluster.RoleWorker && (m.MadeOf != "" || r.isRenewed(m.Group)) && r.cluster.FindObserved(m.ID).Machine == ""
+		return m.Role == cluster.RoleWorker && (m.CreatedWith != "" || r.isRenewed(m.Group)) && r.cluster.FindObserved(m.ID).Machine == ""
 	})) > 0
 }

@@ -28,16 +28,16 @@ type outcome struct {
 
 // reporter describes what an upgrade has done, and what not.
 type reporter struct {
-	book      *runbook.Runbook
-	cluster   *upgrade.Cluster
-	course    *upgrade.Course
-	state     *api.UpgradeState
-	control   *upgrade.Control
-	manifests *manifests
-	members   *membership
-	sizes     *sizes
-	outcome   *outcome
-	planOnly  bool
+	book         *runbook.Runbook
+	cluster      *upgrade.Cluster
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	control      *upgrade.Control
+	manifests    *manifests
+	members      *membership
+	sizes        *sizes
+	outcome      *outcome
+	planOnly     bool
 }
 
 // status answers the query of an upgrade.
@@ -50,7 +50,7 @@ func (r *reporter) status() (api.UpgradeStatus, error) {
 // finish ends an upgrade with its report. After a cancellation the report lists what was not done.
 func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, error) {
 	out := api.UpgradeResult{
-		Cluster: r.book.Ref(), Plan: r.course.Plan, From: r.state.From, To: activities.VersionsOf(r.cluster.Resolved.Record.Pinned),
+		Cluster: r.book.Ref(), Plan: r.planProgress.Plan, From: r.state.From, To: activities.VersionsOf(r.cluster.Resolved.Record.Pinned),
 		Upgraded: len(r.state.Upgraded), Nodes: r.cluster.Observed, Warnings: r.outcome.warnings,
 		Manifests: r.manifests.diff, Bootstrap: r.manifests.bootstrap, Pruned: r.manifests.pruned,
 		Reduced: r.outcome.reduced, Skipped: r.skippedNames(), FailedAddons: r.outcome.failedAddons, Reconnected: r.state.Reconnected,
@@ -82,7 +82,7 @@ func (r *reporter) finish(ctx workflow.Context, err error) (api.UpgradeResult, e
 
 // doneText says what a successful upgrade has done.
 func (r *reporter) doneText() string {
-	done := []string{cmp.Or(deedsText(r.state), "no node had to change")}
+	done := []string{cmp.Or(changedNodesText(r.state), "no node had to change")}
 	for _, name := range r.state.Applied {
 		done = append(done, "manifest "+name+" applied")
 	}
@@ -92,22 +92,22 @@ func (r *reporter) doneText() string {
 	return strings.Join(append(done, r.outcome.others...), "; ")
 }
 
-// deedsText says what all runs of a change have done to machines; empty if nothing.
-func deedsText(s *api.UpgradeState) string {
+// changedNodesText says what all runs of a change have done to machines; empty if nothing.
+func changedNodesText(s *api.UpgradeState) string {
 	var out []string
-	tally := s.Tally()
-	say := func(deed api.Deed, one, several string) {
-		if n := tally[deed]; n == 1 {
+	tally := s.CountChanges()
+	say := func(kind api.NodeChange, one, several string) {
+		if n := tally[kind]; n == 1 {
 			out = append(out, one)
 		} else if n > 1 {
 			out = append(out, fmt.Sprintf(several, n))
 		}
 	}
-	say(api.DidUpgrade, "1 node was upgraded", "%d nodes were upgraded")
-	say(api.DidReconfigure, "1 node got a new machine config", "%d nodes got a new machine config")
-	say(api.DidReplace, "1 node was replaced", "%d nodes were replaced")
-	say(api.DidAdd, "added 1 control plane", "added %d control planes")
-	say(api.DidRemove, "removed 1 control plane", "removed %d control planes")
+	say(api.NodeUpgraded, "1 node was upgraded", "%d nodes were upgraded")
+	say(api.NodeReconfigured, "1 node got a new machine config", "%d nodes got a new machine config")
+	say(api.NodeReplaced, "1 node was replaced", "%d nodes were replaced")
+	say(api.NodeAdded, "added 1 control plane", "added %d control planes")
+	say(api.NodeRemoved, "removed 1 control plane", "removed %d control planes")
 	if kine := kineText(s); kine != "" {
 		out = append(out, kine)
 	}
@@ -131,7 +131,7 @@ func (r *reporter) skippedText() string {
 
 // planText says what the upgrade would do.
 func (r *reporter) planText() string {
-	p := r.course.Plan
+	p := r.planProgress.Plan
 	if len(p.Refusals) > 0 {
 		return "it cannot start: " + Refusals(p.Refusals)
 	}
@@ -157,14 +157,14 @@ func (r *reporter) planText() string {
 // report lists what was and was not done.
 func (r *reporter) report() string {
 	var left []string
-	for _, l := range r.course.Plan.Stages[r.course.Done:] {
+	for _, l := range r.planProgress.Plan.Stages[r.planProgress.Done:] {
 		left = append(left, upgrade.DescribeStage(l.Stage))
 	}
-	out := cmp.Or(deedsText(r.state), "0 nodes were upgraded")
-	if failed := r.course.FailedNodes(); failed != "" {
+	out := cmp.Or(changedNodesText(r.state), "0 nodes were upgraded")
+	if failed := r.planProgress.FailedNodes(); failed != "" {
 		out += "; failed: " + failed
 	}
-	if open := r.course.OpenNodes(); open != "" {
+	if open := r.planProgress.OpenNodes(); open != "" {
 		out += "; not done: " + open
 	}
 	if len(left) > 0 {
@@ -199,7 +199,7 @@ func (r *reporter) settingsLeft() []string {
 			out = append(out, "create group "+g.Name)
 		}
 	}
-	for _, name := range r.state.Joins {
+	for _, name := range r.state.JoiningGroups {
 		out = append(out, "create group "+name)
 	}
 	for _, name := range r.cluster.RemovedGroups() {

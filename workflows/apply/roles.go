@@ -28,7 +28,7 @@ func (r cloudRoles) areRecorded(workflow.Context) bool {
 
 // publish publishes the issuer, when all nodes are as recorded. It reports whether control planes need another config now.
 func (r cloudRoles) publish(ctx workflow.Context) (bool, error) {
-	if !r.areRecorded(ctx) || r.planner.driftOnly || r.planner.state.Back != "" {
+	if !r.areRecorded(ctx) || r.planner.driftOnly || r.planner.state.Fix != "" {
 		return false, nil
 	}
 	out, err := runbook.CallRoles(ctx, r.book, "publish the OIDC issuer", runbook.ARoles.PublishIssuer)

@@ -20,22 +20,22 @@ const maxIterations = 4
 
 // round carries out one plan: its stages, and what has to come before machines are replaced or settings are applied.
 type round struct {
-	book      *runbook.Runbook
-	cluster   *upgrade.Cluster
-	course    *upgrade.Course
-	state     *api.UpgradeState
-	stages    *upgrade.Stages
-	manifests *manifests
-	members   *membership
-	settings  *settings
+	book         *runbook.Runbook
+	cluster      *upgrade.Cluster
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	stages       *upgrade.Stages
+	manifests    *manifests
+	members      *membership
+	settings     *settings
 
 	// replaces and changes say what control planes needed before a phase changed the record.
 	replaces, changes bool
 }
 
-func (r *round) hasStages(workflow.Context) bool { return len(r.course.Plan.Stages) > 0 }
+func (r *round) hasStages(workflow.Context) bool { return len(r.planProgress.Plan.Stages) > 0 }
 
-func (r *round) stagesLeft() bool { return r.course.Done < len(r.course.Plan.Stages) }
+func (r *round) stagesLeft() bool { return r.planProgress.Done < len(r.planProgress.Plan.Stages) }
 
 // isIdle reports whether nodes, control planes and settings are as wanted.
 func (r *round) isIdle(ctx workflow.Context) bool {
@@ -49,7 +49,7 @@ func (r *round) count(workflow.Context) error {
 		return nil
 	}
 	var outdated []string
-	for _, l := range r.course.Plan.Stages {
+	for _, l := range r.planProgress.Plan.Stages {
 		for _, n := range l.Nodes {
 			outdated = append(outdated, n.Name)
 		}
@@ -60,7 +60,7 @@ func (r *round) count(workflow.Context) error {
 // changeNodes runs all stages but the one that replaces machines, which is the last of a plan.
 func (r *round) changeNodes(ctx workflow.Context) error {
 	for r.stagesLeft() {
-		if stage, _ := r.course.Enter(r.state.Rounds); stage.Kind == upgradeplan.StageMachines {
+		if stage, _ := r.planProgress.Enter(r.state.Rounds); stage.Kind == upgradeplan.StageMachines {
 			return nil
 		}
 		if err := r.runStage(ctx); err != nil {
@@ -80,27 +80,27 @@ func (r *round) replaceMachines(ctx workflow.Context) error {
 
 // runStage runs the next stage, and then applies Talos' bootstrap manifests.
 func (r *round) runStage(ctx workflow.Context) error {
-	stage, step := r.course.Enter(r.state.Rounds)
+	stage, step := r.planProgress.Enter(r.state.Rounds)
 	err := r.book.Step(ctx, step, func(ctx workflow.Context) error {
 		want, err := r.stages.Prepare(ctx, stage)
 		if err != nil {
 			return err
 		}
 		r.manifests.bootstrapSynced = false
-		if err := r.stages.Run(ctx, stage, want); err != nil || r.curesLater() { // a rollout may need what the next stage puts back
+		if err := r.stages.Run(ctx, stage, want); err != nil || r.fixesLater() { // a rollout may need what the next stage puts back
 			return err
 		}
 		return r.manifests.syncBootstrap(ctx)
 	})
 	if err == nil {
-		r.course.Done++
+		r.planProgress.Done++
 	}
 	return err
 }
 
-// curesLater reports whether this is the way back of an unhealthy cluster, with another stage after the current one.
-func (r *round) curesLater() bool {
-	return len(r.state.Unhealthy) > 0 && r.course.Done+1 < len(r.course.Plan.Stages)
+// fixesLater reports whether this is the corrective change of an unhealthy cluster, with another stage after the current one.
+func (r *round) fixesLater() bool {
+	return len(r.state.Unhealthy) > 0 && r.planProgress.Done+1 < len(r.planProgress.Plan.Stages)
 }
 
 // createsFirst reports whether new groups are created now, before machines or control planes are replaced: the pods of those find
@@ -127,7 +127,7 @@ func (r *round) awaitMachines(ctx workflow.Context) error {
 	if !r.stagesLeft() {
 		return nil
 	}
-	return r.stages.AwaitStart(ctx, r.course.Plan.Stages[r.course.Done].Stage)
+	return r.stages.AwaitStart(ctx, r.planProgress.Plan.Stages[r.planProgress.Done].Stage)
 }
 
 // createGroups creates new groups, and removes none.
@@ -147,7 +147,7 @@ func (r *round) replaceControlPlanes(ctx workflow.Context) error {
 	patched := r.cluster.Uncommitted() && slices.Contains(r.cluster.Resolved.Renewed, cluster.ControlPlaneGroup)
 	moved := have.ControlPlane.Zone != want.ControlPlane.Zone || !slices.Equal(have.ControlPlane.Zones, want.ControlPlane.Zones)
 	if patched || moved || upgrade.MachineSettings(have, cluster.ControlPlaneGroup) != upgrade.MachineSettings(want, cluster.ControlPlaneGroup) {
-		if err := r.members.awaitFirstTurn(ctx); err != nil {
+		if err := r.members.awaitFirstAdmission(ctx); err != nil {
 			return err
 		}
 		if err := r.settings.createFirst(ctx); err != nil {

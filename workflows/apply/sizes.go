@@ -41,7 +41,7 @@ func (s *sizes) reduce(ctx workflow.Context) error {
 		step := "reduce group " + g.Name
 		if err := s.book.Step(ctx, step, func(ctx workflow.Context) error {
 			x := s.control.Disruption(step, step)
-			if err := x.AwaitTurn(ctx); err != nil {
+			if err := x.AwaitAdmission(ctx); err != nil {
 				return err
 			}
 			return x.Run(ctx, func() error { return s.shrink(ctx, x, g) })

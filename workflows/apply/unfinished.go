@@ -19,12 +19,12 @@ const stepEarlier = "finish the last change"
 
 // unfinished does what the record says is left to do, by this run or by an earlier one.
 type unfinished struct {
-	cluster   *upgrade.Cluster
-	course    *upgrade.Course
-	state     *api.UpgradeState
-	stages    *upgrade.Stages
-	manifests *manifests
-	addons    *releases
+	cluster      *upgrade.Cluster
+	planProgress *upgrade.PlanProgress
+	state        *api.UpgradeState
+	stages       *upgrade.Stages
+	manifests    *manifests
+	addons       *releases
 }
 
 // isDue reports whether the recorded spec demands something that no upgrade has confirmed.
@@ -33,9 +33,9 @@ func (u *unfinished) isDue(workflow.Context) bool {
 }
 
 // comesFirst reports whether what is due comes before all else. Another spec tells the groups its own settings, and may replace a
-// manifest that the cluster refuses. A way back begins with the nodes.
+// manifest that the cluster refuses. A corrective change begins with the nodes.
 func (u *unfinished) comesFirst(ctx workflow.Context) bool {
-	return !u.state.Begun && u.state.Back == "" && !u.cluster.Uncommitted() && u.isDue(ctx)
+	return !u.state.Begun && u.state.Fix == "" && !u.cluster.Uncommitted() && u.isDue(ctx)
 }
 
 // leftBootstrap reports whether Talos' bootstrap manifests are still due: an earlier change has stopped at its last node, and this one
@@ -87,7 +87,7 @@ func (u *unfinished) finishEarlier(ctx workflow.Context) error {
 		return err
 	}
 	done := activities.WorkBeforeNodes(u.cluster.Resolved.Record)
-	if len(u.course.Plan.Stages) > 0 { // if this run is stopped, too, only the record tells that nodes are left
+	if len(u.planProgress.Plan.Stages) > 0 { // if this run is stopped, too, only the record tells that nodes are left
 		done = plan.Except(done, []cluster.Work{{Kind: cluster.WorkGroups}})
 	}
 	return u.finishDue(ctx, done)

@@ -36,7 +36,7 @@ func (p *planner) passOverUnreachable(from, to plan.Versions, configs bool) {
 	if first && len(rest.Stages)+len(rest.Refusals) > 0 {
 		return
 	}
-	p.course.Plan = rest
+	p.planProgress.Plan = rest
 	for _, n := range unknown {
 		if first {
 			p.state.Unreachable = append(p.state.Unreachable, n.Name)
@@ -56,7 +56,7 @@ func (p *planner) resizeDespite(ctx workflow.Context, refusal error) error {
 			in.Answering = append(in.Answering, n.Name)
 		}
 	}
-	refused := runbook.KindOf(refusal) == fault.Unsafe && len(p.course.Plan.Refusals) > 0 && !p.planOnly && !p.state.Begun
+	refused := runbook.KindOf(refusal) == fault.Unsafe && len(p.planProgress.Plan.Refusals) > 0 && !p.planOnly && !p.state.Begun
 	if !refused || len(in.Answering) == len(p.cluster.Observed) || !want.Cloud.HasPool() {
 		return refusal
 	}

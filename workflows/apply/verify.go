@@ -45,7 +45,7 @@ func (a *application) verify(ctx workflow.Context) error {
 		var ignored []string
 		if out.Created {
 			ignored = driftplan.UnverifiedAtCreation(out.Differences)
-			out.Differences = driftplan.Demand(out.Differences, ignored)
+			out.Differences = driftplan.EnforceUnverified(out.Differences, ignored)
 		}
 		if n == 1 {
 			a.retryFirstMachines(ctx, found.Groups.Failed)

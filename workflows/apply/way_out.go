@@ -14,8 +14,8 @@ import (
 
 // isUnderway reports whether the plan continues an upgrade of versions that has reached nodes, and has not finished.
 func (p *planner) isUnderway() bool {
-	known, stages := p.cluster.Resolved, p.course.Plan.Stages
-	if !p.course.Plan.RaisesVersions() {
+	known, stages := p.cluster.Resolved, p.planProgress.Plan.Stages
+	if !p.planProgress.Plan.RaisesVersions() {
 		return false
 	}
 	mixed := slices.ContainsFunc(p.cluster.Observed, func(n upgradeplan.UpgradeNode) bool { return n.IsAhead(stages[0].From) })
@@ -34,7 +34,7 @@ func (p *planner) configsComeFirst(ctx workflow.Context) (bool, error) {
 	if !p.isUnderway() {
 		return false, nil
 	}
-	first := p.course.Plan.Stages[0].Stage
+	first := p.planProgress.Plan.Stages[0].Stage
 	if p.cluster.Resolved.ConfigChanged ||
 		slices.ContainsFunc(p.state.Early, func(e upgradeplan.EarlyConfig) bool { return e.Wanted && e.Before == first.To }) {
 		return true, nil
@@ -51,40 +51,40 @@ func (p *planner) configsComeFirst(ctx workflow.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return p.cluster.SomeLack(ctx, want.ForNodes(), suspects)
+	return p.cluster.AnyConfigDiffers(ctx, want.ForNodes(), suspects)
 }
 
-// cureUnderway cuts the plan for an upgrade that has broken nodes down to its first stage, if that may cure them: with other configs, or
+// fixUnderway cuts the plan for an upgrade that has broken nodes down to its first stage, if that may fix them: with other configs, or
 // with a newer patch release. The other stages need a healthy cluster, and wait for a later plan.
-func (p *planner) cureUnderway() bool {
-	stages, nodes, rec := p.course.Plan.Stages, p.changedNodes(), p.cluster.Resolved.Record
-	if !p.isUnderway() || !slices.ContainsFunc(nodes, upgradeplan.UpgradeNode.Broken) && !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
+func (p *planner) fixUnderway() bool {
+	stages, nodes, rec := p.planProgress.Plan.Stages, p.changedNodes(), p.cluster.Resolved.Record
+	if !p.isUnderway() || !slices.ContainsFunc(nodes, upgradeplan.UpgradeNode.Broken) && !slices.ContainsFunc(p.planProgress.Plan.Refusals, p.isAboutHealth) {
 		return false
 	}
 	begun := plan.Versions{Talos: rec.Pinned.TalosVersion, Kubernetes: cmp.Or(rec.Ahead.APIServer, rec.Pinned.KubernetesVersion)}
-	if stages[0].Early == nil && !upgradeplan.PatchMayCure(stages[0].Stage, begun, nodes) {
+	if stages[0].Early == nil && !upgradeplan.PatchMayFix(stages[0].Stage, begun, nodes) {
 		return false
 	}
-	p.state.Back, p.state.Cure = upgradeplan.Corrects, upgradeplan.Corrects
+	p.state.Fix, p.state.FixFirst = upgradeplan.Corrects, upgradeplan.Corrects
 	upgradeplan.BrokenFirst(stages[0].Nodes, p.cluster.Observed)
 	if !p.planOnly {
-		p.course.Plan.Stages = stages[:1]
+		p.planProgress.Plan.Stages = stages[:1]
 	}
 	return true
 }
 
 // adviseWayOut adds to the refusals of an unhealthy cluster how to get out of its unfinished upgrade.
 func (p *planner) adviseWayOut() {
-	if !p.isUnderway() || !slices.ContainsFunc(p.course.Plan.Refusals, p.isAboutHealth) {
+	if !p.isUnderway() || !slices.ContainsFunc(p.planProgress.Plan.Refusals, p.isAboutHealth) {
 		return
 	}
-	previous := p.course.Plan.Stages[0].From.Talos
+	previous := p.planProgress.Plan.Stages[0].From.Talos
 	for _, f := range p.cluster.Resolved.Record.Former.Images {
 		if plan.Newer(previous, f.TalosVersion) && previous == p.cluster.Resolved.Record.Pinned.TalosVersion {
 			previous = f.TalosVersion
 		}
 	}
-	p.course.Plan.Refusals = append(p.course.Plan.Refusals, plan.Refusal{
+	p.planProgress.Plan.Refusals = append(p.planProgress.Plan.Refusals, plan.Refusal{
 		Field: "upgrade", Kind: plan.RefusedUnhealthy,
 		Reason: "has not finished; " + string(upgradeplan.WayOut(p.name, p.cluster.Observed, previous, p.state.Begun)),
 	})

@@ -95,7 +95,7 @@ func (b *job) run(ctx workflow.Context, out *api.BackupResult) error {
 		if out.Backup.Proven() {
 			break
 		}
-		if !take.Avoid(taken.Node) {
+		if !take.RetryWithout(taken.Node) {
 			return runbook.Fail(fault.Invalid, "the backup %s is damaged: %s", out.Backup.Key, out.Backup.Proof.Damage)
 		}
 	}

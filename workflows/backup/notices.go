@@ -21,8 +21,8 @@ func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 	case err == nil && why != "":
 		u.Notices = []cluster.Notice{{
 			ID: api.NoticeBackupsRefused, Type: cluster.NoticeBackup, What: "the latest backup failed its restore test: " + why,
-			Means: "The backup is readable, but a restore may fail.",
-			Do:    "update the workers, or the etcd program that they use, then: " + remedy.Backup(b.in.Cluster),
+			Impact: "The backup is readable, but a restore may fail.",
+			Do:     "update the workers, or the etcd program that they use, then: " + remedy.Backup(b.in.Cluster),
 		}}
 	case err == nil && (out.Skipped != "" || out.Leaderless || out.Backup.Corrupt()):
 		return // it is not the backup that is missing
@@ -30,8 +30,8 @@ func (b *job) tell(ctx workflow.Context, out api.BackupResult, err error) {
 		u.Keeps = api.NoticeBackupsRefused
 		u.Notices = []cluster.Notice{{
 			ID: api.NoticeNoBackups, Type: cluster.NoticeBackup, What: "the last two backups have failed: " + runbook.MessageOf(err),
-			Means: api.BackupsMissed,
-			Do:    "run a backup to see the cause: " + remedy.Backup(b.in.Cluster),
+			Impact: api.BackupsMissed,
+			Do:     "run a backup to see the cause: " + remedy.Backup(b.in.Cluster),
 		}}
 	default:
 		u.Outcome = out.Message

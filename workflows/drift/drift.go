@@ -87,7 +87,7 @@ func Compare(ctx workflow.Context, in api.CheckDriftInput) (Comparison, error) {
 		c.out.Differences = append(c.out.Differences, p.found...)
 		c.out.Unknown = append(c.out.Unknown, p.unknown...)
 	}
-	c.out.Differences = driftplan.Demand(c.out.Differences, rec.Unverified)
+	c.out.Differences = driftplan.EnforceUnverified(c.out.Differences, rec.Unverified)
 	c.out.Message = fmt.Sprintf("cluster %q: %d differences, %d not known", in.Cluster, len(c.out.Differences), len(c.out.Unknown))
 	return c.out, ctx.Err()
 }

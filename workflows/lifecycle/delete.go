@@ -33,7 +33,7 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 	if in.VolumesOf != "" { // no run of an older release has it
 		return deleteKeptVolumes(ctx, cluster.Ref{Name: in.Name, UID: in.VolumesOf})
 	}
-	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, made: madeDeletion{volumes: in.DeleteVolumes}}
+	d := &deletion{Runbook: &runbook.Runbook{}, uid: in.UID, made: controllerCleanup{volumes: in.DeleteVolumes}}
 	d.BlocksOnRefusal, d.resetsImported, d.skipsFailedBackup = true, in.ResetImported, in.SkipFailedBackup
 	find := []runbook.Phase{{Name: "find the cluster", Do: d.find}}
 	list, remove, end := d.steps()
@@ -64,11 +64,11 @@ func DeleteCluster(ctx workflow.Context, in api.DeleteInput) (api.DeleteResult, 
 
 // steps are those after find: the ones that prepare, that delete at the same time, and that conclude.
 func (d *deletion) steps() (list, remove, end []runbook.Phase) {
-	list = []runbook.Phase{{Name: stepListMade, Do: d.listMade}}
+	list = []runbook.Phase{{Name: stepListMade, Do: d.listControllerResources}}
 	remove = []runbook.Phase{
 		{Name: "end node groups", Do: d.endGroups},
 		{Name: "delete remaining machines", Do: d.machines},
-		{Name: stepDeleteMade, Do: d.deleteMade},
+		{Name: stepDeleteMade, Do: d.deleteControllerResources},
 		{Name: stepResources, Do: d.resources},
 		{Name: "clean up the image", Do: d.release},
 	}
@@ -109,7 +109,7 @@ type deletion struct {
 	// deletion of all machines, or stuck why not.
 	ended, cleared bool
 	stuck          error
-	made           madeDeletion
+	made           controllerCleanup
 	// rollsBack says that the creation has failed. attached are the policies that could not be detached.
 	rollsBack bool
 	attached  []string
@@ -205,7 +205,7 @@ func (d *deletion) machines(ctx workflow.Context) error {
 }
 
 func (d *deletion) resources(ctx workflow.Context) error {
-	if err := d.awaitMade(ctx); err != nil {
+	if err := d.awaitBalancersGone(ctx); err != nil {
 		return err
 	}
 	out, err := deleteResources(ctx, d.Runbook, true)
@@ -241,7 +241,7 @@ func (d *deletion) proveEmpty(ctx workflow.Context) error {
 	if err != nil {
 		return err
 	}
-	return d.proveMadeGone(ctx)
+	return d.proveControllerResourcesGone(ctx)
 }
 
 func (d *deletion) closeRecord(ctx workflow.Context) error {

@@ -46,10 +46,10 @@ func deleteKeptVolumes(ctx workflow.Context, ref cluster.Ref) (api.DeleteResult,
 }
 
 // formerVolumes are those that earlier deletions have kept. No deletion of this cluster deletes them.
-func (d *deletion) formerVolumes() []cluster.MadeResource {
+func (d *deletion) formerVolumes() []cluster.ControllerResource {
 	rec := d.record
 	rec.Phase = cluster.PhaseDeleting // leaves its own out
-	return slices.DeleteFunc(cluster.KeptResources(rec.Ref.Name, rec.KeptVolumes()), func(r cluster.MadeResource) bool {
-		return slices.ContainsFunc(d.result.Kept, func(own cluster.MadeResource) bool { return own.ID == r.ID })
+	return slices.DeleteFunc(cluster.KeptResources(rec.Ref.Name, rec.KeptVolumes()), func(r cluster.ControllerResource) bool {
+		return slices.ContainsFunc(d.result.Kept, func(own cluster.ControllerResource) bool { return own.ID == r.ID })
 	})
 }

@@ -56,7 +56,7 @@ func (d *deletion) returnWorkers(ctx workflow.Context, groups []string) error {
 func waitDeleted(ctx workflow.Context, l *runbook.Runbook, summary string, in cloudact.ListOwnedInput) (activities.ListOwnedResult, error) {
 	for {
 		out, err := runbook.Call(ctx, &l.Caller, l.Waiting(summary, l.Timing().Delete), runbook.ACloud.WaitDeleted, in)
-		if err != nil || len(out.Unreturned) == 0 {
+		if err != nil || len(out.NotReset) == 0 {
 			return out, err
 		}
 	}

@@ -160,7 +160,7 @@ func (i *importing) adoptNodes(ctx workflow.Context) error {
 	if err := i.OpenAccount(ctx, i.Spec.Cloud); err != nil {
 		return err
 	}
-	if err := i.Revive(ctx, i.record, names); err != nil || i.backup == "" {
+	if err := i.StartMissingGroups(ctx, i.record, names); err != nil || i.backup == "" {
 		return err
 	}
 	ready := func() (n int) {

@@ -65,7 +65,7 @@ func (p *provision) restartGroups(ctx workflow.Context, rec cluster.Record) erro
 	}
 	p.result.Message = fmt.Sprintf("cluster %q is already ready; its groups %s did not run and were started again with the existing machines",
 		p.Ref().Name, strings.Join(lost, ", "))
-	return p.Revive(ctx, rec, lost)
+	return p.StartMissingGroups(ctx, rec, lost)
 }
 
 // nodesReady waits until every node is Ready, has its provider ID and is initialised, except for worker nodes that their

@@ -171,7 +171,7 @@ func (r *release) listResources(ctx workflow.Context) error {
 	for _, p := range r.record.Policies {
 		r.had.Resources = append(r.had.Resources, cluster.ReleasedResource{Kind: "policy attachment", Name: p.Role, ID: p.Policy})
 	}
-	if has := r.record.Roles; has.Made || has.Issuer {
+	if has := r.record.Roles; has.MayExist || has.Issuer {
 		r.note("its IAM roles and instance profiles (path /ichor/%s/) stay, as do its OIDC provider and that one's bucket", r.Ref().UID)
 	}
 	return nil

@@ -33,7 +33,7 @@ func (a *announcement) publish(ctx workflow.Context) {
 		ids = append(ids, n.ID)
 	}
 	same, stopped := slices.Equal(ids, a.state.Notices), a.state.Backups
-	news := (stopped != nil) != a.state.ToldOfBackups
+	news := (stopped != nil) != a.state.BackupNoticeSent
 	if same && !news || !runbook.Announces(ctx) {
 		return
 	}
@@ -45,7 +45,7 @@ func (a *announcement) publish(ctx workflow.Context) {
 		}
 		if news {
 			if runbook.Announce(ctx, a.backupsUpdate(stopped)) {
-				a.state.ToldOfBackups = stopped != nil
+				a.state.BackupNoticeSent = stopped != nil
 			} else {
 				taken = false
 			}

@@ -46,7 +46,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 			return wire.MemberFact{ID: m.ID, CloudID: m.CloudID, Name: m.Name, NodeReady: true, Public: m.Address, Private: m.Private}
 		}, api.MemberReady)
 		members := slices.Clone(c.state.Members)
-		began := agreement{generation: c.state.Generation, inspected: now, input: watch.InspectGroupInput{
+		began := cleanCheck{generation: c.state.Generation, inspected: now, input: watch.InspectGroupInput{
 			Cloud: c.in.Cloud, Owner: c.owner(), Kube: c.kubeTarget(), Known: known, Account: c.CloudContext.Account, Models: c.template.models(),
 		}}
 		out, err := runbook.Call(ctx, &c.Caller, c.Short("compare with the cloud"), runbook.AWatch.InspectGroup, began.input)
@@ -55,7 +55,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 			c.handleComparison(ctx, out, now)
 		}
 		began.observed = out.Observed
-		c.noteAgreement(began, err == nil && out.Agrees())
+		c.noteCleanCheck(began, err == nil && out.Agrees())
 	})
 }
 
@@ -103,7 +103,7 @@ func (c *comparison) handleComparison(ctx workflow.Context, out watch.InspectGro
 func (c *comparison) followMoved(moved []cluster.NodeAddress) {
 	for _, n := range moved {
 		if m := c.member(n.MachineID); m != nil {
-			m.Address, m.Private, c.dirty, c.agreed = n.Address, n.Private, true, nil
+			m.Address, m.Private, c.dirty, c.lastCleanCheck = n.Address, n.Private, true, nil
 		}
 	}
 }
@@ -141,7 +141,7 @@ func (c *comparison) removeDuplicate(ctx workflow.Context, ref cloud.MachineRef)
 		return // the next comparison finds a machine that is missing
 	}
 	if m.ProviderID != "" {
-		m.Aliases, m.Twin = append(slices.Clone(m.Aliases), m.ProviderID), m.ProviderID
+		m.Aliases, m.DuplicateID = append(slices.Clone(m.Aliases), m.ProviderID), m.ProviderID
 	}
 	m.Begun, m.Node = workflow.Now(ctx), false
 	c.creator.handleCreated(workflow.Now(ctx), m.ID, *kept)
@@ -159,7 +159,7 @@ func (g *group) createdRecently(m *api.Member, looked time.Time) bool {
 func (g *group) compareSoon(now time.Time) {
 	every := g.Timing().Reconcile
 	due := now
-	g.agreed = nil
+	g.lastCleanCheck = nil
 	if soonest := g.state.Looked.Add(every / comparisonsPerReconcile); soonest.After(now) {
 		due = soonest
 	}

@@ -95,7 +95,7 @@ func (c *configuration) applyConfig(in api.GroupInput) bool {
 	c.in = in
 	c.state.Template = nil // fetchTemplate fetches it again
 	for _, m := range c.state.Members {
-		m.Choice = min(m.Choice, c.countPlacementOptions()-1)
+		m.Alternative = min(m.Alternative, c.countPlacementOptions()-1)
 	}
 	return true
 }

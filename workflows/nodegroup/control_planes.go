@@ -70,7 +70,7 @@ func (c *controlPlanes) leave(ctx workflow.Context, in temporalact.LeaveInput) (
 		return temporalact.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", c.in.Group, in.Machine)
-	case !in.Out:
+	case !in.OutOfEtcd:
 		return out, runbook.Fail(fault.Unsafe, "%s may be a member of etcd; a control plane is deleted only after its removal from there", m.Name)
 	case c.targetSize() < 2:
 		return out, runbook.Fail(fault.Unsafe, "%s is the only control plane", m.Name)

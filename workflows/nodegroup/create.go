@@ -54,8 +54,8 @@ func (c *creator) createMember(ctx workflow.Context, id string) error {
 			if err := workflow.Await(ctx, func() bool { return m.Leaving() || !c.pool.givesBack() }); err != nil || m.Leaving() {
 				return err
 			}
-		case runbook.KindOf(err) == fault.Capacity && m.Choice < c.countPlacementOptions()-1 && m.Phase == api.MemberCreating:
-			m.Choice, m.Tried = m.Choice+1, true
+		case runbook.KindOf(err) == fault.Capacity && m.Alternative < c.countPlacementOptions()-1 && m.Phase == api.MemberCreating:
+			m.Alternative, m.CreateFailed = m.Alternative+1, true
 			c.setPhase(workflow.Now(ctx), id, m.Phase, c.trying(m, runbook.MessageOf(err)))
 		default:
 			return err
@@ -155,7 +155,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 		began, settings := workflow.Now(ctx), runbook.MachineSettings(c.in)
 		out, err := runbook.Call(ctx, d, opts, runbook.ACloud.EnsureMachine, in)
 		if create && err == nil {
-			c.setMadeOf(m, settings)
+			c.setCreatedWith(m, settings)
 		}
 		if err == nil && out.Machine == nil {
 			m.Looked, c.dirty = began, true // wake the loop: the deadline may have passed
@@ -166,7 +166,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 			err = runbook.Fail(fault.Unavailable, "%s", runbook.Cause(err))
 		}
 		if err != nil {
-			m.Tried = true
+			m.CreateFailed = true
 			c.setPhase(workflow.Now(ctx), id, m.Phase, runbook.MessageOf(err))
 		}
 		if out.ConfigSHA256 != "" {

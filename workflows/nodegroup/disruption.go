@@ -19,9 +19,9 @@ func (g *group) leavesFor(m *api.Member, reason plan.DisruptionReason) {
 	binding := reason.Limits()
 	m.Reason, m.Drain = reason, m.Drain && binding.Budgets
 	if !binding.LocalVolumes || reason.IsByHand() && !g.asksConsent {
-		m.Unchecked = nil
+		m.PendingVolumeCheck = nil
 		if !reason.IsByHand() { // nothing takes the other removals back
-			m.Unreset = nil
+			m.PendingResetCheck = nil
 		}
 	}
 }
@@ -29,7 +29,7 @@ func (g *group) leavesFor(m *api.Member, reason plan.DisruptionReason) {
 // removalOf is the removal of a member. One that cannot be taken back any more is finished.
 func (g *group) removalOf(m *api.Member) *runbook.Disruption {
 	reason := cmp.Or(m.Reason, plan.ForScaleDown) // an older release has removed it
-	if m.Unchecked == nil {
+	if m.PendingVolumeCheck == nil {
 		return g.Continued(reason)
 	}
 	return g.Disruption(reason).Under(changePause{g})

@@ -85,7 +85,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	m.Unchecked, m.Unreset = nil, nil // from here on there is no way back
+	m.PendingVolumeCheck, m.PendingResetCheck = nil, nil // from here on there is no way back
 	r.setPhase(workflow.Now(ctx), m.ID, api.MemberDeleting, "")
 	// Acquired after draining, so that a node that waits for a disruption budget delays no other.
 	if err := r.deleteSlots.Acquire(ctx, 1); err != nil {
@@ -96,7 +96,7 @@ func (r *remover) drainAndDelete(ctx workflow.Context, m *api.Member) error {
 	if err != nil {
 		return err
 	}
-	if m.CloudID == "" && !m.Found || !r.ownsNode(m) { // of one that was found, only the Node object may be left
+	if m.CloudID == "" && !m.Discovered || !r.ownsNode(m) { // of one that was found, only the Node object may be left
 		return nil
 	}
 	opts := r.Short("delete the Node object " + m.Name)
@@ -209,7 +209,7 @@ func (r *remover) deleteMachines(ctx workflow.Context, x *runbook.Disruption, me
 // once. drain says that it may have pods, even if its node has not been seen, because it may
 // have joined since.
 func (g *group) removeMember(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool) {
-	m.Failure, m.Beyond, m.Drain = nil, false, drain
+	m.Failure, m.ExceedsMax, m.Drain = nil, false, drain
 	g.leavesFor(m, reason)
 	if m.CloudID == "" && !m.Evidence.Unanswered && !g.inProgress[m.ID] {
 		g.forgetMember(m)

@@ -13,7 +13,7 @@ import (
 // ends reports whether the group is to delete its machines. A request that refers to the record counts only if the record agrees:
 // the reset of an old workflow sends the signals again that were pending at that point.
 func (r *run) ends(ctx workflow.Context) bool {
-	asks := r.state.Ending && r.in.Standalone == nil && (r.endedBy.Whole || r.endedBy.Removed)
+	asks := r.state.Ending && r.in.Standalone == nil && (r.endedBy.WholeCluster || r.endedBy.Removed)
 	if !asks {
 		return r.state.Ending
 	}
@@ -39,7 +39,8 @@ func (r *run) ends(ctx workflow.Context) bool {
 
 // stillWanted reports whether the record contradicts a request to end a group.
 func stillWanted(rec cluster.Record, in api.GroupInput, req api.EndGroup) bool {
-	return rec.Ref == in.Cluster && rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted && (req.Whole || hasGroup(rec.Spec, in.Group))
+	return rec.Ref == in.Cluster && rec.Phase != cluster.PhaseDeleting && rec.Phase != cluster.PhaseDeleted &&
+		(req.WholeCluster || hasGroup(rec.Spec, in.Group))
 }
 
 func hasGroup(spec cluster.Spec, name string) bool {

@@ -44,7 +44,7 @@ type firstBoot struct {
 func (b *firstBoot) isSuspect(m *api.Member) bool {
 	switch {
 	case catalog.Of(b.in.Cloud).NoPowerControl, b.in.Standalone != nil, b.state.Paused != nil,
-		m.Lease != nil, m.Found, m.Node, m.Boot.Answered:
+		m.Lease != nil, m.Discovered, m.Node, m.Boot.Answered:
 		return false
 	case b.in.Role == cluster.RoleWorker && b.beforeAPI():
 		return false
@@ -73,7 +73,7 @@ func (b *firstBoot) watchBoots(ctx workflow.Context) {
 		case m.Boot.Restarted && m.Boot.Unanswered >= bootsAfterRestart*limit:
 			b.giveUp(now, m)
 		case !m.Boot.Restarted && age >= limit && m.Boot.Unanswered >= limit/2:
-			m.Boot.Restarted, m.Boot.Unanswered, m.Helped = true, 0, true
+			m.Boot.Restarted, m.Boot.Unanswered, m.Diagnosed = true, 0, true
 			b.tasks.startMemberTask(b.tasks.workCtx, "restart "+m.ID, func(ctx workflow.Context, _ string) error { return b.restartMachine(ctx, m) })
 		// Most worker nodes join before they are asked. A control plane gets data as soon as it answers, so that must not be missed.
 		case b.in.Role == cluster.RoleControlPlane || age >= limit/bootWatches:

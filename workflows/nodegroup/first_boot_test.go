@@ -95,7 +95,7 @@ func TestSilentMachinesThatAreLeftAlone(t *testing.T) {
 		"no guard":             {func(*silentGroup) {}, nil},
 		"paused":               {func(g *silentGroup) { g.state.Paused = &api.PauseStatus{} }, both},
 		"leased":               {func(g *silentGroup) { g.m.Lease = &api.Lease{Until: began.Add(long)} }, both},
-		"adopted":              {func(g *silentGroup) { g.m.Adopted, g.m.Found = true, true }, both},
+		"adopted":              {func(g *silentGroup) { g.m.Adopted, g.m.Discovered = true, true }, both},
 		"standalone":           {func(g *silentGroup) { g.in.Standalone = &api.Standalone{} }, both},
 		"has a Node":           {func(g *silentGroup) { g.m.Node = true }, both},
 		"has answered":         {func(g *silentGroup) { g.m.Boot.Answered = true }, both},

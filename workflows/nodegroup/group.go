@@ -33,7 +33,7 @@ type group struct {
 	// watchBegan is when the last watch of the ready nodes began in this run.
 	watchBegan time.Time
 	// agreed is the last comparison with the cloud, if it has found nothing to do. delegated is the one that the monitor repeats.
-	agreed, delegated *agreement
+	lastCleanCheck, delegated *cleanCheck
 	// healthy is the status in api.MemoHealthy; nil while this run has none there.
 	healthy *api.GroupStatus
 }

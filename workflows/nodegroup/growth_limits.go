@@ -50,7 +50,7 @@ func (l *growthLimits) enforceMax() {
 		if m.Phase != api.MemberWanted || m.Surge || !l.autoRepairs(m) {
 			continue
 		}
-		m.Beyond, m.Phase = true, api.MemberFailed
+		m.ExceedsMax, m.Phase = true, api.MemberFailed
 		why := runbook.FailureOf(runbook.Fail(fault.Quota, "beyond max: the group has at most %d machines", l.in.Max))
 		why.Reason = fault.BeyondMax
 		m.Failure, m.Note = why, why.Message
@@ -64,10 +64,10 @@ func (l *growthLimits) enforceMax() {
 func (l *growthLimits) reconsiderMax(ctx workflow.Context) {
 	renewed := false
 	for _, m := range l.state.Members {
-		if !m.Beyond || l.isAdmitted(m) || l.in.Max == 0 {
+		if !m.ExceedsMax || l.isAdmitted(m) || l.in.Max == 0 {
 			continue
 		}
-		m.Beyond, m.Admitted, m.Failure = false, false, nil
+		m.ExceedsMax, m.Admitted, m.Failure = false, false, nil
 		m.Phase, m.Note = api.MemberWanted, ""
 		m.Accepted, renewed = workflow.Now(ctx), true
 	}
@@ -80,12 +80,12 @@ func (l *growthLimits) reconsiderMax(ctx workflow.Context) {
 // other failed members. The autoscaler deletes its own.
 func (l *growthLimits) admitRequested() {
 	for _, m := range l.state.Members {
-		if m.Beyond && m.Origin == api.OriginPerson && !l.isAdmitted(m) {
+		if m.ExceedsMax && m.Origin == api.OriginPerson && !l.isAdmitted(m) {
 			if l.excess() >= 0 {
 				return
 			}
 			m.Admitted = l.replacementOf(m.ID) != nil // it gets no second machine
-			m.Beyond = m.Admitted
+			m.ExceedsMax = m.Admitted
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (l *growthLimits) isAdmitted(m *api.Member) bool {
 func (l *growthLimits) excess() int {
 	n := l.targetSize() - l.in.Max
 	for _, m := range l.state.Members {
-		if m.Beyond && m.Counted() && !l.isAdmitted(m) {
+		if m.ExceedsMax && m.Counted() && !l.isAdmitted(m) {
 			n--
 		}
 	}
@@ -109,7 +109,7 @@ func (l *growthLimits) excess() int {
 
 // admit reports whether a member may be replaced. One beyond max needs room, which another has left since.
 func (l *growthLimits) admit(m *api.Member) bool {
-	m.Admitted = m.Beyond && l.excess() < 0 || !m.Beyond && !l.lacksRoom(m)
+	m.Admitted = m.ExceedsMax && l.excess() < 0 || !m.ExceedsMax && !l.lacksRoom(m)
 	return m.Admitted
 }
 
@@ -117,7 +117,7 @@ func (l *growthLimits) admit(m *api.Member) bool {
 // happens when max is lowered: enforceMax marks such a member only when it is retried.
 func (l *growthLimits) lacksRoom(m *api.Member) bool {
 	vacant := func(m *api.Member) bool {
-		return m.Phase == api.MemberFailed && m.CloudID == "" && !m.Beyond && l.replacementOf(m.ID) == nil
+		return m.Phase == api.MemberFailed && m.CloudID == "" && !m.ExceedsMax && l.replacementOf(m.ID) == nil
 	}
 	if l.in.Max == 0 || !vacant(m) {
 		return false
@@ -151,7 +151,7 @@ func (l *growthLimits) retryFailedAndKeepMin(now time.Time) {
 
 // retriesAutomatically reports whether a failed member is retried without a request.
 func (l *growthLimits) retriesAutomatically(m *api.Member) bool {
-	return m.Phase == api.MemberFailed && !m.Beyond && !l.isAdmitted(m) && m.Origin == api.OriginPerson && l.autoRepairs(m)
+	return m.Phase == api.MemberFailed && !m.ExceedsMax && !l.isAdmitted(m) && m.Origin == api.OriginPerson && l.autoRepairs(m)
 }
 
 // retryFailedMembers retries all failed members after resume or attach. Those without a machine get new
@@ -162,7 +162,7 @@ func (l *growthLimits) retryFailedMembers(now time.Time, request string) {
 	renewed := 0
 	for _, m := range l.state.Members {
 		m.Silent, m.Boot.Unanswered = false, 0 // the route to it may have been mended
-		if m.Phase != api.MemberFailed || m.Beyond || l.isAdmitted(m) {
+		if m.Phase != api.MemberFailed || m.ExceedsMax || l.isAdmitted(m) {
 			continue
 		}
 		if m.CloudID == "" && request != "" && request != l.generatedRequestID() && m.Instance != "" {
@@ -177,7 +177,7 @@ func (l *growthLimits) retryFailedMembers(now time.Time, request string) {
 // retry gives a failed member its full time again. Its machine is watched again if it exists, and
 // created otherwise.
 func (l *growthLimits) retry(now time.Time, m *api.Member) {
-	m.Failure, m.Replaces, m.Accepted, m.Begun, m.Choice, m.Lost = nil, 0, now, time.Time{}, 0, false
+	m.Failure, m.Replaces, m.Accepted, m.Begun, m.Alternative, m.Lost = nil, 0, now, time.Time{}, 0, false
 	phase := api.MemberWanted
 	if m.CloudID != "" {
 		phase = api.MemberBooting

@@ -141,7 +141,7 @@ func (r *run) handleEnd(ctx workflow.Context, req api.EndGroup) {
 				string(remedy.ApplyEdited(remedy.File)))
 	default:
 		r.state.Ending, r.state.Reason, r.dirty = true, req.Reason, true
-		r.endsWithCluster, r.endedBy = req.Whole, req
+		r.endsWithCluster, r.endedBy = req.WholeCluster, req
 	}
 }
 

@@ -134,7 +134,7 @@ func (w *joinWatch) advance(ctx workflow.Context, m *api.Member, f wire.MemberFa
 // control planes and stopped machines.
 func (w *joinWatch) wasDown(now time.Time, m *api.Member, f wire.MemberFact) bool {
 	down := f.Joined && w.in.Role == cluster.RoleWorker || (f.Joined || f.State == cloud.MachineStopped) && !w.in.BeforeAPI && !m.Kept
-	return down && m.Adopted && m.Found && w.in.Standalone == nil && now.Sub(afterOutage(m, m.Accepted)) > w.Timing().Provision
+	return down && m.Adopted && m.Discovered && w.in.Standalone == nil && now.Sub(afterOutage(m, m.Accepted)) > w.Timing().Provision
 }
 
 // beforeAPI reports whether the group started before the Kubernetes API and has got no answer from it

@@ -32,9 +32,9 @@ type joinTimeouts struct {
 func (j *joinTimeouts) failOverdueMembers(now time.Time) {
 	for _, m := range slices.Clone(j.state.Members) {
 		due := j.effectiveDeadline(now, m)
-		if !due.IsZero() && m.Phase == api.MemberBooting && m.CloudState == cloud.MachineRunning && !m.Helped && m.Address != "" &&
+		if !due.IsZero() && m.Phase == api.MemberBooting && m.CloudState == cloud.MachineRunning && !m.Diagnosed && m.Address != "" &&
 			j.in.Standalone == nil && now.Sub(j.joinsSince(m.Begun)) > due.Sub(j.joinsSince(m.Begun))/timeoutShareBeforeCheck {
-			m.Helped = true
+			m.Diagnosed = true
 			j.tasks.startMemberTask(j.tasks.untilNewRun, "help "+m.ID, func(ctx workflow.Context, _ string) error { return j.checkMachineAPI(ctx, m.ID) })
 		}
 		if due.IsZero() || now.Before(due) || !j.observedSince(m, due) {
@@ -68,8 +68,8 @@ func (j *joinTimeouts) failOverdueInitialMembers(now time.Time) {
 		}
 		age := now.Sub(j.joinsSince(m.Since))
 		if !j.beforeAPI() && j.in.Standalone == nil && m.Phase == api.MemberBooting && m.CloudState == cloud.MachineRunning &&
-			age > t.Joined/timeoutShareBeforeCheck && !m.Helped && m.Address != "" {
-			m.Helped = true
+			age > t.Joined/timeoutShareBeforeCheck && !m.Diagnosed && m.Address != "" {
+			m.Diagnosed = true
 			j.tasks.startMemberTask(j.tasks.workCtx, m.ID, j.checkMachineAPI)
 		}
 		if limit, problem := initialLimit(j.group, m); limit > 0 && j.exceedsTimeout(m, limit) {

@@ -23,9 +23,9 @@ import (
 // Control planes are checked by the workflow that removes them from etcd.
 func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, reason plan.DisruptionReason, drain bool, how api.Removal) {
 	if how.WasReady = m.Phase == api.MemberReady; g.in.Role == cluster.RoleWorker {
-		m.Unchecked = &how
+		m.PendingVolumeCheck = &how
 		if catalog.Of(g.in.Cloud).Resets {
-			m.Unreset = &how
+			m.PendingResetCheck = &how
 		}
 	}
 	g.removeMember(now, m, reason, drain)
@@ -33,19 +33,19 @@ func (g *group) removeUnlessVolumes(now time.Time, m *api.Member, reason plan.Di
 
 // volumeCheck returns the check that a member has to pass; nil for none.
 func (r *remover) volumeCheck(m *api.Member) *activities.VolumeCheck {
-	if m.Unchecked == nil {
+	if m.PendingVolumeCheck == nil {
 		return nil
 	}
 	return &activities.VolumeCheck{
 		Group: r.in.Group, Drain: m.DrainWith, Lose: m.Lose, Command: r.removalCommand(m), Address: m.Address,
-		Joined: m.Unchecked.WasReady || m.Found || m.Adopted, Autoscaler: m.Unchecked.Autoscaler, Survivor: m.Survivor,
-		Named: m.Reason.IsByHand() && !m.Unchecked.Any,
+		Joined: m.PendingVolumeCheck.WasReady || m.Discovered || m.Adopted, Autoscaler: m.PendingVolumeCheck.Autoscaler, Survivor: m.Survivor,
+		Named: m.Reason.IsByHand() && !m.PendingVolumeCheck.Any,
 	}
 }
 
 // removalCommand returns the command that removes a member as its request does.
 func (r *remover) removalCommand(m *api.Member) remedy.Remedy {
-	if m.Unchecked.Successor != "" || r.isVacated(m) {
+	if m.PendingVolumeCheck.Successor != "" || r.isVacated(m) {
 		return temporalact.ReplaceInput{Ref: r.in.Cluster, Group: r.in.Group, Machine: m.ID, Reason: m.Reason}.Command(m.Name)
 	}
 	return remedy.RemoveDead(r.in.Cluster.Name, r.in.Group, m.ID)
@@ -53,7 +53,7 @@ func (r *remover) removalCommand(m *api.Member) remedy.Remedy {
 
 // uncheckedAdvice follows the error of a removal that waits for nothing but the check.
 func (r *remover) uncheckedAdvice(m *api.Member) string {
-	if m.Unchecked == nil || m.Drain || !m.Reason.IsByHand() {
+	if m.PendingVolumeCheck == nil || m.Drain || !m.Reason.IsByHand() {
 		return ""
 	}
 	return "; to delete it without a check for local volumes: " + string(remedy.Losing(r.removalCommand(m), cluster.UnknownVolumes))
@@ -61,22 +61,22 @@ func (r *remover) uncheckedAdvice(m *api.Member) string {
 
 // resetCheck returns the check that a member of a pool has to pass; nil for none.
 func resetCheck(m *api.Member) *activities.VolumeCheck {
-	if m.Unreset == nil {
+	if m.PendingResetCheck == nil {
 		return nil
 	}
-	return &activities.VolumeCheck{Autoscaler: m.Unreset.Autoscaler}
+	return &activities.VolumeCheck{Autoscaler: m.PendingResetCheck.Autoscaler}
 }
 
 // awaitsCheck reports whether a member may not be deleted after this error of its cordon. Silence does not prove that its disk is empty.
 func awaitsCheck(m *api.Member, err error) bool {
-	return hasVolumes(m, err) || m.Unchecked != nil && !slices.Contains(m.Lose, cluster.UnknownVolumes)
+	return hasVolumes(m, err) || m.PendingVolumeCheck != nil && !slices.Contains(m.Lose, cluster.UnknownVolumes)
 }
 
 func hasVolumes(m *api.Member, err error) bool {
-	if cmp.Or(m.Unchecked, m.Unreset) != nil && runbook.ReasonOf(err) == fault.ResetRefused {
+	if cmp.Or(m.PendingVolumeCheck, m.PendingResetCheck) != nil && runbook.ReasonOf(err) == fault.ResetRefused {
 		return true
 	}
-	return m.Unchecked != nil && runbook.ReasonOf(err) == fault.LocalVolumes
+	return m.PendingVolumeCheck != nil && runbook.ReasonOf(err) == fault.LocalVolumes
 }
 
 // sparedFor is how long a member shows that its removal was taken back. Those that wait for the removal read it within seconds.
@@ -86,7 +86,7 @@ const sparedFor = 10 * time.Minute
 func (g *group) forgetSpared(now time.Time) {
 	for _, m := range g.state.Members {
 		if now.Sub(m.Since) > sparedFor {
-			m.Spared = ""
+			m.KeptForVolumes = ""
 		}
 	}
 }
@@ -94,10 +94,10 @@ func (g *group) forgetSpared(now time.Time) {
 // takeBack returns a member to the target. Its successor goes instead, or any member without volumes if a size was requested.
 // The last ready node does not go for one that is not ready.
 func (g *group) takeBack(now time.Time, m *api.Member, why string) {
-	how, settings, reason := *cmp.Or(m.Unchecked, m.Unreset), m.DrainWith, cmp.Or(m.Reason, plan.ForScaleDown)
+	how, settings, reason := *cmp.Or(m.PendingVolumeCheck, m.PendingResetCheck), m.DrainWith, cmp.Or(m.Reason, plan.ForScaleDown)
 	lose := m.Lose
-	m.Reason, m.Unreset, m.Lose = "", nil, nil
-	m.Spared, m.Unchecked, m.Drain, m.DrainWith, m.Replacement, m.Surge, m.For = why, nil, false, nil, "", false, ""
+	m.Reason, m.PendingResetCheck, m.Lose = "", nil, nil
+	m.KeptForVolumes, m.PendingVolumeCheck, m.Drain, m.DrainWith, m.Replacement, m.Surge, m.For = why, nil, false, nil, "", false, ""
 	phase := api.MemberReady
 	if !how.WasReady {
 		phase, m.Adopted = api.MemberBooting, true // so that it has no deadline
@@ -115,7 +115,9 @@ func (g *group) takeBack(now time.Time, m *api.Member, why string) {
 	} else if how.Any {
 		ready := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return !c.Ready })
 		last := !m.NotReady.IsZero() && len(ready) == 1
-		rest := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool { return g.member(c.ID).Spared != "" || last && c.Ready })
+		rest := slices.DeleteFunc(g.deletionCandidates(true), func(c plan.RemovalCandidate) bool {
+			return g.member(c.ID).KeptForVolumes != "" || last && c.Ready
+		})
 		for _, id := range plan.MembersToRemove(rest, 1) {
 			other = g.member(id)
 		}

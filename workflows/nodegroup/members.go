@@ -36,7 +36,7 @@ func newMemberList(in api.GroupInput, seed string) memberList {
 	if in.State != nil {
 		state = *in.State
 		for _, m := range state.Members {
-			m.Tried = m.Tried || m.Phase == api.MemberCreating && m.Note != "" // the replay of 0.8.0 depends on it
+			m.CreateFailed = m.CreateFailed || m.Phase == api.MemberCreating && m.Note != "" // the replay of 0.8.0 depends on it
 		}
 	}
 	in.State = nil
@@ -59,8 +59,8 @@ func (l *memberList) addMember(now time.Time, member api.GroupMember) *api.Membe
 // group's seed and a counter.
 func (l *memberList) newMemberID() string {
 	for {
-		sum := sha256.Sum256([]byte(fmt.Sprintf("%s/%s/%s/%d", l.in.Cluster.UID, l.in.Group, l.state.Seed, l.state.Made)))
-		l.state.Made++
+		sum := sha256.Sum256([]byte(fmt.Sprintf("%s/%s/%s/%d", l.in.Cluster.UID, l.in.Group, l.state.Seed, l.state.IDCounter)))
+		l.state.IDCounter++
 		id := strings.ToLower(base32.StdEncoding.EncodeToString(sum[:]))[:5]
 		if l.member(id) == nil {
 			return id
@@ -231,7 +231,7 @@ func (l *memberList) samePhase() bool {
 func (l *memberList) hasCreatesInFlight() bool {
 	return slices.ContainsFunc(l.state.Members, func(m *api.Member) bool {
 		return m.Phase == api.MemberWanted && l.state.Paused == nil && !l.awaitsMachine(m) ||
-			m.Phase == api.MemberCreating && !m.Tried && (l.inProgress[m.ID] || l.state.Paused == nil)
+			m.Phase == api.MemberCreating && !m.CreateFailed && (l.inProgress[m.ID] || l.state.Paused == nil)
 	})
 }
 

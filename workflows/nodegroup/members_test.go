@@ -14,7 +14,7 @@ func TestCreatesInFlightFollowFromTheField(t *testing.T) {
 	}{
 		{api.Member{GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{Phase: api.MemberCreating}}}, true},
 		{api.Member{GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{Phase: api.MemberCreating, Note: "asks for its machine"}}}, true},
-		{api.Member{GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{Phase: api.MemberCreating}}, Tried: true}, false},
+		{api.Member{GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{Phase: api.MemberCreating}}, CreateFailed: true}, false},
 		{api.Member{GroupMember: api.GroupMember{MemberStatus: api.MemberStatus{Phase: api.MemberReady}}}, false},
 	} {
 		l := memberList{state: api.GroupState{Members: []*api.Member{&tc.member}}}

@@ -18,9 +18,9 @@ func (g *group) flavorAndZone(m *api.Member) (flavor, zone string) {
 	turns := len(g.in.Zones)
 	if turns > 0 {
 		// Members of neighbouring slots start in different zones, and each tries all zones in turn.
-		zone = g.in.Zones[(m.Slot+min(m.Choice, turns-1))%turns]
+		zone = g.in.Zones[(m.Slot+min(m.Alternative, turns-1))%turns]
 	}
-	if alt := m.Choice - max(turns, 1); alt >= 0 && alt < len(g.in.Alternatives) {
+	if alt := m.Alternative - max(turns, 1); alt >= 0 && alt < len(g.in.Alternatives) {
 		alt := g.in.Alternatives[alt]
 		if turns > 0 {
 			zone = g.in.Zones[m.Slot%turns]

@@ -25,8 +25,8 @@ type readiness struct {
 	watchingNodes bool
 	// nodeStatus is what the last watch saw; nil until the first in this run.
 	nodeStatus *watch.NodesSeen
-	// sighting is the read for which the monitor has just woken the group.
-	sighting *watch.Sighting
+	// monitorReport is the read for which the monitor has just woken the group.
+	monitorReport *watch.MonitorReport
 	// nodeWatchFailures counts failures in a row.
 	nodeWatchFailures int
 }
@@ -62,7 +62,7 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 	opts.ScheduleToCloseTimeout, opts.WaitForCancellation = maxRunAge, false
 	opts.RetryPolicy = &temporal.RetryPolicy{InitialInterval: every, BackoffCoefficient: 1}
 	read := in
-	read.First, w.sighting = w.sighting, nil
+	read.First, w.monitorReport = w.monitorReport, nil
 	watching, known := workflow.ExecuteActivity(workflow.WithActivityOptions(ctx, opts), runbook.AWatch.WatchNodes, read), w.state.Generation
 	outdated := func() bool { return w.state.Generation != known && w.readyNodesChanged(nodes) }
 	if err := workflow.Await(ctx, func() bool { return watching.IsReady() || outdated() }); err != nil || !watching.IsReady() {
@@ -85,7 +85,7 @@ func (w *readiness) readNodes(ctx workflow.Context, every time.Duration) bool {
 			workflow.GetLogger(ctx).Info("the cloud takes back spot machines", "cluster", w.in.Cluster.Name, "group", w.in.Group, "nodes", names)
 		}
 	case temporal.IsCanceledError(err): // the run ends, which says nothing about the nodes
-	case runbook.KindOf(err) != fault.NotYet && !runbook.Unserved(err):
+	case runbook.KindOf(err) != fault.NotYet && !runbook.NoWorkerAnswered(err):
 		w.nodeWatchFailures++
 		// An error counts as a Kubernetes API that cannot be read.
 		workflow.GetLogger(ctx).Warn("the nodes cannot be read", "cluster", w.in.Cluster.Name, "group", w.in.Group, "error", runbook.MessageOf(err))

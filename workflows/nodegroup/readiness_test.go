@@ -17,7 +17,7 @@ import (
 
 // readsOfNodes returns the First of each read. The monitor follows the group after the first read, and wakes it at once.
 // With cancelAfter, reads last until the run is cancelled.
-func readsOfNodes(t *testing.T, r *run, change watch.Change, reads int, cancelAfter time.Duration) (first []*watch.Sighting) {
+func readsOfNodes(t *testing.T, r *run, change watch.Change, reads int, cancelAfter time.Duration) (first []*watch.MonitorReport) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
@@ -53,23 +53,24 @@ func TestCancelledReadIsNoSilence(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNextReadConfirmsASighting(t *testing.T) {
-	seen := &watch.Sighting{Seen: watch.NodesSeen{Down: []string{"a"}}, At: began, Number: 3}
+func TestOnlyTheNextReadConfirmsAMonitorReport(t *testing.T) {
+	seen := &watch.MonitorReport{Seen: watch.NodesSeen{Down: []string{"a"}}, At: began, Number: 3}
 	got := readsOfNodes(t, workers(1, 1, 1), watch.Change{Nodes: seen}, 3, 0)
-	if diff := cmp.Diff([]*watch.Sighting{nil, seen, nil}, got); diff != "" {
+	if diff := cmp.Diff([]*watch.MonitorReport{nil, seen, nil}, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // The monitor counts its comparisons from the one in the wait. A changed group has compared itself at another time, so it needs a new wait.
-func TestChangedGroupHasANewAgreement(t *testing.T) {
+func TestChangedGroupHasANewCleanCheck(t *testing.T) {
 	r := workers(1, 1, 1)
-	r.comparison.noteAgreement(agreement{generation: 1, inspected: began}, true)
-	first := r.agreed
-	if r.comparison.noteAgreement(agreement{generation: 1, inspected: began.Add(time.Hour)}, true); first == nil || r.agreed != first {
+	r.comparison.noteCleanCheck(cleanCheck{generation: 1, inspected: began}, true)
+	first := r.lastCleanCheck
+	if r.comparison.noteCleanCheck(cleanCheck{generation: 1, inspected: began.Add(time.Hour)}, true); first == nil || r.lastCleanCheck != first {
 		t.Error("a repeated comparison ends the wait")
 	}
-	if r.comparison.noteAgreement(agreement{generation: 2, inspected: began.Add(70 * time.Minute)}, true); r.agreed == nil || r.agreed == first {
+	r.comparison.noteCleanCheck(cleanCheck{generation: 2, inspected: began.Add(70 * time.Minute)}, true)
+	if r.lastCleanCheck == nil || r.lastCleanCheck == first {
 		t.Error("the wait goes on with the times from before the change")
 	}
 }

@@ -30,15 +30,15 @@ func neverRan(m *api.Member) bool {
 func (r *replacer) handleRefusal(now time.Time, refused *api.Member, why cloud.Refusal) {
 	m := r.addSuccessor(now, refused)
 	switch {
-	case why.Kind == fault.Capacity && m.Choice < r.countPlacementOptions()-1:
-		m.Choice++
+	case why.Kind == fault.Capacity && m.Alternative < r.countPlacementOptions()-1:
+		m.Alternative++
 	case why.Kind == fault.Internal && m.Replaces < r.maxReplacements():
 		m.Replaces++
 	default:
 		r.failMember(now, m.ID, runbook.FailFor(why.Kind, why.Reason, "%s", why.Message))
 		return
 	}
-	m.Begun, m.Tried = now, true
+	m.Begun, m.CreateFailed = now, true
 	r.setPhase(now, m.ID, api.MemberCreating, r.trying(m, why.Message))
 }
 
@@ -48,7 +48,7 @@ func (r *replacer) addSuccessor(now time.Time, refused *api.Member) *api.Member 
 	was := *refused
 	m := r.createReplacement(now, refused, false)
 	m.Slot, refused.Slot, refused.Successor = was.Slot, m.Slot, m.ID
-	m.Choice, m.Replaces, m.Aliases = was.Choice, was.Replaces, m.Aliases[max(0, len(m.Aliases)-maxAliases):]
+	m.Alternative, m.Replaces, m.Aliases = was.Alternative, was.Replaces, m.Aliases[max(0, len(m.Aliases)-maxAliases):]
 	m.Surge, m.For, m.Reason, m.Named, m.ReplacesWith = was.Surge, was.For, was.Reason, was.Named, was.ReplacesWith
 	m.Lose = was.Lose
 	m.Boot.Follows, m.BootNote = was.Boot.Follows, was.BootNote
@@ -68,7 +68,7 @@ func (l *memberList) followsRefused(m *api.Member) bool {
 
 // awaitRefusedGone gives the cloud some time to delete the machine in whose place a member is, since that may count against the quota.
 func (c *creator) awaitRefusedGone(ctx workflow.Context, m *api.Member) error {
-	m.Tried, c.dirty = true, true // other members are watched meanwhile
+	m.CreateFailed, c.dirty = true, true // other members are watched meanwhile
 	_, err := runbook.Await(ctx, refusedGoneWithin, "create without the deletion of a refused machine", func() bool {
 		return m.Leaving() || !c.followsRefused(m)
 	})

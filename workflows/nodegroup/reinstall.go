@@ -55,14 +55,14 @@ func (r *run) vacate(ctx workflow.Context, id string) error {
 	for failures := 1; r.isVacated(m) && r.state.Paused == nil; failures++ {
 		s := r.replacementOf(id)
 		reason := replacementReason(s)
-		m.Drain, m.DrainWith, m.Unchecked, m.Unreset = true, s.ReplacesWith, &api.Removal{}, &api.Removal{}
+		m.Drain, m.DrainWith, m.PendingVolumeCheck, m.PendingResetCheck = true, s.ReplacesWith, &api.Removal{}, &api.Removal{}
 		m.Lose = s.Lose
 		r.leavesFor(m, reason)
 		err := r.remover.drainAhead(ctx, m)
 		if m.Leaving() {
 			return nil // another request removes it, with settings of its own
 		}
-		m.Drain, m.DrainWith, m.Unchecked, m.Unreset, m.Reason, m.Lose = false, nil, nil, nil, "", nil
+		m.Drain, m.DrainWith, m.PendingVolumeCheck, m.PendingResetCheck, m.Reason, m.Lose = false, nil, nil, nil, "", nil
 		now, seen := workflow.Now(ctx), r.Resumed
 		switch {
 		case ctx.Err() != nil || !r.isVacated(m):
@@ -72,7 +72,7 @@ func (r *run) vacate(ctx workflow.Context, id string) error {
 			m.Replacement, s.Origin, s.Accepted = "", api.OriginPerson, now // it has no node yet, and is retried after a failure
 			return nil
 		case runbook.KindOf(err) == fault.Unsafe:
-			m.Spared, m.Since, r.fullReportDue = runbook.MessageOf(err), now, true
+			m.KeptForVolumes, m.Since, r.fullReportDue = runbook.MessageOf(err), now, true
 			r.forgetMember(s)
 			return nil
 		}

@@ -65,7 +65,7 @@ func (r *replacer) replaceFirst(ctx workflow.Context, m *api.Member, err error) 
 // is not ready counts as the fault of its machine only if another of the group is ready.
 func (r *replacer) failFirst(now time.Time, m *api.Member, why *api.Failure) {
 	noneReady := r.findMember(func(o *api.Member) bool { return o.Phase == api.MemberReady }) == nil
-	if r.in.Role != cluster.RoleWorker || r.state.APISeen.IsZero() || m.Node && noneReady || m.Found {
+	if r.in.Role != cluster.RoleWorker || r.state.APISeen.IsZero() || m.Node && noneReady || m.Discovered {
 		r.failMember(now, m.ID, runbook.Fail(why.Kind, "%s", runbook.Advised{Text: withCauses(m, why.Message), Remedy: why.Remedy}))
 		return
 	}
@@ -158,7 +158,7 @@ func (r *replacer) keepUnansweredCreate(now time.Time, m *api.Member, err error)
 	if m.CloudID != "" || !m.Evidence.Unanswered || !slices.Contains(unavailable, runbook.KindOf(err)) {
 		return false
 	}
-	m.Tried = true
+	m.CreateFailed = true
 	r.setPhase(now, m.ID, api.MemberCreating, runbook.MessageOf(err))
 	return true
 }
@@ -254,7 +254,7 @@ func drainAfter(in temporalact.ReplaceInput, before *cluster.DrainSettings) *clu
 
 // addSurgeMachine adds a machine beyond the target, which replaces m once its node is ready.
 func (r *replacer) addSurgeMachine(now time.Time, m *api.Member) *api.Member {
-	m.ReplaceFailed, m.Spared = "", ""
+	m.ReplaceFailed, m.KeptForVolumes = "", ""
 	s := r.addMember(now, api.GroupMember{For: m.ID, Origin: api.OriginPerson, Accepted: now})
 	s.Surge, s.Note = true, "will replace "+m.Name
 	r.dirty = true
@@ -328,7 +328,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in temporalact.Repl
 		return temporalact.ReplaceResult{Message: "it is already removed"}, nil
 	case m == nil && !in.Lost:
 		return out, runbook.Fail(fault.NotFound, "group %s has no member %s", r.in.Group, in.Machine)
-	case !in.Out:
+	case !in.OutOfEtcd:
 		return out, runbook.Fail(fault.Unsafe, "a control plane is replaced only after its removal from etcd; run: %s",
 			remedy.Replace(r.in.Cluster.Name, in.Machine))
 	case r.state.Ending:
@@ -358,7 +358,7 @@ func (r *replacer) replaceControlPlane(ctx workflow.Context, in temporalact.Repl
 
 // retryReplacement tries the failed replacement of a control plane again, and returns the member that is it from now on.
 func (r *replacer) retryReplacement(now time.Time, failed *api.Member, in temporalact.ReplaceInput) *api.Member {
-	if !failed.Lost || !in.Alone {
+	if !failed.Lost || !in.SharesNoEtcd {
 		r.limits.retry(now, failed)
 		return failed
 	}

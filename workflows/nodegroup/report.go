@@ -97,7 +97,7 @@ func (p *reporter) nextReport() api.GroupReport {
 		if (p.fullReportDue || p.reported[m.ID] != m.MemberStatus) && !m.Leaving() {
 			r.Members = append(r.Members, m.MemberStatus)
 		}
-		if m.MadeOf != "" && m.Leaving() && m.Phase != api.MemberGone {
+		if m.CreatedWith != "" && m.Leaving() && m.Phase != api.MemberGone {
 			r.FormerLeaving = append(r.FormerLeaving, api.MemberStatus{ID: m.ID, Name: m.Name})
 		}
 		if m.Surge {

@@ -234,7 +234,7 @@ func (q *requests) increaseSize(now time.Time, req api.ScaleRequest, n int) {
 func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 	have, want := q.targetSize(), *req.Target
 	for _, m := range q.state.Members {
-		m.Spared = "" // its volumes may be gone by now
+		m.KeptForVolumes = "" // its volumes may be gone by now
 	}
 	if want == have {
 		return fmt.Sprintf("the target is %d already", have)
@@ -251,7 +251,7 @@ func (q *requests) setTarget(now time.Time, req api.ScaleRequest) string {
 
 // remove takes a member out of the target, as a request says.
 func (q *requests) remove(now time.Time, m *api.Member, req api.ScaleRequest, how api.Removal) {
-	m.DrainWith, m.Spared, m.Lose = req.Drain.Settings(), "", req.Lose
+	m.DrainWith, m.KeptForVolumes, m.Lose = req.Drain.Settings(), "", req.Lose
 	reason := plan.ForScaleDown
 	switch {
 	case req.Force:

@@ -14,8 +14,8 @@ import (
 
 // A group at rest leaves its reads to MonitorNodes. The monitor only wakes it: all that the group acts on, it has read itself.
 
-// agreement is a comparison with the cloud that has found nothing to do. The monitor may repeat it while the group stays as it was.
-type agreement struct {
+// cleanCheck is a comparison with the cloud that has found nothing to do. The monitor may repeat it while the group stays as it was.
+type cleanCheck struct {
 	input    watch.InspectGroupInput
 	observed *watch.Observed
 	// generation and inspected are those of the group's state when the last such comparison began.
@@ -23,48 +23,50 @@ type agreement struct {
 	inspected  time.Time
 }
 
-// currentAgreement returns the last agreement, unless the group has changed since or wants another comparison.
-func currentAgreement(g *group) *agreement {
-	if a := g.agreed; a != nil && a.generation == g.state.Generation && a.inspected.Equal(g.state.Inspected) {
+// currentCleanCheck returns the last clean check, unless the group has changed since or wants another comparison.
+func currentCleanCheck(g *group) *cleanCheck {
+	if a := g.lastCleanCheck; a != nil && a.generation == g.state.Generation && a.inspected.Equal(g.state.Inspected) {
 		return a
 	}
 	return nil
 }
 
-// noteAgreement records the outcome of a comparison. One that repeats the last one keeps its identity, so that the monitor's goes on.
-func (c *comparison) noteAgreement(now agreement, agrees bool) {
-	last := c.agreed
+// noteCleanCheck records the outcome of a comparison. One that repeats the last one keeps its identity, so that the monitor's goes on.
+func (c *comparison) noteCleanCheck(now cleanCheck, agrees bool) {
+	last := c.lastCleanCheck
 	switch {
 	case !agrees || needsComparisons(c.group):
-		c.agreed = nil
+		c.lastCleanCheck = nil
 	case last != nil && last.generation == now.generation && api.Equal(last.input, now.input) && api.Equal(last.observed, now.observed):
 		*last = now
 	default:
-		c.agreed = &now
+		c.lastCleanCheck = &now
 	}
 }
 
 // needsComparisons reports whether a group has something to try again or to forget, which it does when it wakes for a comparison.
 func needsComparisons(g *group) bool {
 	return hasProblem(g) || g.state.Template != nil && g.state.Template.Incomplete ||
-		slices.ContainsFunc(g.state.Members, func(m *api.Member) bool { return m.Phase != api.MemberReady || m.Lease != nil || m.Spared != "" })
+		slices.ContainsFunc(g.state.Members, func(m *api.Member) bool {
+			return m.Phase != api.MemberReady || m.Lease != nil || m.KeptForVolumes != ""
+		})
 }
 
 // comparisonDue is when the group compares itself with the cloud next.
 func comparisonDue(g *group) time.Time {
 	every := g.Timing().Reconcile
-	if g.delegated != nil && g.delegated == currentAgreement(g) {
+	if g.delegated != nil && g.delegated == currentCleanCheck(g) {
 		every *= watch.ComparisonsPerOwn
 	}
 	return g.state.Inspected.Add(every)
 }
 
 // delegable returns the comparison that the monitor may repeat, if any. It compares when it reads the nodes, so not more often than that.
-func (w *readiness) delegable() *agreement {
+func (w *readiness) delegable() *cleanCheck {
 	if w.Timing().Reconcile <= w.watchInterval() {
 		return nil
 	}
-	return currentAgreement(w.group)
+	return currentCleanCheck(w.group)
 }
 
 // rest waits until the monitor has seen a change or the request is outdated, and reports whether the nodes are to be read at once.
@@ -89,7 +91,7 @@ func (w *readiness) rest(ctx workflow.Context, nodes watch.WatchNodesInput, outd
 	if err := woken.Get(ctx, &change); err != nil {
 		return false // its time is over
 	}
-	if w.sighting = change.Nodes; change.Cloud {
+	if w.monitorReport = change.Nodes; change.Cloud {
 		w.compareSoon(workflow.Now(ctx))
 		w.dirty = true
 	}

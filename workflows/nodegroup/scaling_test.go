@@ -160,7 +160,7 @@ func checkMembers(t *rapid.T, r *run) {
 			t.Fatalf("the autoscaler cannot tell %s from others: instance %q", m.ID, m.Instance)
 		}
 		instances[m.Instance] = true
-		if !m.Beyond {
+		if !m.ExceedsMax {
 			allowed++
 		}
 	}

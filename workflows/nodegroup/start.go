@@ -107,7 +107,7 @@ func (g *group) addExistingMachines(now time.Time, list []cloud.Machine) {
 			origin = api.OriginPerson
 		}
 		g.state.Members = append(g.state.Members, &api.Member{
-			Slot: g.freeSlot(), Begun: now, Found: true,
+			Slot: g.freeSlot(), Begun: now, Discovered: true,
 			GroupMember: api.GroupMember{
 				Instance: api.PlaceholderInstance(g.in.Cluster.Name, g.in.Group, m.Ref.ID, 0), Accepted: now, Origin: origin, Adopted: true,
 				MemberStatus: api.MemberStatus{

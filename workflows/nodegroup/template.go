@@ -53,13 +53,13 @@ func (n *nodeTemplate) fetchTemplate(now time.Time) {
 		if version != n.templateVersion {
 			return // fetched before the latest change
 		}
-		n.state.Learned = workflow.Now(ctx)
+		n.state.TemplateFetched = workflow.Now(ctx)
 		n.adoptTemplate(out)
 	})
 }
 
 func (n *nodeTemplate) needsTemplate(now time.Time) bool {
-	t, age := n.state.Template, now.Sub(n.state.Learned)
+	t, age := n.state.Template, now.Sub(n.state.TemplateFetched)
 	return t == nil || age > maxRunAge || t.Incomplete && age > maxRetryDelay
 }
 
@@ -83,18 +83,18 @@ func (n *nodeTemplate) templateInput() cloudact.GetNodeTemplateInput {
 func (n *nodeTemplate) adoptTemplate(t cluster.NodeTemplate) {
 	old, model := n.state.Template, &n.state.Model
 	switch {
-	case t.Basis == "":
+	case t.SizeDigest == "":
 		if old != nil && old.Observed {
 			t = lowerTemplate(t, old.Capacity, old.Allocatable)
 		}
-	case model.Basis == "":
-		model.Basis, model.Hardware = t.Basis, t.Hardware
+	case model.SizeDigest == "":
+		model.SizeDigest, model.Hardware = t.SizeDigest, t.Hardware
 	case model.Hardware != t.Hardware:
-		*model = api.NodeModel{Basis: t.Basis, Hardware: t.Hardware, Since: n.state.Learned}
-	case model.Basis != t.Basis:
-		*model = api.NodeModel{Basis: t.Basis, Hardware: t.Hardware, Since: n.state.Learned, Former: cmp.Or(model.Real, model.Former)}
+		*model = api.NodeModel{SizeDigest: t.SizeDigest, Hardware: t.Hardware, Since: n.state.TemplateFetched}
+	case model.SizeDigest != t.SizeDigest:
+		*model = api.NodeModel{SizeDigest: t.SizeDigest, Hardware: t.Hardware, Since: n.state.TemplateFetched, Former: cmp.Or(model.Real, model.Former)}
 	}
-	if real := cmp.Or(model.Real, model.Former.Under(t)); real != nil && t.Basis != "" {
+	if real := cmp.Or(model.Real, model.Former.Under(t)); real != nil && t.SizeDigest != "" {
 		t = lowerTemplate(t, real.Capacity, real.Allocatable)
 		t.Real = real
 	}
@@ -103,9 +103,9 @@ func (n *nodeTemplate) adoptTemplate(t cluster.NodeTemplate) {
 
 // models says which nodes are like the next one: not those of an alternative, adopted ones, or those from before a change.
 func (n *nodeTemplate) models() watch.Models {
-	out := watch.Models{Basis: n.state.Model.Basis, Flavor: n.in.Flavor}
+	out := watch.Models{SizeDigest: n.state.Model.SizeDigest, Flavor: n.in.Flavor}
 	for _, m := range n.state.Members {
-		if flavor, _ := n.flavorAndZone(m); flavor != n.in.Flavor || m.MadeOf != "" || m.Found || m.Begun.Before(n.state.Model.Since) {
+		if flavor, _ := n.flavorAndZone(m); flavor != n.in.Flavor || m.CreatedWith != "" || m.Discovered || m.Begun.Before(n.state.Model.Since) {
 			out.Except = append(out.Except, m.ID)
 		}
 	}
@@ -116,8 +116,8 @@ func (n *nodeTemplate) models() watch.Models {
 // never promises more than the smallest of them.
 func (n *nodeTemplate) correctTemplate(real *watch.Observed) {
 	switch t := n.state.Template; {
-	case real == nil || t == nil || real.Basis != t.Basis:
-	case t.Basis != "":
+	case real == nil || t == nil || real.SizeDigest != t.SizeDigest:
+	case t.SizeDigest != "":
 		n.state.Model.Real = n.state.Model.Real.Least(&cluster.NodeSize{Capacity: real.Capacity, Allocatable: real.Allocatable})
 		n.adoptTemplate(*t)
 	case n.in.Standalone != nil || !n.hasFormerMachines():
@@ -128,8 +128,8 @@ func (n *nodeTemplate) correctTemplate(real *watch.Observed) {
 // renewOldTemplate lets a template expire that a worker of an older release has made, once a newer one has answered. Any
 // node may have lowered it.
 func (n *nodeTemplate) renewOldTemplate(out watch.InspectGroupResult) {
-	if t := n.state.Template; t != nil && t.Basis == "" && out.Flavor != "" {
-		n.state.Learned = time.Time{}
+	if t := n.state.Template; t != nil && t.SizeDigest == "" && out.Flavor != "" {
+		n.state.TemplateFetched = time.Time{}
 	}
 }
 

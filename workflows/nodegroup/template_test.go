@@ -34,8 +34,8 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 	n := &nodeTemplate{group: &group{}}
 	n.in = api.GroupInput{Flavor: "own", Zone: "home", Zones: []string{"b", "c"}, Alternatives: []cluster.Alternative{{Flavor: "other"}}}
 	fetch := func(basis string, at int) {
-		n.state.Learned = hour(at)
-		n.adoptTemplate(cluster.NodeTemplate{Basis: basis, Hardware: basis, Allocatable: size(8000)})
+		n.state.TemplateFetched = hour(at)
+		n.adoptTemplate(cluster.NodeTemplate{SizeDigest: basis, Hardware: basis, Allocatable: size(8000)})
 	}
 	want := func(step string, memory int64, real bool) {
 		t.Helper()
@@ -49,17 +49,17 @@ func TestTemplateFollowsItsModels(t *testing.T) {
 	want("after an older worker has lowered it", 8000, false)
 	n.correctTemplate(&watch.Observed{Allocatable: size(2000)})
 	want("an older worker counts all nodes", 8000, false)
-	n.correctTemplate(&watch.Observed{Allocatable: size(7000), Basis: "a"})
+	n.correctTemplate(&watch.Observed{Allocatable: size(7000), SizeDigest: "a"})
 	want("a model", 7000, true)
 	n.state.Template = nil
 	fetch("a", 3)
 	want("a change of something else", 7000, true)
 	fetch("b", 5)
-	n.correctTemplate(&watch.Observed{Allocatable: size(7000), Basis: "a"})
+	n.correctTemplate(&watch.Observed{Allocatable: size(7000), SizeDigest: "a"})
 	want("another basis", 8000, false)
 
 	for id, m := range map[string]api.Member{
-		"model": {Begun: hour(6)}, "next zone": {Begun: hour(6), Choice: 1}, "alternative": {Begun: hour(6), Choice: 2}, "before": {Begun: hour(4)},
+		"model": {Begun: hour(6)}, "next zone": {Begun: hour(6), Alternative: 1}, "alternative": {Begun: hour(6), Alternative: 2}, "before": {Begun: hour(4)},
 	} {
 		m.ID = id
 		n.state.Members = append(n.state.Members, &m)
@@ -81,7 +81,7 @@ func TestCapacityOutlastsOtherSettings(t *testing.T) {
 	}
 	n := &nodeTemplate{group: &group{}}
 	fetch := func(basis, hardware string, allocatable, pods int64) *cluster.NodeSize {
-		n.adoptTemplate(cluster.NodeTemplate{Basis: basis, Hardware: hardware, Capacity: size(1000, pods), Allocatable: size(allocatable, pods)})
+		n.adoptTemplate(cluster.NodeTemplate{SizeDigest: basis, Hardware: hardware, Capacity: size(1000, pods), Allocatable: size(allocatable, pods)})
 		return n.state.Template.Real
 	}
 	want := func(step string, got *cluster.NodeSize, allocatable, pods int64) {
@@ -91,10 +91,10 @@ func TestCapacityOutlastsOtherSettings(t *testing.T) {
 		}
 	}
 	fetch("a", "same", 900, 50)
-	n.correctTemplate(&watch.Observed{Capacity: size(1100, 50), Allocatable: size(1000, 50), Basis: "a"})
+	n.correctTemplate(&watch.Observed{Capacity: size(1100, 50), Allocatable: size(1000, 50), SizeDigest: "a"})
 	want("more pods", fetch("b", "same", 900, 110), 990, 110)
 	want("a larger reservation", fetch("c", "same", 500, 110), 550, 110)
-	n.correctTemplate(&watch.Observed{Capacity: size(1100, 110), Allocatable: size(600, 110), Basis: "c"})
+	n.correctTemplate(&watch.Observed{Capacity: size(1100, 110), Allocatable: size(600, 110), SizeDigest: "c"})
 	want("a new node", n.state.Template.Real, 600, 110)
 	if got := fetch("d", "other", 500, 110); got != nil {
 		t.Errorf("other hardware: %+v", got)
@@ -103,14 +103,14 @@ func TestCapacityOutlastsOtherSettings(t *testing.T) {
 
 func TestIncompleteTemplateIsFetchedAgain(t *testing.T) {
 	n := &nodeTemplate{group: &group{}}
-	n.state.Learned = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	n.state.TemplateFetched = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tc := range []struct {
 		incomplete bool
 		age        time.Duration
 		want       bool
 	}{{false, time.Hour, false}, {true, time.Minute, false}, {true, time.Hour, true}, {false, 2 * maxRunAge, true}} {
 		n.state.Template = &cluster.NodeTemplate{Incomplete: tc.incomplete}
-		if got := n.needsTemplate(n.state.Learned.Add(tc.age)); got != tc.want {
+		if got := n.needsTemplate(n.state.TemplateFetched.Add(tc.age)); got != tc.want {
 			t.Errorf("%+v: %t", tc, got)
 		}
 	}
@@ -118,10 +118,10 @@ func TestIncompleteTemplateIsFetchedAgain(t *testing.T) {
 
 func TestTemplateOfAnOlderReleaseIsRenewed(t *testing.T) {
 	n := &nodeTemplate{group: &group{}}
-	n.state.Template, n.state.Learned = &cluster.NodeTemplate{}, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	n.state.Template, n.state.TemplateFetched = &cluster.NodeTemplate{}, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, flavor := range []string{"", "own"} { // of an older and a newer worker
 		n.renewOldTemplate(watch.InspectGroupResult{Flavor: flavor})
-		if renewed := n.state.Learned.IsZero(); renewed != (flavor != "") {
+		if renewed := n.state.TemplateFetched.IsZero(); renewed != (flavor != "") {
 			t.Errorf("flavor %q: renewed is %t", flavor, renewed)
 		}
 	}

@@ -243,7 +243,7 @@ func (r *run) startWork(ctx workflow.Context) {
 		switch {
 		case held || r.inProgress[m.ID] || r.awaitsMachine(m):
 		case m.Phase == api.MemberWanted:
-			m.Begun, m.Tried = workflow.Now(ctx), false
+			m.Begun, m.CreateFailed = workflow.Now(ctx), false
 			r.setPhase(workflow.Now(ctx), m.ID, api.MemberCreating, "")
 			fallthrough
 		case m.Phase == api.MemberCreating:

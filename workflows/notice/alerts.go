@@ -18,7 +18,7 @@ type keptAlert struct {
 	ended  workflow.Future
 }
 
-func alertKey(r cluster.Receiver, n plan.StandingNotice) string {
+func alertKey(r cluster.Receiver, n plan.TrackedNotice) string {
 	return strconv.Itoa(n.Number) + " " + r.String()
 }
 
@@ -42,7 +42,7 @@ func (s *sender) keepAlerts(ctx workflow.Context, r cluster.Receiver) {
 }
 
 // endKeeping waits until an alert is not posted any more. Otherwise it might begin again after its end.
-func (s *sender) endKeeping(ctx workflow.Context, r cluster.Receiver, n plan.StandingNotice) {
+func (s *sender) endKeeping(ctx workflow.Context, r cluster.Receiver, n plan.TrackedNotice) {
 	if kept, ok := s.kept[alertKey(r, n)]; ok {
 		kept.cancel()
 		_ = kept.ended.Get(ctx, nil)

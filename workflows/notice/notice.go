@@ -115,7 +115,7 @@ func (s *sender) apply(u plan.NoticesUpdate) {
 func (s *sender) findReceivers(ctx workflow.Context) (notify.FindReceiversResult, error) {
 	for {
 		out, err := runbook.Call(ctx, &s.Caller, s.Short("find the receivers"), runbook.ANotices.FindReceivers,
-			notify.FindReceiversInput{Cluster: s.in.Cluster, Anyway: true})
+			notify.FindReceiversInput{Cluster: s.in.Cluster, IgnoreStoreError: true})
 		if err == nil || ctx.Err() != nil {
 			return out, ctx.Err()
 		}
@@ -156,7 +156,7 @@ func (s *sender) sendNext(ctx workflow.Context, r cluster.Receiver, lasting time
 }
 
 // deliver sends the beginning or the end of a notice.
-func (s *sender) deliver(ctx workflow.Context, r cluster.Receiver, n plan.StandingNotice, within time.Duration) error {
+func (s *sender) deliver(ctx workflow.Context, r cluster.Receiver, n plan.TrackedNotice, within time.Duration) error {
 	if !n.Ended.IsZero() {
 		s.endKeeping(ctx, r, n)
 	}
@@ -167,22 +167,22 @@ func (s *sender) deliver(ctx workflow.Context, r cluster.Receiver, n plan.Standi
 	return runbook.Do(ctx, &s.Caller, opts, runbook.ANotices.SendNotice, s.message(r, n))
 }
 
-func (s *sender) message(r cluster.Receiver, n plan.StandingNotice) notify.SendNoticeInput {
+func (s *sender) message(r cluster.Receiver, n plan.TrackedNotice) notify.SendNoticeInput {
 	return notify.SendNoticeInput{
-		Receiver: r, Message: wire.NoticeMessage{Cluster: s.in.Cluster, ID: fmt.Sprintf("%s/%d", s.state.Run, n.Number), StandingNotice: n},
+		Receiver: r, Message: wire.NoticeMessage{Cluster: s.in.Cluster, ID: fmt.Sprintf("%s/%d", s.state.Run, n.Number), TrackedNotice: n},
 	}
 }
 
 // takeLeave closes the incidents of former receivers. The others wait for that, though not for long: one that only has another
 // reference, and is the same service, opens its incidents again afterwards.
 func (s *sender) takeLeave(ctx workflow.Context, to []cluster.Receiver) {
-	last := slices.DeleteFunc(s.state.Farewells(to, workflow.Now(ctx)), func(f plan.Farewell) bool { return s.busy[f.Receiver.String()] })
+	last := slices.DeleteFunc(s.state.FinalNotices(to, workflow.Now(ctx)), func(f plan.FinalNotice) bool { return s.busy[f.Receiver.String()] })
 	if len(last) == 0 {
 		return
 	}
-	_ = runbook.ForEach(ctx, "notify removed receivers", len(last), last, func(ctx workflow.Context, f plan.Farewell) error {
-		s.state.Sending(f.Receiver, f.StandingNotice)
-		return s.deliver(ctx, f.Receiver, f.StandingNotice, trialTimeout)
+	_ = runbook.ForEach(ctx, "notify removed receivers", len(last), last, func(ctx workflow.Context, f plan.FinalNotice) error {
+		s.state.Sending(f.Receiver, f.TrackedNotice)
+		return s.deliver(ctx, f.Receiver, f.TrackedNotice, trialTimeout)
 	})
 }
 

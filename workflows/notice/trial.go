@@ -48,8 +48,8 @@ func (s *sender) test(ctx workflow.Context) (api.SendNoticesResult, error) {
 }
 
 func (s *sender) tryReceiver(ctx workflow.Context, r cluster.Receiver) error {
-	n := plan.StandingNotice{Subject: "test", Number: 1, Notice: cluster.Notice{
-		ID: "test", Type: cluster.NoticeTest, What: "this is a test notification", Means: "Notifications about this cluster arrive here.",
+	n := plan.TrackedNotice{Subject: "test", Number: 1, Notice: cluster.Notice{
+		ID: "test", Type: cluster.NoticeTest, What: "this is a test notification", Impact: "Notifications about this cluster arrive here.",
 		Since: workflow.Now(ctx),
 	}}
 	err := s.deliver(ctx, r, n, trialTimeout)

@@ -13,8 +13,8 @@ import (
 	"github.com/ichor-project/ichor/workflows/runbook"
 )
 
-// told is what people know of the nodes that Ichor does not repair.
-type told struct {
+// sentNotices is what people know of the nodes that Ichor does not repair.
+type sentNotices struct {
 	notices []cluster.Notice
 	// published says that this run has published them.
 	published bool
@@ -27,21 +27,21 @@ func (r *nodeRepairs) tell(ctx workflow.Context, view repairplan.RepairView, ste
 		return true
 	}
 	now := api.RepairNotices(step.Notes)
-	for _, n := range r.told.notices {
+	for _, n := range r.sent.notices {
 		if !slices.ContainsFunc(now, func(o cluster.Notice) bool { return o.ID == n.ID }) && stands(view, n.ID) {
 			now = append(now, n)
 		}
 	}
 	slices.SortFunc(now, func(a, b cluster.Notice) int { return strings.Compare(a.ID, b.ID) })
-	same := slices.EqualFunc(now, r.told.notices, func(a, b cluster.Notice) bool { return a.ID == b.ID })
+	same := slices.EqualFunc(now, r.sent.notices, func(a, b cluster.Notice) bool { return a.ID == b.ID })
 	first := r.in.State == nil && len(now) == 0 && !step.Over // nothing was published yet
-	if same && (r.told.published || first) {
+	if same && (r.sent.published || first) {
 		return true
 	}
 	if !runbook.Announce(ctx, plan.NoticesUpdate{Cluster: r.in.Cluster.Name, Subject: "repair", Notices: now}) {
 		return false
 	}
-	r.told = told{notices: now, published: true}
+	r.sent = sentNotices{notices: now, published: true}
 	return true
 }
 

@@ -59,7 +59,7 @@ type nodeRepairs struct {
 	state  repairplan.RepairState
 	times  repairplan.RepairTimes
 	status api.RepairStatus
-	told   told
+	sent   sentNotices
 	// pool says that the cluster has its machines from one.
 	pool bool
 }

@@ -49,7 +49,7 @@ func ReplaceNode(ctx workflow.Context, in api.ReplaceNodeInput) (api.ReplaceNode
 
 // ReplaceWithin is ReplaceNode for a workflow that holds the lock of the cluster, and has opened its account. The node is in one of
 // the groups with these workflow ids. begun says that a control plane is out of etcd, also after an error.
-func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string, lose cluster.Lose,
+func ReplaceWithin(ctx workflow.Context, book *runbook.Runbook, groups []string, node string, lose cluster.LossConsent,
 ) (out api.ReplaceNodeResult, begun bool, err error) {
 	p := &replacement{repair: repair{Runbook: book}, in: api.ReplaceNodeInput{Cluster: book.Ref().Name, Node: node, Lose: lose}}
 	p.record, err = runbook.Call(ctx, &p.Caller, p.Short("read the record"), runbook.ARecords.GetRecord, activities.GetRecordInput{Name: p.in.Cluster})
@@ -205,7 +205,7 @@ func (p *replacement) findMachine(ctx workflow.Context) (err error) {
 func (p *replacement) requestReplacement(ctx workflow.Context, out, lost bool) error {
 	res, err := runbook.CallDisruptive(ctx, p.Disruption(plan.ForCommand), p.Short("replace "+p.old.Name),
 		runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
-			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), Out: out, Lost: lost, InPlace: p.source.InPlace,
+			Ref: p.Ref(), Group: p.group, Machine: cmp.Or(p.old.MachineID, p.old.Name), OutOfEtcd: out, Lost: lost, InPlace: p.source.InPlace,
 			Lose: p.in.Lose, RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 		})
 	p.result.By, p.source.InPlace = res.By, res.InPlace

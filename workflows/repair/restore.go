@@ -180,7 +180,7 @@ func (s *restoration) lossInput(ctx workflow.Context) (in etcdact.EtcdLossInput,
 	for _, n := range s.old {
 		s.replaced = append(s.replaced, n.MachineID)
 		if m, ok := s.FindMember(n.MachineID); ok && m.Kept {
-			in.Off = append(in.Off, m.Name)
+			in.PoweredOff = append(in.PoweredOff, m.Name)
 		}
 	}
 	return in, nil
@@ -214,7 +214,7 @@ func (s *restoration) proveGone(ctx workflow.Context) error {
 		if i > 0 {
 			terminate += "; "
 		}
-		terminate += remedy.Terminate(runbook.Here(ctx), id)
+		terminate += remedy.Terminate(runbook.TemporalOf(ctx), id)
 	}
 	return runbook.Fail(fault.Conflict, "the load balancer is gone, too, and the node groups still run; end them, and run the same command again: %s",
 		terminate)
@@ -287,8 +287,8 @@ func (s *restoration) replacePool(ctx workflow.Context) error {
 // again without keep, the group deletes the machine.
 func (s *restoration) replaceOld(ctx workflow.Context, summary string, n cluster.NodeAddress, keep bool) (temporalact.ReplaceResult, error) {
 	return runbook.CallDisruptive(ctx, s.Disruption(plan.ForRestore), s.Short(summary), runbook.AGroups.ReplaceMember, temporalact.ReplaceInput{
-		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, Out: true, Lost: true, Keep: keep, Replaced: s.oldKept && !keep,
-		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Alone: len(s.old) == 1 && keep == s.keepsOld,
+		Ref: s.Ref(), Group: cluster.ControlPlaneGroup, Machine: n.MachineID, OutOfEtcd: true, Lost: true, Keep: keep, Replaced: s.oldKept && !keep,
+		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, SharesNoEtcd: len(s.old) == 1 && keep == s.keepsOld,
 	})
 }
 

@@ -144,7 +144,7 @@ func (k *kineRestoration) proveStoppableAll(ctx workflow.Context, in etcdact.Etc
 	if err := k.proveLoss(ctx, in); err != nil || !k.supersedes {
 		return err
 	}
-	in.Nodes, in.Off = k.controlPlanes().Targets(), nil
+	in.Nodes, in.PoweredOff = k.controlPlanes().Targets(), nil
 	return k.proveLoss(ctx, in)
 }
 

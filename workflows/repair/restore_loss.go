@@ -37,7 +37,7 @@ func askGroups(ctx workflow.Context, s *restoration) error {
 	if len(lost) == len(s.record.GroupWorkflows) && !slices.ContainsFunc(owned.Machines, isPlane) {
 		return runbook.Fail(fault.Conflict, "the cloud has no control plane, and no node group runs; run: %s", s.in.WithFile(remedy.Recover(s.Ref().Name)))
 	}
-	if err := s.Revive(ctx, s.record, lost); err != nil {
+	if err := s.StartMissingGroups(ctx, s.record, lost); err != nil {
 		return err
 	}
 	return s.AskGroups(ctx, s.record.GroupWorkflows)

@@ -38,7 +38,7 @@ func (p *pauses) inherit(recorded cluster.Pause) {
 // interrupt cancels work when a pause begins, and repeats it afterwards. It is for an activity that waits between its disruptions.
 func (p *pauses) interrupt(ctx workflow.Context, work func(workflow.Context) error) error {
 	for {
-		if err := p.disruption().AwaitTurn(ctx); err != nil {
+		if err := p.disruption().AwaitAdmission(ctx); err != nil {
 			return err
 		}
 		working, stop := workflow.WithCancel(ctx)

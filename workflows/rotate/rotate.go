@@ -203,7 +203,7 @@ func (r *rotation) conflictIsFinal(summary string) workflow.ActivityOptions {
 // prepare waits for the end of a pause while a cancellation still leaves nothing unfinished, and then stores a snapshot.
 func (r *rotation) prepare(ctx workflow.Context) error {
 	r.pauses.inherit(r.record.Pause)
-	if err := r.pauses.disruption().AwaitTurn(ctx); err != nil {
+	if err := r.pauses.disruption().AwaitAdmission(ctx); err != nil {
 		return err
 	}
 	return r.snapshot(ctx)

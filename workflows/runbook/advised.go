@@ -32,7 +32,7 @@ func (a Advised) Error() string { return a.Text }
 // Unwrap lets fault.RemedyOf find the remedy.
 func (a Advised) Unwrap() error { return &fault.Error{Remedy: a.Remedy} }
 
-// Here is the Temporal of a workflow, as far as the workflow knows it.
-func Here(ctx workflow.Context) remedy.Temporal {
+// TemporalOf is the Temporal of a workflow, as far as the workflow knows it.
+func TemporalOf(ctx workflow.Context) remedy.Temporal {
 	return remedy.Temporal{Namespace: workflow.GetInfo(ctx).Namespace}
 }

@@ -179,7 +179,7 @@ func (a *announcer) end(ctx workflow.Context, outcome string, err error) {
 	default:
 		u.Notices = []cluster.Notice{{
 			ID: failed, Type: cluster.NoticeFailed, What: kind + " has failed: " + MessageOf(err),
-			Means: "It stays stopped until it is run again.", Do: api.AdviceAfter(kind, a.cluster, RemedyOf(err)),
+			Impact: "It stays stopped until it is run again.", Do: api.AdviceAfter(kind, a.cluster, RemedyOf(err)),
 		}}
 	}
 	Announce(detached, u)
@@ -219,13 +219,13 @@ func runNotices(ctx workflow.Context, name string, s RunState) []cluster.Notice 
 	if s.Asks != "" {
 		out = append(out, cluster.Notice{
 			ID: "approval " + s.Asks, Type: cluster.NoticeApproval, What: kind + " waits for the approval of " + s.Asks,
-			Means: "The cluster stays as it is until then.", Do: remedy.Approve(name),
+			Impact: "The cluster stays as it is until then.", Do: remedy.Approve(name),
 		})
 	}
 	if s.Blocked != "" {
 		out = append(out, cluster.Notice{
 			ID: "blocked", Type: cluster.NoticeBlocked, What: kind + " is blocked: " + s.Blocked,
-			Means: "The cluster stays as it is until you resume or cancel the operation.", Do: remedy.Status(name) + ", then " + remedy.Resume(name),
+			Impact: "The cluster stays as it is until you resume or cancel the operation.", Do: remedy.Status(name) + ", then " + remedy.Resume(name),
 		})
 	}
 	if s.Wait.What != "" {

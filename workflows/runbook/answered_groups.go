@@ -123,7 +123,7 @@ func (g AnsweredGroups) CompareInput(rec cluster.Record) drift.CompareCloudInput
 		phase := api.MemberPhase(m.Phase)
 		in.Members = append(in.Members, driftplan.GroupMachine{
 			ID: m.ID, Name: m.Name, Group: m.Group, Joined: phase == api.MemberReady || phase == api.MemberJoined,
-			Former: m.MadeOf != "" && m.MadeOf != settings[m.Group],
+			Former: m.CreatedWith != "" && m.CreatedWith != settings[m.Group],
 		})
 		if m.Role == cluster.RoleControlPlane {
 			whole = whole && phase == api.MemberReady && m.Private != "" &&

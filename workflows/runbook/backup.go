@@ -25,7 +25,7 @@ func (d *Caller) BackUp(ctx workflow.Context, in backup.TakeBackupInput, patienc
 		if err != nil || !checked.Backup.Damaged() {
 			return taken.Backup.Key, err
 		}
-		if !in.Avoid(taken.Node) {
+		if !in.RetryWithout(taken.Node) {
 			return taken.Backup.Key, Fail(fault.Invalid, "the backup is damaged: %s", checked.Backup.Proof.Damage)
 		}
 	}
@@ -46,7 +46,7 @@ type LastBackup struct {
 func (b LastBackup) Take(ctx workflow.Context, l *Runbook) (key, missing string, err error) {
 	d := &Caller{CloudContext: l.CloudContext} // a refused credential is a failure like others
 	answers, err := Call(ctx, d, d.Short("ask the control planes"), AKube.ProbeCluster,
-		kubeact.ProbeClusterInput{Ref: l.Ref(), Etcd: true, Patient: !b.BeforeRestore})
+		kubeact.ProbeClusterInput{Ref: l.Ref(), Etcd: true, RetrySilent: !b.BeforeRestore})
 	if err == nil && !answers {
 		return "", "the cluster did not answer", nil
 	}

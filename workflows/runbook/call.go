@@ -159,7 +159,7 @@ func (d *Caller) call(ctx workflow.Context, opts workflow.ActivityOptions, activ
 			if d.CurrentCloud != nil {
 				in = withCloud(in, d.CurrentCloud())
 			}
-		case Unserved(err) && ctx.Err() == nil:
+		case NoWorkerAnswered(err) && ctx.Err() == nil:
 		case keepsFailing(ctx, opts, err):
 			opts.RetryPolicy = d.retry()
 			return d.BlockedWhile(ctx, opts.Summary+": "+MessageOf(err), func() error { return d.call(ctx, opts, activity, in, out) })

@@ -53,8 +53,8 @@ func (x *Disruption) Under(l Limits) *Disruption {
 	return x
 }
 
-// AwaitTurn waits until the work may begin, for a workflow that prepares it first. Each step is still admitted by itself.
-func (x *Disruption) AwaitTurn(ctx workflow.Context) error {
+// AwaitAdmission waits until the work may begin, for a workflow that prepares it first. Each step is still admitted by itself.
+func (x *Disruption) AwaitAdmission(ctx workflow.Context) error {
 	binding := x.reason.Limits()
 	switch {
 	case !binding.Waits():
@@ -75,7 +75,7 @@ func (x *Disruption) Run(ctx workflow.Context, work func() error) error {
 		if err := work(); err == nil || !x.interrupted {
 			return err
 		}
-		if err := x.AwaitTurn(ctx); err != nil {
+		if err := x.AwaitAdmission(ctx); err != nil {
 			return err
 		}
 	}

@@ -55,9 +55,9 @@ func RemedyOf(err error) remedy.Remedy {
 	return fault.RemedyOf(err)
 }
 
-// Unserved reports whether an activity timed out before any worker answered. The call is then
+// NoWorkerAnswered reports whether an activity timed out before any worker answered. The call is then
 // repeated without a limit.
-func Unserved(err error) bool {
+func NoWorkerAnswered(err error) bool {
 	var timeout *temporal.TimeoutError
 	var app *temporal.ApplicationError
 	if !errors.As(err, &timeout) || errors.As(err, &app) {

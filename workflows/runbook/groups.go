@@ -32,8 +32,8 @@ func GroupOf(id string) string { return id[strings.LastIndex(id, "/")+1:] }
 func (l *Runbook) EndGroup(ctx workflow.Context, x *Disruption, name, reason string) error {
 	id := cluster.GroupID(l.Ref().Name, name)
 	req := api.EndGroup{Cluster: l.Ref(), RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID, Reason: reason}
-	req.Whole = l.Progress.Phase == cluster.PhaseDeleting
-	req.Removed = !req.Whole
+	req.WholeCluster = l.Progress.Phase == cluster.PhaseDeleting
+	req.Removed = !req.WholeCluster
 	l.Group(name).ended = false
 	if v := l.Group(name); v.otherUID != "" && v.otherUID == l.Ref().UID {
 		*v = GroupView{} // it has reported before a creation found the uid of the one that it continues

@@ -27,5 +27,5 @@ func CheckID(ctx workflow.Context, want, kind string) error {
 	}
 	return Fail(fault.Invalid,
 		"this %s must run under the workflow id %q, which is its lock, not %q. %s Start it with: %s",
-		kind, want, got, held, remedy.StartUnderLock(Here(ctx), kind, api.TaskQueue, want))
+		kind, want, got, held, remedy.StartUnderLock(TemporalOf(ctx), kind, api.TaskQueue, want))
 }

@@ -46,7 +46,7 @@ func viewOf(group string, s activities.GroupState) GroupView {
 	for _, m := range s.Members {
 		v.Members = append(v.Members, api.MemberStatus{
 			ID: m.ID, Name: m.Name, Group: group, Role: m.Role, Phase: api.MemberPhase(m.Phase), Address: m.Address, Private: m.Private,
-			Surge: m.Surge, Kept: m.Kept, MadeOf: m.MadeOf, Note: m.Note,
+			Surge: m.Surge, Kept: m.Kept, CreatedWith: m.CreatedWith, Note: m.Note,
 		})
 	}
 	return v

@@ -91,7 +91,7 @@ func (c ControlPlanes) ReplaceSilent(ctx workflow.Context, m api.MemberStatus, h
 		}
 	}
 	out, err := CallDisruptive(ctx, x, c.Short("replace: "+SilentText(m)), AGroups.ReplaceMember, temporalact.ReplaceInput{
-		Ref: c.Ref(), Group: cluster.ControlPlaneGroup, Machine: m.ID, Out: true,
+		Ref: c.Ref(), Group: cluster.ControlPlaneGroup, Machine: m.ID, OutOfEtcd: true,
 		RequestID: workflow.GetInfo(ctx).WorkflowExecution.RunID + "-silent-" + m.ID,
 	})
 	if err != nil {

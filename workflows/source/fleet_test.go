@@ -266,7 +266,7 @@ func TestAPinFinishesNoUpgrade(t *testing.T) {
 			w.push("c4", files(both, version)[0], older[1])
 			w.minutes(2)
 			w.asksFleet(gitops.FleetResume)
-			if w.minutes(2); !slices.Equal(w.pauses, []string{"a true"}) || !w.followed("a").Turn.Skipped {
+			if w.minutes(2); !slices.Equal(w.pauses, []string{"a true"}) || !w.followed("a").Rollout.Skipped {
 				t.Fatalf("requests: %q", w.pauses)
 			}
 			w.ends(newer[0], source.RunOutcome{Kind: fault.Unsafe, Stopped: true})
@@ -325,7 +325,7 @@ func TestChangeByHandIsNoSoak(t *testing.T) {
 	w.record(file("a"), cluster.PhaseReady)
 	w.minutes(5)
 	w.wants("b", gitops.FollowHeld, "the canary a")
-	if check := w.followed("a").Turn.Check; !strings.Contains(check.Detail, "changed by hand") {
+	if check := w.followed("a").Rollout.Check; !strings.Contains(check.Detail, "changed by hand") {
 		t.Errorf("%+v", check)
 	}
 }
@@ -340,7 +340,7 @@ func TestUnhealthyClusterHoldsNoNeighbour(t *testing.T) {
 	w.minutes(1)
 	w.pass()
 	w.wants("a", gitops.FollowHeld, "", "b")
-	if check := w.followed("a").Turn.Check; !strings.Contains(check.Detail, "etcd has an alarm") || w.status().Fleet.Canary != "b" {
+	if check := w.followed("a").Rollout.Check; !strings.Contains(check.Detail, "etcd has an alarm") || w.status().Fleet.Canary != "b" {
 		t.Errorf("%+v", w.status())
 	}
 }
@@ -371,14 +371,14 @@ func TestChangeIsKnownAfterALostStatus(t *testing.T) {
 	status := w.status()
 	w.push("c2", files([]string{"a", "b"}, larger)...)
 	w.minutes(1)
-	change := w.followed("a").Turn.Change
+	change := w.followed("a").Rollout.Change
 	if err := w.st.PutSourceStatus(t.Context(), w.stored(), status); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"a", "b"} {
 		w.edits(name, func(r *cluster.Record) { r.Spec.NodeGroups[0].Flavor = "by-hand" })
 	}
-	if w.minutes(1); change == "" || w.followed("a").Turn.Change != change || w.followed("b").Turn.Change != change {
+	if w.minutes(1); change == "" || w.followed("a").Rollout.Change != change || w.followed("b").Rollout.Change != change {
 		t.Errorf("the change was %q: %+v", change, w.status().Clusters)
 	}
 }

@@ -95,7 +95,7 @@ func TestAFailureOutlastsABrokenFile(t *testing.T) {
 }
 
 func TestRetriesKeepFixesByHand(t *testing.T) {
-	repair := source.ClusterRun{ID: "repair", Type: api.TypeReplaceNode, Upkeep: true}
+	repair := source.ClusterRun{ID: "repair", Type: api.TypeReplaceNode, IsMaintenance: true}
 	for name, tc := range map[string]struct {
 		latest  source.ClusterRun
 		spec    source.SpecFile

@@ -16,7 +16,7 @@ type calendar struct {
 	// next is the first opening since asked, of the windows that are printed in of.
 	of    string
 	asked time.Time
-	next  upgradeplan.Opening
+	next  upgradeplan.OpenWindow
 }
 
 // nextWindow is upgradeplan.NextWindow for a workflow.
@@ -30,7 +30,7 @@ func (c *calendar) nextWindow(ctx workflow.Context, windows []upgradeplan.Window
 	if of := fmt.Sprint(windows); of != c.of || now.Before(c.asked) || !now.Before(c.next.Until) {
 		c.of, c.asked = of, now
 		if workflow.SideEffect(ctx, func(workflow.Context) any { return upgradeplan.NextOpening(windows, now) }).Get(&c.next) != nil {
-			c.next = upgradeplan.Opening{}
+			c.next = upgradeplan.OpenWindow{}
 		}
 	}
 	if c.next.From.After(now) {

@@ -29,7 +29,7 @@ func TestCalendarGoesByTheHistory(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment()
 			for _, hour := range c.recorded {
-				env.OnSideEffect().Return(upgradeplan.Opening{From: at(hour), Until: at(hour + 2)}).Once()
+				env.OnSideEffect().Return(upgradeplan.OpenWindow{From: at(hour), Until: at(hour + 2)}).Once()
 			}
 			var got []time.Time
 			env.ExecuteWorkflow(func(ctx workflow.Context) error {

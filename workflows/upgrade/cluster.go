@@ -35,7 +35,7 @@ type Cluster struct {
 	// Ended are wanted groups whose workflows the record names, although their removal has ended them.
 	Ended []string
 	// Lose names the local volumes that the change may lose.
-	Lose cluster.Lose
+	Lose cluster.LossConsent
 
 	// gone are the ids of machines that are known to be deleted, also if their groups still report them.
 	gone []string
@@ -84,8 +84,8 @@ func (c *Cluster) observe(ctx workflow.Context, stage *wire.PinnedStage, nodes [
 	return out.Nodes, err
 }
 
-// SomeLack reports whether one of some nodes is seen to have another config than a stage gives it.
-func (c *Cluster) SomeLack(ctx workflow.Context, stage wire.PinnedStage, nodes []upgradeplan.UpgradeNode) (bool, error) {
+// AnyConfigDiffers reports whether one of some nodes is seen to have another config than a stage gives it.
+func (c *Cluster) AnyConfigDiffers(ctx workflow.Context, stage wire.PinnedStage, nodes []upgradeplan.UpgradeNode) (bool, error) {
 	seen, err := c.observe(ctx, &stage, c.Targets(func(m api.MemberStatus) bool {
 		return slices.ContainsFunc(nodes, func(n upgradeplan.UpgradeNode) bool { return n.Machine == m.ID })
 	}))
@@ -116,7 +116,7 @@ func (c *Cluster) FormerMachines(group string) []string {
 	now, want := MachineSettings(c.Book.Spec, group), MachineSettings(c.Resolved.Spec, group)
 	for _, m := range view.Members {
 		// A group without recorded settings has been started with the wanted ones.
-		if want != "" && cmp.Or(m.MadeOf, now, want) != want || slices.Contains(c.Resolved.Former, m.ID) || c.NeedsNewMachine(group, m.ID) {
+		if want != "" && cmp.Or(m.CreatedWith, now, want) != want || slices.Contains(c.Resolved.Former, m.ID) || c.NeedsNewMachine(group, m.ID) {
 			out = append(out, m.ID)
 		}
 	}

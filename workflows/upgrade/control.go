@@ -23,15 +23,15 @@ var Signals = append([]string{api.SignalReport, api.SignalNode}, controlSignals.
 
 // Control applies the requests of operators, waits for their decisions and shows them the state.
 type Control struct {
-	Book     *runbook.Runbook
-	Cluster  *Cluster
-	Course   *Course
-	State    *api.UpgradeState
-	Strategy *upgradeplan.UpgradeStrategy
+	Book         *runbook.Runbook
+	Cluster      *Cluster
+	PlanProgress *PlanProgress
+	State        *api.UpgradeState
+	Strategy     *upgradeplan.UpgradeStrategy
 	// PlanOnly says that the run changes nothing, and Continued that it continues an earlier one.
 	PlanOnly, Continued bool
 	// Replace does the work of ReplaceNode. begun says that a control plane is out of etcd, also after an error.
-	Replace func(ctx workflow.Context, node string, lose cluster.Lose) (out api.ReplaceNodeResult, begun bool, err error)
+	Replace func(ctx workflow.Context, node string, lose cluster.LossConsent) (out api.ReplaceNodeResult, begun bool, err error)
 	// Unreplaced is the node whose replacement a cancellation has stopped.
 	Unreplaced string
 	// NextRun returns the error with which the workflow continues as new, with a state.
@@ -39,7 +39,7 @@ type Control struct {
 	Holds   Holds
 
 	// approvalFor is the step that waits for an approval, and approved says that an operator gave it.
-	approvalFor question
+	approvalFor approvalStep
 	approved    bool
 	// waitReason says why no other node is started, and waitUntil when the next may be.
 	waitReason string
@@ -82,7 +82,7 @@ func (c *Control) Handle(ctx workflow.Context) error {
 	c.handleResumed(ctx)
 	c.watch(ctx)
 	runbook.OnSignal(ctx, api.SignalNode, func(ctx workflow.Context, r api.NodeReport) {
-		if n := c.Course.findNode(r.Machine); n != nil && n.State == upgradeplan.RolloutRunning {
+		if n := c.PlanProgress.findNode(r.Machine); n != nil && n.State == upgradeplan.RolloutRunning {
 			n.Blocked, n.InDrain, n.Note = r.Blocked, r.InDrain, r.Note
 			if n.Blocked {
 				adviser{c}.findWayOut(ctx, n)
@@ -145,7 +145,7 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 		if req.Asks != nil && *req.Asks != c.approvalFor.text {
 			return runbook.Fail(fault.Conflict, "another step waits for an approval by now: %s; nothing was approved", c.approvalFor.text)
 		}
-		if n := c.Course.findNode(req.Node); req.Node != "" && (n == nil || c.approvalFor.machine != n.Machine) {
+		if n := c.PlanProgress.findNode(req.Node); req.Node != "" && (n == nil || c.approvalFor.machine != n.Machine) {
 			return runbook.Fail(fault.Conflict, "%s does not wait for an approval; this does: %s", req.Node, c.approvalFor.text)
 		}
 	case api.SignalSkipNode:
@@ -168,8 +168,8 @@ func exceedsHalt(req api.UpgradeRequest, p *api.PauseStatus) bool {
 
 func isHalt(by string) bool { return cluster.Pause{By: by}.OfHalt() }
 
-// question is a step that waits for the approval of an operator.
-type question struct {
+// approvalStep is a step that waits for the approval of an operator.
+type approvalStep struct {
 	// key identifies the step in UpgradeState.Approved. Older runs have stored keys, so they never
 	// change.
 	key string
@@ -178,12 +178,12 @@ type question struct {
 	text    string
 }
 
-func aboutNode(work api.NodeWork, n *rollingNode) question {
+func aboutNode(work api.NodeWork, n *rollingNode) approvalStep {
 	text := string(work) + " on " + n.Name
-	return question{key: text, machine: n.Machine, text: text}
+	return approvalStep{key: text, machine: n.Machine, text: text}
 }
 
-func aboutStage(stage upgradeplan.Stage) question {
+func aboutStage(stage upgradeplan.Stage) approvalStep {
 	key := string(stage.Kind)
 	switch {
 	case stage.Kind == upgradeplan.StageTalos && stage.From.Talos == stage.To.Talos:
@@ -197,14 +197,14 @@ func aboutStage(stage upgradeplan.Stage) question {
 	case stage.Kind == upgradeplan.StageConfig:
 		key = "machine configs"
 	}
-	return question{key: key, text: DescribeStage(stage)}
+	return approvalStep{key: key, text: DescribeStage(stage)}
 }
 
 func (c *Control) apply(ctx workflow.Context, op string, req api.UpgradeRequest) (string, error) {
 	if err := c.validate(op, req); err != nil {
 		return "", err
 	}
-	c.Course.changed = true
+	c.PlanProgress.changed = true
 	defer c.Page(ctx)
 	switch op {
 	case api.SignalPause:
@@ -232,8 +232,8 @@ func (c *Control) resume(ctx workflow.Context) {
 	if c.replacing() != "" && c.Book.Blocked != "" {
 		return
 	}
-	c.State.Paused, c.State.Pause, c.Course.changed = false, nil, true
-	for _, n := range c.Course.nodes {
+	c.State.Paused, c.State.Pause, c.PlanProgress.changed = false, nil, true
+	for _, n := range c.PlanProgress.nodes {
 		if n.State == upgradeplan.RolloutRunning && n.Blocked {
 			detached, cancel := workflow.NewDisconnectedContext(ctx)
 			// An error means that the workflow has ended in the meantime.
@@ -245,7 +245,7 @@ func (c *Control) resume(ctx workflow.Context) {
 }
 
 // awaitApproval waits for an approval, or until over is true.
-func (c *Control) awaitApproval(ctx workflow.Context, what question, over func() bool) error {
+func (c *Control) awaitApproval(ctx workflow.Context, what approvalStep, over func() bool) error {
 	if slices.Contains(c.State.Approved, what.key) {
 		return nil
 	}
@@ -253,7 +253,7 @@ func (c *Control) awaitApproval(ctx workflow.Context, what question, over func()
 		c.approvalFor, c.approved = what, false
 		c.Page(ctx)
 		err := workflow.Await(ctx, func() bool { return c.approved || over() })
-		c.approvalFor = question{}
+		c.approvalFor = approvalStep{}
 		if err == nil && c.approved {
 			c.State.Approved = append(c.State.Approved, what.key)
 		}
@@ -277,9 +277,9 @@ func (c *Control) awaitUnpaused(ctx workflow.Context) error {
 	return workflow.Await(ctx, func() bool { return !c.State.Paused })
 }
 
-// TakesTurns reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
+// MayDelayNodes reports whether nodes may have to wait for a window or an approval. Until then nothing is recorded, so that new machines
 // do not get a change that may still be withdrawn.
-func (c *Control) TakesTurns() bool {
+func (c *Control) MayDelayNodes() bool {
 	return len(c.Strategy.Windows) > 0 || c.Strategy.Approve != ""
 }
 
@@ -311,19 +311,19 @@ func (c *Control) awaitWindow(ctx workflow.Context) error {
 // skips the failed nodes, or cancels.
 func (c *Control) WaitForOperator(ctx workflow.Context, why string) error {
 	seen, skipped := c.Book.Resumed, len(c.State.Skipped)
-	advice := adviser{c}.wayOut(ctx, c.Course.firstFailed())
-	if failed := c.Course.FailedNodes(); failed != "" {
+	advice := adviser{c}.wayOut(ctx, c.PlanProgress.firstFailed())
+	if failed := c.PlanProgress.FailedNodes(); failed != "" {
 		why += " (" + failed + ")"
 	}
 	c.Book.Blocked = fmt.Sprintf("%s — %s to try again, %s to skip a node, or cancel%s", why, remedy.SendSignal(api.SignalResume), api.SignalSkipNode, advice)
 	c.Page(ctx)
 	err := workflow.Await(ctx, func() bool {
 		// Skipping the last failed node also ends the wait.
-		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.Course.FailedNodes() == ""
+		return c.Book.Resumed > seen || len(c.State.Skipped) > skipped && c.PlanProgress.FailedNodes() == ""
 	})
 	c.Book.Blocked = ""
 	if err == nil && c.Book.Resumed > seen {
-		for _, n := range c.Course.nodes {
+		for _, n := range c.PlanProgress.nodes {
 			if n.State == upgradeplan.RolloutFailed {
 				n.State = upgradeplan.RolloutPending
 			}
@@ -342,14 +342,14 @@ func (c *Control) showWait(ctx workflow.Context, why string, until time.Time) {
 // Status is the answer to the query of an upgrade, without warnings and objects.
 func (c *Control) Status() api.UpgradeStatus {
 	s := api.UpgradeStatus{
-		Cluster: c.Book.Ref(), Phase: string(c.Book.Progress.Phase), Plan: c.Course.Plan, Waits: c.waitReason, Until: c.waitUntil,
+		Cluster: c.Book.Ref(), Phase: string(c.Book.Progress.Phase), Plan: c.PlanProgress.Plan, Waits: c.waitReason, Until: c.waitUntil,
 		Blocked: c.snapshot().Blocked, Paused: c.State.Paused, Asks: c.approvalFor.text, State: *c.State,
 		TakesReplacement: c.takesReplacement(), Replacements: c.replacements,
 	}
 	if c.State.Begun {
-		s.Stage, s.Work = c.Course.stage+1, c.Course.work
+		s.Stage, s.Work = c.PlanProgress.stage+1, c.PlanProgress.work
 	}
-	for _, n := range c.Course.nodes {
+	for _, n := range c.PlanProgress.nodes {
 		s.Nodes = append(s.Nodes, c.shown(n))
 	}
 	return s
@@ -358,14 +358,14 @@ func (c *Control) Status() api.UpgradeStatus {
 // snapshot is the progress with the reason why the upgrade or one of its nodes is blocked.
 func (c *Control) snapshot() api.Progress {
 	p := c.Book.CurrentProgress()
-	for _, n := range c.Course.nodes {
+	for _, n := range c.PlanProgress.nodes {
 		if p.Blocked == "" && n.Blocked {
 			if p.Blocked = n.Name + ": " + n.Note; !n.InDrain {
 				p.Blocked += c.nodeAdvice
 			}
 		}
 	}
-	if c.State.Paused && c.Course.running() == 0 && c.replacing() == "" {
+	if c.State.Paused && c.PlanProgress.running() == 0 && c.replacing() == "" {
 		p.Steps = slices.Clone(p.Steps)
 		for i := range p.Steps {
 			if p.Steps[i].State == api.StepDoing {

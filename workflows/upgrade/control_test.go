@@ -16,10 +16,10 @@ func TestApprovalOfAnotherNodeIsRefused(t *testing.T) {
 		return &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Machine: id, Name: name}}}
 	}
 	c := &Control{
-		Book:   &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}},
-		Course: &Course{nodes: []*rollingNode{node("a", "demo-cp-a"), node("b", "demo-cp-b")}},
+		Book:         &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}},
+		PlanProgress: &PlanProgress{nodes: []*rollingNode{node("a", "demo-cp-a"), node("b", "demo-cp-b")}},
 	}
-	c.approvalFor = question{machine: "a", text: "shall the work begin on demo-cp-b"}
+	c.approvalFor = approvalStep{machine: "a", text: "shall the work begin on demo-cp-b"}
 	for name, want := range map[string]fault.Kind{"": "", "demo-cp-a": "", "a": "", "demo-cp-b": fault.Conflict, "demo-cp-c": fault.Conflict} {
 		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{Node: name})); got != want {
 			t.Errorf("%q: %q, want %q", name, got, want)
@@ -28,8 +28,8 @@ func TestApprovalOfAnotherNodeIsRefused(t *testing.T) {
 }
 
 func TestApprovalOfAnotherStepIsRefused(t *testing.T) {
-	c := &Control{Book: &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}}, Course: &Course{}}
-	c.approvalFor = question{text: "Kubernetes"}
+	c := &Control{Book: &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}}, PlanProgress: &PlanProgress{}}
+	c.approvalFor = approvalStep{text: "Kubernetes"}
 	for read, want := range map[string]fault.Kind{"Kubernetes": "", "Talos": fault.Conflict, "": fault.Conflict} {
 		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{Asks: &read})); got != want {
 			t.Errorf("%q: %q, want %q", read, got, want)
@@ -41,7 +41,7 @@ func TestApprovalOfAnotherStepIsRefused(t *testing.T) {
 func TestKeysOfApprovals(t *testing.T) {
 	from, to := plan.Versions{Talos: "v1.13.5", Kubernetes: "v1.35.1"}, plan.Versions{Talos: "v1.14.1", Kubernetes: "v1.36.3"}
 	n := &rollingNode{NodeRoll: api.NodeRoll{RolloutNode: upgradeplan.RolloutNode{Machine: "a", Name: "demo-cp-a"}}}
-	for want, q := range map[string]question{
+	for want, q := range map[string]approvalStep{
 		"Talos v1.13.5 to v1.14.1":            aboutStage(upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: from, To: to}),
 		"Talos v1.14.1 with other extensions": aboutStage(upgradeplan.Stage{Kind: upgradeplan.StageTalos, From: to, To: to}),
 		"Kubernetes v1.35.1 to v1.36.3":       aboutStage(upgradeplan.Stage{Kind: upgradeplan.StageKubernetes, From: from, To: to}),

@@ -37,7 +37,7 @@ func (c *Control) replacing() string { return c.Book.Progress.Replacing }
 
 // takesReplacement reports whether the upgrade only waits. While the drains of workers are blocked, it replaces only control planes.
 func (c *Control) takesReplacement() bool {
-	return c.idle && c.replacing() == "" && (c.Course.running() == 0 || c.Course.onlyBlockedDrains())
+	return c.idle && c.replacing() == "" && (c.PlanProgress.running() == 0 || c.PlanProgress.onlyBlockedDrains())
 }
 
 func (c *Control) validateReplacement(node string) error {
@@ -46,7 +46,7 @@ func (c *Control) validateReplacement(node string) error {
 		return runbook.Fail(fault.Invalid, "node: is required")
 	case c.isInRemovedGroup(node):
 		return runbook.Fail(fault.Conflict, "the upgrade of %s removes the group of %s; cancel it to replace that node", c.Book.Ref().Name, node)
-	case api.SameNode(c.Book.Ref().Name, other, node), c.takesReplacement() && (c.Course.running() == 0 || isControlPlane(c.Cluster, node)):
+	case api.SameNode(c.Book.Ref().Name, other, node), c.takesReplacement() && (c.PlanProgress.running() == 0 || isControlPlane(c.Cluster, node)):
 		return nil
 	case other != "":
 		return runbook.Fail(fault.Conflict, "%s is being replaced; ask again when that has ended", other)
@@ -67,7 +67,7 @@ func (c *Control) isInRemovedGroup(node string) bool {
 }
 
 // requestReplacement leaves the work to handleReplacements. A repeated request retries a replacement that is blocked.
-func (c *Control) requestReplacement(node string, lose cluster.Lose) string {
+func (c *Control) requestReplacement(node string, lose cluster.LossConsent) string {
 	if c.replacing() == "" {
 		c.replacements = append(c.replacements[max(0, len(c.replacements)+1-maxReplacements):], api.NodeReplacement{Node: node})
 		c.Book.Progress.Replacing = node
@@ -97,7 +97,7 @@ func (c *Control) handleReplacements(ctx workflow.Context) {
 				c.Book.Note(ctx, "the replacement of %s has failed: %s", r.Node, r.Failure.Message)
 			}
 			c.replaced++
-			c.Book.Progress.Replacing, c.Course.changed = "", true
+			c.Book.Progress.Replacing, c.PlanProgress.changed = "", true
 			c.Page(ctx)
 		}
 	})

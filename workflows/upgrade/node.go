@@ -39,7 +39,7 @@ func UpgradeNode(ctx workflow.Context, in api.NodeUpgradeInput) (api.NodeUpgrade
 	_ = workflow.UpsertTypedSearchAttributes(ctx, api.AttrCluster.ValueSet(in.Ref.Name), api.AttrKind.ValueSet("node"))
 	err := n.unlessLeft(ctx, n.leaseAndRun)
 	// The work that broke the node had no API to release it.
-	n.cordoned = n.cordoned || err == nil && in.Damage.Undrained
+	n.cordoned = n.cordoned || err == nil && in.Relaxed.Undrained
 	n.release(ctx)
 	return n.result(err)
 }
@@ -119,7 +119,7 @@ func (n *nodeUpgrade) component(ctx workflow.Context) error {
 
 // annotate keeps the autoscaler from the node, unless the work is to bring the Kubernetes API back.
 func (n *nodeUpgrade) annotate(ctx workflow.Context) error {
-	if n.in.Damage.Undrained {
+	if n.in.Relaxed.Undrained {
 		return nil
 	}
 	return n.cordon(ctx, false)
@@ -150,7 +150,7 @@ func (n *nodeUpgrade) config(ctx workflow.Context) error {
 		}
 	}
 	want := activities.VersionsOf(n.in.Stage.Pinned.ForNode(n.in.Target.Group, n.name()))
-	if plan.Newer(want.Talos, seen.Talos) { // a way back cures it before its upgrade
+	if plan.Newer(want.Talos, seen.Talos) { // a corrective change fixes it before its upgrade
 		want = plan.Versions{Talos: seen.Talos}
 	}
 	if err := n.activate(ctx, out, want); err != nil {

@@ -45,7 +45,7 @@ func (n *nodeUpgrade) rollback(ctx workflow.Context) error {
 		return err
 	}
 	n.drainNote = r.report()
-	if n.in.Damage.More {
+	if n.in.Relaxed.More {
 		return nil
 	}
 	n.cordoned = n.cordoned || r.found.Broken // the upgrade may have had no API to uncordon it
@@ -60,7 +60,7 @@ func (r *nodeRollback) prepare(ctx workflow.Context) error {
 	if err := r.steps(ctx, []nodeStep{{"etcd has quorum without it", r.waitQuorumWithout}, {"move etcd leadership", r.moveLeadership}}); err != nil {
 		return err
 	}
-	if !r.in.Damage.Undrained {
+	if !r.in.Relaxed.Undrained {
 		if err := r.step(ctx, "drain", r.drain); err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (r *nodeRollback) check(ctx workflow.Context) error {
 		r.found, err = runbook.Call(ctx, &r.Caller, r.Waiting("check the rollback of "+r.name(), r.Timing().Joined), runbook.ATalos.CheckRollback,
 			talosact.CheckRollbackInput{NodeWorkInput: r.work(), Other: r.in.OtherSlot, ControlPlanes: r.in.ControlPlanes})
 		r.in.OtherSlot = r.found.Other
-		r.in.Damage = api.Damage{Broken: r.found.Broken, Undrained: r.found.Undrained != "", More: len(r.found.Others) > 0}
+		r.in.Relaxed = api.RelaxedChecks{Broken: r.found.Broken, Undrained: r.found.Undrained != "", More: len(r.found.Others) > 0}
 		r.keepsAPI = r.found.NoEtcd // there is no API to keep, so the only control plane needs no consent
 		return err
 	})
@@ -94,7 +94,7 @@ func (r *nodeRollback) waitRolledBack(ctx workflow.Context) error {
 // report says what was left out.
 func (r *nodeRollback) report() string {
 	var parts []string
-	if r.in.Damage.Undrained {
+	if r.in.Relaxed.Undrained {
 		parts = append(parts, "it was broken, and was not drained: "+r.found.Undrained)
 	} else if r.drainNote != "" {
 		parts = append(parts, r.drainNote)

@@ -71,7 +71,7 @@ func (n *nodeSteps) waitQuorumWithout(ctx workflow.Context) error {
 
 // waitEtcdHealthy waits until every etcd member is a healthy voter.
 func (n *nodeSteps) waitEtcdHealthy(ctx workflow.Context) error {
-	if n.in.Damage.More {
+	if n.in.Relaxed.More {
 		return nil
 	}
 	return n.etcdGate(ctx, "", n.stableTime())
@@ -85,7 +85,7 @@ func (n *nodeSteps) etcdGate(ctx workflow.Context, leaving string, stable time.D
 	return n.withRetries(ctx, "etcd", func(ctx workflow.Context) error {
 		_, err := runbook.Call(ctx, &n.Caller, n.Waiting("etcd gate", limit), runbook.AEtcd.WaitEtcdGate, etcdact.EtcdGateInput{
 			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: leaving, Single: n.in.Strategy.SingleControlPlane || n.keepsAPI, Stable: stable,
-			Back: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot, Broken: n.in.Damage.Broken && leaving != "",
+			RollsBack: n.in.Work == api.WorkRollback && leaving != "", Other: n.in.OtherSlot, Broken: n.in.Relaxed.Broken && leaving != "",
 		})
 		return err
 	})
@@ -108,14 +108,14 @@ func (n *nodeSteps) moveLeadership(ctx workflow.Context) error {
 	}
 	return runbook.Do(ctx, &n.Caller, n.Waiting("move etcd leadership", n.Timing().Bootstrap), runbook.AEtcd.ForfeitLeadership,
 		etcdact.EtcdGateInput{
-			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name(), Single: n.in.Strategy.SingleControlPlane, Broken: n.in.Damage.Broken,
+			Ref: n.in.Ref, Nodes: n.in.ControlPlanes, Leaving: n.name(), Single: n.in.Strategy.SingleControlPlane, Broken: n.in.Relaxed.Broken,
 		})
 }
 
 // handOver keeps the last control plane as it is until a changed one has led. A standby is healthy with settings on which a leader exits,
 // and afterwards no node would have the former ones. With a new Talos, etcd's data would be too new for a rollback, too.
 func (n *nodeSteps) handOver(ctx workflow.Context) error {
-	if !n.in.Last || n.in.Damage.Broken {
+	if !n.in.Last || n.in.Relaxed.Broken {
 		return nil
 	}
 	return n.step(ctx, "a changed control plane leads", func(ctx workflow.Context) error {
@@ -151,7 +151,7 @@ func (n *nodeSteps) finishDrain(ctx workflow.Context) error {
 }
 
 func (n *nodeSteps) evict(ctx workflow.Context, opts cluster.DrainOptions, early bool) error {
-	if n.in.Damage.Undrained {
+	if n.in.Relaxed.Undrained {
 		n.drainNote = "it was not drained: it was broken, and Kubernetes reported no ready node"
 		return nil
 	}
@@ -206,7 +206,7 @@ func (n *nodeSteps) bootOtherSlot(ctx workflow.Context) error {
 // that it continues to run.
 func (n *nodeSteps) waitBooted(ctx workflow.Context, already bool, want plan.Versions) error {
 	in := talosact.WaitBootedInput{NodeWorkInput: n.work(), BootID: n.in.Seen.BootID, Want: want}
-	in.Unready = n.in.Work == api.WorkRollback && n.in.Damage.More
+	in.Unready = n.in.Work == api.WorkRollback && n.in.Relaxed.More
 	if already {
 		in.BootID = ""
 	}

@@ -15,7 +15,7 @@ import (
 // Page shows the steps and the nodes of the rollout on the page of the run in the Temporal UI.
 func (c *Control) Page(ctx workflow.Context) {
 	p := c.snapshot()
-	if len(c.Course.nodes) > 0 {
+	if len(c.PlanProgress.nodes) > 0 {
 		p.Nodes = nil // their groups count them as ready while they are changed
 	}
 	page := runbook.ProgressPage(p, c.Book.GroupCauses())
@@ -25,17 +25,17 @@ func (c *Control) Page(ctx workflow.Context) {
 	if c.approvalFor.text != "" {
 		page.Holds = append(page.Holds, runbook.Line{Text: "for the approval of " + c.approvalFor.text, Do: remedy.SendSignal(api.SignalApprove)})
 	}
-	if wait := c.waitReason; wait != "" && c.Course.running() == 0 {
+	if wait := c.waitReason; wait != "" && c.PlanProgress.running() == 0 {
 		if !c.waitUntil.IsZero() {
 			wait += " until " + c.waitUntil.UTC().Format(api.Minutes)
 		}
 		page.Holds = append(page.Holds, runbook.Line{Text: strings.TrimPrefix(wait, "waits ")})
 	}
-	if len(c.Course.nodes) > 0 {
+	if len(c.PlanProgress.nodes) > 0 {
 		steady := func(n *rollingNode) bool {
 			return n.State == upgradeplan.RolloutDone || n.State == upgradeplan.RolloutPending
 		}
-		page.Body += "\n\n" + runbook.Table([]string{"Node", "State", "Note"}, c.Course.nodes, steady, func(n *rollingNode) []string {
+		page.Body += "\n\n" + runbook.Table([]string{"Node", "State", "Note"}, c.PlanProgress.nodes, steady, func(n *rollingNode) []string {
 			return []string{n.Name, string(n.State), c.shown(n).Note}
 		})
 	}

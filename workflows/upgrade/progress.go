@@ -29,12 +29,12 @@ func stageKey(stage upgradeplan.Stage) string {
 
 // saveOnce stores a snapshot of etcd before a stage, unless the stage has one: a second would be from after its first changes.
 func (s *Stages) saveOnce(ctx workflow.Context, stage upgradeplan.Stage) error {
-	if slices.Contains(s.State.Saved, stageKey(stage)) {
+	if slices.Contains(s.State.SnapshotStages, stageKey(stage)) {
 		return nil
 	}
 	err := s.SaveEtcd(ctx)
 	if err == nil {
-		s.State.Saved = append(s.State.Saved, stageKey(stage))
+		s.State.SnapshotStages = append(s.State.SnapshotStages, stageKey(stage))
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func (r *rollout) pullAhead(ctx workflow.Context, want wire.PinnedStage, work ap
 	}
 	targets := r.cluster.Targets(nil)
 	for _, id := range upgradeplan.NextInLine(r.items(), *r.strategy) {
-		n := r.course.findNode(id)
+		n := r.planProgress.findNode(id)
 		at := slices.IndexFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if n.pulled || at < 0 || r.replaces(n.Group) || !installsApart(n.observed.Talos) {
 			continue

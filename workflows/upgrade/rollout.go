@@ -30,13 +30,13 @@ type rollingNode struct {
 
 // rollout starts the workflows of nodes, as the strategy allows.
 type rollout struct {
-	book     *runbook.Runbook
-	cluster  *Cluster
-	course   *Course
-	state    *api.UpgradeState
-	strategy *upgradeplan.UpgradeStrategy
-	control  *Control
-	warnings *Warnings
+	book         *runbook.Runbook
+	cluster      *Cluster
+	planProgress *PlanProgress
+	state        *api.UpgradeState
+	strategy     *upgradeplan.UpgradeStrategy
+	control      *Control
+	warnings     *Warnings
 	// record records the stage; nil once that is done.
 	record func(workflow.Context) error
 	// proven records the part of the stage that a node has to prove first; nil if there is none left.
@@ -56,7 +56,7 @@ func (r *rollout) runRecorded(ctx workflow.Context, stage upgradeplan.Stage, wan
 ) error {
 	r.record = record
 	defer func() { r.record, r.proven = nil, nil }()
-	if !r.control.TakesTurns() {
+	if !r.control.MayDelayNodes() {
 		if err := once(ctx, &r.record); err != nil {
 			return err
 		}
@@ -89,12 +89,12 @@ func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.P
 		if err != nil {
 			return err
 		}
-		r.course.nodes, r.course.work = r.outdated(stage, work, seen), work
+		r.planProgress.nodes, r.planProgress.work = r.outdated(stage, work, seen), work
 		r.serves = slices.ContainsFunc(seen, func(n upgradeplan.UpgradeNode) bool { return n.NodeReady })
-		if len(r.course.nodes) == 0 {
+		if len(r.planProgress.nodes) == 0 {
 			return nil
 		}
-		r.book.SetDetail(ctx, r.course.stepName, "%s on %s", work, phrase.Count(len(r.course.nodes), "node"))
+		r.book.SetDetail(ctx, r.planProgress.stepName, "%s on %s", work, phrase.Count(len(r.planProgress.nodes), "node"))
 		if err := r.rolloutNodes(ctx, want, work); err != nil {
 			return err
 		}
@@ -102,10 +102,10 @@ func (r *rollout) run(ctx workflow.Context, stage upgradeplan.Stage, want wire.P
 	return nil
 }
 
-// read reads the nodes that may need some work. A way back reads all in any case, to learn whether one serves.
+// read reads the nodes that may need some work. A corrective change reads all in any case, to learn whether one serves.
 func (r *rollout) read(ctx workflow.Context, want wire.PinnedStage, work api.NodeWork) ([]upgradeplan.UpgradeNode, error) {
 	groups, targets := r.cluster.ReportingGroups(), func() []wire.UpgradeTarget { return r.cluster.Targets(nil) }
-	if slices.Contains(controlPlaneWork, work) && r.state.Back == "" {
+	if slices.Contains(controlPlaneWork, work) && r.state.Fix == "" {
 		groups, targets = []string{cluster.GroupID(r.book.Ref().Name, cluster.ControlPlaneGroup)}, r.cluster.ControlPlanes
 	}
 	if err := r.book.AskGroups(ctx, groups); err != nil {
@@ -125,10 +125,10 @@ const maxRollouts = 5
 func (r *rollout) outdated(stage upgradeplan.Stage, work api.NodeWork, seen []upgradeplan.UpgradeNode) []*rollingNode {
 	need := slices.DeleteFunc(slices.Clone(upgradeplan.StageNodes(stage, seen, r.cluster.Resolved.Pinned.KubernetesVersion)),
 		func(n upgradeplan.UpgradeNode) bool {
-			return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Behind, n.Machine) || !needsWork(n, stage, work)
+			return slices.Contains(r.state.Skipped, n.Machine) || slices.Contains(r.state.Lagging, n.Machine) || !needsWork(n, stage, work)
 		})
 	items := upgradeplan.RolloutOrder(stage, need, *r.strategy)
-	if r.state.Back != "" {
+	if r.state.Fix != "" {
 		upgradeplan.BrokenFirst(items, need)
 	}
 	if r.proven != nil {
@@ -165,10 +165,10 @@ func (r *rollout) rolloutNodes(ctx workflow.Context, want wire.PinnedStage, work
 	pulls, endPulls := workflow.WithCancel(ctx)
 	defer endPulls()
 	for {
-		r.course.changed = false // later changes are handled in the next iteration
+		r.planProgress.changed = false // later changes are handled in the next iteration
 		r.skipReplaced()
 		d := r.next(ctx)
-		running := r.course.running()
+		running := r.planProgress.running()
 		switch {
 		case ctx.Err() != nil && running == 0:
 			return ctx.Err()
@@ -212,7 +212,7 @@ func (r *rollout) skipReplaced() {
 		return
 	}
 	targets := r.cluster.Targets(nil)
-	for _, n := range r.course.nodes {
+	for _, n := range r.planProgress.nodes {
 		if n.State == upgradeplan.RolloutPending && !slices.ContainsFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == n.Machine }) {
 			n.State, n.Note = upgradeplan.RolloutSkipped, noteDeleted
 		}
@@ -224,7 +224,7 @@ const noteDeleted = "its machine is deleted"
 // items are the nodes of the rollout, for its decisions.
 func (r *rollout) items() []upgradeplan.RolloutNode {
 	var items []upgradeplan.RolloutNode
-	for _, n := range r.course.nodes {
+	for _, n := range r.planProgress.nodes {
 		items = append(items, n.RolloutNode)
 	}
 	return items
@@ -237,11 +237,11 @@ func (r *rollout) replaces(group string) bool {
 
 // sleepUntil waits until the given time, or until something changes.
 func (r *rollout) sleepUntil(ctx, detached workflow.Context, at time.Time) error {
-	happened := func() bool { return r.course.changed || ctx.Err() != nil }
+	happened := func() bool { return r.planProgress.changed || ctx.Err() != nil }
 	if ctx.Err() != nil {
 		// Cancelled: only wait for the nodes in progress.
-		running := r.course.running()
-		return workflow.Await(detached, func() bool { return running == 0 || r.course.running() < running })
+		running := r.planProgress.running()
+		return workflow.Await(detached, func() bool { return running == 0 || r.planProgress.running() < running })
 	}
 	if left := at.Sub(workflow.Now(ctx)); left > 0 {
 		_, err := runbook.Await(ctx, left, "the next node may start", happened)
@@ -266,20 +266,20 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 			return err
 		}
 		if len(ids) > 0 {
-			r.course.changed = true // a pause may have begun meanwhile, or the window closed
+			r.planProgress.changed = true // a pause may have begun meanwhile, or the window closed
 			return nil
 		}
 	}
 	targets := r.cluster.Targets(nil)
 	for _, id := range ids {
-		n := r.course.findNode(id)
+		n := r.planProgress.findNode(id)
 		if what := aboutNode(work, n); r.strategy.Approve == upgradeplan.ApproveNode && !slices.Contains(r.state.Approved, what.key) {
 			// The wait also ends when another node is done: then the strategy may allow other nodes.
-			running := r.course.running()
+			running := r.planProgress.running()
 			err := r.control.awaitApproval(ctx, what, func() bool {
-				return n.State != upgradeplan.RolloutPending || r.course.running() < running || r.control.stale
+				return n.State != upgradeplan.RolloutPending || r.planProgress.running() < running || r.control.stale
 			})
-			r.course.changed = true
+			r.planProgress.changed = true
 			return ignoreCancel(err)
 		}
 		if r.record != nil {
@@ -288,7 +288,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 		at := slices.IndexFunc(targets, func(t wire.UpgradeTarget) bool { return t.Node.MachineID == id })
 		if at < 0 {
 			n.State, n.Note = upgradeplan.RolloutSkipped, noteDeleted
-			r.course.changed = true
+			r.planProgress.changed = true
 			continue
 		}
 		does := work
@@ -308,7 +308,7 @@ func (r *rollout) beginNodes(ctx workflow.Context, ids []string, want wire.Pinne
 
 // isLastControlPlane reports whether a node is the only one of several control planes that lacks the work.
 func (r *rollout) isLastControlPlane(n *rollingNode) bool {
-	return n.Role == cluster.RoleControlPlane && len(r.cluster.ControlPlanes()) > 1 && !slices.ContainsFunc(r.course.nodes, func(o *rollingNode) bool {
+	return n.Role == cluster.RoleControlPlane && len(r.cluster.ControlPlanes()) > 1 && !slices.ContainsFunc(r.planProgress.nodes, func(o *rollingNode) bool {
 		return o != n && o.Role == n.Role && o.State != upgradeplan.RolloutDone && o.State != upgradeplan.RolloutSkipped
 	})
 }
@@ -340,16 +340,16 @@ func (r *rollout) start(ctx workflow.Context, n *rollingNode, in api.NodeUpgrade
 			n.State, n.Note = upgradeplan.RolloutDone, out.Note
 			r.warnings.AddDrain(n.Name, out.Note)
 			r.upgraded(n, runbook.CurrentName(r.book, out.By))
-			*r.advanced = noteFinished(r.state, r.stage, r.course.work, n.Machine) || *r.advanced
+			*r.advanced = noteFinished(r.state, r.stage, r.planProgress.work, n.Machine) || *r.advanced
 		}
-		r.course.changed = true
+		r.planProgress.changed = true
 		r.control.Page(detached)
 	})
 }
 
 // upgraded counts a node once, also if its machine was replaced.
 func (r *rollout) upgraded(n *rollingNode, by string) {
-	r.state.Did.Note(api.DeedOf(r.stage.Kind), n.Machine)
+	r.state.ChangedNodes.Note(api.NodeChangeOf(r.stage.Kind), n.Machine)
 	if !slices.Contains(r.state.Upgraded, n.Machine) && !slices.Contains(r.state.Replaced, n.Name) {
 		r.state.Upgraded = append(r.state.Upgraded, n.Machine)
 	}

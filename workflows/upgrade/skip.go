@@ -13,14 +13,14 @@ import (
 
 // skipper takes nodes out of an upgrade at the request of an operator.
 type skipper struct {
-	clusterName string
-	cluster     *Cluster
-	course      *Course
-	state       *api.UpgradeState
+	clusterName  string
+	cluster      *Cluster
+	planProgress *PlanProgress
+	state        *api.UpgradeState
 }
 
 func (c *Control) skipper() skipper {
-	return skipper{clusterName: c.Book.Ref().Name, cluster: c.Cluster, course: c.Course, state: c.State}
+	return skipper{clusterName: c.Book.Ref().Name, cluster: c.Cluster, planProgress: c.PlanProgress, state: c.State}
 }
 
 // validate returns the reason why a node cannot be skipped now.
@@ -31,10 +31,10 @@ func (s skipper) validate(name string) error {
 	if err := s.validateOlderAPI(name); err != nil {
 		return err
 	}
-	if n := s.course.findNode(name); n != nil {
+	if n := s.planProgress.findNode(name); n != nil {
 		switch n.State {
 		case upgradeplan.RolloutDone:
-			if s.course.isLastWork() {
+			if s.planProgress.isLastWork() {
 				return runbook.Fail(fault.Conflict, "%s is already upgraded", n.Name)
 			}
 		case upgradeplan.RolloutSkipped:
@@ -63,9 +63,9 @@ func (s skipper) validateOlderAPI(name string) error {
 	if n.Role != cluster.RoleControlPlane {
 		return nil
 	}
-	for at := s.course.Done; at < len(s.course.Plan.Stages); at++ {
-		stage := s.course.Plan.Stages[at].Stage
-		if stage.Kind != upgradeplan.StageKubernetes || at == s.course.stage && s.course.work == api.WorkKubelet {
+	for at := s.planProgress.Done; at < len(s.planProgress.Plan.Stages); at++ {
+		stage := s.planProgress.Plan.Stages[at].Stage
+		if stage.Kind != upgradeplan.StageKubernetes || at == s.planProgress.stage && s.planProgress.work == api.WorkKubelet {
 			continue
 		}
 		if upgradeplan.ComponentOutdated(n, upgradeplan.ComponentAPIServer, stage.To.Kubernetes) {
@@ -79,7 +79,7 @@ func (s skipper) validateOlderAPI(name string) error {
 // skip skips a node, in the current and all later stages.
 func (s skipper) skip(name string) string {
 	id, _ := s.cluster.identify(name)
-	if n := s.course.findNode(name); n != nil {
+	if n := s.planProgress.findNode(name); n != nil {
 		id = n.Machine
 		switch n.State {
 		case upgradeplan.RolloutRunning:

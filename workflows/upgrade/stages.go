@@ -22,13 +22,13 @@ import (
 
 // Stages brings the cluster from one supported state to the next, and records each.
 type Stages struct {
-	Book     *runbook.Runbook
-	Cluster  *Cluster
-	Course   *Course
-	State    *api.UpgradeState
-	Strategy *upgradeplan.UpgradeStrategy
-	Control  *Control
-	Warnings *Warnings
+	Book         *runbook.Runbook
+	Cluster      *Cluster
+	PlanProgress *PlanProgress
+	State        *api.UpgradeState
+	Strategy     *upgradeplan.UpgradeStrategy
+	Control      *Control
+	Warnings     *Warnings
 	// ApplyObjects brings the Kubernetes objects from an earlier spec to the one that was just recorded.
 	ApplyObjects func(ctx workflow.Context, before cluster.Spec) error
 
@@ -36,9 +36,9 @@ type Stages struct {
 	advanced bool
 }
 
-// Prepare waits for the turn of a stage, renders its configs, and stores a snapshot of etcd if the stage needs one.
+// Prepare waits until a stage may begin, renders its configs, and stores a snapshot of etcd if the stage needs one.
 func (s *Stages) Prepare(ctx workflow.Context, stage upgradeplan.Stage) (want wire.PinnedStage, err error) {
-	s.Course.nodes, s.Course.work = nil, "" // those of the stage before are done
+	s.PlanProgress.nodes, s.PlanProgress.work = nil, "" // those of the stage before are done
 	if err := s.AwaitStart(ctx, stage); err != nil {
 		return want, err
 	}
@@ -79,7 +79,7 @@ func (s *Stages) Run(ctx workflow.Context, stage upgradeplan.Stage, want wire.Pi
 // newRollout returns the rollout for one kind of work.
 func (s *Stages) newRollout() *rollout {
 	return &rollout{
-		book: s.Book, cluster: s.Cluster, course: s.Course, state: s.State, strategy: s.Strategy, control: s.Control, warnings: s.Warnings,
+		book: s.Book, cluster: s.Cluster, planProgress: s.PlanProgress, state: s.State, strategy: s.Strategy, control: s.Control, warnings: s.Warnings,
 		advanced: &s.advanced,
 	}
 }
@@ -92,7 +92,7 @@ func (s *Stages) AwaitStart(ctx workflow.Context, stage upgradeplan.Stage) error
 		}
 	}
 	// A stage changes the cluster even before its first node.
-	if !s.Control.TakesTurns() {
+	if !s.Control.MayDelayNodes() {
 		return s.Control.awaitThenGo(ctx, s.Control.awaitUnpaused)
 	}
 	if err := s.Control.awaitThenGo(ctx, s.Control.awaitWindow); err != nil {
@@ -161,7 +161,7 @@ func (s *Stages) CommitAndApply(ctx workflow.Context, want *wire.PinnedStage) er
 	if err := s.Commit(ctx, want); err != nil {
 		return err
 	}
-	if len(s.State.Unhealthy) > 0 && s.Course.Done < len(s.Course.Plan.Stages) {
+	if len(s.State.Unhealthy) > 0 && s.PlanProgress.Done < len(s.PlanProgress.Plan.Stages) {
 		return nil // the Kubernetes API may need the nodes first; the record says what is due after them
 	}
 	return s.ApplyObjects(ctx, had)
@@ -207,7 +207,7 @@ func (s *Stages) resolve(ctx workflow.Context, stage upgradeplan.Stage, store bo
 // stageSpec is the spec during a stage. Config changes that do not come from versions have a stage
 // of their own: the last, unless the pre-flight has put it earlier. Groups are added and removed after it.
 func (s *Stages) stageSpec(stage upgradeplan.Stage) cluster.Spec {
-	own := slices.ContainsFunc(s.Course.Plan.Stages, func(l upgradeplan.StagePlan) bool { return l.Kind == upgradeplan.StageConfig })
+	own := slices.ContainsFunc(s.PlanProgress.Plan.Stages, func(l upgradeplan.StagePlan) bool { return l.Kind == upgradeplan.StageConfig })
 	if stage.Early == nil && (!own || !stage.Installs()) {
 		spec := s.Cluster.withCurrentGroups(s.Cluster.Resolved.Spec)
 		if have := max(s.Book.Spec.ControlPlane.Replicas, len(s.Cluster.ControlPlanes())); s.HasBrokenControlPlane() && have < spec.ControlPlane.Replicas {

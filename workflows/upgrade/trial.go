@@ -12,7 +12,7 @@ import (
 // needsTrial reports whether a node has to keep the wanted patches before they are recorded: it can roll back what cuts it off, and a
 // new machine cannot. A revert has been tried before, and beside a broken control plane no worker node would pass its health gates.
 func (s *Stages) needsTrial() bool {
-	return len(s.Cluster.Resolved.Trials) > 0 && s.State.Back != upgradeplan.Reverts && !s.HasBrokenControlPlane()
+	return len(s.Cluster.Resolved.Trials) > 0 && s.State.Fix != upgradeplan.Reverts && !s.HasBrokenControlPlane()
 }
 
 // beforeTrial records only that a change has begun, so that a revert is accepted if the trial leaves a node unhealthy.
@@ -33,6 +33,6 @@ func (s *Stages) afterTrial(record func(workflow.Context) error) func(workflow.C
 
 // isProven reports whether nodes have shown all that they have to before new machines get the stage.
 func (r *rollout) isProven() bool {
-	return r.proven != nil && r.course.running() == 0 && len(upgradeplan.Untried(r.items())) == 0 &&
-		slices.ContainsFunc(r.course.nodes, func(n *rollingNode) bool { return n.State == upgradeplan.RolloutDone })
+	return r.proven != nil && r.planProgress.running() == 0 && len(upgradeplan.Untried(r.items())) == 0 &&
+		slices.ContainsFunc(r.planProgress.nodes, func(n *rollingNode) bool { return n.State == upgradeplan.RolloutDone })
 }

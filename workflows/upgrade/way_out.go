@@ -19,11 +19,11 @@ type adviser struct{ *Control }
 // wayOut returns the end of the message of a run that has stopped: how to get on if a new version does not work. It is empty where
 // that cannot be the cause. n is the node that has stopped the run, or nil. For Talos it reads what the nodes run now.
 func (c adviser) wayOut(ctx workflow.Context, n *rollingNode) string {
-	if c.Course.stage >= len(c.Course.Plan.Stages) {
+	if c.PlanProgress.stage >= len(c.PlanProgress.Plan.Stages) {
 		return ""
 	}
-	switch stage := c.Course.Plan.Stages[c.Course.stage].Stage; {
-	case !stage.RaisesVersions() && (stage.Early == nil || c.State.Cure == ""), n == nil && !c.State.RolloutDue, n != nil && n.InDrain:
+	switch stage := c.PlanProgress.Plan.Stages[c.PlanProgress.stage].Stage; {
+	case !stage.RaisesVersions() && (stage.Early == nil || c.State.FixFirst == ""), n == nil && !c.State.RolloutDue, n != nil && n.InDrain:
 		return ""
 	case n != nil && stage.Kind == upgradeplan.StageTalos:
 		nodes := c.Cluster.Targets(func(m api.MemberStatus) bool { return m.Role == cluster.RoleControlPlane || m.ID == n.Machine })
@@ -48,7 +48,7 @@ func (c adviser) findWayOut(ctx workflow.Context, n *rollingNode) {
 }
 
 // firstFailed returns the first failed node of the rollout; nil if there is none.
-func (c *Course) firstFailed() *rollingNode {
+func (c *PlanProgress) firstFailed() *rollingNode {
 	if i := slices.IndexFunc(c.nodes, func(n *rollingNode) bool { return n.State == upgradeplan.RolloutFailed }); i >= 0 {
 		return c.nodes[i]
 	}

@@ -175,7 +175,7 @@ func (inv *inventory) deletable(ctx context.Context, objects []*unstructured.Uns
 }
 
 // whyKept says why an object stays that a release no longer has; empty if it may be deleted. obj is as the release had it.
-func whyKept(keeps kube.Keeper, live, obj *unstructured.Unstructured) (string, error) {
+func whyKept(keeps kube.KeepReason, live, obj *unstructured.Unstructured) (string, error) {
 	why, err := keeps(live)
 	switch {
 	case why != "" || err != nil:

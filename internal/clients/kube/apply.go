@@ -29,7 +29,7 @@ import (
 func Decode(name string, manifest []byte) ([]*unstructured.Unstructured, error) {
 	op := "read manifest " + name
 	var out []*unstructured.Unstructured
-	var meter decode.Meter
+	var meter decode.ExpansionLimiter
 	reader := yamlutil.NewYAMLReader(bufio.NewReader(bytes.NewReader(manifest)))
 	for i := 1; ; i++ {
 		doc, err := reader.Read()

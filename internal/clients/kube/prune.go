@@ -234,11 +234,11 @@ func (m *Manifests) proveUnserved(ctx context.Context, op string, version schema
 	return apiError(op, err)
 }
 
-// Keeper says why an object is not deleted although its owner lacks it; empty if it is deleted.
-type Keeper func(live *unstructured.Unstructured) (why string, err error)
+// KeepReason says why an object is not deleted although its owner lacks it; empty if it is deleted.
+type KeepReason func(live *unstructured.Unstructured) (why string, err error)
 
-// Keeps returns the Keeper for objects that hold data, and for those whose chart says that they stay.
-func (m *Manifests) Keeps(ctx context.Context) Keeper {
+// Keeps returns the KeepReason for objects that hold data, and for those whose chart says that they stay.
+func (m *Manifests) Keeps(ctx context.Context) KeepReason {
 	owners := sync.OnceValues(func() (map[types.UID]string, error) { return m.claimOwners(ctx) })
 	return func(live *unstructured.Unstructured) (string, error) {
 		claims, _, _ := unstructured.NestedString(live.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
@@ -261,7 +261,7 @@ func (m *Manifests) Keeps(ctx context.Context) Keeper {
 }
 
 // pruneObject deletes an object, or says why it stays.
-func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, keeps Keeper, out *cluster.ObjectChange) error {
+func pruneObject(ctx context.Context, resource dynamic.ResourceInterface, obj *unstructured.Unstructured, keeps KeepReason, out *cluster.ObjectChange) error {
 	op := "delete " + out.String()
 	if resource == nil {
 		out.Change = cluster.ChangeAbsent

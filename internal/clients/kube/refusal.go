@@ -89,7 +89,7 @@ func (m *Manifests) refusal(ctx context.Context, op string, resource dynamic.Res
 
 // recreate says how an object is deleted so that it can be created again; empty if that may lose data. An operator may delete data with a
 // custom resource.
-func recreate(live *unstructured.Unstructured, keeps Keeper) remedy.Remedy {
+func recreate(live *unstructured.Unstructured, keeps KeepReason) remedy.Remedy {
 	if live.GetKind() == "StatefulSet" && live.GetAPIVersion() == "apps/v1" {
 		return remedy.RecreateStatefulSet(Named(live))
 	}

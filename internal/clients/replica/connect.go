@@ -84,7 +84,7 @@ func (c impatient) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// refusals has the remedies for the error codes of S3 that no repetition cures. The servers' own messages may repeat the key.
+// refusals has the remedies for the error codes of S3 that no repetition fixes. The servers' own messages may repeat the key.
 var refusals = map[string]string{
 	"AccessDenied":                 "allow its key to list, read, write and delete the objects there",
 	"InvalidAccessKeyId":           "correct the key in the URL",

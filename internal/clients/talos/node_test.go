@@ -55,7 +55,7 @@ func image(version string) func(*guest.Server) {
 	return func(s *guest.Server) { s.Image.TalosVersion = version }
 }
 
-// await polls until read succeeds; errors that waiting does not cure
+// await polls until read succeeds; errors that waiting does not fix
 // end the test.
 func await(t *testing.T, what string, read func(context.Context) (bool, string, error)) {
 	t.Helper()

@@ -175,7 +175,7 @@ func (i *installation) refusal(pool cluster.Pool, claims []cluster.Claim) string
 	if disk, why := poolplan.SystemDisk(c.Entry, h, c.Claim.Erased); why == "" && h.DiskID(disk) != use.Disk {
 		return fmt.Sprintf("its system disk was %q when it was taken, and is %q now", use.Disk, h.DiskID(disk))
 	}
-	return c.Unfit(taker(use.Cluster.Name, i.Target, pool.Spec.TrustNetwork), time.Now())
+	return c.Unfit(requester(use.Cluster.Name, i.Target, pool.Spec.TrustNetwork), time.Now())
 }
 
 func (i *installation) nodeRecord(pool cluster.Pool) cluster.NodeRecord {

@@ -36,7 +36,7 @@ func TestABackupResetsNoMachine(t *testing.T) {
 				t.Fatalf("%s: a group still has it: %v", state, err)
 			}
 			out, err := p.Reconcile(t.Context(), ref.Owner, nil, func(context.Context, cloud.Machine) string { return "" })
-			if err != nil || len(out.Unreturned) != 1 || !r.hosts["10.0.0.11"].configured {
+			if err != nil || len(out.NotReset) != 1 || !r.hosts["10.0.0.11"].configured {
 				t.Fatalf("%s: %+v, %v", state, out, err)
 			}
 			if out, err = p.Reconcile(t.Context(), ref.Owner, nil, nil); err != nil || len(out.Reset) != 1 {

@@ -183,7 +183,7 @@ func (p *Provider) Reconcile(ctx context.Context, owner cloud.Owner, addresses m
 		case cluster.ClaimReleasing:
 			out.Releasing = append(out.Releasing, m)
 		case cluster.ClaimDirty:
-			out.Unreturned = append(out.Unreturned, m)
+			out.NotReset = append(out.NotReset, m)
 		}
 	}
 	return out, cmp.Or(errs...)

@@ -172,7 +172,7 @@ func (o offer) judge(clusterName, flavor string, zones []string, t cloud.Target)
 		}
 		why := cmp.Or(f.missing, f.withheld(clusterName, t.Group, time.Now()))
 		if why == "" {
-			why = f.Unfit(taker(clusterName, t, o.trustNetwork || f.used), time.Now())
+			why = f.Unfit(requester(clusterName, t, o.trustNetwork || f.used), time.Now())
 		}
 		if why == "" {
 			fit = append(fit, f.Candidate)
@@ -183,8 +183,8 @@ func (o offer) judge(clusterName, flavor string, zones []string, t cloud.Target)
 	return fit, unfit
 }
 
-func taker(clusterName string, t cloud.Target, trustNetwork bool) poolplan.Taker {
-	return poolplan.Taker{Cluster: clusterName, Pinned: t.Pinned, Subnet: t.Subnet, Admins: t.Admins, TrustNetwork: trustNetwork}
+func requester(clusterName string, t cloud.Target, trustNetwork bool) poolplan.Requester {
+	return poolplan.Requester{Cluster: clusterName, Pinned: t.Pinned, Subnet: t.Subnet, Admins: t.Admins, TrustNetwork: trustNetwork}
 }
 
 // mostReasons limits the machines that a message describes.

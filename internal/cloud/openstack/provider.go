@@ -79,7 +79,7 @@ var (
 	_ cloud.Identified     = (*Provider)(nil)
 	_ cloud.Restarter      = (*Provider)(nil)
 	_ cloud.Starter        = (*Provider)(nil)
-	_ cloud.Surveyor       = (*Provider)(nil)
+	_ cloud.OfferLister    = (*Provider)(nil)
 	_ cloud.TagSpeller     = (*Provider)(nil)
 )
 

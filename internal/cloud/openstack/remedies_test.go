@@ -122,7 +122,7 @@ func TestAdviceForFailures(t *testing.T) {
 		id := w.only("loadbalancers").ID()
 		advice.Follow(t, advice.Person{
 			Sees: func() string { return fmt.Sprint(failure) },
-			Types: func([]string) string { // the operator mends the cloud, and the creation is repeated after its rollback
+			Types: func([]string) string { // the operator fixes the cloud, and the creation is repeated after its rollback
 				w.tearDown()
 				time.Sleep(time.Minute)
 				failure = w.tryBuild()

@@ -9,7 +9,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/cluster"
 )
 
-// Survey implements cloud.Surveyor.
+// Survey implements cloud.OfferLister.
 func (p *Provider) Survey(ctx context.Context) (out cloud.Offer, err error) {
 	s, err := p.login.session(ctx)
 	if err != nil {

@@ -225,8 +225,8 @@ func (b StoredBackup) Corrupt() bool {
 	return b.Proof != nil && slices.Contains(b.Proof.Alarms, AlarmCorrupt)
 }
 
-// Sound reports whether the backup is proven and has the data that the cluster had at its time. Only these replace older ones.
-func (b StoredBackup) Sound() bool { return b.Proven() && !b.Leaderless() && !b.Corrupt() }
+// Usable reports whether the backup is proven and has the data that the cluster had at its time. Only these replace older ones.
+func (b StoredBackup) Usable() bool { return b.Proven() && !b.Leaderless() && !b.Corrupt() }
 
 // Proven reports whether the backup was read again and is complete.
 func (b StoredBackup) Proven() bool { return b.Proof != nil && b.Proof.Damage == "" }

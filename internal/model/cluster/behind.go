@@ -8,8 +8,8 @@ type TalosReleases struct {
 	Read     time.Time `json:"read"`
 }
 
-// ToldBehind is the last notice that a cluster is behind.
-type ToldBehind struct {
+// BehindNotice is the last notice that a cluster is behind.
+type BehindNotice struct {
 	// Keys identify its reasons.
 	Keys []string `json:"keys"`
 	// Since is when it was published; zero once it has been ended.

@@ -68,9 +68,9 @@ var (
 	toBeFilled  = regexp.MustCompile(`(?:^|[^A-Z])(?:CHANGE|REPLACE|FILL)[-_ ]?ME(?:[^A-Z]|$)|^(?:TODO|FIXME|TBD|XXX+|\.\.\.|…)$`)
 )
 
-// Unfilled says that a text contains a placeholder, "" when it does not. With word, placeholders such as
+// PlaceholderProblem says that a text contains a placeholder, "" when it does not. With word, placeholders such as
 // CHANGEME and $NAME count, too.
-func Unfilled(s string, word bool) string {
+func PlaceholderProblem(s string, word bool) string {
 	switch {
 	case strings.HasPrefix(s, "env:$"):
 		return "names a variable with a $; write its name alone: env:NAME"
@@ -83,7 +83,7 @@ func Unfilled(s string, word bool) string {
 // BadWord says what is wrong with a name or reference that contains confusable characters or a
 // placeholder, "" when nothing is. It repeats nothing of s but the character.
 func BadWord(s string) string {
-	if why := Unfilled(s, true); why != "" {
+	if why := PlaceholderProblem(s, true); why != "" {
 		return why
 	}
 	first, last := firstAndLast(s)

@@ -96,6 +96,6 @@ type GateVerdict struct {
 	Gate string `json:"gate,omitempty"`
 	// Message names that gate and the cause, in one line without secrets; empty if all hold.
 	Message string `json:"message,omitempty"`
-	// Groups are those of TurnCheck.
+	// Groups are those of RolloutCheck.
 	Groups string `json:"groups,omitempty"`
 }

@@ -17,8 +17,8 @@ type TemporalNamespace struct {
 	Since time.Time `json:"since"`
 	// Store is the store.Store.Place that the workers use; empty until one has looked. A record elsewhere is a copy.
 	Store string `json:"store,omitempty"`
-	// Asking are namespaces that succeed this one unless a worker of it answers, by moving them to Refused.
-	Asking []string `json:"asking,omitempty"`
+	// Claimants are namespaces that succeed this one unless a worker of it answers, by moving them to Refused.
+	Claimants []string `json:"asking,omitempty"`
 	// Refused are former owners and second installations. Only a person can give them the cluster.
 	Refused []string `json:"refused,omitempty"`
 	// Outdated says that the OwnerMark of the cluster was ahead of this record.
@@ -33,21 +33,21 @@ type TemporalNamespace struct {
 	Paused map[string]Pause `json:"paused,omitempty"`
 }
 
-// Standing is what a Temporal namespace may do with a cluster.
-type Standing int
+// Ownership is what a Temporal namespace may do with a cluster.
+type Ownership int
 
-// Standings.
+// Kinds of ownership.
 const (
 	// Manages lets it work on the cluster.
-	Manages Standing = iota
+	Manages Ownership = iota
 	// Undecided lets it wait: it has no claim, and the owner may be lost.
 	Undecided
 	// Barred refuses it until a person takes the cluster over.
 	Barred
 )
 
-// Standing returns that of a namespace.
-func (t TemporalNamespace) Standing(namespace string) Standing {
+// Ownership returns what a namespace may do with the cluster.
+func (t TemporalNamespace) Ownership(namespace string) Ownership {
 	switch {
 	case t.Outdated || slices.Contains(t.Refused, namespace):
 		return Barred
@@ -70,18 +70,18 @@ func (t TemporalNamespace) Refusal(name, namespace string) (what string, do reme
 // Claim gives a cluster without an owner to a namespace, and reports whether it had none.
 func (r *Record) Claim(namespace, store string) bool {
 	t := &r.Temporal
-	if t.ID != "" || t.Standing(namespace) == Barred {
+	if t.ID != "" || t.Ownership(namespace) == Barred {
 		return false
 	}
 	t.ID, t.Since, t.Store = namespace, r.CreatedAt, store
-	t.Asking = withoutID(t.Asking, namespace)
+	t.Claimants = withoutID(t.Claimants, namespace)
 	return true
 }
 
 // Ask notes that an undecided namespace would manage the cluster.
 func (t *TemporalNamespace) Ask(namespace string) {
-	if t.Standing(namespace) == Undecided && !slices.Contains(t.Asking, namespace) {
-		t.Asking = append(slices.Clip(t.Asking), namespace)
+	if t.Ownership(namespace) == Undecided && !slices.Contains(t.Claimants, namespace) {
+		t.Claimants = append(slices.Clip(t.Claimants), namespace)
 	}
 }
 
@@ -91,14 +91,14 @@ func (t *TemporalNamespace) Refuse(namespaces ...string) {
 		if id != "" && id != t.ID && !slices.Contains(t.Refused, id) {
 			t.Refused = append(slices.Clip(t.Refused), id)
 		}
-		t.Asking = withoutID(t.Asking, id)
+		t.Claimants = withoutID(t.Claimants, id)
 	}
 }
 
-// Succeed gives the cluster to a namespace whose question has no answer. Since stays, so that a takeover by a person, of which this store
+// TransferTo gives the cluster to a namespace whose question has no answer. Since stays, so that a takeover by a person, of which this store
 // does not know, still wins.
-func (r *Record) Succeed(namespace, store string) {
-	if t := &r.Temporal; t.Standing(namespace) == Undecided && slices.Contains(t.Asking, namespace) {
+func (r *Record) TransferTo(namespace, store string) {
+	if t := &r.Temporal; t.Ownership(namespace) == Undecided && slices.Contains(t.Claimants, namespace) {
 		r.Claim(namespace, store)
 		t.handOver(namespace)
 		t.Store, t.Restart = store, true
@@ -109,7 +109,7 @@ func (r *Record) Succeed(namespace, store string) {
 // namespace did not manage it.
 func (r *Record) MoveTo(namespace string, now time.Time) bool {
 	t := &r.Temporal
-	moved := t.Standing(namespace) != Manages
+	moved := t.Ownership(namespace) != Manages
 	if t.ID != namespace {
 		r.Epoch++
 	}
@@ -124,7 +124,7 @@ func (r *Record) MoveTo(namespace string, now time.Time) bool {
 func (t *TemporalNamespace) handOver(namespace string) {
 	former := t.ID
 	t.ID, t.Refused, t.LockedOut = namespace, withoutID(t.Refused, namespace), false
-	t.Refuse(append(slices.Clone(t.Asking), former)...)
+	t.Refuse(append(slices.Clone(t.Claimants), former)...)
 }
 
 func withoutID(ids []string, id string) []string {
@@ -175,8 +175,8 @@ func (m OwnerMark) AheadOf(r Record) bool {
 	return m.Updated.After(r.UpdatedAt) || m.Namespace != t.ID && !slices.Contains(t.Refused, m.Namespace)
 }
 
-// Heed bars all namespaces from a record that a mark is ahead of. That lasts when the cluster is silent.
-func (r *Record) Heed(m OwnerMark) {
+// BarIfOutdated bars all namespaces from a record that a mark is ahead of. That lasts when the cluster is silent.
+func (r *Record) BarIfOutdated(m OwnerMark) {
 	if m.AheadOf(*r) {
 		r.Temporal.handOver(m.Namespace)
 		r.Temporal.Since, r.Temporal.Outdated = m.Since, true

@@ -20,17 +20,18 @@ func TestAClusterHasOneOwner(t *testing.T) {
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			at, own := rapid.IntRange(0, 1).Draw(t, "store"), rapid.SampledFrom(namespaces).Draw(t, "namespace")
 			r := &stores[at]
-			was, step := r.Temporal.Standing(own), rapid.SampledFrom([]string{"claim", "ask", "answer", "succeed", "work", "take over", "copy"}).Draw(t, "step")
-			r.Heed(mark)
-			switch manages := r.Temporal.Standing(own) == Manages; {
+			was := r.Temporal.Ownership(own)
+			step := rapid.SampledFrom([]string{"claim", "ask", "answer", "succeed", "work", "take over", "copy"}).Draw(t, "step")
+			r.BarIfOutdated(mark)
+			switch manages := r.Temporal.Ownership(own) == Manages; {
 			case step == "claim":
 				r.Claim(own, "")
 			case step == "ask":
 				r.Temporal.Ask(own)
 			case step == "answer" && manages:
-				r.Temporal.Refuse(r.Temporal.Asking...)
+				r.Temporal.Refuse(r.Temporal.Claimants...)
 			case step == "succeed":
-				r.Succeed(own, "")
+				r.TransferTo(own, "")
 			case step == "work" && manages:
 				r.UpdatedAt = r.UpdatedAt.Add(time.Second)
 				mark = r.Mark()
@@ -41,20 +42,20 @@ func TestAClusterHasOneOwner(t *testing.T) {
 			case step == "take over":
 				for range 2 { // the first may lose against a clock that is ahead
 					r.MoveTo(own, created.Add(time.Duration(rapid.IntRange(-5, 5).Draw(t, "clock"))*time.Hour))
-					r.Heed(mark)
+					r.BarIfOutdated(mark)
 				}
-				if r.Temporal.Standing(own) != Manages {
+				if r.Temporal.Ownership(own) != Manages {
 					t.Fatalf("the takeover has left %+v", r.Temporal)
 				}
 			case step == "copy":
 				stores[1-at] = *r
 			}
-			if now := r.Temporal.Standing(own); was == Barred && now != Barred && step != "take over" {
+			if now := r.Temporal.Ownership(own); was == Barred && now != Barred && step != "take over" {
 				t.Fatalf("%s has let %s in: %+v", step, own, r.Temporal)
 			}
 			owners := map[string]bool{}
 			for _, id := range namespaces {
-				owners[id] = r.Temporal.Standing(id) == Manages
+				owners[id] = r.Temporal.Ownership(id) == Manages
 			}
 			if maps.DeleteFunc(owners, func(_ string, manages bool) bool { return !manages }); len(owners) > 1 {
 				t.Fatalf("%v manage it", owners)

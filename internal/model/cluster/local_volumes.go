@@ -12,8 +12,8 @@ import (
 // UnknownVolumes is the consent to the loss of whatever a node holds while its volumes cannot be listed.
 const UnknownVolumes = "unknown"
 
-// Lose is a consent to the loss of local volumes. Each entry is one of LossNames, for any node of the request, or one of LossesOn.
-type Lose []string
+// LossConsent is a consent to the loss of local volumes. Each entry is one of LossNames, for any node of the request, or one of LossesOn.
+type LossConsent []string
 
 // LossNames returns the sorted names by which people give up some local volumes. One name covers all replicas of a storage system.
 func LossNames(volumes []string) (out []string) {
@@ -32,7 +32,7 @@ func LossesOn(node string, volumes []string) (out []string) {
 	for _, name := range LossNames(volumes) {
 		out = append(out, node+"="+name)
 	}
-	if len(Lose(out).Lacks(node, volumes)) > 0 {
+	if len(LossConsent(out).Lacks(node, volumes)) > 0 {
 		return nil
 	}
 	return out
@@ -42,7 +42,7 @@ func LossesOn(node string, volumes []string) (out []string) {
 func IsLossOn(text string) bool { return strings.Contains(text, "=") }
 
 // Lacks returns the volumes of a node that the consent does not name.
-func (l Lose) Lacks(node string, volumes []string) []string {
+func (l LossConsent) Lacks(node string, volumes []string) []string {
 	return slices.DeleteFunc(slices.Clone(volumes), func(v string) bool {
 		return slices.ContainsFunc(append(LossNames([]string{v}), v), func(name string) bool {
 			return slices.Contains(l, name) || slices.Contains(l, node+"="+name)
@@ -51,6 +51,6 @@ func (l Lose) Lacks(node string, volumes []string) []string {
 }
 
 // With returns both consents as one.
-func (l Lose) With(more Lose) Lose {
+func (l LossConsent) With(more LossConsent) LossConsent {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(l, more))))
 }

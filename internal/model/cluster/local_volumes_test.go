@@ -9,13 +9,13 @@ import (
 func TestAConsentCoversWhatItNames(t *testing.T) {
 	held := []string{"db/data-0", "longhorn:pvc-1", "longhorn:pvc-2", "u-data"}
 	for name, tc := range map[string]struct {
-		lose  Lose
+		lose  LossConsent
 		lacks []string
 	}{
 		"nothing":          {nil, held},
-		"other volumes":    {Lose{"db/data", "db", "data", "rook", UnknownVolumes}, held},
-		"a storage system": {Lose{"longhorn"}, []string{"db/data-0", "u-data"}},
-		"one replica":      {Lose{"longhorn:pvc-1", "db/data-0"}, []string{"longhorn:pvc-2", "u-data"}},
+		"other volumes":    {LossConsent{"db/data", "db", "data", "rook", UnknownVolumes}, held},
+		"a storage system": {LossConsent{"longhorn"}, []string{"db/data-0", "u-data"}},
+		"one replica":      {LossConsent{"longhorn:pvc-1", "db/data-0"}, []string{"longhorn:pvc-2", "u-data"}},
 		"another node":     {LossesOn("b", held), held},
 		"this node":        {LossesOn("a", held), []string{}},
 		"any node":         {LossNames(held), []string{}},

@@ -36,7 +36,7 @@ var migrations = []struct {
 	{5, RecordFormat, typePendingWork},
 	{5, RecordFormat, gatherFormer},
 	{5, SourceFormat, unwrapSource},
-	{5, SourceStatusFormat, markMendingCanary},
+	{5, SourceStatusFormat, markCanaryTryingFix},
 }
 
 // Decode reads an object of any release into the present type. Errors: ErrNewerSchema; those of package json, which may quote content.
@@ -159,8 +159,8 @@ func unwrapSource(source map[string]any) {
 	}
 }
 
-// markMendingCanary marks the cluster that tries a fix during a halt. Release 0.7.0 noted that only in the halt.
-func markMendingCanary(status map[string]any) {
+// markCanaryTryingFix marks the cluster that tries a fix during a halt. Release 0.7.0 noted that only in the halt.
+func markCanaryTryingFix(status map[string]any) {
 	fleet, _ := status["fleet"].(map[string]any)
 	halt, _ := fleet["halt"].(map[string]any)
 	canary, _ := fleet["canary"].(string)

@@ -25,15 +25,15 @@ type NodeTemplate struct {
 	Taints      []Taint       `json:"taints,omitempty"`
 	// Observed is true when the resources were corrected by those of real nodes.
 	Observed bool `json:"observed,omitempty"`
-	// Further are huge pages of each size and the resources that the group names, sorted by name. All of each is
+	// ExtraResources are huge pages of each size and the resources that the group names, sorted by name. All of each is
 	// allocatable. One with the name of the GPUs replaces their number.
-	Further []Amount `json:"further,omitempty"`
-	// Basis is a digest of all that decides the resources, so nodes of templates with the same one are of one size.
+	ExtraResources []Amount `json:"further,omitempty"`
+	// SizeDigest is a digest of all that decides the resources, so nodes of templates with the same one are of one size.
 	// Workers of older releases leave it empty.
-	Basis string `json:"basis,omitempty"`
-	// Hardware is a digest of the part of the Basis that decides the capacity of memory and storage.
+	SizeDigest string `json:"basis,omitempty"`
+	// Hardware is a digest of the part of the SizeDigest that decides the capacity of memory and storage.
 	Hardware string `json:"hardware,omitempty"`
-	// Real is the size of the smallest node that the group has had with this Basis. Until there is one, it follows from a
+	// Real is the size of the smallest node that the group has had with this SizeDigest. Until there is one, it follows from a
 	// node of the same Hardware.
 	Real *NodeSize `json:"real,omitempty"`
 	// Mixed says that the group's nodes may be in other zones, or of other flavors, than the template.

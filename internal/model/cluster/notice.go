@@ -13,9 +13,9 @@ type Notice struct {
 	ID   string     `json:"id"`
 	Type NoticeType `json:"type"`
 	What string     `json:"what"`
-	// Means says what that means for the cluster. Do is what to type.
-	Means string        `json:"means,omitempty"`
-	Do    remedy.Remedy `json:"do,omitempty"`
+	// Impact says what the problem means for the cluster. Do is what to type.
+	Impact string        `json:"means,omitempty"`
+	Do     remedy.Remedy `json:"do,omitempty"`
 	// Info says that it is good to know, and that there is nothing to do.
 	Info bool `json:"info,omitempty"`
 	// Passing says that it may pass by itself. People get a message only if it lasts.

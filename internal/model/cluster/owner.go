@@ -19,8 +19,8 @@ type Owner struct {
 	Adoptions int `json:"adoptions,omitempty"`
 }
 
-// Tenure identifies the time of a cluster with its present owner: an adoption ends it. An empty record has one, too.
-func (r Record) Tenure() string { return fmt.Sprintf("%s/%d", r.Ref.UID, r.Owner.Adoptions) }
+// OwnershipID identifies the time of a cluster with its present owner: an adoption ends it. An empty record has one, too.
+func (r Record) OwnershipID() string { return fmt.Sprintf("%s/%d", r.Ref.UID, r.Owner.Adoptions) }
 
 // Object returns the name of the Cluster object, if the owner is one.
 func (o Owner) Object() (name string, ok bool) {

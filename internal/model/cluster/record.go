@@ -104,8 +104,8 @@ type Record struct {
 	Survivors Survivors `json:"survivors,omitzero"`
 	// Credential is about the cloud credential that Ichor creates for the cluster's controllers.
 	Credential OwnCredential `json:"credential,omitzero"`
-	// Made lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
-	Made Made `json:"made,omitzero"`
+	// ControllerObjects lists what the cluster's controllers have made in the cloud. Writing it does not change UpdatedAt.
+	ControllerObjects ControllerObjects `json:"made,omitzero"`
 	// Imported is set if the cluster ran before Ichor managed it.
 	Imported Imported `json:"imported,omitzero"`
 	// Released is set in the phase released.

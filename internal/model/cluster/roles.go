@@ -7,9 +7,9 @@ import (
 
 // Roles are those that a cluster has in its cloud account. They may be less than its spec wants.
 type Roles struct {
-	// Made and Issuer say that roles of the cluster, and its OIDC issuer, may exist. They are set before the first create.
-	Made   bool `json:"made,omitempty"`
-	Issuer bool `json:"issuer,omitempty"`
+	// MayExist and Issuer say that roles of the cluster, and its OIDC issuer, may exist. They are set before the first create.
+	MayExist bool `json:"made,omitempty"`
+	Issuer   bool `json:"issuer,omitempty"`
 	// Signs says that the cloud trusts the issuer, so that the API servers name it in new tokens. All of them accept it before.
 	Signs bool `json:"signs,omitempty"`
 	// Machines is MachinesOwn or MachinesControlPlanes; empty if all machines have the worker's roles.

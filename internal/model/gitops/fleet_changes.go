@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// NoteFleetChanges brings the turns of a source with waves up to the files that it has just read. before are its clusters before that.
-// A cluster with a new spec has its Turn.Change already.
+// NoteFleetChanges brings the rollout statuses of a source with waves up to the files that it has just read. before are its clusters before that.
+// A cluster with a new spec has its RolloutStatus.Change already.
 func NoteFleetChanges(status *SourceStatus, before []FollowedCluster, now time.Time) {
 	was, underway := map[string]FollowedCluster{}, map[string]bool{}
 	for _, c := range before {
 		if hadTurn(c) {
-			c.Turn.Has = c.Turn.Change
+			c.Rollout.BegunChange = c.Rollout.Change
 		}
 		was[c.Name] = c
-		for _, e := range editsBeyond(c.Turn.Change, "") {
+		for _, e := range editsBeyond(c.Rollout.Change, "") {
 			underway[e] = true
 		}
 	}
@@ -23,15 +23,15 @@ func NoteFleetChanges(status *SourceStatus, before []FollowedCluster, now time.T
 	for i := range status.Clusters {
 		c := &status.Clusters[i]
 		old := was[c.Name]
-		if c.Turn.Has = old.Turn.Has; c.Digest != old.Digest {
+		if c.Rollout.BegunChange = old.Rollout.BegunChange; c.Digest != old.Digest {
 			shared := several || c.Bases != old.Bases ||
-				slices.ContainsFunc(editsBeyond(c.Turn.Change, old.Turn.Change), func(e string) bool { return underway[e] })
+				slices.ContainsFunc(editsBeyond(c.Rollout.Change, old.Rollout.Change), func(e string) bool { return underway[e] })
 			noteNewSpec(status, c, old, shared && wasCreated(*c, old), now)
 			continue
 		}
-		if c.Turn.Change = old.Turn.Change; several && lacksFile(c) && wasCreated(*c, old) && (!c.Turn.Begun || c.State == FollowMissing) {
+		if c.Rollout.Change = old.Rollout.Change; several && lacksFile(c) && wasCreated(*c, old) && (!c.Rollout.Begun || c.State == FollowMissing) {
 			join(c, old, now)
-			c.Turn.Begun = false // it stays held after the end of the fleet rollout, until its file returns
+			c.Rollout.Begun = false // it stays held after the end of the fleet rollout, until its file returns
 		}
 	}
 	if h := &status.Fleet.Halt; len(h.Clusters) > 0 {
@@ -62,7 +62,7 @@ func wasCreated(c, old FollowedCluster) bool {
 
 // join puts a cluster into the fleet rollout.
 func join(c *FollowedCluster, old FollowedCluster, now time.Time) {
-	t := &c.Turn
+	t := &c.Rollout
 	if !t.Member() {
 		t.Since, t.From = now, old.Digest
 	}
@@ -71,79 +71,79 @@ func join(c *FollowedCluster, old FollowedCluster, now time.Time) {
 
 // noteNewSpec lets a cluster start over. shared says that the change is not one of this cluster alone.
 func noteNewSpec(status *SourceStatus, c *FollowedCluster, old FollowedCluster, shared bool, now time.Time) {
-	f, t := &status.Fleet, old.Turn
+	f, t := &status.Fleet, old.Rollout
 	_, caused := slices.BinarySearch(f.Halt.Clusters, c.Name)
 	startOver(f, c, old, caused)
 	switch {
-	case c.Turn.Midway:
-	case caused && f.Halt.By == "" && (f.Canary == c.Name || !canaryMends(status)):
+	case c.Rollout.SkippedMidway:
+	case caused && f.Halt.By == "" && (f.Canary == c.Name || !canaryTriesFix(status)):
 		join(c, old, now)
-		c.Turn.Mends, f.Canary = true, c.Name
+		c.Rollout.IsFix, f.Canary = true, c.Name
 	case shared:
 		join(c, old, now)
 		if f.Canary == c.Name { // the commit may have changed an earlier wave, too
 			f.Canary = ""
 		}
 	case f.Since.IsZero() && (t.Skipped || old.State != FollowMissing && FleetFailure(old) == ""): // it is left from a fleet rollout that has ended
-		c.Turn = Turn{Pause: t.Pause}
+		c.Rollout = RolloutStatus{Pause: t.Pause}
 	case !t.Member():
-		c.Turn.Change = ""
+		c.Rollout.Change = ""
 	case hadTurn(old):
 		permit(c)
 	}
 }
 
-// canaryMends reports whether a failed cluster tries a newer spec already.
-func canaryMends(status *SourceStatus) bool {
+// canaryTriesFix reports whether a failed cluster tries a newer spec already.
+func canaryTriesFix(status *SourceStatus) bool {
 	f := status.Fleet
 	return slices.Contains(f.Halt.Clusters, f.Canary) &&
-		slices.ContainsFunc(status.Clusters, func(c FollowedCluster) bool { return c.Name == f.Canary && c.Turn.Mends })
+		slices.ContainsFunc(status.Clusters, func(c FollowedCluster) bool { return c.Name == f.Canary && c.Rollout.IsFix })
 }
 
-// startOver keeps of a turn what does not depend on the wanted spec. caused says that the cluster has caused the halt.
+// startOver keeps of a rollout status what does not depend on the wanted spec. caused says that the cluster has caused the halt.
 func startOver(f *Fleet, c *FollowedCluster, old FollowedCluster, caused bool) {
-	t, was := &c.Turn, old.Turn
-	*t = Turn{
-		Since: was.Since, From: was.From, Change: t.Change, Has: was.Has, Good: was.Good, Begun: was.Begun, Busy: was.Busy, Pause: was.Pause,
-		Health: was.Health, Failing: was.Failing, Failure: was.Failure,
+	t, was := &c.Rollout, old.Rollout
+	*t = RolloutStatus{
+		Since: was.Since, From: was.From, Change: t.Change, BegunChange: was.BegunChange, GoodChange: was.GoodChange,
+		Begun: was.Begun, Busy: was.Busy, Pause: was.Pause, Health: was.Health, Failing: was.Failing, Failure: was.Failure,
 	}
 	unwell := was.Failure != "" || hasFailed(&old)
 	if n := f.Waves.WaveOf(old.Labels); n >= 0 && !unwell && (&wave{Wave: f.Waves.Waves[n], now: was.Check.At}).proves(&old) {
-		t.Good = was.Change
+		t.GoodChange = was.Change
 	}
-	t.Reverts = t.Good != "" && t.Change == t.Good && takesBack(*t)
-	t.Harmed = was.Begun && (caused || unwell && mayFix(*t, old.State == FollowFailed || FleetFailure(old) != "")) || was.Harmed && !hadTurn(old)
-	t.Mends = isReverted(c) && f.Halt.Active()
-	if t.Midway = was.Midway && !takesBack(*t); isPinned(c, was) {
-		t.Midway, t.Has = true, t.Change
+	t.Reverts = t.GoodChange != "" && t.Change == t.GoodChange && takesBack(*t)
+	t.Broken = was.Begun && (caused || unwell && mayFix(*t, old.State == FollowFailed || FleetFailure(old) != "")) || was.Broken && !hadTurn(old)
+	t.IsFix = isReverted(c) && f.Halt.Active()
+	if t.SkippedMidway = was.SkippedMidway && !takesBack(*t); isPinned(c, was) {
+		t.SkippedMidway, t.BegunChange = true, t.Change
 	}
-	t.Skipped = t.Midway
+	t.Skipped = t.SkippedMidway
 }
 
 // isPinned reports whether a file returns to the spec of a paused run, or to a part of it. A version cannot be lowered, so its revert is refused.
-func isPinned(c *FollowedCluster, was Turn) bool {
-	reverted := changeWith(editsBeyond(was.Has, was.Change))
-	returns := c.Digest == c.Applying || changeWith(editsBeyond(reverted, c.Turn.Change)) != reverted
+func isPinned(c *FollowedCluster, was RolloutStatus) bool {
+	reverted := changeWith(editsBeyond(was.BegunChange, was.Change))
+	returns := c.Digest == c.Applying || changeWith(editsBeyond(reverted, c.Rollout.Change)) != reverted
 	return returns && was.Begun && was.Pause != "" && c.RunID != "" && !isReverted(c)
 }
 
 // mayFix reports whether an unhealthy cluster gets its wanted spec first. One that has not failed yet is no canary for new values.
-func mayFix(t Turn, failed bool) bool {
-	return takesBack(t) && (failed || t.Reverts || len(editsBeyond(t.Change, t.Has)) == 0)
+func mayFix(t RolloutStatus, failed bool) bool {
+	return takesBack(t) && (failed || t.Reverts || len(editsBeyond(t.Change, t.BegunChange)) == 0)
 }
 
 // takesBack reports whether the wanted spec of a cluster lacks an edit that the cluster has got.
-func takesBack(t Turn) bool { return len(editsBeyond(t.Has, t.Change)) > 0 }
+func takesBack(t RolloutStatus) bool { return len(editsBeyond(t.BegunChange, t.Change)) > 0 }
 
 // isReverted reports whether a changed cluster is to get the spec that it had before the fleet rollout, or has soaked with.
 // That needs no canary.
 func isReverted(c *FollowedCluster) bool {
-	return c.Turn.Begun && (c.Digest == c.Turn.From || c.Turn.Reverts)
+	return c.Rollout.Begun && (c.Digest == c.Rollout.From || c.Rollout.Reverts)
 }
 
 // hadTurn reports whether a member has begun with its spec, so that an edit of it alone brings no held change along.
 func hadTurn(c FollowedCluster) bool {
-	return c.Turn.Permit || c.Turn.Begun &&
+	return c.Rollout.Permit || c.Rollout.Begun &&
 		slices.Contains([]FollowState{FollowApplying, FollowApplied, FollowFailed, FollowStopped}, c.State)
 }
 
@@ -155,19 +155,19 @@ func permit(c *FollowedCluster) {
 	if c.State == FollowHeld {
 		c.State, c.Message = FollowWaiting, ""
 	}
-	t := &c.Turn
+	t := &c.Rollout
 	t.Permit, t.Begun, t.Busy, c.Applied = true, true, true, ""
-	t.Check, t.Health, t.Failing, t.Failure = TurnCheck{}, TurnCheck{}, 0, ""
+	t.Check, t.Health, t.Failing, t.Failure = RolloutCheck{}, RolloutCheck{}, 0, ""
 }
 
 // ReturnPermit holds a cluster that does not begin now, and has no run. recorded is the digest of its recorded spec. If its permit has
 // come to nothing, it counts as unchanged again, and another may be the canary.
 func ReturnPermit(f Fleet, c *FollowedCluster, recorded string) {
-	t := &c.Turn
+	t := &c.Rollout
 	if t.Permit && recorded == t.From && c.Digest != t.From && !f.Halt.Active() {
-		t.Begun, t.Has, t.Failing, t.Failure = false, "", 0, ""
+		t.Begun, t.BegunChange, t.Failing, t.Failure = false, "", 0, ""
 	}
-	t.Permit, t.Had, c.State = false, "", FollowHeld
+	t.Permit, t.DigestBefore, c.State = false, "", FollowHeld
 }
 
 // GrantFleetRequest does what an operator wants from the waves of a source.
@@ -177,7 +177,7 @@ func GrantFleetRequest(status *SourceStatus, r FleetRequest, now time.Time) {
 		if !h.Active() {
 			h.Since = now
 		}
-		h.By, h.Reason, h.Mending = cmp.Or(r.By, "an operator"), cmp.Or(h.Reason, r.Reason), false
+		h.By, h.Reason, h.TryingFix = cmp.Or(r.By, "an operator"), cmp.Or(h.Reason, r.Reason), false
 	case FleetResume:
 		if h.Active() {
 			resumeFleet(status)
@@ -186,14 +186,14 @@ func GrantFleetRequest(status *SourceStatus, r FleetRequest, now time.Time) {
 		for _, w := range wavesOf(status, now) {
 			if w.Name == r.Wave && w.digest() == r.Digest {
 				for _, c := range w.members {
-					c.Turn.Approved = w.Name
+					c.Rollout.Approved = w.Name
 				}
 			}
 		}
 	case FleetSkip, FleetExpedite:
 		for i := range status.Clusters {
 			if c := &status.Clusters[i]; c.Digest != "" && r.Clusters[c.Name] == c.Digest {
-				c.Turn.Skipped, c.Turn.Expedited = r.Action == FleetSkip && c.Turn.Member(), r.Action == FleetExpedite
+				c.Rollout.Skipped, c.Rollout.Expedited = r.Action == FleetSkip && c.Rollout.Member(), r.Action == FleetExpedite
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan"
 )
 
-// A change, as in gitops.Turn, is a sorted list of edits with spaces between them. An edit is FIELD=VALUE, with a short digest on each side,
+// A change, as in gitops.RolloutStatus, is a sorted list of edits with spaces between them. An edit is FIELD=VALUE, with a short digest on each side,
 // and begins with GROUP: for a field of a node group. FIELD~VALUE is a document that others replace, or what overrides a changed one: it tells
 // changes apart, but a fix need not bring it back. Any other word stands for edits that are not known, such as the commit that releases up to
 // 0.7.0 have stored.
@@ -37,7 +37,7 @@ func changeWith(edits []string) string {
 
 // settingsOf returns a spec as JSON values, without the places of its documents and without what follows from other fields.
 func settingsOf(c cluster.Cluster) (out any) {
-	c.Spec, _ = plan.Alike(c.Spec, c.Spec)
+	c.Spec, _ = plan.WithSameDefaults(c.Spec, c.Spec)
 	for i := range c.Spec.Addons {
 		a := &c.Spec.Addons[i]
 		a.Chart.File, a.Rendered = "", cluster.Rendering{Archive: a.Rendered.Archive, Preset: a.Rendered.Preset}

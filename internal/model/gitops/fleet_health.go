@@ -11,9 +11,9 @@ import (
 
 // NoteCheck notes in a cluster of a fleet what a check has found. The time between two that pass counts as soak. One that fails restarts the
 // soak, and after its end only if the cluster has failed.
-func NoteCheck(f Fleet, c *FollowedCluster, check TurnCheck) {
-	t, last := &c.Turn, c.Turn.Check
-	t.Check, t.Ask = inARow(last, check), false
+func NoteCheck(f Fleet, c *FollowedCluster, check RolloutCheck) {
+	t, last := &c.Rollout, c.Rollout.Check
+	t.Check, t.CheckDue = inARow(last, check), false
 	n := f.Waves.WaveOf(c.Labels)
 	if n < 0 || c.State == FollowHeld {
 		return
@@ -42,21 +42,21 @@ func hasGroup(groups, name string) bool { return slices.Contains(strings.Fields(
 
 // HealthDue reports whether the gates of a held cluster are to be asked, since it has an earlier spec of the same fleet rollout.
 func HealthDue(c FollowedCluster, now time.Time) bool {
-	t := c.Turn
+	t := c.Rollout
 	return c.State == FollowHeld && t.Begun && !t.Skipped && (t.Failure != "" || now.Sub(t.Health.At) >= recheckAfter)
 }
 
 // NoteHealth notes the answer for HealthDue.
-func NoteHealth(c *FollowedCluster, check TurnCheck) {
-	t := &c.Turn
+func NoteHealth(c *FollowedCluster, check RolloutCheck) {
+	t := &c.Rollout
 	addFailure(t, t.Health, check)
 	if t.Health = inARow(t.Health, check); check.Result == CheckHolds && check.At.Sub(t.Health.Since) >= recheckAfter {
 		t.Failure = ""
 	}
-	t.Harmed = t.Harmed || check.Result == CheckFails && mayFix(*t, failedLongEnough(*t))
+	t.Broken = t.Broken || check.Result == CheckFails && mayFix(*t, failedLongEnough(*t))
 }
 
-func inARow(last, check TurnCheck) TurnCheck {
+func inARow(last, check RolloutCheck) RolloutCheck {
 	if check.Since = check.At; check.Result == last.Result {
 		check.Since = last.Since
 	}
@@ -64,12 +64,12 @@ func inARow(last, check TurnCheck) TurnCheck {
 	return check
 }
 
-func watched(last, check TurnCheck) cluster.Duration {
+func watched(last, check RolloutCheck) cluster.Duration {
 	return cluster.Duration(min(max(check.At.Sub(last.At), 0), watchSpan))
 }
 
 // addFailure counts the time after each check that has failed.
-func addFailure(t *Turn, last, check TurnCheck) {
+func addFailure(t *RolloutStatus, last, check RolloutCheck) {
 	if last.Result == CheckFails {
 		t.Failing += watched(last, check)
 	}
@@ -78,19 +78,19 @@ func addFailure(t *Turn, last, check TurnCheck) {
 	}
 }
 
-func failedLongEnough(t Turn) bool { return time.Duration(t.Failing) >= failsAfter }
+func failedLongEnough(t RolloutStatus) bool { return time.Duration(t.Failing) >= failsAfter }
 
 // hasFailed reports whether a cluster counts against the budget of its wave. It does after a recovery, too, but not while it waits for a fix.
 func hasFailed(c *FollowedCluster) bool {
-	return c.State == FollowFailed || failedLongEnough(c.Turn) && (!c.Turn.Harmed || hadTurn(*c))
+	return c.State == FollowFailed || failedLongEnough(c.Rollout) && (!c.Rollout.Broken || hadTurn(*c))
 }
 
 // FleetFailure says why a cluster has failed in a fleet rollout, by its gates or a blocked run. It is empty once the cluster has recovered.
 func FleetFailure(c FollowedCluster) string {
-	if !failedLongEnough(c.Turn) || isGone(&c) {
+	if !failedLongEnough(c.Rollout) || isGone(&c) {
 		return ""
 	}
-	return c.Turn.Failure
+	return c.Rollout.Failure
 }
 
 // FailsCommit reports whether a cluster has failed with the spec that its file has now, also if it has recovered since.

@@ -173,8 +173,8 @@ func (m *modelFleet) read(s *SourceStatus) {
 				if f.Applied != f.Digest && (c.runs != "" || c.has == f.Digest) { // a start was not stored
 					f.Applied = ""
 				}
-				c.harmed = c.harmed || f.State == FollowFailed || f.Turn.Failing > 0 || f.Turn.Failure != ""
-				f.Turn.Change = modelChange(cmp.Or(f.Turn.From, f.Digest), c.file)
+				c.harmed = c.harmed || f.State == FollowFailed || f.Rollout.Failing > 0 || f.Rollout.Failure != ""
+				f.Rollout.Change = modelChange(cmp.Or(f.Rollout.From, f.Digest), c.file)
 			}
 			if f.Digest, f.State = c.file, FollowWaiting; f.Applied == c.file && f.RunID == "" {
 				f.State = FollowApplied
@@ -189,7 +189,7 @@ func (m *modelFleet) read(s *SourceStatus) {
 }
 
 func (m *modelFleet) followCluster(fleet Fleet, f *FollowedCluster, c *modelCluster) {
-	t, running := &f.Turn, c.runs != ""
+	t, running := &f.Rollout, c.runs != ""
 	if t.Busy && running && f.RunID != c.runID { // its start was not stored
 		if f.RunID, f.Applying = c.runID, ""; f.State == FollowHeld {
 			f.State = FollowWaiting
@@ -198,11 +198,11 @@ func (m *modelFleet) followCluster(fleet Fleet, f *FollowedCluster, c *modelClus
 	if t.Pause != "" && !fleet.Halts(*f) {
 		t.Pause = ""
 	}
-	if !f.State.Settled() && (f.State != FollowHeld || t.Ask) {
+	if !f.State.Settled() && (f.State != FollowHeld || t.CheckDue) {
 		m.next(fleet, f, c)
 	}
 	t.Busy = t.Busy && (running || t.Permit && !f.State.Settled())
-	if t.Ask && f.State == FollowApplied {
+	if t.CheckDue && f.State == FollowApplied {
 		m.note(fleet, f, c.gates())
 		if c.gates() == CheckFails && !c.soaked() {
 			c.healthy = 0
@@ -214,13 +214,13 @@ func (m *modelFleet) followCluster(fleet Fleet, f *FollowedCluster, c *modelClus
 		}
 	}
 	if HealthDue(*f, m.now) && !running {
-		NoteHealth(f, TurnCheck{At: m.now, Result: c.gates()})
+		NoteHealth(f, RolloutCheck{At: m.now, Result: c.gates()})
 		c.harmed = c.harmed || c.gates() == CheckFails
 	}
 }
 
 func (m *modelFleet) next(fleet Fleet, f *FollowedCluster, c *modelCluster) {
-	t, blocked := &f.Turn, strings.HasSuffix(c.runs, "blocks")
+	t, blocked := &f.Rollout, strings.HasSuffix(c.runs, "blocks")
 	switch {
 	case c.runs != "" && f.RunID == c.runID && f.Applying == f.Digest:
 		if f.State = FollowApplying; blocked && t.Member() {
@@ -237,27 +237,27 @@ func (m *modelFleet) next(fleet Fleet, f *FollowedCluster, c *modelCluster) {
 		return
 	case f.RunID != "":
 		known := f.RunID == c.runID && f.Applying == f.Digest && c.ended == f.Digest
-		f.RunID, f.State, t.Check, t.Failure = "", FollowWaiting, TurnCheck{}, ""
+		f.RunID, f.State, t.Check, t.Failure = "", FollowWaiting, RolloutCheck{}, ""
 		if known && strings.HasSuffix(c.ended, "fails") {
 			f.State = FollowFailed
 			return
 		}
 		if known {
-			f.State, f.Applied, t.Ask = FollowApplied, f.Digest, t.Member() && !t.Skipped
+			f.State, f.Applied, t.CheckDue = FollowApplied, f.Digest, t.Member() && !t.Skipped
 			return
 		}
 	}
 	if fleet.Permits(*f) && (!t.Member() || t.Expedited || !c.closed) {
 		m.begins(fleet, *f, c)
 		c.runs, c.left, c.ended, c.runID, c.began = f.Digest, 2, "", m.now.String(), m.now
-		c.harmed = c.harmed && f.Turn.Harmed
+		c.harmed = c.harmed && f.Rollout.Broken
 		f.State, f.RunID, f.Applying, f.Applied = FollowApplying, c.runID, f.Digest, ""
 		return
 	}
 	switch ReturnPermit(fleet, f, c.has); {
-	case !t.Ask:
+	case !t.CheckDue:
 	case c.closed:
-		NoteCheck(fleet, f, TurnCheck{At: m.now, Result: CheckWindow, Opens: m.now.Add(10 * time.Minute)})
+		NoteCheck(fleet, f, RolloutCheck{At: m.now, Result: CheckWindow, Opens: m.now.Add(10 * time.Minute)})
 	case t.Begun:
 		m.note(fleet, f, CheckHolds)
 	default:
@@ -270,7 +270,7 @@ func (m *modelFleet) note(fleet Fleet, f *FollowedCluster, r CheckResult) {
 	if m.clusters[m.index(f.Name)].empty {
 		groups = "cp"
 	}
-	NoteCheck(fleet, f, TurnCheck{At: m.now, Result: r, Groups: groups})
+	NoteCheck(fleet, f, RolloutCheck{At: m.now, Result: r, Groups: groups})
 }
 
 func (c *modelCluster) gates() CheckResult {

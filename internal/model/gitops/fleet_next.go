@@ -35,27 +35,27 @@ func AdvanceFleet(source string, status *SourceStatus, now time.Time) {
 
 // settle names the wave of a cluster, and takes it out of the fleet rollout if that has nothing to do with it.
 func settle(f *Fleet, c *FollowedCluster) {
-	t := &c.Turn
-	c.Wave, t.Reason, t.Ask = "", "", false
+	t := &c.Rollout
+	c.Wave, t.Reason, t.CheckDue = "", "", false
 	if n := f.Waves.WaveOf(c.Labels); n >= 0 && c.Name != "" {
 		c.Wave = f.Waves.Waves[n].Name
 	}
-	t.Mends = f.Halt.Active() && f.Halt.By == "" && t.Mends
-	t.Midway = t.Skipped && (t.Midway || t.Pause != "" && c.RunID != "")
+	t.IsFix = f.Halt.Active() && f.Halt.By == "" && t.IsFix
+	t.SkippedMidway = t.Skipped && (t.SkippedMidway || t.Pause != "" && c.RunID != "")
 	applied := c.State == FollowApplied
 	reverted := t.Member() && !t.Begun && (applied || c.Digest == t.From && !lacksFile(c))
 	if f.File == "" || reverted || !t.Member() && applied || c.State == FollowDeleted {
-		*t = Turn{Pause: t.Pause}
+		*t = RolloutStatus{Pause: t.Pause}
 	}
 }
 
 // noteTried notes the changes with which a cluster has soaked. For clusters that still wait, the proof ends when no such cluster is left:
 // all have failed, or have another spec. The soak of the canary ends its part.
 func noteTried(f *Fleet, waves []*wave) {
-	proven, stands, trying := proofs{}, proofs{}, false
+	proven, stands, trying := soakedGroups{}, soakedGroups{}, false
 	for _, w := range waves {
 		for _, c := range w.members {
-			t := c.Turn
+			t := c.Rollout
 			if w.proves(c) {
 				proven.add(t)
 			}
@@ -67,8 +67,8 @@ func noteTried(f *Fleet, waves []*wave) {
 	}
 	for _, w := range waves {
 		for _, c := range w.members {
-			t := &c.Turn
-			t.Tried = proven.cover(*t) || isReverted(c) || t.Tried && (stands.cover(*t) || hadTurn(*c))
+			t := &c.Rollout
+			t.ChangeSoaked = proven.cover(*t) || isReverted(c) || t.ChangeSoaked && (stands.cover(*t) || hadTurn(*c))
 		}
 	}
 	if !trying {
@@ -76,14 +76,14 @@ func noteTried(f *Fleet, waves []*wave) {
 	}
 }
 
-// proofs has, for each change, the TurnCheck.Groups of the clusters that have soaked with it.
-type proofs map[string][]string
+// soakedGroups has, for each change, the RolloutCheck.Groups of the clusters that have soaked with it.
+type soakedGroups map[string][]string
 
-func (p proofs) add(t Turn) { p[t.Change] = append(p[t.Change], t.Check.Groups) }
+func (p soakedGroups) add(t RolloutStatus) { p[t.Change] = append(p[t.Change], t.Check.Groups) }
 
 // cover reports whether a cluster has soaked with the change of another, or with what that adds to the one it has. It needs a node in each
 // changed group, unless the other is known to have none there either.
-func (p proofs) cover(t Turn) bool {
+func (p soakedGroups) cover(t RolloutStatus) bool {
 	own := cmp.Or(t.Check.Groups, t.Health.Groups)
 	covered := func(change string) bool {
 		return slices.ContainsFunc(p[change], func(groups string) bool {
@@ -93,23 +93,23 @@ func (p proofs) cover(t Turn) bool {
 			})
 		})
 	}
-	return covered(t.Change) || covered(changeSince(t.Has, t.Change))
+	return covered(t.Change) || covered(changeSince(t.BegunChange, t.Change))
 }
 
 // tries reports whether the canary is still at its change. An expedited one that has failed and recovered proves nothing, and halts nothing.
 func (w *wave) tries(c *FollowedCluster) bool {
-	t := c.Turn
-	return (t.Begun || t.Mends) && !t.Skipped && !w.proves(c) && (!t.Expedited || w.stage(c) != FleetDone)
+	t := c.Rollout
+	return (t.Begun || t.IsFix) && !t.Skipped && !w.proves(c) && (!t.Expedited || w.stage(c) != FleetDone)
 }
 
 // endOrBegin ends the fleet rollout when no cluster is left to change or to watch, and notes its beginning otherwise.
 func endOrBegin(status *SourceStatus, waves []*wave, now time.Time) {
 	f := &status.Fleet
 	left := (f.Halt.Active() || f.Problem != "") &&
-		slices.ContainsFunc(status.Clusters, func(c FollowedCluster) bool { return c.Turn.Member() && !c.Turn.Skipped })
+		slices.ContainsFunc(status.Clusters, func(c FollowedCluster) bool { return c.Rollout.Member() && !c.Rollout.Skipped })
 	for _, w := range waves {
 		left = left || slices.ContainsFunc(w.members, func(c *FollowedCluster) bool {
-			return w.stage(c).holdsLaterWaves() && (!c.Turn.Expedited || c.State != FollowApplied)
+			return w.stage(c).holdsLaterWaves() && (!c.Rollout.Expedited || c.State != FollowApplied)
 		})
 	}
 	if left {
@@ -118,22 +118,22 @@ func endOrBegin(status *SourceStatus, waves []*wave, now time.Time) {
 	}
 	f.Since, f.Canary = time.Time{}, ""
 	for i := range status.Clusters {
-		if c := &status.Clusters[i]; c.Turn.Member() && !outlastsRollout(*c) {
-			c.Turn = Turn{Pause: c.Turn.Pause}
+		if c := &status.Clusters[i]; c.Rollout.Member() && !outlastsRollout(*c) {
+			c.Rollout = RolloutStatus{Pause: c.Rollout.Pause}
 		}
 	}
 }
 
-// outlastsRollout reports whether a cluster keeps its turn. What was skipped stays held, a cluster whose file is away must not come back with
+// outlastsRollout reports whether a cluster keeps its rollout status. What was skipped stays held, a cluster whose file is away must not come back with
 // a change that it has not had, and a failure stays visible.
 func outlastsRollout(c FollowedCluster) bool {
-	return c.Turn.Skipped && c.State != FollowApplied || c.State == FollowMissing && !c.Turn.Begun ||
-		c.State == FollowFailed && !c.Turn.Expedited || FleetFailure(c) != ""
+	return c.Rollout.Skipped && c.State != FollowApplied || c.State == FollowMissing && !c.Rollout.Begun ||
+		c.State == FollowFailed && !c.Rollout.Expedited || FleetFailure(c) != ""
 }
 
 // hold withdraws the permit of a cluster that must not use it, and holds one that waits without a permit.
 func hold(f *Fleet, c *FollowedCluster) {
-	t := &c.Turn
+	t := &c.Rollout
 	switch {
 	case f.Stops(*c) || t.Skipped || c.State.Settled():
 		t.Permit = false
@@ -166,14 +166,14 @@ func takeTurns(f *Fleet, waves []*wave) {
 	alone := f.Canary == ""
 	for _, w := range waves {
 		alone = alone && !slices.ContainsFunc(w.members, func(c *FollowedCluster) bool {
-			return c.Turn.Busy && c.Turn.Begun && !c.Turn.Tried && !c.Turn.Skipped && !c.Turn.Expedited
+			return c.Rollout.Busy && c.Rollout.Begun && !c.Rollout.ChangeSoaked && !c.Rollout.Skipped && !c.Rollout.Expedited
 		})
 	}
 	due, harmed, next := true, false, make([][]*FollowedCluster, len(waves))
 	for i, w := range waves {
 		next[i], due = w.inTurn(f, due), due && w.finished()
 		harmed = harmed || slices.ContainsFunc(next[i], func(c *FollowedCluster) bool {
-			return c.Turn.Harmed && !c.Turn.Tried && c.Turn.Check.Result != CheckBusy
+			return c.Rollout.Broken && !c.Rollout.ChangeSoaked && c.Rollout.Check.Result != CheckBusy
 		})
 	}
 	for i, w := range waves {
@@ -184,12 +184,12 @@ func takeTurns(f *Fleet, waves []*wave) {
 // inTurn returns the held clusters of a wave whose turn it is, and says why the others wait. due says that earlier waves have finished.
 func (w *wave) inTurn(f *Fleet, due bool) (next []*FollowedCluster) {
 	for _, c := range w.members {
-		t := &c.Turn
+		t := &c.Rollout
 		switch {
 		case c.State == FollowApplied && (!t.Skipped || FleetFailure(*c) != ""):
-			t.Ask = w.stage(c) != FleetDone || w.now.Sub(t.Check.At) >= recheckAfter
+			t.CheckDue = w.stage(c) != FleetDone || w.now.Sub(t.Check.At) >= recheckAfter
 		case c.State != FollowHeld || t.Reason != "":
-		case !due && c.Name != f.Canary && !t.Harmed && !isReverted(c):
+		case !due && c.Name != f.Canary && !t.Broken && !isReverted(c):
 			t.Reason = HoldOrder
 		case w.lacksApproval(c):
 			t.Reason = HoldApproval
@@ -206,26 +206,26 @@ func (w *wave) inTurn(f *Fleet, due bool) (next []*FollowedCluster) {
 // may become the canary, and so does the result. harmed says that it has to be a harmed one.
 func (w *wave) admit(f *Fleet, next []*FollowedCluster, alone, harmed bool) bool {
 	// Harmed ones and those that have been changed before come first, and then those whose check is oldest, so that each is checked in time.
-	first := func(c *FollowedCluster) bool { return c.Turn.Begun && c.Turn.Check.At.IsZero() || w.isReady(c) }
+	first := func(c *FollowedCluster) bool { return c.Rollout.Begun && c.Rollout.Check.At.IsZero() || w.isReady(c) }
 	slices.SortStableFunc(next, func(a, b *FollowedCluster) int {
-		return cmp.Or(trueFirst(first(a), first(b)), trueFirst(first(a) && a.Turn.Harmed, first(b) && b.Turn.Harmed),
-			trueFirst(first(a) && a.Turn.Begun, first(b) && b.Turn.Begun), compareChecks(w, a, b))
+		return cmp.Or(trueFirst(first(a), first(b)), trueFirst(first(a) && a.Rollout.Broken, first(b) && b.Rollout.Broken),
+			trueFirst(first(a) && a.Rollout.Begun, first(b) && b.Rollout.Begun), compareChecks(w, a, b))
 	})
 	room, asked := w.room(), 0
 	for _, c := range next {
-		t, canary := &c.Turn, c.Name == f.Canary
+		t, canary := &c.Rollout, c.Name == f.Canary
 		switch {
-		case !t.Tried && !canary && (!alone || harmed && !t.Harmed):
+		case !t.ChangeSoaked && !canary && (!alone || harmed && !t.Broken):
 			t.Reason = HoldCanary
-		case room <= 0 && (!canary || !t.Mends): // paused upgrades keep their room
+		case room <= 0 && (!canary || !t.IsFix): // paused upgrades keep their room
 			t.Reason = HoldRoom
 		case w.isReady(c):
 			permit(c)
-			if room--; !t.Tried {
+			if room--; !t.ChangeSoaked {
 				f.Canary, alone = c.Name, false
 			}
 		default:
-			t.Reason, t.Ask = reasonOf(t.Check.Result), asked < max(room, 1)+spareChecks
+			t.Reason, t.CheckDue = reasonOf(t.Check.Result), asked < max(room, 1)+spareChecks
 			asked++
 		}
 	}
@@ -234,7 +234,7 @@ func (w *wave) admit(f *Fleet, next []*FollowedCluster, alone, harmed bool) bool
 
 // isReady reports whether a held cluster has just been seen to be able to begin.
 func (w *wave) isReady(c *FollowedCluster) bool {
-	return c.Turn.Check.Result == CheckHolds && w.now.Sub(c.Turn.Check.At) < recheckAfter && !c.Turn.Busy
+	return c.Rollout.Check.Result == CheckHolds && w.now.Sub(c.Rollout.Check.At) < recheckAfter && !c.Rollout.Busy
 }
 
 // compareChecks puts the older check first. Clusters that are ready keep the order of their names.
@@ -242,7 +242,7 @@ func compareChecks(w *wave, a, b *FollowedCluster) int {
 	if w.isReady(a) && w.isReady(b) {
 		return 0
 	}
-	return a.Turn.Check.At.Compare(b.Turn.Check.At)
+	return a.Rollout.Check.At.Compare(b.Rollout.Check.At)
 }
 
 func trueFirst(a, b bool) int {

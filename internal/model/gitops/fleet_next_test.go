@@ -23,7 +23,7 @@ func (m *modelFleet) wants(t *testing.T, want string) {
 	}
 	for i, c := range m.stored.Clusters {
 		if c.State == FollowHeld {
-			words[i] = string(c.Turn.Reason)
+			words[i] = string(c.Rollout.Reason)
 		}
 	}
 	if got := strings.Join(words, " "); got != want {

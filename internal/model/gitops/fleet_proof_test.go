@@ -83,8 +83,8 @@ func TestWhatEndsAHalt(t *testing.T) {
 		m.haltsAtTheCanary(t, "v1")
 		m.stored.Fleet.Halt.Cause = ""
 		for i := range m.stored.Clusters {
-			turn := &m.stored.Clusters[i].Turn
-			turn.Change, turn.Has, turn.Failure = "66ccea9", "", ""
+			turn := &m.stored.Clusters[i].Rollout
+			turn.Change, turn.BegunChange, turn.Failure = "66ccea9", "", ""
 		}
 		m.push("v1,w1")
 		m.run(20)
@@ -122,7 +122,7 @@ func TestWhatProvesAChange(t *testing.T) {
 			m.push("v1")
 			m.run(5)
 			for i := range m.stored.Clusters {
-				m.stored.Clusters[i].Turn.Change, m.stored.Clusters[i].Turn.Has = "66ccea9", ""
+				m.stored.Clusters[i].Rollout.Change, m.stored.Clusters[i].Rollout.BegunChange = "66ccea9", ""
 			}
 			m.run(5)
 			m.wants(t, "done changing changing")

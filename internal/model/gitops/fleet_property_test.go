@@ -16,14 +16,14 @@ import (
 
 // begins judges the start of a run.
 func (m *modelFleet) begins(fleet Fleet, f FollowedCluster, c *modelCluster) {
-	mends := fleet.Halt.By == "" && (slices.Contains(fleet.Halt.Clusters, c.name) || f.Digest == f.Turn.From || slices.Contains(c.soakedWith, f.Digest))
+	mends := fleet.Halt.By == "" && (slices.Contains(fleet.Halt.Clusters, c.name) || f.Digest == f.Rollout.From || slices.Contains(c.soakedWith, f.Digest))
 	switch {
-	case f.Turn.Expedited:
+	case f.Rollout.Expedited:
 	case m.lost:
 		m.fatalf("%s begins without waves", c.name)
 	case fleet.Halt.Active() && !mends:
 		m.fatalf("%s begins after the halt %+v", c.name, fleet.Halt)
-	case c.queued != "" && f.Turn.Member():
+	case c.queued != "" && f.Rollout.Member():
 		m.fatalf("%s begins without its turn", c.name)
 	}
 }
@@ -33,22 +33,22 @@ func (m *modelFleet) judge(s SourceStatus, before, asked []FollowedCluster, halt
 	for i, c := range m.clusters {
 		f := s.Clusters[i]
 		switch {
-		case !f.Turn.Member() && c.queued != "":
+		case !f.Rollout.Member() && c.queued != "":
 			// It may leave the fleet rollout if it is back at its earlier spec, or has been edited since one that skipped it.
-			if f.State != FollowApplied && f.Digest != asked[i].Turn.From && !before[i].Turn.Skipped && !asked[i].Turn.Skipped && f.Digest != c.has {
+			if f.State != FollowApplied && f.Digest != asked[i].Rollout.From && !before[i].Rollout.Skipped && !asked[i].Rollout.Skipped && f.Digest != c.has {
 				m.fatalf("%s leaves the fleet rollout with a change: %+v", c.name, f)
 			}
 			c.queued = ""
-		case f.State == FollowApplied || f.Turn.Expedited:
+		case f.State == FollowApplied || f.Rollout.Expedited:
 			c.queued = ""
-		case f.Turn.Permit && !asked[i].Turn.Permit:
+		case f.Rollout.Permit && !asked[i].Rollout.Permit:
 			if !halt.Active() && before[i].Name != m.stored.Fleet.Canary {
 				m.judgeOrder(s, i)
 			}
 			c.queued = ""
 		}
-		if f.Turn.Soaked > 0 && time.Duration(f.Turn.Soaked) > time.Duration(c.healthy)*watchSpan {
-			m.fatalf("%s has soaked for %v after %d checks", c.name, time.Duration(f.Turn.Soaked), c.healthy)
+		if f.Rollout.Soaked > 0 && time.Duration(f.Rollout.Soaked) > time.Duration(c.healthy)*watchSpan {
+			m.fatalf("%s has soaked for %v after %d checks", c.name, time.Duration(f.Rollout.Soaked), c.healthy)
 		}
 	}
 }
@@ -57,21 +57,21 @@ func (m *modelFleet) judge(s SourceStatus, before, asked []FollowedCluster, halt
 func (m *modelFleet) judgeOrder(s SourceStatus, i int) {
 	c, f := m.clusters[i], s.Clusters[i]
 	w := s.Fleet.Waves.Waves[s.Fleet.Waves.WaveOf(f.Labels)]
-	reverts := f.Digest == f.Turn.From || slices.Contains(c.soakedWith, f.Digest)
-	if w.Approve && f.Turn.Approved != w.Name && !reverts {
+	reverts := f.Digest == f.Rollout.From || slices.Contains(c.soakedWith, f.Digest)
+	if w.Approve && f.Rollout.Approved != w.Name && !reverts {
 		m.fatalf("%s begins without an approval", c.name)
 	}
 	changing, untried := 0, !reverts && !m.hasSoaked(f.Digest)
 	for j, o := range m.clusters {
 		of := s.Clusters[j]
-		failed := of.State == FollowFailed || time.Duration(of.Turn.Failing) >= failsAfter
+		failed := of.State == FollowFailed || time.Duration(of.Rollout.Failing) >= failsAfter
 		switch {
-		case !of.Turn.Member() && o.queued == "" || of.Turn.Skipped || failed:
+		case !of.Rollout.Member() && o.queued == "" || of.Rollout.Skipped || failed:
 		case o.wave < c.wave && !c.harmed && !reverts && (o.invalid || o.has != o.file || !o.soaked()):
 			m.fatalf("%s begins before %s has soaked: %+v", c.name, o.name, *o)
 		case j != i && untried && o.name == s.Fleet.Canary:
 			m.fatalf("%s begins beside the canary %s", c.name, o.name)
-		case o.wave == c.wave && !of.Turn.Expedited && (o.runs != "" && of.Turn.Begun || of.Turn.Permit):
+		case o.wave == c.wave && !of.Rollout.Expedited && (o.runs != "" && of.Rollout.Begun || of.Rollout.Permit):
 			changing++
 		}
 	}
@@ -122,7 +122,7 @@ func (m *modelFleet) log(t *rapid.T) {
 	t.Logf("%s: canary %q, halt %+v", m.now.Format(time.TimeOnly), m.stored.Fleet.Canary, m.stored.Fleet.Halt)
 	for i, c := range m.clusters {
 		f := m.stored.Clusters[i]
-		turn, _ := json.Marshal(f.Turn)
+		turn, _ := json.Marshal(f.Rollout)
 		t.Logf("  %v %s %s", *c, f.State, turn)
 	}
 }
@@ -160,27 +160,27 @@ func TestFleetKeepsItsOrder(t *testing.T) {
 		mends := halt.By == "" && slices.ContainsFunc(halt.Clusters, func(name string) bool { return m.followed(name).Digest != last })
 		mends = mends && halt.Cause != "" && !strings.Contains(halt.Cause, modelChange("", last)) // or else the revert itself has failed
 		for _, c := range m.clusters {
-			if f := m.followed(c.name); last == "v0" && cmp.Or(f.Turn.From, f.Digest) != last { // it is a new value here, which no revert tries
+			if f := m.followed(c.name); last == "v0" && cmp.Or(f.Rollout.From, f.Digest) != last { // it is a new value here, which no revert tries
 				mends = false
 			}
 			c.sick, c.silent, c.closed = false, false, false
 		}
 		m.lost = false
 		m.push(last)
-		if !mends || halt.Mending {
+		if !mends || halt.TryingFix {
 			m.ask(FleetResume)
 		}
 		for range 20 {
 			m.run(10)
 			m.approveAll()
 			for _, c := range m.clusters { // harm from before the fleet rollout holds it like any other sickness
-				if turn := m.followed(c.name).Turn; turn.Reason == HoldGates && c.got.Before(turn.Since) && strings.HasSuffix(c.has, "harms") {
+				if turn := m.followed(c.name).Rollout; turn.Reason == HoldGates && c.got.Before(turn.Since) && strings.HasSuffix(c.has, "harms") {
 					m.ask(FleetExpedite, c.name)
 				}
 			}
 		}
 		for i, c := range m.clusters {
-			if f := m.stored.Clusters[i]; !f.Turn.Skipped && (c.has != last || f.State != FollowApplied || f.Turn != Turn{}) {
+			if f := m.stored.Clusters[i]; !f.Rollout.Skipped && (c.has != last || f.State != FollowApplied || f.Rollout != RolloutStatus{}) {
 				t.Fatalf("%s is not at rest with %s", c.name, last)
 			}
 		}

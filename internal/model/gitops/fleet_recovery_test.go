@@ -114,7 +114,7 @@ func TestUnrelatedEditsKeepTheCause(t *testing.T) {
 		to := func(s cluster.Spec) string {
 			return ChangeOf(cluster.Cluster{Spec: c.was}, cluster.Cluster{Spec: s}, setsNothing)
 		}
-		if !hasCause(Halt{Cause: to(c.bad)}, Turn{Change: to(c.next)}) {
+		if !hasCause(Halt{Cause: to(c.bad)}, RolloutStatus{Change: to(c.next)}) {
 			t.Errorf("%s: that counts as a fix", name)
 		}
 	}

@@ -13,7 +13,7 @@ type FleetStage string
 // Stages of clusters. Held, changing, soaking and stuck clusters hold later waves.
 const (
 	FleetOutside  FleetStage = ""         // the fleet rollout does not change it, or it has no file or was deleted
-	FleetHeld     FleetStage = "held"     // Turn.Reason says why
+	FleetHeld     FleetStage = "held"     // RolloutStatus.Reason says why
 	FleetChanging FleetStage = "changing" // also between two attempts
 	FleetSoaking  FleetStage = "soaking"  // also after its soak, unless its gates have held lately
 	FleetDone     FleetStage = "done"
@@ -71,7 +71,7 @@ func SummariseWaves(status SourceStatus, now time.Time) []WaveSummary {
 		for _, c := range w.members {
 			one := WaveCluster{Name: c.Name, Stage: w.stage(c)}
 			if one.Stage.holdsLaterWaves() {
-				one.SoakLeft = max(w.soak()-c.Turn.Soaked, 0)
+				one.SoakLeft = max(w.soak()-c.Rollout.Soaked, 0)
 			}
 			s.Clusters, s.SoakLeft = append(s.Clusters, one), max(s.SoakLeft, one.SoakLeft)
 		}

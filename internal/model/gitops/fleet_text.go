@@ -17,13 +17,13 @@ const silentAfter = 30 * time.Minute
 // heldText says why a cluster is held, and what people can do about it.
 func heldText(source string, f *Fleet, c *FollowedCluster) string {
 	expedite, skip := remedy.FleetExpedite(source, c.Name), remedy.FleetSkip(source, c.Name)
-	switch c.Turn.Reason {
+	switch c.Rollout.Reason {
 	case HoldHalted:
 		return fmt.Sprintf("the fleet rollout is halted; see: %s", remedy.FleetShow(source))
 	case HoldWaves:
 		return fmt.Sprintf("the file of waves cannot be used; see: %s", remedy.FleetShow(source))
 	case HoldSkipped:
-		if c.Turn.Midway {
+		if c.Rollout.SkippedMidway {
 			return fmt.Sprintf("it is skipped until its unfinished change is reverted or replaced; to finish that now: %s", expedite)
 		}
 		return fmt.Sprintf("it is skipped until its spec changes; to change it now: %s", expedite)
@@ -36,11 +36,11 @@ func heldText(source string, f *Fleet, c *FollowedCluster) string {
 	case HoldRoom:
 		return fmt.Sprintf("wave %s has reached its maxParallel", c.Wave)
 	case HoldWindow:
-		return fmt.Sprintf("its maintenance window opens at %s; to begin now: %s", c.Turn.Check.Opens.UTC().Format("2006-01-02 15:04 MST"), expedite)
-	case HoldGates: // the change may be what mends it
-		return fmt.Sprintf("%s; to go on without it: %s; to change it anyway: %s", c.Turn.Check.Detail, skip, expedite)
+		return fmt.Sprintf("its maintenance window opens at %s; to begin now: %s", c.Rollout.Check.Opens.UTC().Format("2006-01-02 15:04 MST"), expedite)
+	case HoldGates: // the change may be what fixes it
+		return fmt.Sprintf("%s; to go on without it: %s; to change it anyway: %s", c.Rollout.Check.Detail, skip, expedite)
 	case HoldBusy:
-		return fmt.Sprintf("%s; to go on without it: %s", c.Turn.Check.Detail, skip)
+		return fmt.Sprintf("%s; to go on without it: %s", c.Rollout.Check.Detail, skip)
 	}
 	return "it is its turn, and it is being checked"
 }
@@ -62,12 +62,12 @@ func FleetNotices(source string, status SourceStatus, now time.Time) []FleetNoti
 	if f.Problem != "" && status.Head != "" { // otherwise it has not been read yet
 		out = append(out, FleetNotice{Notice: cluster.Notice{
 			ID: cluster.Digest([]byte(f.Problem)), Type: cluster.NoticeFleetWaves, What: fmt.Sprintf("source %s cannot use its waves: %s", source, f.Problem),
-			Means: "All changes are held until a commit corrects the file.",
+			Impact: "All changes are held until a commit corrects the file.",
 		}})
 	}
 	var silent []*FollowedCluster
 	for _, w := range wavesOf(&status, now) {
-		if i := slices.IndexFunc(w.members, func(c *FollowedCluster) bool { return c.Turn.Reason == HoldApproval }); i >= 0 &&
+		if i := slices.IndexFunc(w.members, func(c *FollowedCluster) bool { return c.Rollout.Reason == HoldApproval }); i >= 0 &&
 			!slices.ContainsFunc(out, func(n FleetNotice) bool { return n.Type == cluster.NoticeApproval }) {
 			out = append(out, FleetNotice{Cluster: w.members[i].Name, Notice: cluster.Notice{
 				ID: w.digest(), Type: cluster.NoticeApproval, What: fmt.Sprintf("wave %s of source %s waits for an approval", w.Name, source),
@@ -78,7 +78,7 @@ func FleetNotices(source string, status SourceStatus, now time.Time) []FleetNoti
 			if FleetFailure(*c) != "" && c.State != FollowApplying { // a blocked run has its own
 				out = append(out, failureNotice(source, c))
 			}
-			if check := c.Turn.Check; !c.Turn.Skipped && check.Result == CheckSilent && check.At.Sub(check.Since) >= silentAfter {
+			if check := c.Rollout.Check; !c.Rollout.Skipped && check.Result == CheckSilent && check.At.Sub(check.Since) >= silentAfter {
 				silent = append(silent, c)
 			}
 		}
@@ -86,9 +86,9 @@ func FleetNotices(source string, status SourceStatus, now time.Time) []FleetNoti
 	if len(silent) > 0 {
 		c := silent[0]
 		out = append(out, FleetNotice{Cluster: c.Name, Notice: cluster.Notice{
-			ID: "silent", Type: cluster.NoticeFleetSilent, Since: c.Turn.Check.Since,
-			What:  fmt.Sprintf("a gate of source %s has given no answer about %s for half an hour: %s", source, c.Name, c.Turn.Check.Detail),
-			Means: "Clusters without an answer neither begin nor soak, so later waves wait.", Do: remedy.FleetShow(source),
+			ID: "silent", Type: cluster.NoticeFleetSilent, Since: c.Rollout.Check.Since,
+			What:   fmt.Sprintf("a gate of source %s has given no answer about %s for half an hour: %s", source, c.Name, c.Rollout.Check.Detail),
+			Impact: "Clusters without an answer neither begin nor soak, so later waves wait.", Do: remedy.FleetShow(source),
 		}})
 	}
 	return out
@@ -96,25 +96,26 @@ func FleetNotices(source string, status SourceStatus, now time.Time) []FleetNoti
 
 func failureNotice(source string, c *FollowedCluster) FleetNotice {
 	return FleetNotice{Cluster: c.Name, Notice: cluster.Notice{
-		ID: "failed", Type: cluster.NoticeFleetFailed, What: fmt.Sprintf("%s has failed in wave %s of source %s: %s", c.Name, c.Wave, source, c.Turn.Failure),
-		Means: "Within the wave's failureBudget, the rollout continues. If the change is the cause, revert or fix it in Git.", Do: remedy.FleetShow(source),
+		ID: "failed", Type: cluster.NoticeFleetFailed,
+		What:   fmt.Sprintf("%s has failed in wave %s of source %s: %s", c.Name, c.Wave, source, c.Rollout.Failure),
+		Impact: "Within the wave's failureBudget, the rollout continues. If the change is the cause, revert or fix it in Git.", Do: remedy.FleetShow(source),
 	}}
 }
 
 // Replaces reports whether the notice takes the place of an earlier one.
-func (n FleetNotice) Replaces(told ToldNotice) bool {
+func (n FleetNotice) Replaces(told SentNotice) bool {
 	return n.Type == told.Type && (n.Type != cluster.NoticeFleetFailed || n.Cluster == told.Cluster)
 }
 
 func haltNotice(source string, h Halt) FleetNotice {
 	out := FleetNotice{Notice: cluster.Notice{
 		ID: h.Since.UTC().Format(time.RFC3339Nano), Type: cluster.NoticeFleetHalted, Since: h.Since, Do: remedy.FleetResume(source),
-		What:  strings.TrimSuffix(fmt.Sprintf("the fleet rollout of source %s is paused by %s: %s", source, h.By, h.Reason), ": "),
-		Means: "No change begins, and running upgrades are paused.",
+		What:   strings.TrimSuffix(fmt.Sprintf("the fleet rollout of source %s is paused by %s: %s", source, h.By, h.Reason), ": "),
+		Impact: "No change begins, and running upgrades are paused.",
 	}}
 	if len(h.Clusters) > 0 {
 		out.Cluster, out.What = h.Clusters[0], fmt.Sprintf("the fleet rollout of source %s is halted, since %s", source, h.Reason)
-		out.Means += fmt.Sprintf(" Revert or correct the change for all clusters, and %s gets that first. To leave it out instead, run %s before you resume. "+
+		out.Impact += fmt.Sprintf(" Revert or correct the change for all clusters, and %s gets that first. To leave it out instead, run %s before you resume. "+
 			"If a gate is wrong, correct it and resume.",
 			out.Cluster, remedy.FleetSkip(source, out.Cluster))
 	}
@@ -123,12 +124,12 @@ func haltNotice(source string, h Halt) FleetNotice {
 
 // Update gives the notice to the receivers of its cluster, in place of an earlier one of its type.
 func (n FleetNotice) Update(source string, now time.Time) plan.NoticesUpdate {
-	out := EndOfFleetNotice(source, ToldNotice{Type: n.Type, Cluster: n.Cluster}, now)
+	out := EndOfFleetNotice(source, SentNotice{Type: n.Type, Cluster: n.Cluster}, now)
 	out.Notices = []cluster.Notice{n.Notice}
 	return out
 }
 
 // EndOfFleetNotice tells the receivers of a notice that it is over.
-func EndOfFleetNotice(source string, n ToldNotice, now time.Time) plan.NoticesUpdate {
+func EndOfFleetNotice(source string, n SentNotice, now time.Time) plan.NoticesUpdate {
 	return plan.NoticesUpdate{Cluster: n.Cluster, Subject: cluster.GitSourceID(source) + "/" + string(n.Type), At: now.UTC()}
 }

@@ -43,7 +43,7 @@ func wavesOf(status *SourceStatus, now time.Time) []*wave {
 		if n < 0 || isGone(c) {
 			continue
 		}
-		if out[n].size++; c.Turn.Member() {
+		if out[n].size++; c.Rollout.Member() {
 			out[n].members = append(out[n].members, c)
 		}
 	}
@@ -73,7 +73,7 @@ func (w *wave) limit() int {
 
 // stage says how far one of its members is.
 func (w *wave) stage(c *FollowedCluster) FleetStage {
-	t := c.Turn
+	t := c.Rollout
 	switch {
 	case t.Skipped:
 		return FleetSkipped
@@ -113,8 +113,8 @@ func (w *wave) finished() bool {
 func (w *wave) room() int {
 	n := w.limit()
 	for _, c := range w.members {
-		stage, seen := w.stage(c), c.Turn.Check.Result
-		if stage.holdsLaterWaves() && c.Turn.Busy || stage == FleetSoaking && (seen == CheckFails || seen == CheckSilent) {
+		stage, seen := w.stage(c), c.Rollout.Check.Result
+		if stage.holdsLaterWaves() && c.Rollout.Busy || stage == FleetSoaking && (seen == CheckFails || seen == CheckSilent) {
 			n--
 		}
 	}
@@ -123,7 +123,7 @@ func (w *wave) room() int {
 
 // lacksApproval reports whether a member waits for the approval of the wave. The way back to its earlier spec needs none.
 func (w *wave) lacksApproval(c *FollowedCluster) bool {
-	return w.Approve && w.stage(c) == FleetHeld && c.Turn.Approved != w.Name && c.Digest != c.Turn.From && !c.Turn.Reverts
+	return w.Approve && w.stage(c) == FleetHeld && c.Rollout.Approved != w.Name && c.Digest != c.Rollout.From && !c.Rollout.Reverts
 }
 
 // digest identifies the specs of its members.

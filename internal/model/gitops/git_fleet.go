@@ -24,12 +24,12 @@ type Fleet struct {
 	// Granted are the keys of the last requests, so that one is granted once although its deletion has failed.
 	Granted []string `json:"granted,omitempty"`
 	// Posted are the standing notices that the webhook got, and Published those that were given to the receivers of clusters.
-	Posted    []ToldNotice `json:"posted,omitempty"`
-	Published []ToldNotice `json:"published,omitempty"`
+	Posted    []SentNotice `json:"posted,omitempty"`
+	Published []SentNotice `json:"published,omitempty"`
 }
 
-// ToldNotice identifies a notice about a fleet. Cluster is the one whose receivers get it, if there is one.
-type ToldNotice struct {
+// SentNotice identifies a notice about a fleet. Cluster is the one whose receivers get it, if there is one.
+type SentNotice struct {
 	Type    cluster.NoticeType `json:"type"`
 	ID      string             `json:"id"`
 	Cluster string             `json:"cluster,omitempty"`
@@ -44,12 +44,12 @@ type Halt struct {
 	Clusters []string `json:"clusters,omitempty"`
 	// By is the person who has asked for it, also if it stood already. Only a request ends it then.
 	By string `json:"by,omitempty"`
-	// Cause has the edits that may have caused it, in the form of Turn.Change. If it is empty, any edit may have.
+	// Cause has the edits that may have caused it, in the form of RolloutStatus.Change. If it is empty, any edit may have.
 	Cause string `json:"cause,omitempty"`
 	// Reverted says that a commit has taken Cause from all clusters that had not begun.
 	Reverted bool `json:"reverted,omitempty"`
-	// Mending says that no cluster would get Cause any more, and that one of Clusters has a newer spec, whose soak ends the halt.
-	Mending bool `json:"mending,omitempty"`
+	// TryingFix says that no cluster would get Cause any more, and that one of Clusters has a newer spec, whose soak ends the halt.
+	TryingFix bool `json:"mending,omitempty"`
 }
 
 // Active reports whether there is a halt.
@@ -57,22 +57,22 @@ func (h Halt) Active() bool { return !h.Since.IsZero() }
 
 // Halts reports whether the halt is for a cluster.
 func (f Fleet) Halts(c FollowedCluster) bool {
-	return f.Halt.Active() && !c.Turn.Expedited && !c.Turn.Mends
+	return f.Halt.Active() && !c.Rollout.Expedited && !c.Rollout.IsFix
 }
 
 // Pauses reports whether the pause of a halt stands for a cluster. The change of a skipped one stays paused after the halt.
 func (f Fleet) Pauses(c FollowedCluster) bool {
-	return f.Halts(c) || c.Turn.Skipped && c.Turn.Pause != "" && c.RunID != ""
+	return f.Halts(c) || c.Rollout.Skipped && c.Rollout.Pause != "" && c.RunID != ""
 }
 
 // Stops reports whether a cluster must not begin, in its turn or not.
 func (f Fleet) Stops(c FollowedCluster) bool {
-	return f.Halts(c) || f.Problem != "" && !c.Turn.Expedited
+	return f.Halts(c) || f.Problem != "" && !c.Rollout.Expedited
 }
 
 // Permits reports whether the source may begin a run for a cluster. It always may without waves.
 func (f Fleet) Permits(c FollowedCluster) bool {
-	return !f.Stops(c) && (!c.Turn.Member() || c.Turn.Permit)
+	return !f.Stops(c) && (!c.Rollout.Member() || c.Rollout.Permit)
 }
 
 // WaveOf returns the index of the wave of a cluster with these labels; -1 if there are no waves.
@@ -80,8 +80,8 @@ func (w Waves) WaveOf(labels map[string]string) int {
 	return slices.IndexFunc(w.Waves, func(wave Wave) bool { return hasLabels(labels, wave.Labels) })
 }
 
-// Turn is the part of a cluster in a fleet rollout.
-type Turn struct {
+// RolloutStatus is the state of one cluster in a fleet rollout, which takes a change to the clusters of a source in waves.
+type RolloutStatus struct {
 	// Since is when it joined a fleet rollout, so a held cluster waits since then. It is zero for one that is in none, which
 	// only a halt or a problem of the waves holds. A skipped cluster keeps it after the end of the rollout.
 	Since time.Time `json:"since,omitzero"`
@@ -89,37 +89,37 @@ type Turn struct {
 	Reason HoldReason `json:"reason,omitempty"`
 	// From is the digest of its spec before it joined.
 	From string `json:"from,omitempty"`
-	// Had is the digest in its record before the first run for this spec.
-	Had string `json:"had,omitempty"`
-	// Change identifies the edits from the spec From to the wanted one, see gitops.ChangeOf. Tried says that a cluster has soaked with exactly these.
-	Change string `json:"change,omitempty"`
-	Tried  bool   `json:"tried,omitempty"`
-	// Has is the last Change with which it has begun, and Good the last earlier one with which it has soaked.
-	Has  string `json:"has,omitempty"`
-	Good string `json:"good,omitempty"`
-	// Reverts says that the wanted spec takes it back to Good.
+	// DigestBefore is the digest in its record before the first run for this spec.
+	DigestBefore string `json:"had,omitempty"`
+	// Change identifies the edits from the spec From to the wanted one, see gitops.ChangeOf. ChangeSoaked says that a cluster has soaked with exactly these.
+	Change       string `json:"change,omitempty"`
+	ChangeSoaked bool   `json:"tried,omitempty"`
+	// BegunChange is the last Change with which it has begun, and GoodChange the last earlier one with which it has soaked.
+	BegunChange string `json:"has,omitempty"`
+	GoodChange  string `json:"good,omitempty"`
+	// Reverts says that the wanted spec takes it back to GoodChange.
 	Reverts bool `json:"reverts,omitempty"`
-	// Harmed says that it fails with Has, and that the wanted spec may fix that. So it does not wait for earlier waves.
-	Harmed bool `json:"harmed,omitempty"`
-	// Mends says that it goes on during the halt: its spec is a revert, or may fix the failure.
-	Mends bool `json:"mends,omitempty"`
+	// Broken says that it fails with BegunChange, and that the wanted spec may fix that. So it does not wait for earlier waves.
+	Broken bool `json:"harmed,omitempty"`
+	// IsFix says that it goes on during the halt: its spec is a revert, or may fix the failure.
+	IsFix bool `json:"mends,omitempty"`
 	// Approved is the wave for which an operator has approved this spec.
 	Approved string `json:"approved,omitempty"`
 	// Skipped says that an operator has left it out, and Expedited that one lets it begin whatever else holds it.
 	Skipped   bool `json:"skipped,omitempty"`
 	Expedited bool `json:"released,omitempty"`
-	// Midway says that it was skipped in the middle of a change. It stays skipped with any spec that would finish that.
-	Midway bool `json:"midway,omitempty"`
+	// SkippedMidway says that it was skipped in the middle of a change. It stays skipped with any spec that would finish that.
+	SkippedMidway bool `json:"midway,omitempty"`
 	// Permit says that a run may begin. It is stored before that, and so are Begun, which says that it has had one since it joined,
 	// and Busy, which takes room in its wave until no operation is seen to run.
 	Permit bool `json:"permit,omitempty"`
 	Begun  bool `json:"begun,omitempty"`
 	Busy   bool `json:"busy,omitempty"`
-	// Ask says that this run of the source checks it, and Check is the last answer.
-	Ask   bool      `json:"ask,omitempty"`
-	Check TurnCheck `json:"check,omitzero"`
+	// CheckDue says that this run of the source checks it, and Check is the last answer.
+	CheckDue bool         `json:"ask,omitempty"`
+	Check    RolloutCheck `json:"check,omitzero"`
 	// Health is the last answer of its gates while it is held, and still has an earlier spec of the fleet rollout.
-	Health TurnCheck `json:"health,omitzero"`
+	Health RolloutCheck `json:"health,omitzero"`
 	// Soaked is the watched time in which it has had its spec, since a gate last failed. It stops at the soak of its wave.
 	Soaked cluster.Duration `json:"soaked,omitempty"`
 	// Failing adds up the watched times in which its run was blocked, or a gate failed after the change. Failure is the last cause, until
@@ -131,7 +131,7 @@ type Turn struct {
 }
 
 // Member reports whether the cluster has joined a fleet rollout.
-func (t Turn) Member() bool { return !t.Since.IsZero() }
+func (t RolloutStatus) Member() bool { return !t.Since.IsZero() }
 
 // HoldReason says why a cluster is held.
 type HoldReason string
@@ -151,8 +151,8 @@ const (
 	HoldBusy     HoldReason = "busy"  // CheckBusy
 )
 
-// TurnCheck is what a source saw when it looked whether a cluster may begin, or how it is after that.
-type TurnCheck struct {
+// RolloutCheck is what a source saw when it looked whether a cluster may begin, or how it is after that.
+type RolloutCheck struct {
 	At     time.Time   `json:"at"`
 	Result CheckResult `json:"result"`
 	// Since is the first of the checks in a row that had this result.
@@ -166,7 +166,7 @@ type TurnCheck struct {
 	Groups string `json:"groups,omitempty"`
 }
 
-// CheckResult is the result of a TurnCheck.
+// CheckResult is the result of a RolloutCheck.
 type CheckResult string
 
 // Results of checks.

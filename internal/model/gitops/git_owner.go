@@ -39,7 +39,7 @@ func (s GitSource) mayTake(rec cluster.Record, c FollowedCluster) bool {
 	case from == "": // an earlier release has asked, before any adoption was counted
 		return rec.Owner.Adoptions == 0
 	}
-	return from == rec.Tenure()
+	return from == rec.OwnershipID()
 }
 
 // Adopts reports whether the source lists a cluster for adoption.
@@ -57,8 +57,8 @@ func (c FollowedCluster) Opened(rec cluster.Record) bool {
 type Following struct {
 	Source  GitSource
 	Cluster FollowedCluster
-	// Lags says that the newest commit is refused or cannot be read, so that the file may have changed since.
-	Lags bool
+	// Stale says that the newest commit is refused or cannot be read, so that the file may have changed since.
+	Stale bool
 	// Err says why the source cannot be read. Nothing else is set then.
 	Err error
 }

@@ -46,7 +46,7 @@ type GitSource struct {
 	URLs       []string `json:"urls,omitempty"`
 	// Adopt are the names of clusters that the source may change although it has not created them, as long as they are here.
 	Adopt []string `json:"adopt,omitempty"`
-	// AdoptFrom has the Record.Tenure of each of them when its name was added.
+	// AdoptFrom has the Record.OwnershipID of each of them when its name was added.
 	AdoptFrom map[string]string `json:"adoptFrom,omitempty"`
 	// Paused are the names of clusters for which no run begins or is cancelled.
 	Paused []string `json:"paused,omitempty"`
@@ -116,7 +116,7 @@ type FollowState string
 // States of followed clusters.
 const (
 	FollowWaiting  FollowState = "waiting"  // for its turn, or for the next attempt
-	FollowHeld     FollowState = "held"     // by the waves of the source; Turn.Reason says why
+	FollowHeld     FollowState = "held"     // by the waves of the source; RolloutStatus.Reason says why
 	FollowApplying FollowState = "applying" // a run of ApplyCluster works on it
 	FollowApplied  FollowState = "applied"
 	FollowApproval FollowState = "approval" // an operator has to approve what would be deleted
@@ -149,9 +149,9 @@ type FollowedCluster struct {
 	// Labels are those of the last valid file, and Labelled is the commit in which the source first read them; older workers note none.
 	Labels   map[string]string `json:"labels,omitempty"`
 	Labelled string            `json:"labelled,omitempty"`
-	// Wave is the one that its labels select, if the source has waves, and Turn its part in a fleet rollout.
-	Wave string `json:"wave,omitempty"`
-	Turn Turn   `json:"turn,omitzero"`
+	// Wave is the one that its labels select, if the source has waves, and Rollout its part in a fleet rollout.
+	Wave    string        `json:"wave,omitempty"`
+	Rollout RolloutStatus `json:"turn,omitzero"`
 	// Bases identifies the bases of the last valid file, if the source has waves.
 	Bases string `json:"bases,omitempty"`
 	// Held is the state that returns with the same spec, while the file is invalid or missing.

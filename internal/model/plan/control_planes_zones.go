@@ -14,8 +14,8 @@ func spreads(was, want cluster.Spec) bool {
 	return !same && !catalog.Of(want.Cloud).NoPlacement && min(had.Replicas, has.Replicas, len(has.Zones)) > 1
 }
 
-// Crowded takes the zones of control planes, and returns the indexes of those beyond an even share of their zone. Earlier ones stay.
-func Crowded(cp cluster.ControlPlane, zones []string) (out []int) {
+// ExcessInZones takes the zones of control planes, and returns the indexes of those beyond an even share of their zone. Earlier ones stay.
+func ExcessInZones(cp cluster.ControlPlane, zones []string) (out []int) {
 	if len(cp.Zones) < 2 {
 		return nil
 	}

@@ -25,7 +25,7 @@ func TestCrowded(t *testing.T) {
 		{5, "abcd", "aabbc", []int{3}},
 	} {
 		cp := cluster.ControlPlane{Replicas: tc.replicas, Zones: strings.Split(tc.zones, "")}
-		if got := Crowded(cp, strings.Split(tc.have, "")); !slices.Equal(got, tc.want) {
+		if got := ExcessInZones(cp, strings.Split(tc.have, "")); !slices.Equal(got, tc.want) {
 			t.Errorf("%+v: %v", tc, got)
 		}
 	}

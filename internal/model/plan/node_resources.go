@@ -63,9 +63,9 @@ type Kubelet struct {
 	KubeReserved    ReservedResources
 	EvictionMemory  Threshold
 	EvictionStorage Threshold
-	// Further are resources beside CPU, memory, storage and pods. Huge pages count for the capacity of memory, too,
+	// ExtraResources are resources beside CPU, memory, storage and pods. Huge pages count for the capacity of memory, too,
 	// and are not allocatable as such.
-	Further []cluster.Amount
+	ExtraResources []cluster.Amount
 	// Ephemeral limits the volume EPHEMERAL.
 	Ephemeral VolumeLimit
 	// PodsPerCore lowers MaxPods, and ReservedCPUs replace the CPU of both reservations, unless they are 0.
@@ -118,7 +118,7 @@ func EstimateNodeResources(g MachineSize, k Kubelet) (capacity, allocatable clus
 	allocatable = capacity
 	allocatable.MilliCPU = subtract(capacity.MilliCPU, k.SystemReserved.MilliCPU, k.KubeReserved.MilliCPU)
 	allocatable.MemoryBytes = subtract(capacity.MemoryBytes, k.SystemReserved.MemoryBytes, k.KubeReserved.MemoryBytes,
-		k.EvictionMemory.bytesOf(capacity.MemoryBytes), hugePagesBytes(k.Further))
+		k.EvictionMemory.bytesOf(capacity.MemoryBytes), hugePagesBytes(k.ExtraResources))
 	allocatable.StorageBytes = subtract(capacity.StorageBytes, k.SystemReserved.StorageBytes, k.KubeReserved.StorageBytes,
 		k.EvictionStorage.bytesOf(capacity.StorageBytes))
 	return capacity, allocatable

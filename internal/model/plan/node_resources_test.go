@@ -44,7 +44,7 @@ func TestResources(t *testing.T) {
 		"worker":        {DefaultKubelet(cluster.RoleWorker), [4]int64{3850, 3366, 46892, 41946}},
 		"control plane": {DefaultKubelet(cluster.RoleControlPlane), [4]int64{3850, 3238, 46892, 41946}},
 		"huge pages": {worker(func(k *Kubelet) {
-			k.Further = []cluster.Amount{{Name: "hugepages-1Gi", Value: 2 * gib}, {Name: "a.b/c", Value: gib}}
+			k.ExtraResources = []cluster.Amount{{Name: "hugepages-1Gi", Value: 2 * gib}, {Name: "a.b/c", Value: gib}}
 		}), [4]int64{3850, 1318, 46892, 41946}},
 		"a volume of 20 GiB": {limited(VolumeLimit{Bytes: 20 * gib}), [4]int64{3850, 3366, 20390, 18094}},
 		"more than the disk": {limited(VolumeLimit{Bytes: 90 * gib}), [4]int64{3850, 3366, 46892, 41946}},

@@ -26,8 +26,8 @@ type NoticesUpdate struct {
 	Receivers []cluster.Receiver `json:"receivers,omitempty"`
 }
 
-// StandingNotice is a notice until its receivers know its end.
-type StandingNotice struct {
+// TrackedNotice is a notice until its receivers know its end.
+type TrackedNotice struct {
 	cluster.Notice
 	Subject string `json:"subject"`
 	// Number is its own among all notices of a Notices.
@@ -39,8 +39,8 @@ type StandingNotice struct {
 
 // Notices has what people should know about a cluster, and what each receiver knows of it.
 type Notices struct {
-	All  []StandingNotice `json:"all,omitempty"` // by number
-	Made int              `json:"made,omitempty"`
+	All     []TrackedNotice `json:"all,omitempty"` // by number
+	Counter int             `json:"made,omitempty"`
 	// Known are, by receiver, the numbers of the notices whose beginning it got and whose end it did not.
 	Known map[string][]int `json:"known,omitempty"`
 	// Updated is when the last update of each subject was made.
@@ -66,15 +66,15 @@ func (n *Notices) Apply(u NoticesUpdate) {
 		}
 	}
 	for _, notice := range u.Notices {
-		stands := func(s StandingNotice) bool { return s.Ended.IsZero() && s.Subject == u.Subject && s.ID == notice.ID }
+		stands := func(s TrackedNotice) bool { return s.Ended.IsZero() && s.Subject == u.Subject && s.ID == notice.ID }
 		if slices.ContainsFunc(n.All, stands) {
 			continue
 		}
 		if notice.Since.IsZero() {
 			notice.Since = u.At
 		}
-		n.Made++
-		n.All = append(n.All, StandingNotice{Notice: notice, Subject: u.Subject, Number: n.Made})
+		n.Counter++
+		n.All = append(n.All, TrackedNotice{Notice: notice, Subject: u.Subject, Number: n.Counter})
 	}
 }
 
@@ -89,7 +89,7 @@ func (n *Notices) End(subject string, at time.Time, outcome string) {
 
 // Next returns the notice that a receiver gets next, if one is due: first what is over, then what is new. Of what may pass by
 // itself it gets only what has lasted for a while.
-func (n *Notices) Next(r cluster.Receiver, now time.Time, lasting time.Duration) (StandingNotice, bool) {
+func (n *Notices) Next(r cluster.Receiver, now time.Time, lasting time.Duration) (TrackedNotice, bool) {
 	for _, s := range n.All {
 		if !s.Ended.IsZero() && n.knows(r, s) && wantsEnd(r, s) {
 			return s, true
@@ -100,7 +100,7 @@ func (n *Notices) Next(r cluster.Receiver, now time.Time, lasting time.Duration)
 			return s, true
 		}
 	}
-	return StandingNotice{}, false
+	return TrackedNotice{}, false
 }
 
 // NextDue returns when the next notice is due that may pass by itself; zero if none is awaited.
@@ -117,16 +117,16 @@ func (n *Notices) NextDue(to []cluster.Receiver, now time.Time, lasting time.Dur
 }
 
 // Sending records that a receiver is getting the beginning or the end of a notice.
-func (n *Notices) Sending(r cluster.Receiver, s StandingNotice) {
+func (n *Notices) Sending(r cluster.Receiver, s TrackedNotice) {
 	n.setKnown(r, s, s.Ended.IsZero())
 }
 
 // Unsent undoes Sending, so that the receiver gets the notice later if it still matters then.
-func (n *Notices) Unsent(r cluster.Receiver, s StandingNotice) {
+func (n *Notices) Unsent(r cluster.Receiver, s TrackedNotice) {
 	n.setKnown(r, s, !s.Ended.IsZero())
 }
 
-func (n *Notices) setKnown(r cluster.Receiver, s StandingNotice, is bool) {
+func (n *Notices) setKnown(r cluster.Receiver, s TrackedNotice, is bool) {
 	known := slices.DeleteFunc(slices.Clone(n.Known[r.String()]), func(number int) bool { return number == s.Number })
 	if is {
 		known = append(known, s.Number)
@@ -142,14 +142,14 @@ const lastTry = 24 * time.Hour
 
 // Prune forgets what is over and whose end no receiver awaits. Call it only while nothing is sent: Unsent needs the notice.
 func (n *Notices) Prune(to []cluster.Receiver, now time.Time) {
-	n.All = slices.DeleteFunc(n.All, func(s StandingNotice) bool {
+	n.All = slices.DeleteFunc(n.All, func(s TrackedNotice) bool {
 		return !s.Ended.IsZero() && (now.Sub(s.Ended) > lastTry ||
 			!slices.ContainsFunc(to, func(r cluster.Receiver) bool { return n.knows(r, s) && wantsEnd(r, s) }))
 	})
 	known := map[string][]int{}
 	for _, r := range to {
 		for _, number := range n.Known[r.String()] {
-			if slices.ContainsFunc(n.All, func(s StandingNotice) bool { return s.Number == number }) {
+			if slices.ContainsFunc(n.All, func(s TrackedNotice) bool { return s.Number == number }) {
 				known[r.String()] = append(known[r.String()], number)
 			}
 		}
@@ -157,18 +157,18 @@ func (n *Notices) Prune(to []cluster.Receiver, now time.Time) {
 	n.Known = known
 }
 
-// Farewell is the last message about a notice to a receiver that gets no more messages.
-type Farewell struct {
+// FinalNotice is the last message about a notice to a receiver that gets no more messages.
+type FinalNotice struct {
 	Receiver cluster.Receiver
-	StandingNotice
+	TrackedNotice
 }
 
-// Farewells returns the ends of all that former receivers know, which no update would close. to are the present ones. Chats need
+// FinalNotices returns the ends of all that former receivers know, which no update would close. to are the present ones. Chats need
 // none.
 //
 //workflowcheck:ignore The keys are sorted.
-func (n *Notices) Farewells(to []cluster.Receiver, now time.Time) []Farewell {
-	var out []Farewell
+func (n *Notices) FinalNotices(to []cluster.Receiver, now time.Time) []FinalNotice {
+	var out []FinalNotice
 	for _, name := range slices.Sorted(maps.Keys(n.Known)) {
 		r, err := cluster.ParseReceiver(name)
 		if err != nil || r.Kind == cluster.ReceiverSlack || slices.Contains(to, r) {
@@ -181,33 +181,33 @@ func (n *Notices) Farewells(to []cluster.Receiver, now time.Time) []Farewell {
 			if s.Ended.IsZero() {
 				s.Ended, s.Outcome = now, "its notifications now go to other receivers"
 			}
-			out = append(out, Farewell{r, s})
+			out = append(out, FinalNotice{r, s})
 		}
 	}
 	return out
 }
 
 // Open returns the notices that stand and whose beginning a receiver knows.
-func (n *Notices) Open(r cluster.Receiver) []StandingNotice {
-	return slices.DeleteFunc(slices.Clone(n.All), func(s StandingNotice) bool { return !s.Ended.IsZero() || !n.knows(r, s) })
+func (n *Notices) Open(r cluster.Receiver) []TrackedNotice {
+	return slices.DeleteFunc(slices.Clone(n.All), func(s TrackedNotice) bool { return !s.Ended.IsZero() || !n.knows(r, s) })
 }
 
-func (n *Notices) knows(r cluster.Receiver, s StandingNotice) bool {
+func (n *Notices) knows(r cluster.Receiver, s TrackedNotice) bool {
 	return slices.Contains(n.Known[r.String()], s.Number)
 }
 
-func (n *Notices) isNew(r cluster.Receiver, s StandingNotice) bool {
+func (n *Notices) isNew(r cluster.Receiver, s TrackedNotice) bool {
 	return s.Ended.IsZero() && !n.knows(r, s) && (!s.Info || r.Kind != cluster.ReceiverPagerDuty) // which wakes people
 }
 
 // wantsEnd reports whether a receiver is told that a notice is over. Chats do not need the end of what was only good to know,
 // unless there is something to say about it: the next message says what has happened instead.
-func wantsEnd(r cluster.Receiver, s StandingNotice) bool {
+func wantsEnd(r cluster.Receiver, s TrackedNotice) bool {
 	return !s.Info || s.Outcome != "" || r.Kind == cluster.ReceiverAlertmanager
 }
 
 // due is when people are told of a notice.
-func (s StandingNotice) due(lasting time.Duration) time.Time {
+func (s TrackedNotice) due(lasting time.Duration) time.Time {
 	if s.Passing {
 		return s.Since.Add(lasting)
 	}

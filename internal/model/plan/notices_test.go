@@ -172,12 +172,12 @@ func TestFormerReceivers(t *testing.T) {
 	if got := n.all(minute(0), pager, chat); got != "+blocked +blocked +change" {
 		t.Fatalf("sent %q", got)
 	}
-	last := n.Farewells([]cluster.Receiver{alerts}, minute(9))
+	last := n.FinalNotices([]cluster.Receiver{alerts}, minute(9))
 	if len(last) != 1 || last[0].Receiver != pager || last[0].ID != "blocked" || !last[0].Ended.Equal(minute(9)) {
 		t.Errorf("the last messages are %+v", last)
 	}
-	n.Sending(last[0].Receiver, last[0].StandingNotice)
-	if again := n.Farewells([]cluster.Receiver{alerts}, minute(10)); len(again) > 0 {
+	n.Sending(last[0].Receiver, last[0].TrackedNotice)
+	if again := n.FinalNotices([]cluster.Receiver{alerts}, minute(10)); len(again) > 0 {
 		t.Errorf("again: %+v", again)
 	}
 	if got := n.all(minute(10), alerts); got != "+blocked +change" || len(n.Open(alerts)) != 2 {

@@ -217,7 +217,7 @@ type difference struct {
 //
 //workflowcheck:ignore The checker cannot see that reflection only reads the two values.
 func compareSpecs(was, want cluster.Spec) []difference {
-	was, want = Alike(was, want)
+	was, want = WithSameDefaults(was, want)
 	out := compareFields(difference{SettingChange: SettingChange{Field: "spec"}, path: "spec"}, reflect.ValueOf(was), reflect.ValueOf(want))
 	for i, d := range out {
 		out[i] = d.within(was, want)
@@ -242,9 +242,9 @@ func (d difference) within(was, want cluster.Spec) difference {
 	return d
 }
 
-// Alike returns both specs with defaults, so that equal settings are equal. Where the wanted spec gives no
+// WithSameDefaults returns both specs with defaults, so that equal settings are equal. Where the wanted spec gives no
 // value, it gets the recorded one if the default would follow from another field.
-func Alike(was, want cluster.Spec) (cluster.Spec, cluster.Spec) {
+func WithSameDefaults(was, want cluster.Spec) (cluster.Spec, cluster.Spec) {
 	written := want
 	before, after := cluster.Cluster{Spec: was}.Normalise(), cluster.Cluster{Spec: want}.Normalise()
 	for _, c := range []*cluster.Cluster{&before, &after} {

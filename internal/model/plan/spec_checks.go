@@ -79,7 +79,7 @@ func Unverified(was, want cluster.Spec) (out []string) {
 			}
 		}
 	}
-	if spreads(Alike(was, want)) { // no other change moves a control plane for that
+	if spreads(WithSameDefaults(was, want)) { // no other change moves a control plane for that
 		out = append(out, UnverifiedEntry(cluster.ControlPlaneGroup, CheckSpread))
 	}
 	return SortedSet(out)

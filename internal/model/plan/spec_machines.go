@@ -25,24 +25,24 @@ func MachineSettings(g cluster.NodeGroup) string {
 	return strings.Join(append(out, g.Networks...), ", ")
 }
 
-// WithMadeOf corrects the numbers of replaced machines in a list of changes: an earlier run that was stopped may have
-// replaced only some machines. madeOf has for each group of which settings its machines were made; an empty text
+// RecountReplaced corrects the numbers of replaced machines in a list of changes: an earlier run that was stopped may have
+// replaced only some machines. createdWith has for each group of which settings its machines were made; an empty text
 // stands for the recorded ones. The numbers of other groups stay as they are.
-func WithMadeOf(changes []FieldChange, was, want cluster.Spec, madeOf map[string][]string) []FieldChange {
+func RecountReplaced(changes []FieldChange, was, want cluster.Spec, createdWith map[string][]string) []FieldChange {
 	was, want = cluster.Cluster{Spec: was}.Normalise().Spec, cluster.Cluster{Spec: want}.Normalise().Spec
-	changes = withMadeOf(changes, "spec.controlPlane", AsGroup(was.ControlPlane), AsGroup(want.ControlPlane), madeOf)
+	changes = recountReplaced(changes, "spec.controlPlane", AsGroup(was.ControlPlane), AsGroup(want.ControlPlane), createdWith)
 	for _, g := range want.NodeGroups {
 		if old, existed := GroupNamed(was, g.Name); existed {
-			changes = withMadeOf(changes, "spec.nodeGroups["+g.Name+"]", old, g, madeOf)
+			changes = recountReplaced(changes, "spec.nodeGroups["+g.Name+"]", old, g, createdWith)
 		}
 	}
 	return changes
 }
 
-// withMadeOf corrects the changes of one group. If none of them replaces machines, and some have to be replaced, it
+// recountReplaced corrects the changes of one group. If none of them replaces machines, and some have to be replaced, it
 // adds one.
-func withMadeOf(changes []FieldChange, field string, was, want cluster.NodeGroup, madeOf map[string][]string) []FieldChange {
-	machines, known := madeOf[want.Name]
+func recountReplaced(changes []FieldChange, field string, was, want cluster.NodeGroup, createdWith map[string][]string) []FieldChange {
+	machines, known := createdWith[want.Name]
 	if !known {
 		return changes
 	}

@@ -19,10 +19,10 @@ func TestPlansCountMachinesOfFormerSettings(t *testing.T) {
 	small, large := MachineSettings(with("small").NodeGroups[0]), MachineSettings(with("large").NodeGroups[0])
 	const flavor = "spec.nodeGroups[general].flavor is "
 	for _, tc := range []struct {
-		name      string
-		was, want string
-		madeOf    map[string][]string
-		texts     []string
+		name        string
+		was, want   string
+		createdWith map[string][]string
+		texts       []string
 	}{
 		{"all are as recorded", "small", "large", map[string][]string{"general": {"", ""}}, []string{flavor + "large, it was small replace 2"}},
 		{"one was replaced", "large", "small", map[string][]string{"general": {"", small}}, []string{flavor + "small, it was large replace 1"}},
@@ -40,7 +40,7 @@ func TestPlansCountMachinesOfFormerSettings(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			var got []string
 			was, want := with(tc.was), with(tc.want)
-			for _, c := range WithMadeOf(ChangedFields(was, want, map[string]int{"general": 2}), was, want, tc.madeOf) {
+			for _, c := range RecountReplaced(ChangedFields(was, want, map[string]int{"general": 2}), was, want, tc.createdWith) {
 				got = append(got, c.String()+" "+string(c.Effect)+" "+valueText(c.Machines))
 			}
 			if diff := cmp.Diff(tc.texts, got); diff != "" {

@@ -16,8 +16,8 @@ import (
 type Observed struct {
 	// Sizes are the target sizes of the groups.
 	Sizes map[string]int
-	// Machines are the names of the machines of each group, and MadeOf their settings: see plan.WithMadeOf.
-	Machines, MadeOf map[string][]string
+	// Machines are the names of the machines of each group, and CreatedWith their settings: see plan.RecountReplaced.
+	Machines, CreatedWith map[string][]string
 	// Addresses are those of the nodes of each group, by their names.
 	Addresses map[string]map[string]string
 	Documents
@@ -56,7 +56,7 @@ type Preview struct {
 // Of compares the record of a ready cluster with a wanted spec, whose documents have their digests.
 func Of(rec cluster.Record, want cluster.Spec, seen Observed) Preview {
 	p := Preview{Configs: slices.Clone(seen.Configs), Removals: RemovalsOf(rec, want, seen.Sizes), Cautions: capacityWarnings(rec.Spec, want, seen.Sizes)}
-	p.Changes = upgradeplan.WithWithdrawnTalos(plan.WithMadeOf(plan.ChangedFields(rec.Spec, want, seen.Sizes), rec.Spec, want, seen.MadeOf), rec)
+	p.Changes = upgradeplan.WithWithdrawnTalos(plan.RecountReplaced(plan.ChangedFields(rec.Spec, want, seen.Sizes), rec.Spec, want, seen.CreatedWith), rec)
 	p.Changes = slices.DeleteFunc(p.Changes, func(c plan.FieldChange) bool { return c.Field == "spec.onFailure" }) // only for creations
 	p.explainGroups(rec.Spec, want, seen.Machines)
 	p.explainPool(rec, seen)

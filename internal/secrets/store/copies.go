@@ -69,17 +69,17 @@ func (c copying) remove(ctx context.Context, key string) error {
 	return c.backend.remove(ctx, key)
 }
 
-// Upkeep makes missing copies, and finds and repairs damaged objects.
-type Upkeep struct{ *Store }
+// Maintenance makes missing copies, and finds and repairs damaged objects.
+type Maintenance struct{ *Store }
 
-// Upkeep returns that of the store.
-func (s *Store) Upkeep() Upkeep { return Upkeep{s} }
+// Maintenance returns the operations that check and repair the store.
+func (s *Store) Maintenance() Maintenance { return Maintenance{s} }
 
 // copyLag is by how much an object can be newer than its copy, which is written just before it.
 const copyLag = time.Minute
 
 // EnsureCopies copies the objects that older releases, or writers that were killed, have written without a copy. Safe to repeat.
-func (s Upkeep) EnsureCopies(ctx context.Context) error {
+func (s Maintenance) EnsureCopies(ctx context.Context) error {
 	all, err := s.current(ctx, append([]string{copiesFolder}, copiedFolders...))
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (s Upkeep) EnsureCopies(ctx context.Context) error {
 }
 
 // copyObject copies an object unless it is damaged. If that is replaced or deleted meanwhile, no copy is better than a wrong one.
-func (s Upkeep) copyObject(ctx context.Context, key string) error {
+func (s Maintenance) copyObject(ctx context.Context, key string) error {
 	sealed, _, err := s.read(ctx, key, key)
 	if fault.Is(err, fault.NotFound) || isDamage(err) {
 		return nil
@@ -115,7 +115,7 @@ func (s Upkeep) copyObject(ctx context.Context, key string) error {
 }
 
 // current lists the objects in some folders, without the parts of streams, and without superseded versions of records and claims.
-func (s Upkeep) current(ctx context.Context, folders []string) (out []entry, _ error) {
+func (s Maintenance) current(ctx context.Context, folders []string) (out []entry, _ error) {
 	for _, folder := range folders {
 		entries, err := s.back.list(ctx, folder)
 		if err != nil {
@@ -136,7 +136,7 @@ func currentOf(sorted []entry) (out []entry) {
 }
 
 // withCopied adds the objects in a folder of which only the copy is left, and sorts all by key.
-func (s Upkeep) withCopied(ctx context.Context, folder string, entries []entry) ([]entry, error) {
+func (s Maintenance) withCopied(ctx context.Context, folder string, entries []entry) ([]entry, error) {
 	copies, err := s.back.list(ctx, copiesFolder+folder)
 	for _, e := range copies {
 		if e.key = strings.TrimPrefix(e.key, copiesFolder); hasCopy(e.key) {

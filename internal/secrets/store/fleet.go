@@ -53,7 +53,7 @@ func (s Sources) Following(ctx context.Context, records ...cluster.Record) map[s
 		}
 		for _, c := range status.Clusters {
 			if rec := owned[sources[i]][c.Name]; rec != nil && c.State != gitops.FollowMissing && src.Owns(*rec, c) {
-				out[c.Name] = gitops.Following{Source: src, Cluster: c, Lags: status.Refused != "" || status.Unreachable != ""}
+				out[c.Name] = gitops.Following{Source: src, Cluster: c, Stale: status.Refused != "" || status.Unreachable != ""}
 			}
 		}
 	})
@@ -82,7 +82,7 @@ func unlessAbsent(err error) error {
 // Objects about the versions of all clusters. Workers write them, and the last writer wins.
 const (
 	talosReleasesKey = "versions/talos"
-	toldBehindKey    = "versions/notified"
+	behindNoticesKey = "versions/notified"
 )
 
 // Versions is what workers have noted about releases.
@@ -102,15 +102,15 @@ func (v Versions) PutTalos(ctx context.Context, releases cluster.TalosReleases) 
 	return v.store.Sources().writeJSON(ctx, talosReleasesKey, releases)
 }
 
-// Told reads the last notices that clusters are behind, by their uids.
-func (v Versions) Told(ctx context.Context) (map[string]cluster.ToldBehind, error) {
-	out, err := readJSON[map[string]cluster.ToldBehind](ctx, v.store, toldBehindKey)
+// BehindNotices reads the last notices that clusters are behind, by their uids.
+func (v Versions) BehindNotices(ctx context.Context) (map[string]cluster.BehindNotice, error) {
+	out, err := readJSON[map[string]cluster.BehindNotice](ctx, v.store, behindNoticesKey)
 	return out, unlessAbsent(err)
 }
 
-// PutTold stores them.
-func (v Versions) PutTold(ctx context.Context, told map[string]cluster.ToldBehind) error {
-	return v.store.Sources().writeJSON(ctx, toldBehindKey, told)
+// PutBehindNotices stores them.
+func (v Versions) PutBehindNotices(ctx context.Context, told map[string]cluster.BehindNotice) error {
+	return v.store.Sources().writeJSON(ctx, behindNoticesKey, told)
 }
 
 // Readable returns the records of those clusters that could be read.

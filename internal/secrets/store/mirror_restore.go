@@ -15,8 +15,8 @@ import (
 
 // Restored is the result of Restore.
 type Restored struct {
-	// Made is false if an earlier call has made the store.
-	Made bool
+	// Created is false if an earlier call has made the store.
+	Created bool
 	// Former is where the store that was in the way is now; empty if there was none.
 	Former string
 	// Damaged are the objects that the mirror has lost.
@@ -60,7 +60,7 @@ func Restore(ctx context.Context, o Options, where string, ask func() (secrets.V
 	if err := replaceKeyFile(o.KeyFile(), root+suffix+".key", typed); err != nil {
 		return out, fileFault(opRestore, err)
 	}
-	out.Made = true
+	out.Created = true
 	return out, fileFault(opRestore, errors.Join(os.Rename(staged, root), syncDir(filepath.Dir(root))))
 }
 

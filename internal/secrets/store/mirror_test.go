@@ -124,7 +124,7 @@ func TestMirrorFollowsTheStore(t *testing.T) {
 		t.Errorf("status %+v, %v", s, err)
 	}
 	succeeds(t, next.Mirror().Sync(ctx))
-	if again, err := next.restoreTo(next.root); err != nil || again.Made {
+	if again, err := next.restoreTo(next.root); err != nil || again.Created {
 		t.Errorf("a second restore: %+v, %v", again, err)
 	}
 	next.wantRestored(contents(t, next.Store))

@@ -163,7 +163,7 @@ func (s *Store) DeletePrefix(ctx context.Context, prefix string) error {
 	}
 	entries, err := s.back.list(ctx, folder)
 	if err == nil && hasCopy(folder) { // a repair would put back what has a copy left
-		entries, err = s.Upkeep().withCopied(ctx, folder, entries)
+		entries, err = s.Maintenance().withCopied(ctx, folder, entries)
 	}
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ type Damage struct {
 }
 
 // Check reads the current objects and their copies, and returns those that are damaged or missing. It writes nothing.
-func (s Upkeep) Check(ctx context.Context) ([]Damage, error) {
+func (s Maintenance) Check(ctx context.Context) ([]Damage, error) {
 	all, err := s.current(ctx, checkedFolders)
 	if err == nil {
 		all, err = s.withCopied(ctx, "", all)
@@ -69,7 +69,7 @@ func (s Upkeep) Check(ctx context.Context) ([]Damage, error) {
 }
 
 // missing judges an object that was not found. It is no damage if it was deleted or written meanwhile.
-func (s Upkeep) missing(ctx context.Context, key string) (Damage, error) {
+func (s Maintenance) missing(ctx context.Context, key string) (Damage, error) {
 	_, _, ofCopy := s.read(ctx, copiesFolder+key, key)
 	if ofCopy != nil && !isDamage(ofCopy) {
 		return Damage{}, unlessAbsent(ofCopy)
@@ -85,7 +85,7 @@ type OpenBackups func(ctx context.Context, where string) (*Store, error)
 
 // Repair puts each damaged object back: from its copy, or else from the newest that the cluster's backups or the record's versions have.
 // An object that fails does not stop the others. Safe to repeat.
-func (s Upkeep) Repair(ctx context.Context, backups OpenBackups) ([]Damage, error) {
+func (s Maintenance) Repair(ctx context.Context, backups OpenBackups) ([]Damage, error) {
 	found, err := s.Check(ctx)
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (s Upkeep) Repair(ctx context.Context, backups OpenBackups) ([]Damage, erro
 	return found, s.EnsureCopies(ctx)
 }
 
-func (s Upkeep) repair(ctx context.Context, d Damage, backups OpenBackups) (done string, _ error) {
+func (s Maintenance) repair(ctx context.Context, d Damage, backups OpenBackups) (done string, _ error) {
 	switch key := d.Key; {
 	case d.Copied:
 		sealed, _, err := s.read(ctx, copiesFolder+key, key)
@@ -147,7 +147,7 @@ func copyInBackups(ctx context.Context, backups OpenBackups, name string, rec cl
 }
 
 // repairRecord adds a version after the damaged one, so that of two repairs one counts.
-func (s Upkeep) repairRecord(ctx context.Context, name string, damaged Revision, backups OpenBackups) (string, error) {
+func (s Maintenance) repairRecord(ctx context.Context, name string, damaged Revision, backups OpenBackups) (string, error) {
 	var rec cluster.Record
 	from := "its last intact version"
 	for rev := damaged - 1; rev > 0; rev-- {
@@ -182,7 +182,7 @@ func (s Upkeep) repairRecord(ctx context.Context, name string, damaged Revision,
 }
 
 // repairOfCluster puts back keys, configs and documents, whose contents never change.
-func (s Upkeep) repairOfCluster(ctx context.Context, key string, backups OpenBackups) (string, error) {
+func (s Maintenance) repairOfCluster(ctx context.Context, key string, backups OpenBackups) (string, error) {
 	name := strings.Split(key, "/")[1]
 	rec, _, err := s.Record(ctx, name)
 	if unlessAbsent(err) != nil {

@@ -79,11 +79,11 @@ func (f filled) contents() map[string]string {
 // repairs wants one object to be damaged, and Repair to say something of it.
 func (f filled) repairs(key, says string) {
 	f.t.Helper()
-	found, err := f.Upkeep().Repair(f.t.Context(), func(context.Context, string) (*store.Store, error) { return f.Store, nil })
+	found, err := f.Maintenance().Repair(f.t.Context(), func(context.Context, string) (*store.Store, error) { return f.Store, nil })
 	if err != nil || len(found) != 1 || found[0].Key != key || !strings.Contains(found[0].Done+found[0].Failed, says) {
 		f.t.Fatalf("got %+v, %v; want %q of %s", found, err, says, key)
 	}
-	if left, err := f.Upkeep().Check(f.t.Context()); err != nil || (len(left) > 0) != (found[0].Failed != "") {
+	if left, err := f.Maintenance().Check(f.t.Context()); err != nil || (len(left) > 0) != (found[0].Failed != "") {
 		f.t.Fatalf("after %+v, these are damaged: %+v, %v", found, left, err)
 	}
 }
@@ -93,7 +93,7 @@ func TestADamagedObjectLosesNothing(t *testing.T) {
 		f := fill(t)
 		if release != "this" {
 			f.must(nil, os.RemoveAll(filepath.Join(f.root, "copies")))
-			f.must(nil, f.Upkeep().EnsureCopies(t.Context()))
+			f.must(nil, f.Maintenance().EnsureCopies(t.Context()))
 		}
 		want := f.contents()
 		for _, key := range []string{
@@ -146,7 +146,7 @@ func TestWhatIsDeletedIsNotMissing(t *testing.T) {
 	wantKind(t, f.DeleteObject(t.Context(), f.doc), fault.Conflict)
 	f.must(nil, os.RemoveAll(filepath.Join(f.root, "copies", f.doc)))
 	f.must(f.GetObject(t.Context(), f.doc))
-	if found, err := f.Upkeep().Check(t.Context()); err != nil || len(found) > 0 {
+	if found, err := f.Maintenance().Check(t.Context()); err != nil || len(found) > 0 {
 		t.Errorf("found %+v, %v", found, err)
 	}
 }

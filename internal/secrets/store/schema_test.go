@@ -103,7 +103,7 @@ func TestNewerSchemaIsNeitherMissingNorDamaged(t *testing.T) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	damage, err := f.Upkeep().Repair(ctx, func(context.Context, string) (*store.Store, error) { return f.Store, nil })
+	damage, err := f.Maintenance().Repair(ctx, func(context.Context, string) (*store.Store, error) { return f.Store, nil })
 	if diff := cmp.Diff(before, f.contents()); err != nil || len(damage) > 0 || diff != "" {
 		t.Errorf("repaired %v, %v (-before +after):\n%s", damage, err, diff)
 	}

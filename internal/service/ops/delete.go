@@ -114,7 +114,7 @@ func (a lifecycler) Delete(ctx context.Context, r DeleteRequest) (out Deletion, 
 // stopForDeletion cancels the operation with the lock, unless it is a deletion. out gets the run to wait for, if there is one.
 func (a lifecycler) stopForDeletion(ctx context.Context, t client.Client, r DeleteRequest, held *runs.Lifecycle, out *Deletion) error {
 	name, run := r.Cluster, Run{Cluster: r.Cluster, Type: held.Type, RunID: held.RunID}
-	if held.Deletes() && !a.queue.StrandedRun(ctx, t, cluster.LifecycleID(name)).Mistaken() {
+	if held.Deletes() && !a.queue.StrandedRun(ctx, t, cluster.LifecycleID(name)).HasWrongQueue() {
 		out.Tell("The cluster is already being deleted (run %s).", held.RunID)
 		out.Run = run
 		return nil

@@ -51,7 +51,7 @@ func (a lifecycler) deleteKept(ctx context.Context, r DeleteRequest) (out Deleti
 }
 
 // tellKeptVolumes names a cluster of a list that has any, also a deleted one without a row.
-func tellKeptVolumes(w *report.Warned, name string, kept []cluster.MadeResource) {
+func tellKeptVolumes(w *report.Warned, name string, kept []cluster.ControllerResource) {
 	if len(kept) > 0 {
 		w.Tell("%s: the cloud still has %s of deleted clusters; see: %s", name, phrase.Count(len(kept), "volume"), remedy.Status(name))
 	}

@@ -66,7 +66,7 @@ func (a reader) CheckDrift(ctx context.Context, q ClusterQuery) (d Drift, err er
 	if err != nil {
 		return d, err
 	}
-	if err := a.queue.RefuseMistaken(ctx, t, name); err != nil {
+	if err := a.queue.RefuseWrongQueue(ctx, t, name); err != nil {
 		return d, err
 	}
 	if err := a.queue.NeedWorker(ctx, t, "compare "+name+" with its record"); err != nil {

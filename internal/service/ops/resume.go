@@ -127,7 +127,7 @@ func endPause(ctx context.Context, a requester, t client.Client, st *store.Store
 // tellMisplaced names the runs that no signal makes continue. It fails if the operation of the cluster is a mistaken run.
 func tellMisplaced(ctx context.Context, a requester, t client.Client, name string, rec cluster.Record) error {
 	for _, s := range a.queue.MisplacedRuns(ctx, t, runs.IDsOf(name), append([]string{cluster.LifecycleID(name)}, rec.GroupWorkflows...)...) {
-		if s.Mistaken() && s.ID == cluster.LifecycleID(name) {
+		if s.HasWrongQueue() && s.ID == cluster.LifecycleID(name) {
 			return s.Err(fault.Unavailable, "resume cluster "+name)
 		}
 		a.warned.Tell("%s", phrase.Printable(s.Problem().String()))

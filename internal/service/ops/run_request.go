@@ -74,7 +74,7 @@ type updateRequest struct {
 // counts once: an attempt without an answer may have been applied.
 func (a requester) sendUpdate(ctx context.Context, t client.Client, u updateRequest, wait time.Duration) error {
 	switch s := a.queue.StrandedOn(ctx, t, u.workflowID, false); {
-	case s.Mistaken():
+	case s.HasWrongQueue():
 		return s.Err(fault.Unavailable, u.op+" "+u.receiver)
 	case s.Misplaced():
 		a.warned.Tell("%s", phrase.Printable(s.Problem().String()))

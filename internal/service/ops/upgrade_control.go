@@ -65,7 +65,7 @@ func (a operator) refuseUnlessUpgrading(ctx context.Context, t client.Client, op
 		return changedMeanwhile(name, "the upgrade has ended")
 	case !runs:
 		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade is running")
-	case s.Mistaken():
+	case s.HasWrongQueue():
 		return s.Err(fault.Unavailable, op+" cluster "+name)
 	case l.RunsAs() != api.TypeRollingUpgrade && (l.Type != api.TypeRotateSecrets || op != api.SignalPause):
 		return fault.New(fault.Conflict, op+" cluster "+name, "%s runs (run %s), and only upgrades accept this request; watch it with: %s", l.Type,

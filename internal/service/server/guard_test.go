@@ -21,8 +21,8 @@ import (
 func TestOtherClustersStayHidden(t *testing.T) {
 	inWorld(t, func(w *world) {
 		shop, bank, planned := followed("shop"), followed("bank"), gitops.FollowedCluster{Name: "vault", File: "vault.yaml", State: gitops.FollowHeld}
-		shop.State, shop.Wave, shop.Message, shop.Turn = gitops.FollowHeld, "w", "it waits for clusters bank, vault", gitops.Turn{Since: time.Now()}
-		bank.State, bank.Wave, bank.Message, bank.Turn = gitops.FollowFailed, "w", "disk full", gitops.Turn{Since: time.Now()}
+		shop.State, shop.Wave, shop.Message, shop.Rollout = gitops.FollowHeld, "w", "it waits for clusters bank, vault", gitops.RolloutStatus{Since: time.Now()}
+		bank.State, bank.Wave, bank.Message, bank.Rollout = gitops.FollowFailed, "w", "disk full", gitops.RolloutStatus{Since: time.Now()}
 		w.putSource("both", gitops.SourceStatus{
 			Commit: gitops.GitCommit{ID: "1234567", Subject: "Drain bank-worker-1"}, Warnings: []string{"teams/b.yaml is not read"},
 			Clusters: []gitops.FollowedCluster{bank, shop, planned},

@@ -24,7 +24,7 @@ func reviewContents(c cluster.Cluster, opt Options) cluster.Review {
 		if why := decode.ForeignFile(opt.Bodies[s.Field]); why != "" {
 			out.ProblemsIfNew.Add(s.Field, "%s", why)
 		}
-		out.Add(Slips(s, opt.Bodies[s.Field]))
+		out.Add(Typos(s, opt.Bodies[s.Field]))
 		docs, isPatch := patches[s.Field]
 		if body := opt.Bodies[s.Field]; !isPatch && len(body) <= MaxBody && !s.Archive {
 			docs, _ = documents(body) // checkBodies reports the error

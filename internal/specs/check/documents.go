@@ -108,7 +108,7 @@ func objectsIn(n *yaml.Node) []cluster.ObjectChange {
 // and quotes nothing.
 func documents(body []byte) ([]*yaml.Node, error) {
 	var docs []*yaml.Node
-	var meter decode.Meter
+	var meter decode.ExpansionLimiter
 	for dec := yaml.NewDecoder(bytes.NewReader(body)); ; {
 		var doc yaml.Node
 		err := dec.Decode(&doc)

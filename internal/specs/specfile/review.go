@@ -104,7 +104,7 @@ func (r Reader) NewProblems(ctx context.Context, c cluster.Cluster) (cluster.Pro
 }
 
 // storedToReview returns the documents of a published spec that can have ProblemsIfNew by their fields, as far as the store has them
-// undamaged: its patches, its pool, files of other tools, and those with slips.
+// undamaged: its patches, its pool, files of other tools, and those with typos.
 func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for _, s := range c.Sources() {
@@ -115,7 +115,7 @@ func (r storedReview) storedToReview(ctx context.Context, c cluster.Cluster) (ma
 		if err != nil {
 			return nil, err
 		}
-		if body != nil && (hasPatches(s) || decode.ForeignFile(body) != "" || len(check.Slips(s, body).ProblemsIfNew) > 0) {
+		if body != nil && (hasPatches(s) || decode.ForeignFile(body) != "" || len(check.Typos(s, body).ProblemsIfNew) > 0) {
 			out[s.Field] = body
 		}
 	}

@@ -314,7 +314,7 @@ func tell(w *world) operation {
 		w.awaitEnd(w.latest(id))
 	}
 	publish := func(notices ...cluster.Notice) {
-		update := api.Own{Message: plan.NoticesUpdate{Cluster: name, Subject: "operation", At: time.Now(), Notices: notices}}
+		update := api.OwnMessage{Message: plan.NoticesUpdate{Cluster: name, Subject: "operation", At: time.Now(), Notices: notices}}
 		_, err := w.Temporal.SignalWithStartWorkflow(w.T.Context(), id, api.SignalNotices, update, client.StartWorkflowOptions{TaskQueue: api.TaskQueue},
 			api.TypeSendNotices, api.SendNoticesInput{Cluster: name})
 		w.must(err)

@@ -57,7 +57,7 @@ func TestLostMachinesAndObjects(t *testing.T) {
 	s.Ichor(e2e.OK, []string{"is stored and verified"}, "backup", kinetest.Name)
 	rec, _, err := s.Store().Record(t.Context(), kinetest.Name)
 	s.Must(err)
-	backup, err := s.Store().Backups().Last(t.Context(), rec.Ref, cluster.StoredBackup.Sound)
+	backup, err := s.Store().Backups().Last(t.Context(), rec.Ref, cluster.StoredBackup.Usable)
 	if s.Must(err); backup == nil {
 		t.Fatal("there is no complete backup")
 	}

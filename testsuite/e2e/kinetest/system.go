@@ -167,7 +167,7 @@ func (s *System) BackedUp() (keys []string) {
 	ctx, st := s.T.Context(), s.Store()
 	rec, _, err := st.Record(ctx, Name)
 	s.Must(err)
-	last, err := st.Backups().Last(ctx, rec.Ref, cluster.StoredBackup.Sound)
+	last, err := st.Backups().Last(ctx, rec.Ref, cluster.StoredBackup.Usable)
 	if s.Must(err); last == nil {
 		s.T.Fatal("there is no complete backup")
 	}

@@ -121,9 +121,9 @@ func wantSummary(s *lives.Initial, out string, before []world.Machine) {
 	did[replaced] -= max(len(before)-len(now), 0)
 	_, summary, _ := strings.Cut(out, `Cluster "demo": `)
 	plain := strings.NewReplacer("nodes were", "node", "node was", "node", "nodes got", "node", "node got", "node").Replace(summary)
-	for _, deed := range []string{replaced, upgraded, configured} {
-		n := did[deed]
-		if summary == "" || strings.Contains(plain, fmt.Sprint(n, " node ", deed)) != (n > 0) || n == 0 && strings.Contains(plain, "node "+deed) {
+	for _, kind := range []string{replaced, upgraded, configured} {
+		n := did[kind]
+		if summary == "" || strings.Contains(plain, fmt.Sprint(n, " node ", kind)) != (n > 0) || n == 0 && strings.Contains(plain, "node "+kind) {
 			s.T.Errorf("the world has seen %v, and the result is:\n%s", did, out)
 			return
 		}

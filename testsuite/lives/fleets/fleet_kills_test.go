@@ -192,7 +192,7 @@ func TestFleetIsKilledAtEachStep(t *testing.T) {
 			}
 			f.Await("the upgrade of b is under way", func() bool { return upgraded() == 1 })
 			f.Ichor("fleet", "pause", lives.Fleet, "--timeout", "1h")
-			f.Await("the upgrade is paused", func() bool { return f.Followed("b").Turn.Pause == gitops.HaltPauseMade })
+			f.Await("the upgrade is paused", func() bool { return f.Followed("b").Rollout.Pause == gitops.HaltPauseMade })
 		})
 		runs := wantBegun(f, "a", "b")
 		if after := runs[1].Started.Sub(runs[0].Closed); after < soak {

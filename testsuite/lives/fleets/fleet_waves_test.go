@@ -108,12 +108,12 @@ func TestFleetStopsAtTheCanary(t *testing.T) {
 		answers(world.Samples(0))
 		stays(f, 2*time.Minute, "soaking order")
 		answers(world.PrometheusStopped())
-		soaked := f.Followed("a").Turn.Soaked
+		soaked := f.Followed("a").Rollout.Soaked
 		stays(f, 28*time.Minute, "soaking order")
 		wantTold(f, cluster.NoticeFleetSilent, 0)
 		stays(f, 4*time.Minute, "soaking order")
 		wantTold(f, cluster.NoticeFleetSilent, 1, "no answer about a", string(remedy.FleetShow(lives.Fleet)))
-		if now := f.Followed("a").Turn.Soaked; now != soaked || now == 0 {
+		if now := f.Followed("a").Rollout.Soaked; now != soaked || now == 0 {
 			f.T.Fatalf("the soak went from %v to %v without Prometheus", soaked, now)
 		}
 
@@ -209,12 +209,12 @@ func TestFleetKeepsItsOrderThroughLosses(t *testing.T) {
 		}
 
 		f.Worker.Kill()
-		soaked := f.Followed("a").Turn.Soaked
+		soaked := f.Followed("a").Rollout.Soaked
 		time.Sleep(2 * time.Hour)
 		f.LoseTemporal()
 		f.Ichor("source", "resume", lives.Fleet)
 		stays(f, 30*time.Second, "soaking order")
-		if more := time.Duration(f.Followed("a").Turn.Soaked - soaked); more > 3*time.Minute {
+		if more := time.Duration(f.Followed("a").Rollout.Soaked - soaked); more > 3*time.Minute {
 			f.T.Fatalf("%s of the gap count as soak", more)
 		}
 
@@ -223,7 +223,7 @@ func TestFleetKeepsItsOrderThroughLosses(t *testing.T) {
 		stays(f, 10*time.Minute, "done busy")
 		f.World.Set(world.GitAway, false)
 
-		f.Soon("the second wave has its permit", func() bool { return f.Followed("b").Turn.Permit })
+		f.Soon("the second wave has its permit", func() bool { return f.Followed("b").Rollout.Permit })
 		f.LoseTemporal()
 		f.Ichor("source", "resume", lives.Fleet)
 		f.AwaitRest()

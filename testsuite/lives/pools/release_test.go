@@ -110,7 +110,7 @@ func TestRelease(t *testing.T) {
 			l.T.Errorf("the store has %q", left)
 		}
 		failsByHand(l, api.TypeRecoverCluster, recovery, released)
-		for _, end := range []api.EndGroup{{}, {Whole: true}, {Removed: true}} { // a group that is reset starts again in the same way
+		for _, end := range []api.EndGroup{{}, {WholeCluster: true}, {Removed: true}} { // a group that is reset starts again in the same way
 			startAgain(l, cluster.GroupID(lives.Demo, lives.Workers))
 			l.Must(l.Client.SignalWorkflow(l.T.Context(), cluster.GroupID(lives.Demo, lives.Workers), "", api.SignalEnd, end))
 			time.Sleep(10 * time.Minute)

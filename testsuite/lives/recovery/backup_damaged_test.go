@@ -28,7 +28,7 @@ func TestDamagedBackups(t *testing.T) {
 		l.Await("the cluster has its first backup", func() bool {
 			var all []cluster.StoredBackup
 			l.Must(json.Unmarshal([]byte(l.Run("backups", lives.Demo, "-o", "json").Out), &all))
-			return slices.ContainsFunc(all, cluster.StoredBackup.Sound)
+			return slices.ContainsFunc(all, cluster.StoredBackup.Usable)
 		})
 		var newest struct{ Result api.BackupResult }
 		l.Must(json.Unmarshal([]byte(l.Run("backup", lives.Demo, "-o", "json").Out), &newest))

@@ -37,7 +37,7 @@ func TestDamagedBackupIsReadAgain(t *testing.T) {
 			cli.With("", 0, tc.command+key, "damaged at its last check")
 			all, err = backups.List(l.T.Context(), l.Record().Ref)
 			l.Must(err)
-			if !slices.ContainsFunc(all, func(b cluster.StoredBackup) bool { return b.Key == key && b.Sound() && b.Proof.Revision > 0 }) {
+			if !slices.ContainsFunc(all, func(b cluster.StoredBackup) bool { return b.Key == key && b.Usable() && b.Proof.Revision > 0 }) {
 				l.T.Fatalf("%s is still marked", key)
 			}
 		})

@@ -29,7 +29,7 @@ func TestDeleteWhatControllersMade(t *testing.T) {
 	})
 
 	lives.WithMade(t, "the Kubernetes API is dead", func(l *lives.Life) {
-		listed := l.Record().Made.ListedAt
+		listed := l.Record().ControllerObjects.ListedAt
 		l.Dies(l.Machines(lives.Planes)[0].Name, l.World.Kill)
 		l.Pass(time.Until(listed.Add(time.Hour))) // with sweeps that get no answer
 		l.Deletes("--delete-volumes", "as listed 1h00m ago:", "Kubernetes did not answer", "so load balancers and volumes are as listed 1h0")

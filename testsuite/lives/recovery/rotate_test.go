@@ -123,7 +123,7 @@ func TestRestoreRevokesAgain(t *testing.T) {
 	afterRotation := func(name string, story func(l *lives.Life, backup string)) {
 		lives.AfterCreation(t, name, lives.File{Planes: 1, Max: 3}, func(l *lives.Life) {
 			l.Ichor("backup", lives.Demo)
-			last, err := l.World.Observed().Backups().Last(l.T.Context(), l.Record().Ref, cluster.StoredBackup.Sound)
+			last, err := l.World.Observed().Backups().Last(l.T.Context(), l.Record().Ref, cluster.StoredBackup.Usable)
 			l.Must(err)
 			l.Disturb()
 			l.Ichor("rotate", lives.Demo, "bootstrap-token", "aggregator-ca", "--yes")

@@ -17,8 +17,8 @@ func breakControlPlane(l *lives.Life, f lives.File) {
 	l.Cancel()
 }
 
-// wantCureFirst plans and applies a file, which has to cure the control plane before it changes a node with older versions.
-func wantCureFirst(l *lives.Life, f lives.File) {
+// wantFixFirst plans and applies a file, which has to fix the control plane before it changes a node with older versions.
+func wantFixFirst(l *lives.Life, f lives.File) {
 	l.T.Helper()
 	l.File = f
 	planned := l.Plan()
@@ -34,7 +34,7 @@ func wantCureFirst(l *lives.Life, f lives.File) {
 	l.CheckLimits(planned)
 }
 
-func TestCureComesBeforeOlderNodesAreUpgraded(t *testing.T) {
+func TestFixComesBeforeOlderNodesAreUpgraded(t *testing.T) {
 	lives.AfterCreation(t, "a group whose removal is taken back has missed Kubernetes", lives.File{Planes: 1, Max: 3, Batch: true}, func(l *lives.Life) {
 		f := l.File
 		l.RemoveUntilDrain()
@@ -46,7 +46,7 @@ func TestCureComesBeforeOlderNodesAreUpgraded(t *testing.T) {
 			l.T.Fatalf("the group has not been left out: %s", got)
 		}
 		f.Batch = true
-		wantCureFirst(l, f)
+		wantFixFirst(l, f)
 	})
 	lives.AfterCreation(t, "the broken control plane and a worker node are rolled back", lives.File{Planes: 1, Max: 3}, func(l *lives.Life) {
 		f := l.File
@@ -57,6 +57,6 @@ func TestCureComesBeforeOlderNodesAreUpgraded(t *testing.T) {
 		if got := l.Machines(lives.Planes)[0].Talos; got != lives.TalosVersions[0] {
 			l.T.Fatalf("the control plane runs %s", got)
 		}
-		wantCureFirst(l, f)
+		wantFixFirst(l, f)
 	})
 }

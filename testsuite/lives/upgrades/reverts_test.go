@@ -6,7 +6,7 @@ import (
 	"github.com/ichor-project/ichor/testsuite/lives"
 )
 
-func TestCureAfterALaterSuccess(t *testing.T) {
+func TestFixAfterALaterSuccess(t *testing.T) {
 	for name, sysctl := range map[string]int{"the patch is reverted": 0, "with another edit": 1} {
 		lives.AfterCreation(t, name, lives.File{Planes: 1, Max: 3, Batch: true}, func(l *lives.Life) {
 			f := l.File
@@ -23,7 +23,7 @@ func TestCureAfterALaterSuccess(t *testing.T) {
 	}
 }
 
-func TestCureComesBeforeMoreControlPlanes(t *testing.T) {
+func TestFixComesBeforeMoreControlPlanes(t *testing.T) {
 	for name, tc := range map[string]struct {
 		grown  bool
 		planes int

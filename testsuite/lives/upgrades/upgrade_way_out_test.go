@@ -64,7 +64,7 @@ func exited(l *lives.Life) string {
 	return all[slices.IndexFunc(all, func(m world.Machine) bool { return m.Exited != "" })].Name
 }
 
-func TestCorrectedSpecCuresAnUpgrade(t *testing.T) {
+func TestCorrectedSpecFixesAnUpgrade(t *testing.T) {
 	one, three := lives.File{Planes: 1, Max: 3}, lives.File{Planes: 3, Max: 3}
 	lives.AfterCreation(t, "the only API server is down, and the run has ended", one, func(l *lives.Life) {
 		f := one

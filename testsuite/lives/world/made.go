@@ -18,7 +18,7 @@ var _ cloud.Cleaner = account{}
 type made struct {
 	of      cluster.Ref
 	service string
-	volume  cluster.MadeVolume
+	volume  cluster.VolumeObject
 }
 
 func (m made) id() string { return m.service + m.volume.Handle }
@@ -31,7 +31,7 @@ func (w *World) AddBalancer(of cluster.Ref, service string) {
 // SetVolume gives a cluster a claim with a volume, or changes its reclaim policy.
 func (w *World) SetVolume(of cluster.Ref, claim string, retain bool) {
 	w.change(func() {
-		v := cluster.MadeVolume{Name: "pvc-" + claim, Claim: "default/" + claim, Handle: claim, Retain: retain, Provisioned: true}
+		v := cluster.VolumeObject{Name: "pvc-" + claim, Claim: "default/" + claim, Handle: claim, Retain: retain, Provisioned: true}
 		w.made = append(slices.DeleteFunc(w.made, func(m made) bool { return m.id() == claim }), made{of: of, volume: v})
 	})
 }
@@ -61,13 +61,13 @@ func (w *World) machineOf(of cluster.Ref) *machine {
 	return nil
 }
 
-func (k kubeAPI) Made(ctx context.Context, _ cluster.Controllers) (out cluster.Made, err error) {
+func (k kubeAPI) ControllerObjects(ctx context.Context, _ cluster.Controllers) (out cluster.ControllerObjects, err error) {
 	err = k.read(ctx, func(*kubeState) error {
 		for _, m := range k.w.made {
 			switch {
 			case m.of != k.of:
 			case m.service != "":
-				out.Balancers = append(out.Balancers, cluster.MadeBalancer{Object: "Service default/" + m.service, ID: m.service})
+				out.Balancers = append(out.Balancers, cluster.BalancerObject{Object: "Service default/" + m.service, ID: m.service})
 			default:
 				out.Volumes = append(out.Volumes, m.volume)
 			}
@@ -80,13 +80,13 @@ func (k kubeAPI) Made(ctx context.Context, _ cluster.Controllers) (out cluster.M
 func (a account) Controllers() cluster.Controllers { return a.vendor.Controllers() }
 
 // FindBalancers has its proof only while the machines behind a load balancer exist, as cloudscale.ch has in a shared subnet.
-func (a account) FindBalancers(ctx context.Context, req cloud.FindBalancersRequest) (out []cluster.MadeResource, err error) {
+func (a account) FindBalancers(ctx context.Context, req cloud.FindBalancersRequest) (out []cluster.ControllerResource, err error) {
 	err = a.read(ctx, func() error {
 		for _, m := range a.w.made {
 			if m.of != req.Owner.Cluster || m.service == "" {
 				continue
 			}
-			r := cluster.MadeResource{Kind: "load-balancer", ID: m.service, Name: m.service}
+			r := cluster.ControllerResource{Kind: "load-balancer", ID: m.service, Name: m.service}
 			if a.w.machineOf(m.of) == nil && !slices.Contains(req.Confirmed, r.ID) {
 				r.Stays = "it forwards to no node of the cluster"
 			}
@@ -97,7 +97,7 @@ func (a account) FindBalancers(ctx context.Context, req cloud.FindBalancersReque
 	return out, err
 }
 
-func (a account) FindVolumes(ctx context.Context, listed []cluster.MadeVolume) (out []cluster.MadeResource, err error) {
+func (a account) FindVolumes(ctx context.Context, listed []cluster.VolumeObject) (out []cluster.ControllerResource, err error) {
 	err = a.read(ctx, func() error {
 		for _, l := range listed {
 			if i := slices.IndexFunc(a.w.made, func(m made) bool { return m.id() == l.Handle }); i >= 0 {
@@ -109,7 +109,7 @@ func (a account) FindVolumes(ctx context.Context, listed []cluster.MadeVolume) (
 	return out, err
 }
 
-func (a account) DeleteMade(ctx context.Context, owner cloud.Owner, r cluster.MadeResource) error {
+func (a account) DeleteMade(ctx context.Context, owner cloud.Owner, r cluster.ControllerResource) error {
 	return a.write(ctx, func() error {
 		if a.w.faults[MayNotDeleteMade] {
 			return fault.New(fault.Unauthorized, "delete "+r.String(), "%s", MayNotDeleteMade)

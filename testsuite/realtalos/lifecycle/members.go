@@ -133,7 +133,7 @@ func (m dying) Install(ctx context.Context, bundle secrets.Value, address, image
 // backwards is the input for the checks of etcd before a rollback.
 func (p *planes) backwards(at wire.UpgradeTarget) etcdact.EtcdGateInput {
 	in := p.without(at)
-	in.Back = true
+	in.RollsBack = true
 	return in
 }
 

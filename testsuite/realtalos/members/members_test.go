@@ -228,7 +228,7 @@ func noSpace(p *planes) {
 }
 
 func upgradeAndRollback(p *planes) {
-	back := etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.targets(), Leaving: name(0), Back: true, Other: talosOf[older]}
+	back := etcdact.EtcdGateInput{Ref: p.ref, Nodes: p.targets(), Leaving: name(0), RollsBack: true, Other: talosOf[older]}
 	p.stores("3.6.0")
 	for _, i := range []int{0, 1} {
 		p.restarts(i, newest)

@@ -76,7 +76,7 @@ type settings struct{ plan.NodeSettings }
 
 // hardware reads what the config takes away of memory and disk, and the volumes that it declares.
 func (n *settings) hardware(cfg coreconfig.Provider) {
-	n.Kubelet.Further = hugePages(cfg)
+	n.Kubelet.ExtraResources = hugePages(cfg)
 	volume, _ := cfg.Volumes().ByName(constants.EphemeralPartitionLabel)
 	p := volume.Provisioning()
 	n.Kubelet.Ephemeral = plan.VolumeLimit{

@@ -71,13 +71,13 @@ func TestReadNode(t *testing.T) {
 			`machine: {sysctls: {vm.nr_hugepages: "1024"}}`,
 			"apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {vm.nr_hugepages: \"1024\"}",
 		}, change: func(n *plan.NodeSettings) {
-			n.Kubelet.Further = []cluster.Amount{{Name: "hugepages-2Mi", Value: 2048 * settingsMiB}}
+			n.Kubelet.ExtraResources = []cluster.Amount{{Name: "hugepages-2Mi", Value: 2048 * settingsMiB}}
 		}},
 		{name: "huge pages by other names", patch: patches{
 			`machine: {sysctls: {vm/nr_hugepages: "8", vm.nr_overcommit_hugepages: "99"}, sysfs: ` + hugeSysfs + `}`,
 			"apiVersion: v1alpha1\nkind: SysctlConfig\nparams: {vm/nr_hugepages: \"8\"}\n---\napiVersion: v1alpha1\nkind: SysfsConfig\nparams: " + hugeSysfs,
 		}, change: func(n *plan.NodeSettings) {
-			n.Kubelet.Further = []cluster.Amount{
+			n.Kubelet.ExtraResources = []cluster.Amount{
 				{Name: "hugepages-2Mi", Value: 16 * settingsMiB},
 				{Name: "hugepages-32Mi", Value: 96 * settingsMiB},
 				{Name: "hugepages-1Gi", Value: 2048 * settingsMiB},

@@ -141,7 +141,7 @@ func wrongField(op, field, format string, args ...any) error {
 // patch is blamed for an invalid result if the config was valid before it and
 // never again after it.
 func assemble(base config.Provider, patches []cluster.Patch, id identity, talos semver.Version) (config.Provider, *Problem) {
-	cfg, meter := base, new(decode.Meter)
+	cfg, meter := base, new(decode.ExpansionLimiter)
 	stages := make([]config.Provider, 0, len(patches))
 	for _, p := range patches {
 		next, problem := applyPatch(cfg, p, talos, meter)
@@ -193,7 +193,7 @@ func (id identity) complete(cfg config.Provider) (config.Provider, string) {
 }
 
 // applyPatch merges a patch into a config. All patches of that config share the meter.
-func applyPatch(cfg config.Provider, p cluster.Patch, talos semver.Version, meter *decode.Meter) (config.Provider, *Problem) {
+func applyPatch(cfg config.Provider, p cluster.Patch, talos semver.Version, meter *decode.ExpansionLimiter) (config.Provider, *Problem) {
 	fail := func(format string, args ...any) *Problem {
 		return &Problem{Field: p.Field, Message: fmt.Sprintf(format, args...)}
 	}

@@ -28,7 +28,7 @@ func (req RenderRequest) inspectPatches(base coreconfig.Provider, talos semver.V
 		return n.found
 	}
 	cfg, found := base, inspect(base, "")
-	meter := new(decode.Meter)
+	meter := new(decode.ExpansionLimiter)
 	for _, p := range req.Patches {
 		var problem *Problem
 		if cfg, problem = applyPatch(cfg, p, talos, meter); problem != nil {

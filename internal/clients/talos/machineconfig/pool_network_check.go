@@ -88,7 +88,7 @@ func (k *networkCheck) kind(req RenderRequest, base coreconfig.Provider, talos s
 		return
 	}
 	n := machineNetwork{networkCheck: k, LinkSettings: LinkSettingsOf(base), cfg: base, subnet: ranges.subnet}
-	meter := new(decode.Meter)
+	meter := new(decode.ExpansionLimiter)
 	for _, p := range req.Patches {
 		var problem *Problem
 		if n.cfg, problem = applyPatch(n.cfg, p, talos, meter); problem != nil {

@@ -21,7 +21,7 @@ func readClouds(source string, text []byte) (clouds, error) {
 		p := decode.SyntaxProblem(text, err)
 		return nil, invalid(source, p.Line, "%s", p.Reason)
 	}
-	if p := new(decode.Meter).Node(&root); p != nil {
+	if p := new(decode.ExpansionLimiter).Node(&root); p != nil {
 		return nil, invalid(source, p.Line, "%s %s", p.Field, p.Reason)
 	}
 	out := clouds{}

@@ -26,7 +26,7 @@ const maxNodes = 100_000
 
 // Cluster reads a spec from YAML or JSON. It accepts common variants with a clear meaning: UTF-16 with a
 // byte-order mark, a version without v, yes for true, no-break spaces. Unknown fields, repeated keys,
-// Slips, placeholders and a second document are problems. All problems are returned at once, as Problems with
+// Typos, placeholders and a second document are problems. All problems are returned at once, as Problems with
 // path and line. They never contain values, since an inline document may hold secrets.
 //
 // The positions can be used even when there are problems. They are empty when nothing could be read.
@@ -45,7 +45,7 @@ func Into(data []byte, out any) (cluster.Positions, error) {
 	return d.lines, d.problems.Err()
 }
 
-// Stored is DecodeInto for what an earlier release may have accepted: a stored document, or an input in a history. It ignores Slips
+// Stored is DecodeInto for what an earlier release may have accepted: a stored document, or an input in a history. It ignores Typos
 // and empty fields as those releases did, so that the result stays the same.
 func Stored(data []byte, out any) (cluster.Positions, error) {
 	d := decodeAs(data, out, true)
@@ -98,17 +98,17 @@ func decodeText(text []byte, out reflect.Value, stored bool) *decoder {
 	d.kind, d.stored = out.Type(), stored
 	root, extra, err := parse(text)
 	if root != nil {
-		if p := new(Meter).Node(root); p != nil {
+		if p := new(ExpansionLimiter).Node(root); p != nil {
 			root, extra = nil, append(extra, *p)
 		}
 	}
 	if d.root = root; root != nil {
 		if !stored {
-			d.slips.text = text
-			d.slips.walk("", root)
+			d.typos.text = text
+			d.typos.walk("", root)
 		}
 		d.value("", root, out)
-		d.problems = d.problems.With(append(d.slips.misread, d.slips.repeated...))
+		d.problems = d.problems.With(append(d.typos.misread, d.typos.repeated...))
 	}
 	d.problems = append(d.problems, extra...)
 	if err != nil {

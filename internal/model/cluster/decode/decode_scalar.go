@@ -15,7 +15,7 @@ import (
 
 func (d *decoder) scalar(path string, n *yaml.Node, out reflect.Value) {
 	if n.Kind == yaml.MappingNode && len(n.Content) == 2 && n.Content[0].Kind == yaml.MappingNode {
-		d.fail(path, n, "%s", cluster.Unfilled("{{}}", true)) // {{ … }}, as templates have it
+		d.fail(path, n, "%s", cluster.PlaceholderProblem("{{}}", true)) // {{ … }}, as templates have it
 		return
 	}
 	if n.Kind != yaml.ScalarNode {
@@ -70,7 +70,7 @@ func (d *decoder) readText(n *yaml.Node) (string, string) {
 	s := cluster.Trim(n.Value)
 	switch d.text {
 	case ruleFree:
-		return s, cluster.Unfilled(s, false)
+		return s, cluster.PlaceholderProblem(s, false)
 	case ruleVersion:
 		if versionStart.MatchString(s) {
 			s = "v" + strings.TrimLeft(s, "vV")

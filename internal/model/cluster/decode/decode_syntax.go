@@ -234,7 +234,7 @@ func valueCause(value string) string {
 		return ""
 	}
 	const quote = "; put the value in quotes: \""
-	if why := cluster.Unfilled(value, false); why != "" {
+	if why := cluster.PlaceholderProblem(value, false); why != "" {
 		return why
 	}
 	switch first := value[0]; {

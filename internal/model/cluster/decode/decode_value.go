@@ -37,7 +37,7 @@ type decoder struct {
 	names map[string]bool
 	// stored is set for DecodeStored.
 	stored bool
-	slips  slipFinder
+	typos  typoFinder
 }
 
 func newDecoder() *decoder { return &decoder{lines: cluster.Positions{}, budget: maxNodes} }
@@ -116,7 +116,7 @@ func (d *decoder) structure(path string, n *yaml.Node, out reflect.Value) {
 		}
 		if !d.stored && isLeftOut(v) && slices.Contains(safeguards[out.Type()], key) {
 			d.fail(cluster.JoinField(path, key), k, "has no value; write one, or remove the field")
-		} else if field.text == ruleFree && field.value.Kind() == reflect.String && d.slips.isComment(k, v) {
+		} else if field.text == ruleFree && field.value.Kind() == reflect.String && d.typos.isComment(k, v) {
 			d.fail(cluster.JoinField(path, key), k, readAsComment)
 		}
 		d.text = field.text
@@ -177,7 +177,7 @@ func (d *decoder) stringMap(path string, n *yaml.Node, out reflect.Value) {
 		value := reflect.New(out.Type().Elem()).Elem()
 		if d.value(cluster.JoinField(path, key), v, value); number && isNull(v) {
 			d.fail(cluster.JoinField(path, key), v, "is empty; write a number, with a point and no comma, for example 0.11")
-		} else if d.slips.isComment(k, v) {
+		} else if d.typos.isComment(k, v) {
 			d.fail(cluster.JoinField(path, key), k, readAsComment)
 		}
 		m.SetMapIndex(reflect.ValueOf(key).Convert(out.Type().Key()), value)

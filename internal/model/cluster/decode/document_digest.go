@@ -22,7 +22,7 @@ func ContentDigest(body []byte) (digest string, ok bool) {
 	if bad != nil {
 		return "", false
 	}
-	sum, meter := sha256.New(), new(Meter)
+	sum, meter := sha256.New(), new(ExpansionLimiter)
 	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		err := dec.Decode(&doc)

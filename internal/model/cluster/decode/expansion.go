@@ -25,10 +25,10 @@ const (
 
 // Expansion returns why a YAML or JSON text must not be given to a library that decodes it, or nil. It expands nothing, so its time and
 // memory are linear in the text. The problem has field and line, but no value. What is not YAML has none: the library reports that.
-func Expansion(text []byte) *cluster.Problem { return new(Meter).Text(text) }
+func Expansion(text []byte) *cluster.Problem { return new(ExpansionLimiter).Text(text) }
 
-// Meter is Expansion for several documents that are in memory together, and so share the limits. Its zero value is ready.
-type Meter struct {
+// ExpansionLimiter is Expansion for several documents that are in memory together, and so share the limits. Its zero value is ready.
+type ExpansionLimiter struct {
 	added extent
 	// paths is the sum of those of the documents that have ended.
 	paths int
@@ -40,7 +40,7 @@ type Meter struct {
 type extent struct{ nodes, bytes, depth, paths int }
 
 // Text adds all documents of a text.
-func (m *Meter) Text(text []byte) *cluster.Problem {
+func (m *ExpansionLimiter) Text(text []byte) *cluster.Problem {
 	for dec := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		if dec.Decode(&doc) != nil {
@@ -53,7 +53,7 @@ func (m *Meter) Text(text []byte) *cluster.Problem {
 }
 
 // Node adds a parsed document.
-func (m *Meter) Node(doc *yaml.Node) *cluster.Problem {
+func (m *ExpansionLimiter) Node(doc *yaml.Node) *cluster.Problem {
 	if m.anchors == nil {
 		m.anchors = map[*yaml.Node]extent{}
 	}
@@ -71,7 +71,7 @@ type step struct {
 	index  int
 }
 
-func (m *Meter) measure(n *yaml.Node, path []step) (extent, *cluster.Problem) {
+func (m *ExpansionLimiter) measure(n *yaml.Node, path []step) (extent, *cluster.Problem) {
 	size, ended := extent{nodes: 1, bytes: len(n.Value) + len(n.Tag)}, true
 	if n.Kind == yaml.AliasNode {
 		size, ended = m.anchors[n.Alias]

@@ -72,7 +72,7 @@ func TestMeterCountsWhatAliasesAdd(t *testing.T) {
 			text += "]\n"
 		}
 		var doc yaml.Node
-		var m Meter
+		var m ExpansionLimiter
 		if err := yaml.Unmarshal([]byte(text), &doc); err != nil || m.Node(&doc) != nil || m.added.nodes != visit(&doc, false) {
 			t.Fatalf("%s: counts %d, want %d (%v)", text, m.added.nodes, visit(&doc, false), err)
 		}

@@ -177,7 +177,7 @@ func sizeDrift(name string, s cluster.Spec, group string, size, joined int) []Di
 
 // spreadDrift compares the zones of all control planes with an even spread. It is tolerated, since a zone may have had no capacity.
 func spreadDrift(cp cluster.ControlPlane, zones []string) []Difference {
-	if len(zones) != cp.Replicas || len(plan.Crowded(cp, zones)) == 0 {
+	if len(zones) != cp.Replicas || len(plan.ExcessInZones(cp, zones)) == 0 {
 		return nil
 	}
 	in := map[string]int{}

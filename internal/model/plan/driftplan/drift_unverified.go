@@ -17,8 +17,8 @@ func UnverifiedAtCreation(all []Difference) (out []string) {
 	return plan.SortedSet(out)
 }
 
-// Demand tolerates none of the differences that entries of a record's Unverified name.
-func Demand(all []Difference, entries []string) []Difference {
+// EnforceUnverified tolerates none of the differences that entries of a record's Unverified name.
+func EnforceUnverified(all []Difference, entries []string) []Difference {
 	all = slices.Clone(all)
 	for i, d := range all {
 		all[i].Tolerated = d.Tolerated && !slices.Contains(entries, plan.UnverifiedEntry(d.Group, d.Check))

@@ -61,7 +61,7 @@ func TestDemand(t *testing.T) {
 		{Check: plan.CheckManifests, Tolerated: true},
 	}
 	disk.Tolerated = false
-	if diff := cmp.Diff([]Difference{disk}, Unmet(Demand(all, []string{"web/disk"}))); diff != "" {
+	if diff := cmp.Diff([]Difference{disk}, Unmet(EnforceUnverified(all, []string{"web/disk"}))); diff != "" {
 		t.Errorf("unmet (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]string{"db/disk", "web/disk", "web/spot"}, UnverifiedAtCreation(all)); diff != "" {

@@ -89,7 +89,7 @@ func (s *Standing) compareSpec(rec cluster.Record, from gitops.Following) {
 		s.unknown("the spec in %s: %v", source, from.Err)
 	case c.State == gitops.FollowInvalid || c.State != gitops.FollowApplied && c.Applied != c.Digest:
 		s.add(BehindSpec, "", "%s of %s is not applied (%s)", c.File, source, c.State)
-	case from.Lags:
+	case from.Stale:
 		s.unknown("the spec in %s: its newest commit has not been synced", source)
 	}
 	if left := UnfinishedChange(rec); len(left) > 0 {

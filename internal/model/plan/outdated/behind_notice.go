@@ -20,8 +20,8 @@ const (
 // changes; with it, no notices end the last one. A reason is told once for each version. A spec that is not applied is left to the messages
 // of its source and its operation.
 func NextBehindNotice(
-	rec cluster.Record, s Standing, told cluster.ToldBehind, now time.Time,
-) (notices []cluster.Notice, next cluster.ToldBehind, publish bool) {
+	rec cluster.Record, s Standing, told cluster.BehindNotice, now time.Time,
+) (notices []cluster.Notice, next cluster.BehindNotice, publish bool) {
 	var keys, texts []string
 	for _, l := range s.Behind {
 		if l.Reason != BehindSpec {
@@ -33,10 +33,10 @@ func NextBehindNotice(
 	case settled && len(plan.Except(keys, told.Keys)) > 0:
 		return []cluster.Notice{{
 			ID: strings.Join(keys, ", "), Type: cluster.NoticeBehind, Info: true, What: strings.Join(texts, "; "),
-			Means: "Ichor upgrades the cluster when its spec has newer versions.",
-		}}, cluster.ToldBehind{Keys: keys, Since: now.UTC()}, true
+			Impact: "Ichor upgrades the cluster when its spec has newer versions.",
+		}}, cluster.BehindNotice{Keys: keys, Since: now.UTC()}, true
 	case !told.Since.IsZero() && now.Sub(told.Since) >= behindNoticeLife:
-		return nil, cluster.ToldBehind{Keys: told.Keys}, true
+		return nil, cluster.BehindNotice{Keys: told.Keys}, true
 	}
 	return nil, told, false
 }

@@ -60,11 +60,11 @@ func TestStanding(t *testing.T) {
 	}{
 		{"up to date", func(*standingCase) {}, fine, nil},
 		{"no source", func(c *standingCase) { c.from = gitops.Following{} }, fine, nil},
-		{"being created", func(c *standingCase) { c.rec.Phase, c.from.Lags = cluster.PhaseCreating, true }, " ", nil},
+		{"being created", func(c *standingCase) { c.rec.Phase, c.from.Stale = cluster.PhaseCreating, true }, " ", nil},
 		{"held", state("held", "2"), fine, []string{"spec: a.yaml of source fleet is not applied (held)"}},
 		{"invalid", state(gitops.FollowInvalid, "1"), fine, []string{"spec: a.yaml of source fleet is not applied (invalid)"}},
 		{"paused with its spec", state(gitops.FollowWaiting, "1"), fine, nil},
-		{"source lags", func(c *standingCase) { c.from.Lags = true }, fine, []string{"? the spec in source fleet: its newest commit has not been synced"}},
+		{"source lags", func(c *standingCase) { c.from.Stale = true }, fine, []string{"? the spec in source fleet: its newest commit has not been synced"}},
 		{"source unread", func(c *standingCase) { c.from = gitops.Following{Err: errors.New("no")} }, fine, []string{"? the spec in source fleet: no"}},
 		{"unfinished", func(c *standingCase) { c.rec.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} }, fine, []string{
 			"spec: a change has not finished: nodes, groups and objects may not match the record yet",
@@ -131,7 +131,7 @@ func TestBehindIsToldOnce(t *testing.T) {
 		c := upToDate()
 		c.rec.CreatedAt = c.now
 		c.rec.Pinned.KubernetesVersion = fmt.Sprintf("v1.%d.%d", rapid.IntRange(31, 39).Draw(t, "minor"), rapid.IntRange(0, 14).Draw(t, "patch"))
-		var told cluster.ToldBehind
+		var told cluster.BehindNotice
 		var last outdated.Standing
 		sent := 0
 		for range 30 {

@@ -28,8 +28,8 @@ type Candidate struct {
 	Address string
 }
 
-// Taker is a group that wants a machine.
-type Taker struct {
+// Requester is a group that wants a machine.
+type Requester struct {
 	Cluster string
 	// Pinned has the system of the group. Versions are not judged without one.
 	Pinned cluster.Pinned
@@ -41,7 +41,7 @@ type Taker struct {
 }
 
 // Unfit returns why a group cannot take a machine, empty if it can.
-func (c Candidate) Unfit(t Taker, now time.Time) string {
+func (c Candidate) Unfit(t Requester, now time.Time) string {
 	disk, why := SystemDisk(c.Entry, c.Hardware, c.Claim.Erased)
 	if why = cmp.Or(why, c.unfitSystem(t.Pinned, disk.System), c.Untrusted(t.TrustNetwork, now), c.lacksBondMember(), c.locksOut(t)); why != "" {
 		return why
@@ -64,7 +64,7 @@ func (c Candidate) Unfit(t Taker, now time.Time) string {
 }
 
 // locksOut returns why the machine would refuse the worker as soon as it has its config.
-func (c Candidate) locksOut(t Taker) string {
+func (c Candidate) locksOut(t Requester) string {
 	firewall := cluster.Network{CIDR: t.Subnet.String(), AdminCIDRs: t.Admins}
 	i := slices.IndexFunc(c.Hardware.Callers, func(a netip.Addr) bool { return firewall.Refuses(a.String()) })
 	if i < 0 || len(t.Admins) == 0 {

@@ -79,7 +79,7 @@ func (r Reset) obstacles() (out []string) {
 	if r.Entry.Name != "" {
 		c := r.Candidate
 		c.Claim.Trusted = "" // it has another certificate after the reset
-		unfit = c.Unfit(Taker{Cluster: of, TrustNetwork: true}, time.Time{})
+		unfit = c.Unfit(Requester{Cluster: of, TrustNetwork: true}, time.Time{})
 	}
 	if unfit != "" {
 		return []string{fmt.Sprintf("Ichor could not take it again, since %s. To give the machine up instead, run: %s", unfit, remedy.RetireMachine(of, name))}

@@ -67,7 +67,7 @@ func TestOlderContractsSelectNoDiskWithoutATransport(t *testing.T) {
 		c := Candidate{Address: "10.0.0.11", Hardware: cluster.Hardware{
 			Arch: cluster.DefaultArch, Platform: MetalPlatform, Disks: []cluster.Disk{{Serial: "A", NoTransport: true, System: tt.installed}},
 		}}
-		if why := c.Unfit(Taker{Pinned: cluster.Pinned{Contract: tt.contract}}, time.Time{}); (why != "") != tt.refused {
+		if why := c.Unfit(Requester{Pinned: cluster.Pinned{Contract: tt.contract}}, time.Time{}); (why != "") != tt.refused {
 			t.Errorf("%+v: %q", tt, why)
 		}
 	}

@@ -12,8 +12,8 @@ type SoakCase struct {
 	Recorded cluster.Soak
 	// Stage is that of the rollout, as in cluster.Soak.
 	Stage string
-	// Exists says that the canary is still a node of the cluster, and Back that the change may take an earlier one back.
-	Exists, Back bool
+	// Exists says that the canary is still a node of the cluster, and IsFix that the change may take an earlier one back.
+	Exists, IsFix bool
 }
 
 // Continue returns the nodes and the strategy with which NextNodes continues the recorded soak, and whether it does. The stage is the
@@ -21,7 +21,8 @@ type SoakCase struct {
 // rollout's own, unless the canary is gone or other groups need the stage by now.
 func (c SoakCase) Continue(items []RolloutNode, s UpgradeStrategy, now time.Time) ([]RolloutNode, UpgradeStrategy, bool) {
 	soak := c.Recorded
-	if !soak.Active() || soak.Stage != c.Stage || !c.Exists && c.Back || slices.ContainsFunc(items, func(i RolloutNode) bool { return i.Name == soak.Canary }) {
+	if !soak.Active() || soak.Stage != c.Stage || !c.Exists && c.IsFix ||
+		slices.ContainsFunc(items, func(i RolloutNode) bool { return i.Name == soak.Canary }) {
 		return items, s, false
 	}
 	if s.Soak != soak.OfSpec {

@@ -42,7 +42,7 @@ func TestLaterRunsContinueASoak(t *testing.T) {
 		"a revert":             {func(r *run) { r.items = append(r.items, node("a", "g")) }, anew},
 		"the canary is gone":   {func(r *run) { r.Exists = false }, waits},
 		"gone, after its end":  {func(r *run) { r.Exists, r.after = false, 24*time.Hour }, anew},
-		"gone, on a way back":  {func(r *run) { r.Exists, r.Back = false, true }, anew},
+		"gone, on a way back":  {func(r *run) { r.Exists, r.IsFix = false, true }, anew},
 		"more groups":          {func(r *run) { r.items = append(r.items, node("d", "other")) }, waits},
 		"more groups, later":   {func(r *run) { r.items, r.after = append(r.items, node("d", "other")), 24*time.Hour }, anew},
 	} {

@@ -14,9 +14,9 @@ func (n UpgradeNode) IsAhead(of plan.Versions) bool {
 		slices.ContainsFunc(Components(n.Role), func(name string) bool { return plan.Newer(n.Component(name), of.Kubernetes) })
 }
 
-// PatchMayCure reports whether a stage gives a broken node a newer patch release of what an unfinished upgrade has given it. begun are
+// PatchMayFix reports whether a stage gives a broken node a newer patch release of what an unfinished upgrade has given it. begun are
 // the newest versions of that upgrade.
-func PatchMayCure(s Stage, begun plan.Versions, nodes []UpgradeNode) bool {
+func PatchMayFix(s Stage, begun plan.Versions, nodes []UpgradeNode) bool {
 	follows := func(from, to, begun, has string) bool {
 		return plan.Newer(to, has) && cluster.MinorOf(to) == cluster.MinorOf(has) && (plan.Newer(has, from) || has == begun)
 	}
@@ -33,14 +33,14 @@ func PatchMayCure(s Stage, begun plan.Versions, nodes []UpgradeNode) bool {
 	})
 }
 
-// WithPatchRelease returns the versions for the config of a node in a cure; keeps has those that it gets otherwise. The components of a broken one
+// WithPatchRelease returns the versions for the config of a node in a fix; keeps has those that it gets otherwise. The components of a broken one
 // get a newer patch release together, since any of them may be the one that does not work. They also get it with early configs.
 func WithPatchRelease(keeps cluster.Components, n UpgradeNode, s Stage) cluster.Components {
 	begun := s.From
 	if s.Early != nil {
 		s, begun = Stage{Kind: StageKubernetes, From: s.From, To: s.Early.Before}, plan.Versions{}
 	}
-	if s.Kind != StageKubernetes || !PatchMayCure(s, begun, []UpgradeNode{n}) {
+	if s.Kind != StageKubernetes || !PatchMayFix(s, begun, []UpgradeNode{n}) {
 		return keeps
 	}
 	version := s.To.Kubernetes

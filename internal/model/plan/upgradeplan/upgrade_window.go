@@ -17,8 +17,8 @@ const MaxWindow = 7 * day
 // weekdays are the names of days, in the order of time.Weekday.
 var weekdays = [...]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
 
-// Opening is a time in which a maintenance window is open. From belongs to it, Until does not. Another one may follow at once.
-type Opening struct {
+// OpenWindow is a time in which a maintenance window is open. From belongs to it, Until does not. Another one may follow at once.
+type OpenWindow struct {
 	From  time.Time `json:"from"`
 	Until time.Time `json:"until"`
 }
@@ -37,8 +37,8 @@ func NextWindow(windows []Window, now time.Time) (time.Time, bool) {
 // its zone show a time within it. So it lacks the hour that they skip, and has an hour twice that they repeat.
 //
 // For a window with a time zone, the result depends on the time zone database of the machine, so a workflow must record it.
-func NextOpening(windows []Window, now time.Time) Opening {
-	var first Opening
+func NextOpening(windows []Window, now time.Time) OpenWindow {
+	var first OpenWindow
 	for _, w := range windows {
 		if o := inZone(w, now.UTC()); !o.From.IsZero() && (first.From.IsZero() || o.From.Before(first.From)) {
 			first = o
@@ -48,10 +48,10 @@ func NextOpening(windows []Window, now time.Time) Opening {
 }
 
 // inZone searches the periods in which the window's zone keeps its offset, one after the other.
-func inZone(w Window, now time.Time) Opening {
+func inZone(w Window, now time.Time) OpenWindow {
 	zone, ok := zoneOf(w.TimeZone)
 	if !ok {
-		return Opening{}
+		return OpenWindow{}
 	}
 	for {
 		_, seconds := now.In(zone).Zone()
@@ -60,7 +60,7 @@ func inZone(w Window, now time.Time) Opening {
 		if o.From.IsZero() {
 			return o
 		}
-		o = Opening{From: o.From.Add(-offset), Until: o.Until.Add(-offset)}
+		o = OpenWindow{From: o.From.Add(-offset), Until: o.Until.Add(-offset)}
 		_, end := now.In(zone).ZoneBounds()
 		if !end.IsZero() && !end.After(now) { // Go ends the last period of a leap year a day early
 			end = now.Truncate(day).Add(day)
@@ -69,27 +69,27 @@ func inZone(w Window, now time.Time) Opening {
 		case end.IsZero() || !o.Until.After(end):
 			return o
 		case o.From.Before(end):
-			return Opening{From: o.From, Until: end.UTC()}
+			return OpenWindow{From: o.From, Until: end.UTC()}
 		}
 		now = end.UTC()
 	}
 }
 
 // onClock returns the next opening on a clock that is never changed. The times that it shows are written as if they were in UTC.
-func onClock(w Window, now time.Time) Opening {
+func onClock(w Window, now time.Time) OpenWindow {
 	start, ok := parseClock(w.Start)
 	length := min(time.Duration(w.Length), MaxWindow)
 	if !ok || length <= 0 {
-		return Opening{}
+		return OpenWindow{}
 	}
 	// A window may have opened up to a week ago, and the next one may be a week away.
 	for n := -7; n <= 7; n++ {
 		midnight := now.Truncate(day).AddDate(0, 0, n)
 		if opens := midnight.Add(start); opensOn(w.Days, midnight.Weekday()) && now.Before(opens.Add(length)) {
-			return Opening{From: later(opens, now), Until: opens.Add(length)}
+			return OpenWindow{From: later(opens, now), Until: opens.Add(length)}
 		}
 	}
-	return Opening{}
+	return OpenWindow{}
 }
 
 // zoneName matches the names of the IANA database, and not the other files in a machine's copy, such as localtime.

@@ -156,7 +156,7 @@ func newestAmong(all []cluster.StoredBackup) (best Chosen, sure bool) {
 	if b == nil {
 		return Chosen{}, false
 	}
-	return chosenBackup(*b), slices.ContainsFunc(all, cluster.StoredBackup.Sound)
+	return chosenBackup(*b), slices.ContainsFunc(all, cluster.StoredBackup.Usable)
 }
 
 // newestOf is newestAmong for the backups in one store. Errors: NotFound.

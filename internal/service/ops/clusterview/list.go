@@ -42,7 +42,7 @@ type ListedCluster struct {
 	PhaseText      string `json:"phaseText,omitempty"`
 	WaitsForPerson bool   `json:"waitsForPerson,omitempty"`
 	// KeptVolumes are those of `ichor status`.
-	KeptVolumes []cluster.MadeResource `json:"keptVolumes,omitempty"`
+	KeptVolumes []cluster.ControllerResource `json:"keptVolumes,omitempty"`
 	// Overview is set if the query asks for it.
 	Overview *Overview `json:"overview,omitempty"`
 

@@ -61,7 +61,7 @@ func (s *ClusterStatus) queryOverview(
 		backups.queryBackups(ctx, t, q.Installation.Payloads())
 	})
 	s.Owner = sourceview.OwnerIn(f, s.record)
-	if err := cmp.Or(f.Err, s.Owner.ReadTurn(ctx, statusOf, s.Cluster.Name)); err != nil {
+	if err := cmp.Or(f.Err, s.Owner.ReadRollout(ctx, statusOf, s.Cluster.Name)); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
 	queryAll(ctx, q, t, st, foreign, s)

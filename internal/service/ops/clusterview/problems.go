@@ -36,7 +36,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.Upgrade == nil {
 		out = append(out, s.PauseProblem(name)...)
 	}
-	out = slices.Concat(out, s.Owner.TurnOrNone().Problems, nodeWorkProblems(name, s.NodeWork), s.lastRun())
+	out = slices.Concat(out, s.Owner.RolloutOrNone().Problems, nodeWorkProblems(name, s.NodeWork), s.lastRun())
 	switch {
 	case s.Upgrade != nil:
 		if s.Upgrade.Blocked != "" {
@@ -61,7 +61,7 @@ func (s ClusterStatus) problems(now time.Time) []report.Problem {
 	if s.lacksControlPlanes() {
 		return out // no group can work
 	}
-	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.slips, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
+	return slices.Concat(out, s.problemsOfGroups(now), s.Owner.RefusedFiles(), s.typos, s.loss, openEndpoint(s.record), lacksIsolation(s), lacksRoles(s.record))
 }
 
 // repairOff tells of a cluster whose node groups were those of an older release.

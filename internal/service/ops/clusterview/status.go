@@ -65,7 +65,7 @@ type ClusterStatus struct {
 	// Survivors are the worker nodes that are protected since a restore.
 	Survivors []string `json:"survivors,omitempty"`
 	// KeptVolumes are those that deleted clusters with this name have left in the cloud.
-	KeptVolumes []cluster.MadeResource `json:"keptVolumes,omitempty"`
+	KeptVolumes []cluster.ControllerResource `json:"keptVolumes,omitempty"`
 	// Problems are the problems with their remedies.
 	Problems []report.Problem `json:"troubles,omitempty"`
 	// Refused has the refused signals of workflows other than the last run and the groups.
@@ -110,8 +110,8 @@ type ClusterStatus struct {
 	unmet []report.Problem
 	// loss says why the cluster would be lost with the machine of the store.
 	loss []report.Problem
-	// slips are those of its stored documents.
-	slips []report.Problem
+	// typos are those of its stored documents.
+	typos []report.Problem
 	// misplaced are the cluster's runs that wait on a task queue without a worker for them.
 	misplaced runs.StrandedRuns
 }
@@ -129,7 +129,7 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 	s := stateOf(name, rec)
 	s.cli = q.Installation.TemporalCLI()
 	s.Owner, err = sourceview.OwnerOf(ctx, st, rec)
-	if err = cmp.Or(err, s.Owner.ReadTurn(ctx, st.Sources().Status, name)); err != nil {
+	if err = cmp.Or(err, s.Owner.ReadRollout(ctx, st.Sources().Status, name)); err != nil {
 		s.Unknown = append(s.Unknown, "its source: "+err.Error())
 	}
 	s.readBackups(ctx, q.Installation, st, rec)
@@ -139,7 +139,7 @@ func ReadStatus(ctx context.Context, q *runs.TaskQueue, name string) (ClusterSta
 			return s, missing
 		}
 		s.Unknown, s.unasked = append(s.Unknown, err.Error()), true
-		s.readSlips(ctx, q, st)
+		s.readTypos(ctx, q, st)
 		s.Conclude(time.Now())
 		return s, nil
 	}

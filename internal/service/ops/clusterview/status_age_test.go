@@ -151,7 +151,7 @@ func summarize(out io.Writer, s *ClusterStatus) {
 	for _, n := range s.Nodes {
 		fmt.Fprintln(out, n.Name, n.Phase)
 	}
-	if note := s.Owner.TurnOrNone().Note; note != "" {
+	if note := s.Owner.RolloutOrNone().Note; note != "" {
 		fmt.Fprintln(out, "Note: "+note)
 	}
 }

@@ -45,7 +45,7 @@ func (s *ClusterStatus) readBackups(ctx context.Context, in runs.Installation, s
 		s.Unknown = append(s.Unknown, "the store's mirror: "+err.Error())
 	}
 	s.Backup = &BackupState{since: rec.CreatedAt}
-	proven := cluster.StoredBackup.Sound
+	proven := cluster.StoredBackup.Usable
 	a := &backupfind.Finder{Installation: in}
 	defer a.Close()
 	backups, err := a.BackupStore(ctx, st, rec)

@@ -13,9 +13,9 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops/runs"
 )
 
-// readSlips notes the typing errors with which an earlier release has stored the pool, patches and chart values of a cluster. Manifests
+// readTypos notes the typing errors with which an earlier release has stored the pool, patches and chart values of a cluster. Manifests
 // are too large to read for each status; a plan warns of theirs.
-func (s *ClusterStatus) readSlips(ctx context.Context, q *runs.TaskQueue, st *store.Store) {
+func (s *ClusterStatus) readTypos(ctx context.Context, q *runs.TaskQueue, st *store.Store) {
 	if s.Phase != cluster.PhaseReady {
 		return
 	}
@@ -25,7 +25,7 @@ func (s *ClusterStatus) readSlips(ctx context.Context, q *runs.TaskQueue, st *st
 	}
 	c := cluster.Cluster{Spec: s.record.Spec}
 	var err error
-	s.slips, err = q.Slips.Of(s.Cluster.Name, c.Digest()+string(do), func() (out []report.Problem, _ error) {
+	s.typos, err = q.Typos.Of(s.Cluster.Name, c.Digest()+string(do), func() (out []report.Problem, _ error) {
 		for _, src := range c.Sources() {
 			if src.Manifest || src.Archive {
 				continue
@@ -37,7 +37,7 @@ func (s *ClusterStatus) readSlips(ctx context.Context, q *runs.TaskQueue, st *st
 			if err != nil {
 				return out, err
 			}
-			if found := slipsIn(src, body.Reveal()); found != nil {
+			if found := typosIn(src, body.Reveal()); found != nil {
 				out = append(out, report.Problem{What: "a setting in " + src.Field + " has no effect: " + found.Error(), Do: do})
 			}
 		}
@@ -48,9 +48,9 @@ func (s *ClusterStatus) readSlips(ctx context.Context, q *runs.TaskQueue, st *st
 	}
 }
 
-func slipsIn(s cluster.NamedSource, body []byte) error {
+func typosIn(s cluster.NamedSource, body []byte) error {
 	if !s.Pool {
-		lost, _ := decode.Slips(s, body)
+		lost, _ := decode.Typos(s, body)
 		return lost.Err()
 	}
 	var pool cluster.Pool
@@ -58,7 +58,7 @@ func slipsIn(s cluster.NamedSource, body []byte) error {
 	found, _ := errors.AsType[cluster.Problems](err)
 	for _, m := range pool.Spec.Machines {
 		for i, patch := range m.Patches {
-			if err := slipsIn(cluster.NamedSource{}, []byte(patch.Inline)); err != nil {
+			if err := typosIn(cluster.NamedSource{}, []byte(patch.Inline)); err != nil {
 				found.Add(m.PatchField(i), "%v", err)
 				return found // many machines may share the patch
 			}

@@ -22,7 +22,7 @@ func unmanaged(ctx context.Context, q *runs.TaskQueue, t client.Client, rec clus
 		if err != nil {
 			return p, false, err
 		}
-		if standing = owner.Standing(own); standing == cluster.Barred {
+		if standing = owner.Ownership(own); standing == cluster.Barred {
 			p.What, p.Do = owner.Refusal(rec.Ref.Name, own)
 			p.What += ", so this installation neither backs it up, nor scales or repairs it"
 			return p, true, nil

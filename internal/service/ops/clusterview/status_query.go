@@ -25,7 +25,7 @@ func queryAll(ctx context.Context, q *runs.TaskQueue, t client.Client, st *store
 	queryInstallation(ctx, q, t, s)
 	s.queryUnmet(ctx, q, t)
 	s.QueryWork(ctx, t, q.Installation.Payloads())
-	s.readSlips(ctx, q, st)
+	s.readTypos(ctx, q, st)
 }
 
 // query adds the last operation and the groups. foreign are workflow ids of runs on other task queues, of any cluster.

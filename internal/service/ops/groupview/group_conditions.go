@@ -226,8 +226,8 @@ func MemberRows(s api.GroupStatus) []api.MemberStatus {
 			row.Role = s.Role
 		}
 		row.Phase = DisplayPhase(row)
-		if m.MadeOf != "" {
-			row.Note = strings.TrimSpace(fmt.Sprintf("%s [created with previous settings: %s]", row.Note, m.MadeOf))
+		if m.CreatedWith != "" {
+			row.Note = strings.TrimSpace(fmt.Sprintf("%s [created with previous settings: %s]", row.Note, m.CreatedWith))
 		}
 		if m.Failure != nil {
 			row.Note = fmt.Sprintf("%s (%s)", m.Failure.Message, m.Failure.Kind)

@@ -168,7 +168,7 @@ func DatabaseProblems(planes api.GroupStatus) (out []report.Problem) {
 		return nil // nothing was asked
 	}
 	for _, n := range append(api.DatabaseNotices(planes, nil), api.DatabaseRisks(planes)...) {
-		out = append(out, report.Problem{What: n.What + ". " + n.Means, Do: n.Do})
+		out = append(out, report.Problem{What: n.What + ". " + n.Impact, Do: n.Do})
 	}
 	if do := api.SilentAdvice(planes); do != "" && planes.APISilent() {
 		known := "; the database answers the Ichor workers, and control planes run"

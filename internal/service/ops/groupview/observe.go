@@ -17,7 +17,7 @@ import (
 // The error says why a size is missing, and comes with the rest.
 func (a GroupReader) Observe(ctx context.Context, t client.Client, rec cluster.Record) (seen preview.Observed, unread error) {
 	seen.Sizes, seen.Addresses = map[string]int{}, map[string]map[string]string{}
-	seen.Machines, seen.MadeOf = map[string][]string{}, map[string][]string{}
+	seen.Machines, seen.CreatedWith = map[string][]string{}, map[string][]string{}
 	groups := runs.GroupsOf(rec.Ref.Name, rec)
 	for _, g := range groups {
 		_, memo, err := a.Memo(ctx, t, g)
@@ -35,7 +35,7 @@ func (a GroupReader) Observe(ctx context.Context, t client.Client, rec cluster.R
 	for _, v := range a.QueryGroups(ctx, t, groups) {
 		group := strings.TrimPrefix(v.Name, rec.Ref.Name+"/")
 		if settings, known := machineSettings(v, rec); known {
-			seen.MadeOf[group] = settings
+			seen.CreatedWith[group] = settings
 		}
 		seen.Addresses[group] = map[string]string{}
 		for _, m := range v.Members {
@@ -51,13 +51,13 @@ func (a GroupReader) Observe(ctx context.Context, t client.Client, rec cluster.R
 	return seen, unread
 }
 
-// machineSettings returns of which settings the machines of a group were made, for plan.WithMadeOf. It is not known of a
+// machineSettings returns of which settings the machines of a group were made, for plan.RecountReplaced. It is not known of a
 // group that does not answer, nor of one that may not have got the recorded settings yet.
 func machineSettings(v GroupView, rec cluster.Record) (settings []string, known bool) {
 	for _, m := range v.Members {
 		if m.Counted() {
-			settings = append(settings, m.MadeOf)
-			known = known || m.MadeOf != ""
+			settings = append(settings, m.CreatedWith)
+			known = known || m.CreatedWith != ""
 		}
 	}
 	return settings, v.Stale == "" && (known || len(rec.Pending) == 0)

@@ -35,7 +35,7 @@ func (q *TaskQueue) Start(ctx context.Context, c client.Client, name, kind, summ
 func (q *TaskQueue) StartFor(ctx context.Context, c client.Client, requestID, name, kind, summary, details string,
 	attributes []temporal.SearchAttributeUpdate, in any,
 ) (client.WorkflowRun, error) {
-	if err := cmp.Or(q.RefuseMistaken(ctx, c, name), q.RequireUpdatedWorkers(ctx, c)); err != nil {
+	if err := cmp.Or(q.RefuseWrongQueue(ctx, c, name), q.RequireUpdatedWorkers(ctx, c)); err != nil {
 		return nil, err
 	}
 	attributes = append(attributes, api.AttrCluster.ValueSet(name), api.AttrKind.ValueSet("lifecycle"))

@@ -25,10 +25,10 @@ import (
 type TaskQueue struct {
 	Installation Installation
 	Monitors     Monitors
-	// Compared are comparisons without nodes, Members the nodes of groups, and Unmet and Slips problems of the last apply and of documents.
-	Compared     Kept[preview.Documents]
-	Members      Kept[[]api.MemberStatus]
-	Unmet, Slips Kept[[]report.Problem]
+	// Compared are comparisons without nodes, Members the nodes of groups, and Unmet and Typos problems of the last apply and of documents.
+	Compared     ResultCache[preview.Documents]
+	Members      ResultCache[[]api.MemberStatus]
+	Unmet, Typos ResultCache[[]report.Problem]
 }
 
 // Name is that of the task queue.
@@ -116,9 +116,9 @@ func beginningOf(ctx context.Context, t client.Client, id, runID string) beginni
 // Misplaced reports whether a worker on the task queue of this command would not help.
 func (s *Stranded) Misplaced() bool { return s != nil && (s.foreign || s.refused || s.older) }
 
-// Mistaken reports whether waiting for the run is useless: it is older, or its task queue was mistyped. One that has begun there had a worker,
+// HasWrongQueue reports whether waiting for the run is useless: it is older, or its task queue was mistyped. One that has begun there had a worker,
 // which may return.
-func (s *Stranded) Mistaken() bool { return s != nil && (s.foreign && s.unbegun || s.older) }
+func (s *Stranded) HasWrongQueue() bool { return s != nil && (s.foreign && s.unbegun || s.older) }
 
 // Problem says why the run waits, and what to do.
 func (s *Stranded) Problem() report.Problem {
@@ -201,10 +201,10 @@ func (q *TaskQueue) ForeignRuns(ctx context.Context, t client.Client, prefixes [
 	return ids
 }
 
-// RefuseMistaken fails if a node group of a cluster is a mistaken run. Every operation would wait for it, and hold the lock.
-func (q *TaskQueue) RefuseMistaken(ctx context.Context, t client.Client, name string) error {
+// RefuseWrongQueue fails if a node group of a cluster is a run with HasWrongQueue. Every operation would wait for it, and hold the lock.
+func (q *TaskQueue) RefuseWrongQueue(ctx context.Context, t client.Client, name string) error {
 	for _, s := range q.MisplacedRuns(ctx, t, []string{cluster.GroupID(name, "")}) {
-		if s.Mistaken() {
+		if s.HasWrongQueue() {
 			return s.Err(fault.Conflict, "work on cluster "+name)
 		}
 	}

@@ -98,7 +98,7 @@ func (w Watched) Silence(ctx context.Context, err error) string {
 func (w Watched) Obstacles(ctx context.Context) ([]string, error) {
 	var out []string
 	switch s := w.queue.StrandedRun(ctx, w.t, w.id); {
-	case s.Mistaken():
+	case s.HasWrongQueue():
 		return nil, s.Err(fault.Unavailable, "wait for "+w.id)
 	case s.Misplaced():
 		out = append(out, s.Problem().String())

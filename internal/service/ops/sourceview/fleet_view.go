@@ -24,11 +24,11 @@ func SoakLeftText(left cluster.Duration) string {
 	if left <= 0 {
 		return "until its gates have passed a check"
 	}
-	return Roughly(left) + " left"
+	return RoundedDuration(left) + " left"
 }
 
-// Roughly is a time span that is rounded up to minutes, or to seconds if it is shorter than one.
-func Roughly(span cluster.Duration) string {
+// RoundedDuration is a time span that is rounded up to minutes, or to seconds if it is shorter than one.
+func RoundedDuration(span cluster.Duration) string {
 	d := time.Duration(span)
 	if d < time.Minute {
 		return (d + time.Second - 1).Truncate(time.Second).String()
@@ -146,7 +146,7 @@ func (v SourceView) Fleet(now time.Time) FleetView {
 
 // fleetClusterOf describes a cluster. wave is empty for one that is held outside of a fleet rollout.
 func fleetClusterOf(c gitops.FollowedCluster, wave string, in gitops.WaveCluster) FleetCluster {
-	t := c.Turn
+	t := c.Rollout
 	out := FleetCluster{
 		Name: c.Name, Wave: wave, Stage: in.Stage, State: c.State, Reason: t.Reason, Detail: c.Message, Since: t.Since, SoakLeft: in.SoakLeft,
 		Expedited: t.Expedited, Commit: c.Commit, Digest: c.Digest, Failure: gitops.FleetFailure(c),
@@ -215,7 +215,7 @@ func HaltProblem(source string, f gitops.Fleet) report.Problem {
 			What: what, Do: "continue with: " + resume,
 			Actions: end,
 		}
-	case h.Mending:
+	case h.TryingFix:
 		mended := cmp.Or(f.Canary, h.Clusters[0])
 		return report.Problem{
 			What: what, Do: remedy.Remedy("a newer commit has changed cluster "+mended+", whose soak ends the halt; to continue without waiting: ") + resume,
@@ -276,7 +276,7 @@ func ListedOwner(f gitops.Following) *Owner {
 		return nil
 	}
 	return &Owner{
-		Owner: cluster.Owner{Source: f.Source.Name}, State: c.State, Turn: &ClusterTurn{Problems: failedInWave(f.Source.Name, c)}, GitSource: f.Source,
+		Owner: cluster.Owner{Source: f.Source.Name}, State: c.State, Rollout: &ClusterRollout{Problems: failedInWave(f.Source.Name, c)}, GitSource: f.Source,
 	}
 }
 
@@ -290,8 +290,8 @@ func (v FleetView) Names(wanted func(FleetCluster) bool) (out []string) {
 	return out
 }
 
-// ClusterTurn is what the waves of its source mean for one cluster.
-type ClusterTurn struct {
+// ClusterRollout is what the waves of its source mean for one cluster.
+type ClusterRollout struct {
 	FleetCluster
 	// Problems are those of the cluster itself.
 	Problems []report.Problem `json:"-"`
@@ -302,8 +302,8 @@ type ClusterTurn struct {
 // StatusReader reads the status of a source.
 type StatusReader func(context.Context, gitops.GitSource) (gitops.SourceStatus, error)
 
-// ReadTurn sets the turn of an owner that has waves.
-func (o *Owner) ReadTurn(ctx context.Context, read StatusReader, name string) error {
+// ReadRollout sets Rollout, if the source has waves.
+func (o *Owner) ReadRollout(ctx context.Context, read StatusReader, name string) error {
 	if o == nil || o.GitSource.Waves == "" {
 		return nil
 	}
@@ -311,26 +311,26 @@ func (o *Owner) ReadTurn(ctx context.Context, read StatusReader, name string) er
 	if status.Head != "" {
 		o.wavesProblem = status.Fleet.Problem
 	}
-	o.Turn = TurnOf(o.GitSource, status, name, time.Now())
+	o.Rollout = RolloutOf(o.GitSource, status, name, time.Now())
 	return err
 }
 
-// TurnOrNone is empty for a cluster without an owner or a turn.
-func (o *Owner) TurnOrNone() ClusterTurn {
-	if o == nil || o.Turn == nil {
-		return ClusterTurn{}
+// RolloutOrNone is empty for a cluster without an owner, or outside a fleet rollout.
+func (o *Owner) RolloutOrNone() ClusterRollout {
+	if o == nil || o.Rollout == nil {
+		return ClusterRollout{}
 	}
-	return *o.Turn
+	return *o.Rollout
 }
 
-// TurnOf returns the part of a cluster in the fleet rollout of its source; nil if it has none.
-func TurnOf(src gitops.GitSource, status gitops.SourceStatus, name string, now time.Time) *ClusterTurn {
+// RolloutOf returns the part of a cluster in the fleet rollout of its source; nil if it has none.
+func RolloutOf(src gitops.GitSource, status gitops.SourceStatus, name string, now time.Time) *ClusterRollout {
 	v := SourceView{Source: src, Status: status}.Fleet(now)
 	i := slices.IndexFunc(v.Clusters, func(c FleetCluster) bool { return c.Name == name })
 	if i < 0 {
 		return nil
 	}
-	t := &ClusterTurn{FleetCluster: v.Clusters[i]}
+	t := &ClusterRollout{FleetCluster: v.Clusters[i]}
 	show := "; see: " + string(remedy.FleetShow(src.Name))
 	switch {
 	case slices.Contains(v.Halt.Clusters, name):

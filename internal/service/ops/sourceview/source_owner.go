@@ -18,8 +18,8 @@ type Owner struct {
 	File   string             `json:"file"`
 	State  gitops.FollowState `json:"state"`
 	Paused bool               `json:"paused,omitempty"`
-	// Turn is the cluster's part in a fleet rollout, if it has one. Only ichor status sets it.
-	Turn *ClusterTurn `json:"fleet,omitempty"`
+	// Rollout is the cluster's part in a fleet rollout, if it has one. Only ichor status sets it.
+	Rollout *ClusterRollout `json:"fleet,omitempty"`
 	// Actions are those for which the source waits.
 	Actions []report.Action `json:"actions,omitempty"`
 
@@ -34,8 +34,8 @@ type Owner struct {
 
 func (o Owner) String() string {
 	text := fmt.Sprintf("%s (%s, %s", o.Owner, o.File, o.State)
-	if o.Turn != nil && o.Turn.Wave != "" {
-		text += ", wave " + o.Turn.Wave
+	if o.Rollout != nil && o.Rollout.Wave != "" {
+		text += ", wave " + o.Rollout.Wave
 	}
 	if o.Paused {
 		text += ", paused"

@@ -214,7 +214,7 @@ func backupBadge(b cluster.StoredBackup) badge {
 		return badge{toneUnknown, "Not checked yet"}
 	case b.Proof.Refused != "":
 		return badge{toneBad, "Restore test failed"}
-	case !b.Sound():
+	case !b.Usable():
 		return badge{toneWarn, "May lack data"}
 	case b.Proof.Started.IsZero():
 		return badge{toneDone, "Readable"}

@@ -108,7 +108,7 @@ func fileProblem(c gitops.FollowedCluster) string {
 	return strings.Join(phrase.NonEmpty(c.File+" is not applied ("+string(c.State)+")", c.Message), ": ")
 }
 
-// broken says why no commit reaches the source's clusters until somebody mends that; empty if none is known to be kept out.
+// broken says why no commit reaches the source's clusters until somebody fixes that; empty if none is known to be kept out.
 func (s Followed) broken() string {
 	if status := s.View.Status; status.Unreachable == "" && status.Refused == "" {
 		return ""

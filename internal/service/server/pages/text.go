@@ -53,7 +53,7 @@ func span(d time.Duration) string {
 // every shortens an interval such as 6h0m0s.
 func every(interval string) string {
 	if d, err := time.ParseDuration(interval); err == nil {
-		return sourceview.Roughly(cluster.Duration(d))
+		return sourceview.RoundedDuration(cluster.Duration(d))
 	}
 	return interval
 }
