@@ -79,8 +79,8 @@ func TestRecordIsAheadOfControlPlanes(t *testing.T) {
 	commit := fixture.PinnedStage(t, s, "v1.13.5", "v1.36.2")
 	want := cluster.Components{APIServer: "v1.36.2"}
 	s.Hook = func(method, _ string, _ bool) error {
-		if strings.HasPrefix(method, "apply") && s.Rec.Ahead != want {
-			t.Errorf("at %s the record has %+v", method, s.Rec.Ahead)
+		if strings.HasPrefix(method, "apply") && s.Rec.VersionsAhead != want {
+			t.Errorf("at %s the record has %+v", method, s.Rec.VersionsAhead)
 		}
 		return nil
 	}
@@ -90,15 +90,15 @@ func TestRecordIsAheadOfControlPlanes(t *testing.T) {
 		Components: upgradeplan.ComponentVersions(old, upgradeplan.ComponentAPIServer, "v1.36.2"),
 	})
 	fixture.WantType(t, err, "")
-	rec, err := fixture.Act(t, s.Activities().UpdateRecord, activities.RecordChange{Ref: fixture.Ref, Ahead: cluster.Components{APIServer: "v1.36.1"}})
+	rec, err := fixture.Act(t, s.Activities().UpdateRecord, activities.RecordChange{Ref: fixture.Ref, VersionsAhead: cluster.Components{APIServer: "v1.36.1"}})
 	fixture.WantType(t, err, "")
-	if rec.Ahead != want || s.Count("apply") != 1 {
-		t.Errorf("the record has %+v after %v", rec.Ahead, s.Calls)
+	if rec.VersionsAhead != want || s.Count("apply") != 1 {
+		t.Errorf("the record has %+v after %v", rec.VersionsAhead, s.Calls)
 	}
 	rec, err = fixture.Act(t, s.Activities().CommitLeg, commit)
 	fixture.WantType(t, err, "")
-	if rec.Ahead != (cluster.Components{}) {
-		t.Errorf("with the pinned version the record has %+v", rec.Ahead)
+	if rec.VersionsAhead != (cluster.Components{}) {
+		t.Errorf("with the pinned version the record has %+v", rec.VersionsAhead)
 	}
 }
 
@@ -107,7 +107,7 @@ type aheadStore struct{ fixture.StoreOf }
 
 func (s aheadStore) Record(ctx context.Context, name string) (cluster.Record, int64, error) {
 	rec, rev, err := s.StoreOf.Record(ctx, name)
-	rec.Pinned.KubernetesVersion, rec.Ahead = "v1.35.1", cluster.Components{APIServer: "v1.36.2"}
+	rec.Pinned.KubernetesVersion, rec.VersionsAhead = "v1.35.1", cluster.Components{APIServer: "v1.36.2"}
 	rec.Pinned.BaseConfig = []cluster.BaseConfig{{Role: cluster.RoleControlPlane, Ref: "base"}}
 	return rec, rev, err
 }

@@ -173,8 +173,8 @@ type RecordChange struct {
 	Unfinished bool `json:"unfinished,omitempty"`
 	// UnlessReady refuses the change if the cluster is ready.
 	UnlessReady bool `json:"unlessReady,omitempty"`
-	// Ahead are versions that a control plane has. Older ones than the record knows are ignored.
-	Ahead cluster.Components `json:"ahead,omitzero"`
+	// VersionsAhead are versions that a control plane has. Older ones than the record knows are ignored.
+	VersionsAhead cluster.Components `json:"ahead,omitzero"`
 	// Restored is the latest time of the data to which etcd returns. Versions that are ahead only since then are forgotten.
 	Restored time.Time `json:"restored,omitzero"`
 	// Survivors take the place of those of an earlier restore.
@@ -275,7 +275,7 @@ func ApplyChange(rec *cluster.Record, in RecordChange) error {
 	if in.Pinned != nil {
 		fill(&rec.Pinned, *in.Pinned)
 	}
-	AddObservedAhead(rec, in.Ahead)
+	AddObservedAhead(rec, in.VersionsAhead)
 	dropAhead(rec, in.Restored)
 	hold(rec, in.Pause, in.Soak)
 	if in.Endpoint != "" {

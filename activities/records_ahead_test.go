@@ -46,8 +46,8 @@ func TestRefusedConfigIsNotAhead(t *testing.T) {
 			_, err := fixture.Act(t, s.Activities().ApplyMachineConfig,
 				talosact.ApplyConfigInput{NodeWorkInput: fixture.WorkOn(fixture.Planes[0]), Components: newerAPIServer})
 			fixture.WantType(t, err, fault.Invalid)
-			if (s.Rec.Ahead == newerAPIServer) != tc.stays || s.Rec.AheadSince.IsZero() == tc.since {
-				t.Errorf("%+v since %v", s.Rec.Ahead, s.Rec.AheadSince)
+			if (s.Rec.VersionsAhead == newerAPIServer) != tc.stays || s.Rec.AheadSince.IsZero() == tc.since {
+				t.Errorf("%+v since %v", s.Rec.VersionsAhead, s.Rec.AheadSince)
 			}
 		})
 	}
@@ -65,15 +65,15 @@ func TestOlderDataDropsAhead(t *testing.T) {
 		"set by hand":       {taken: since, stays: true},
 	} {
 		restored, recovered := fixture.New(), fixture.New()
-		restored.Rec.Ahead, restored.Rec.AheadSince = newerAPIServer, tc.since
-		recovered.Rec.Ahead, recovered.Rec.AheadSince = newerAPIServer, tc.since
+		restored.Rec.VersionsAhead, restored.Rec.AheadSince = newerAPIServer, tc.since
+		recovered.Rec.VersionsAhead, recovered.Rec.AheadSince = newerAPIServer, tc.since
 		_, err := fixture.Act(t, restored.Activities().UpdateRecord, activities.RecordChange{Ref: fixture.Ref, Restored: tc.taken})
 		fixture.WantType(t, err, "")
 		_, err = fixture.Act(t, recovered.Activities().ReopenRecord,
 			activities.ReopenRecordInput{Ref: fixture.Ref, Recovery: cluster.Recovery{ID: "run"}, TakenBy: tc.taken})
 		fixture.WantType(t, err, "")
-		if (restored.Rec.Ahead == newerAPIServer) != tc.stays || recovered.Rec.Ahead != restored.Rec.Ahead {
-			t.Errorf("%s: %+v after a restore, %+v after a recovery", name, restored.Rec.Ahead, recovered.Rec.Ahead)
+		if (restored.Rec.VersionsAhead == newerAPIServer) != tc.stays || recovered.Rec.VersionsAhead != restored.Rec.VersionsAhead {
+			t.Errorf("%s: %+v after a restore, %+v after a recovery", name, restored.Rec.VersionsAhead, recovered.Rec.VersionsAhead)
 		}
 	}
 }

@@ -76,9 +76,9 @@ func (u *fakeUpgrade) refused(op string, req api.UpgradeRequest) error {
 		return refuse(fault.Conflict, "the upgrade is paused already")
 	case op == api.SignalResume && !u.Paused && u.Blocked == "":
 		return refuse(fault.Conflict, "it is neither paused nor blocked")
-	case op == api.SignalApprove && u.Asks == "":
+	case op == api.SignalApprove && u.PendingApproval == "":
 		return refuse(fault.Conflict, "nothing waits for an approval")
-	case op == api.SignalApprove && req.By != "" && (req.Asks == nil || *req.Asks != u.Asks): // as ichor sends it
+	case op == api.SignalApprove && req.By != "" && (req.PendingApproval == nil || *req.PendingApproval != u.PendingApproval): // as ichor sends it
 		return refuse(fault.Conflict, "the approval does not name the step that waits")
 	case op == api.SignalSkipNode && !slices.ContainsFunc(u.Nodes, func(n api.NodeRoll) bool { return n.Name == req.Node }):
 		return refuse(fault.Invalid, "node: there is no node %q", req.Node)
@@ -94,8 +94,8 @@ func (u *fakeUpgrade) apply(op string, req api.UpgradeRequest) api.UpgradeAnswer
 	case api.SignalResume:
 		u.Paused, u.Blocked = false, ""
 	case api.SignalApprove:
-		what := u.Asks
-		u.Asks = ""
+		what := u.PendingApproval
+		u.PendingApproval = ""
 		return api.UpgradeAnswer{Message: "approved: " + what}
 	case api.SignalSkipNode:
 		return api.UpgradeAnswer{Message: req.Node + " is skipped"}

@@ -36,7 +36,7 @@ func followGroup(ctx context.Context, rc *cli.RunControl, g runs.GroupName, what
 		s = *now.Group
 		p := seen.progress(s, what, begun)
 		return cli.Answer{Progress: &p, Err: now.Failure.Err(), Last: now.Done}
-	}, nil, v, cli.Hindered{Via: via, Query: ops.ObstaclesQuery{Group: g.String()}})
+	}, nil, v, cli.ObstacleQuery{Via: via, Query: ops.ObstaclesQuery{Group: g.String()}})
 	v.End()
 	if err != nil && ctx.Err() != nil {
 		fmt.Fprintf(rc.UI.Err, "\nStopped watching; the group continues.\n  watch it again:  %s\n", remedy.Watch(g.String()))

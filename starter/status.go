@@ -184,7 +184,7 @@ func printRecord(out io.Writer, s clusterview.ClusterStatus) error {
 	if s.Talos != "" {
 		row("Versions", "Talos %s (config contract %s), Kubernetes %s", s.Talos, s.Contract, s.Kubernetes)
 	}
-	if a := s.Ahead; a != (cluster.Components{}) {
+	if a := s.VersionsAhead; a != (cluster.Components{}) {
 		since := ""
 		if !s.AheadSince.IsZero() {
 			since = ", since " + s.AheadSince.Local().Format(time.DateTime)

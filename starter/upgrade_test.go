@@ -146,7 +146,7 @@ func (s *temporalServer) controlsTheUpgrade(t *testing.T) {
 
 	s.ichor(t, "approve", "demo").wants(t, report.ExitConflict, "nothing waits for an approval (Conflict)")
 	asks := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutSkipped, upgradeplan.RolloutPending)
-	asks.Asks, asks.Waits, asks.Until = "talos on demo-a-aaaa2", "waits for the maintenance window", time.Date(2026, 1, 3, 22, 0, 0, 0, time.UTC)
+	asks.PendingApproval, asks.Waits, asks.Until = "talos on demo-a-aaaa2", "waits for the maintenance window", time.Date(2026, 1, 3, 22, 0, 0, 0, time.UTC)
 	s.rolls(t, "demo", asks)
 	c.says(t, "waits for approval of talos on demo-a-aaaa2; approve it with: ichor approve demo")
 	c.says(t, "1 of 3 done, 1 skipped; waits for the maintenance window until 2026-01-03 22:00 UTC")
@@ -301,11 +301,11 @@ func (s *temporalServer) ready(t *testing.T, nothing bool) {
 		t.Fatal(err)
 	}
 	status := rolling("demo", upgradeplan.RolloutDone, upgradeplan.RolloutRunning, upgradeplan.RolloutPending)
-	status.Asks, status.Blocked, status.Nodes[1].Name = "something", "something", "demo-worker-k3vxa"
+	status.PendingApproval, status.Blocked, status.Nodes[1].Name = "something", "something", "demo-worker-k3vxa"
 	s.rolls(t, "demo", status)
 	for deadline := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
 		now, err := runs.UpgradeOf(t.Context(), s.client, "demo", "")
-		if err == nil && now.Asks != "" {
+		if err == nil && now.PendingApproval != "" {
 			return
 		}
 		if time.Now().After(deadline) {

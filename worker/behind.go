@@ -91,12 +91,12 @@ func (w *behindWatch) pass(ctx context.Context, now time.Time) (ready bool, err 
 	if ready = slices.ContainsFunc(records, func(r cluster.Record) bool { return r.Phase == cluster.PhaseReady }); ready {
 		talos, err = w.talosReleases(ctx, now)
 	}
-	following, standings := w.store.Sources().Following(ctx, records...), map[string]outdated.Standing{}
+	following, statuses := w.store.Sources().Following(ctx, records...), map[string]outdated.SupportStatus{}
 	for _, rec := range records {
-		standings[rec.Ref.Name] = outdated.StandingOf(rec, following[rec.Ref.Name], talos, now)
+		statuses[rec.Ref.Name] = outdated.SupportStatusOf(rec, following[rec.Ref.Name], talos, now)
 	}
-	w.report(standings)
-	return ready, errors.Join(err, w.tell(ctx, records, standings, len(records) == len(all), now))
+	w.report(statuses)
+	return ready, errors.Join(err, w.tell(ctx, records, statuses, len(records) == len(all), now))
 }
 
 // talosReleases returns the newest list that can be had, also with an error.
@@ -117,14 +117,14 @@ func (w *behindWatch) talosReleases(ctx context.Context, now time.Time) (cluster
 }
 
 // report sets the metric. A series returns to 0 with the pass that lacks it, or when passes have failed for three hours.
-func (w *behindWatch) report(standings map[string]outdated.Standing) {
+func (w *behindWatch) report(statuses map[string]outdated.SupportStatus) {
 	set := func(s behindSeries, value float64) {
 		tags := map[string]string{"cluster": s.cluster, "reason": string(s.reason)}
 		w.gauges.Set("", w.metrics.WithTags(tags).Gauge(metricBehind), tags, value, 3*behindEvery)
 	}
 	behind := map[behindSeries]bool{}
-	for name, standing := range standings {
-		for _, l := range standing.Behind {
+	for name, status := range statuses {
+		for _, l := range status.Behind {
 			s := behindSeries{name, l.Reason}
 			behind[s] = true
 			set(s, 1)
@@ -139,7 +139,7 @@ func (w *behindWatch) report(standings map[string]outdated.Standing) {
 }
 
 // tell publishes the notices that are due, and then stores that it has. Clusters are forgotten only if the records are complete.
-func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, standings map[string]outdated.Standing, complete bool, now time.Time) error {
+func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, statuses map[string]outdated.SupportStatus, complete bool, now time.Time) error {
 	was, err := w.store.Versions().BehindNotices(ctx)
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (w *behindWatch) tell(ctx context.Context, records []cluster.Record, standi
 			continue
 		}
 		last := was[rec.Ref.UID]
-		notices, next, publish := outdated.NextBehindNotice(rec, standings[rec.Ref.Name], last, now)
+		notices, next, publish := outdated.NextBehindNotice(rec, statuses[rec.Ref.Name], last, now)
 		if publish && err == nil && (len(notices) == 0 || w.notifies || len(rec.Spec.Notify) > 0) {
 			u := plan.NoticesUpdate{Cluster: rec.Ref.Name, Subject: api.SubjectVersions, Notices: notices, At: now}
 			if err = w.notices.Publish(ctx, u); err == nil {

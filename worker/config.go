@@ -65,7 +65,7 @@ func defaultConfig() config {
 		// count as one.
 		Sweep:   wire.SweepSettings{Mode: wire.SweepReport, Every: 30 * time.Minute, Age: 30 * time.Minute},
 		Backups: backup.BackupSettings{Every: cluster.DefaultBackupInterval, Keep: cluster.DefaultBackupKeep},
-		Notify:  notifySettings{Lasting: 5 * time.Minute},
+		Notify:  notifySettings{MinDuration: 5 * time.Minute},
 	}
 }
 

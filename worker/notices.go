@@ -25,13 +25,13 @@ type notifySettings struct {
 	// Texts are the receivers as they were written, and Receivers what they mean.
 	Texts     []string
 	Receivers []cluster.Receiver
-	// Lasting is notify.Notices.Lasting.
-	Lasting time.Duration
+	// MinDuration is notify.Notices.MinDuration.
+	MinDuration time.Duration
 }
 
 func (s *notifySettings) define(set *settings.Set) {
 	set.List("notify", &s.Texts, "receivers of notifications about clusters, comma-separated, such as: slack url=env:SLACK_URL")
-	set.Duration("notify-after", &s.Lasting, "delay before alerting on transient problems")
+	set.Duration("notify-after", &s.MinDuration, "delay before alerting on transient problems")
 }
 
 // read reads the receivers, and returns what is wrong with them.
@@ -67,7 +67,7 @@ func (s notifySettings) keys() []secrets.Ref {
 // newNotices creates the activities that send messages to people.
 func newNotices(c config, st *store.Store, sys Systems, temporal client.Client) *notify.Notices {
 	return &notify.Notices{
-		Store: adapter.Store{Store: st}, Receivers: c.Notify.Receivers, Lasting: c.Notify.Lasting, Secrets: sys.Secrets, Own: sys.Own,
+		Store: adapter.Store{Store: st}, Receivers: c.Notify.Receivers, MinDuration: c.Notify.MinDuration, Secrets: sys.Secrets, Own: sys.Own,
 		Queue: noticeQueue{temporal, c.TaskQueue}, Post: adapter.PostJSON, PostForTime: adapter.PostForTime, Now: time.Now,
 	}
 }

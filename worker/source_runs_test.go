@@ -70,7 +70,7 @@ func TestOnlyWaits(t *testing.T) {
 		return []api.NodeRoll{{RolloutNode: upgradeplan.RolloutNode{State: state}}}
 	}
 	for name, s := range map[string]api.UpgradeStatus{
-		"window": {Until: time.Unix(1, 0)}, "approval": {Asks: "machine configs"}, "pause": {Paused: true},
+		"window": {Until: time.Unix(1, 0)}, "approval": {PendingApproval: "machine configs"}, "pause": {Paused: true},
 	} {
 		s.Nodes = node(upgradeplan.RolloutPending)
 		waits := s.OnlyWaits()

@@ -257,7 +257,7 @@ func (f *fakeFleet) UpdateRecord(_ context.Context, in activities.RecordChange) 
 	defer f.mu.Unlock()
 	f.record.Former.Images = slices.DeleteFunc(f.record.Former.Images, func(o cluster.FormerImage) bool { return o.Image == in.Released })
 	f.record.GroupWorkflows = append(slices.Clone(f.record.GroupWorkflows), in.GroupWorkflows...)
-	f.record.Ahead = upgradeplan.Ahead(f.record, in.Ahead)
+	f.record.VersionsAhead = upgradeplan.VersionsAhead(f.record, in.VersionsAhead)
 	return f.record, nil
 }
 

@@ -161,7 +161,7 @@ func TestRecoverTellsOfAnUnfinishedChange(t *testing.T) {
 	for _, ahead := range []string{"", "v1.37.0"} {
 		l := leftWorker{fakeWorld: newFakeWorld()}
 		provisionDemo(t, l.fakeWorld, nil)
-		l.record.Ahead.APIServer, l.silent = ahead, func(cloud.Machine) bool { return false }
+		l.record.VersionsAhead.APIServer, l.silent = ahead, func(cloud.Machine) bool { return false }
 		out, err := l.recover(t)
 		_, advice, tells := strings.Cut(out.Message, "A change is not finished")
 		if err != nil || tells != (ahead != "") || tells && !strings.Contains(advice, "ichor upgrade demo --kubernetes "+ahead) {

@@ -105,7 +105,7 @@ func (r *restoring) UpdateRecord(ctx context.Context, in activities.RecordChange
 func TestRestoreDropsWhatIsAhead(t *testing.T) {
 	for later, want := range map[time.Duration]int{time.Second: 0, -time.Second: -1} {
 		r := newRestoring()
-		r.record.Ahead, r.record.AheadSince = cluster.Components{APIServer: v14.Kubernetes}, snapshotTaken.Add(later)
+		r.record.VersionsAhead, r.record.AheadSince = cluster.Components{APIServer: v14.Kubernetes}, snapshotTaken.Add(later)
 		if _, err := r.run(t, "etcd/one"); err != nil || slices.Index(r.log, "drop ahead") != want {
 			t.Errorf("ahead %v after the snapshot: %v, %v", later, err, r.log)
 		}

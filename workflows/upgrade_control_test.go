@@ -59,8 +59,8 @@ func TestUpgradeCancelDuringAnApproval(t *testing.T) {
 				env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
 			},
 			2 * time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-				if s := upgradeStatus(t, env); !strings.Contains(s.Asks, "demo-worker-00") {
-					t.Errorf("asks %q", s.Asks)
+				if s := upgradeStatus(t, env); !strings.Contains(s.PendingApproval, "demo-worker-00") {
+					t.Errorf("asks %q", s.PendingApproval)
 				}
 				env.CancelWorkflow()
 			},

@@ -117,8 +117,8 @@ func TestUpgradeRecordsWhatIsAhead(t *testing.T) {
 	f.nodes[1].APIServer = v14.Kubernetes
 	in := api.UpgradeInput{Cluster: "demo", Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage}}
 	_, _ = f.run(t, in, map[time.Duration]act{time.Hour: (*testsuite.TestWorkflowEnvironment).CancelWorkflow})
-	if want := (cluster.Components{APIServer: v14.Kubernetes}); f.record.Ahead != want || len(f.log) > 0 {
-		t.Errorf("%+v after %v", f.record.Ahead, f.log)
+	if want := (cluster.Components{APIServer: v14.Kubernetes}); f.record.VersionsAhead != want || len(f.log) > 0 {
+		t.Errorf("%+v after %v", f.record.VersionsAhead, f.log)
 	}
 }
 

@@ -93,7 +93,7 @@ func (p *person) check(env *testsuite.TestWorkflowEnvironment) {
 		env.SignalWorkflow(api.SignalResume, nil)
 	case s.Blocked != "":
 		env.SignalWorkflow(api.SignalResume, nil)
-	case s.Asks != "":
+	case s.PendingApproval != "":
 		env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
 	}
 }

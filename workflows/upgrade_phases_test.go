@@ -89,13 +89,13 @@ var phaseRows = []phaseRow{
 	},
 	{
 		name: "asked for a stage", strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage},
-		when:    func(s api.UpgradeStatus) bool { return s.Asks == stage1 },
+		when:    func(s api.UpgradeStatus) bool { return s.PendingApproval == stage1 },
 		answers: five{isPaused, isNeither, "approved: " + stage1, leaves1},
 		ends:    five{doneAll, doneAll, doneAll, doneBut1, "canceled: 0 nodes were upgraded" + bothLeft},
 	},
 	{
 		name: "asked for a node", strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveNode}, skips: "demo-worker-00",
-		when:    func(s api.UpgradeStatus) bool { return s.Asks == "talos on demo-worker-00" },
+		when:    func(s api.UpgradeStatus) bool { return s.PendingApproval == "talos on demo-worker-00" },
 		answers: five{isPaused, isNeither, "approved: talos on demo-worker-00", leaves0},
 		ends:    five{doneAll, doneAll, doneAll, doneBut0, "canceled: 1 node was upgraded; not done: demo-worker-00, demo-worker-01" + bothLeft},
 	},
@@ -175,7 +175,7 @@ var phaseRows = []phaseRow{
 	},
 	{
 		name: "asked between stages", strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage},
-		when:    func(s api.UpgradeStatus) bool { return s.Asks == stage2 },
+		when:    func(s api.UpgradeStatus) bool { return s.PendingApproval == stage2 },
 		answers: five{isPaused, isNeither, "approved: " + stage2, leaves1},
 		ends:    five{doneAll, doneAll, doneAll, doneLess1, "canceled: 3 nodes were upgraded" + lastLeft},
 	},
@@ -300,15 +300,15 @@ func TestUpgradeApprovedAtABadTime(t *testing.T) {
 			f := newFleet(1, 0, v13, plan.Versions{Talos: v14.Talos, Schematic: "s1", Kubernetes: v13.Kubernetes})
 			acts := map[time.Duration]act{
 				c.asked: func(env *testsuite.TestWorkflowEnvironment) {
-					if s := upgradeStatus(t, env); s.Asks != "talos on demo-cp-00" {
-						t.Errorf("asks %q", s.Asks)
+					if s := upgradeStatus(t, env); s.PendingApproval != "talos on demo-cp-00" {
+						t.Errorf("asks %q", s.PendingApproval)
 					}
 					c.before(env)
 				},
 				c.asked + time.Hour: approve,
 				c.asked + 2*time.Hour: func(env *testsuite.TestWorkflowEnvironment) {
-					if s := upgradeStatus(t, env); s.Asks != "" || s.Waits != c.waits || f.index("pull demo-cp-00") >= 0 {
-						t.Errorf("asks %q, waits %q, %v", s.Asks, s.Waits, f.log)
+					if s := upgradeStatus(t, env); s.PendingApproval != "" || s.Waits != c.waits || f.index("pull demo-cp-00") >= 0 {
+						t.Errorf("asks %q, waits %q, %v", s.PendingApproval, s.Waits, f.log)
 					}
 					env.SignalWorkflow(api.SignalResume, nil)
 				},

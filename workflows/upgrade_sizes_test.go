@@ -79,7 +79,7 @@ func TestUpgradeReducesGroupsInTheirTurn(t *testing.T) {
 		return func(env *testsuite.TestWorkflowEnvironment) {
 			waited++
 			if s := upgradeStatus(t, env); !want(s) || f.index("size worker 2") >= 0 {
-				t.Errorf("asks %q, paused %t, waits %q: %v", s.Asks, s.Paused, s.Waits, f.log)
+				t.Errorf("asks %q, paused %t, waits %q: %v", s.PendingApproval, s.Paused, s.Waits, f.log)
 			}
 			then(env)
 		}
@@ -88,7 +88,7 @@ func TestUpgradeReducesGroupsInTheirTurn(t *testing.T) {
 		Cluster: "demo", Removals: api.Removals{Shrink: true},
 		Strategy: upgradeplan.UpgradeStrategy{Approve: upgradeplan.ApproveStage, Windows: []upgradeplan.Window{laterToday()}},
 	}, map[time.Duration]act{
-		time.Hour: at(func(s api.UpgradeStatus) bool { return s.Asks == "reduce group worker" }, func(env *testsuite.TestWorkflowEnvironment) {
+		time.Hour: at(func(s api.UpgradeStatus) bool { return s.PendingApproval == "reduce group worker" }, func(env *testsuite.TestWorkflowEnvironment) {
 			env.SignalWorkflow(api.SignalPause, api.UpgradeRequest{})
 			env.SignalWorkflow(api.SignalApprove, api.UpgradeRequest{})
 		}),

@@ -260,11 +260,11 @@ func (b *Backups) findKept(ctx context.Context, l lostRecord, key string, out *F
 // aheadOf returns the versions that have written to the database of a deleted cluster, if the copy of its record is older than its last upgrade.
 func aheadOf(copied, last cluster.Record) cluster.Components {
 	if last.Ref != copied.Ref {
-		return copied.Ahead
+		return copied.VersionsAhead
 	}
 	pinned := last.Pinned.KubernetesVersion
-	return upgradeplan.Ahead(copied, cluster.Components{
-		APIServer: cmp.Or(last.Ahead.APIServer, pinned), ControllerManager: cmp.Or(last.Ahead.ControllerManager, pinned),
-		Scheduler: cmp.Or(last.Ahead.Scheduler, pinned),
+	return upgradeplan.VersionsAhead(copied, cluster.Components{
+		APIServer: cmp.Or(last.VersionsAhead.APIServer, pinned), ControllerManager: cmp.Or(last.VersionsAhead.ControllerManager, pinned),
+		Scheduler: cmp.Or(last.VersionsAhead.Scheduler, pinned),
 	})
 }

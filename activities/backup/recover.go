@@ -70,7 +70,7 @@ func (b *Backups) FindBackup(ctx context.Context, in FindBackupInput) (FindBacku
 	out.Record.Owner = recoveredOwner(rec, l.last)
 	out.Record.Inherit(l.last)
 	if out.KeepsObjects {
-		out.Record.Ahead = aheadOf(rec, l.last)
+		out.Record.VersionsAhead = aheadOf(rec, l.last)
 	}
 	if l.last.Phase == cluster.PhaseDeleted {
 		// Nothing but a recovery, or its deletion, may continue from here.

@@ -27,8 +27,8 @@ type Notices struct {
 	}
 	// Receivers are those of the worker's settings, for clusters whose spec has none.
 	Receivers []cluster.Receiver
-	// Lasting is how long a problem has to last that may pass by itself.
-	Lasting time.Duration
+	// MinDuration is how long a problem has to last that may pass by itself.
+	MinDuration time.Duration
 	// Secrets resolves the references of specs, and Own those of Receivers.
 	Secrets, Own secrets.Resolver
 	Queue        NoticeQueue
@@ -61,8 +61,8 @@ type FindReceiversInput struct {
 
 // FindReceiversResult has the receivers of a cluster's messages, and the setting of the worker.
 type FindReceiversResult struct {
-	Receivers []cluster.Receiver `json:"receivers,omitempty"`
-	Lasting   time.Duration      `json:"lasting"`
+	Receivers   []cluster.Receiver `json:"receivers,omitempty"`
+	MinDuration time.Duration      `json:"lasting"`
 	// BackupsOff says that the spec switches scheduled backups off.
 	BackupsOff bool `json:"backupsOff,omitempty"`
 	// Unread is why the record could not be read. Receivers are those of the worker then.
@@ -79,9 +79,9 @@ func (n *Notices) FindReceivers(ctx context.Context, in FindReceiversInput) (Fin
 	defer cancel()
 	to, spec, err := n.receivers(ctx, in.Cluster)
 	if err != nil && in.IgnoreStoreError && (!fault.Retryable(err) || activity.GetInfo(ctx).Attempt >= storeAttempts) {
-		return FindReceiversResult{Receivers: n.Receivers, Lasting: n.Lasting, Unread: err.Error()}, nil
+		return FindReceiversResult{Receivers: n.Receivers, MinDuration: n.MinDuration, Unread: err.Error()}, nil
 	}
-	return FindReceiversResult{Receivers: to, Lasting: n.Lasting, BackupsOff: spec.Backup != nil && spec.Backup.Off}, err
+	return FindReceiversResult{Receivers: to, MinDuration: n.MinDuration, BackupsOff: spec.Backup != nil && spec.Backup.Off}, err
 }
 
 // receivers returns those of the cluster's spec or, if it has none, those of the worker's settings. Clusters that were built by

@@ -150,7 +150,7 @@ type configChange struct {
 	// settle is how long a trial lasts at least, and settled when the current one has.
 	settle  time.Duration
 	settled time.Time
-	// undo takes back what this attempt has added to the record's Ahead; nil once the node may have the config.
+	// undo takes back what this attempt has added to the record's VersionsAhead; nil once the node may have the config.
 	undo func(*cluster.Record) (bool, error)
 }
 
@@ -181,18 +181,18 @@ func (g *configChange) keepNewer(ctx context.Context, r *activities.Renderer, t 
 	}
 	var before cluster.Record
 	after, err := activities.SwapRecord(ctx, r.Store, time.Now, r.Rec.Ref, func(rec *cluster.Record) (bool, error) {
-		had := rec.Ahead
+		had := rec.VersionsAhead
 		activities.AddObservedAhead(rec, nodeOf(t, f).Components())
 		before = *rec
 		activities.AddPlannedAhead(rec, gets, time.Now())
-		return rec.Ahead != had, nil
+		return rec.VersionsAhead != had, nil
 	})
-	if err == nil && after.Ahead != before.Ahead {
+	if err == nil && after.VersionsAhead != before.VersionsAhead {
 		g.undo = func(rec *cluster.Record) (bool, error) {
-			if rec.Ahead != after.Ahead {
+			if rec.VersionsAhead != after.VersionsAhead {
 				return false, nil
 			}
-			rec.Ahead, rec.AheadSince = before.Ahead, before.AheadSince
+			rec.VersionsAhead, rec.AheadSince = before.VersionsAhead, before.AheadSince
 			return true, nil
 		}
 	}

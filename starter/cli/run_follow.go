@@ -82,7 +82,7 @@ func (rc *RunControl) Show(ctx context.Context, via ops.API, q ops.OutcomeQuery,
 			err = errors.New(p.Unanswered)
 		}
 		return Answer{Progress: p.Progress, Err: err}
-	}, done, v, Hindered{via, ops.ObstaclesQuery{Run: q.Run}})
+	}, done, v, ObstacleQuery{via, ops.ObstaclesQuery{Run: q.Run}})
 	switch {
 	case err != nil:
 		return nil, err
@@ -92,28 +92,28 @@ func (rc *RunControl) Show(ctx context.Context, via ops.API, q ops.OutcomeQuery,
 	return nil, json.Unmarshal(end.Result, result)
 }
 
-// hindrances say why a run or a node group does not go on.
-type hindrances interface {
+// obstacleReader says why a run or a node group does not go on.
+type obstacleReader interface {
 	// Obstacles fails if waiting is useless.
 	Obstacles(ctx context.Context) ([]string, error)
 	// Silence returns why a query got no answer.
 	Silence(ctx context.Context, err error) string
 }
 
-// Hindered asks the operations for hindrances.
-type Hindered struct {
+// ObstacleQuery is the obstacleReader that asks the API of operations.
+type ObstacleQuery struct {
 	Via   ops.API
 	Query ops.ObstaclesQuery
 }
 
 // Obstacles says what keeps the run or the group from going on.
-func (h Hindered) Obstacles(ctx context.Context) ([]string, error) {
+func (h ObstacleQuery) Obstacles(ctx context.Context) ([]string, error) {
 	o, err := ops.GetObstacles.Call(ctx, h.Via, h.Query)
 	return o.Texts, err
 }
 
 // Silence says why a query has no answer.
-func (h Hindered) Silence(ctx context.Context, cause error) string {
+func (h ObstacleQuery) Silence(ctx context.Context, cause error) string {
 	h.Query.Unanswered = cause.Error()
 	texts, _ := h.Obstacles(ctx) // the cause will do
 	return cmp.Or(strings.Join(texts, "; "), cause.Error())
@@ -121,7 +121,7 @@ func (h Hindered) Silence(ctx context.Context, cause error) string {
 
 // WatchRun shows a run until it ends, and reads its result.
 func WatchRun(
-	ctx context.Context, progress func(context.Context) (api.Progress, error), run client.WorkflowRun, result any, v View, w hindrances,
+	ctx context.Context, progress func(context.Context) (api.Progress, error), run client.WorkflowRun, result any, v View, w obstacleReader,
 ) error {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
@@ -145,7 +145,7 @@ type Answer struct {
 }
 
 // Watch asks for the progress and shows it, until done has the outcome or an answer is the last one.
-func Watch(ctx context.Context, ask func(context.Context) Answer, done <-chan error, v View, w hindrances) error {
+func Watch(ctx context.Context, ask func(context.Context) Answer, done <-chan error, v View, w obstacleReader) error {
 	polling, stop := context.WithCancel(ctx)
 	defer stop()
 	answers := make(chan Answer)

@@ -90,7 +90,7 @@ func (e *clusterExport) checkUnchanged(ctx context.Context) error {
 		return err
 	}
 	if was := e.rec; now.Ref != was.Ref || now.Phase != was.Phase || now.Epoch != was.Epoch || now.SpecDigest != was.SpecDigest ||
-		now.Ahead != was.Ahead || !slices.Equal(now.Pinned.BaseConfig, was.Pinned.BaseConfig) {
+		now.VersionsAhead != was.VersionsAhead || !slices.Equal(now.Pinned.BaseConfig, was.Pinned.BaseConfig) {
 		return fault.New(fault.Conflict, "export cluster "+was.Ref.Name, "it was changed meanwhile, and nothing was written; %s", remedy.Repeat())
 	}
 	return nil
@@ -289,7 +289,7 @@ func (e *clusterExport) render(ctx context.Context, role cluster.Role, group, no
 	}
 	req.Group, req.NodeName = group, node
 	if role == cluster.RoleControlPlane {
-		req.Components = e.rec.Ahead
+		req.Components = e.rec.VersionsAhead
 	}
 	for _, b := range e.rec.Pinned.BaseConfig {
 		if b.Role == role {

@@ -112,7 +112,7 @@ func (s *System) UntilBlocked(name string, texts ...string) api.UpgradeStatus {
 // UntilAsked waits until an upgrade asks for an approval with the text.
 func (s *System) UntilAsked(name, text string) {
 	s.T.Helper()
-	s.UntilUpgrade(name, "it asks for "+text, func(st api.UpgradeStatus) bool { return strings.Contains(st.Asks, text) })
+	s.UntilUpgrade(name, "it asks for "+text, func(st api.UpgradeStatus) bool { return strings.Contains(st.PendingApproval, text) })
 }
 
 // UntilResuming waits until an upgrade is in a state or has ended. It is for a run with a short deadline, which a fault

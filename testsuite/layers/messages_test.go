@@ -14,7 +14,7 @@ import (
 // texts are the fields and functions that return a text for people, and readsMessage the functions
 // that examine one.
 var (
-	texts        = []string{"Message", "Note", "Detail", "Blocked", "Asks", "Problem", "ReplaceFailed", "Error", "MessageOf", "messageOf", "message"}
+	texts        = []string{"Message", "Note", "Detail", "Blocked", "PendingApproval", "Problem", "ReplaceFailed", "Error", "MessageOf", "messageOf", "message"}
 	readsMessage = []string{
 		"Contains", "ContainsAny", "HasPrefix", "HasSuffix", "Index", "LastIndex", "Cut", "CutPrefix", "CutSuffix", "EqualFold", "Split", "SplitN", "Fields",
 		"Match", "MatchString", "FindString", "FindStringSubmatch", "containsAny",

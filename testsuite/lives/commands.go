@@ -97,7 +97,7 @@ func (l *Life) Consenting(reads ...string) advice.Person {
 func (l *Life) Finishes() {
 	l.T.Helper()
 	l.Await("the change ends", func() bool {
-		if l.Progress().Asks != "" {
+		if l.Progress().PendingApproval != "" {
 			l.Ichor("approve", Demo)
 		}
 		return l.Idle()

@@ -62,7 +62,7 @@ func TestLostResults(t *testing.T) {
 func TestTwoFilesSupersedeAtOnce(t *testing.T) {
 	ByHand(t, File{Planes: 1, Max: 3}, func(l *Life) {
 		l.Deliver(File{Planes: 1, Max: 3, Sysctl: 1, Waits: ForApproval})
-		l.Await("it asks", func() bool { return l.Progress().Asks != "" })
+		l.Await("it asks", func() bool { return l.Progress().PendingApproval != "" })
 		before, files := len(l.Operations()), []File{{Planes: 1, Max: 3, Sysctl: 2}, {Planes: 1, Max: 3, Sysctl: 3}}
 		var both sync.WaitGroup
 		codes := make([]int, len(files))

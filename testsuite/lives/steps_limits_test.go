@@ -48,7 +48,7 @@ func (l *Life) attend() {
 	l.Pass(2 * time.Minute)
 	for range oneOf(l, 0, 1, 3) {
 		switch {
-		case l.Progress().Asks != "":
+		case l.Progress().PendingApproval != "":
 			l.approveStage()
 		case l.Busy() && l.File.Limits.Window.opensWithin(time.Hour):
 			l.windowOpens()

@@ -126,10 +126,10 @@ type GroupState struct {
 	Model NodeModel `json:"model,omitzero"`
 	// TemplateFetched is when the template was fetched; zero if an older worker did.
 	TemplateFetched time.Time `json:"learned,omitzero"`
-	// Inspected is one Reconcile interval before the next comparison with the cloud is due. Looked is
+	// Inspected is one Reconcile interval before the next comparison with the cloud is due. LastCompared is
 	// when the last one began.
-	Inspected time.Time `json:"inspected,omitzero"`
-	Looked    time.Time `json:"looked,omitzero"`
+	Inspected    time.Time `json:"inspected,omitzero"`
+	LastCompared time.Time `json:"looked,omitzero"`
 	// Read is when the nodes were last read by a comparison, or by a watch that has ended.
 	Read time.Time `json:"read,omitzero"`
 	// APISeen is when the Kubernetes API first answered a group that started before it.
@@ -193,10 +193,10 @@ type Member struct {
 	Begun time.Time `json:"begun,omitzero"`
 	// Seen is when the machine was last read.
 	Seen time.Time `json:"seen,omitzero"`
-	// Looked is when the last read began that could show whether the machine, or its node, exists.
+	// LastChecked is when the last read began that could show whether the machine, or its node, exists.
 	// Watched is how long the member was observed in its phase.
-	Looked  time.Time     `json:"looked,omitzero"`
-	Watched time.Duration `json:"watched,omitempty"`
+	LastChecked time.Time     `json:"looked,omitzero"`
+	Watched     time.Duration `json:"watched,omitempty"`
 	// Outage is when API servers were last seen to keep its node from joining. Its time limits count from then.
 	Outage time.Time `json:"outage,omitzero"`
 	// DuplicateID is the provider ID of a duplicate machine, by which the node may be registered.

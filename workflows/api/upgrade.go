@@ -163,9 +163,9 @@ type UpgradeRequest struct {
 	Node string `json:"node,omitempty"`
 	// Lose is that of ReplaceNodeInput.
 	Lose cluster.LossConsent `json:"lose,omitempty"`
-	// Asks is UpgradeStatus.Asks as the sender of an approval has read it. If it is set, no other step is approved.
-	Asks   *string `json:"asks,omitempty"`
-	Reason string  `json:"reason,omitempty"`
+	// PendingApproval is UpgradeStatus.PendingApproval as the sender of an approval has read it. If it is set, no other step is approved.
+	PendingApproval *string `json:"asks,omitempty"`
+	Reason          string  `json:"reason,omitempty"`
 	// By is the name that the requester gives.
 	By string `json:"by,omitempty"`
 }
@@ -183,14 +183,14 @@ type UpgradeStatus struct {
 	// Stage is the current stage, counted from 1; 0 before the first.
 	Stage int `json:"leg,omitempty"`
 	// Work is the current work on the nodes.
-	Work     NodeWork       `json:"work,omitempty"`
-	Nodes    []NodeRoll     `json:"nodes,omitempty"` // of the current stage, in order
-	Waits    string         `json:"waits,omitempty"` // why no node is started
-	Until    time.Time      `json:"until,omitzero"`
-	Blocked  string         `json:"parked,omitempty"`
-	Paused   bool           `json:"paused,omitempty"`
-	Asks     string         `json:"asks,omitempty"` // the step that waits for an approval
-	Warnings []plan.Refusal `json:"warnings,omitempty"`
+	Work            NodeWork       `json:"work,omitempty"`
+	Nodes           []NodeRoll     `json:"nodes,omitempty"` // of the current stage, in order
+	Waits           string         `json:"waits,omitempty"` // why no node is started
+	Until           time.Time      `json:"until,omitzero"`
+	Blocked         string         `json:"parked,omitempty"`
+	Paused          bool           `json:"paused,omitempty"`
+	PendingApproval string         `json:"asks,omitempty"` // the step that waits for an approval
+	Warnings        []plan.Refusal `json:"warnings,omitempty"`
 	// Manifests and Bootstrap as in UpgradeResult.
 	Manifests *wire.DiffUpgradeManifestsResult `json:"manifests,omitempty"`
 	Bootstrap wire.SyncBootstrapResult         `json:"bootstrap,omitzero"`
@@ -227,7 +227,7 @@ func (s UpgradeStatus) Replacing() string {
 
 // OnlyWaits reports whether the upgrade waits for a time or a person, with no node in progress.
 func (s UpgradeStatus) OnlyWaits() bool {
-	return (s.Paused || s.Asks != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(upgradeplan.RolloutRunning) && s.Replacing() == ""
+	return (s.Paused || s.PendingApproval != "" || s.Blocked != "" || !s.Until.IsZero()) && !s.hasNode(upgradeplan.RolloutRunning) && s.Replacing() == ""
 }
 
 // AllowsRepairs reports whether the upgrade only waits, also in blocked drains, and nothing suggests that it is why a node is not ready.

@@ -19,18 +19,18 @@ import (
 // release, before another control plane is created.
 func (m *membership) recordAhead(ctx workflow.Context) error {
 	rec := m.cluster.Resolved.Record
-	known := upgradeplan.Ahead(rec, cluster.Components{})
-	rec.Ahead = known
+	known := upgradeplan.VersionsAhead(rec, cluster.Components{})
+	rec.VersionsAhead = known
 	for _, n := range m.cluster.Observed {
-		rec.Ahead = upgradeplan.Ahead(rec, n.Components())
+		rec.VersionsAhead = upgradeplan.VersionsAhead(rec, n.Components())
 	}
-	if rec.Ahead == known {
+	if rec.VersionsAhead == known {
 		return nil
 	}
 	_, err := runbook.Call(ctx, &m.book.Caller, m.book.Short("record the versions of control planes"), runbook.ARecords.UpdateRecord,
-		activities.RecordChange{Ref: m.book.Ref(), Ahead: rec.Ahead})
+		activities.RecordChange{Ref: m.book.Ref(), VersionsAhead: rec.VersionsAhead})
 	if err == nil {
-		m.cluster.Resolved.Record.Ahead = rec.Ahead
+		m.cluster.Resolved.Record.VersionsAhead = rec.VersionsAhead
 	}
 	return err
 }

@@ -19,7 +19,7 @@ func (p *planner) isUnderway() bool {
 		return false
 	}
 	mixed := slices.ContainsFunc(p.cluster.Observed, func(n upgradeplan.UpgradeNode) bool { return n.IsAhead(stages[0].From) })
-	return known.Record.Ahead != (cluster.Components{}) || known.Upgrading || mixed && activities.IsUnfinished(known.Record)
+	return known.Record.VersionsAhead != (cluster.Components{}) || known.Upgrading || mixed && activities.IsUnfinished(known.Record)
 }
 
 // changedNodes are the nodes that are neither skipped, nor left out until their machines are replaced.
@@ -61,7 +61,7 @@ func (p *planner) fixUnderway() bool {
 	if !p.isUnderway() || !slices.ContainsFunc(nodes, upgradeplan.UpgradeNode.Broken) && !slices.ContainsFunc(p.planProgress.Plan.Refusals, p.isAboutHealth) {
 		return false
 	}
-	begun := plan.Versions{Talos: rec.Pinned.TalosVersion, Kubernetes: cmp.Or(rec.Ahead.APIServer, rec.Pinned.KubernetesVersion)}
+	begun := plan.Versions{Talos: rec.Pinned.TalosVersion, Kubernetes: cmp.Or(rec.VersionsAhead.APIServer, rec.Pinned.KubernetesVersion)}
 	if stages[0].Early == nil && !upgradeplan.PatchMayFix(stages[0].Stage, begun, nodes) {
 		return false
 	}

@@ -39,7 +39,7 @@ func (c *comparison) compareWithCloud(now time.Time) {
 	if now.Before(comparisonDue(c.group)) {
 		return
 	}
-	c.state.Inspected, c.state.Looked, c.comparing = now, now, true
+	c.state.Inspected, c.state.LastCompared, c.comparing = now, now, true
 	workflow.GoNamed(c.tasks.untilNewRun, "inspect", func(ctx workflow.Context) {
 		defer func() { c.comparing, c.dirty = false, true }()
 		known := c.memberFacts(func(m *api.Member) wire.MemberFact {
@@ -160,7 +160,7 @@ func (g *group) compareSoon(now time.Time) {
 	every := g.Timing().Reconcile
 	due := now
 	g.lastCleanCheck = nil
-	if soonest := g.state.Looked.Add(every / comparisonsPerReconcile); soonest.After(now) {
+	if soonest := g.state.LastCompared.Add(every / comparisonsPerReconcile); soonest.After(now) {
 		due = soonest
 	}
 	if next := due.Add(-every); next.Before(g.state.Inspected) {

@@ -120,7 +120,7 @@ func (c *creator) handleCreated(now time.Time, id string, machine cloud.Machine)
 	c.pool.takeName(m, machine)
 	m.Address, m.Private, m.ProviderID = machine.Address(), machine.Private, machine.ProviderID
 	m.Begun = now // the machine's time does not include waiting for its create
-	m.Looked, m.Watched = time.Time{}, 0
+	m.LastChecked, m.Watched = time.Time{}, 0
 	c.dirty = true
 	if m.Leaving() {
 		return // removed in the meantime: startWork deletes it after this coroutine
@@ -158,7 +158,7 @@ func (c *creator) ensureMachine(d *runbook.Caller, id, placement string) runbook
 			c.setCreatedWith(m, settings)
 		}
 		if err == nil && out.Machine == nil {
-			m.Looked, c.dirty = began, true // wake the loop: the deadline may have passed
+			m.LastChecked, c.dirty = began, true // wake the loop: the deadline may have passed
 		}
 		if create && runbook.KindOf(err) == fault.NotFound {
 			// The machine that this request created was deleted. Attempt makes the next request a new one.

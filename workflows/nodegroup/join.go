@@ -94,7 +94,7 @@ func (w *joinWatch) recordProgress(ctx workflow.Context, f wire.MemberFact, bega
 	// If nodes could not be read, a missing node of a running machine proves nothing.
 	conclusive := nodesRead || f.State != cloud.MachineRunning
 	if conclusive && f.State != cloud.MachineUnknown {
-		m.Looked = began
+		m.LastChecked = began
 	}
 	if conclusive || !w.autoRepairs(m) {
 		m.Seen = workflow.Now(ctx)

@@ -137,7 +137,7 @@ func (j *joinTimeouts) observedSince(m *api.Member, due time.Time) bool {
 	if m.CloudID == "" && !m.Evidence.Unanswered {
 		return true // no create was sent, so there is no machine
 	}
-	return !m.Looked.Before(due)
+	return !m.LastChecked.Before(due)
 }
 
 // exceedsTimeout reports whether one of the first members takes longer than limit. Only

@@ -12,7 +12,7 @@ import (
 
 // observe records that the machine and its missing node were watched until now.
 func observe(m *api.Member, now time.Time, spent time.Duration) {
-	m.Looked, m.Seen = now, now
+	m.LastChecked, m.Seen = now, now
 	m.WatchedFor(spent, spent)
 }
 
@@ -51,16 +51,16 @@ func TestOnlyObservedMembersFail(t *testing.T) {
 			return time.Duration(rapid.IntRange(0, 3600).Draw(t, name)) * time.Second
 		}
 		observe(m, began.Add(seconds("looked")), seconds("watched"))
-		now := m.Looked.Add(seconds("silence"))
+		now := m.LastChecked.Add(seconds("silence"))
 		due := r.deadline(m)
 		if due.After(m.Accepted.Add(r.Timing().Provision)) || r.effectiveDeadline(now, m).Before(due) {
 			t.Fatalf("deadline %s of a machine accepted %s", due, m.Accepted)
 		}
 		r.timeouts.failOverdueMembers(now)
-		if failed := m.Leaving(); failed && m.Looked.Before(due) {
-			t.Fatalf("failed at %s, but last looked at %s, before its deadline %s", now, m.Looked, due)
-		} else if enough := r.Timing().Provision; !failed && !m.Looked.Before(due) && m.Watched >= enough {
-			t.Fatalf("still waited for at %s, though looked at %s, after its deadline %s", now, m.Looked, due)
+		if failed := m.Leaving(); failed && m.LastChecked.Before(due) {
+			t.Fatalf("failed at %s, but last looked at %s, before its deadline %s", now, m.LastChecked, due)
+		} else if enough := r.Timing().Provision; !failed && !m.LastChecked.Before(due) && m.Watched >= enough {
+			t.Fatalf("still waited for at %s, though looked at %s, after its deadline %s", now, m.LastChecked, due)
 		}
 	})
 }

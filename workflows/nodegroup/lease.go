@@ -73,7 +73,7 @@ const membersPerComparison = 100
 func (l *leases) afterLease(ctx workflow.Context) time.Time {
 	now := workflow.Now(ctx)
 	pause := l.Timing().Reconcile / comparisonsPerReconcile * time.Duration(len(l.state.Members)) / membersPerComparison
-	if due := l.state.Looked.Add(pause); due.After(now) {
+	if due := l.state.LastCompared.Add(pause); due.After(now) {
 		return due
 	}
 	return now

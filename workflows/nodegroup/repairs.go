@@ -26,7 +26,7 @@ type repairs struct {
 func (r *repairs) startRepairs(ctx workflow.Context) {
 	now := workflow.Now(ctx)
 	due := slices.ContainsFunc(r.state.Members, func(m *api.Member) bool {
-		return m.Degraded() && m.Lease == nil && (m.NotReady.After(r.started) || r.state.Looked.After(r.started))
+		return m.Degraded() && m.Lease == nil && (m.NotReady.After(r.started) || r.state.LastCompared.After(r.started))
 	})
 	if !due || r.starting || r.in.Standalone != nil || !r.state.Settled {
 		return

@@ -73,7 +73,7 @@ func SendNotices(ctx workflow.Context, in api.SendNoticesInput) (api.SendNotices
 			}
 		}
 		for _, r := range to.Receivers {
-			s.sendNext(ctx, r, to.Lasting)
+			s.sendNext(ctx, r, to.MinDuration)
 			s.keepAlerts(ctx, r)
 		}
 		s.show(ctx)
@@ -189,7 +189,7 @@ func (s *sender) takeLeave(ctx workflow.Context, to []cluster.Receiver) {
 // awaitNews waits for an update, for the end of a message, or until another is due.
 func (s *sender) awaitNews(ctx workflow.Context, to notify.FindReceiversResult) error {
 	now := workflow.Now(ctx)
-	next := s.state.NextDue(to.Receivers, now, to.Lasting)
+	next := s.state.NextDue(to.Receivers, now, to.MinDuration)
 	for _, r := range to.Receivers {
 		if until := s.pauses[r.String()]; until.After(now) && (next.IsZero() || until.Before(next)) {
 			next = until

@@ -41,7 +41,7 @@ type inbox struct {
 }
 
 func (b *inbox) find(context.Context, notify.FindReceiversInput) (notify.FindReceiversResult, error) {
-	return notify.FindReceiversResult{Receivers: b.receivers, Lasting: 5 * time.Minute, BackupsOff: b.off}, nil
+	return notify.FindReceiversResult{Receivers: b.receivers, MinDuration: 5 * time.Minute, BackupsOff: b.off}, nil
 }
 
 func (b *inbox) send(_ context.Context, in notify.SendNoticeInput) error {

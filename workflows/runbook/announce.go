@@ -30,8 +30,8 @@ type RunState struct {
 	Changing bool
 	// Announces is what it does, if people are told when it begins and when it ends.
 	Announces string
-	// Blocked is why it waits for an operator, and Asks the step that waits for an approval.
-	Blocked, Asks string
+	// Blocked is why it waits for an operator, and PendingApproval the step that waits for an approval.
+	Blocked, PendingApproval string
 	// Wait is the first cause that needs a person, if one does. The announcer sets it.
 	Wait api.Wait
 	// Unread says that a run which continues an earlier one does not know its state yet.
@@ -40,7 +40,8 @@ type RunState struct {
 
 // sameNews reports whether people have to know the same. The reason of a block may be written in other words.
 func (s RunState) sameNews(o RunState) bool {
-	return (s.Announces == "") == (o.Announces == "") && (s.Blocked == "") == (o.Blocked == "") && s.Asks == o.Asks && s.Wait.What == o.Wait.What
+	return (s.Announces == "") == (o.Announces == "") && (s.Blocked == "") == (o.Blocked == "") &&
+		s.PendingApproval == o.PendingApproval && s.Wait.What == o.Wait.What
 }
 
 // announcer publishes notices about the run of a workflow.
@@ -216,9 +217,9 @@ func runNotices(ctx workflow.Context, name string, s RunState) []cluster.Notice 
 		out = append(out,
 			cluster.Notice{ID: "change", Type: cluster.NoticeChange, What: s.Announces, Info: true, Do: remedy.Watch(name) + " shows the progress"})
 	}
-	if s.Asks != "" {
+	if s.PendingApproval != "" {
 		out = append(out, cluster.Notice{
-			ID: "approval " + s.Asks, Type: cluster.NoticeApproval, What: kind + " waits for the approval of " + s.Asks,
+			ID: "approval " + s.PendingApproval, Type: cluster.NoticeApproval, What: kind + " waits for the approval of " + s.PendingApproval,
 			Impact: "The cluster stays as it is until then.", Do: remedy.Approve(name),
 		})
 	}

@@ -20,7 +20,7 @@ func (c *Control) watch(ctx workflow.Context) {
 }
 
 func (c *Control) runState() runbook.RunState {
-	s := runbook.RunState{Blocked: c.Book.Blocked, Asks: c.approvalFor.text, Unread: c.Cluster.Resolved.SpecDigest == ""}
+	s := runbook.RunState{Blocked: c.Book.Blocked, PendingApproval: c.approvalFor.text, Unread: c.Cluster.Resolved.SpecDigest == ""}
 	s.Changing = c.State.Begun || c.Continued // its pre-flight may run days after the command
 	for _, n := range c.PlanProgress.nodes {
 		if s.Blocked == "" && n.Blocked {

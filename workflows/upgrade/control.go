@@ -142,7 +142,7 @@ func (c *Control) validate(op string, req api.UpgradeRequest) error {
 		if c.approvalFor.text == "" {
 			return runbook.Fail(fault.Conflict, "nothing waits for an approval")
 		}
-		if req.Asks != nil && *req.Asks != c.approvalFor.text {
+		if req.PendingApproval != nil && *req.PendingApproval != c.approvalFor.text {
 			return runbook.Fail(fault.Conflict, "another step waits for an approval by now: %s; nothing was approved", c.approvalFor.text)
 		}
 		if n := c.PlanProgress.findNode(req.Node); req.Node != "" && (n == nil || c.approvalFor.machine != n.Machine) {
@@ -343,7 +343,7 @@ func (c *Control) showWait(ctx workflow.Context, why string, until time.Time) {
 func (c *Control) Status() api.UpgradeStatus {
 	s := api.UpgradeStatus{
 		Cluster: c.Book.Ref(), Phase: string(c.Book.Progress.Phase), Plan: c.PlanProgress.Plan, Waits: c.waitReason, Until: c.waitUntil,
-		Blocked: c.snapshot().Blocked, Paused: c.State.Paused, Asks: c.approvalFor.text, State: *c.State,
+		Blocked: c.snapshot().Blocked, Paused: c.State.Paused, PendingApproval: c.approvalFor.text, State: *c.State,
 		TakesReplacement: c.takesReplacement(), Replacements: c.replacements,
 	}
 	if c.State.Begun {

@@ -31,7 +31,7 @@ func TestApprovalOfAnotherStepIsRefused(t *testing.T) {
 	c := &Control{Book: &runbook.Runbook{Caller: runbook.Caller{Cancelled: func() bool { return false }}}, PlanProgress: &PlanProgress{}}
 	c.approvalFor = approvalStep{text: "Kubernetes"}
 	for read, want := range map[string]fault.Kind{"Kubernetes": "", "Talos": fault.Conflict, "": fault.Conflict} {
-		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{Asks: &read})); got != want {
+		if got := runbook.KindOf(c.validate(api.SignalApprove, api.UpgradeRequest{PendingApproval: &read})); got != want {
 			t.Errorf("%q: %q, want %q", read, got, want)
 		}
 	}

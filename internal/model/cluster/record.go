@@ -37,9 +37,9 @@ type Record struct {
 	Owner Owner `json:"owner,omitzero"`
 	// Pinned holds what was resolved once, at creation.
 	Pinned Pinned `json:"frozen"`
-	// Ahead are the newest versions of API server, controller manager and scheduler that a control plane may have run, where
+	// VersionsAhead are the newest versions of API server, controller manager and scheduler that a control plane may have run, where
 	// they are newer than the pinned one: an upgrade records that after the last control plane. New control planes get them.
-	Ahead Components `json:"ahead,omitzero"`
+	VersionsAhead Components `json:"ahead,omitzero"`
 	// AheadSince is a time before which no control plane had any of these; zero if that is not known.
 	AheadSince time.Time `json:"aheadSince,omitzero"`
 	// Endpoint is the URL of the Kubernetes API, https://host:6443.

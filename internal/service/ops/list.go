@@ -105,11 +105,11 @@ func ParseSelector(text string) (labels.Selector, error) {
 	return selector, nil
 }
 
-// Standing returns the support of a cluster's versions, as a list has it. It needs no Temporal.
-func (s *Service) Standing(ctx context.Context, name string) (outdated.Standing, error) {
+// SupportStatus returns the support of a cluster's versions, as a list has it. It needs no Temporal.
+func (s *Service) SupportStatus(ctx context.Context, name string) (outdated.SupportStatus, error) {
 	st, rec, err := runs.RecordOf(ctx, s.queue.Installation, name)
 	if err != nil {
-		return outdated.Standing{}, err
+		return outdated.SupportStatus{}, err
 	}
-	return clusterview.RowsOf(ctx, st, []store.Summary{{Ref: rec.Ref, Phase: rec.Phase, Record: rec}})[0].Standing, nil
+	return clusterview.RowsOf(ctx, st, []store.Summary{{Ref: rec.Ref, Phase: rec.Phase, Record: rec}})[0].SupportStatus, nil
 }

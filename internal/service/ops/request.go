@@ -46,7 +46,7 @@ type NodeRequest struct {
 }
 
 func (r *NodeRequest) subject() Subject {
-	return ofCluster(&r.ClusterRequest, Part("node", r.Node), Part("step", r.Seen.Asks))
+	return ofCluster(&r.ClusterRequest, Part("node", r.Node), Part("step", r.Seen.PendingApproval))
 }
 
 // complete checks a request, and sets its defaults.

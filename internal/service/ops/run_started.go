@@ -131,11 +131,11 @@ func (s *Service) Operations(ctx context.Context, name string) ([]clusterview.Op
 	return clusterview.Operations(ctx, t, in.Payloads(), rec)
 }
 
-// Course returns the steps and the result of one of Operations.
-func (s *Service) Course(ctx context.Context, name string, o clusterview.Operation) (clusterview.Course, error) {
+// OperationSteps returns the steps and the result of one of Operations.
+func (s *Service) OperationSteps(ctx context.Context, name string, o clusterview.Operation) (clusterview.OperationSteps, error) {
 	t, err := s.queue.Installation.Temporal(ctx)
 	if err != nil {
-		return clusterview.Course{}, err
+		return clusterview.OperationSteps{}, err
 	}
-	return clusterview.CourseOf(ctx, t, name, o), nil
+	return clusterview.StepsOf(ctx, t, name, o), nil
 }

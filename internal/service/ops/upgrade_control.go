@@ -46,8 +46,8 @@ func (a operator) sendUpgradeRequest(ctx context.Context, op string, r NodeReque
 	run, req := r.Seen.RunID, api.UpgradeRequest{RequestID: r.ID, Node: r.Node, Reason: r.Reason, By: a.by}
 	if op == api.SignalApprove {
 		run = l.RunID // a later run asks for something else
-		if req.Asks = &r.Seen.Asks; r.Seen.Asks == "" {
-			if req.Asks, err = askedStep(ctx, t, name, run, r.wait()); err != nil {
+		if req.PendingApproval = &r.Seen.PendingApproval; r.Seen.PendingApproval == "" {
+			if req.PendingApproval, err = askedStep(ctx, t, name, run, r.wait()); err != nil {
 				return err
 			}
 		}
@@ -61,7 +61,7 @@ func (a operator) sendUpgradeRequest(ctx context.Context, op string, r NodeReque
 func (a operator) refuseUnlessUpgrading(ctx context.Context, t client.Client, op string, r ClusterRequest, l *runs.Lifecycle) error {
 	name, runs := r.Cluster, l != nil && l.Running
 	switch s := a.queue.StrandedRun(ctx, t, cluster.LifecycleID(name)); {
-	case !runs && r.Seen.Asks != "":
+	case !runs && r.Seen.PendingApproval != "":
 		return changedMeanwhile(name, "the upgrade has ended")
 	case !runs:
 		return fault.New(fault.NotFound, op+" cluster "+name, "no upgrade is running")
@@ -84,7 +84,7 @@ func askedStep(ctx context.Context, t client.Client, name, runID string, wait ti
 			return nil, err
 		}
 		if err == nil || waiting.Err() == nil && !fault.Is(err, fault.Unavailable) { // a run that has not begun its upgrade refuses the query
-			return &s.Asks, nil
+			return &s.PendingApproval, nil
 		}
 		select {
 		case <-waiting.Done():

@@ -29,9 +29,9 @@ var (
 	}, "|"))
 )
 
-// isText tells texts for people from names, by the name of their field. A request must send Asks back as it was.
+// isText tells texts for people from names, by the name of their field. A request must send PendingApproval back as it was.
 func isText(field, value string) bool {
-	return field != "Asks" && (strings.ContainsAny(value, " \n") || slices.Contains([]string{"Reason", "Detail", "Subject", "Note"}, field))
+	return field != "PendingApproval" && (strings.ContainsAny(value, " \n") || slices.Contains([]string{"Reason", "Detail", "Subject", "Note"}, field))
 }
 
 // sparing returns a filter that leaves the names in a value alone. Those of a request are no news to its sender, and hiding them would prove

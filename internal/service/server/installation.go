@@ -63,10 +63,10 @@ func (in *installation) probe(ctx context.Context) error {
 	return err
 }
 
-// patient hands out the client also while Temporal is away, for calls that follow a run through an outage.
-type patient struct{ *installation }
+// waitingInstallation hands out the client also while Temporal is away, for calls that follow a run through an outage.
+type waitingInstallation struct{ *installation }
 
-func (in patient) Temporal(ctx context.Context) (client.Client, error) {
+func (in waitingInstallation) Temporal(ctx context.Context) (client.Client, error) {
 	if p := in.last.Load(); p != nil && p.client != nil {
 		return p.client, nil
 	}

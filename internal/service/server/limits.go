@@ -28,10 +28,10 @@ const (
 	mostRemembered = 10_000
 )
 
-// recent is a map that forgets the keys which were not used for a generation.
-type recent[V any] struct{ now, before map[string]V }
+// expiringMap is a map that forgets the keys which were not used for a generation.
+type expiringMap[V any] struct{ now, before map[string]V }
 
-func (m *recent[V]) get(key string) (V, bool) {
+func (m *expiringMap[V]) get(key string) (V, bool) {
 	v, ok := m.now[key]
 	if !ok {
 		if v, ok = m.before[key]; ok {
@@ -41,7 +41,7 @@ func (m *recent[V]) get(key string) (V, bool) {
 	return v, ok
 }
 
-func (m *recent[V]) put(key string, v V) {
+func (m *expiringMap[V]) put(key string, v V) {
 	if m.now == nil || len(m.now) >= mostRemembered {
 		m.now, m.before = map[string]V{}, m.now
 	}
@@ -54,7 +54,7 @@ type buckets struct {
 	burst int
 
 	mu  sync.Mutex
-	all recent[*rate.Limiter]
+	all expiringMap[*rate.Limiter]
 }
 
 func (b *buckets) allow(key string) bool {
@@ -73,7 +73,7 @@ type limits struct {
 
 	mu sync.Mutex
 	// known has the people whose credentials have worked, by a digest of those. So strangers at the same address cannot lock them out.
-	known recent[string]
+	known expiringMap[string]
 	open  map[string]int
 	total int
 }

@@ -46,7 +46,7 @@ func (g *guard) recordLogRead(ctx context.Context, e audit.Entry) error {
 // recordedReads are the reads of logs that this server knows to be in the trail, so that their repetitions cost no reads of the store.
 type recordedReads struct {
 	mu  sync.Mutex
-	all recent[bool]
+	all expiringMap[bool]
 }
 
 func (r *recordedReads) has(read string) bool {

@@ -27,8 +27,8 @@ import (
 // answerWithin is how long a button waits for a worker. Proxies often give up after 30 seconds.
 const answerWithin = 20 * time.Second
 
-// pressed is the form of a button.
-type pressed struct {
+// buttonForm is the form of a button.
+type buttonForm struct {
 	report.Action
 	request ops.Request
 	typed   url.Values
@@ -38,24 +38,24 @@ type pressed struct {
 // button is what a form does. bound reports whether it names what its page has shown, without which ops would act on what holds now.
 type button struct {
 	bound func(report.Seen) bool
-	send  func(pressed, context.Context) (string, report.Warned, error)
+	send  func(buttonForm, context.Context) (string, report.Warned, error)
 }
 
 var buttons = map[report.ActionKind]button{
-	ui.ActionPause:                {nil, pressed.pause},
-	report.ActionResume:           {nil, pressed.resume},
-	report.ActionCancel:           {nil, pressed.cancel},
-	report.ActionApprove:          {func(s report.Seen) bool { return s.Asks != "" && s.RunID != "" }, pressed.approve},
-	report.ActionSkipNode:         {nil, pressed.skipNode},
-	report.ActionBackup:           {nil, pressed.backUp},
-	ui.ActionScale:                {func(s report.Seen) bool { return s.Target != nil }, pressed.scale},
-	report.ActionResumeGroup:      {nil, pressed.resumeGroup},
-	report.ActionApproveDeletions: {func(s report.Seen) bool { return s.Digest != "" }, pressed.approveDeletions},
-	report.ActionResumeSource:     {nil, pressed.resumeSource},
-	ui.ActionFleetPause:           {nil, pressed.steerFleet},
-	report.ActionFleetResume:      {nil, pressed.steerFleet},
-	report.ActionFleetApprove:     {func(s report.Seen) bool { return s.Digest != "" }, pressed.steerFleet},
-	report.ActionFleetSkip:        {func(s report.Seen) bool { return len(s.Digests) > 0 }, pressed.steerFleet},
+	ui.ActionPause:                {nil, buttonForm.pause},
+	report.ActionResume:           {nil, buttonForm.resume},
+	report.ActionCancel:           {nil, buttonForm.cancel},
+	report.ActionApprove:          {func(s report.Seen) bool { return s.PendingApproval != "" && s.RunID != "" }, buttonForm.approve},
+	report.ActionSkipNode:         {nil, buttonForm.skipNode},
+	report.ActionBackup:           {nil, buttonForm.backUp},
+	ui.ActionScale:                {func(s report.Seen) bool { return s.Target != nil }, buttonForm.scale},
+	report.ActionResumeGroup:      {nil, buttonForm.resumeGroup},
+	report.ActionApproveDeletions: {func(s report.Seen) bool { return s.Digest != "" }, buttonForm.approveDeletions},
+	report.ActionResumeSource:     {nil, buttonForm.resumeSource},
+	ui.ActionFleetPause:           {nil, buttonForm.steerFleet},
+	report.ActionFleetResume:      {nil, buttonForm.steerFleet},
+	report.ActionFleetApprove:     {func(s report.Seen) bool { return s.Digest != "" }, buttonForm.steerFleet},
+	report.ActionFleetSkip:        {func(s report.Seen) bool { return len(s.Digests) > 0 }, buttonForm.steerFleet},
 }
 
 // begins are the buttons that are answered before their work is done. The page shows how that ends.
@@ -97,7 +97,7 @@ func (p *pages) act(kind report.ActionKind) handler {
 		if mayHaveSent(r.Context(), v, b.Action, o.status) {
 			ctx, cancel := context.WithTimeout(r.Context(), pagePatience)
 			defer cancel()
-			p.loop.acted(ctx, b.Action)
+			p.reader.acted(ctx, b.Action)
 		}
 		// The page passes its own row of the table.
 		page := r.Clone(context.WithValue(r.Context(), outcomeKey{}, o))
@@ -127,10 +127,10 @@ func pagePath(back string) string {
 }
 
 // readButton makes the request id of the page's id and all fields: a double click counts once, and another button or size is another request.
-func readButton(r *http.Request, kind report.ActionKind) (b pressed, err error) {
+func readButton(r *http.Request, kind report.ActionKind) (b buttonForm, err error) {
 	err = r.ParseForm()
 	f := r.PostForm
-	b = pressed{typed: f, Action: report.Action{
+	b = buttonForm{typed: f, Action: report.Action{
 		Kind: kind, Cluster: f.Get("cluster"), Group: f.Get("group"), Node: f.Get("node"), Source: f.Get("source"), Wave: f.Get("wave"),
 	}}
 	err = cmp.Or(err, json.Unmarshal([]byte(f.Get("seen")), &b.Seen))
@@ -144,20 +144,20 @@ func readButton(r *http.Request, kind report.ActionKind) (b pressed, err error) 
 	return b, nil
 }
 
-func (b pressed) forCluster() ops.ClusterRequest {
+func (b buttonForm) forCluster() ops.ClusterRequest {
 	return ops.ClusterRequest{Request: b.request, Cluster: b.Cluster}
 }
 
-func (b pressed) forGroup() ops.GroupRequest {
+func (b buttonForm) forGroup() ops.GroupRequest {
 	return ops.GroupRequest{Request: b.request, Group: b.Cluster + "/" + b.Group}
 }
 
-func (b pressed) pause(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) pause(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.Pause.Call(ctx, b.api, b.forCluster())
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
-func (b pressed) resume(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) resume(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.Resume.Call(ctx, b.api, ops.ResumeRequest{ClusterRequest: b.forCluster()})
 	text := "Cluster " + b.Cluster + ": " + cmp.Or(r.Upgrade, "resumed")
 	if len(r.Paused) > 0 {
@@ -166,27 +166,27 @@ func (b pressed) resume(ctx context.Context) (string, report.Warned, error) {
 	return text, r.Warned, err
 }
 
-func (b pressed) cancel(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) cancel(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.Cancel.Call(ctx, b.api, b.forCluster())
 	return cmp.Or(r.Terminated, "The cancellation is requested."), r.Warned, err
 }
 
-func (b pressed) approve(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) approve(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.Approve.Call(ctx, b.api, ops.NodeRequest{ClusterRequest: b.forCluster()})
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
-func (b pressed) skipNode(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) skipNode(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.SkipNode.Call(ctx, b.api, ops.NodeRequest{ClusterRequest: b.forCluster(), Node: b.Node})
 	return "Cluster " + b.Cluster + ": " + r.Message, r.Warned, err
 }
 
-func (b pressed) backUp(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) backUp(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.Backup.Call(ctx, b.api, b.forCluster())
 	return "A backup of " + b.Cluster + " has started. Its result appears under Backups.", r.Warned, err
 }
 
-func (b pressed) scale(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) scale(ctx context.Context) (string, report.Warned, error) {
 	to, err := strconv.Atoi(strings.TrimSpace(b.typed.Get("to")))
 	if err != nil || to < 0 {
 		return "", report.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "the size must be a whole number from 0")
@@ -195,12 +195,12 @@ func (b pressed) scale(ctx context.Context) (string, report.Warned, error) {
 	return fmt.Sprintf("The size of group %s is set to %d.", b.Group, r.Target), r.Warned, err
 }
 
-func (b pressed) resumeGroup(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) resumeGroup(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.ResumeGroup.Call(ctx, b.api, b.forGroup())
 	return "Group " + b.Group + " is resumed.", r.Warned, err
 }
 
-func (b pressed) approveDeletions(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) approveDeletions(ctx context.Context) (string, report.Warned, error) {
 	if strings.TrimSpace(b.typed.Get("confirm")) != b.Cluster {
 		return "", report.Warned{}, withStatus(http.StatusBadRequest, fault.Invalid, "nothing was approved; type the name of the cluster to confirm")
 	}
@@ -208,12 +208,12 @@ func (b pressed) approveDeletions(ctx context.Context) (string, report.Warned, e
 	return r.Message, r.Warned, err
 }
 
-func (b pressed) resumeSource(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) resumeSource(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.ResumeSource.Call(ctx, b.api, ops.SourceRequest{Request: b.request, Source: b.Source, Cluster: b.Cluster})
 	return r.Message, r.Warned, err
 }
 
-func (b pressed) steerFleet(ctx context.Context) (string, report.Warned, error) {
+func (b buttonForm) steerFleet(ctx context.Context) (string, report.Warned, error) {
 	r, err := ops.SendFleetRequest.Call(ctx, b.api, ops.FleetRequest{
 		Request: b.request, Source: b.Source, Action: gitops.FleetAction(strings.TrimPrefix(string(b.Kind), "fleet-")), Wave: b.Wave,
 		Clusters: phrase.NonEmpty(b.Cluster),

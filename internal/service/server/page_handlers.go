@@ -21,26 +21,26 @@ import (
 // pagePatience is how long a page waits for reads. It then shows what there is, with its age.
 const pagePatience = 4 * time.Second
 
-// visit is a request for a page.
-type visit struct {
+// pageRequest is a request for a page.
+type pageRequest struct {
 	*visitor
 	r      *http.Request
-	loop   *loop
+	reader *pageReader
 	filter filter
 	frame  ui.Frame
 }
 
 // page serves what a method of visit builds. That returns no page while its data is being read for the first time.
-func (p *pages) page(build func(*visit, context.Context) (ui.Page, error)) handler {
+func (p *pages) page(build func(*pageRequest, context.Context) (ui.Page, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request, person *visitor) (err error) {
-		v := &visit{visitor: person, r: r, loop: p.loop, frame: p.frame(r, person)}
+		v := &pageRequest{visitor: person, r: r, reader: p.reader, frame: p.frame(r, person)}
 		if !v.Rights.Any() {
 			return render(w, r, http.StatusOK, ui.NoGrant{Frame: v.frame, Groups: v.Person.Groups, Warnings: v.Warnings})
 		}
 		if v.filter, err = v.guard.filter(r.Context(), directoryAge); err != nil {
 			return err
 		}
-		v.frame.Away, v.frame.Refusal = p.loop.away(), v.refusals(r.Context())
+		v.frame.Away, v.frame.Refusal = p.reader.away(), v.refusals(r.Context())
 		ctx, cancel := context.WithTimeout(r.Context(), pagePatience)
 		defer cancel()
 		page, err := build(v, ctx)
@@ -56,7 +56,7 @@ func (p *pages) page(build func(*visit, context.Context) (ui.Page, error)) handl
 }
 
 // has reports whether there is a value, and adds its age and its failure to the page.
-func has[T any](v *visit, s sample[T]) bool {
+func has[T any](v *pageRequest, s sample[T]) bool {
 	if v.frame.Now = time.Now(); s.at.IsZero() {
 		return false
 	}
@@ -70,7 +70,7 @@ func has[T any](v *visit, s sample[T]) bool {
 }
 
 // partOf returns a part that a page can do without, or why it is not known.
-func partOf[T any](v *visit, s sample[T]) (value T, unread string) {
+func partOf[T any](v *pageRequest, s sample[T]) (value T, unread string) {
 	switch {
 	case s.err != nil:
 		return value, v.filter.text(s.err.Error())
@@ -80,9 +80,9 @@ func partOf[T any](v *visit, s sample[T]) (value T, unread string) {
 	return show(v.filter, s.value), ""
 }
 
-func (v *visit) fleet(ctx context.Context) (ui.Page, error) {
-	sources := v.loop.allSources(ctx)
-	list := v.loop.clusters(ctx)
+func (v *pageRequest) fleet(ctx context.Context) (ui.Page, error) {
+	sources := v.reader.allSources(ctx)
+	list := v.reader.clusters(ctx)
 	if !has(v, list) {
 		return nil, list.err
 	}
@@ -101,7 +101,7 @@ func (v *visit) fleet(ctx context.Context) (ui.Page, error) {
 var errStillRead = fault.New(fault.Unavailable, "", "they are still being read")
 
 // followed makes the waves of all clusters of a source, and hides some afterwards: digests and states depend on all.
-func (v *visit) followed(list ops.SourceList) (out []ui.Followed) {
+func (v *pageRequest) followed(list ops.SourceList) (out []ui.Followed) {
 	for _, s := range list.Sources {
 		if !v.filter.seesSource(s.Source.Name) {
 			continue
@@ -116,16 +116,16 @@ func (v *visit) followed(list ops.SourceList) (out []ui.Followed) {
 }
 
 // status is that of the page's cluster. One that was read earlier may be of another cluster of that name, so its own labels count, too.
-func (v *visit) status(ctx context.Context) (sample[clusterview.ClusterStatus], error) {
+func (v *pageRequest) status(ctx context.Context) (sample[clusterview.ClusterStatus], error) {
 	name := v.r.PathValue("cluster")
-	s := v.loop.statusOf(ctx, name)
+	s := v.reader.statusOf(ctx, name)
 	if report.KindOf(s.err) == fault.NotFound || !s.at.IsZero() && !v.Rights.Sees(access.Cluster{Name: name, Labels: s.value.Labels}) {
 		return s, access.NoCluster(name)
 	}
 	return s, nil
 }
 
-func (v *visit) cluster(ctx context.Context) (ui.Page, error) {
+func (v *pageRequest) cluster(ctx context.Context) (ui.Page, error) {
 	s, err := v.status(ctx)
 	if err != nil || !has(v, s) {
 		return nil, cmp.Or(err, s.err)
@@ -135,33 +135,33 @@ func (v *visit) cluster(ctx context.Context) (ui.Page, error) {
 	on := access.Cluster{Name: ref.Name, Labels: s.value.Labels}
 	page.SeesAccess, page.GetsKubeconfig = !page.Local && v.Rights.May(access.ViewAccess, on), v.Rights.May(access.Kubeconfig, on)
 	if o := s.value.Owner; o != nil {
-		if sources := v.loop.allSources(ctx); sources.err == nil && time.Since(sources.at) <= ui.OldAfter {
+		if sources := v.reader.allSources(ctx); sources.err == nil && time.Since(sources.at) <= ui.OldAfter {
 			sources.value.Sources = without(sources.value.Sources, func(one sourceview.SourceView) bool { return one.Source.Name != o.GitSource.Name })
 			page.Sources = v.followed(sources.value)
 		}
 	}
 	if s.value.Phase.Managed() {
-		backups, unread := partOf(v, v.loop.backupsOf(ctx, s.value))
+		backups, unread := partOf(v, v.reader.backupsOf(ctx, s.value))
 		page.Backups, page.BackupsUnread = backups.Own, unread
-		drift, unread := partOf(v, v.loop.driftOf(ctx, ref))
+		drift, unread := partOf(v, v.reader.driftOf(ctx, ref))
 		page.Drift, page.DriftUnread = drift.Drift, unread
-		page.Standing, _ = partOf(v, v.loop.standingOf(ctx, s.value)) // the page then says nothing about support
+		page.SupportStatus, _ = partOf(v, v.reader.supportStatusOf(ctx, s.value)) // the page then says nothing about support
 	}
 	page.Versions, _ = v.versions(ctx, s.value) // the nodes then have none
-	trail, unread := partOf(v, v.loop.trailOf(ctx, ref.Name))
+	trail, unread := partOf(v, v.reader.trailOf(ctx, ref.Name))
 	visible := audit.VisibleTo(v.Rights, func(_, uid string) (map[string]string, bool) { return s.value.Labels, uid == ref.UID && uid != "" })
 	page.Trail, page.TrailUnread = without(trail.Entries, func(e audit.Entry) bool { return !visible(e) }), unread
 	return page, nil
 }
 
-func (v *visit) change(ctx context.Context) (ui.Page, error) {
+func (v *pageRequest) change(ctx context.Context) (ui.Page, error) {
 	s, err := v.status(ctx)
 	if err != nil || s.at.IsZero() {
 		return nil, cmp.Or(err, s.err)
 	}
 	name := s.value.Cluster.Name
 	compares := v.Rights.May(access.PlanConfigs, access.Cluster{Name: name, Labels: s.value.Labels})
-	c := v.loop.changeOf(ctx, name, compares)
+	c := v.reader.changeOf(ctx, name, compares)
 	if report.KindOf(c.err) == fault.Conflict && c.at.IsZero() { // the source is reading a commit
 		return nil, nil
 	}
@@ -174,16 +174,16 @@ func (v *visit) change(ctx context.Context) (ui.Page, error) {
 	return page, nil
 }
 
-func (v *visit) sources(ctx context.Context) (ui.Page, error) {
-	s := v.loop.allSources(ctx)
+func (v *pageRequest) sources(ctx context.Context) (ui.Page, error) {
+	s := v.reader.allSources(ctx)
 	if !has(v, s) {
 		return nil, s.err
 	}
 	return ui.Sources{Frame: v.frame, Sources: v.followed(s.value)}, nil
 }
 
-func (v *visit) source(ctx context.Context) (ui.Page, error) {
-	s := v.loop.allSources(ctx)
+func (v *pageRequest) source(ctx context.Context) (ui.Page, error) {
+	s := v.reader.allSources(ctx)
 	if !has(v, s) {
 		return nil, s.err
 	}
@@ -195,9 +195,9 @@ func (v *visit) source(ctx context.Context) (ui.Page, error) {
 	return ui.Source{Frame: v.frame, Followed: found[0]}, nil
 }
 
-func (v *visit) wave(ctx context.Context) (ui.Page, error) {
+func (v *pageRequest) wave(ctx context.Context) (ui.Page, error) {
 	source, wave := v.r.PathValue("source"), v.r.PathValue("wave")
-	all := v.loop.allSources(ctx)
+	all := v.reader.allSources(ctx)
 	if all.at.IsZero() {
 		return nil, all.err
 	}
@@ -207,7 +207,7 @@ func (v *visit) wave(ctx context.Context) (ui.Page, error) {
 	if at < 0 {
 		return nil, fault.New(fault.NotFound, "", "there is no such wave")
 	}
-	s := v.loop.waveOf(ctx, source, wave)
+	s := v.reader.waveOf(ctx, source, wave)
 	if report.KindOf(s.err) == fault.Conflict {
 		return ui.Message{
 			Frame: v.frame, Title: "Nothing to approve now", Text: v.filter.text(s.err.Error()),
@@ -230,8 +230,8 @@ func (v *visit) wave(ctx context.Context) (ui.Page, error) {
 	}, nil
 }
 
-func (v *visit) machines(ctx context.Context) (ui.Page, error) {
-	s := v.loop.allMachines(ctx)
+func (v *pageRequest) machines(ctx context.Context) (ui.Page, error) {
+	s := v.reader.allMachines(ctx)
 	if !has(v, s) {
 		return nil, s.err
 	}
@@ -243,7 +243,7 @@ func (v *visit) machines(ctx context.Context) (ui.Page, error) {
 }
 
 // ownAccess is read for each request, as clusterAccess is.
-func (v *visit) ownAccess(context.Context) (ui.Page, error) {
+func (v *pageRequest) ownAccess(context.Context) (ui.Page, error) {
 	page := ui.OwnAccess{Frame: v.frame, Person: v.Person, Expires: v.Expires, Warnings: v.Warnings, Grants: v.Rights.Grants()}
 	var err error
 	if page.Read, page.Away, page.ManagesTokens = page.Now, "", v.Rights.CheckTokens() == nil; page.ManagesTokens {
@@ -252,7 +252,7 @@ func (v *visit) ownAccess(context.Context) (ui.Page, error) {
 	return page, err
 }
 
-func (v *visit) clusterAccess(context.Context) (ui.Page, error) {
+func (v *pageRequest) clusterAccess(context.Context) (ui.Page, error) {
 	all, err := v.access(v.r.Context(), v.r.PathValue("cluster"))
 	page := ui.ClusterAccess{Frame: v.frame, Cluster: all.Cluster, Grants: all.Grants, Tokens: all.Tokens}
 	page.Read, page.Away = page.Now, ""

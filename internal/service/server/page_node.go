@@ -16,7 +16,7 @@ import (
 )
 
 // node reads only nodes that the status has, so that a visitor cannot make the server keep other keys.
-func (v *visit) node(ctx context.Context) (ui.Page, error) {
+func (v *pageRequest) node(ctx context.Context) (ui.Page, error) {
 	s, err := v.status(ctx)
 	if err != nil || !has(v, s) {
 		return nil, cmp.Or(err, s.err)
@@ -39,36 +39,36 @@ func (v *visit) node(ctx context.Context) (ui.Page, error) {
 		if err := v.Rights.Check(e.Action, on); err != nil { // by the labels of the status, which may be of another cluster of that name
 			return nil, v.guard.refuse(ctx, e, err)
 		}
-		if page.Log, page.LogUnread = partOf(v, v.loop.logOf(ctx, ref, q)); page.LogUnread == "" {
+		if page.Log, page.LogUnread = partOf(v, v.reader.logOf(ctx, ref, q)); page.LogUnread == "" {
 			if err := v.guard.recordLogRead(v.r.Context(), e); err != nil {
 				return nil, err
 			}
 		}
 	}
-	page.View, page.ViewUnread = partOf(v, v.loop.nodeOf(ctx, ref, q.NodeQuery))
+	page.View, page.ViewUnread = partOf(v, v.reader.nodeOf(ctx, ref, q.NodeQuery))
 	return page, nil
 }
 
-func (l *loop) nodeOf(ctx context.Context, c cluster.Ref, q ops.NodeQuery) sample[ops.NodeView] {
+func (l *pageReader) nodeOf(ctx context.Context, c cluster.Ref, q ops.NodeQuery) sample[ops.NodeView] {
 	return l.node.get(ctx, l.s, query[ops.NodeView]{c.UID + "/" + q.Node, idleEvery, func(ctx context.Context) (ops.NodeView, error) {
 		return ops.GetNode.Call(ctx, l.api(), q)
 	}})
 }
 
-func (l *loop) logOf(ctx context.Context, c cluster.Ref, q ops.LogQuery) sample[ops.Log] {
+func (l *pageReader) logOf(ctx context.Context, c cluster.Ref, q ops.LogQuery) sample[ops.Log] {
 	return l.log.get(ctx, l.s, query[ops.Log]{c.UID + "/" + q.Node + "/" + q.Service, fastEvery, func(ctx context.Context) (ops.Log, error) {
 		return ops.GetLog.Call(ctx, l.api(), q)
 	}})
 }
 
 // versions are those of the nodes while a change has not reached them all. Otherwise pages do without, and the server dials nothing for them.
-func (v *visit) versions(ctx context.Context, s clusterview.ClusterStatus) ([]cluster.NodeReport, string) {
+func (v *pageRequest) versions(ctx context.Context, s clusterview.ClusterStatus) ([]cluster.NodeReport, string) {
 	if s.Upgrade == nil && len(s.Unfinished) == 0 || s.Phase != cluster.PhaseReady {
 		return nil, ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // the server may have no route to the cluster
 	defer cancel()
-	l := v.loop
+	l := v.reader
 	return partOf(v, l.versions.get(ctx, l.s, query[[]cluster.NodeReport]{s.Cluster.UID, idleEvery, func(ctx context.Context) ([]cluster.NodeReport, error) {
 		return l.s.service.NodeVersions(ctx, s.Cluster.Name)
 	}}))

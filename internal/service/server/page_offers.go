@@ -14,10 +14,10 @@ import (
 	"github.com/ichor-project/ichor/internal/service/ops/report"
 )
 
-// lacking is the role that a button needs, and where.
-type lacking string
+// missingRole is the role that a button needs, and where.
+type missingRole string
 
-func (l lacking) Error() string { return "Needs the role " + string(l) + "." }
+func (l missingRole) Error() string { return "Needs the role " + string(l) + "." }
 
 // refusals returns a page's Frame.Refusal. It presses each button before a guard that only decides, as it does again when a form arrives.
 func (v *visitor) refusals(ctx context.Context) func(report.Action, bool) string {
@@ -35,12 +35,12 @@ func (v *visitor) refusals(ctx context.Context) func(report.Action, bool) string
 		if err != nil {
 			return "Off while the server cannot read its store."
 		}
-		b := pressed{Action: a, request: ops.Request{Seen: a.Seen}, typed: url.Values{"confirm": {a.Cluster}, "to": {"0"}}, api: api}
+		b := buttonForm{Action: a, request: ops.Request{Seen: a.Seen}, typed: url.Values{"confirm": {a.Cluster}, "to": {"0"}}, api: api}
 		if a.Seen.Target != nil && !shrinks {
 			b.typed.Set("to", strconv.Itoa(*a.Seen.Target))
 		}
 		_, _, err = buttons[a.Kind].send(b, ctx)
-		if l, is := errors.AsType[lacking](err); is {
+		if l, is := errors.AsType[missingRole](err); is {
 			return l.Error()
 		}
 		return ""
@@ -51,10 +51,10 @@ func (v *visitor) refusals(ctx context.Context) func(report.Action, bool) string
 func (g *guard) offer(ctx context.Context, rt route, sub *subject, request any) error {
 	on, err := g.check(ctx, rt, sub)
 	needs := cmp.Or(sub.action, rt.needs)
-	role := lacking(needs.Needs())
+	role := missingRole(needs.Needs())
 	switch {
 	case g.checkLoss(ctx, rt, request, on) != nil:
-		return lacking(access.Admin)
+		return missingRole(access.Admin)
 	case !fault.Is(err, fault.Unauthorized, fault.NotFound):
 		return nil
 	case on.Name != "":

@@ -11,12 +11,12 @@ import (
 )
 
 // operations reads the steps only of the run that a person has opened, since a worker replays that.
-func (v *visit) operations(ctx context.Context) (ui.Page, error) {
+func (v *pageRequest) operations(ctx context.Context) (ui.Page, error) {
 	s, err := v.status(ctx)
 	if err != nil || s.at.IsZero() {
 		return nil, cmp.Or(err, s.err)
 	}
-	l, ref := v.loop, s.value.Cluster
+	l, ref := v.reader, s.value.Cluster
 	latest := "" // a new run, and its end, show at once
 	if run := s.value.Lifecycle; run != nil {
 		latest = run.RunID + run.Status
@@ -36,10 +36,12 @@ func (v *visit) operations(ctx context.Context) (ui.Page, error) {
 	page.Starts, page.StartsUnread = starts.Entries, unread
 	if i := slices.IndexFunc(past.value, func(o clusterview.Operation) bool { return o.FirstRunID == v.r.URL.Query().Get("run") }); i >= 0 {
 		o := past.value[i]
-		read := func(ctx context.Context) (clusterview.Course, error) { return l.s.service.Course(ctx, ref.Name, o) }
-		course, unread := partOf(v, l.course.get(ctx, l.s, query[clusterview.Course]{o.RunID + o.Status, slowEvery, read}))
-		page.Open, page.Course = o.FirstRunID, course
-		page.Course.Unread = cmp.Or(unread, course.Unread)
+		read := func(ctx context.Context) (clusterview.OperationSteps, error) {
+			return l.s.service.OperationSteps(ctx, ref.Name, o)
+		}
+		steps, unread := partOf(v, l.steps.get(ctx, l.s, query[clusterview.OperationSteps]{o.RunID + o.Status, slowEvery, read}))
+		page.Open, page.OperationSteps = o.FirstRunID, steps
+		page.OperationSteps.Unread = cmp.Or(unread, steps.Unread)
 	}
 	return page, nil
 }

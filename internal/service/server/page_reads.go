@@ -28,12 +28,12 @@ const (
 // entriesShown is the length of the trail on a cluster's page.
 const entriesShown = 8
 
-// loop has all that is read for pages. Nothing in it is filtered.
-type loop struct {
+// pageReader has all that is read for pages. Nothing in it is filtered.
+type pageReader struct {
 	s        *Server
 	list     shared[ops.ClusterList]
 	status   shared[clusterview.ClusterStatus]
-	standing shared[outdated.Standing]
+	support  shared[outdated.SupportStatus]
 	backups  shared[ops.BackupList]
 	drift    shared[ops.LastDrift]
 	trail    shared[audit.Page]
@@ -46,7 +46,7 @@ type loop struct {
 	versions shared[[]cluster.NodeReport]
 	past     shared[[]clusterview.Operation]
 	starts   shared[audit.Page]
-	course   shared[clusterview.Course]
+	steps    shared[clusterview.OperationSteps]
 }
 
 type waveReview struct {
@@ -54,10 +54,10 @@ type waveReview struct {
 	preview ops.FleetPreview
 }
 
-func (l *loop) api() ops.API { return l.s.service.As(ops.Caller{}) }
+func (l *pageReader) api() ops.API { return l.s.service.As(ops.Caller{}) }
 
 // away is why Temporal cannot be reached; empty unless that is known.
-func (l *loop) away() string {
+func (l *pageReader) away() string {
 	if p := l.s.temporal.last.Load(); p != nil && p.err != nil {
 		return p.err.Error()
 	}
@@ -65,7 +65,7 @@ func (l *loop) away() string {
 }
 
 // key keeps what was read without Temporal apart, so that neither its end nor its return waits for a read from before.
-func (l *loop) key(name string) string {
+func (l *pageReader) key(name string) string {
 	if l.away() != "" {
 		return "away/" + name
 	}
@@ -73,7 +73,7 @@ func (l *loop) key(name string) string {
 }
 
 // clusters is the list, with the later status of each cluster that has one. It keeps those of running operations current.
-func (l *loop) clusters(ctx context.Context) sample[ops.ClusterList] {
+func (l *pageReader) clusters(ctx context.Context) sample[ops.ClusterList] {
 	every := min(max(time.Duration(len(l.list.peek(l.key("")).value.Clusters))*perCluster, idleEvery), slowEvery)
 	list := l.list.get(ctx, l.s, query[ops.ClusterList]{l.key(""), every, func(ctx context.Context) (ops.ClusterList, error) {
 		return ops.ListClusters.Call(ctx, l.api(), ops.ListQuery{Overview: true})
@@ -99,69 +99,69 @@ func (l *loop) clusters(ctx context.Context) sample[ops.ClusterList] {
 	return list
 }
 
-func (l *loop) statusOf(ctx context.Context, name string) sample[clusterview.ClusterStatus] {
+func (l *pageReader) statusOf(ctx context.Context, name string) sample[clusterview.ClusterStatus] {
 	if s := l.status.peek(l.key(name)).value; len(s.Doing) > 0 || s.Lifecycle != nil && s.Lifecycle.Running {
 		return l.statusEvery(ctx, name, fastEvery)
 	}
 	return l.statusEvery(ctx, name, idleEvery)
 }
 
-func (l *loop) statusEvery(ctx context.Context, name string, every time.Duration) sample[clusterview.ClusterStatus] {
+func (l *pageReader) statusEvery(ctx context.Context, name string, every time.Duration) sample[clusterview.ClusterStatus] {
 	return l.status.get(ctx, l.s, query[clusterview.ClusterStatus]{l.key(name), every, func(ctx context.Context) (clusterview.ClusterStatus, error) {
 		return ops.GetStatus.Call(ctx, l.api(), ops.ClusterQuery{Cluster: name})
 	}})
 }
 
-func (l *loop) standingOf(ctx context.Context, s clusterview.ClusterStatus) sample[outdated.Standing] {
+func (l *pageReader) supportStatusOf(ctx context.Context, s clusterview.ClusterStatus) sample[outdated.SupportStatus] {
 	key := s.Cluster.UID + s.Talos + s.Kubernetes // a new version never shows with the support of the one before
-	return l.standing.get(ctx, l.s, query[outdated.Standing]{key, slowEvery, func(ctx context.Context) (outdated.Standing, error) {
-		return l.s.service.Standing(ctx, s.Cluster.Name)
+	return l.support.get(ctx, l.s, query[outdated.SupportStatus]{key, slowEvery, func(ctx context.Context) (outdated.SupportStatus, error) {
+		return l.s.service.SupportStatus(ctx, s.Cluster.Name)
 	}})
 }
 
 // backupsOf goes by the uid, as driftOf does, so that a later cluster of the same name gets nothing of an earlier one.
-func (l *loop) backupsOf(ctx context.Context, s clusterview.ClusterStatus) sample[ops.BackupList] {
+func (l *pageReader) backupsOf(ctx context.Context, s clusterview.ClusterStatus) sample[ops.BackupList] {
 	key := s.Cluster.UID + s.Backup.LastAt().String() // a new backup shows at once
 	return l.backups.get(ctx, l.s, query[ops.BackupList]{key, slowEvery, func(ctx context.Context) (ops.BackupList, error) {
 		return ops.ListBackups.Call(ctx, l.api(), ops.BackupsQuery{Cluster: s.Cluster.Name})
 	}})
 }
 
-func (l *loop) driftOf(ctx context.Context, c cluster.Ref) sample[ops.LastDrift] {
+func (l *pageReader) driftOf(ctx context.Context, c cluster.Ref) sample[ops.LastDrift] {
 	return l.drift.get(ctx, l.s, query[ops.LastDrift]{c.UID, slowEvery, func(ctx context.Context) (ops.LastDrift, error) {
 		return ops.GetLastDrift.Call(ctx, l.api(), ops.ClusterQuery{Cluster: c.Name})
 	}})
 }
 
-func (l *loop) trailOf(ctx context.Context, name string) sample[audit.Page] {
+func (l *pageReader) trailOf(ctx context.Context, name string) sample[audit.Page] {
 	return l.trail.get(ctx, l.s, query[audit.Page]{name, 2 * idleEvery, func(ctx context.Context) (audit.Page, error) {
 		return l.s.trail.Read(ctx, audit.Query{Cluster: name, Limit: entriesShown})
 	}})
 }
 
-func (l *loop) changeOf(ctx context.Context, name string, askNodes bool) sample[ops.Change] {
+func (l *pageReader) changeOf(ctx context.Context, name string, askNodes bool) sample[ops.Change] {
 	key := l.changeKey(name, askNodes)
 	return l.change.get(ctx, l.s, query[ops.Change]{key, fastEvery, func(ctx context.Context) (ops.Change, error) {
 		return l.s.service.Change(ctx, name, askNodes, l.change.peek(key).value)
 	}})
 }
 
-func (l *loop) changeKey(name string, askNodes bool) string {
+func (l *pageReader) changeKey(name string, askNodes bool) string {
 	return l.key(fmt.Sprint(name, "/", askNodes))
 }
 
-func (l *loop) expireChange(name string) {
+func (l *pageReader) expireChange(name string) {
 	l.change.expire(l.changeKey(name, false))
 	l.change.expire(l.changeKey(name, true))
 }
 
-func (l *loop) allSources(ctx context.Context) sample[ops.SourceList] {
+func (l *pageReader) allSources(ctx context.Context) sample[ops.SourceList] {
 	return l.sources.get(ctx, l.s, query[ops.SourceList]{l.key(""), idleEvery, func(ctx context.Context) (ops.SourceList, error) {
 		return ops.ListSources.Call(ctx, l.api(), ops.SourcesQuery{})
 	}})
 }
 
-func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveReview] {
+func (l *pageReader) waveOf(ctx context.Context, source, wave string) sample[waveReview] {
 	return l.wave.get(ctx, l.s, query[waveReview]{source + "/" + wave, idleEvery, func(ctx context.Context) (waveReview, error) {
 		fleet, err := ops.GetFleet.Call(ctx, l.api(), ops.SourceQuery{Source: source})
 		if err != nil {
@@ -178,12 +178,12 @@ func (l *loop) waveOf(ctx context.Context, source, wave string) sample[waveRevie
 	}})
 }
 
-func (l *loop) allMachines(ctx context.Context) sample[ops.Pools] {
+func (l *pageReader) allMachines(ctx context.Context) sample[ops.Pools] {
 	return l.machines.get(ctx, l.s, query[ops.Pools]{"", 2 * idleEvery, l.s.service.Pools})
 }
 
 // acted reads again what a request may have changed, or has shown to be out of date.
-func (l *loop) acted(ctx context.Context, a report.Action) {
+func (l *pageReader) acted(ctx context.Context, a report.Action) {
 	l.sources.expire(l.key(""))
 	l.wave.expire(a.Source + "/" + a.Wave)
 	if a.Cluster == "" {
@@ -196,10 +196,10 @@ func (l *loop) acted(ctx context.Context, a report.Action) {
 	l.statusOf(ctx, a.Cluster) // the overview shows it, too
 }
 
-func (l *loop) dropUnused(context.Context) error {
+func (l *pageReader) dropUnused(context.Context) error {
 	for _, c := range []interface{ dropUnused() }{
-		&l.list, &l.status, &l.standing, &l.backups, &l.drift, &l.trail, &l.change, &l.sources, &l.wave, &l.machines,
-		&l.node, &l.log, &l.versions, &l.past, &l.starts, &l.course,
+		&l.list, &l.status, &l.support, &l.backups, &l.drift, &l.trail, &l.change, &l.sources, &l.wave, &l.machines,
+		&l.node, &l.log, &l.versions, &l.past, &l.starts, &l.steps,
 	} {
 		c.dropUnused()
 	}

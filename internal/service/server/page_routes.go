@@ -23,29 +23,29 @@ import (
 // pages serves browsers. A handler's visitor has the guarded API and the visible part of the trail. What the loop has read for all viewers
 // must pass show with the filter of visitor.guard.filter.
 type pages struct {
-	s    *Server
-	loop *loop
+	s      *Server
+	reader *pageReader
 }
 
-func newPages(s *Server) *pages { return &pages{s, &loop{s: s}} }
+func newPages(s *Server) *pages { return &pages{s, &pageReader{s: s}} }
 
 func (p *pages) routes() []route {
 	const get, post = http.MethodGet, http.MethodPost
 	all := []route{
 		{method: get, pattern: "/static/{file}", on: ops.Public, serve: asset},
-		{method: get, pattern: "/{$}", on: ops.SignedIn, serve: p.page((*visit).fleet)},
-		{method: get, pattern: "/clusters/{cluster}", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).cluster)},
-		{method: get, pattern: "/clusters/{cluster}/change", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).change)},
-		{method: get, pattern: "/clusters/{cluster}/nodes/{node}", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).node)},
-		{method: get, pattern: "/clusters/{cluster}/operations", on: ops.OnCluster, needs: access.View, serve: p.page((*visit).operations)},
-		{method: get, pattern: "/sources", on: ops.Granted, needs: access.View, serve: p.page((*visit).sources)},
-		{method: get, pattern: "/sources/{source}", on: ops.OnSource, needs: access.View, serve: p.page((*visit).source)},
-		{method: get, pattern: "/sources/{source}/waves/{wave}", on: ops.OnSource, needs: access.View, serve: p.page((*visit).wave)},
-		{method: get, pattern: "/machines", on: ops.Granted, needs: access.View, serve: p.page((*visit).machines)},
-		{method: get, pattern: "/audit", on: ops.Granted, needs: access.View, serve: p.page((*visit).trail)},
+		{method: get, pattern: "/{$}", on: ops.SignedIn, serve: p.page((*pageRequest).fleet)},
+		{method: get, pattern: "/clusters/{cluster}", on: ops.OnCluster, needs: access.View, serve: p.page((*pageRequest).cluster)},
+		{method: get, pattern: "/clusters/{cluster}/change", on: ops.OnCluster, needs: access.View, serve: p.page((*pageRequest).change)},
+		{method: get, pattern: "/clusters/{cluster}/nodes/{node}", on: ops.OnCluster, needs: access.View, serve: p.page((*pageRequest).node)},
+		{method: get, pattern: "/clusters/{cluster}/operations", on: ops.OnCluster, needs: access.View, serve: p.page((*pageRequest).operations)},
+		{method: get, pattern: "/sources", on: ops.Granted, needs: access.View, serve: p.page((*pageRequest).sources)},
+		{method: get, pattern: "/sources/{source}", on: ops.OnSource, needs: access.View, serve: p.page((*pageRequest).source)},
+		{method: get, pattern: "/sources/{source}/waves/{wave}", on: ops.OnSource, needs: access.View, serve: p.page((*pageRequest).wave)},
+		{method: get, pattern: "/machines", on: ops.Granted, needs: access.View, serve: p.page((*pageRequest).machines)},
+		{method: get, pattern: "/audit", on: ops.Granted, needs: access.View, serve: p.page((*pageRequest).trail)},
 		{method: get, pattern: ui.ExportPath, on: ops.Granted, needs: access.View, serve: exportTrail},
-		{method: get, pattern: "/access", on: ops.SignedIn, serve: p.page((*visit).ownAccess)},
-		{method: get, pattern: "/clusters/{cluster}/access", on: ops.OnCluster, needs: access.ViewAccess, serve: p.page((*visit).clusterAccess)},
+		{method: get, pattern: "/access", on: ops.SignedIn, serve: p.page((*pageRequest).ownAccess)},
+		{method: get, pattern: "/clusters/{cluster}/access", on: ops.OnCluster, needs: access.ViewAccess, serve: p.page((*pageRequest).clusterAccess)},
 		{method: get, pattern: remote.TerminalPage, on: ops.SignedIn, serve: p.terminal},
 		{method: post, pattern: remote.TerminalPage, on: ops.SignedIn, serve: p.terminal},
 		{method: post, pattern: signOutPath, on: ops.SignedIn, records: access.SignOut, serve: p.signOut},
@@ -59,7 +59,7 @@ func (p *pages) routes() []route {
 
 // run forgets what no page asks for, until ctx ends.
 func (p *pages) run(ctx context.Context) {
-	p.s.every(ctx, time.Minute, "forget pages", p.loop.dropUnused)
+	p.s.every(ctx, time.Minute, "forget pages", p.reader.dropUnused)
 }
 
 // frame has what a page knows before it reads anything. v is nil without a sign-in.

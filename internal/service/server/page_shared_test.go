@@ -85,7 +85,7 @@ func TestPanicOfASharedReadIsAFailure(t *testing.T) {
 
 func TestAButtonCausesANewReadOfTheChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, reads := &loop{s: &Server{reading: t.Context(), temporal: &installation{}}}, 0
+		l, reads := &pageReader{s: &Server{reading: t.Context(), temporal: &installation{}}}, 0
 		look := func() {
 			for _, askNodes := range []bool{false, true} {
 				l.change.get(t.Context(), l.s, query[ops.Change]{l.changeKey("demo", askNodes), fastEvery, func(context.Context) (ops.Change, error) {

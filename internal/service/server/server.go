@@ -72,7 +72,7 @@ func New(c Config) (*Server, error) {
 	s := &Server{c: c, log: cmp.Or(c.Log, slog.New(slog.DiscardHandler)), limits: newLimits(), table: map[string]route{}}
 	s.trail = audit.New(c.Store, s.log, time.Now)
 	s.temporal = &installation{Installation: c.Installation, store: c.Store}
-	s.service, s.following = ops.New(s.temporal), ops.New(patient{s.temporal})
+	s.service, s.following = ops.New(s.temporal), ops.New(waitingInstallation{s.temporal})
 	s.directories = &directories{store: c.Store, reading: make(chan struct{}, 1)}
 	s.pages = newPages(s)
 	var err error

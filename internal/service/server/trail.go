@@ -97,7 +97,7 @@ func trailQuery(r *http.Request) (f ui.TrailFilters, q audit.Query, err error) {
 }
 
 // trail is read for each request, and its page is not refreshed.
-func (v *visit) trail(context.Context) (ui.Page, error) {
+func (v *pageRequest) trail(context.Context) (ui.Page, error) {
 	filters, q, err := trailQuery(v.r)
 	page := ui.Trail{Frame: v.frame, TrailFilters: filters, After: q.After}
 	if page.Read, page.Away = page.Now, ""; err == nil {
@@ -110,7 +110,7 @@ func (v *visit) trail(context.Context) (ui.Page, error) {
 }
 
 // search reads on where one read ends, since that opens only so many entries.
-func (v *visit) search(ctx context.Context, q audit.Query) (audit.Page, error) {
+func (v *pageRequest) search(ctx context.Context, q audit.Query) (audit.Page, error) {
 	began := time.Now()
 	page, err := v.audit(ctx, q)
 	if err != nil || page.Next == "" || len(page.Entries) >= audit.DefaultLimit {

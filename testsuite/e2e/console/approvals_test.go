@@ -37,13 +37,13 @@ func (w *world) lateApproval() {
 	w.want("the first answer", w.press(first, "approve", "in the window of Tuesday"), "Done.")
 
 	w.UntilAsked(shop, "shop-general")
-	next := w.UpgradeStatus(shop).Asks
+	next := w.UpgradeStatus(shop).PendingApproval
 	late.Wait(dialog + " .changed")
 	w.want("the open question", late.Text(dialog), controlPlane)
 	late.AllowFailedLoads("status of 409")
 	w.want("the late answer", w.submit(late, dialog), "Not done.", admin)
 	w.picture(late, "late-approval")
-	if asks := w.UpgradeStatus(shop).Asks; asks != next {
+	if asks := w.UpgradeStatus(shop).PendingApproval; asks != next {
 		w.T.Fatalf("the upgrade asks for %q, want still %q", asks, next)
 	}
 }
@@ -65,7 +65,7 @@ func (w *world) restartDuringUpgrade() {
 	p.Wait("#offline")
 	w.picture(p, "server-away")
 
-	asked := w.UpgradeStatus(shop).Asks
+	asked := w.UpgradeStatus(shop).PendingApproval
 	w.Ichor(e2e.OK, nil, "approve", shop)
 	nodes := w.NodesOf(shop, "general")
 	last := nodes[slices.IndexFunc(nodes, func(n string) bool { return !strings.Contains(asked, n) })]

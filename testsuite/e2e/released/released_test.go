@@ -149,12 +149,12 @@ func consent(e *e2e.Edited) []string {
 func approveUntil(e *e2e.Edited, worker string) {
 	e.T.Helper()
 	e.UntilUpgrade(changed, "the control plane is done, and it asks for the worker", func(st api.UpgradeStatus) bool {
-		if strings.Contains(st.Asks, changed+"-cp-") {
+		if strings.Contains(st.PendingApproval, changed+"-cp-") {
 			if _, err := e.Stack.Ichor(e.T.Context(), "approve", changed); err != nil {
 				e.T.Fatal(err)
 			}
 		}
-		return strings.Contains(st.Asks, worker)
+		return strings.Contains(st.PendingApproval, worker)
 	})
 }
 

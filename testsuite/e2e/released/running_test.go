@@ -57,7 +57,7 @@ func TestWorkOfReleaseGoesOn(t *testing.T) {
 	e.Lift(changed, "web")
 	e.Until("the upgrade has ended, and the group has its size", func() bool {
 		maps.Copy(seen, e.MachinesOf(changed))
-		if e.UpgradeStatus(changed).Asks != "" {
+		if e.UpgradeStatus(changed).PendingApproval != "" {
 			_, _ = e.Stack.Ichor(t.Context(), "approve", changed) // the next round repeats it
 		}
 		return !api.Running(infoOf(e, cluster.LifecycleID(changed)).GetStatus()) && len(e.NodesOf(changed, "general")) >= 3

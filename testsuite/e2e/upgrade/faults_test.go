@@ -125,7 +125,7 @@ func (u *upgrades) lostReboot() {
 
 // asksFor is the state in which an upgrade waits for the approval of a node.
 func asksFor(node string) func(api.UpgradeStatus) bool {
-	return func(st api.UpgradeStatus) bool { return strings.Contains(st.Asks, node) }
+	return func(st api.UpgradeStatus) bool { return strings.Contains(st.PendingApproval, node) }
 }
 
 // installerFails has installers of the first worker end with an exit code, and images that cannot be pulled.

@@ -117,7 +117,7 @@ func (s *applyStory) isRefusedDuringAnUpgrade() {
 	s.Await("it asks", func() bool {
 		var status api.UpgradeStatus
 		v, err := s.Client.QueryWorkflow(s.T.Context(), cluster.LifecycleID(lives.Demo), "", api.QueryUpgrade)
-		return err == nil && v.Get(&status) == nil && strings.Contains(status.Asks, talos)
+		return err == nil && v.Get(&status) == nil && strings.Contains(status.PendingApproval, talos)
 	})
 	s.spec.Spec.Talos.Version = talos
 	s.addGroup("db")

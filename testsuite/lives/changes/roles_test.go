@@ -178,11 +178,11 @@ func approveAll(s *lives.Initial) {
 	s.T.Helper()
 	s.Exits(0, lives.ApplyInitial+" --detach")
 	for {
-		s.Soon("the change asks or ends", func() bool { time.Sleep(5 * time.Second); return s.Idle() || s.Progress().Asks != "" })
+		s.Soon("the change asks or ends", func() bool { time.Sleep(5 * time.Second); return s.Idle() || s.Progress().PendingApproval != "" })
 		if s.Idle() {
 			return
 		}
-		wantRights(s, "before "+s.Progress().Asks)
+		wantRights(s, "before "+s.Progress().PendingApproval)
 		s.Exits(0, "approve demo")
 	}
 }

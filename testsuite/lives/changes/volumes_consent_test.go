@@ -58,7 +58,7 @@ func TestReplaceAsksForLocalVolumes(t *testing.T) {
 		f.Env, f.Waits = 1, lives.ForApproval
 		l.Deliver(f)
 		l.Forecast = nil
-		l.Await("the change waits", func() bool { return l.Progress().Asks != "" })
+		l.Await("the change waits", func() bool { return l.Progress().PendingApproval != "" })
 		losesWith(l, lives.StoreVolume, remedy.Losing(remedy.Replace(lives.Demo, node), lives.StoreVolume), []string{node}, "replace", lives.Demo, node)
 	})
 }
@@ -156,7 +156,7 @@ func TestCommitWaitsForTheApprovalOfALoss(t *testing.T) {
 		l.Disturb()
 		l.File.Flavor, l.File.Waits, l.Forecast = 1, lives.ForApproval, nil
 		l.Commit(l.World.Repository(lives.Fleet).Commit)
-		l.Await("the change waits", func() bool { return l.Progress().Asks != "" })
+		l.Await("the change waits", func() bool { return l.Progress().PendingApproval != "" })
 		l.World.PinVolume(all[0], lives.Claim)
 		l.Ichor("approve", lives.Demo)
 		again := remedy.Cancel(lives.Demo) + " && " + remedy.ResumeSourceCluster(lives.Fleet, lives.Demo)

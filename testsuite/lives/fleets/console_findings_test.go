@@ -69,15 +69,15 @@ func TestChangePageDuringAnUpgrade(t *testing.T) {
 		l.Await("the cluster is ready", func() bool { return l.Steady })
 		m := newTeam(l, "clusters: [demo]")
 		m.Deliver(lives.File{Planes: 1, Max: 3, Talos: 2, Waits: lives.ForEachNode, Sysctl: 1, Env: 1, Manifest: 1, Addon: 2})
-		m.Await("it asks", func() bool { return m.Progress().Asks != "" })
-		first := m.Progress().Asks
+		m.Await("it asks", func() bool { return m.Progress().PendingApproval != "" })
+		first := m.Progress().PendingApproval
 		body := m.opens(m.olga, change, "Talos v1.13.5 to v1.14.1, drains and reboots", "<del>262144</del>", "<ins>262145</ins>", "machine.env.EDITION",
 			"Values of addon shop", "ConfigMap default/settings", "data.edition", `id="open-commit"`)
 		if strings.Contains(body, ">e1<") || strings.Contains(body, ">e2<") {
 			t.Errorf("the diff has a value that may be a secret:\n%s", body)
 		}
 		m.wantPage(m.form(m.olga, change, "approve").send(), http.StatusOK, "Done.")
-		m.Await("it asks again", func() bool { asks := m.Progress().Asks; return asks != "" && asks != first })
+		m.Await("it asks again", func() bool { asks := m.Progress().PendingApproval; return asks != "" && asks != first })
 		left := func(path string, texts ...string) {
 			if body := m.opens(m.vera, path, texts...); strings.Contains(body, "No field differs") {
 				t.Errorf("nothing seems to be left:\n%s", body)

@@ -87,15 +87,15 @@ func TestConsole(t *testing.T) {
 func (m *team) pressesButtons() {
 	const page = "/clusters/demo"
 	m.Deliver(lives.File{Planes: 1, Max: 3, Talos: 1, Kubernetes: 1, Waits: lives.ForApproval})
-	m.Await("it asks", func() bool { return m.Progress().Asks != "" })
-	first := m.Progress().Asks
+	m.Await("it asks", func() bool { return m.Progress().PendingApproval != "" })
+	first := m.Progress().PendingApproval
 	m.opens(m.vera, page, "Needs the role operator.", `class="timeline"`, "https://temporal.invalid/namespaces/default/workflows/cluster%2Fdemo%2Flifecycle/")
 	early, late := m.form(m.olga, "/", "approve"), m.form(m.otto, page, "approve")
 	m.wantPage(shownForm{m.vera, late.action, late.fields}.send(), http.StatusForbidden, "Not done.", "lacks the role")
 	time.Sleep(time.Second) // for the order of the trail
 	m.wantPage(early.send("reason", "<b>go</b>"), http.StatusOK, "Done.", `id="clusters"`)
-	m.Await("it asks again", func() bool { return !slices.Contains([]string{"", first}, m.Progress().Asks) })
-	second := m.Progress().Asks
+	m.Await("it asks again", func() bool { return !slices.Contains([]string{"", first}, m.Progress().PendingApproval) })
+	second := m.Progress().PendingApproval
 	m.wantPage(late.send(), http.StatusConflict, "olga@example.com approved this first", "&lt;b&gt;go&lt;/b&gt;", "This approves "+second)
 	m.wantPage(late.send("seen", "{}"), http.StatusBadRequest, "incomplete")
 	m.wantTrail(access.Approve, "vera refused", "olga done", "otto failed")

@@ -112,22 +112,22 @@ func TestServer(t *testing.T) {
 // A viewer cannot stop an upgrade, and a late approval neither approves the next step nor hides who was first.
 func (m *team) approvals() {
 	m.Deliver(lives.File{Planes: 1, Max: 3, Talos: 1, Kubernetes: 1, Waits: lives.ForApproval})
-	m.Await("it asks", func() bool { return m.Progress().Asks != "" })
+	m.Await("it asks", func() bool { return m.Progress().PendingApproval != "" })
 	m.vera.Wants(http.StatusForbidden, "pause", `{"cluster": "demo", "reason": "<b>lunch</b>"}`, "lacks the role for pause")
 	if m.Progress().Paused {
 		m.T.Fatal("a viewer has paused the upgrade")
 	}
 	m.wantTrail(access.Pause, "vera refused")
 
-	first := m.Progress().Asks
+	first := m.Progress().PendingApproval
 	approval := fmt.Sprintf(`{"cluster": "demo", "requestID": "%%s", "seen": {"runID": %q, "asks": %q}}`, m.Latest().RunID, first)
 	m.olga.Wants(http.StatusOK, "approve-deletions", `{"cluster": "demo", "ifAny": true}`)
 	m.olga.Wants(http.StatusOK, "approve", fmt.Sprintf(approval, "a"), "approved: ")
-	m.Await("it asks again", func() bool { return !slices.Contains([]string{"", first}, m.Progress().Asks) })
-	second := m.Progress().Asks
+	m.Await("it asks again", func() bool { return !slices.Contains([]string{"", first}, m.Progress().PendingApproval) })
+	second := m.Progress().PendingApproval
 	m.otto.Wants(http.StatusConflict, "approve", fmt.Sprintf(approval, "b"), "olga@example.com approved this first")
 	m.olga.Wants(http.StatusOK, "approve", fmt.Sprintf(approval, "a"), "approved: ")
-	if m.Pass(time.Minute); m.Progress().Asks != second {
+	if m.Pass(time.Minute); m.Progress().PendingApproval != second {
 		m.T.Fatalf("the step %q was approved by a late request", second)
 	}
 	m.wantTrail(access.Approve, "olga done", "otto failed")
@@ -136,7 +136,7 @@ func (m *team) approvals() {
 	m.vera.Wants(http.StatusOK, "status", `{"cluster": "demo"}`, `"by":"otto@example.com"`)
 	m.otto.Wants(http.StatusOK, "resume", `{"cluster": "demo"}`)
 	m.Await("the upgrade has ended", func() bool {
-		if m.Progress().Asks != "" {
+		if m.Progress().PendingApproval != "" {
 			m.olga.Wants(http.StatusOK, "approve", `{"cluster": "demo"}`)
 		}
 		return m.Idle()
@@ -208,7 +208,7 @@ func (m *team) lostCancellation() {
 		if a := m.RunWith(next.String(), "apply", "-f", "-", "--yes", "--detach"); a.Code != 0 {
 			m.T.Fatalf("ichor apply exits with %d:\n%s", a.Code, a.ErrOut)
 		}
-		m.Soon("it asks", func() bool { return m.Progress().Asks != "" })
+		m.Soon("it asks", func() bool { return m.Progress().PendingApproval != "" })
 	}
 	asks()
 	m.failing("RequestCancelWorkflowExecution", true, func() {})

@@ -25,7 +25,7 @@ func TestExport(t *testing.T) {
 		f := l.File
 		f.Sysctl, f.Addon, f.Manifest = 1, 1, 1
 		l.Deliver(f)
-		l.Await("it asks", func() bool { return l.Progress().Asks != "" })
+		l.Await("it asks", func() bool { return l.Progress().PendingApproval != "" })
 		l.RefusesExport("holds the lock")
 		l.Cancel()
 		f.Waits = ""

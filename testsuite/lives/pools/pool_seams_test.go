@@ -148,7 +148,7 @@ func TestPoolSettingReinstallsPlanesWithLockedVolumes(t *testing.T) {
 			time.Sleep(time.Hour)
 			p.WantEvents(0, world.Deleted, done)
 			p.WantServing(lives.Planes, "node1", "node2", "node3")
-			p.WantTexts("the question", p.Progress().Asks, "reinstall")
+			p.WantTexts("the question", p.Progress().PendingApproval, "reinstall")
 			p.Does("approve " + lives.Demo)
 		}
 		p.Until("the change ends", p.Idle)

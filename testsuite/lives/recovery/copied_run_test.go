@@ -16,7 +16,7 @@ func TestCopiedRunKeepsTheLimits(t *testing.T) {
 		since := len(l.World.Events())
 		asks := func() {
 			time.Sleep(10 * time.Minute)
-			if s := l.UpgradeStatus(); s.Asks == "" {
+			if s := l.UpgradeStatus(); s.PendingApproval == "" {
 				l.T.Fatalf("it asks for no approval: %s", l.Failure(l.Latest()))
 			}
 		}

@@ -208,8 +208,8 @@ func (l *moving) getsAnotherName() {
 	l.answers(1, "status demo --drift", "to second.example.com:5432/kubernetes")
 	l.answers(0, applyKine+" --detach")
 	l.Pass(5 * time.Minute)
-	if l.Progress().Asks != "new settings of kine" || len(l.World.Events()) != since || !slices.Equal(l.Record().Pinned.BaseConfig, before) {
-		l.T.Fatalf("the run asks for %q after %v", l.Progress().Asks, l.World.Events()[since:])
+	if l.Progress().PendingApproval != "new settings of kine" || len(l.World.Events()) != since || !slices.Equal(l.Record().Pinned.BaseConfig, before) {
+		l.T.Fatalf("the run asks for %q after %v", l.Progress().PendingApproval, l.World.Events()[since:])
 	}
 	l.Ichor("approve", lives.Demo)
 	l.Soon("a control plane has it", func() bool { return len(l.World.Events()) > since })

@@ -255,7 +255,7 @@ func TestKineRestoreDuringAnUpgrade(t *testing.T) {
 		snapshot := regexp.MustCompile(`has stored the snapshot (\S+)`).FindStringSubmatch(s.does("backups demo", "An upgrade has stored"))
 		s.does("restore demo --yes --snapshot " + snapshot[1])
 		if s.wantObjects(); runsNewer() {
-			s.T.Fatalf("the upgrade is not undone: %s has %+v since %s", s.Record().Pinned.KubernetesVersion, s.Record().Ahead, s.Record().AheadSince)
+			s.T.Fatalf("the upgrade is not undone: %s has %+v since %s", s.Record().Pinned.KubernetesVersion, s.Record().VersionsAhead, s.Record().AheadSince)
 		}
 	})
 }

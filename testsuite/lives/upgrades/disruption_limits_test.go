@@ -27,7 +27,7 @@ func TestEveryChangeAwaitsItsTurn(t *testing.T) {
 			l.WantNoneOf(since, lives.DisruptiveKinds...)
 			p := l.Person("status", lives.Demo)
 			p.Waits = l.Soon // the invariants do not know this file
-			advice.Follow(l.T, p, "waits for approval of "+l.Progress().Asks, remedy.Approve(lives.Demo))
+			advice.Follow(l.T, p, "waits for approval of "+l.Progress().PendingApproval, remedy.Approve(lives.Demo))
 			l.WantNoneOf(since, lives.DisruptiveKinds...)
 			l.Ichor("pause", lives.Demo)
 			time.Sleep(10 * time.Minute)

@@ -54,7 +54,7 @@ func followsStoppedChanges(l *lives.Life) {
 
 	upgrade := []string{"upgrade", lives.Demo, "--kubernetes", lives.KubernetesVersions[1]}
 	l.Ichor(append(upgrade, "--detach")...)
-	l.Soon("it has begun", func() bool { return l.Record().Ahead.APIServer != "" })
+	l.Soon("it has begun", func() bool { return l.Record().VersionsAhead.APIServer != "" })
 	l.Terminate()
 	p := l.Person("status", lives.Demo)
 	p.Types = func([]string) string { l.Detached(upgrade...); return "" }

@@ -61,8 +61,9 @@ func TestStrategyKeepsTheLimitsOfTheSpec(t *testing.T) {
 			c.start()
 			l.Await("it waits", func() bool { return l.Idle() || l.UpgradeStatus().OnlyWaits() })
 			s := l.UpgradeStatus()
-			if got := s.Asks[:min(len(s.Asks), len(c.asks))]; l.Idle() || got != c.asks || c.asks == "" && s.Until.UTC().Weekday() != time.Friday {
-				l.T.Fatalf("it asks for %q and waits until %s; want %q", s.Asks, s.Until, c.asks)
+			got := s.PendingApproval[:min(len(s.PendingApproval), len(c.asks))]
+			if l.Idle() || got != c.asks || c.asks == "" && s.Until.UTC().Weekday() != time.Friday {
+				l.T.Fatalf("it asks for %q and waits until %s; want %q", s.PendingApproval, s.Until, c.asks)
 			}
 			l.Ichor("cancel", lives.Demo)
 		}

@@ -16,7 +16,7 @@ func TestFileSupersedesARunThatWaits(t *testing.T) {
 	lives.ByHand(t, lives.File{Planes: 1, Max: 3}, func(l *lives.Life) {
 		newer := lives.File{Planes: 1, Max: 3, Sysctl: 2}
 		l.Deliver(lives.File{Planes: 1, Max: 3, Sysctl: 1, Waits: lives.ForApproval})
-		l.Await("it asks", func() bool { return l.Progress().Asks != "" })
+		l.Await("it asks", func() bool { return l.Progress().PendingApproval != "" })
 		run, reviewed := l.Latest().RunID, filepath.Join(l.T.TempDir(), "plan.json")
 		l.LeavesAlone(func() {
 			l.Answers(l.File, lives.ExitConflict, "holds the lock", "apply", "--yes")
@@ -58,7 +58,7 @@ func TestFileSupersedesNoRunOfASource(t *testing.T) {
 		l.Adopt()
 		l.Await("the source has applied the file", l.Arrived)
 		l.Deliver(lives.File{Planes: 1, Max: 3, Sysctl: 1, Waits: lives.ForApproval})
-		l.Await("it asks", func() bool { return l.Progress().Asks != "" })
+		l.Await("it asks", func() bool { return l.Progress().PendingApproval != "" })
 		l.LeavesAlone(func() {
 			l.Answers(lives.File{Planes: 1, Max: 3, Sysctl: 2}, lives.ExitConflict, "holds the lock", "apply", "--yes")
 		})

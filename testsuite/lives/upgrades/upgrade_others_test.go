@@ -45,10 +45,10 @@ func (u *upgradeStory) newNodesAreNotOutdated() {
 	in := api.UpgradeInput{Strategy: upgradeplan.UpgradeStrategy{SingleControlPlane: true, Approve: upgradeplan.ApproveNode}}
 	in.TalosVersion, in.KubernetesVersion = lives.TalosVersions[2], lives.KubernetesVersions[1]
 	u.start(in)
-	u.approveUntil(func(s api.UpgradeStatus) bool { return s.Stage == 1 && strings.Contains(s.Asks, u.first) })
+	u.approveUntil(func(s api.UpgradeStatus) bool { return s.Stage == 1 && strings.Contains(s.PendingApproval, u.first) })
 	increase("in-the-first-stage")
 	u.approveUntil(func(s api.UpgradeStatus) bool {
-		return s.Stage == len(s.Plan.Stages) && strings.Contains(s.Asks, u.first)
+		return s.Stage == len(s.Plan.Stages) && strings.Contains(s.PendingApproval, u.first)
 	})
 	increase("in-the-last-stage")
 	u.approveAll()

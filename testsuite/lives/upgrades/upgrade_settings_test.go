@@ -27,7 +27,7 @@ func TestUpgradeByFileAndFlag(t *testing.T) {
 		l.Disturb()
 		l.Forecast = nil
 		l.Answers(f, 0, "", append(upgrade, "--detach")...)
-		l.Await("it asks", func() bool { return l.Progress().Asks != "" })
+		l.Await("it asks", func() bool { return l.Progress().PendingApproval != "" })
 		l.LeavesAlone(func() {
 			l.Answers(f, lives.ExitConflict, "holds the lock", upgrade...)
 			f.Network = gates("InPlacePodVerticalScalingAllocatedStatus")
@@ -51,7 +51,7 @@ func TestLabelsBesideAnUpgradeByFlags(t *testing.T) {
 	lives.ByHand(t, lives.File{Planes: 1, Max: 3}, func(l *lives.Life) {
 		l.Disturb()
 		l.Ichor("upgrade", lives.Demo, "--kubernetes", lives.KubernetesVersions[1], "--approve", "stage", "--detach")
-		l.Await("it asks", func() bool { return l.Progress().Asks != "" })
+		l.Await("it asks", func() bool { return l.Progress().PendingApproval != "" })
 		l.LeavesAlone(func() {
 			spec := strings.Replace(l.File.String(), "{name: demo}", "{name: demo, labels: {env: test}}", 1)
 			if a := l.RunWith(spec, "apply", "-f", "-", "--yes"); a.Code != 0 {

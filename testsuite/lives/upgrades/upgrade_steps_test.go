@@ -148,9 +148,9 @@ func (u *upgradeStory) until(what string, is func(api.UpgradeStatus) bool) (s ap
 // asked waits until the upgrade needs an approval, and returns for what.
 func (u *upgradeStory) asked(texts ...string) string {
 	u.T.Helper()
-	s := u.until("it asks", func(s api.UpgradeStatus) bool { return s.Asks != "" })
-	u.wantTexts(s.Asks, texts...)
-	return s.Asks
+	s := u.until("it asks", func(s api.UpgradeStatus) bool { return s.PendingApproval != "" })
+	u.wantTexts(s.PendingApproval, texts...)
+	return s.PendingApproval
 }
 
 func (u *upgradeStory) blocked(texts ...string) api.UpgradeStatus {
@@ -172,7 +172,7 @@ func (u *upgradeStory) approveUntil(wanted func(api.UpgradeStatus) bool) {
 func (u *upgradeStory) approveAll() {
 	u.T.Helper()
 	u.Await("all is approved", func() bool {
-		if u.Busy() && u.status().Asks != "" {
+		if u.Busy() && u.status().PendingApproval != "" {
 			u.Ichor("approve", lives.Demo)
 		}
 		return u.Idle()

@@ -41,7 +41,7 @@ func TestHigherMaxBesideAChangeThatWaits(t *testing.T) {
 		both.Sysctl, both.Waits = 1, lives.ForApproval
 		l.Deliver(both)
 		l.Says("together with the node changes", "plan", "-f", "-")
-		l.Await("the change asks", func() bool { return l.Progress().Asks != "" })
+		l.Await("the change asks", func() bool { return l.Progress().PendingApproval != "" })
 		l.Cancel()
 		l.File = alone
 		l.Says("at once", "plan", "-f", "-")

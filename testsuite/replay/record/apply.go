@@ -40,7 +40,7 @@ func (r *recorder) apply(ctx context.Context) error {
 		r.saving("apply-unchanged", id),
 		r.applying(codeOK, changed, "--approve", "stage", "--detach"),
 		func(ctx context.Context) error {
-			return r.upgradeIs(ctx, id, func(s api.UpgradeStatus) bool { return s.Asks != "" })
+			return r.upgradeIs(ctx, id, func(s api.UpgradeStatus) bool { return s.PendingApproval != "" })
 		},
 		func(ctx context.Context) error { return r.ichor(ctx, codeOK, "upgrade", applied, "--dry-run") },
 		func(ctx context.Context) error { return r.keepLatest(ctx, "plan", api.TypePlanCluster) },

@@ -44,8 +44,9 @@ func (r *recorder) upgrade(ctx context.Context) error {
 
 		// Cancelled while the first worker waits for an approval.
 		r.rolling("upgrade-cancelled", api.UpgradeInput{UpgradeChange: change, Strategy: approve}, nil,
-			r.rollIs(func(s api.UpgradeStatus) bool { return s.Asks != "" }), r.tell(api.SignalPause), r.tell(api.SignalResume), r.tell(api.SignalApprove),
-			r.rollIs(func(s api.UpgradeStatus) bool { return strings.Contains(s.Asks, "-"+ng.Name+"-") }),
+			r.rollIs(func(s api.UpgradeStatus) bool { return s.PendingApproval != "" }),
+			r.tell(api.SignalPause), r.tell(api.SignalResume), r.tell(api.SignalApprove),
+			r.rollIs(func(s api.UpgradeStatus) bool { return strings.Contains(s.PendingApproval, "-"+ng.Name+"-") }),
 			func(ctx context.Context) error {
 				return r.temporal.CancelWorkflow(ctx, cluster.LifecycleID(rolled), "")
 			}, r.over(cancelled)),

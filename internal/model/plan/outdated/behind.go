@@ -51,8 +51,8 @@ type Lag struct {
 	key string
 }
 
-// Standing says how up to date a cluster is.
-type Standing struct {
+// SupportStatus says how up to date a cluster is.
+type SupportStatus struct {
 	TalosSupport      Support `json:"talosSupport,omitempty"`
 	KubernetesSupport Support `json:"kubernetesSupport,omitempty"`
 	// KubernetesSupportEnds is the last day of support, such as 2027-06-28; empty if it is not known.
@@ -62,9 +62,9 @@ type Standing struct {
 	BehindUnknown []string `json:"behindUnknown,omitempty"`
 }
 
-// StandingOf decides whether a cluster is behind. from is empty if no source follows it. Only a ready cluster has a standing.
-func StandingOf(rec cluster.Record, from gitops.Following, talos cluster.TalosReleases, now time.Time) Standing {
-	var s Standing
+// SupportStatusOf decides whether a cluster is behind. from is empty if no source follows it. Only a ready cluster has such a status.
+func SupportStatusOf(rec cluster.Record, from gitops.Following, talos cluster.TalosReleases, now time.Time) SupportStatus {
+	var s SupportStatus
 	if rec.Phase != cluster.PhaseReady {
 		return s
 	}
@@ -74,15 +74,15 @@ func StandingOf(rec cluster.Record, from gitops.Following, talos cluster.TalosRe
 	return s
 }
 
-func (s *Standing) add(reason BehindReason, key, format string, args ...any) {
+func (s *SupportStatus) add(reason BehindReason, key, format string, args ...any) {
 	s.Behind = append(s.Behind, Lag{Reason: reason, What: fmt.Sprintf(format, args...), key: string(reason) + " " + key})
 }
 
-func (s *Standing) unknown(format string, args ...any) {
+func (s *SupportStatus) unknown(format string, args ...any) {
 	s.BehindUnknown = append(s.BehindUnknown, fmt.Sprintf(format, args...))
 }
 
-func (s *Standing) compareSpec(rec cluster.Record, from gitops.Following) {
+func (s *SupportStatus) compareSpec(rec cluster.Record, from gitops.Following) {
 	c, source := from.Cluster, cluster.Owner{Source: rec.Owner.Source}
 	switch {
 	case from.Err != nil:
@@ -99,7 +99,7 @@ func (s *Standing) compareSpec(rec cluster.Record, from gitops.Following) {
 
 // compareTalos relies on Talos' support matrix: the community support of a minor ends with the release of the next one. An old list
 // still proves that a newer release exists.
-func (s *Standing) compareTalos(version string, known cluster.TalosReleases, now time.Time) {
+func (s *SupportStatus) compareTalos(version string, known cluster.TalosReleases, now time.Time) {
 	s.TalosSupport = SupportUnknown
 	own, ok := cluster.ParseVersion(version)
 	if !ok {
@@ -129,7 +129,7 @@ func (s *Standing) compareTalos(version string, known cluster.TalosReleases, now
 	}
 }
 
-func (s *Standing) compareKubernetes(version string, now time.Time) {
+func (s *SupportStatus) compareKubernetes(version string, now time.Time) {
 	s.KubernetesSupport = SupportUnknown
 	own, ok := cluster.ParseVersion(version)
 	if !ok || own.Major != 1 {
@@ -161,7 +161,7 @@ func (s *Standing) compareKubernetes(version string, now time.Time) {
 
 // UnfinishedChange lists what a change has left. Each of its stages leaves something due in the record until the last node has it.
 func UnfinishedChange(rec cluster.Record) (left []string) {
-	if v := rec.Ahead.APIServer; v != "" {
+	if v := rec.VersionsAhead.APIServer; v != "" {
 		left = append(left, "control planes may already run Kubernetes "+v)
 	}
 	// An addon that has failed is a problem of its own.

@@ -20,7 +20,7 @@ const (
 // changes; with it, no notices end the last one. A reason is told once for each version. A spec that is not applied is left to the messages
 // of its source and its operation.
 func NextBehindNotice(
-	rec cluster.Record, s Standing, told cluster.BehindNotice, now time.Time,
+	rec cluster.Record, s SupportStatus, told cluster.BehindNotice, now time.Time,
 ) (notices []cluster.Notice, next cluster.BehindNotice, publish bool) {
 	var keys, texts []string
 	for _, l := range s.Behind {

@@ -16,17 +16,17 @@ import (
 	"github.com/ichor-project/ichor/internal/model/plan/outdated"
 )
 
-// standingCase is a cluster that is up to date until a test changes it.
-type standingCase struct {
+// supportCase is a cluster that is up to date until a test changes it.
+type supportCase struct {
 	rec   cluster.Record
 	from  gitops.Following
 	talos cluster.TalosReleases
 	now   time.Time
 }
 
-func upToDate() standingCase {
+func upToDate() supportCase {
 	now := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
-	return standingCase{
+	return supportCase{
 		rec: cluster.Record{
 			Phase: cluster.PhaseReady, Owner: cluster.Owner{Source: "fleet"},
 			Pinned: cluster.Pinned{TalosVersion: "v1.14.1", KubernetesVersion: outdated.NewestKubernetes(35)},
@@ -37,63 +37,63 @@ func upToDate() standingCase {
 	}
 }
 
-func (c standingCase) standing() outdated.Standing {
-	return outdated.StandingOf(c.rec, c.from, c.talos, c.now)
+func (c supportCase) standing() outdated.SupportStatus {
+	return outdated.SupportStatusOf(c.rec, c.from, c.talos, c.now)
 }
 
-func TestStanding(t *testing.T) {
+func TestSupportStatus(t *testing.T) {
 	const fine = "supported supported"
-	at := func(text string) func(*standingCase) {
-		return func(c *standingCase) {
+	at := func(text string) func(*supportCase) {
+		return func(c *supportCase) {
 			c.now, _ = time.Parse(time.DateTime, text) // a wrong text fails the case
 			c.talos.Read = c.now
 		}
 	}
-	state := func(s gitops.FollowState, digest string) func(*standingCase) {
-		return func(c *standingCase) { c.from.Cluster.State, c.from.Cluster.Digest = s, digest }
+	state := func(s gitops.FollowState, digest string) func(*supportCase) {
+		return func(c *supportCase) { c.from.Cluster.State, c.from.Cluster.Digest = s, digest }
 	}
 	for _, tc := range []struct {
 		name    string
-		change  func(*standingCase)
+		change  func(*supportCase)
 		support string
 		want    []string
 	}{
-		{"up to date", func(*standingCase) {}, fine, nil},
-		{"no source", func(c *standingCase) { c.from = gitops.Following{} }, fine, nil},
-		{"being created", func(c *standingCase) { c.rec.Phase, c.from.Stale = cluster.PhaseCreating, true }, " ", nil},
+		{"up to date", func(*supportCase) {}, fine, nil},
+		{"no source", func(c *supportCase) { c.from = gitops.Following{} }, fine, nil},
+		{"being created", func(c *supportCase) { c.rec.Phase, c.from.Stale = cluster.PhaseCreating, true }, " ", nil},
 		{"held", state("held", "2"), fine, []string{"spec: a.yaml of source fleet is not applied (held)"}},
 		{"invalid", state(gitops.FollowInvalid, "1"), fine, []string{"spec: a.yaml of source fleet is not applied (invalid)"}},
 		{"paused with its spec", state(gitops.FollowWaiting, "1"), fine, nil},
-		{"source lags", func(c *standingCase) { c.from.Stale = true }, fine, []string{"? the spec in source fleet: its newest commit has not been synced"}},
-		{"source unread", func(c *standingCase) { c.from = gitops.Following{Err: errors.New("no")} }, fine, []string{"? the spec in source fleet: no"}},
-		{"unfinished", func(c *standingCase) { c.rec.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} }, fine, []string{
+		{"source lags", func(c *supportCase) { c.from.Stale = true }, fine, []string{"? the spec in source fleet: its newest commit has not been synced"}},
+		{"source unread", func(c *supportCase) { c.from = gitops.Following{Err: errors.New("no")} }, fine, []string{"? the spec in source fleet: no"}},
+		{"unfinished", func(c *supportCase) { c.rec.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} }, fine, []string{
 			"spec: a change has not finished: nodes, groups and objects may not match the record yet",
 		}},
-		{"old list", func(c *standingCase) { c.rec.Pinned.TalosVersion, c.talos.Read = "v1.13.5", c.now.AddDate(0, 0, -4) }, "ended supported", []string{
+		{"old list", func(c *supportCase) { c.rec.Pinned.TalosVersion, c.talos.Read = "v1.13.5", c.now.AddDate(0, 0, -4) }, "ended supported", []string{
 			"talos-patch: Talos v1.13.5 has the newer patch v1.13.10",
 			"talos-support: the community support of Talos v1.13 has ended with the release of v1.14",
 			"? the releases of Talos since 2026-11-27: no worker has read them from the Image Factory",
 		}},
-		{"a beta", func(c *standingCase) { c.rec.Pinned.TalosVersion = "v1.14.0-beta.1" }, fine, []string{
+		{"a beta", func(c *supportCase) { c.rec.Pinned.TalosVersion = "v1.14.0-beta.1" }, fine, []string{
 			"talos-patch: Talos v1.14.0-beta.1 has the newer patch v1.14.1",
 		}},
-		{"no list", func(c *standingCase) { c.talos = cluster.TalosReleases{} }, "unknown supported", []string{
+		{"no list", func(c *supportCase) { c.talos = cluster.TalosReleases{} }, "unknown supported", []string{
 			"? the releases of Talos: no worker has read them from the Image Factory yet",
 		}},
-		{"old patch", func(c *standingCase) { c.rec.Pinned.KubernetesVersion = "v1.35.2" }, fine, []string{
+		{"old patch", func(c *supportCase) { c.rec.Pinned.KubernetesVersion = "v1.35.2" }, fine, []string{
 			"kubernetes-patch: Kubernetes v1.35.2 has the newer patch " + outdated.NewestKubernetes(35),
 		}},
 		{"61 days before", at("2026-12-29 23:59:59"), fine, nil},
 		{"60 days before", at("2026-12-30 00:00:00"), "supported ending", []string{"kubernetes-support: the support of Kubernetes v1.35 ends on 2027-02-28"}},
 		{"the last day", at("2027-02-28 23:59:59"), "supported ending", []string{"kubernetes-support: the support of Kubernetes v1.35 ends on 2027-02-28"}},
 		{"the day after", at("2027-03-01 00:00:00"), "supported ended", []string{"kubernetes-support: the support of Kubernetes v1.35 ended on 2027-02-28"}},
-		{"before the table", func(c *standingCase) { c.rec.Pinned.KubernetesVersion = "v1.29.0" }, "supported ended", []string{
+		{"before the table", func(c *supportCase) { c.rec.Pinned.KubernetesVersion = "v1.29.0" }, "supported ended", []string{
 			"kubernetes-support: the support of Kubernetes v1.29 has ended",
 		}},
-		{"after the table", func(c *standingCase) { c.rec.Pinned.KubernetesVersion = "v1.99.0" }, "supported unknown", []string{
+		{"after the table", func(c *supportCase) { c.rec.Pinned.KubernetesVersion = "v1.99.0" }, "supported unknown", []string{
 			"? the patches and the support of Kubernetes v1.99: it is newer than this Ichor",
 		}},
-		{"no versions", func(c *standingCase) { c.rec.Pinned = cluster.Pinned{} }, "unknown unknown", []string{
+		{"no versions", func(c *supportCase) { c.rec.Pinned = cluster.Pinned{} }, "unknown unknown", []string{
 			"? the version of Talos: it is not recorded", "? the version of Kubernetes: it is not recorded",
 		}},
 	} {
@@ -132,7 +132,7 @@ func TestBehindIsToldOnce(t *testing.T) {
 		c.rec.CreatedAt = c.now
 		c.rec.Pinned.KubernetesVersion = fmt.Sprintf("v1.%d.%d", rapid.IntRange(31, 39).Draw(t, "minor"), rapid.IntRange(0, 14).Draw(t, "patch"))
 		var told cluster.BehindNotice
-		var last outdated.Standing
+		var last outdated.SupportStatus
 		sent := 0
 		for range 30 {
 			c.now = c.now.Add(time.Duration(rapid.IntRange(1, 1000).Draw(t, "hours")) * time.Hour)

@@ -121,11 +121,11 @@ func ComponentVersions(n UpgradeNode, component, version string) cluster.Compone
 	return KeepNewer(keeps, version, has)
 }
 
-// Ahead returns the Ahead of a record after a control plane has got some versions. Kubelets and kube-proxy are not part
+// VersionsAhead returns the VersionsAhead of a record after a control plane has got some versions. Kubelets and kube-proxy are not part
 // of it, since they wait for the last API server.
-func Ahead(rec cluster.Record, got cluster.Components) cluster.Components {
+func VersionsAhead(rec cluster.Record, got cluster.Components) cluster.Components {
 	got.Kubelet, got.Proxy = "", ""
-	return KeepNewer(cluster.Components{}, rec.Pinned.KubernetesVersion, KeepNewer(rec.Ahead, rec.Pinned.KubernetesVersion, got))
+	return KeepNewer(cluster.Components{}, rec.Pinned.KubernetesVersion, KeepNewer(rec.VersionsAhead, rec.Pinned.KubernetesVersion, got))
 }
 
 // NewMachineVersions returns the versions of a new machine that differ from the pinned one.
@@ -133,5 +133,5 @@ func NewMachineVersions(rec cluster.Record, role cluster.Role) cluster.Component
 	if role != cluster.RoleControlPlane {
 		return cluster.Components{}
 	}
-	return Ahead(rec, cluster.Components{})
+	return VersionsAhead(rec, cluster.Components{})
 }

@@ -129,7 +129,7 @@ func (f *fleet) recorded() plan.Versions {
 
 func (f *fleet) pin(v plan.Versions) {
 	f.rec.Pinned = cluster.Pinned{TalosVersion: v.Talos, Schematic: v.Schematic, KubernetesVersion: v.Kubernetes}
-	f.rec.Ahead = Ahead(f.rec, cluster.Components{})
+	f.rec.VersionsAhead = VersionsAhead(f.rec, cluster.Components{})
 }
 
 // step reports whether the upgrade goes on.
@@ -195,7 +195,7 @@ func (f *fleet) note(n UpgradeNode) {
 	if n.Role != cluster.RoleControlPlane {
 		return
 	}
-	f.rec.Ahead = Ahead(f.rec, n.Components())
+	f.rec.VersionsAhead = VersionsAhead(f.rec, n.Components())
 	if f.below(f.data, n.APIServer) {
 		f.data = n.APIServer
 	}

@@ -60,8 +60,8 @@ func WithPatchRelease(keeps cluster.Components, n UpgradeNode, s Stage) cluster.
 
 // ContinueChange says how to finish what UnfinishedChange lists.
 func ContinueChange(rec cluster.Record) remedy.Remedy {
-	do := "continue it with: " + remedy.FinishChange(rec.Ref.Name, rec.Ahead.APIServer, rec.Spec.ControlPlane.Replicas == 1)
-	if rec.Ahead.APIServer != "" || len(rec.Former.Images) > 0 {
+	do := "continue it with: " + remedy.FinishChange(rec.Ref.Name, rec.VersionsAhead.APIServer, rec.Spec.ControlPlane.Replicas == 1)
+	if rec.VersionsAhead.APIServer != "" || len(rec.Former.Images) > 0 {
 		do += "; " + plan.CorrectTheSpec()
 	}
 	return do

@@ -36,7 +36,7 @@ type ListedCluster struct {
 	// Talos and Kubernetes are the recorded versions, which nodes get during an upgrade.
 	Talos      string `json:"talos,omitempty"`
 	Kubernetes string `json:"kubernetes,omitempty"`
-	outdated.Standing
+	outdated.SupportStatus
 
 	// PhaseText is Phase for people. It and WaitsForPerson are those of `ichor status`.
 	PhaseText      string `json:"phaseText,omitempty"`
@@ -63,7 +63,7 @@ func RowsOf(ctx context.Context, st *store.Store, records []store.Summary) []Lis
 		i := ListedCluster{
 			Ref: r.Ref, Phase: r.Phase, Updated: r.UpdatedAt, Labels: r.Record.Labels, record: r.Record,
 			Talos: r.Record.Pinned.TalosVersion, Kubernetes: r.Record.Pinned.KubernetesVersion,
-			Standing:       outdated.StandingOf(r.Record, following[r.Ref.Name], talos, now),
+			SupportStatus:  outdated.SupportStatusOf(r.Record, following[r.Ref.Name], talos, now),
 			WaitsForPerson: following[r.Ref.Name].Cluster.State == gitops.FollowApproval, following: following[r.Ref.Name],
 			PhaseText:   ClusterStatus{Phase: r.Phase, unasked: true}.phaseText(time.Time{}),
 			KeptVolumes: cluster.KeptResources(r.Ref.Name, r.Record.KeptVolumes()),

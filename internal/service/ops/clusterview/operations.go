@@ -56,15 +56,15 @@ func Operations(ctx context.Context, t client.Client, payloads converter.DataCon
 	return out, nil
 }
 
-// Course is how an operation has gone.
-type Course struct {
+// OperationSteps has the steps and the result of an operation.
+type OperationSteps struct {
 	Steps []api.StepStatus
 	// Result is the message of one that has completed. Unread is why there are no steps.
 	Result, Unread string
 }
 
-// CourseOf has a worker replay the run.
-func CourseOf(ctx context.Context, t client.Client, name string, o Operation) (out Course) {
+// StepsOf has a worker replay the run.
+func StepsOf(ctx context.Context, t client.Client, name string, o Operation) (out OperationSteps) {
 	if o.Status == runs.RunCompleted {
 		var result struct{ Message string }
 		_ = t.GetWorkflow(ctx, cluster.LifecycleID(name), o.RunID).Get(ctx, &result) // not every result has a message

@@ -39,9 +39,9 @@ type ClusterStatus struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Owner is the source that follows the cluster.
 	Owner *sourceview.Owner `json:"owner,omitempty"`
-	// Ahead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
-	Ahead      cluster.Components `json:"ahead,omitzero"`
-	AheadSince time.Time          `json:"aheadSince,omitzero"`
+	// VersionsAhead are the versions of an unfinished upgrade that new control planes get, AheadSince a time before which none had them.
+	VersionsAhead cluster.Components `json:"ahead,omitzero"`
+	AheadSince    time.Time          `json:"aheadSince,omitzero"`
 	sourceview.Holds
 	// Doing is what the running operation and the node groups do now.
 	Doing []Work `json:"doing,omitempty"`
@@ -173,7 +173,8 @@ func stateOf(name string, rec cluster.Record) ClusterStatus {
 		Cluster: cluster.Ref{Name: name, UID: rec.Ref.UID}, Phase: rec.Phase, Cloud: rec.Spec.Cloud, Talos: rec.Pinned.TalosVersion,
 		Contract: rec.Pinned.Contract, Kubernetes: rec.Pinned.KubernetesVersion, Image: rec.Pinned.Image, Endpoint: rec.Endpoint,
 		SpecDigest: rec.SpecDigest, Created: rec.CreatedAt, Updated: rec.UpdatedAt, Failure: rec.Failure, ControlPlanes: rec.ControlPlanes,
-		Labels: rec.Labels, Ahead: rec.Ahead, AheadSince: rec.AheadSince, record: rec, Holds: sourceview.HoldsOf(rec, time.Now()), Addons: addonsOf(rec),
+		Labels: rec.Labels, VersionsAhead: rec.VersionsAhead, AheadSince: rec.AheadSince, record: rec,
+		Holds: sourceview.HoldsOf(rec, time.Now()), Addons: addonsOf(rec),
 		Unfinished: outdated.UnfinishedChange(rec), KeptVolumes: cluster.KeptResources(name, rec.KeptVolumes()),
 		Issuer: rec.Roles.Web.Issuer, Roles: rec.Roles.Pods,
 	}

@@ -54,7 +54,7 @@ func TestLeftWorkIsNamed(t *testing.T) {
 		}, ""},
 		"a stage":         {func(s *ClusterStatus) { s.record.Pending = []cluster.Work{{Kind: cluster.WorkGroups}} }, "ichor upgrade demo"},
 		"an addon":        {func(s *ClusterStatus) { s.record.Pending = []cluster.Work{{Kind: cluster.WorkAddon, Name: "cilium"}} }, "ichor upgrade demo"},
-		"API servers":     {func(s *ClusterStatus) { s.record.Ahead.APIServer = "v1.37.0" }, "ichor upgrade demo --kubernetes v1.37.0"},
+		"API servers":     {func(s *ClusterStatus) { s.record.VersionsAhead.APIServer = "v1.37.0" }, "ichor upgrade demo --kubernetes v1.37.0"},
 		"administrators":  {func(s *ClusterStatus) { s.record.Former.Admins = []string{"192.0.2.0/24"} }, "ichor upgrade demo"},
 		"a removed group": {func(s *ClusterStatus) { s.record.Spec.NodeGroups = nil }, "ichor upgrade demo"},
 		"a rotation":      {func(s *ClusterStatus) { s.record.Rotation = &cluster.Rotation{Secret: cluster.TalosCA} }, "ichor rotate demo talos-ca"},

@@ -74,10 +74,10 @@ func RolloutProgress(p api.Progress, s api.UpgradeStatus, name string) api.Progr
 // awaitsOperator are the questions and the pause of an upgrade, with the command to type.
 func awaitsOperator(s api.UpgradeStatus, name string) []report.Problem {
 	var out []report.Problem
-	if s.Asks != "" {
+	if s.PendingApproval != "" {
 		out = append(out, report.Problem{
-			What: "waits for approval of " + s.Asks, Do: "approve it with: " + remedy.Approve(name),
-			Actions: []report.Action{{Kind: report.ActionApprove, Seen: report.Seen{Asks: s.Asks}, Effect: stageEffect(s)}},
+			What: "waits for approval of " + s.PendingApproval, Do: "approve it with: " + remedy.Approve(name),
+			Actions: []report.Action{{Kind: report.ActionApprove, Seen: report.Seen{PendingApproval: s.PendingApproval}, Effect: stageEffect(s)}},
 		})
 	}
 	if s.Paused {

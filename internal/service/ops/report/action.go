@@ -88,9 +88,9 @@ func PauseSeenAs(paused bool, p *api.PauseStatus) *SeenPause {
 type Seen struct {
 	// UID is the cluster's.
 	UID string `json:"uid,omitempty"`
-	// RunID is that of the running operation, and Asks the step whose approval it waits for.
-	RunID string `json:"runID,omitempty"`
-	Asks  string `json:"asks,omitempty"`
+	// RunID is that of the running operation, and PendingApproval the step whose approval it waits for.
+	RunID           string `json:"runID,omitempty"`
+	PendingApproval string `json:"asks,omitempty"`
 	// Idle says that no operation was running.
 	Idle bool `json:"idle,omitempty"`
 	// Commit has the deletions to approve. Digest is that of their spec, or of a wave.

@@ -77,7 +77,8 @@ func wordsOf(a report.Action) words {
 			"Cancel operation",
 		},
 		report.ActionApprove: {
-			"Approve", "Approve the next step on " + a.Cluster, strings.TrimSpace("This approves " + a.Seen.Asks + ", and no later step. " + a.Effect),
+			"Approve", "Approve the next step on " + a.Cluster,
+			strings.TrimSpace("This approves " + a.Seen.PendingApproval + ", and no later step. " + a.Effect),
 			"Approve step",
 		},
 		report.ActionSkipNode: {"Skip node", "Skip " + a.Node, "The upgrade goes on without this node, which keeps what it has now.", "Skip this node"},

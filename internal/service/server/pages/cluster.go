@@ -20,8 +20,8 @@ import (
 // Cluster is the page of one cluster.
 type Cluster struct {
 	Frame
-	Status   clusterview.ClusterStatus
-	Standing outdated.Standing
+	Status        clusterview.ClusterStatus
+	SupportStatus outdated.SupportStatus
 	// Backups are the oldest first, and Trail the newest first. Drift is nil if no source compares the cluster.
 	Backups []cluster.StoredBackup
 	Drift   *gitops.FollowedDrift
@@ -109,7 +109,7 @@ func (p Cluster) view() *view {
 	}
 	b := clusterView{
 		Cluster: p, Health: v.health(s.Phase, s.Health, s.Problems, s.WaitsForPerson), Tags: labelsOf(s.Labels),
-		TalosNote: support(p.Standing.TalosSupport, ""), KubernetesNote: support(p.Standing.KubernetesSupport, p.Standing.KubernetesSupportEnds),
+		TalosNote: support(p.SupportStatus.TalosSupport, ""), KubernetesNote: support(p.SupportStatus.KubernetesSupport, p.SupportStatus.KubernetesSupportEnds),
 		Problems: v.problems(s.Problems), Buttons: v.buttons(toolbar(s)...), Operation: v.operation(s), Groups: v.groups(s, p.Versions),
 		Entries:  v.entries(p.Trail),
 		Commands: []remedy.Remedy{remedy.Kubeconfig(name)}, CheckDrift: remedy.Drift(name), Drifted: v.drift(p.Drift),
@@ -178,7 +178,8 @@ func (v *view) operation(s clusterview.ClusterStatus) *operationView {
 		return nil
 	}
 	o := &operationView{Lifecycle: *l, Name: operationName(*l), Run: v.RunURL(cluster.LifecycleID(s.Cluster.Name), l.RunID)}
-	waits := s.Upgrade != nil && (s.Upgrade.Paused || s.Upgrade.Asks != "" || s.Upgrade.Blocked != "") || s.Progress != nil && s.Progress.Blocked != ""
+	waits := s.Upgrade != nil && (s.Upgrade.Paused || s.Upgrade.PendingApproval != "" || s.Upgrade.Blocked != "") ||
+		s.Progress != nil && s.Progress.Blocked != ""
 	switch {
 	case l.Running && waits:
 		o.State = badge{toneWait, "Waiting"}

@@ -93,10 +93,12 @@ func upgradingStatus(name string) clusterview.ClusterStatus {
 
 func askingStatus(name string) clusterview.ClusterStatus {
 	s := upgradingStatus(name)
-	s.Upgrade.Asks, s.Health, s.WaitsForPerson = "Kubernetes v1.34.3", report.StateProblem, true
+	s.Upgrade.PendingApproval, s.Health, s.WaitsForPerson = "Kubernetes v1.34.3", report.StateProblem, true
 	s.Problems = []report.Problem{{
 		What: "upgrade: waits for approval of Kubernetes v1.34.3", Do: "approve it with: " + remedy.Approve(name),
-		Actions: []report.Action{{Kind: report.ActionApprove, Cluster: name, Seen: report.Seen{UID: "u1", RunID: "run2", Asks: s.Upgrade.Asks}}},
+		Actions: []report.Action{
+			{Kind: report.ActionApprove, Cluster: name, Seen: report.Seen{UID: "u1", RunID: "run2", PendingApproval: s.Upgrade.PendingApproval}},
+		},
 	}}
 	return s
 }
@@ -125,7 +127,7 @@ func brokenStatus(name string) clusterview.ClusterStatus {
 
 func row(s clusterview.ClusterStatus, env string) clusterview.ListedCluster {
 	s.Labels["env"] = env
-	return clusterview.ListedCluster{Standing: outdated.Standing{TalosSupport: outdated.Supported, KubernetesSupport: outdated.Supported}}.With(s)
+	return clusterview.ListedCluster{SupportStatus: outdated.SupportStatus{TalosSupport: outdated.Supported, KubernetesSupport: outdated.Supported}}.With(s)
 }
 
 func entries() []audit.Entry {
@@ -275,8 +277,9 @@ func operationsExample() Operations {
 	upgrade.Lifecycle.Origin.Source, upgrade.Lifecycle.Origin.Repository, start.Run.RunID = "main", "https://git.example.com/platform/clusters.git", "run1"
 	failed := runs.Lifecycle{Type: api.TypeReplaceNode, Status: "failed", Started: ago(900), Ended: ago(890), Failure: "the cloud has no capacity"}
 	return Operations{
-		Frame: frame(), Cluster: "shop-eu", Starts: []audit.Entry{start}, Open: "run2", Course: clusterview.Course{Steps: upgrade.Progress.Steps},
-		Operations: []clusterview.Operation{{Lifecycle: *upgrade.Lifecycle, FirstRunID: "run2"}, {Lifecycle: failed, FirstRunID: "run1"}},
+		Frame: frame(), Cluster: "shop-eu", Starts: []audit.Entry{start}, Open: "run2",
+		OperationSteps: clusterview.OperationSteps{Steps: upgrade.Progress.Steps},
+		Operations:     []clusterview.Operation{{Lifecycle: *upgrade.Lifecycle, FirstRunID: "run2"}, {Lifecycle: failed, FirstRunID: "run1"}},
 	}
 }
 
@@ -293,7 +296,7 @@ func examples() map[string]Page {
 	calm[4].KubernetesSupport, calm[4].KubernetesSupportEnds = outdated.SupportEnding, "2027-02-28"
 	silent := clusterview.ListedCluster{
 		Ref: cluster.Ref{Name: "edge"}, Phase: cluster.PhaseReady, Health: report.StateUnknown, Talos: "v1.10.4", Kubernetes: "v1.31.9",
-		Unknown: []string{"group web: no worker has answered"}, Standing: outdated.Standing{TalosSupport: outdated.SupportEnded},
+		Unknown: []string{"group web: no worker has answered"}, SupportStatus: outdated.SupportStatus{TalosSupport: outdated.SupportEnded},
 	}
 	recorded := clusterPage(healthyStatus("shop-eu"))
 	recorded.Frame, recorded.Status.Health = away, report.StateUnknown

@@ -17,9 +17,9 @@ type Operations struct {
 	// Starts are the entries of the trail that have started runs, unless StartsUnread says why they are not known.
 	Starts       []audit.Entry
 	StartsUnread string
-	// Open is the first run of the operation whose Course is shown, if any.
-	Open   string
-	Course clusterview.Course
+	// Open is the first run of the operation whose OperationSteps are shown, if any.
+	Open           string
+	OperationSteps clusterview.OperationSteps
 }
 
 type operationsView struct {
@@ -41,7 +41,7 @@ func (p Operations) view() *view {
 		row := operationRow{ID: o.FirstRunID, Open: o.FirstRunID == p.Open, Link: link(ClusterPath(p.Cluster)+"/operations", "run", o.FirstRunID)}
 		s := clusterview.ClusterStatus{Cluster: cluster.Ref{Name: p.Cluster}, Lifecycle: &o.Lifecycle}
 		if row.Open {
-			s.Progress = &api.Progress{Steps: p.Course.Steps}
+			s.Progress = &api.Progress{Steps: p.OperationSteps.Steps}
 		}
 		if row.operationView = v.operation(s); !o.Running {
 			row.Took = span(o.Ended.Sub(o.Started))
