@@ -10,7 +10,7 @@
 //
 // To add to the random lives, write
 //   - a step: a row in steps (steps_test.go), and a method that calls Ichor or causes a fault;
-//   - a setting of the spec: a field of File, and a row in edits (file.go);
+//   - a setting of the spec: a field of File, and a row in Edits (file.go);
 //   - an invariant: a method that Check calls (invariants.go);
 //   - a command that sets or lifts a limit: a case in typed (ledger.go), by which disruptions.go judges.
 //
