@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What .ci/run and .ci/full share. A test that fails, is skipped or reaches its timeout ends the script with an error,
-# except that two tests of whole systems may fail once. CONTRIBUTING.md has the rules.
+# except that two tests of whole systems may fail once. testsuite/README.md has the rules.
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # The caller's environment selects no tests.
 unset RUN SKIP SUITES UPDATE MAKEFLAGS

@@ -1,4 +1,4 @@
-# The gate for pull requests; on main, the gate and each part of the full run. CONTRIBUTING.md says what they contain.
+# The gate for pull requests; on main, the gate and each part of the full run. testsuite/README.md says what they contain.
 name: CI
 
 on:
