@@ -67,6 +67,7 @@ func (s *temporalServer) temporalCLI(t *testing.T, args ...string) string {
 
 // watchingGroup answers as a node group that has last read its nodes at a time. Its watch waits for its second attempt.
 func watchingGroup(ctx workflow.Context, read time.Time) error {
+	workflow.GetVersion(ctx, api.ReleaseMarker, api.OldestRelease, api.OldestRelease)
 	status := opstest.WorkerGroup("demo", "cp", 0)
 	status.Read = read
 	if err := workflow.SetQueryHandler(ctx, api.QueryGroup, func() (api.GroupStatus, error) { return status, nil }); err != nil {
@@ -94,6 +95,7 @@ func TestAdvisedCommandsOfTemporal(t *testing.T) {
 	w.RegisterActivityWithOptions(func() error { return temporal.NewApplicationError("there is no store", string(fault.Unavailable)) },
 		activity.RegisterOptions{Name: api.ActivityWatchNodes})
 	w.RegisterWorkflowWithOptions(func(ctx workflow.Context, in api.DeleteInput) error {
+		workflow.GetVersion(ctx, api.ReleaseMarker, api.OldestRelease, api.OldestRelease)
 		return runbook.CheckID(ctx, cluster.LifecycleID(in.Name), api.TypeDeleteCluster)
 	}, workflow.RegisterOptions{Name: api.TypeDeleteCluster})
 	w.RegisterActivityWithOptions(func(any) error { return nil }, activity.RegisterOptions{Name: "FindHolder"})

@@ -130,7 +130,7 @@ func diesAfter(d, read time.Duration) func(context.Context) bool {
 	}
 }
 
-// In the released commit 31e08832, Temporal repeats WatchNodes one interval after each attempt. The monitor is no later, however long a read takes.
+// Without a monitor, Temporal repeats WatchNodes one interval after each attempt. The monitor is no later, however long a read takes.
 func TestMonitorIsNoLaterThanRepeatedReads(t *testing.T) {
 	const every, handOver = time.Minute, 2 * time.Second
 	for _, read := range []time.Duration{0, 4 * time.Second} {
@@ -139,6 +139,7 @@ func TestMonitorIsNoLaterThanRepeatedReads(t *testing.T) {
 			var want, got NodesSeen
 			synctest.Test(t, func(t *testing.T) {
 				g, w := newRestingGroup(every, diesAfter(death, read))
+				w.Monitored = nil
 				for want.Down == nil && time.Since(g.started) < time.Hour {
 					time.Sleep(every)
 					want, _ = watchNodes(t, w, g.in.Nodes) // NotYet until it has a result
